@@ -37,7 +37,21 @@ enum method_kind {
     METHOD_DOWNGRADE,
     METHOD_AUTH_STATUS,
     METHOD_AUTHENTICATE,
-    METHOD_AUTH_CHANGE, /* all other methods of the service Auth */
+    METHOD_AUTH_ENABLE,
+    METHOD_AUTH_DISABLE,
+    METHOD_AUTH_USER_ADD,
+    METHOD_AUTH_USER_GET,
+    METHOD_AUTH_USER_LIST,
+    METHOD_AUTH_USER_DELETE,
+    METHOD_AUTH_USER_CHANGE_PASSWORD,
+    METHOD_AUTH_USER_GRANT_ROLE,
+    METHOD_AUTH_USER_REVOKE_ROLE,
+    METHOD_AUTH_ROLE_ADD,
+    METHOD_AUTH_ROLE_GET,
+    METHOD_AUTH_ROLE_LIST,
+    METHOD_AUTH_ROLE_DELETE,
+    METHOD_AUTH_ROLE_GRANT_PERMISSION,
+    METHOD_AUTH_ROLE_REVOKE_PERMISSION,
     METHOD_CAMPAIGN,
     METHOD_PROCLAIM,
     METHOD_LEADER,
@@ -63,7 +77,7 @@ struct method {
     const char *path; /* "/package.Service/Method" */
 };
 
-/* The method of this kind; for METHOD_AUTH_CHANGE the first of them. */
+/* The method of this kind. */
 const struct method *method_of_kind(enum method_kind kind);
 
 /* Its path. */

@@ -389,7 +389,7 @@ static void start(struct client_actor *a, const struct web_request *request, con
     const struct method *method = method_of_kind(route->method);
     struct call_request what = {
         .transport = &json_transport,
-        .ops = route->request != NULL ? ops_of_method(method->kind) : NULL,
+        .ops = ops_of_method(method->kind),
         .method = method,
         .timeout_us = UINT64_MAX,
         .has_leader = view_equal(http_fields_get(request->fields, "grpc-metadata-hasleader"), view_of_text("true")),
