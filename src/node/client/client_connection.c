@@ -4,8 +4,6 @@
  */
 #include "client_connection.h"
 
-#include "net/socket.h"
-
 #include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -151,6 +149,7 @@ struct client_connection *connection_open(struct connection_shared *shared, int 
     c->deadline.kind = DEADLINE_OF_CONNECTION;
     c->fd = fd;
     c->shared = shared;
+    socket_remote_text(fd, c->remote, sizeof c->remote);
     c->next = shared->all;
     if (c->next != NULL) {
         c->next->previous = c;
@@ -298,11 +297,9 @@ static void note_tls(struct client_connection *c, struct view in, uint64_t now_u
     struct connection_shared *shared = c->shared;
     bool logged = shared->tls_logged_us != 0 && now_us - shared->tls_logged_us < TLS_LOG_EVERY_US;
     if (c->protocol == PROTOCOL_UNKNOWN && c->in.size == 0 && in.data[0] == TLS_HANDSHAKE && !logged) {
-        char remote[SOCKET_ADDRESS_TEXT_MAX + 1];
-        socket_remote_text(c->fd, remote, sizeof remote);
         shared->tls_logged_us = now_us;
         log_event(LOG_WARNING, "a client uses TLS, which this port does not support",
-                  "remote=%s next=\"write http:// instead of https:// in the client's endpoints\"", remote);
+                  "remote=%s next=\"write http:// instead of https:// in the client's endpoints\"", c->remote);
     }
 }
 

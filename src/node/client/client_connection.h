@@ -23,6 +23,7 @@
 
 #include "net/http1.h"
 #include "net/http2.h"
+#include "net/socket.h"
 
 #define CONNECTION_INPUT_BYTES  (64 * 1024)  /* one read */
 #define CONNECTION_OUTPUT_BYTES (256 * 1024) /* prepared at a time */
@@ -92,6 +93,9 @@ struct client_connection {
     enum connection_protocol protocol;
     int fd; /* -1: closed */
     uint32_t watched;
+    char remote[SOCKET_ADDRESS_TEXT_MAX + 1]; /* the client's address: "1.2.3.4:5678" */
+    /* Of the client's verified certificate: UTF-8, not empty, without control characters. NULL: there is none. */
+    const char *common_name;
     struct connection_shared *shared;
     struct http2 *http2;
     struct http1 *http1;
