@@ -231,7 +231,7 @@ class Elect(CtlTest):
         listener = self.begin("elect", "--listen", "eb", endpoints=f"{way.address},{self.endpoints}")
         listener.lines(2)
         way.cut()
-        listener.wait_err("going on at")
+        listener.wait_err("continuing at")
         leader.signal(signal.SIGINT)
         self.assertEqual(leader.wait(), OK)
         self.begin("elect", "eb", "two").lines(2)

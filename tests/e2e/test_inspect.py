@@ -11,9 +11,12 @@ import threading
 
 import grpc
 
+import partitioned  # noqa: F401  pylint: disable=unused-import
 import cluster as e2e
 
 DOCUMENT = os.path.join(e2e.ROOT, "docs", "inspect.md")
+PARTITION_TABLES = {"partitions", "system"}
+PARTITION_VIEWS = {"partitions_readable", "ranges_readable", "system_readable"}
 
 
 def commands():
@@ -21,6 +24,10 @@ def commands():
     with open(DOCUMENT, encoding="utf-8") as file:
         blocks = re.findall(r"^```\w*\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL)
     return [line for block in blocks for line in block.splitlines() if line.startswith("sqlite3 ")]
+
+
+def needs_partitions(command):
+    return any(view in command for view in PARTITION_VIEWS)
 
 
 def shell(node, command):
@@ -33,6 +40,27 @@ def shell(node, command):
 
 def sqlite(node, file, sql):
     return shell(node, f"sqlite3 -readonly {file} \"{sql}\"").strip()
+
+
+def documented_tables():
+    with open(DOCUMENT, encoding="utf-8") as file:
+        text = file.read()
+    rows = re.findall(r"^\| `(\w+)` \| [^|]* \| (.*) \|$", text, re.MULTILINE)
+    documented = {}
+    for table, columns in rows:
+        without = re.sub(r"\([^)]*\)", "", columns.replace("\\|", "/"))
+        documented[table] = {w for w in re.findall(r"\b[a-z_]+\b", without) if w != "and"}
+    return documented
+
+
+def tables(node):
+    there = {}
+    for file in ("raft.db", "group-0/kv.db"):
+        for table in sqlite(node, file, "select name from sqlite_schema where type = 'table' "
+                            "and name not like 'sqlite_%'").split():
+            there[table] = set(sqlite(node, file, f"select name from pragma_table_xinfo('{table}')").split())
+            there[table].discard("one")  # what keeps a table of one row to one row
+    return there
 
 
 class Inspect(e2e.ClusterTest):
@@ -83,7 +111,7 @@ class Inspect(e2e.ClusterTest):
 
     def test_every_command_of_the_document(self):
         self.in_the_table()
-        found = commands()
+        found = [command for command in commands() if not needs_partitions(command)]
         self.assertGreaterEqual(len(found), 8, "the document has commands")
         for node in self.cluster:
             for command in found:
@@ -134,21 +162,22 @@ class Inspect(e2e.ClusterTest):
     def test_schema_is_as_documented(self):
         """Each table and column of the document is there, and no other."""
         self.maxDiff = None
-        with open(DOCUMENT, encoding="utf-8") as file:
-            text = file.read()
-        rows = re.findall(r"^\| `(\w+)` \| [^|]* \| (.*) \|$", text, re.MULTILINE)
-        documented = {}
-        for table, columns in rows:
-            without = re.sub(r"\([^)]*\)", "", columns.replace("\\|", "/"))
-            documented[table] = {w for w in re.findall(r"\b[a-z_]+\b", without) if w != "and"}
+        self.assertEqual(tables(self.cluster["n1"]),
+                         {name: columns for name, columns in documented_tables().items() if name not in PARTITION_TABLES})
+
+
+class WithPartitions(e2e.ClusterTest):
+    count = 1
+    extra = 'partitions = ( { name = "users"; to = "m/"; }, { name = "rest"; from = "m/"; } );'
+
+    def test_commands_and_schema(self):
+        self.maxDiff = None
         node = self.cluster["n1"]
-        there = {}
-        for file in ("raft.db", "group-0/kv.db"):
-            for table in sqlite(node, file, "select name from sqlite_schema where type = 'table' "
-                                "and name not like 'sqlite_%'").split():
-                there[table] = set(sqlite(node, file, f"select name from pragma_table_xinfo('{table}')").split())
-                there[table].discard("one")  # what keeps a table of one row to one row
-        self.assertEqual(there, documented)
+        found = [command for command in commands() if needs_partitions(command)]
+        self.assertGreaterEqual(len(found), len(PARTITION_VIEWS))
+        for command in found:
+            e2e.wait_until(lambda c=command: shell(node, c).strip(), f"it shows something: {command}")
+        self.assertEqual(tables(node), documented_tables())
 
 
 if __name__ == "__main__":
