@@ -162,7 +162,7 @@ TSAN_ITEMS    = $(call test_items,tsan,$(TSAN_FOLDERS),$(TSAN_SINGLE))
 # The longest scripts first, so that none of them runs alone at the end.
 E2E_LONGEST  := $(patsubst %,tests/e2e/test_%.py,lost_files members first_start lease restore names disk)
 E2E_SCRIPTS  := $(E2E_LONGEST) $(filter-out $(E2E_LONGEST),\
-    $(wildcard tests/e2e/test_*.py tests/diff/test_*.py tests/upgrade/test_*.py))
+    $(wildcard tests/web/test_*.py tests/e2e/test_*.py tests/diff/test_*.py tests/upgrade/test_*.py))
 
 .PHONY: unit-programs stress-programs both-programs fuzz-programs deps demo test check asan tsan e2e fuzz lint format bench \
 	install uninstall
