@@ -6,7 +6,7 @@
 # other arguments for the simulator: the scenario that shows the fault fastest. The patch's first line names the fault.
 #
 # usage: mutants.sh FOLDER SEEDS [NAME...]
-#   FOLDER  where the copy and its objects go; kept between runs, so that only what changed is built
+#   FOLDER  where the copies (one for each processor) and their objects go; kept between runs, so that only what changed is built
 #   SEEDS   seeds tried on each mutant, from 1
 #   NAME    only these mutants
 # MUTANTS_OF=COMMIT in the environment: of that commit's sources instead of the files as they lie here.
@@ -21,7 +21,9 @@ root=$(cd "$here/../.." && pwd)
 
 mkdir -p "$folder"
 folder=$(cd "$folder" && pwd)
-tree=$folder/tree
+workers=$(nproc)
+[ "$workers" -le 8 ] || workers=8
+sim=build/release/tests/sim/sim
 sources=$root
 if [ -n "${MUTANTS_OF:-}" ]; then
     sources=$folder/sources
@@ -30,38 +32,72 @@ if [ -n "${MUTANTS_OF:-}" ]; then
     git -C "$root" archive "$MUTANTS_OF" | tar -x -C "$sources"
 fi
 
-# Copy what differs, so that times of unchanged files stay and make builds little.
-refresh() {
-    mkdir -p "$tree"
+# Copies only what differs, so that unchanged files keep their times and make builds little.
+refresh() { # tree
+    mkdir -p "$1"
     for part in Makefile VERSION src include tests/sim tests/lib; do
-        (cd "$sources" && find "$part" -type f 2>/dev/null) | while read -r file; do
-            if ! cmp -s "$sources/$file" "$tree/$file"; then
-                mkdir -p "$tree/$(dirname "$file")"
-                cp "$sources/$file" "$tree/$file"
-            fi
+        (cd "$1" && find "$part" -type f 2>/dev/null) | while read -r file; do
+            [ -e "$sources/$file" ] || rm "$1/$file"
+        done
+        (cd "$sources" && find "$part" -type f) | while read -r file; do
+            cmp -s "$sources/$file" "$1/$file" || install -D "$sources/$file" "$1/$file"
         done
     done
 }
 
-build() {
-    make -s -C "$tree" BUILD=build build/release/tests/sim/sim >"$folder/build.log" 2>&1
+build() { # tree, log
+    make -s -j"$workers" -C "$1" BUILD=build "$sim" >"$2" 2>&1
 }
 
-try() {
-    with=$(sed -n 's/^Try: //p' "$1")
-    # Words on purpose: arguments.
-    # shellcheck disable=SC2086
-    "$tree/build/release/tests/sim/sim" ${with:---seeds "1-$seeds"}
+report() { # name, result, remark
+    printf '%-34s %-10s %s\n' "$@" | tee -a "$folder/results"
 }
 
-refresh
-if ! build; then
-    echo "the unchanged sources do not build, see $folder/build.log"
+try() { # tree, name
+    patch=$here/mutants/$2.patch
+    log=$folder/$2.log
+    if ! patch -s -p1 -d "$1" --dry-run <"$patch" >/dev/null 2>&1; then
+        report "$2" "NO FIT" "the code around the guard has changed; tests/sim/refit.py writes the patch again"
+        return
+    fi
+    patch -s -p1 -d "$1" --backup <"$patch"
+    with=$(sed -n 's/^Try: //p' "$patch")
+    # shellcheck disable=SC2086  # $with has several arguments
+    if ! build "$1" "$log"; then
+        report "$2" "NO BUILD" "see $log"
+    elif "$1/$sim" ${with:---seeds "1-$seeds"} >"$log" 2>&1; then
+        report "$2" SURVIVES "$(grep -m 1 ' seeds, ' "$log"): $(head -n 1 "$patch")"
+    elif ! grep -q '^FAILED' "$log"; then
+        report "$2" "NO RUN" "$(tail -n 1 "$log")"
+    else
+        report "$2" caught "$(grep -m 1 '^FAILED' "$log" | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//' | cut -c1-110)"
+    fi
+    find "$1" -name '*.orig' | while read -r original; do
+        cat "$original" >"${original%.orig}"
+        rm "$original"
+    done
+}
+
+# A worker takes each mutant that no other worker has taken.
+work() { # tree, names
+    tree=$1
+    shift
+    for name in "$@"; do
+        if mkdir "$folder/taken/$name" 2>/dev/null; then
+            try "$tree" "$name"
+        fi
+    done
+}
+
+unchanged=$folder/unchanged
+refresh "$unchanged"
+if ! build "$unchanged" "$unchanged.log"; then
+    echo "the unchanged sources do not build, see $unchanged.log"
     exit 1
 fi
-if ! "$tree/build/release/tests/sim/sim" --seeds "1-3" >"$folder/unchanged.log" ||
-    ! "$tree/build/release/tests/sim/sim" --scenario all >>"$folder/unchanged.log"; then
-    echo "the unchanged sources fail, see $folder/unchanged.log"
+if ! "$unchanged/$sim" --seeds 1-3 --jobs "$workers" >"$unchanged.log" ||
+    ! "$unchanged/$sim" --scenario all --jobs "$workers" >>"$unchanged.log"; then
+    echo "the unchanged sources fail, see $unchanged.log"
     exit 1
 fi
 
@@ -71,30 +107,14 @@ if [ $# -eq 0 ]; then
     done
 fi
 
-survivors=0
-count=0
-printf '%-34s %-10s %s\n' mutant result "what the simulator said"
-for name in "$@"; do
-    patch=$here/mutants/$name.patch
-    count=$((count + 1))
-    if ! patch -s -p1 -d "$tree" --dry-run <"$patch" >/dev/null 2>&1; then
-        printf '%-34s %-10s %s\n' "$name" "NO FIT" "the code around the guard has changed; tests/sim/refit.py writes the patch again"
-        survivors=$((survivors + 1))
-        continue
-    fi
-    patch -s -p1 -d "$tree" --no-backup-if-mismatch <"$patch"
-    if ! build; then
-        printf '%-34s %-10s %s\n' "$name" "NO BUILD" "see $folder/$name.build.log"
-        cp "$folder/build.log" "$folder/$name.build.log"
-        survivors=$((survivors + 1))
-    elif try "$patch" >"$folder/$name.log" 2>&1; then
-        printf '%-34s %-10s %s\n' "$name" SURVIVES "$(tail -n +1 "$folder/$name.log" | grep -m 1 ' seeds, '): $(head -n 1 "$patch")"
-        survivors=$((survivors + 1))
-    else
-        said=$(grep -m 1 '^FAILED' "$folder/$name.log" | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//' | cut -c1-110)
-        printf '%-34s %-10s %s\n' "$name" caught "$said"
-    fi
-    refresh
+rm -rf "$folder/taken" "$folder/results" "$folder"/worker-*
+mkdir "$folder/taken"
+report mutant result "what the simulator said"
+for worker in $(seq "$workers"); do
+    cp -a "$unchanged" "$folder/worker-$worker"
+    work "$folder/worker-$worker" "$@" &
 done
-echo "$((count - survivors)) of $count caught"
-[ "$survivors" -eq 0 ]
+wait
+caught=$(awk '$2 == "caught"' "$folder/results" | wc -l)
+echo "$caught of $# caught"
+[ "$caught" -eq $# ]
