@@ -184,9 +184,9 @@ struct kv_leader {
 };
 const struct kv_leader *kv_leaders(const struct kv *kv, size_t *count);
 
-/* Adds the keys of the partition to the first batch of a new group, which serves them from the beginning. */
+/* Adds the keys with which the group of the partition began to its first batch. */
 struct partition;
-void kv_batch_add_partition(struct kv_batch *b, const struct partition *p, uint64_t map_version);
+void kv_batch_add_partition(struct kv_batch *b, const struct partition *p);
 
 /*
  * A change over several groups (change.h) may hold this group. The number of its TAKE; 0: the group is free. Meanwhile

@@ -22,6 +22,8 @@
 #define PARTITION_BOUND_MAX  1024 /* bytes of a bound; the keys themselves may be longer */
 #define PARTITION_MAP_FORMAT 1
 
+enum partition_origin { PARTITION_BEGAN_SO, PARTITION_BEGAN_EMPTY, PARTITION_BEGAN_OTHERWISE };
+
 struct partition {
     char name[PARTITION_NAME_MAX + 1]; /* letters, digits, '.', '_' and '-'; each name once in a map */
     struct bytes from;                 /* the first key; empty: from the beginning of the keys */
@@ -37,6 +39,31 @@ struct partition {
      */
     size_t founder_count;
     uint64_t founders[MEMBERS_MAX];
+    /* The keys with which the group began. A founder may start late, and must begin with the same state as the others. */
+    enum partition_origin origin;
+    struct bytes first_from, first_to; /* only with PARTITION_BEGAN_OTHERWISE */
+};
+
+/* The phases of a split or merge, in their order (transfer.h). */
+enum transfer_phase {
+    TRANSFER_NONE,
+    TRANSFER_COPYING,    /* the source serves the keys, and the target receives their history */
+    TRANSFER_SWITCHING,  /* requests for the keys wait; there is no way back */
+    TRANSFER_CLEANING,   /* the map has the new bounds, and the source removes its rows */
+    TRANSFER_CANCELLING, /* instead of switching: the target removes its rows */
+};
+
+/* The keys [from, to) go from one group to another. A map has one transfer at most. */
+struct partition_transfer {
+    enum transfer_phase phase;
+    uint64_t id; /* the version of the map with which it began */
+    uint32_t source, target;
+    struct bytes from, to;
+    uint64_t copied_rows, copied_bytes; /* for operators; some seconds old */
+    /* A group that runs although it has no keys: the target of a split before the switch, or the source of a merge after
+     * it. Its bounds mean nothing. */
+    bool has_spare;
+    struct partition spare;
 };
 
 /* Zero-initialised is a map without partitions. */
@@ -46,6 +73,7 @@ struct partition_map {
     size_t count;
     size_t capacity;
     struct partition *items; /* in the order of the keys */
+    struct partition_transfer transfer;
 };
 
 /* Appends a copy of the partition. The caller keeps the order of the keys; partition_map_check finds mistakes. */
@@ -69,6 +97,19 @@ void partition_map_span(const struct partition_map *m, struct view key, struct v
                         size_t *last);
 /* The partition that the group serves; NULL: none. */
 const struct partition *partition_map_of_group(const struct partition_map *m, uint32_t group);
+/* The groups that have to run: those of the partitions, then the spare one of a transfer. */
+size_t partition_map_group_count(const struct partition_map *m);
+const struct partition *partition_map_group_at(const struct partition_map *m, size_t at);
+/* As partition_map_of_group, but it also finds the spare group. */
+const struct partition *partition_map_running(const struct partition_map *m, uint32_t group);
+/* The group has existed, and a merge or a cancelled split has ended it. Its files are not needed any more. */
+bool partition_map_has_ended(const struct partition_map *m, uint32_t group);
+/* Frees the bounds. */
+void partition_free(struct partition *p);
+/* *to is overwritten, not freed. */
+void partition_copy(const struct partition *from, struct partition *to);
+/* Whether all keys of a range, encoded as in etcd, are in [from, to). */
+bool partition_bounds_cover(struct view from, struct view to, struct view key, struct view range_end);
 /* Whether the partition has the key. */
 bool partition_has(const struct partition *p, struct view key);
 
@@ -113,5 +154,28 @@ void partition_map_encode(const struct partition_map *m, struct buffer *out);
 /* *out is overwritten, not freed; untouched on failure. A decoded map passes partition_map_check. ERR_NEWER_FORMAT,
  * ERR_TRUNCATED, ERR_MALFORMED. */
 MUST_USE enum err partition_map_decode(struct view in, struct partition_map *out);
+
+/* ---- split and merge ----------------------------------------------------------------------------- */
+
+/*
+ * These functions turn a copy of the cluster's map into its next version. COMMAND_MAP with the old version makes that the
+ * map of the cluster, and the leader of group 0 does the rest. After ERR_INVALID the map is unchanged, and `problem`
+ * (PARTITION_PROBLEM_MAX bytes) says why.
+ */
+
+/* The first map of a cluster that began without partitions: group 0 has all keys. *m has no partitions. */
+void partition_map_begin(struct partition_map *m, const char *name);
+/* A new group gets the keys of a partition from `at` on, or with `lower` those before `at`. fresh: its voters, nodes,
+ * founders and name; an empty name becomes "p" and a number. */
+MUST_USE enum err partition_map_split(struct partition_map *m, struct view at, bool lower,
+                                      const struct partition *fresh, char *problem);
+/* The group `source` gives all its keys to its neighbour `target`, and ends. Group 0 cannot end. */
+MUST_USE enum err partition_map_merge(struct partition_map *m, uint32_t source, uint32_t target, char *problem);
+/* Gives up a transfer that is still copying. */
+MUST_USE enum err partition_map_cancel(struct partition_map *m, char *problem);
+/* The work of the transfer's phase is done, and the next one begins. */
+void partition_map_advance(struct partition_map *m);
+/* "copying", "switching", "cleaning", "cancelling"; "" without a transfer. */
+const char *transfer_phase_text(enum transfer_phase phase);
 
 #endif

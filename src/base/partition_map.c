@@ -4,7 +4,9 @@
  *
  * The encoding: format u8, version u64, next_group u32, count u16, then for each partition: name, to, group u32, voters
  * u32, nodes (u16 and names), founders (u16 and u64 each). `from` is not stored, because it is the end of the partition
- * before. So a decoded map cannot have gaps or overlaps.
+ * before. So a decoded map cannot have gaps or overlaps. Each partition ends with its origin u8 and its first bounds.
+ * The transfer follows: phase u8, and unless that is 0: id u64, source u32, target u32, from, to, rows u64, bytes u64,
+ * u8 whether there is a spare partition, and that partition.
  */
 #include "partition.h"
 #include "text.h"
@@ -13,13 +15,27 @@
 #include <stdio.h>
 #include <string.h>
 
+void partition_copy(const struct partition *from, struct partition *to)
+{
+    *to = *from;
+    to->from = bytes_copy(bytes_view(&from->from));
+    to->to = bytes_copy(bytes_view(&from->to));
+    to->first_from = bytes_copy(bytes_view(&from->first_from));
+    to->first_to = bytes_copy(bytes_view(&from->first_to));
+}
+
+void partition_free(struct partition *p)
+{
+    bytes_free(&p->from);
+    bytes_free(&p->to);
+    bytes_free(&p->first_from);
+    bytes_free(&p->first_to);
+}
+
 void partition_map_add(struct partition_map *m, const struct partition *p)
 {
     ARRAY_RESERVE(m->items, m->capacity, m->count + 1);
-    struct partition *copy = &m->items[m->count++];
-    *copy = *p;
-    copy->from = bytes_copy(bytes_view(&p->from));
-    copy->to = bytes_copy(bytes_view(&p->to));
+    partition_copy(p, &m->items[m->count++]);
 }
 
 void partition_map_copy(const struct partition_map *from, struct partition_map *to)
@@ -28,14 +44,22 @@ void partition_map_copy(const struct partition_map *from, struct partition_map *
     for (size_t i = 0; i < from->count; i++) {
         partition_map_add(to, &from->items[i]);
     }
+    if (from->transfer.phase != TRANSFER_NONE) {
+        to->transfer = from->transfer;
+        to->transfer.from = bytes_copy(bytes_view(&from->transfer.from));
+        to->transfer.to = bytes_copy(bytes_view(&from->transfer.to));
+        partition_copy(&from->transfer.spare, &to->transfer.spare);
+    }
 }
 
 void partition_map_free(struct partition_map *m)
 {
     for (size_t i = 0; i < m->count; i++) {
-        bytes_free(&m->items[i].from);
-        bytes_free(&m->items[i].to);
+        partition_free(&m->items[i]);
     }
+    bytes_free(&m->transfer.from);
+    bytes_free(&m->transfer.to);
+    partition_free(&m->transfer.spare);
     mem_free(m->items);
     *m = (struct partition_map){.count = 0};
 }
@@ -53,7 +77,8 @@ static bool partition_equal(const struct partition *a, const struct partition *b
 
 bool partition_map_equal(const struct partition_map *a, const struct partition_map *b)
 {
-    bool equal = a->version == b->version && a->next_group == b->next_group && a->count == b->count;
+    bool equal = a->version == b->version && a->next_group == b->next_group && a->count == b->count &&
+                 a->transfer.phase == b->transfer.phase && a->transfer.id == b->transfer.id;
     for (size_t i = 0; equal && i < a->count; i++) {
         equal = partition_equal(&a->items[i], &b->items[i]);
     }
@@ -98,6 +123,35 @@ const struct partition *partition_map_of_group(const struct partition_map *m, ui
         }
     }
     return NULL;
+}
+
+size_t partition_map_group_count(const struct partition_map *m)
+{
+    return m->count + (m->transfer.has_spare ? 1 : 0);
+}
+
+const struct partition *partition_map_group_at(const struct partition_map *m, size_t at)
+{
+    ASSERT(at < partition_map_group_count(m));
+    return at < m->count ? &m->items[at] : &m->transfer.spare;
+}
+
+const struct partition *partition_map_running(const struct partition_map *m, uint32_t group)
+{
+    bool spare = m->transfer.has_spare && m->transfer.spare.group == group;
+    return spare ? &m->transfer.spare : partition_map_of_group(m, group);
+}
+
+bool partition_map_has_ended(const struct partition_map *m, uint32_t group)
+{
+    return group != 0 && group < m->next_group && partition_map_running(m, group) == NULL;
+}
+
+bool partition_bounds_cover(struct view from, struct view to, struct view key, struct view range_end)
+{
+    bool to_the_end = range_end.size == 1 && range_end.data[0] == 0;
+    return view_compare(from, key) <= 0 &&
+           (to.size == 0 || (view_compare(key, to) < 0 && !to_the_end && view_compare(range_end, to) <= 0));
 }
 
 bool partition_has(const struct partition *p, struct view key)
@@ -196,6 +250,24 @@ static enum err check_border(const struct partition *before, const struct partit
                   bounded ? "to " : "on", bounded ? partition_bound_text(bytes_view(end), to) : "");
 }
 
+static enum err check_transfer(const struct partition_map *m, char *problem)
+{
+    const struct partition_transfer *t = &m->transfer;
+    if (t->phase == TRANSFER_NONE) {
+        return OK;
+    }
+    if (partition_map_running(m, t->source) == NULL || partition_map_running(m, t->target) == NULL) {
+        return refuse(problem, "keys go from group %" PRIu32 " to group %" PRIu32 "; expected both in the map",
+                      t->source, t->target);
+    }
+    for (size_t i = 0; t->has_spare && t->spare.group == t->target && i < m->count; i++) {
+        if (strcmp(m->items[i].name, t->spare.name) == 0) {
+            return refuse(problem, "partition name \"%s\" is there twice; expected each name once", t->spare.name);
+        }
+    }
+    return OK;
+}
+
 enum err partition_map_check(const struct partition_map *m, size_t *at, char *problem)
 {
     char bound[PARTITION_BOUND_TEXT_MAX];
@@ -228,10 +300,48 @@ enum err partition_map_check(const struct partition_map *m, size_t *at, char *pr
         return refuse(problem, "no partition has the keys from %s on; expected \"%s\" to end with the last key",
                       partition_bound_text(bytes_view(&last->to), bound), last->name);
     }
-    return OK;
+    return check_transfer(m, problem);
 }
 
 /* ---- encoding ----------------------------------------------------------------------------------- */
+
+static void write_partition(const struct partition *p, struct buffer *out)
+{
+    buffer_view(out, view_of_text(p->name));
+    buffer_view(out, bytes_view(&p->to));
+    buffer_u32(out, p->group);
+    buffer_u32(out, p->voters);
+    buffer_u16(out, (uint16_t)p->node_count);
+    for (size_t k = 0; k < p->node_count; k++) {
+        buffer_view(out, view_of_text(p->nodes[k]));
+    }
+    buffer_u16(out, (uint16_t)p->founder_count);
+    for (size_t k = 0; k < p->founder_count; k++) {
+        buffer_u64(out, p->founders[k]);
+    }
+    buffer_u8(out, (uint8_t)p->origin);
+    buffer_view(out, bytes_view(&p->first_from));
+    buffer_view(out, bytes_view(&p->first_to));
+}
+
+static void write_transfer(const struct partition_transfer *t, struct buffer *out)
+{
+    buffer_u8(out, (uint8_t)t->phase);
+    if (t->phase == TRANSFER_NONE) {
+        return;
+    }
+    buffer_u64(out, t->id);
+    buffer_u32(out, t->source);
+    buffer_u32(out, t->target);
+    buffer_view(out, bytes_view(&t->from));
+    buffer_view(out, bytes_view(&t->to));
+    buffer_u64(out, t->copied_rows);
+    buffer_u64(out, t->copied_bytes);
+    buffer_u8(out, t->has_spare ? 1 : 0);
+    if (t->has_spare) {
+        write_partition(&t->spare, out);
+    }
+}
 
 void partition_map_encode(const struct partition_map *m, struct buffer *out)
 {
@@ -243,20 +353,16 @@ void partition_map_encode(const struct partition_map *m, struct buffer *out)
     buffer_u32(out, m->next_group);
     buffer_u16(out, (uint16_t)m->count);
     for (size_t i = 0; i < m->count; i++) {
-        const struct partition *p = &m->items[i];
-        buffer_view(out, view_of_text(p->name));
-        buffer_view(out, bytes_view(&p->to));
-        buffer_u32(out, p->group);
-        buffer_u32(out, p->voters);
-        buffer_u16(out, (uint16_t)p->node_count);
-        for (size_t k = 0; k < p->node_count; k++) {
-            buffer_view(out, view_of_text(p->nodes[k]));
-        }
-        buffer_u16(out, (uint16_t)p->founder_count);
-        for (size_t k = 0; k < p->founder_count; k++) {
-            buffer_u64(out, p->founders[k]);
-        }
+        write_partition(&m->items[i], out);
     }
+    write_transfer(&m->transfer, out);
+}
+
+static uint8_t read_choice(struct reader *in, uint8_t last)
+{
+    uint8_t choice = reader_u8(in);
+    in->failed = in->failed || choice > last;
+    return in->failed ? 0 : choice;
 }
 
 /* out has size + 1 bytes */
@@ -286,6 +392,28 @@ static void read_partition(struct reader *in, struct partition *out)
     for (size_t k = 0; k < out->founder_count && !in->failed; k++) {
         out->founders[k] = reader_u64(in);
     }
+    out->origin = (enum partition_origin)read_choice(in, PARTITION_BEGAN_OTHERWISE);
+    out->first_from = bytes_copy(reader_view(in));
+    out->first_to = bytes_copy(reader_view(in));
+}
+
+static void read_transfer(struct reader *in, struct partition_transfer *out)
+{
+    out->phase = (enum transfer_phase)read_choice(in, TRANSFER_CANCELLING);
+    if (out->phase == TRANSFER_NONE) {
+        return;
+    }
+    out->id = reader_u64(in);
+    out->source = reader_u32(in);
+    out->target = reader_u32(in);
+    out->from = bytes_copy(reader_view(in));
+    out->to = bytes_copy(reader_view(in));
+    out->copied_rows = reader_u64(in);
+    out->copied_bytes = reader_u64(in);
+    out->has_spare = read_choice(in, 1) == 1;
+    if (out->has_spare) {
+        read_partition(in, &out->spare);
+    }
 }
 
 enum err partition_map_decode(struct view encoded, struct partition_map *out)
@@ -303,11 +431,12 @@ enum err partition_map_decode(struct view encoded, struct partition_map *out)
         struct partition p = {.group = 0};
         read_partition(&in, &p);
         if (i > 0) {
-            p.from = m.items[i - 1].to; /* borrowed; the map gets a copy */
+            p.from = bytes_copy(bytes_view(&m.items[i - 1].to));
         }
         partition_map_add(&m, &p);
-        bytes_free(&p.to);
+        partition_free(&p);
     }
+    read_transfer(&in, &m.transfer);
     char problem[PARTITION_PROBLEM_MAX];
     enum err error = in.failed ? ERR_TRUNCATED : OK;
     if (error == OK && (in.size > 0 || m.count != count || partition_map_check(&m, &at, problem) != OK)) {

@@ -135,15 +135,16 @@ void ranges_begin(struct kv *kv, const struct partition *p, uint64_t map_version
     buffer_free(&name);
 }
 
-void kv_batch_add_partition(struct kv_batch *b, const struct partition *p, uint64_t map_version)
+void kv_batch_add_partition(struct kv_batch *b, const struct partition *p)
 {
-    struct buffer text = {0};
-    system_number_text(&text, map_version);
-    kv_batch_add_system(b, view_of_text(RANGES_NAME), view_of(text.data, text.size), false);
-    text.size = 0;
-    name_range(&text, bytes_view(&p->from));
-    kv_batch_add_system(b, view_of(text.data, text.size), bytes_view(&p->to), false);
-    buffer_free(&text);
+    struct buffer name = {0};
+    bool same = p->origin == PARTITION_BEGAN_SO;
+    kv_batch_add_system(b, view_of_text(RANGES_NAME), view_of_text("1"), false);
+    if (p->origin != PARTITION_BEGAN_EMPTY) {
+        name_range(&name, bytes_view(same ? &p->from : &p->first_from));
+        kv_batch_add_system(b, view_of(name.data, name.size), bytes_view(same ? &p->to : &p->first_to), false);
+    }
+    buffer_free(&name);
 }
 
 /* ---- the whole ------------------------------------------------------------------------------------ */

@@ -176,7 +176,7 @@ static void a_new_group_serves_its_partition(void)
     first->applied_index = kv_applied_index(f.kv);
     first->applied_term = kv_applied_term(f.kv);
     first->revision = 1;
-    kv_batch_add_partition(first, &map.items[1], map.version);
+    kv_batch_add_partition(first, &map.items[1]);
     CU_ASSERT_EQUAL_FATAL(kv_writer_write(f.writer, first), OK);
     kv_batch_free(&first);
     restart(&f);
