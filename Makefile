@@ -16,12 +16,12 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Ws
 	-Wmissing-prototypes -Wredundant-decls -Wvla -Wcast-qual -Wformat=2 -Wundef -Wwrite-strings \
 	-Wimplicit-fallthrough -Werror
 
-# Builds for tests have checks that are too slow for production, and partitions (include/feature.h).
-TESTED := -DHOLDFAST_CHECK_SLOW -DHOLDFAST_PARTITIONS
+# Builds for tests have checks that are too slow for production.
+TESTED := -DHOLDFAST_CHECK_SLOW
 MODE_release := -O2 -g -fno-omit-frame-pointer -D_FORTIFY_SOURCE=2 -fstack-protector-strong
 MODE_debug   := -O1 -g $(TESTED)
 MODE_asan    := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all $(TESTED)
-MODE_fuzz    := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -DHOLDFAST_PARTITIONS
+MODE_fuzz    := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all
 MODE_tsan    := -O1 -g -fno-omit-frame-pointer -fsanitize=thread $(TESTED)
 
 CPPFLAGS_ALL := -D_GNU_SOURCE -Iinclude -Isrc -I$(OUT)/gen -DHOLDFAST_VERSION='"$(VERSION)"' $(PKG_CFLAGS) $(CPPFLAGS)

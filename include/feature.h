@@ -28,20 +28,10 @@
 enum feature_level {
     FEATURE_LEVEL_0_1 = 0,
     FEATURE_LEVEL_0_2 = 1,
-    FEATURE_LEVEL_PARTITIONS = 2, /* several partitions (partition.h), each served by a Raft group */
+    FEATURE_LEVEL_PARTITIONS = 2, /* also of 0.2: system rows, and with them partitions (partition.h) */
 };
-/* A node announces this level, unless its configuration has partitions. */
-#define FEATURE_LEVEL_NEWEST FEATURE_LEVEL_0_2
-/*
- * The newest level that a node can read. Partitions are not complete yet. So only builds with HOLDFAST_PARTITIONS read their level: those
- * of tests and of the simulator. They announce it if their configuration has partitions. Other builds refuse such a
- * configuration.
- */
-#ifdef HOLDFAST_PARTITIONS
-#define FEATURE_LEVEL_READABLE FEATURE_LEVEL_PARTITIONS
-#else
-#define FEATURE_LEVEL_READABLE FEATURE_LEVEL_NEWEST
-#endif
+/* A node announces this level. */
+#define FEATURE_LEVEL_NEWEST FEATURE_LEVEL_PARTITIONS
 
 #define RELEASE_TEXT_MAX 31 /* of a version such as "0.2.0", as a node announces it */
 

@@ -37,8 +37,8 @@
  * level. So an older version refuses them with a clear message, before it meets data that it cannot read.
  */
 #define DB_FORMAT_0_1 2
-#define LOG_DB_FORMAT (DB_FORMAT_0_1 + FEATURE_LEVEL_READABLE)
-#define KV_DB_FORMAT  (DB_FORMAT_0_1 + FEATURE_LEVEL_READABLE)
+#define LOG_DB_FORMAT (DB_FORMAT_0_1 + FEATURE_LEVEL_NEWEST)
+#define KV_DB_FORMAT  (DB_FORMAT_0_1 + FEATURE_LEVEL_NEWEST)
 
 /* What kv.db says about itself, as it is on the disk. */
 struct kv_meta {

@@ -68,7 +68,7 @@ static void apply_limits(struct config *config)
         .connection_bytes = CONNECTION_BYTES,
         .waiting_output_bytes = CONNECTIONS_WAITING_BYTES,
         .databases_descriptors = DATABASES_DESCRIPTORS + groups * GROUP_DESCRIPTORS,
-        .shared_threads = groups > 0 ? GROUP_ROLES + 2 : 0, /* and those of groups and span */
+        .shared_threads = GROUP_ROLES + 2, /* and those of groups and span */
         .watch_changes_bytes = WATCH_CHANGES_BYTES_MAX,
         .keepalive_bytes = KEEPALIVES_WAITING_MAX * KEEPALIVE_WAITING_BYTES,
     };
@@ -99,11 +99,8 @@ struct daemon {
 
 static void create_clients(struct daemon *d)
 {
-    size_t spans = d->config.partitions != NULL ? 1 : 0; /* span takes the last place */
-    d->actors.client_count = d->config.client_threads;
-    if (d->actors.client_count + spans > CLIENTS_MAX) {
-        d->actors.client_count = CLIENTS_MAX - spans;
-    }
+    /* span takes the last place */
+    d->actors.client_count = d->config.client_threads < CLIENTS_MAX ? d->config.client_threads : CLIENTS_MAX - 1;
     for (size_t i = 0; i < d->actors.client_count; i++) {
         struct client_actor_settings settings = {
             .client_index = i,
@@ -120,10 +117,9 @@ static void create_clients(struct daemon *d)
         settings.state.port = PORT_PROBES; /* until raft sends the real state */
         d->actors.clients[i] = client_actor_create(&settings);
     }
-    if (spans > 0) {
-        size_t last = d->actors.client_count++;
-        d->actors.span = d->actors.clients[last] = span_actor_create(last, &d->config, &d->actors);
-    }
+
+    size_t last = d->actors.client_count++;
+    d->actors.span = d->actors.clients[last] = span_actor_create(last, &d->config, &d->actors);
 }
 
 /* Create a peer actor for each listed member, and spare ones for nodes that join later. */
@@ -169,9 +165,7 @@ static void create_groups(struct daemon *d)
                                                    [GROUP_FLUSH] = "flush-groups",
                                                    [GROUP_SNAPSHOT] = "copy-groups"};
     group_links_init(&d->groups, &d->actors);
-    if (d->config.partitions == NULL) {
-        return;
-    }
+
     for (size_t i = 0; i < GROUP_ROLES; i++) {
         d->actors.threads[i] = actor_thread_create(names[i]);
     }
@@ -581,13 +575,6 @@ int main(int argc, char **argv)
     enum err error = config_load(config_path, &daemon.config, problem, sizeof(problem));
     if (error != OK) {
         fprintf(stderr, "holdfastd: %s\n", problem);
-        return EXIT_CODE_CONFIG;
-    }
-    if (daemon.config.partitions != NULL && FEATURE_LEVEL_READABLE < FEATURE_LEVEL_PARTITIONS) {
-        fprintf(
-            stderr,
-            "holdfastd: %s: this version cannot serve partitions yet; expected no list `partitions`, or an empty one\n",
-            config_path);
         return EXIT_CODE_CONFIG;
     }
     if (arguments.check_path != NULL) {

@@ -227,7 +227,7 @@ static void print_members(const Holdfast__V1__GetClusterResponse *c, bool json)
     listing_end(&l);
 }
 
-/* Only such a cluster has more groups than one. An older node does not know the call. */
+/* Only such a cluster can have more groups than one. An older node does not know the call. */
 static bool has_partitions(const Holdfast__V1__GetClusterResponse *c)
 {
     return c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;

@@ -139,6 +139,10 @@ enum cli_exit cli_print_groups(struct cli_session *session, bool json)
     if (code != CLI_OK) {
         return code;
     }
+    if (!json && response->n_partitions < 2) { /* the members have said it all */
+        release(response);
+        return CLI_OK;
+    }
     struct listing l;
     listing_start(&l, json);
     for (size_t i = 0; i < response->n_partitions; i++) {

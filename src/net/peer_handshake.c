@@ -119,13 +119,6 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
                       "move it away and let the node join empty",
                       other->name, other->cluster_id, own->name, own->cluster_id, own->cluster);
     }
-    if (facts->configuration->feature_level == FEATURE_LEVEL_PARTITIONS &&
-        other->feature_level == FEATURE_LEVEL_PARTITIONS - 1) {
-        return refuse(why, ERR_VERSION,
-                      "the cluster has partitions, and the configuration of node '%s' lists none; copy the list from "
-                      "the configuration of another member, and start node '%s' again",
-                      other->name, other->name);
-    }
     if (other->feature_level < facts->configuration->feature_level) {
         const char *needed = feature_level_release(facts->configuration->feature_level);
         return refuse(why, ERR_VERSION,

@@ -110,14 +110,6 @@ enum exit_code node_stores_open(const struct config *config, uint64_t seed, stru
         (void)snprintf(problem, problem_size, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
         goto fail;
     }
-    if (config->partitions == NULL && out->meta.configuration.feature_level >= FEATURE_LEVEL_PARTITIONS) {
-        (void)snprintf(problem, problem_size,
-                       "%s belongs to a cluster with partitions, but the configuration file lists none; expected the "
-                       "same list `partitions` as on the other members",
-                       config->data_dir);
-        node_stores_close(out);
-        return EXIT_CODE_CONFIG;
-    }
     log_db_identity(out->log, &out->identity);
     if (out->identity.cluster_id == 0) { /* else this node would create an empty cluster although a backup is there */
         error = restore_check_stray(config->data_dir, problem, problem_size);
@@ -176,7 +168,7 @@ void node_hello(const struct config *config, const struct node_stores *stores, u
     const struct config_member *own = &config->members[config->node_index];
     memcpy(out->peer, own->peer, sizeof(out->peer));
     memcpy(out->client, own->client, sizeof(out->client));
-    out->feature_level = config->partitions != NULL ? FEATURE_LEVEL_PARTITIONS : FEATURE_LEVEL_NEWEST;
+    out->feature_level = FEATURE_LEVEL_NEWEST;
     (void)snprintf(out->release, sizeof(out->release), "%s", HOLDFAST_VERSION);
 }
 

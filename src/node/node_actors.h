@@ -22,7 +22,7 @@ struct node_actors {
     struct actor *timer, *log;
     struct actor *groups; /* NULL: this node runs only group 0 */
     /* Serves requests that concern several groups. For the groups it is one more client, so it is
-     * also the last one in `clients`. NULL: the cluster is not partitioned. */
+     * also the last one in `clients`. It rests until the cluster has partitions. NULL in some tests. */
     struct actor *span;
     struct actor *listener;       /* NULL in the simulator */
     struct actor *supervisor;     /* NULL in the simulator */

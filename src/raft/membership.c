@@ -329,7 +329,7 @@ static enum err decode_feature_level(struct reader *in, struct configuration *c)
     if (in->failed) {
         return ERR_TRUNCATED;
     }
-    if (c->feature_level > FEATURE_LEVEL_READABLE) {
+    if (c->feature_level > FEATURE_LEVEL_NEWEST) {
         return ERR_NEWER_FORMAT;
     }
     return c->feature_level > 0 ? OK : ERR_MALFORMED;

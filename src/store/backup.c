@@ -255,7 +255,8 @@ static enum err read_facts(struct backup *b)
             number_of(b, "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'system'", &has_system);
     }
     if (error == OK && has_system != 0) {
-        error = number_of(b, "SELECT count(*) FROM system", &has_system);
+        error =
+            number_of(b, "SELECT count(*) FROM system WHERE CAST(name AS TEXT) IN ('ranges', 'bound')", &has_system);
     }
     f->partial = has_system != 0;
     f->revision = (int64_t)revision;

@@ -14,7 +14,6 @@ import ctl
 
 TWO = 'partitions = ( { name = "users"; to = "m/"; }, { name = "rest"; from = "m/"; } );\n'
 OTHER = 'partitions = ( { name = "users"; to = "p/"; }, { name = "rest"; from = "p/"; } );\n'
-EXIT_CONFIG = 78
 
 
 class Partitions(unittest.TestCase):
@@ -90,19 +89,16 @@ class Partitions(unittest.TestCase):
         self.assertEqual([p["to"] for p in self.wait_leaders(one)["partitions"]], [p["to"] for p in before])
         cluster.stop()
 
-    def test_a_file_without_partitions_is_refused(self):
-        """Such a node cannot serve the groups, whether it is a member or wants to become one."""
+    def test_a_node_needs_no_list_once_the_cluster_exists(self):
         cluster = self.start(2)
         one, two = cluster
         self.wait_leaders(one)
+        one.client.put("z", "1")
         self.assertEqual(two.terminate(), 0)
         two.write_config()
         two.start()
-        self.assertEqual(two.wait(), EXIT_CONFIG)
-        self.assertIn("belongs to a cluster with partitions, but the configuration file lists none", two.log_text())
-        two.wipe()
-        two.start()
-        two.wait_log("the cluster has partitions, and the configuration of node 'n2' lists none")
+        self.assertEqual(len(self.wait_leaders(two)["partitions"]), 2)
+        e2e.wait_until(lambda: ctl.ctl(two.client_address, "get", "z")[1].split()[-1:] == ["1"], "n2 reads group 1")
         cluster.stop()
 
     def test_keys_that_exist_stay_where_they_are(self):

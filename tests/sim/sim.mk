@@ -34,7 +34,7 @@ SIM_COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff
 
 $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 	@mkdir -p $(@D)
-	$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS -DHOLDFAST_PARTITIONS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
+	$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
 
 $(SIM): $(SIM_O) $(SIM_CORE_O)
 	$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS)

@@ -21,7 +21,7 @@ static void tell_map(struct map_report *m, const struct kv *kv, struct actor *gr
     struct groups_map *told = MSG_NEW(struct groups_map, GROUPS_MAP, release_groups_map);
     enum err error = partition_map_decode(kv_map(kv), &told->map);
     ASSERT(error == OK); /* the state machine has decoded it before */
-    if (m->version == 0) {
+    if (m->version == 0 && m->listed != NULL) {
         compare(m->listed, &told->map);
     }
     m->version = told->map.version;
@@ -33,13 +33,13 @@ static void tell_map(struct map_report *m, const struct kv *kv, struct actor *gr
 
 void map_report_look(struct map_report *m, const struct kv *kv, const struct node_actors *links)
 {
-    if (m->listed == NULL) {
+    if (m->listed == NULL && links->groups == NULL) {
         return;
     }
     uint64_t version = kv_map_version(kv);
     if (version > m->version) {
         tell_map(m, kv, links->groups);
-    } else if (version == 0 && !m->told_keys && kv_revision(kv) > EMPTY_REVISION) {
+    } else if (version == 0 && m->listed != NULL && !m->told_keys && kv_revision(kv) > EMPTY_REVISION) {
         m->told_keys = true;
     } else {
         return;

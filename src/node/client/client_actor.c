@@ -35,7 +35,8 @@ static void started(void *self, uint64_t now_us)
     a->actor = actor_self();
     a->raft = a->links->raft;
     a->apply = a->links->apply;
-    a->span = a->links->span;
+    /* Without a list of partitions, calls go to group 0 until a map comes. Its watch actor then passes watches on. */
+    a->span = a->config.partitions != NULL ? a->links->span : NULL;
     a->watch = a->span != NULL ? a->span : a->links->watch;
     a->shared.actor = a->actor;
 }

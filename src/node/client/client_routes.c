@@ -79,6 +79,7 @@ void calls_take_groups(struct client_actor *a, struct client_groups *groups)
     }
     MSG_FREE(a->groups);
     a->groups = groups;
+    a->span = groups->map.count > 0 ? a->links->span : a->span;
     struct waiting waiting = {0};
     for (size_t i = 0; i < a->pending.capacity; i++) {
         const struct pending_slot *slot = &a->pending.slots[i];

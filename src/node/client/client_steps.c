@@ -10,7 +10,7 @@
  *  1. call->request_id != 0 exactly while the call is in a->pending.
  *  2. Request numbers grow in the order in which proposals are sent to raft (request_outcome.h needs that).
  *  3. call->command has bytes exactly while step_is_write, and then request_id != 0.
- *  4. call->kept exists only in a partitioned cluster, while the step is a read of keys.
+ *  4. call->kept exists only while the step is a read of keys.
  */
 #include "client_actor.h"
 
@@ -148,12 +148,12 @@ static void send_read(struct client_actor *a, struct client_call *call, const st
     ACTOR_SEND(serializable ? to.apply : to.raft, m);
 }
 
-/* In a partitioned cluster, keep what the call asks for until it has an answer. */
+/* Keep what the call asks for until it has an answer, because the keys may go to another group. */
 static void begin_read(struct client_actor *a, struct client_call *call, const struct query *query,
                        const struct kv_parts *parts)
 {
     ASSERT(call->kept == NULL);
-    if (a->span != NULL && query != NULL) {
+    if (a->links->span != NULL && query != NULL) {
         call->kept = mem_zalloc(sizeof(*call->kept));
         call->kept->query = query_create(query);
         if (parts != NULL) {
@@ -401,7 +401,7 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
         propose_again(a, call);
         return;
     }
-    if (error == ERR_MOVED && (call->step_is_write || call->kept != NULL) && a->span != NULL) {
+    if (error == ERR_MOVED && (call->step_is_write || call->kept != NULL) && a->links->span != NULL) {
         keys_moved(a, call);
         return;
     }

@@ -101,16 +101,9 @@ static void say_wait(const struct raft_actor *a, const struct feature_decision *
     switch (decision->wait) {
     case FEATURE_WAITS_FOR_NOTHING:
         break;
-    case FEATURE_WAITS_FOR_UPGRADE: {
-        const struct peer_hello *hello = hello_of(a, decision->member);
-        if (hello != NULL && hello->feature_level == FEATURE_LEVEL_PARTITIONS - 1) {
-            (void)snprintf(out, size, "the configuration of %s lists no partitions: copy them from another member",
-                           name);
-            break;
-        }
+    case FEATURE_WAITS_FOR_UPGRADE:
         (void)snprintf(out, size, "%s runs an older version: upgrade it", name);
         break;
-    }
     case FEATURE_WAITS_FOR_SILENT:
         (void)snprintf(out, size, "%s is not connected: start it with the new version, or remove it", name);
         break;

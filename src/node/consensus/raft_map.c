@@ -59,7 +59,7 @@ static void propose(struct raft_actor *a)
     partition_map_free(&map);
 }
 
-/* A member without partitions in its configuration cannot read the map (feature.h). */
+/* A member of an older version cannot read the map (feature.h). */
 static void log_delay(struct raft_actor *a)
 {
     struct upgrade_report report;
@@ -92,6 +92,7 @@ void raft_map_take(struct raft_actor *a, const struct raft_map *m)
 {
     if (m->version > 0) {
         a->map_waits = false;
+        a->revisions.wanted = true;
     } else if (!a->map_keeps_keys) {
         a->map_keeps_keys = true;
         a->map_proposed_us = 0;

@@ -81,7 +81,7 @@ enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint
  * *block is NULL. from: the member that forwarded it; 0: this node. */
 static enum err append(struct raft_actor *a, struct entries **block, uint64_t from, uint64_t now_us)
 {
-    if (raft_revisions_wanted(a, *block)) {
+    if (raft_revisions_wanted(*block)) {
         return raft_revisions_hold(a, block, from);
     }
     return raft_proposals_append(a, *block, now_us);

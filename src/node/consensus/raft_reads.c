@@ -165,6 +165,23 @@ void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answ
     }
 }
 
+void raft_reads_begin_again(struct raft_actor *a, uint64_t now_us)
+{
+    struct read_batch *old = a->batches;
+    size_t count = a->batch_count;
+    a->batches = NULL;
+    a->batch_count = a->batch_capacity = 0;
+    a->read_bytes = 0;
+    a->known_as_of_us = 0;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < old[i].count; k++) {
+            join(a, old[i].requests[k], now_us);
+        }
+        mem_free(old[i].requests);
+    }
+    mem_free(old);
+}
+
 void raft_reads_expire(struct raft_actor *a, uint64_t now_us)
 {
     for (size_t i = 0; i < a->batch_count; i++) {

@@ -24,7 +24,7 @@
 void raft_revisions_init(struct raft_actor *a)
 {
     struct raft_revisions *r = &a->revisions;
-    r->on = a->to.group != GROUP_DEFAULT || a->to.groups != NULL;
+    r->on = r->on || a->to.group != GROUP_DEFAULT || a->config.partitions != NULL;
     read_points_init(&r->points, random_next(&a->random_state));
 }
 
@@ -119,9 +119,9 @@ static void follow(struct raft_actor *a, const struct raft_status *status)
     read_points_leader(&a->revisions.points, status->current_term);
 }
 
-bool raft_revisions_wanted(const struct raft_actor *a, const struct entries *block)
+bool raft_revisions_wanted(const struct entries *block)
 {
-    return a->revisions.on && revisions_of(block) > 0;
+    return revisions_of(block) > 0;
 }
 
 enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint64_t from)
@@ -129,6 +129,7 @@ enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint6
     struct raft_revisions *r = &a->revisions;
     struct raft_status status;
     raft_status(a->core, &status);
+    r->wanted = true; /* the proposer has applied the first map, perhaps before this node */
     follow(a, &status);
     if (r->asker.term == 0) {
         return ERR_NOT_LEADER;
@@ -323,6 +324,10 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
 void raft_revisions_flush(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_status status;
+    if (a->revisions.wanted && !a->revisions.on) {
+        a->revisions.on = true;
+        raft_reads_begin_again(a, now_us);
+    }
     if (!a->revisions.on) {
         return;
     }

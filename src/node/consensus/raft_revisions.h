@@ -33,7 +33,8 @@ struct held_read {
 };
 
 struct raft_revisions {
-    bool on; /* the cluster is partitioned */
+    bool wanted; /* the cluster has got its first map: `on` follows at the next flush */
+    bool on;     /* the cluster is partitioned */
     struct asker asker;
     uint64_t asked_us;         /* when the question under way was last sent */
     struct held_write *writes; /* in the order of their tickets */

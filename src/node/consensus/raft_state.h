@@ -288,6 +288,8 @@ void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answ
  * answers. */
 void raft_reads_expire(struct raft_actor *a, uint64_t now_us);
 void raft_reads_free(struct raft_actor *a);
+/* The cluster has got partitions: the reads that wait need a revision from the sequencer. */
+void raft_reads_begin_again(struct raft_actor *a, uint64_t now_us);
 
 /* ---- raft_revisions.c ---------------------------------------------------------------------------------- */
 
@@ -297,7 +299,7 @@ void raft_revisions_free(struct raft_actor *a);
  * not, for example when a lease ends. Wrap such a command if the cluster is partitioned. */
 void raft_revisions_wrap(const struct raft_actor *a, struct bytes *command);
 /* Whether the block has commands that need revisions. */
-bool raft_revisions_wanted(const struct raft_actor *a, const struct entries *block);
+bool raft_revisions_wanted(const struct entries *block);
 /* Hold a block until it has revisions. from: the member that forwarded it, 0: this node. Takes the block, and gives it
  * back if it must be refused later. After an error, ERR_NOT_LEADER or ERR_OVERLOAD, it is still the caller's. */
 MUST_USE enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint64_t from);

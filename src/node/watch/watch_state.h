@@ -155,6 +155,7 @@ struct watch_actor {
     struct actor *apply;
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
+    bool spanned; /* the cluster has partitions: the span actor has the streams of clients */
 
     uint32_t watchers_max;
     uint64_t progress_interval_us;

@@ -227,15 +227,6 @@ static void a_version_that_is_too_old_stays_out(void)
     CU_ASSERT_EQUAL(check(NULL), OK);
 }
 
-/* It has the right version, so a sentence about versions would mislead the operator. */
-static void a_node_without_partitions_stays_out(void)
-{
-    set_up();
-    configuration.feature_level = FEATURE_LEVEL_PARTITIONS;
-    greeting.hello.feature_level = FEATURE_LEVEL_PARTITIONS - 1;
-    assert_refused(ERR_VERSION, "the cluster has partitions, and the configuration of node 'n2' lists none");
-}
-
 static void strangers_join(void)
 {
     const struct {
@@ -362,10 +353,10 @@ static void knowledge_only_grows(void)
     CU_ASSERT_TRUE(known.empty);
 }
 
-SUITE("peer handshake", TEST(welcome), TEST(a_version_that_is_too_old_stays_out),
-      TEST(a_node_without_partitions_stays_out), TEST(highest_common_version), TEST(no_common_version),
-      TEST(other_cluster_name), TEST(other_cluster_id), TEST(wrong_target), TEST(wrong_answerer), TEST(unknown_name),
-      TEST(joins_before_the_founding), TEST(own_name_twice), TEST(other_incarnation),
-      TEST(who_took_a_place_meanwhile_may_come), TEST(sentence_is_bounded), TEST(a_wiped_member_may_come),
-      TEST(removed_members_stay_out), TEST(strangers_join), TEST(newer_boot_is_news), TEST(older_boot_is_refused),
-      TEST(remembered_starts_count), TEST(copied_data_directory_is_refused), TEST(knowledge_only_grows))
+SUITE("peer handshake", TEST(welcome), TEST(a_version_that_is_too_old_stays_out), TEST(highest_common_version),
+      TEST(no_common_version), TEST(other_cluster_name), TEST(other_cluster_id), TEST(wrong_target),
+      TEST(wrong_answerer), TEST(unknown_name), TEST(joins_before_the_founding), TEST(own_name_twice),
+      TEST(other_incarnation), TEST(who_took_a_place_meanwhile_may_come), TEST(sentence_is_bounded),
+      TEST(a_wiped_member_may_come), TEST(removed_members_stay_out), TEST(strangers_join), TEST(newer_boot_is_news),
+      TEST(older_boot_is_refused), TEST(remembered_starts_count), TEST(copied_data_directory_is_refused),
+      TEST(knowledge_only_grows))

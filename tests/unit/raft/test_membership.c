@@ -166,12 +166,12 @@ static void a_level_is_written_only_when_there_is_one(void)
     configuration_encode(&c, &wire);
     CU_ASSERT_EQUAL(wire.data[0], 2);
     buffer_free(&wire);
-    c.feature_level = FEATURE_LEVEL_READABLE;
+    c.feature_level = FEATURE_LEVEL_NEWEST;
     c.members[1].draining = true;
     configuration_encode(&c, &wire);
     CU_ASSERT_EQUAL(wire.data[0], 3);
     CU_ASSERT_EQUAL_FATAL(configuration_decode(view_of(wire.data, wire.size), &got), OK);
-    CU_ASSERT_EQUAL(got.feature_level, FEATURE_LEVEL_READABLE);
+    CU_ASSERT_EQUAL(got.feature_level, FEATURE_LEVEL_NEWEST);
     CU_ASSERT_FALSE(got.members[0].draining);
     CU_ASSERT_TRUE(got.members[1].draining);
     wire.data[wire.size - 2]++; /* a level of a later version */

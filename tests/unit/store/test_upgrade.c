@@ -258,7 +258,7 @@ static void kv_follows_level(unsigned level)
 
 static void kv_follows_the_agreed_level(void)
 {
-    for (unsigned level = 1; level <= FEATURE_LEVEL_READABLE; level++) {
+    for (unsigned level = 1; level <= FEATURE_LEVEL_NEWEST; level++) {
         kv_follows_level(level);
     }
 }
@@ -294,7 +294,7 @@ static void log_follows_level(unsigned level)
 
 static void log_follows_the_level_of_its_entries(void)
 {
-    for (unsigned level = 1; level <= FEATURE_LEVEL_READABLE; level++) {
+    for (unsigned level = 1; level <= FEATURE_LEVEL_NEWEST; level++) {
         log_follows_level(level);
     }
 }

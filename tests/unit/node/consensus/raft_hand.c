@@ -484,6 +484,7 @@ void raft_hand_start_group(struct raft_hand *h, uint32_t group, size_t members, 
 {
     raft_hand_create(h, members, voters);
     h->actors.group = group;
+    h->raft->revisions.on = true;
     h->actors.groups = h->actors.first_raft; /* gets nothing from the raft actor */
     h->raft->boot_configuration.feature_level = FEATURE_LEVEL_PARTITIONS;
     hand_start(h, members);

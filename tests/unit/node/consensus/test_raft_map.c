@@ -132,13 +132,13 @@ static void keys_stay_in_group_0(void)
     finish(&h);
 }
 
-/* n3 has no partitions in its file, so it could not read the map. It gets the list, and starts again. */
+/* n3 runs an older version, which could not read the map. It is upgraded. */
 static void all_members_must_know_partitions(void)
 {
     struct raft_hand h;
-    start_at(&h, 3, 3, FEATURE_LEVEL_NEWEST);
+    start_at(&h, 3, 3, FEATURE_LEVEL_0_1);
     struct peer_hello hello = raft_hand_hello(3);
-    hello.feature_level = FEATURE_LEVEL_NEWEST;
+    hello.feature_level = FEATURE_LEVEL_0_1;
     raft_hand_up_as(&h, 3, &hello);
     lead(&h);
     raft_hand_run(&h, 3 * HAND_SECOND);
