@@ -92,7 +92,7 @@ void raft_map_take(struct raft_actor *a, const struct raft_map *m)
 {
     if (m->version > 0) {
         a->map_waits = false;
-        a->revisions.wanted = true;
+        a->revisions.wanted = a->to.groups != NULL;
     } else if (!a->map_keeps_keys) {
         a->map_keeps_keys = true;
         a->map_proposed_us = 0;

@@ -104,7 +104,7 @@ static void set_up(struct groups *g)
     port_prepare(&g->port);
     g->port.actors.span = hand_receiver();
     static const struct partition_map listed;
-    g->port.settings.config.partitions = &listed;
+    g->port.settings->config.partitions = &listed;
     g->raft[0] = g->port.actors.raft;
     g->apply[0] = g->port.actors.apply;
     for (size_t i = 1; i < GROUPS; i++) {
