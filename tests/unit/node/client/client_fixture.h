@@ -36,6 +36,7 @@ struct fixture_options {
     uint64_t streams;            /* 0: more than enough */
     uint32_t request_timeout_ms; /* 0: ten minutes */
     uint32_t idle_timeout_s;     /* 0: never */
+    struct actor *watch;         /* NULL: the test creates no watcher */
     bool no_leader;
 };
 
@@ -46,6 +47,7 @@ static inline void fixture_start(struct fixture *f, struct fixture_options optio
     witness_start(&f->apply, "apply");
     f->actors.raft = f->raft.actor;
     f->actors.apply = f->apply.actor;
+    f->actors.watch = options.watch;
     f->connections = credits_create(CONNECTIONS_TOTAL);
     f->requests = credits_create(options.requests != 0 ? options.requests : REQUESTS_TOTAL);
     f->streams = credits_create(options.streams != 0 ? options.streams : STREAMS_TOTAL);

@@ -15,9 +15,8 @@ struct door {
 /* Send the request, and take the message that creates the watch, which must start at this revision. */
 static void door_open(struct door *d, const char *request, int64_t start_revision)
 {
-    fixture_start(&d->f, (struct fixture_options){0});
     witness_start(&d->watch, "watch");
-    d->f.actors.watch = d->watch.actor;
+    fixture_start(&d->f, (struct fixture_options){.watch = d->watch.actor});
     d->fd = fixture_connect(&d->f);
     say(d->fd, request);
     struct watch_create *create = (struct watch_create *)witness_take(&d->watch);

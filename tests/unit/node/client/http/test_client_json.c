@@ -135,9 +135,8 @@ static void a_stream_ends_with_its_client(void)
 {
     struct fixture f;
     struct witness watch;
-    fixture_start(&f, (struct fixture_options){0});
     witness_start(&watch, "watch");
-    f.actors.watch = watch.actor;
+    fixture_start(&f, (struct fixture_options){.watch = watch.actor});
     int fd = fixture_connect(&f);
     post(fd, "/v3/watch", "{\"create_request\":{\"key\":\"aw==\",\"startRevision\":\"5\"}}");
     struct watch_create *create = (struct watch_create *)witness_take(&watch);
@@ -172,9 +171,8 @@ static void a_node_that_stops_says_so(void)
 {
     struct fixture f;
     struct witness watch;
-    fixture_start(&f, (struct fixture_options){0});
     witness_start(&watch, "watch");
-    f.actors.watch = watch.actor;
+    fixture_start(&f, (struct fixture_options){.watch = watch.actor});
     int fd = fixture_connect(&f);
     say(fd, "POST /v3/watch HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
             "32\r\n{\"create_request\":{\"key\":\"aw==\"}}{\"create_request\"\r\n"

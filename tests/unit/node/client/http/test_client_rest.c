@@ -116,9 +116,8 @@ static void wait_is_a_watch(void)
     struct fixture f;
     struct witness watch;
     char got[1000];
-    fixture_start(&f, (struct fixture_options){0});
     witness_start(&watch, "watch");
-    f.actors.watch = watch.actor;
+    fixture_start(&f, (struct fixture_options){.watch = watch.actor});
     int fd = fixture_connect(&f);
     say(fd, "GET /kv/k?wait=4 HTTP/1.1\r\n\r\nGET /version HTTP/1.1\r\n\r\n"); /* another request follows */
     struct watch_create *create = (struct watch_create *)witness_take(&watch);
