@@ -162,7 +162,7 @@ TSAN_ITEMS    = $(call test_items,tsan,$(TSAN_FOLDERS),$(TSAN_SINGLE))
 # The longest scripts first, so that none of them runs alone at the end.
 E2E_LONGEST  := $(patsubst %,tests/e2e/test_%.py,lost_files members first_start lease restore names disk)
 E2E_SCRIPTS  := $(E2E_LONGEST) $(filter-out $(E2E_LONGEST),\
-    $(wildcard tests/web/test_*.py tests/e2e/test_*.py tests/diff/test_*.py tests/upgrade/test_*.py))
+    $(wildcard tests/web/test_*.py tests/e2e/test_*.py tests/diff/test_*.py tests/examples/test_*.py tests/upgrade/test_*.py))
 
 .PHONY: unit-programs stress-programs both-programs fuzz-programs deps demo test check asan tsan e2e fuzz lint format bench \
 	install uninstall
@@ -178,6 +178,13 @@ demo:
 	@.ci/deps demo
 	@$(MAKE) --no-print-directory -j$(CORES) all
 	@tests/e2e/demo
+
+# examples/golinks on five nodes, until Ctrl-C.
+.PHONY: demo-web
+demo-web:
+	@.ci/deps golinks
+	@$(MAKE) --no-print-directory -j$(CORES) all
+	@tests/examples/demo_web.py
 
 test:
 	@.ci/deps build test

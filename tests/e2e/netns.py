@@ -116,7 +116,7 @@ class Network:
         path = os.path.join(self.files, "hosts")
         with open(path + ".new", "w", encoding="ascii") as file:
             for host, address in self.hosts.items():
-                file.write(f"{address} {host}.{DOMAIN}\n")
+                file.write(f"{address} {host}.{DOMAIN} {host}\n")
         os.replace(path + ".new", path)
         return path
 
@@ -129,7 +129,7 @@ class Network:
     def names_start(self) -> Network:
         words = ["dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
                  f"--addn-hosts={self._write_names()}", "--bind-interfaces", f"--listen-address={SERVER}",
-                 "--pid-file=", "--cache-size=0", f"--local=/{DOMAIN}/", "--user=root", "--log-facility=-"]
+                 "--pid-file=", "--cache-size=0", f"--local=/{DOMAIN}/", "--domain-needed", "--user=root", "--log-facility=-"]
         words += [f"--srv-host=_holdfast._tcp.{DOMAIN},{h}.{DOMAIN},{PEER_PORT},{i}"
                   for i, h in enumerate(self.services)]
         self.server = e2e.start_process(words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
