@@ -166,10 +166,6 @@ class Lease(e2e.ClusterTest):
                 events.extend(answer.events)
                 if len(events) >= 4:
                     break
-        except grpc.RpcError as error:
-            if error.code() == grpc.StatusCode.UNIMPLEMENTED:
-                self.skipTest("no watches yet")
-            raise
         finally:
             asked.put(None)
             stream.cancel()

@@ -235,12 +235,7 @@ class Watch(e2e.ClusterTest):
         last = self.put("b", "3")
         lagging = self.stream()  # at the compacted revision itself: what survived there is told
         request = self.client.rpc.CompactionRequest(revision=gone, physical=True)
-        try:
-            self.client.call("/etcdserverpb.KV/Compact", request, self.client.rpc.CompactionResponse)
-        except grpc.RpcError as error:
-            if error.code() == grpc.StatusCode.UNIMPLEMENTED:
-                self.skipTest("no compaction yet")
-            raise
+        self.client.call("/etcdserverpb.KV/Compact", request, self.client.rpc.CompactionResponse)
         stream = self.stream()
         created = stream.prefix(self.prefix, start_revision=first)
         self.assertEqual((created.created, created.canceled), (True, False))
