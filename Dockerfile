@@ -21,8 +21,8 @@ COPY etc/holdfast.conf /usr/share/doc/holdfast/holdfast.conf
 USER holdfast
 VOLUME /var/lib/holdfast
 EXPOSE 2379 2380
-# Healthy is a node that answers, not one that has a leader or whose peers answer: whoever restarts the
-# unhealthy would otherwise restart the nodes that are left, and nodes that wait for the first start.
+# A node is healthy if it answers, also without a leader. Otherwise a supervisor would restart the surviving nodes, and
+# nodes that wait for the first start.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=10s \
     CMD ["/bin/bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/2379 && printf 'GET /livez HTTP/1.0\\r\\n\\r\\n' >&3 && head -n 1 <&3 | grep -q ' 200 '"]
 ENTRYPOINT ["/usr/bin/holdfastd"]
