@@ -6,19 +6,19 @@ SIM_O := $(patsubst tests/%.c,$(OUT)/tests/%.o,$(wildcard tests/sim/*.c))
 # Tests of the simulator's own parts.
 $(OUT)/tests/unit/sim/test_disk: $(OUT)/tests/unit/sim/test_disk.o $(OUT)/tests/lib/suite.o $(OUT)/tests/sim/disk.o \
 		$(OUT)/tests/sim/disk_vfs.o $(OUT)/libbase.a
-	$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/sim/test_linearizable: $(OUT)/tests/unit/sim/test_linearizable.o $(OUT)/tests/lib/suite.o \
 		$(OUT)/tests/sim/linearizable.o $(OUT)/libbase.a
-	$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/sim/test_model: $(OUT)/tests/unit/sim/test_model.o $(OUT)/tests/lib/suite.o $(patsubst %,$(OUT)/tests/sim/%.o, \
 		model model_change model_store model_txn answer_text map) $(OUT)/libpartition.a $(OUT)/libbase.a
-	$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/sim/test_runner: $(OUT)/tests/unit/sim/test_runner.o $(OUT)/tests/lib/suite.o $(OUT)/tests/sim/runner.o \
 		$(OUT)/libbase.a
-	$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 # ---- the simulator ---------------------------------------------------------------------------------
 # The sources are compiled again for it: with checks that are too slow for production, and with low limits, so that a
@@ -34,10 +34,11 @@ SIM_COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff
 
 $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 	@mkdir -p $(@D)
-	$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
+	$(call say,CC,$<)
+	$(Q)$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
 
 $(SIM): $(SIM_O) $(SIM_CORE_O)
-	$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS)
 
 $(OUT)/tests/sim/sim.o: CPPFLAGS_ALL += -DSIM_COMMIT='"$(SIM_COMMIT)"'
 
@@ -70,7 +71,7 @@ else
 endif
 
 # Removes each guard in turn and expects a failure; see mutants.sh. `make sim-mutants MUTANTS="vote_before_disk ..."` for some.
-MUTANT_SEEDS ?= 150
+MUTANT_SEEDS ?= 1000
 .PHONY: sim-mutants
 sim-mutants:
 	tests/sim/mutants.sh $(BUILD)/mutants $(MUTANT_SEEDS) $(MUTANTS)
