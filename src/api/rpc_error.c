@@ -9,13 +9,15 @@ enum {
     CODE_INVALID = 3,
     CODE_DEADLINE = 4,
     CODE_NOT_FOUND = 5,
+    CODE_PERMISSION_DENIED = 7,
     CODE_EXHAUSTED = 8,
     CODE_FAILED_PRECONDITION = 9,
     CODE_RANGE = 11,
     CODE_UNIMPLEMENTED = 12,
     CODE_INTERNAL = 13,
     CODE_UNAVAILABLE = 14,
-    CODE_DATA_LOSS = 15
+    CODE_DATA_LOSS = 15,
+    CODE_UNAUTHENTICATED = 16
 };
 
 const struct rpc_error rpc_error_deadline = {CODE_DEADLINE, "context deadline exceeded"};
@@ -140,6 +142,50 @@ struct rpc_error rpc_error_of(enum err error)
         return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: this node was removed from the cluster"};
     case ERR_BAD_TRANSFEREE:
         return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: bad leader transferee"};
+    case ERR_USER_EMPTY:
+        return (struct rpc_error){CODE_INVALID, "etcdserver: user name is empty"};
+    case ERR_USER_EXISTS:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: user name already exists"};
+    case ERR_USER_NOT_FOUND:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: user name not found"};
+    case ERR_ROLE_EMPTY:
+        return (struct rpc_error){CODE_INVALID, "etcdserver: role name is empty"};
+    case ERR_ROLE_EXISTS:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: role name already exists"};
+    case ERR_ROLE_NOT_FOUND:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: role name not found"};
+    case ERR_ROLE_NOT_GRANTED:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: role is not granted to the user"};
+    case ERR_PERMISSION_MISSING:
+        return (struct rpc_error){CODE_INVALID, "etcdserver: permission not given"};
+    case ERR_PERMISSION_NOT_GRANTED:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: permission is not granted to the role"};
+    case ERR_PERMISSION_DENIED:
+        return (struct rpc_error){CODE_PERMISSION_DENIED, "etcdserver: permission denied"};
+    case ERR_NO_ROOT_USER:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: root user does not exist"};
+    case ERR_NO_ROOT_ROLE:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: root user does not have root role"};
+    case ERR_AUTH_OFF:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: authentication is not enabled"};
+    case ERR_AUTH_MANAGEMENT:
+        return (struct rpc_error){CODE_INVALID, "etcdserver: invalid auth management"};
+    case ERR_LOGIN_FAILED:
+        return (struct rpc_error){CODE_INVALID, "etcdserver: authentication failed, invalid user ID or password"};
+    case ERR_TOKEN_INVALID:
+        return (struct rpc_error){CODE_UNAUTHENTICATED, "etcdserver: invalid auth token"};
+    case ERR_TOKEN_OLD:
+        return (struct rpc_error){CODE_INVALID, "etcdserver: revision of auth store is old"};
+    case ERR_NO_PASSWORD:
+        return (struct rpc_error){CODE_UNKNOWN, "auth: authentication failed, password was given for no password user"};
+    case ERR_AUTH_NAME:
+        return (struct rpc_error){CODE_INVALID, "holdfast: a name of a user or role is UTF-8 text of at most 255 bytes"};
+    case ERR_PASSWORD_FORM:
+        return (struct rpc_error){CODE_INVALID, "holdfast: a password has at most 72 bytes, and no zero byte"};
+    case ERR_HASH_FORM:
+        return (struct rpc_error){CODE_INVALID, "holdfast: hashedPassword is no bcrypt hash in base64, with a cost from 4 to 15"};
+    case ERR_RIGHTS_CHANGED:
+        return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: users or roles have changed: try again"};
     case ERR_CORRUPT:
         return (struct rpc_error){CODE_DATA_LOSS, "etcdserver: corrupt cluster"};
     case ERR_INVALID:

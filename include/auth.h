@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * auth.h: users, roles and their permissions, as in etcd. They are part of the replicated state of group 0. The state
+ * machine has them, and each client actor has a copy, by which it checks its calls (docs/decisions/0110-rights.md).
+ *
+ * All functions are pure: the same changes in the same order give the same state on every node.
+ */
+#ifndef HOLDFAST_AUTH_H
+#define HOLDFAST_AUTH_H
+
+#include "command.h"
+
+#define AUTH_NAME_MAX 255 /* bytes in the name of a user or role */
+#define AUTH_HASH_SIZE 60 /* characters of a bcrypt hash */
+#define AUTH_ROOT "root" /* a user, and the role that may do everything */
+#define AUTH_FIRST_REVISION 1
+
+enum auth_access { AUTH_READ = 1, AUTH_WRITE = 2, AUTH_READ_WRITE = 3 };
+
+struct auth_permission {
+    enum auth_access access;
+    struct bytes key, range_end; /* as in etcd's requests */
+};
+
+/* Owned pointers, ordered by name. Each points to a name, or to a struct that begins with one. */
+struct auth_list {
+    void **items;
+    size_t count, capacity;
+};
+
+struct auth_role {
+    char name[AUTH_NAME_MAX + 1];
+    struct auth_permission *permissions; /* ordered by key, then by range_end */
+    size_t count, capacity;
+};
+
+struct auth_user {
+    char name[AUTH_NAME_MAX + 1];
+    char hash[AUTH_HASH_SIZE + 1]; /* of the password; "": the user logs in with a certificate only */
+    uint64_t password_revision; /* a log-in before this revision no longer counts */
+    struct auth_list roles; /* names */
+};
+
+/*
+ * Invariants
+ *  1. While `enabled`, the user root exists and has the role root.
+ *  2. Every role of a user exists, except the role root, which needs no permissions.
+ */
+struct auth {
+    bool enabled;
+    uint64_t revision; /* grows by 1 with each change */
+    uint64_t enabled_revision; /* a log-in before this revision no longer counts */
+    struct auth_list users, roles;
+};
+
+/* ---- the state (auth_state.c) ---------------------------------------------------------------------- */
+
+/* No users and no roles; authentication is off. */
+struct auth *auth_create(void);
+struct auth *auth_copy(const struct auth *auth);
+void auth_free(struct auth **auth);
+/* Borrowed until the next change. NULL: there is none. */
+struct auth_user *auth_user(const struct auth *auth, const char *name);
+struct auth_role *auth_role(const struct auth *auth, const char *name);
+bool auth_has_role(const struct auth_user *user, const char *role);
+/* Copies a name, which may be empty. False: it is too long, no UTF-8, or has a zero byte. */
+MUST_USE bool auth_name_copy(struct view name, char out[AUTH_NAME_MAX + 1]);
+
+/* ---- changes (auth_change.c) ----------------------------------------------------------------------- */
+
+/* The numbers are in the log. */
+enum auth_change_kind {
+    AUTH_ENABLE = 1,
+    AUTH_DISABLE = 2,
+    AUTH_USER_ADD = 3,
+    AUTH_USER_DELETE = 4,
+    AUTH_USER_PASSWORD = 5,
+    AUTH_USER_GRANT = 6,
+    AUTH_USER_REVOKE = 7,
+    AUTH_ROLE_ADD = 8,
+    AUTH_ROLE_DELETE = 9,
+    AUTH_ROLE_GRANT = 10,
+    AUTH_ROLE_REVOKE = 11,
+};
+
+/* Fields that a kind does not use are empty. */
+struct auth_change {
+    enum auth_change_kind kind;
+    char user[AUTH_NAME_MAX + 1];
+    char role[AUTH_NAME_MAX + 1];
+    char hash[AUTH_HASH_SIZE + 1];
+    enum auth_access access;
+    struct view key, range_end;
+};
+
+/* Appends: u8 kind, u8 access, then user, role, hash, key and range_end, each as a u32 size and its bytes. */
+void auth_change_encode(const struct auth_change *change, struct buffer *out);
+/* Views point into the input. ERR_MALFORMED. */
+MUST_USE enum err auth_change_decode(struct view in, struct auth_change *out);
+
+/* Receives the rows that a change writes. Both views are borrowed. An empty value removes the row. */
+struct auth_writer {
+    void (*write)(void *context, struct view name, struct view value);
+    void *context;
+};
+
+/* Carries out a change. writer may be NULL. An error is etcd's refusal, and leaves the state as it was. */
+MUST_USE enum err auth_change_apply(struct auth *auth, const struct auth_change *change, const struct auth_writer *writer);
+
+/* ---- rows (auth_rows.c) ---------------------------------------------------------------------------- */
+
+#define AUTH_ROW_PREFIX "auth"
+
+/* Adds a row that a writer got. ERR_CORRUPT: the state may then have a part of the row. */
+MUST_USE enum err auth_rows_load(struct auth *auth, struct view name, struct view value);
+
+/* ---- rights (auth_rights.c) ------------------------------------------------------------------------ */
+
+/* Whether the user's roles together allow this access to every key of the range. */
+bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key, struct view range_end);
+
+/* The leases whose keys a request reaches without naming them. Zero-initialised is empty; free `ids` with mem_free. */
+struct auth_leases {
+    enum auth_access access; /* that the user needs to each of their keys */
+    int64_t *ids;
+    size_t count, capacity;
+};
+
+/* Whether the user has the rights for all keys that the request names, in both branches of a transaction. The caller must
+ * also check the keys of the leases that are added to *leases. */
+bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command, struct auth_leases *leases);
+bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query, struct auth_leases *leases);
+
+#endif

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* auth_change.c: the changes of users and roles: their encoding in the log, etcd's refusals, and their effect. */
+#include "auth_parts.h"
+
+#include "text.h"
+
+#include <string.h>
+
+void auth_change_encode(const struct auth_change *change, struct buffer *out)
+{
+    buffer_u8(out, (uint8_t)change->kind);
+    buffer_u8(out, (uint8_t)change->access);
+    buffer_view(out, view_of_text(change->user));
+    buffer_view(out, view_of_text(change->role));
+    buffer_view(out, view_of_text(change->hash));
+    buffer_view(out, change->key);
+    buffer_view(out, change->range_end);
+}
+
+enum err auth_change_decode(struct view in, struct auth_change *out)
+{
+    struct reader r = {.data = in.data, .size = in.size};
+    struct auth_change c = {0};
+    char hash[AUTH_NAME_MAX + 1];
+    uint8_t kind = reader_u8(&r);
+    uint8_t access = reader_u8(&r);
+    bool texts = auth_name_copy(reader_view(&r), c.user) && auth_name_copy(reader_view(&r), c.role) &&
+                 auth_name_copy(reader_view(&r), hash) && strlen(hash) <= AUTH_HASH_SIZE;
+    c.key = reader_view(&r);
+    c.range_end = reader_view(&r);
+    if (!texts || r.failed || r.size > 0 || kind < AUTH_ENABLE || kind > AUTH_ROLE_REVOKE || access > AUTH_READ_WRITE) {
+        return ERR_MALFORMED;
+    }
+    c.kind = (enum auth_change_kind)kind;
+    c.access = (enum auth_access)access;
+    text_copy(c.hash, sizeof(c.hash), hash);
+    *out = c;
+    return OK;
+}
+
+static bool is_root(const char *name)
+{
+    return strcmp(name, AUTH_ROOT) == 0;
+}
+
+static enum err enable(struct auth *auth)
+{
+    const struct auth_user *root = auth_user(auth, AUTH_ROOT);
+    if (root == NULL) {
+        return ERR_NO_ROOT_USER;
+    }
+    if (!auth_has_role(root, AUTH_ROOT)) {
+        return ERR_NO_ROOT_ROLE;
+    }
+    auth->enabled = true;
+    auth->enabled_revision = auth->revision + 1;
+    return OK;
+}
+
+/* ---- users ---------------------------------------------------------------------------------------- */
+
+static void set_password(const struct auth *auth, struct auth_user *user, const char *hash)
+{
+    text_copy(user->hash, sizeof(user->hash), hash);
+    user->password_revision = auth->revision + 1;
+}
+
+static enum err add_user(struct auth *auth, const struct auth_change *c)
+{
+    if (c->user[0] == '\0') {
+        return ERR_USER_EMPTY;
+    }
+    if (auth_user(auth, c->user) != NULL) {
+        return ERR_USER_EXISTS;
+    }
+    set_password(auth, auth_user_add(auth, c->user), c->hash);
+    return OK;
+}
+
+static enum err change_user(struct auth *auth, const struct auth_change *c)
+{
+    struct auth_user *user = auth_user(auth, c->user);
+    if (user == NULL) {
+        return ERR_USER_NOT_FOUND;
+    }
+    if (c->kind == AUTH_USER_DELETE) {
+        auth_user_remove(auth, c->user);
+    } else if (c->kind == AUTH_USER_PASSWORD) {
+        set_password(auth, user, user->hash[0] != '\0' ? c->hash : ""); /* a user without password never gets one */
+    } else if (c->kind == AUTH_USER_GRANT) {
+        if (!is_root(c->role) && auth_role(auth, c->role) == NULL) {
+            return ERR_ROLE_NOT_FOUND;
+        }
+        auth_user_grant(user, c->role);
+    } else {
+        if (!auth_has_role(user, c->role)) {
+            return ERR_ROLE_NOT_GRANTED;
+        }
+        auth_user_revoke(user, c->role);
+    }
+    return OK;
+}
+
+/* ---- roles ---------------------------------------------------------------------------------------- */
+
+static enum err add_role(struct auth *auth, const struct auth_change *c)
+{
+    if (c->role[0] == '\0') {
+        return ERR_ROLE_EMPTY;
+    }
+    if (auth_role(auth, c->role) != NULL) {
+        return ERR_ROLE_EXISTS;
+    }
+    (void)auth_role_add(auth, c->role);
+    return OK;
+}
+
+static void delete_role(struct auth *auth, const char *name, const struct auth_writer *writer)
+{
+    auth_role_remove(auth, name);
+    for (size_t i = 0; i < auth->users.count; i++) {
+        struct auth_user *user = auth->users.items[i];
+        if (auth_has_role(user, name)) {
+            auth_user_revoke(user, name);
+            auth_rows_write_user(auth, user->name, writer);
+        }
+    }
+}
+
+static enum err change_role(struct auth *auth, const struct auth_change *c, const struct auth_writer *writer)
+{
+    struct auth_role *role = auth_role(auth, c->role);
+    if (role == NULL) {
+        return ERR_ROLE_NOT_FOUND;
+    }
+    if (c->kind == AUTH_ROLE_DELETE) {
+        delete_role(auth, c->role, writer);
+    } else if (c->kind == AUTH_ROLE_GRANT) {
+        auth_role_grant(role, c->access, c->key, c->range_end);
+    } else if (!auth_role_revoke(role, c->key, c->range_end)) {
+        return ERR_PERMISSION_NOT_GRANTED;
+    }
+    return OK;
+}
+
+/* ---- all changes ---------------------------------------------------------------------------------- */
+
+static bool locks_root_out(const struct auth_change *c)
+{
+    return (c->kind == AUTH_USER_DELETE && is_root(c->user)) || (c->kind == AUTH_ROLE_DELETE && is_root(c->role)) ||
+           (c->kind == AUTH_USER_REVOKE && is_root(c->user) && is_root(c->role));
+}
+
+static bool grants_nothing(const struct auth_change *c)
+{
+    bool has_keys = c->range_end.size == 0 ? c->key.size > 0 : auth_is_open_end(c->range_end) || view_compare(c->key, c->range_end) < 0;
+    return c->kind == AUTH_ROLE_GRANT && (c->access == 0 || !has_keys);
+}
+
+static bool is_done_already(const struct auth *auth, const struct auth_change *c)
+{
+    if (c->kind == AUTH_USER_GRANT) {
+        const struct auth_user *user = auth_user(auth, c->user);
+        return user != NULL && auth_has_role(user, c->role);
+    }
+    return c->kind == (auth->enabled ? AUTH_ENABLE : AUTH_DISABLE);
+}
+
+static enum err carry_out(struct auth *auth, const struct auth_change *c, const struct auth_writer *writer)
+{
+    enum err error = OK;
+    switch (c->kind) {
+    case AUTH_ENABLE:
+        return enable(auth);
+    case AUTH_DISABLE:
+        auth->enabled = false;
+        break;
+    case AUTH_USER_ADD:
+    case AUTH_USER_DELETE:
+    case AUTH_USER_PASSWORD:
+    case AUTH_USER_GRANT:
+    case AUTH_USER_REVOKE:
+        error = c->kind == AUTH_USER_ADD ? add_user(auth, c) : change_user(auth, c);
+        if (error == OK) {
+            auth_rows_write_user(auth, c->user, writer);
+        }
+        break;
+    case AUTH_ROLE_ADD:
+    case AUTH_ROLE_DELETE:
+    case AUTH_ROLE_GRANT:
+    case AUTH_ROLE_REVOKE:
+        error = c->kind == AUTH_ROLE_ADD ? add_role(auth, c) : change_role(auth, c, writer);
+        if (error == OK) {
+            auth_rows_write_role(auth, c->role, writer);
+        }
+        break;
+    }
+    return error;
+}
+
+enum err auth_change_apply(struct auth *auth, const struct auth_change *change, const struct auth_writer *writer)
+{
+    if ((auth->enabled && locks_root_out(change)) || grants_nothing(change)) {
+        return ERR_AUTH_MANAGEMENT;
+    }
+    if (is_done_already(auth, change)) {
+        return OK;
+    }
+    enum err error = carry_out(auth, change, writer);
+    if (error == OK) {
+        auth->revision++;
+        auth_rows_write_head(auth, writer);
+    }
+    return error;
+}

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* auth_rights.c: which rights a request needs, and whether a user has them. The rules are etcd's. */
+#include "auth_parts.h"
+
+#include "base/txn_walk.h"
+
+/* ---- ranges --------------------------------------------------------------------------------------- */
+
+/* A place in the order of keys: a key, or the next possible key after it, which has one more zero byte. */
+struct place {
+    struct view key;
+    bool next;
+    bool last; /* after all keys */
+};
+
+static int byte_at(struct place p, size_t at)
+{
+    if (at < p.key.size) {
+        return p.key.data[at];
+    }
+    return at == p.key.size && p.next ? 0 : -1;
+}
+
+static bool is_before(struct place a, struct place b)
+{
+    if (a.last || b.last) {
+        return !a.last;
+    }
+    size_t common = a.key.size < b.key.size ? a.key.size : b.key.size;
+    int order = view_compare(view_of(a.key.data, common), view_of(b.key.data, common));
+    for (size_t at = common; order == 0 && at < common + 2; at++) {
+        order = byte_at(a, at) - byte_at(b, at);
+    }
+    return order < 0;
+}
+
+static struct place end_of(struct view key, struct view range_end)
+{
+    return range_end.size == 0 ? (struct place){.key = key, .next = true} : (struct place){.key = range_end, .last = auth_is_open_end(range_end)};
+}
+
+/* Moves *at over the keys that the role allows from there on. False: it does not allow the first. */
+static bool advance(const struct auth_role *role, enum auth_access access, struct place *at)
+{
+    bool moved = false;
+    for (size_t i = 0; role != NULL && i < role->count; i++) {
+        const struct auth_permission *p = &role->permissions[i];
+        if (is_before(*at, (struct place){.key = bytes_view(&p->key)})) {
+            break;
+        }
+        struct place end = end_of(bytes_view(&p->key), bytes_view(&p->range_end));
+        if ((p->access & access) != 0 && is_before(*at, end)) {
+            *at = end;
+            moved = true;
+        }
+    }
+    return moved;
+}
+
+/* For reading or for writing. A range without keys needs the right for its first key. */
+static bool covers(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key, struct view range_end)
+{
+    struct place at = {.key = key, .next = key.size == 0}; /* no key is empty */
+    struct place end = end_of(key, range_end);
+    bool moved = false;
+    do { /* each round uses up at least one permission */
+        moved = false;
+        for (size_t i = 0; i < user->roles.count; i++) {
+            moved = advance(auth_role(auth, user->roles.items[i]), access, &at) || moved;
+        }
+    } while (moved && is_before(at, end));
+    return moved;
+}
+
+bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key, struct view range_end)
+{
+    return auth_has_role(user, AUTH_ROOT) ||
+           (((access & AUTH_READ) == 0 || covers(auth, user, AUTH_READ, key, range_end)) &&
+            ((access & AUTH_WRITE) == 0 || covers(auth, user, AUTH_WRITE, key, range_end)));
+}
+
+/* ---- requests ------------------------------------------------------------------------------------- */
+
+struct check {
+    const struct auth *auth;
+    const struct auth_user *user;
+    struct auth_leases *leases;
+};
+
+static void add_lease(const struct check *c, enum auth_access access, int64_t id)
+{
+    const struct view all = view_of("", 1);
+    struct auth_leases *leases = c->leases;
+    if (id == 0 || auth_allows(c->auth, c->user, access, all, all)) {
+        return;
+    }
+    for (size_t i = 0; i < leases->count; i++) {
+        if (leases->ids[i] == id) {
+            return;
+        }
+    }
+    leases->access = access;
+    ARRAY_RESERVE(leases->ids, leases->capacity, leases->count + 1);
+    leases->ids[leases->count++] = id;
+}
+
+static bool may_read(const struct check *c, struct view key, struct view range_end)
+{
+    return auth_allows(c->auth, c->user, AUTH_READ, key, range_end);
+}
+
+static bool may_write(const struct check *c, uint16_t flags, struct view key, struct view range_end)
+{
+    return auth_allows(c->auth, c->user, (flags & COMMAND_PREV_KV) != 0 ? AUTH_READ_WRITE : AUTH_WRITE, key, range_end);
+}
+
+/* A user who adds a key to the lease of another could keep that user from revoking it. So its other keys count, too. */
+static bool may_put(const struct check *c, uint16_t flags, struct view key, int64_t lease)
+{
+    add_lease(c, AUTH_WRITE, lease);
+    return may_write(c, flags, key, view_of(NULL, 0));
+}
+
+static bool may_compare(const struct check *c, const struct txn_body *body)
+{
+    for (size_t i = 0; i < body->compare_count; i++) {
+        if (!may_read(c, body->compares[i].key, body->compares[i].range_end)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool may_run_op(const struct check *c, const struct txn_op *op)
+{
+    switch (op->kind) {
+    case TXN_RANGE:
+        return may_read(c, op->range.key, op->range.range_end);
+    case TXN_PUT:
+        return may_put(c, op->flags, op->key, op->lease);
+    case TXN_DELETE_RANGE:
+        return may_write(c, op->flags, op->key, op->range_end);
+    case TXN_TXN: /* the walk comes to its operations next */
+        return may_compare(c, op->txn);
+    case TXN_NONE:
+        break;
+    }
+    return false;
+}
+
+static bool may_run_txn(const struct check *c, struct view encoded)
+{
+    struct txn_body *body = NULL;
+    struct txn_walk walk;
+    const struct txn_op *op = NULL;
+    if (txn_body_decode(encoded, &body) != OK) {
+        return false;
+    }
+    bool allowed = may_compare(c, body);
+    txn_walk_begin(&walk, body);
+    while (allowed && (op = txn_walk_next(&walk)) != NULL) {
+        allowed = may_run_op(c, op);
+    }
+    mem_free(body);
+    return allowed && !walk.too_deep;
+}
+
+bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command, struct auth_leases *leases)
+{
+    const struct check c = {.auth = auth, .user = user, .leases = leases};
+    if (auth_has_role(user, AUTH_ROOT)) {
+        return true;
+    }
+    switch (command->op) {
+    case COMMAND_PUT:
+        return may_put(&c, command->flags, command->key, command->lease);
+    case COMMAND_DELETE_RANGE:
+        return may_write(&c, command->flags, command->key, command->range_end);
+    case COMMAND_TXN:
+        return may_run_txn(&c, command->body);
+    case COMMAND_LEASE_REVOKE:
+        add_lease(&c, AUTH_WRITE, command->lease_id);
+        return true;
+    case COMMAND_LEASE_GRANT:
+        return true;
+    default: /* all other operations, and each new one, need the role root */
+        return false;
+    }
+}
+
+bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query, struct auth_leases *leases)
+{
+    const struct check c = {.auth = auth, .user = user, .leases = leases};
+    if (auth_has_role(user, AUTH_ROOT)) {
+        return true;
+    }
+    switch (query->kind) {
+    case QUERY_RANGE:
+        return may_read(&c, query->key, query->range_end);
+    case QUERY_TXN:
+        return may_run_txn(&c, query->body);
+    case QUERY_LEASE_TTL:
+        add_lease(&c, AUTH_READ, query->want_keys ? query->lease : 0);
+        return true;
+    case QUERY_LEASES:
+    case QUERY_REVISION:
+        return true;
+    default: /* all other queries, and each new one, need the role root */
+        return false;
+    }
+}

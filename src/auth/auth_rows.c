@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * auth_rows.c: users and roles as rows of kv.db's table `system`. The values are JSON, so that views can show them:
+ *
+ *   auth            {"enabled":true,"enabled_revision":4,"revision":9}
+ *   auth/user/NAME  {"hash":"$2b$10$...","password_revision":2,"roles":["web"]}
+ *   auth/role/NAME  [{"access":3,"key":"app/","range_end":"app0"}]
+ *
+ * A key that is no text is a list of its bytes: [0,255].
+ */
+#include "auth_parts.h"
+
+#include "text.h"
+
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define USER_PREFIX AUTH_ROW_PREFIX "/user/"
+#define ROLE_PREFIX AUTH_ROW_PREFIX "/role/"
+
+/* ---- writing -------------------------------------------------------------------------------------- */
+
+/* Takes over the value. NULL removes the row. */
+static void write_row(const struct auth_writer *writer, const char *prefix, const char *name, json_t *value)
+{
+    struct buffer row = {0};
+    char *text = value != NULL ? json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    ASSERT(value == NULL || text != NULL);
+    buffer_append(&row, prefix, strlen(prefix));
+    buffer_append(&row, name, strlen(name));
+    writer->write(writer->context, view_of(row.data, row.size), view_of_text(text != NULL ? text : ""));
+    buffer_free(&row);
+    free(text);
+    json_decref(value);
+}
+
+/* All texts are valid UTF-8, so jansson fails only without memory. */
+static json_t *made(json_t *value)
+{
+    ASSERT(value != NULL);
+    return value;
+}
+
+static void append(json_t *list, json_t *item)
+{
+    int failed = json_array_append_new(list, item);
+    ASSERT(failed == 0);
+}
+
+static json_t *json_of_key(const struct bytes *key)
+{
+    if (key->size == 0) {
+        return json_string("");
+    }
+    if (memchr(key->data, 0, key->size) == NULL && utf8_valid(bytes_view(key))) {
+        return json_stringn((const char *)key->data, key->size);
+    }
+    json_t *list = json_array();
+    for (size_t i = 0; i < key->size; i++) {
+        append(list, json_integer(key->data[i]));
+    }
+    return list;
+}
+
+static json_t *json_of_user(const struct auth_user *user)
+{
+    json_t *roles = json_array();
+    for (size_t i = 0; i < user->roles.count; i++) {
+        append(roles, json_string(user->roles.items[i]));
+    }
+    return made(json_pack("{s:s, s:I, s:o}", "hash", user->hash, "password_revision", (json_int_t)user->password_revision, "roles", roles));
+}
+
+static json_t *json_of_role(const struct auth_role *role)
+{
+    json_t *list = made(json_array());
+    for (size_t i = 0; i < role->count; i++) {
+        const struct auth_permission *p = &role->permissions[i];
+        append(list, json_pack("{s:i, s:o, s:o}", "access", (int)p->access, "key", json_of_key(&p->key), "range_end", json_of_key(&p->range_end)));
+    }
+    return list;
+}
+
+void auth_rows_write_head(const struct auth *auth, const struct auth_writer *writer)
+{
+    if (writer != NULL) {
+        write_row(writer, AUTH_ROW_PREFIX, "", made(json_pack("{s:b, s:I, s:I}", "enabled", auth->enabled, "enabled_revision",
+                  (json_int_t)auth->enabled_revision, "revision", (json_int_t)auth->revision)));
+    }
+}
+
+void auth_rows_write_user(const struct auth *auth, const char *name, const struct auth_writer *writer)
+{
+    if (writer != NULL) {
+        const struct auth_user *user = auth_user(auth, name);
+        write_row(writer, USER_PREFIX, name, user != NULL ? json_of_user(user) : NULL);
+    }
+}
+
+void auth_rows_write_role(const struct auth *auth, const char *name, const struct auth_writer *writer)
+{
+    if (writer != NULL) {
+        const struct auth_role *role = auth_role(auth, name);
+        write_row(writer, ROLE_PREFIX, name, role != NULL ? json_of_role(role) : NULL);
+    }
+}
+
+/* ---- loading -------------------------------------------------------------------------------------- */
+
+static bool load_head(struct auth *auth, json_t *value)
+{
+    int enabled = 0;
+    json_int_t since = 0;
+    json_int_t revision = 0;
+    if (json_unpack(value, "{s:b, s:I, s:I}", "enabled", &enabled, "enabled_revision", &since, "revision", &revision) != 0) {
+        return false;
+    }
+    auth->enabled = enabled != 0;
+    auth->enabled_revision = (uint64_t)since;
+    auth->revision = (uint64_t)revision;
+    return since >= 0 && revision >= since;
+}
+
+static bool load_user(struct auth_user *user, json_t *value)
+{
+    const char *hash = "";
+    json_int_t revision = 0;
+    json_t *roles = NULL;
+    if (json_unpack(value, "{s:s, s:I, s:o}", "hash", &hash, "password_revision", &revision, "roles", &roles) != 0 ||
+        strlen(hash) > AUTH_HASH_SIZE) {
+        return false;
+    }
+    text_copy(user->hash, sizeof(user->hash), hash);
+    user->password_revision = (uint64_t)revision;
+    for (size_t i = 0; i < json_array_size(roles); i++) {
+        const char *role = json_string_value(json_array_get(roles, i));
+        if (role == NULL || auth_has_role(user, role)) {
+            return false;
+        }
+        auth_user_grant(user, role);
+    }
+    return json_is_array(roles);
+}
+
+static bool load_key(const json_t *value, struct buffer *out)
+{
+    out->size = 0;
+    if (json_is_string(value)) {
+        buffer_append(out, json_string_value(value), json_string_length(value));
+        return true;
+    }
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        buffer_u8(out, (uint8_t)json_integer_value(json_array_get(value, i)));
+    }
+    return json_is_array(value);
+}
+
+static bool load_role(struct auth_role *role, const json_t *value)
+{
+    struct buffer key = {0};
+    struct buffer end = {0};
+    bool good = json_is_array(value);
+    for (size_t i = 0; good && i < json_array_size(value); i++) {
+        const json_t *p = json_array_get(value, i);
+        json_int_t access = json_integer_value(json_object_get(p, "access"));
+        good = access >= AUTH_READ && access <= AUTH_READ_WRITE && load_key(json_object_get(p, "key"), &key) &&
+               load_key(json_object_get(p, "range_end"), &end);
+        if (good) {
+            auth_role_grant(role, (enum auth_access)access, view_of(key.data, key.size), view_of(end.data, end.size));
+        }
+    }
+    buffer_free(&key);
+    buffer_free(&end);
+    return good;
+}
+
+static bool name_after(const char *prefix, struct view row, char out[AUTH_NAME_MAX + 1])
+{
+    size_t size = strlen(prefix);
+    return row.size > size && memcmp(row.data, prefix, size) == 0 && auth_name_copy(view_of(row.data + size, row.size - size), out);
+}
+
+enum err auth_rows_load(struct auth *auth, struct view name, struct view value)
+{
+    char own[AUTH_NAME_MAX + 1];
+    bool good = false;
+    json_t *json = json_loadb((const char *)value.data, value.size, 0, NULL);
+    if (json == NULL) {
+        return ERR_CORRUPT;
+    }
+    if (name_after(USER_PREFIX, name, own)) {
+        good = load_user(auth_user_add(auth, own), json);
+    } else if (name_after(ROLE_PREFIX, name, own)) {
+        good = load_role(auth_role_add(auth, own), json);
+    } else if (view_equal(name, view_of_text(AUTH_ROW_PREFIX))) {
+        good = load_head(auth, json);
+    }
+    json_decref(json);
+    return good ? OK : ERR_CORRUPT;
+}

@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* auth_state.c: users and roles in memory, found by name. auth_change.c has the rules for changing them. */
+#include "auth_parts.h"
+
+#include "text.h"
+
+#include <string.h>
+
+_Static_assert(offsetof(struct auth_user, name) == 0 && offsetof(struct auth_role, name) == 0, "struct auth_list needs it");
+
+/* ---- lists ---------------------------------------------------------------------------------------- */
+
+/* The place of the first item whose name is not less. */
+static size_t list_place(const struct auth_list *list, const char *name)
+{
+    size_t low = 0;
+    size_t high = list->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (strcmp(list->items[middle], name) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static void *list_find(const struct auth_list *list, const char *name)
+{
+    size_t at = list_place(list, name);
+    return at < list->count && strcmp(list->items[at], name) == 0 ? list->items[at] : NULL;
+}
+
+/* Adds a zeroed item of `size` bytes that begins with the name. */
+static void *list_add(struct auth_list *list, const char *name, size_t size)
+{
+    size_t at = list_place(list, name);
+    char *item = mem_zalloc(size);
+    text_copy(item, strlen(name) + 1, name);
+    ARRAY_RESERVE(list->items, list->capacity, list->count + 1);
+    memmove(&list->items[at + 1], &list->items[at], (list->count - at) * sizeof(list->items[0]));
+    list->items[at] = item;
+    list->count++;
+    return item;
+}
+
+static void *list_take(struct auth_list *list, const char *name)
+{
+    size_t at = list_place(list, name);
+    ASSERT(at < list->count);
+    void *item = list->items[at];
+    list->count--;
+    memmove(&list->items[at], &list->items[at + 1], (list->count - at) * sizeof(list->items[0]));
+    return item;
+}
+
+static void list_free(struct auth_list *list, void (*free_item)(void *item))
+{
+    for (size_t i = 0; i < list->count; i++) {
+        free_item(list->items[i]);
+    }
+    mem_free(list->items);
+}
+
+bool auth_name_copy(struct view name, char out[AUTH_NAME_MAX + 1])
+{
+    if (name.size > 0) {
+        if (name.size > AUTH_NAME_MAX || memchr(name.data, 0, name.size) != NULL || !utf8_valid(name)) {
+            return false;
+        }
+        memcpy(out, name.data, name.size);
+    }
+    out[name.size] = '\0';
+    return true;
+}
+
+/* ---- users ---------------------------------------------------------------------------------------- */
+
+static void user_free(void *item)
+{
+    struct auth_user *user = item;
+    list_free(&user->roles, mem_free);
+    mem_free(user);
+}
+
+struct auth_user *auth_user(const struct auth *auth, const char *name)
+{
+    return list_find(&auth->users, name);
+}
+
+struct auth_user *auth_user_add(struct auth *auth, const char *name)
+{
+    return list_add(&auth->users, name, sizeof(struct auth_user));
+}
+
+void auth_user_remove(struct auth *auth, const char *name)
+{
+    user_free(list_take(&auth->users, name));
+}
+
+bool auth_has_role(const struct auth_user *user, const char *role)
+{
+    return list_find(&user->roles, role) != NULL;
+}
+
+void auth_user_grant(struct auth_user *user, const char *role)
+{
+    (void)list_add(&user->roles, role, strlen(role) + 1);
+}
+
+void auth_user_revoke(struct auth_user *user, const char *role)
+{
+    mem_free(list_take(&user->roles, role));
+}
+
+/* ---- roles ---------------------------------------------------------------------------------------- */
+
+static void permission_free(struct auth_permission *p)
+{
+    bytes_free(&p->key);
+    bytes_free(&p->range_end);
+}
+
+static void role_free(void *item)
+{
+    struct auth_role *role = item;
+    for (size_t i = 0; i < role->count; i++) {
+        permission_free(&role->permissions[i]);
+    }
+    mem_free(role->permissions);
+    mem_free(role);
+}
+
+struct auth_role *auth_role(const struct auth *auth, const char *name)
+{
+    return list_find(&auth->roles, name);
+}
+
+struct auth_role *auth_role_add(struct auth *auth, const char *name)
+{
+    return list_add(&auth->roles, name, sizeof(struct auth_role));
+}
+
+void auth_role_remove(struct auth *auth, const char *name)
+{
+    role_free(list_take(&auth->roles, name));
+}
+
+/* True: *at is the permission for these keys. False: it belongs there. The search begins at the end, because copies and
+ * rows add their permissions in order. */
+static bool permission_find(const struct auth_role *role, struct view key, struct view range_end, size_t *at)
+{
+    for (*at = role->count; *at > 0; --*at) {
+        const struct auth_permission *p = &role->permissions[*at - 1];
+        int order = view_compare(bytes_view(&p->key), key);
+        order = order != 0 ? order : view_compare(bytes_view(&p->range_end), range_end);
+        if (order == 0) {
+            --*at;
+            return true;
+        }
+        if (order < 0) {
+            break;
+        }
+    }
+    return false;
+}
+
+void auth_role_grant(struct auth_role *role, enum auth_access access, struct view key, struct view range_end)
+{
+    size_t at = 0;
+    if (!permission_find(role, key, range_end, &at)) {
+        ARRAY_RESERVE(role->permissions, role->capacity, role->count + 1);
+        memmove(&role->permissions[at + 1], &role->permissions[at], (role->count - at) * sizeof(role->permissions[0]));
+        role->permissions[at] = (struct auth_permission){.key = bytes_copy(key), .range_end = bytes_copy(range_end)};
+        role->count++;
+    }
+    role->permissions[at].access = access;
+}
+
+bool auth_role_revoke(struct auth_role *role, struct view key, struct view range_end)
+{
+    size_t at = 0;
+    if (!permission_find(role, key, range_end, &at)) {
+        return false;
+    }
+    permission_free(&role->permissions[at]);
+    role->count--;
+    memmove(&role->permissions[at], &role->permissions[at + 1], (role->count - at) * sizeof(role->permissions[0]));
+    return true;
+}
+
+/* ---- the whole ------------------------------------------------------------------------------------ */
+
+struct auth *auth_create(void)
+{
+    struct auth *auth = mem_zalloc(sizeof(*auth));
+    auth->revision = AUTH_FIRST_REVISION;
+    return auth;
+}
+
+struct auth *auth_copy(const struct auth *auth)
+{
+    struct auth *copy = mem_dup(auth, sizeof(*auth));
+    copy->users = copy->roles = (struct auth_list){0};
+    for (size_t i = 0; i < auth->users.count; i++) {
+        const struct auth_user *from = auth->users.items[i];
+        struct auth_user *to = auth_user_add(copy, from->name);
+        *to = *from;
+        to->roles = (struct auth_list){0};
+        for (size_t k = 0; k < from->roles.count; k++) {
+            auth_user_grant(to, from->roles.items[k]);
+        }
+    }
+    for (size_t i = 0; i < auth->roles.count; i++) {
+        const struct auth_role *from = auth->roles.items[i];
+        struct auth_role *to = auth_role_add(copy, from->name);
+        for (size_t k = 0; k < from->count; k++) {
+            const struct auth_permission *p = &from->permissions[k];
+            auth_role_grant(to, p->access, bytes_view(&p->key), bytes_view(&p->range_end));
+        }
+    }
+    return copy;
+}
+
+void auth_free(struct auth **auth)
+{
+    if (*auth != NULL) {
+        list_free(&(*auth)->users, user_free);
+        list_free(&(*auth)->roles, role_free);
+        mem_free(*auth);
+        *auth = NULL;
+    }
+}
