@@ -8,7 +8,7 @@ OUT     := $(BUILD)/$(MODE)
 PREFIX  ?= /usr
 VERSION := $(shell sed -n '1p' VERSION 2>/dev/null || echo 0.0.0)
 
-PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd libxxhash libcrypto zlib
+PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd libxxhash libcrypto libxcrypt libjwt zlib
 PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lhttp_parser
 
@@ -29,7 +29,7 @@ CFLAGS_ALL   := -std=c11 $(WARNINGS) $(MODE_$(MODE)) -pthread $(CFLAGS)
 LDFLAGS_ALL  := $(MODE_$(MODE)) -pthread $(LDFLAGS)
 
 # The folders of src/ that become libraries. A library uses only those to its right.
-LIBRARIES := node partition pilot api net kv store raft actor usage base
+LIBRARIES := node partition pilot api net kv auth store raft actor usage base
 LIBRARY_FILES := $(foreach name,$(LIBRARIES),$(OUT)/lib$(name).a)
 
 PROTOS    := $(wildcard src/api/proto/*.proto)
@@ -65,7 +65,7 @@ $(OUT)/holdfastd: $(OUT)/src/main.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $< -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS)
 
-CTL_LIBS := $(foreach name,api net store raft actor usage base,$(OUT)/lib$(name).a)
+CTL_LIBS := $(foreach name,api net auth store raft actor usage base,$(OUT)/lib$(name).a)
 $(OUT)/holdfastctl: $(call folder_objects,cli) $(CTL_LIBS)
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(call folder_objects,cli) -Wl,--start-group $(CTL_LIBS) -Wl,--end-group $(PKG_LIBS)

@@ -10,10 +10,12 @@
 
 #include "command.h"
 
-#define AUTH_NAME_MAX 255 /* bytes in the name of a user or role */
-#define AUTH_HASH_SIZE 60 /* characters of a bcrypt hash */
-#define AUTH_ROOT "root" /* a user, and the role that may do everything */
-#define AUTH_FIRST_REVISION 1
+#define AUTH_NAME_MAX        255 /* bytes in the name of a user or role */
+#define AUTH_HASH_SIZE       60  /* characters of a bcrypt hash */
+#define PASSWORD_MAX         72  /* bcrypt ignores further bytes */
+#define SESSION_DIGEST_BYTES 32
+#define AUTH_ROOT            "root" /* a user, and the role that may do everything */
+#define AUTH_FIRST_REVISION  1
 
 enum auth_access { AUTH_READ = 1, AUTH_WRITE = 2, AUTH_READ_WRITE = 3 };
 
@@ -37,8 +39,8 @@ struct auth_role {
 struct auth_user {
     char name[AUTH_NAME_MAX + 1];
     char hash[AUTH_HASH_SIZE + 1]; /* of the password; "": the user logs in with a certificate only */
-    uint64_t password_revision; /* a log-in before this revision no longer counts */
-    struct auth_list roles; /* names */
+    uint64_t password_revision;    /* a log-in before this revision no longer counts */
+    struct auth_list roles;        /* names */
 };
 
 /*
@@ -48,9 +50,17 @@ struct auth_user {
  */
 struct auth {
     bool enabled;
-    uint64_t revision; /* grows by 1 with each change */
-    uint64_t enabled_revision; /* a log-in before this revision no longer counts */
+    uint64_t revision;            /* grows by 1 with each change */
+    uint64_t enabled_revision;    /* a log-in before this revision no longer counts */
+    uint64_t restricted_revision; /* of the last change that may have taken a right away */
     struct auth_list users, roles;
+};
+
+/* A user has shown the right password. Tokens say this. */
+struct auth_login {
+    char user[AUTH_NAME_MAX + 1];
+    uint64_t revision;  /* of users and roles at that time */
+    uint64_t expires_s; /* seconds since 1970 */
 };
 
 /* ---- the state (auth_state.c) ---------------------------------------------------------------------- */
@@ -105,7 +115,8 @@ struct auth_writer {
 };
 
 /* Carries out a change. writer may be NULL. An error is etcd's refusal, and leaves the state as it was. */
-MUST_USE enum err auth_change_apply(struct auth *auth, const struct auth_change *change, const struct auth_writer *writer);
+MUST_USE enum err auth_change_apply(struct auth *auth, const struct auth_change *change,
+                                    const struct auth_writer *writer);
 
 /* ---- rows (auth_rows.c) ---------------------------------------------------------------------------- */
 
@@ -117,7 +128,8 @@ MUST_USE enum err auth_rows_load(struct auth *auth, struct view name, struct vie
 /* ---- rights (auth_rights.c) ------------------------------------------------------------------------ */
 
 /* Whether the user's roles together allow this access to every key of the range. */
-bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key, struct view range_end);
+bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
+                 struct view range_end);
 
 /* The leases whose keys a request reaches without naming them. Zero-initialised is empty; free `ids` with mem_free. */
 struct auth_leases {
@@ -128,7 +140,9 @@ struct auth_leases {
 
 /* Whether the user has the rights for all keys that the request names, in both branches of a transaction. The caller must
  * also check the keys of the leases that are added to *leases. */
-bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command, struct auth_leases *leases);
-bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query, struct auth_leases *leases);
+bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command,
+                         struct auth_leases *leases);
+bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query,
+                       struct auth_leases *leases);
 
 #endif

@@ -91,28 +91,28 @@
     X(ERR_NO_SPACE_LEFT, "database space exceeded")                                       \
     X(ERR_NOT_AGREED, "some members run an older version that does not understand this")  \
     X(ERR_ANSWER_TOO_LARGE, "the answer is too large to be held whole")                   \
-    X(ERR_USER_EMPTY, "user name is empty") \
-    X(ERR_USER_EXISTS, "user name already exists") \
-    X(ERR_USER_NOT_FOUND, "user name not found") \
-    X(ERR_ROLE_EMPTY, "role name is empty") \
-    X(ERR_ROLE_EXISTS, "role name already exists") \
-    X(ERR_ROLE_NOT_FOUND, "role name not found") \
-    X(ERR_ROLE_NOT_GRANTED, "role is not granted to the user") \
-    X(ERR_PERMISSION_MISSING, "permission not given") \
-    X(ERR_PERMISSION_NOT_GRANTED, "permission is not granted to the role") \
-    X(ERR_PERMISSION_DENIED, "permission denied") \
-    X(ERR_NO_ROOT_USER, "root user does not exist") \
-    X(ERR_NO_ROOT_ROLE, "root user does not have root role") \
-    X(ERR_AUTH_OFF, "authentication is not enabled") \
-    X(ERR_AUTH_MANAGEMENT, "invalid auth management") \
-    X(ERR_LOGIN_FAILED, "authentication failed, invalid user ID or password") \
-    X(ERR_TOKEN_INVALID, "invalid auth token") \
-    X(ERR_TOKEN_OLD, "revision of auth store is old") \
-    X(ERR_NO_PASSWORD, "the user has no password") \
-    X(ERR_AUTH_NAME, "invalid name of a user or role") \
-    X(ERR_PASSWORD_FORM, "invalid password") \
-    X(ERR_HASH_FORM, "invalid hash of a password") \
-    X(ERR_RIGHTS_CHANGED, "users or roles have changed since the request was checked") \
+    X(ERR_USER_EMPTY, "user name is empty")                                               \
+    X(ERR_USER_EXISTS, "user name already exists")                                        \
+    X(ERR_USER_NOT_FOUND, "user name not found")                                          \
+    X(ERR_ROLE_EMPTY, "role name is empty")                                               \
+    X(ERR_ROLE_EXISTS, "role name already exists")                                        \
+    X(ERR_ROLE_NOT_FOUND, "role name not found")                                          \
+    X(ERR_ROLE_NOT_GRANTED, "role is not granted to the user")                            \
+    X(ERR_PERMISSION_MISSING, "permission not given")                                     \
+    X(ERR_PERMISSION_NOT_GRANTED, "permission is not granted to the role")                \
+    X(ERR_PERMISSION_DENIED, "permission denied")                                         \
+    X(ERR_NO_ROOT_USER, "root user does not exist")                                       \
+    X(ERR_NO_ROOT_ROLE, "root user does not have root role")                              \
+    X(ERR_AUTH_OFF, "authentication is not enabled")                                      \
+    X(ERR_AUTH_MANAGEMENT, "invalid auth management")                                     \
+    X(ERR_LOGIN_FAILED, "authentication failed, invalid user ID or password")             \
+    X(ERR_TOKEN_INVALID, "invalid auth token")                                            \
+    X(ERR_TOKEN_OLD, "revision of auth store is old")                                     \
+    X(ERR_NO_PASSWORD, "the user has no password")                                        \
+    X(ERR_AUTH_NAME, "invalid name of a user or role")                                    \
+    X(ERR_PASSWORD_FORM, "invalid password")                                              \
+    X(ERR_HASH_FORM, "invalid hash of a password")                                        \
+    X(ERR_RIGHTS_CHANGED, "users or roles have changed since the request was checked")    \
     X(ERR_MOVED, "another group serves these keys; the request was not carried out")      \
     X(ERR_TAKEN, "a change over several groups holds this group")                         \
     X(ERR_GIVEN_UP, "the change over several groups was given up")                        \

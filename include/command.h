@@ -38,8 +38,10 @@
  *   LEASE_JOIN            4       lease id  empty          change.h
  *   LEASE_COUNT           4       lease id  empty          change.h (3)
  *   DONE                  4       change    empty          empty (3)
+ *   AUTH                  4       0         empty          a change of users or roles, auth.h
+ *   CHECKED               4       revision  empty          an encoded command (2)
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
- *   (2) of any operation but AT, with its own stamp
+ *   (2) of any operation but AT and CHECKED, with its own stamp
  *   (3) for a change over several groups; always inside AT
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
@@ -88,6 +90,9 @@ enum command_op {
     COMMAND_LEASE_JOIN = 19,
     COMMAND_LEASE_COUNT = 20,
     COMMAND_DONE = 21,
+    /* users and roles: auth.h */
+    COMMAND_AUTH = 40,
+    COMMAND_CHECKED = 41, /* carries out another command that this revision of the users and roles allowed */
 };
 
 enum command_flag {
@@ -146,6 +151,10 @@ void command_peek(struct view in, uint8_t *op, uint32_t *key_size);
 /* Writes the stamp into an encoded command that has room for one, also inside AT; other commands stay unchanged. Only
  * the leader calls it, for a new entry that was neither sent nor stored yet. */
 void command_stamp(uint8_t *encoded, size_t size, uint64_t cluster_time_us);
+/* The inner command of an encoded AT or CHECKED; otherwise the command itself. */
+struct view command_innermost(struct view in);
+/* Whether only clients send this operation. While authentication is on, it must be inside CHECKED or AT. */
+bool command_needs_rights(enum command_op op);
 /* Whether the leader must give a revision to this encoded command: it is AT. */
 bool command_takes_revision(struct view in);
 /* Writes the revision into such a command; other commands stay unchanged. For the leader, as command_stamp. */

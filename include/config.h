@@ -22,6 +22,10 @@
  * together. It is "auto" if a single node creates the cluster. */
 #define CONFIG_VOTERS_LISTED UINT32_MAX
 
+#define CONFIG_TOKEN_KIND_MAX  15
+#define CONFIG_BCRYPT_COST_MIN 4
+#define CONFIG_BCRYPT_COST_MAX 15 /* about two seconds; more would outlast a request */
+
 struct config_member {
     char name[MEMBER_NAME_MAX + 1];
     char peer[MEMBER_ADDRESS_MAX + 1];
@@ -108,6 +112,15 @@ struct config {
         uint64_t keep_s;
         uint64_t keep_revisions;
     } compaction;
+
+    struct {
+        char token[CONFIG_TOKEN_KIND_MAX + 1];
+        char jwt_key[PATH_TEXT_MAX + 1];
+        uint32_t token_ttl_s;
+        uint32_t bcrypt_cost;
+        bool metrics;
+        char audit_log[PATH_TEXT_MAX + 1];
+    } auth;
 
     struct {
         uint32_t progress_interval_ms;

@@ -18,6 +18,7 @@
 #ifndef HOLDFAST_KV_H
 #define HOLDFAST_KV_H
 
+#include "auth.h"
 #include "base.h"
 #include "command.h"
 #include "entry.h"
@@ -169,6 +170,8 @@ bool kv_system_get(const struct kv *kv, struct view name, struct view *value);
 bool kv_system_next(const struct kv *kv, struct view prefix, struct view *name, struct view *value);
 /* The number of changes of system rows since kv_create. If it has grown, look at the rows again. */
 uint64_t kv_system_changes(const struct kv *kv);
+/* The users and roles, which only group 0 has. Borrowed until the next entry is applied. */
+const struct auth *kv_auth(const struct kv *kv);
 
 /* What group 0 remembers for all groups. */
 /* The encoded partition map (partition.h); empty: the cluster has no partitions. */

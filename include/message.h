@@ -720,6 +720,10 @@ enum client_kind {
     CLIENT_UNKNOWN,
     CLIENT_WATCH,
     CLIENT_METRICS,
+    CLIENT_AUTH,
+    CLIENT_SESSION,
+    CLIENT_PASSWORD,
+    CLIENT_WALL_CLOCK,
     CLIENT_GROUPS,
     CLIENT_SETTLE,
 };
@@ -822,6 +826,51 @@ struct client_watch {
     struct watch_batch *batch;
 };
 
+/* apply of group 0 -> every client actor: the users and roles. It comes before any answer or event from a later state. */
+struct client_auth {
+    struct msg base;
+    struct auth *all;    /* replaces the copy; NULL: apply `change` to the copy */
+    struct bytes change; /* encoded, auth.h */
+};
+
+/* Brings the copy up to date. *copy is NULL before the first message. */
+void client_auth_take(struct client_auth *m, struct auth **copy);
+
+/* client -> the other client actors: the credentials with this digest are right, and valid until login.expires_s. */
+struct client_session {
+    struct msg base;
+    uint8_t digest[SESSION_DIGEST_BYTES];
+    struct auth_login login;
+};
+
+/* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens and the audit log need it. */
+struct client_wall_clock {
+    struct msg base;
+    uint64_t offset_us;
+};
+
+/* ---- to password -------------------------------------------------------------------------------- */
+
+enum password_kind { PASSWORD_HASH = 750, PASSWORD_CHECK };
+
+/* client -> password -> client (CLIENT_PASSWORD): make `hash` from the password, or check that they belong together. */
+struct password_job {
+    struct msg base;
+    uint64_t number;      /* call_stream_number of the call */
+    uint64_t deadline_us; /* do not begin after this time */
+    char password[PASSWORD_MAX + 1];
+    char hash[AUTH_HASH_SIZE + 1]; /* PASSWORD_CHECK: "" matches no password */
+    struct auth_login login;       /* PASSWORD_CHECK */
+    bool want_token;               /* ... for this log-in */
+    enum err error;
+    char *token;
+};
+
+/* ---- to audit ----------------------------------------------------------------------------------- */
+
+enum audit_kind { AUDIT_LINE = 760 };
+/* AUDIT_LINE carries struct logger_line, client -> audit. Its level is not used. */
+
 /* ---- to supervisor ------------------------------------------------------------------------------ */
 
 enum supervisor_kind { SUPERVISOR_STATE = 800, SUPERVISOR_TICK, SUPERVISOR_PROBED };
@@ -868,6 +917,8 @@ void release_watch_changes(struct msg *m);
 void release_watch_create(struct msg *m);
 void release_client_watch(struct msg *m);
 void release_client_socket(struct msg *m);
+void release_client_auth(struct msg *m);
+void release_password_job(struct msg *m);
 void release_client_reply(struct msg *m);
 void release_client_snapshot(struct msg *m);
 void release_client_groups(struct msg *m);

@@ -16,6 +16,8 @@
 #include "node/groups/groups_actor.h"
 #include "api/web_policy.h"
 #include "node/node.h"
+#include "node/service/audit_actor.h"
+#include "node/service/password_actor.h"
 #include "node/span/span_actor.h"
 #include "recover.h"
 #include "usage/holdfastd.h"
@@ -29,10 +31,12 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <systemd/sd-daemon.h>
+#include <time.h>
 #include <unistd.h>
 
 #define ROOM_RETRY_S          1
 #define PROBLEM_TEXT_MAX      1024
+#define WALL_CLOCK_S          10 /* a step of the system's clock reaches the actors after this time */
 #define LISTEN_RETRY_S        1
 #define DATABASES_DESCRIPTORS 36 /* seven connections at most, their -wal and -shm, the mark, the lock */
 #define GROUP_DESCRIPTORS     18 /* six connections to the table of each further group */
@@ -88,6 +92,7 @@ struct daemon {
     struct node_actors actors;
     struct group_links groups; /* of this node; the groups actor adds to it */
     struct actor *logger;
+    struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
     int client_fd, peer_fd;
     uint64_t boot_id;
@@ -110,6 +115,7 @@ static void create_clients(struct daemon *d)
             .requests = d->requests,
             .streams = d->streams,
             .bytes = d->bytes,
+            .token_keys = d->token_keys,
             .actors = &d->actors,
         };
         settings.state.cluster_id = d->hello.cluster_id;
@@ -117,6 +123,8 @@ static void create_clients(struct daemon *d)
         settings.state.port = PORT_PROBES; /* until raft sends the real state */
         d->actors.clients[i] = client_actor_create(&settings);
     }
+    d->actors.checking_count = d->actors.client_count;
+    d->actors.password = password_actor_create(&d->token_keys, d->config.auth.bcrypt_cost);
 
     size_t last = d->actors.client_count++;
     d->actors.span = d->actors.clients[last] = span_actor_create(last, &d->config, &d->actors);
@@ -212,6 +220,19 @@ static void build(struct daemon *d)
     d->actors.listener = listener_actor_create(&listener);
 }
 
+/* Handlers read no clock, so the time of day comes to them as a message. */
+static void tell_wall_clock(const struct node_actors *a)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    uint64_t offset_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000 - stopwatch_us();
+    for (size_t i = 0; i < a->checking_count; i++) {
+        struct client_wall_clock *m = MSG_NEW(struct client_wall_clock, CLIENT_WALL_CLOCK, NULL);
+        m->offset_us = offset_us;
+        ACTOR_SEND(a->clients[i], m);
+    }
+}
+
 static void start(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
@@ -233,6 +254,11 @@ static void start(struct daemon *d)
         actor_start(a->groups);
     }
     actor_start(a->raft);
+    actor_start(a->password);
+    if (a->audit != NULL) {
+        actor_start(a->audit->actor);
+    }
+    tell_wall_clock(a);
     for (size_t i = 0; i < a->client_count; i++) {
         actor_start(a->clients[i]);
     }
@@ -299,6 +325,10 @@ static void stop(struct daemon *d)
     stop_role(d, GROUP_SNAPSHOT);
     stop_role(d, GROUP_WATCH);
     stop_role(d, GROUP_FLUSH);
+    stop_and_join(a->password);
+    if (a->audit != NULL) {
+        stop_and_join(a->audit->actor);
+    }
     stop_and_join(a->space);
     stop_and_join(a->supervisor);
     stop_and_join(a->timer);
@@ -328,6 +358,10 @@ static void destroy(struct daemon *d)
     }
     if (a->groups != NULL) {
         actor_destroy(a->groups);
+    }
+    actor_destroy(a->password);
+    if (a->audit != NULL) {
+        actor_destroy(a->audit->actor);
     }
     actor_destroy(a->space);
     actor_destroy(a->supervisor);
@@ -361,10 +395,13 @@ static void block_signals(sigset_t *stopping)
     (void)signal(SIGPIPE, SIG_IGN);
 }
 
-static int wait_for_signal(const sigset_t *stopping)
+static int wait_for_signal(const sigset_t *stopping, const struct node_actors *actors)
 {
     int number = 0;
-    while (sigwait(stopping, &number) != 0) {}
+    const struct timespec interval = {.tv_sec = WALL_CLOCK_S};
+    while ((number = sigtimedwait(stopping, NULL, &interval)) < 0) {
+        tell_wall_clock(actors);
+    }
     struct sigaction second = {.sa_handler = leave_at_once};
     sigemptyset(&second.sa_mask);
     (void)sigaction(SIGTERM, &second, NULL);
@@ -491,6 +528,14 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
         fprintf(stderr, "holdfastd: %s\n", problem);
         return taken == ERR_BUSY_FILE ? EXIT_CODE_IN_USE : EXIT_CODE_FAILURE;
     }
+    if (d->config.auth.audit_log[0] != '\0') {
+        d->actors.audit = audit_actor_create(d->config.auth.audit_log);
+        if (d->actors.audit == NULL) {
+            fprintf(stderr, "holdfastd: %s: auth.audit_log \"%s\" cannot be written: %s\n", d->config_path,
+                    d->config.auth.audit_log, strerror(errno));
+            return EXIT_CODE_CONFIG;
+        }
+    }
     d->client_fd = d->peer_fd = -1;
     enum exit_code code = open_stores(d, stopping, problem, sizeof(problem));
     if (code != EXIT_CODE_OK) {
@@ -541,7 +586,7 @@ static enum exit_code run(struct daemon *d)
     start(d);
     (void)sd_notify(0, "READY=1");
 
-    int number = wait_for_signal(&stopping);
+    int number = wait_for_signal(&stopping, &d->actors);
     (void)sd_notify(0, "STOPPING=1");
     log_event(LOG_NOTICE, "stopping", "signal=%s", strsignal(number));
     stop(d);
@@ -575,6 +620,11 @@ int main(int argc, char **argv)
     enum err error = config_load(config_path, &daemon.config, problem, sizeof(problem));
     if (error != OK) {
         fprintf(stderr, "holdfastd: %s\n", problem);
+        return EXIT_CODE_CONFIG;
+    }
+    if (token_keys_load(daemon.config.auth.token, daemon.config.auth.jwt_key, &daemon.token_keys, problem,
+                        sizeof(problem)) != OK) {
+        fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem);
         return EXIT_CODE_CONFIG;
     }
     if (arguments.check_path != NULL) {

@@ -117,16 +117,6 @@ void rpc_downgrade_write(const struct response_header *header, uint8_t *out)
     (void)proto_bytes_put(out, DOWNGRADE_RESPONSE_VERSION, view_of_text(API_VERSION_CLUSTER_SHORT));
 }
 
-bool rpc_authenticate_decode(struct view in, struct rpc_error *error)
-{
-    struct proto_reader r = proto_reader_of(in);
-    while (proto_next(&r)) {}
-    if (r.failed) {
-        return malformed(error);
-    }
-    return refuse(error, CODE_FAILED_PRECONDITION, "etcdserver: authentication is not enabled");
-}
-
 bool rpc_move_leader_decode(struct view in, uint64_t *target, struct rpc_error *error)
 {
     enum { MOVE_LEADER_TARGET = 1 };
@@ -155,16 +145,4 @@ struct rpc_error rpc_move_leader_check(uint64_t target, uint64_t self, uint64_t 
         return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: bad leader transferee"};
     }
     return nothing_wrong;
-}
-
-size_t rpc_auth_status_size(const struct response_header *header)
-{
-    return rpc_bare_size(header) + proto_uint_size(1);
-}
-
-void rpc_auth_status_write(const struct response_header *header, uint8_t *out)
-{
-    enum { AUTH_STATUS_REVISION = 3 }; /* field 2, enabled, is false */
-    out = rpc_header_put(out, header);
-    (void)proto_uint_put(out, AUTH_STATUS_REVISION, 1);
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rpc_admin.h: the remaining methods of etcd's Maintenance service, and Auth: Alarm, MoveLeader, Downgrade, AuthStatus,
- * Authenticate. Decodes requests and encodes responses; pure functions.
+ * rpc_admin.h: the remaining methods of etcd's Maintenance service: Alarm, MoveLeader, Downgrade.
+ * Decodes requests and encodes responses; pure functions.
  *
- * holdfast has no alarms, downgrades or authentication. It answers like an etcd without any: no alarm is active, no
- * downgrade is running, authentication is off. A request that would change one of them is refused with an explanation.
+ * holdfast has no alarms or downgrades. It answers like an etcd without any: no alarm is active, no
+ * downgrade is running. A request that would change one of them is refused with an explanation.
  */
 #ifndef HOLDFAST_API_RPC_ADMIN_H
 #define HOLDFAST_API_RPC_ADMIN_H
@@ -28,17 +28,11 @@ MUST_USE bool rpc_alarm_decode(struct view in, struct rpc_error *error);
 MUST_USE bool rpc_downgrade_decode(struct view in, struct rpc_error *error);
 size_t rpc_downgrade_size(const struct response_header *header);
 void rpc_downgrade_write(const struct response_header *header, uint8_t *out);
-/* Authenticate: always false. */
-MUST_USE bool rpc_authenticate_decode(struct view in, struct rpc_error *error);
 MUST_USE bool rpc_move_leader_decode(struct view in, uint64_t *target, struct rpc_error *error);
 
 /* The checks of MoveLeader before anything is changed, in etcd's order. {0, ""}: `target` may lead. self, leader:
  * member ids; leader 0: unknown. */
 struct rpc_error rpc_move_leader_check(uint64_t target, uint64_t self, uint64_t leader,
                                        const struct configuration *configuration);
-
-/* AuthStatus: authentication is off, at its first revision. */
-size_t rpc_auth_status_size(const struct response_header *header);
-void rpc_auth_status_write(const struct response_header *header, uint8_t *out);
 
 #endif

@@ -179,11 +179,13 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_NO_PASSWORD:
         return (struct rpc_error){CODE_UNKNOWN, "auth: authentication failed, password was given for no password user"};
     case ERR_AUTH_NAME:
-        return (struct rpc_error){CODE_INVALID, "holdfast: a name of a user or role is UTF-8 text of at most 255 bytes"};
+        return (struct rpc_error){CODE_INVALID,
+                                  "holdfast: a name of a user or role is UTF-8 text of at most 255 bytes"};
     case ERR_PASSWORD_FORM:
         return (struct rpc_error){CODE_INVALID, "holdfast: a password has at most 72 bytes, and no zero byte"};
     case ERR_HASH_FORM:
-        return (struct rpc_error){CODE_INVALID, "holdfast: hashedPassword is no bcrypt hash in base64, with a cost from 4 to 15"};
+        return (struct rpc_error){CODE_INVALID,
+                                  "holdfast: hashedPassword is no bcrypt hash in base64, with a cost from 4 to 15"};
     case ERR_RIGHTS_CHANGED:
         return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: users or roles have changed: try again"};
     case ERR_CORRUPT:

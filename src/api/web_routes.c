@@ -143,6 +143,17 @@ const struct web_route *web_route_find(struct view path)
     return NULL;
 }
 
+int web_status_of_error(struct rpc_error error)
+{
+    static const enum err unknown_user[] = {ERR_USER_EMPTY, ERR_LOGIN_FAILED, ERR_TOKEN_OLD};
+    for (size_t i = 0; i < ARRAY_COUNT(unknown_user); i++) {
+        if (strcmp(error.text, rpc_error_of(unknown_user[i]).text) == 0) {
+            return 401;
+        }
+    }
+    return web_status_of_code(error.code);
+}
+
 int web_status_of_code(uint8_t code)
 {
     static const int statuses[] = {200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401};

@@ -8,11 +8,12 @@
 #include "base.h"
 #include "json.h"
 #include "method.h"
+#include "rpc_error.h"
 
 struct web_route {
     const char *path; /* after "/v3/" */
     enum method_kind method;
-    const ProtobufCMessageDescriptor *request, *response; /* NULL: holdfast does not have the service */
+    const ProtobufCMessageDescriptor *request, *response;
 };
 
 /* path: after "/v3/". NULL: unknown. */
@@ -26,6 +27,8 @@ extern const size_t web_route_count;
 
 /* The HTTP status for a gRPC code. */
 int web_status_of_code(uint8_t code);
+/* The same for plain HTTP. It answers 401 to missing or wrong credentials, where etcd's gateway answers 400. */
+int web_status_of_error(struct rpc_error error);
 /* The text of a status, as etcd's gateways write it into the errors of streams. */
 const char *web_status_text(int status);
 

@@ -153,7 +153,8 @@ static bool locks_root_out(const struct auth_change *c)
 
 static bool grants_nothing(const struct auth_change *c)
 {
-    bool has_keys = c->range_end.size == 0 ? c->key.size > 0 : auth_is_open_end(c->range_end) || view_compare(c->key, c->range_end) < 0;
+    bool has_keys = c->range_end.size == 0 ? c->key.size > 0
+                                           : auth_is_open_end(c->range_end) || view_compare(c->key, c->range_end) < 0;
     return c->kind == AUTH_ROLE_GRANT && (c->access == 0 || !has_keys);
 }
 
@@ -209,6 +210,9 @@ enum err auth_change_apply(struct auth *auth, const struct auth_change *change, 
     enum err error = carry_out(auth, change, writer);
     if (error == OK) {
         auth->revision++;
+        if (change->kind != AUTH_USER_ADD && change->kind != AUTH_ROLE_ADD && change->kind != AUTH_USER_GRANT) {
+            auth->restricted_revision = auth->revision; /* also a new permission: it may replace a wider one */
+        }
         auth_rows_write_head(auth, writer);
     }
     return error;

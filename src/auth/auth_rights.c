@@ -36,7 +36,8 @@ static bool is_before(struct place a, struct place b)
 
 static struct place end_of(struct view key, struct view range_end)
 {
-    return range_end.size == 0 ? (struct place){.key = key, .next = true} : (struct place){.key = range_end, .last = auth_is_open_end(range_end)};
+    return range_end.size == 0 ? (struct place){.key = key, .next = true}
+                               : (struct place){.key = range_end, .last = auth_is_open_end(range_end)};
 }
 
 /* Moves *at over the keys that the role allows from there on. False: it does not allow the first. */
@@ -58,7 +59,8 @@ static bool advance(const struct auth_role *role, enum auth_access access, struc
 }
 
 /* For reading or for writing. A range without keys needs the right for its first key. */
-static bool covers(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key, struct view range_end)
+static bool covers(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
+                   struct view range_end)
 {
     struct place at = {.key = key, .next = key.size == 0}; /* no key is empty */
     struct place end = end_of(key, range_end);
@@ -72,7 +74,8 @@ static bool covers(const struct auth *auth, const struct auth_user *user, enum a
     return moved;
 }
 
-bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key, struct view range_end)
+bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
+                 struct view range_end)
 {
     return auth_has_role(user, AUTH_ROOT) ||
            (((access & AUTH_READ) == 0 || covers(auth, user, AUTH_READ, key, range_end)) &&
@@ -165,7 +168,8 @@ static bool may_run_txn(const struct check *c, struct view encoded)
     return allowed && !walk.too_deep;
 }
 
-bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command, struct auth_leases *leases)
+bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command,
+                         struct auth_leases *leases)
 {
     const struct check c = {.auth = auth, .user = user, .leases = leases};
     if (auth_has_role(user, AUTH_ROOT)) {
@@ -188,7 +192,8 @@ bool auth_allows_command(const struct auth *auth, const struct auth_user *user, 
     }
 }
 
-bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query, struct auth_leases *leases)
+bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query,
+                       struct auth_leases *leases)
 {
     const struct check c = {.auth = auth, .user = user, .leases = leases};
     if (auth_has_role(user, AUTH_ROOT)) {

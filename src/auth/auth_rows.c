@@ -2,7 +2,7 @@
 /*
  * auth_rows.c: users and roles as rows of kv.db's table `system`. The values are JSON, so that views can show them:
  *
- *   auth            {"enabled":true,"enabled_revision":4,"revision":9}
+ *   auth            {"enabled":true,"enabled_revision":4,"restricted_revision":7,"revision":9}
  *   auth/user/NAME  {"hash":"$2b$10$...","password_revision":2,"roles":["web"]}
  *   auth/role/NAME  [{"access":3,"key":"app/","range_end":"app0"}]
  *
@@ -69,7 +69,8 @@ static json_t *json_of_user(const struct auth_user *user)
     for (size_t i = 0; i < user->roles.count; i++) {
         append(roles, json_string(user->roles.items[i]));
     }
-    return made(json_pack("{s:s, s:I, s:o}", "hash", user->hash, "password_revision", (json_int_t)user->password_revision, "roles", roles));
+    return made(json_pack("{s:s, s:I, s:o}", "hash", user->hash, "password_revision",
+                          (json_int_t)user->password_revision, "roles", roles));
 }
 
 static json_t *json_of_role(const struct auth_role *role)
@@ -77,7 +78,8 @@ static json_t *json_of_role(const struct auth_role *role)
     json_t *list = made(json_array());
     for (size_t i = 0; i < role->count; i++) {
         const struct auth_permission *p = &role->permissions[i];
-        append(list, json_pack("{s:i, s:o, s:o}", "access", (int)p->access, "key", json_of_key(&p->key), "range_end", json_of_key(&p->range_end)));
+        append(list, json_pack("{s:i, s:o, s:o}", "access", (int)p->access, "key", json_of_key(&p->key), "range_end",
+                               json_of_key(&p->range_end)));
     }
     return list;
 }
@@ -85,8 +87,10 @@ static json_t *json_of_role(const struct auth_role *role)
 void auth_rows_write_head(const struct auth *auth, const struct auth_writer *writer)
 {
     if (writer != NULL) {
-        write_row(writer, AUTH_ROW_PREFIX, "", made(json_pack("{s:b, s:I, s:I}", "enabled", auth->enabled, "enabled_revision",
-                  (json_int_t)auth->enabled_revision, "revision", (json_int_t)auth->revision)));
+        write_row(writer, AUTH_ROW_PREFIX, "",
+                  made(json_pack("{s:b, s:I, s:I, s:I}", "enabled", auth->enabled, "enabled_revision",
+                                 (json_int_t)auth->enabled_revision, "restricted_revision",
+                                 (json_int_t)auth->restricted_revision, "revision", (json_int_t)auth->revision)));
     }
 }
 
@@ -112,14 +116,17 @@ static bool load_head(struct auth *auth, json_t *value)
 {
     int enabled = 0;
     json_int_t since = 0;
+    json_int_t restricted = 0;
     json_int_t revision = 0;
-    if (json_unpack(value, "{s:b, s:I, s:I}", "enabled", &enabled, "enabled_revision", &since, "revision", &revision) != 0) {
+    if (json_unpack(value, "{s:b, s:I, s:I, s:I}", "enabled", &enabled, "enabled_revision", &since,
+                    "restricted_revision", &restricted, "revision", &revision) != 0) {
         return false;
     }
     auth->enabled = enabled != 0;
     auth->enabled_revision = (uint64_t)since;
     auth->revision = (uint64_t)revision;
-    return since >= 0 && revision >= since;
+    auth->restricted_revision = (uint64_t)restricted;
+    return since >= 0 && restricted >= since && revision >= restricted;
 }
 
 static bool load_user(struct auth_user *user, json_t *value)
@@ -178,7 +185,8 @@ static bool load_role(struct auth_role *role, const json_t *value)
 static bool name_after(const char *prefix, struct view row, char out[AUTH_NAME_MAX + 1])
 {
     size_t size = strlen(prefix);
-    return row.size > size && memcmp(row.data, prefix, size) == 0 && auth_name_copy(view_of(row.data + size, row.size - size), out);
+    return row.size > size && memcmp(row.data, prefix, size) == 0 &&
+           auth_name_copy(view_of(row.data + size, row.size - size), out);
 }
 
 enum err auth_rows_load(struct auth *auth, struct view name, struct view value)

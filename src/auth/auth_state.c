@@ -6,7 +6,8 @@
 
 #include <string.h>
 
-_Static_assert(offsetof(struct auth_user, name) == 0 && offsetof(struct auth_role, name) == 0, "struct auth_list needs it");
+_Static_assert(offsetof(struct auth_user, name) == 0 && offsetof(struct auth_role, name) == 0,
+               "struct auth_list needs it");
 
 /* ---- lists ---------------------------------------------------------------------------------------- */
 

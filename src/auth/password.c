@@ -9,9 +9,9 @@
 #include <openssl/crypto.h>
 #include <string.h>
 
-#define DIGITS "0123456789"
+#define DIGITS   "0123456789"
 #define ALPHABET "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz" DIGITS
-#define SALT_AT 7 /* after "$2b$10$" */
+#define SALT_AT  7 /* after "$2b$10$" */
 
 bool password_copy(struct view password, char out[PASSWORD_MAX + 1])
 {
@@ -40,20 +40,23 @@ static bool hash_with(const char *password, const char *setting, char out[AUTH_H
 void password_hash(const char *password, unsigned cost, char out[AUTH_HASH_SIZE + 1])
 {
     char setting[CRYPT_GENSALT_OUTPUT_SIZE];
-    bool made = crypt_gensalt_rn("$2b$", cost, NULL, 0, setting, sizeof(setting)) != NULL && hash_with(password, setting, out);
+    bool made =
+        crypt_gensalt_rn("$2b$", cost, NULL, 0, setting, sizeof(setting)) != NULL && hash_with(password, setting, out);
     ASSERT(made);
 }
 
 bool password_matches(const char *password, const char *hash)
 {
     char again[AUTH_HASH_SIZE + 1];
-    return password_is_hash(hash) && hash_with(password, hash, again) && CRYPTO_memcmp(again, hash, AUTH_HASH_SIZE) == 0;
+    return password_is_hash(hash) && hash_with(password, hash, again) &&
+           CRYPTO_memcmp(again, hash, AUTH_HASH_SIZE) == 0;
 }
 
 bool password_is_hash(const char *text)
 {
-    if (strlen(text) != AUTH_HASH_SIZE || strncmp(text, "$2", 2) != 0 || strchr("aby", text[2]) == NULL || text[3] != '$' ||
-        strspn(text + 4, DIGITS) != 2 || text[6] != '$' || strspn(text + SALT_AT, ALPHABET) != AUTH_HASH_SIZE - SALT_AT) {
+    if (strlen(text) != AUTH_HASH_SIZE || strncmp(text, "$2", 2) != 0 || strchr("aby", text[2]) == NULL ||
+        text[3] != '$' || strspn(text + 4, DIGITS) != 2 || text[6] != '$' ||
+        strspn(text + SALT_AT, ALPHABET) != AUTH_HASH_SIZE - SALT_AT) {
         return false;
     }
     int cost = (text[4] - '0') * 10 + (text[5] - '0');

@@ -5,8 +5,6 @@
 
 #include "auth.h"
 
-#define PASSWORD_MAX 72 /* bcrypt ignores further bytes */
-
 /* False: the password is too long or has a zero byte, so bcrypt would ignore a part of it. */
 MUST_USE bool password_copy(struct view password, char out[PASSWORD_MAX + 1]);
 /* Hashes with a new salt from the kernel. cost: CONFIG_BCRYPT_COST_MIN to CONFIG_BCRYPT_COST_MAX. */

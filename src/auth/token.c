@@ -13,7 +13,7 @@
 #include <string.h>
 
 #define SIGNATURE_BYTES ((size_t)16)
-#define SIGNATURE_SIZE (2 * SIGNATURE_BYTES)
+#define SIGNATURE_SIZE  (2 * SIGNATURE_BYTES)
 
 /* ---- simple tokens -------------------------------------------------------------------------------- */
 
@@ -31,19 +31,20 @@ static void sign(const char *text, const char *hash, char out[SIGNATURE_SIZE + 1
     write_hex(view_of(mac, SIGNATURE_BYTES), out, SIGNATURE_SIZE + 1);
 }
 
-static char *make_simple(const struct token_claims *claims, const char *hash)
+static char *make_simple(const struct auth_login *claims, const char *hash)
 {
     char user[2 * AUTH_NAME_MAX + 1];
     char token[TOKEN_MAX];
     char *rest = token + SIGNATURE_SIZE + 1;
     write_hex(view_of_text(claims->user), user, sizeof(user));
-    (void)snprintf(rest, sizeof(token) - SIGNATURE_SIZE - 1, "%s.%" PRIu64 ".%" PRIu64, user, claims->revision, claims->expires_s);
+    (void)snprintf(rest, sizeof(token) - SIGNATURE_SIZE - 1, "%s.%" PRIu64 ".%" PRIu64, user, claims->revision,
+                   claims->expires_s);
     sign(rest, hash, token);
     token[SIGNATURE_SIZE] = '.';
     return mem_strdup(token);
 }
 
-static bool read_simple(const struct auth *auth, char *token, struct token_claims *out)
+static bool read_simple(const struct auth *auth, char *token, struct auth_login *out)
 {
     uint8_t name[AUTH_NAME_MAX];
     size_t name_size = 0;
@@ -54,10 +55,12 @@ static bool read_simple(const struct auth *auth, char *token, struct token_claim
         return false;
     }
     *dot = '\0';
-    bool named = OPENSSL_hexstr2buf_ex(name, sizeof(name), &name_size, rest, '\0') == 1 && auth_name_copy(view_of(name, name_size), out->user);
+    bool named = OPENSSL_hexstr2buf_ex(name, sizeof(name), &name_size, rest, '\0') == 1 &&
+                 auth_name_copy(view_of(name, name_size), out->user);
     *dot = '.';
     const struct auth_user *user = named ? auth_user(auth, out->user) : NULL;
-    if (user == NULL || user->hash[0] == '\0') { /* without a password the key would be empty, and any client could sign */
+    if (user == NULL ||
+        user->hash[0] == '\0') { /* without a password the key would be empty, and any client could sign */
         return false;
     }
     sign(rest, user->hash, signature);
@@ -68,9 +71,10 @@ static bool read_simple(const struct auth *auth, char *token, struct token_claim
 
 /* ---- JSON Web Tokens ------------------------------------------------------------------------------ */
 
-static const jwt_alg_t algorithms[] = {[TOKEN_RS256] = JWT_ALG_RS256, [TOKEN_ES256] = JWT_ALG_ES256, [TOKEN_HS256] = JWT_ALG_HS256};
+static const jwt_alg_t algorithms[] = {
+    [TOKEN_RS256] = JWT_ALG_RS256, [TOKEN_ES256] = JWT_ALG_ES256, [TOKEN_HS256] = JWT_ALG_HS256};
 
-static char *make_jwt(const struct token_keys *keys, const struct token_claims *claims)
+static char *make_jwt(const struct token_keys *keys, const struct auth_login *claims)
 {
     jwt_t *jwt = NULL;
     bool built = jwt_new(&jwt) == 0 && jwt_add_grant(jwt, "username", claims->user) == 0 &&
@@ -85,18 +89,26 @@ static char *make_jwt(const struct token_keys *keys, const struct token_claims *
     return token;
 }
 
-static bool read_jwt(const struct token_keys *keys, const char *token, struct token_claims *out)
+/* libjwt uses the algorithm that the token names. A client could name HS256, and sign with the public key. */
+static bool names_algorithm(const char *token, jwt_alg_t algorithm)
+{
+    jwt_t *unchecked = NULL;
+    bool named = jwt_decode(&unchecked, token, NULL, 0) == 0 && jwt_get_alg(unchecked) == algorithm;
+    jwt_free(unchecked);
+    return named;
+}
+
+static bool read_jwt(const struct token_keys *keys, const char *token, struct auth_login *out)
 {
     jwt_t *jwt = NULL;
-    if (jwt_decode(&jwt, token, keys->checking, (int)keys->checking_size) != 0) {
+    if (!names_algorithm(token, algorithms[keys->kind]) ||
+        jwt_decode(&jwt, token, keys->checking, (int)keys->checking_size) != 0) {
         return false;
     }
     const char *user = jwt_get_grant(jwt, "username");
     long revision = jwt_get_grant_int(jwt, "revision");
     long expires_s = jwt_get_grant_int(jwt, "exp");
-    /* libjwt uses the algorithm that the token names. A client could name HS256, and sign with the public key. */
-    bool good = jwt_get_alg(jwt) == algorithms[keys->kind] && user != NULL && revision > 0 && expires_s > 0 &&
-                auth_name_copy(view_of_text(user), out->user);
+    bool good = user != NULL && revision > 0 && expires_s > 0 && auth_name_copy(view_of_text(user), out->user);
     out->revision = (uint64_t)revision;
     out->expires_s = (uint64_t)expires_s;
     jwt_free(jwt);
@@ -105,15 +117,15 @@ static bool read_jwt(const struct token_keys *keys, const char *token, struct to
 
 /* ---- both ----------------------------------------------------------------------------------------- */
 
-char *token_make(const struct token_keys *keys, const struct token_claims *claims, const char *hash)
+char *token_make(const struct token_keys *keys, const struct auth_login *claims, const char *hash)
 {
     return keys->kind == TOKEN_SIMPLE ? make_simple(claims, hash) : make_jwt(keys, claims);
 }
 
-bool token_read(const struct token_keys *keys, const struct auth *auth, struct view token, struct token_claims *out)
+bool token_read(const struct token_keys *keys, const struct auth *auth, struct view token, struct auth_login *out)
 {
     char text[TOKEN_MAX + 1];
-    struct token_claims claims = {0};
+    struct auth_login claims = {0};
     if (token.size == 0 || token.size > TOKEN_MAX || memchr(token.data, 0, token.size) != NULL) {
         return false;
     }

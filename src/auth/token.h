@@ -11,7 +11,7 @@
 
 #include "auth.h"
 
-#define TOKEN_MAX 4096
+#define TOKEN_MAX     4096
 #define TOKEN_KEY_MAX 8192 /* enough for an RSA key of 8192 bits in PEM */
 
 enum token_kind { TOKEN_SIMPLE, TOKEN_RS256, TOKEN_ES256, TOKEN_HS256 };
@@ -23,12 +23,6 @@ struct token_keys {
     uint8_t signing[TOKEN_KEY_MAX], checking[TOKEN_KEY_MAX];
 };
 
-struct token_claims {
-    char user[AUTH_NAME_MAX + 1];
-    uint64_t revision; /* of users and roles, when the password was checked */
-    uint64_t expires_s; /* seconds since 1970 */
-};
-
 /*
  * Reads the key for a kind of tokens.
  *
@@ -36,11 +30,13 @@ struct token_claims {
  * path     a private key in PEM, or the secret of HS256; "" for simple tokens
  * problem  on ERR_CONFIG: what is wrong, and what is expected
  */
-MUST_USE enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, char *problem, size_t problem_size);
+MUST_USE enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, char *problem,
+                                  size_t problem_size);
 
 /* hash: of the user's password. Free the token with mem_free. */
-char *token_make(const struct token_keys *keys, const struct token_claims *claims, const char *hash);
+char *token_make(const struct token_keys *keys, const struct auth_login *claims, const char *hash);
 /* True if the signature is right. The caller checks revision and expiry. */
-MUST_USE bool token_read(const struct token_keys *keys, const struct auth *auth, struct view token, struct token_claims *out);
+MUST_USE bool token_read(const struct token_keys *keys, const struct auth *auth, struct view token,
+                         struct auth_login *out);
 
 #endif

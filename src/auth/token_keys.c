@@ -9,8 +9,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define SECRET_BYTES_MIN 32 /* RFC 7518 §3.2 */
-#define RSA_BITS_MIN 2048 /* RFC 7518 §3.3 */
+#define SECRET_BYTES_MIN 32   /* RFC 7518 §3.2 */
+#define RSA_BITS_MIN     2048 /* RFC 7518 §3.3 */
 
 /* These functions return what is wrong, or NULL. */
 
@@ -41,7 +41,9 @@ static const char *check_type(const EVP_PKEY *key, enum token_kind kind)
         return "expected a private key in PEM, without a passphrase";
     }
     if (kind == TOKEN_RS256) {
-        return EVP_PKEY_is_a(key, "RSA") && EVP_PKEY_get_bits(key) >= RSA_BITS_MIN ? NULL : "RS256 needs an RSA key of at least 2048 bits";
+        return EVP_PKEY_is_a(key, "RSA") && EVP_PKEY_get_bits(key) >= RSA_BITS_MIN
+                   ? NULL
+                   : "RS256 needs an RSA key of at least 2048 bits";
     }
     (void)EVP_PKEY_get_group_name(key, curve, sizeof(curve), NULL);
     return strcmp(curve, "prime256v1") == 0 ? NULL : "ES256 needs a key on the curve P-256";
@@ -59,7 +61,8 @@ static const char *derive_checking_key(struct token_keys *keys)
     BIO *out = BIO_new(BIO_s_mem());
     EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, no_passphrase);
     const char *wrong = check_type(key, keys->kind);
-    if (wrong == NULL && (PEM_write_bio_PUBKEY(out, key) != 1 || BIO_read_ex(out, keys->checking, sizeof(keys->checking), &keys->checking_size) != 1)) {
+    if (wrong == NULL && (PEM_write_bio_PUBKEY(out, key) != 1 ||
+                          BIO_read_ex(out, keys->checking, sizeof(keys->checking), &keys->checking_size) != 1)) {
         wrong = "the key has no public part";
     }
     EVP_PKEY_free(key);
@@ -71,7 +74,8 @@ static const char *derive_checking_key(struct token_keys *keys)
 
 enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, char *problem, size_t problem_size)
 {
-    static const char *const names[] = {[TOKEN_SIMPLE] = "simple", [TOKEN_RS256] = "RS256", [TOKEN_ES256] = "ES256", [TOKEN_HS256] = "HS256"};
+    static const char *const names[] = {
+        [TOKEN_SIMPLE] = "simple", [TOKEN_RS256] = "RS256", [TOKEN_ES256] = "ES256", [TOKEN_HS256] = "HS256"};
     size_t at = 0;
     while (kind[0] != '\0' && at < ARRAY_COUNT(names) && strcmp(kind, names[at]) != 0) {
         at++;

@@ -14,7 +14,7 @@
 #include <endian.h>
 #include <string.h>
 
-#define COMMAND_OP_LAST COMMAND_DONE
+#define COMMAND_OP_LAST COMMAND_CHECKED
 
 /* Describes the encoding of an operation. */
 struct shape {
@@ -55,6 +55,8 @@ static const struct shape shapes[COMMAND_OP_LAST + 1] = {
     [COMMAND_LEASE_JOIN] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_LEASE_COUNT] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_DONE] = {.format = 4, .number = true, .number_not_0 = true},
+    [COMMAND_AUTH] = {.format = 4, .bytes = true},
+    [COMMAND_CHECKED] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
 };
 
 static const struct shape *shape_of(enum command_op op)
@@ -167,13 +169,18 @@ static enum err decode_numbers(struct view second, const struct shape *shape, st
     return OK;
 }
 
-/* The header of the inner command of AT. AT inside AT would be a loop. */
+static bool has_inner(unsigned op)
+{
+    return op == COMMAND_AT || op == COMMAND_CHECKED;
+}
+
+/* The header of an inner command, which cannot have an inner command itself. */
 static enum err check_inner(struct view inner)
 {
     if (inner.size > 0 && inner.data[0] > COMMAND_FORMAT) {
         return ERR_NEWER_FORMAT;
     }
-    return inner.size < COMMAND_HEADER_BYTES || inner.data[1] == COMMAND_AT ? ERR_MALFORMED : OK;
+    return inner.size < COMMAND_HEADER_BYTES || has_inner(inner.data[1]) ? ERR_MALFORMED : OK;
 }
 
 enum err command_decode(struct view in, struct command *out)
@@ -220,7 +227,7 @@ enum err command_decode(struct view in, struct command *out)
         error = decode_numbers(second, shape, &decoded);
     } else {
         decoded.second = second;
-        error = op == COMMAND_AT ? check_inner(second) : OK;
+        error = has_inner(op) ? check_inner(second) : OK;
     }
     if (error == OK) {
         *out = decoded;
@@ -228,10 +235,10 @@ enum err command_decode(struct view in, struct command *out)
     return error;
 }
 
-/* The inner command of an encoded AT; otherwise the command itself. */
-static struct view innermost(struct view in)
+struct view command_innermost(struct view in)
 {
-    return command_takes_revision(in) ? view_of(in.data + COMMAND_HEADER_BYTES, in.size - COMMAND_HEADER_BYTES) : in;
+    bool outer = in.size >= COMMAND_HEADER_BYTES && has_inner(in.data[1]) && in.data[0] == shapes[in.data[1]].format;
+    return outer ? view_of(in.data + COMMAND_HEADER_BYTES, in.size - COMMAND_HEADER_BYTES) : in;
 }
 
 static unsigned level_of(struct view in)
@@ -242,7 +249,7 @@ static unsigned level_of(struct view in)
 unsigned command_feature_level(struct view in)
 {
     unsigned outer = level_of(in);
-    unsigned inner = level_of(innermost(in));
+    unsigned inner = level_of(command_innermost(in));
     return inner > outer ? inner : outer;
 }
 
@@ -250,7 +257,7 @@ void command_peek(struct view in, uint8_t *op, uint32_t *key_size)
 {
     struct command c;
     enum err error = command_decode(in, &c);
-    if (error == OK && c.op == COMMAND_AT) {
+    if (error == OK && has_inner(c.op)) {
         error = command_decode(c.inner, &c);
     }
     if (error != OK) {
@@ -264,7 +271,7 @@ void command_peek(struct view in, uint8_t *op, uint32_t *key_size)
 
 void command_stamp(uint8_t *encoded, size_t size, uint64_t cluster_time_us)
 {
-    size_t outer = size - innermost(view_of(encoded, size)).size;
+    size_t outer = size - command_innermost(view_of(encoded, size)).size;
     encoded += outer;
     size -= outer;
     if (size < COMMAND_STAMP_AT + COMMAND_STAMP_BYTES || encoded[0] == 0 || encoded[0] > COMMAND_FORMAT ||
@@ -272,6 +279,12 @@ void command_stamp(uint8_t *encoded, size_t size, uint64_t cluster_time_us)
         return;
     }
     (void)append_u64(encoded + COMMAND_STAMP_AT, cluster_time_us);
+}
+
+bool command_needs_rights(enum command_op op)
+{
+    return op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_LEASE_GRANT ||
+           op == COMMAND_LEASE_REVOKE || op == COMMAND_AUTH;
 }
 
 bool command_takes_revision(struct view in)
@@ -297,7 +310,7 @@ int64_t command_id_at(const struct command *c, size_t at)
 bool command_grows(const struct command *c)
 {
     struct command inner;
-    if (c->op == COMMAND_AT) {
+    if (has_inner(c->op)) {
         if (command_decode(c->inner, &inner) != OK) {
             return true;
         }
@@ -317,6 +330,7 @@ bool command_grows(const struct command *c)
         return puts;
     }
     case COMMAND_AT: /* inside AT */
+    case COMMAND_CHECKED:
         return true;
     case COMMAND_DELETE_RANGE:
     case COMMAND_COMPACT:
@@ -336,6 +350,7 @@ bool command_grows(const struct command *c)
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
+    case COMMAND_AUTH: /* an operator must be able to take a right away when the disk is full */
         return false;
     }
     return true;

@@ -162,6 +162,19 @@
     X("web", "origins", CONFIG_WORDS, struct config, web_origins, "", 0, CONFIG_WORDS_MAX, 0,                          \
       "web pages (their scheme and host) that may talk to this node")                                                  \
                                                                                                                        \
+    X("auth", "token", CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,                       \
+      "kind of the tokens that users get: simple, RS256, ES256 or HS256")                                              \
+    X("auth", "jwt_key", CONFIG_FILE, struct config, auth.jwt_key, "", 0, PATH_TEXT_MAX, 0,                            \
+      "private key or secret that signs JSON Web Tokens, the same on all nodes")                                       \
+    X("auth", "token_ttl_s", CONFIG_U32, struct config, auth.token_ttl_s, "s", 1, 31536000, 300,                       \
+      "life of a token; of a simple token, after its last use")                                                        \
+    X("auth", "bcrypt_cost", CONFIG_U32, struct config, auth.bcrypt_cost, "", CONFIG_BCRYPT_COST_MIN,                  \
+      CONFIG_BCRYPT_COST_MAX, 10, "work to hash a new password; each step doubles it")                                 \
+    X("auth", "metrics", CONFIG_FLAG, struct config, auth.metrics, "", 0, 1, 0,                                        \
+      "true: /metrics needs a user while authentication is on")                                                        \
+    X("auth", "audit_log", CONFIG_FILE, struct config, auth.audit_log, "", 0, PATH_TEXT_MAX, 0,                        \
+      "file that gets a line for each change and each refused call")                                                   \
+                                                                                                                       \
     X("watch", "progress_interval_ms", CONFIG_U32, struct config, watch.progress_interval_ms, "ms", 100, 86400000,     \
       600000, "interval of progress notifications for quiet watchers")                                                 \
     X("watch", "ring_bytes_max", CONFIG_U64, struct config, watch.ring_bytes_max, "bytes", 64 * KIB, 16 * GIB,         \

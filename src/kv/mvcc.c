@@ -19,6 +19,7 @@
 #include "large_delete.h"
 #include "lease.h"
 #include "txn.h"
+#include "users.h"
 #include "write.h"
 
 struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, const struct kv_limits *limits)
@@ -39,6 +40,7 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     kv->applied_index = meta->applied_index;
     kv->applied_term = meta->applied_term;
     kv->next_number = 1;
+    kv->auth = auth_create();
     kv->load_error = lease_load(kv);
     if (kv->load_error == OK) {
         kv->load_error = system_load(kv);
@@ -51,6 +53,9 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     }
     if (kv->load_error == OK) {
         kv->load_error = change_load(kv);
+    }
+    if (kv->load_error == OK) {
+        kv->load_error = users_load(kv);
     }
     kv_reader_release(kv->reader);
     return kv;
@@ -76,6 +81,7 @@ void kv_destroy(struct kv **kv)
     cluster_free(freed);
     ranges_free(freed);
     changes_free(&freed->changes);
+    auth_free(&freed->auth);
     system_free(freed);
     buffer_free(&freed->scan_key);
     buffer_free(&freed->unrecorded.start);
@@ -184,10 +190,14 @@ static void compact(struct kv *kv, const struct command *c, struct result *resul
 
 /* ---- entries -------------------------------------------------------------------------------------- */
 
-/* Decodes the command, and what AT contains. */
-static enum err command_read(struct kv *kv, struct view data, struct command *out)
+/* Decodes the command, and what AT or CHECKED contains. */
+static enum err command_read(struct kv *kv, struct view data, struct command *out, uint64_t *checked_revision)
 {
     enum err error = command_decode(data, out);
+    if (error == OK && out->op == COMMAND_CHECKED) {
+        *checked_revision = (uint64_t)out->revision;
+        return command_decode(out->inner, out);
+    }
     if (error != OK || out->op != COMMAND_AT) {
         return error;
     }
@@ -202,7 +212,8 @@ static enum err command_read(struct kv *kv, struct view data, struct command *ou
 static enum err command_apply(struct kv *kv, struct view data, struct result *result, enum err *refusal)
 {
     struct command c = {0};
-    enum err error = command_read(kv, data, &c);
+    uint64_t checked_revision = 0;
+    enum err error = command_read(kv, data, &c, &checked_revision);
     if (error == ERR_NEWER_FORMAT) {
         return error; /* this node is too old to know what the entry does on the others */
     }
@@ -211,6 +222,9 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
         return OK;
     }
     *refusal = ranges_refusal(kv, &c);
+    if (*refusal == OK) {
+        *refusal = users_refusal(kv, c.op, checked_revision);
+    }
     if (*refusal != OK) {
         return OK;
     }
@@ -248,6 +262,10 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
         return change_apply(kv, &c, result, refusal);
+    case COMMAND_AUTH:
+        *refusal = users_apply(kv, c.second);
+        return OK;
+    case COMMAND_CHECKED:
     case COMMAND_AT: /* inside AT, which the decoder refuses */
         break;
     }

@@ -8,6 +8,7 @@
  *   lease.c         leases in cluster time
  *   txn.c           transactions
  *   system.c        rows beside the keys, for clusters with partitions
+ *   users.c         users and roles
  *   group_change.c  changes over several groups
  *   cluster.c       what group 0 remembers for all groups
  *   ranges.c        the keys that this group serves, in a cluster with partitions
@@ -68,6 +69,7 @@ struct kv {
     int64_t committed_revision; /* kv.db holds every change up to here */
 
     struct system_rows system;
+    struct auth *auth;
     struct cluster cluster;
     struct ranges ranges;
     struct changes *changes; /* over several groups; NULL after an error of load */

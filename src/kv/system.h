@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * system.h: system rows: what the state machine of a cluster with partitions remembers beside keys and leases. Each has
- * a name and a value. They are in memory, and in the table `system` of kv.db. A cluster without partitions has none.
+ * a name and a value. They are in memory, and in the table `system` of kv.db.
  *
  *   name             value
  *   map              the partition map, encoded (partition.h)
  *   bound            the sequencer may give out revisions up to this one
  *   leader/GROUP     the newest term in which the group's leader has registered
  *   ranges, range/   the keys that the group serves (ranges.h)
+ *   auth, auth/...   users and roles (auth/auth_rows.c), also without partitions
  *   change/...       changes over several groups (partition/change_state.c)
  *
  * Numbers are decimal text, so that operators can read them.

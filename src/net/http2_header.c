@@ -59,6 +59,8 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
             if (value.size > HTTP2_PATH_MAX) {
                 keep_field(s, name, value);
             }
+        } else if (NAME_IS("token")) {
+            keep_field(s, name, value);
         }
         break;
     case 7:

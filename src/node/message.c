@@ -92,6 +92,31 @@ void release_client_watch(struct msg *m)
     watch_batch_free(&watch->batch);
 }
 
+void client_auth_take(struct client_auth *m, struct auth **copy)
+{
+    struct auth_change change;
+    if (m->all != NULL) {
+        auth_free(copy);
+        *copy = m->all;
+        m->all = NULL;
+        return;
+    }
+    bool applied =
+        auth_change_decode(bytes_view(&m->change), &change) == OK && auth_change_apply(*copy, &change, NULL) == OK;
+    ASSERT(applied); /* as in the state machine */
+}
+
+void release_client_auth(struct msg *m)
+{
+    auth_free(&((struct client_auth *)m)->all);
+    bytes_free(&((struct client_auth *)m)->change);
+}
+
+void release_password_job(struct msg *m)
+{
+    mem_free(((struct password_job *)m)->token);
+}
+
 void release_client_socket(struct msg *m)
 {
     struct client_socket *socket = (struct client_socket *)m;

@@ -31,7 +31,10 @@ struct node_actors {
     struct credits *answer_bytes; /* limits the bytes of answers to reads; NULL in the simulator: no limit */
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
-    size_t peer_count; /* members that the configuration file lists, without this node, in the file's order */
+    size_t checking_count;     /* the first of them, which check rights and get CLIENT_AUTH */
+    struct actor *password;    /* NULL in the simulator */
+    const struct audit *audit; /* NULL: there is no audit log */
+    size_t peer_count;         /* members that the configuration file lists, without this node, in the file's order */
     /* Actors in `peers`: first those of the listed members, then spare ones, which the raft actor starts when it needs
      * them (consensus/peer_slots.h). 0: as many as peer_count. */
     size_t peer_slot_count;

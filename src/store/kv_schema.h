@@ -130,7 +130,25 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
     " SELECT " SQL_PRINTABLE("name") " AS name,"                           \
     " " SQL_PRINTABLE("value") " AS value"                                 \
     " FROM system"                                                         \
+    " WHERE substr(name, 1, 10) <> CAST('auth/user/' AS BLOB)"             \
     " ORDER BY 1;"                                                         \
+                                                                           \
+    "CREATE VIEW users_readable AS"                                        \
+    " SELECT " SQL_PRINTABLE("substr(name, 11)") " AS name,"               \
+    " json_extract(CAST(value AS TEXT), '$.roles') AS roles,"              \
+    " json_extract(CAST(value AS TEXT), '$.hash') <> '' AS has_password"   \
+    " FROM system"                                                         \
+    " WHERE substr(system.name, 1, 10) = CAST('auth/user/' AS BLOB);"      \
+                                                                           \
+    "CREATE VIEW roles_readable AS"                                        \
+    " SELECT " SQL_PRINTABLE("substr(s.name, 11)") " AS name,"             \
+    " CASE json_extract(p.value, '$.access') WHEN 1 THEN 'read'"           \
+    "  WHEN 2 THEN 'write' WHEN 3 THEN 'readwrite' END AS access,"         \
+    " json_quote(json_extract(p.value, '$.key')) AS key,"                  \
+    " json_quote(json_extract(p.value, '$.range_end')) AS range_end"       \
+    " FROM system s"                                                       \
+    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p"                        \
+    " WHERE substr(s.name, 1, 10) = CAST('auth/role/' AS BLOB);"           \
                                                                            \
     "CREATE TABLE partitions("                                             \
     " position INTEGER PRIMARY KEY,"                                       \

@@ -85,11 +85,12 @@ static inline uint64_t log_row_index(uint64_t id)
 /* From format 2 to 3, with feature level 1: the tables stay as they are. */
 #define LOG_UPGRADE_2 ""
 
-/* From format 3 to 4, with feature level 2. An entry with a given revision (operation 10) contains another command after
+/* From format 3 to 4, with feature level 2. An entry with operation 10 or 41 contains another command after
  * its header of 20 bytes; op and key_size are those of that command. */
 #define LOG_UPGRADE_3                                                           \
     "DROP VIEW log_readable; "                                                  \
-    LOG_READABLE("CASE substr(data, 2, 1) WHEN x'0a' THEN 41 ELSE 21 END",      \
+    LOG_READABLE("CASE substr(data, 2, 1) WHEN x'0a' THEN 41 WHEN x'29' THEN 41 ELSE 21 END",      \
+                 "  WHEN 40 THEN 'auth'"                                        \
                  "  WHEN 11 THEN 'map'"                                         \
                  "  WHEN 12 THEN 'bound'"                                       \
                  "  WHEN 13 THEN 'leader'")

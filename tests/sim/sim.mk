@@ -24,7 +24,7 @@ $(OUT)/tests/unit/sim/test_runner: $(OUT)/tests/unit/sim/test_runner.o $(OUT)/te
 # The sources are compiled again for it: with checks that are too slow for production, and with low limits, so that a
 # minute of a small cluster reaches them all.
 SIM      := $(OUT)/tests/sim/sim
-SIM_CORE := $(filter-out src/base/stopwatch.c,$(wildcard $(addprefix src/,$(addsuffix /*.c,base pilot partition raft kv store)))) \
+SIM_CORE := $(filter-out src/base/stopwatch.c,$(wildcard $(addprefix src/,$(addsuffix /*.c,base auth pilot partition raft kv store)))) \
 	src/net/peer_handshake.c src/net/peer_wire.c \
 	$(addprefix src/node/,client/deadlines.c client/pending.c group_links.c node.c message.c node_metrics.c service/timer_actor.c) \
 	$(wildcard $(addprefix src/node/,consensus/*.c groups/*.c log/*.c apply/*.c span/*.c table/*.c watch/*.c))

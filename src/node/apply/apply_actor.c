@@ -15,6 +15,7 @@
 #include "apply_actor.h"
 
 #include "apply_reads.h"
+#include "auth_report.h"
 #include "auto_compact.h"
 #include "lease_expiry.h"
 #include "map_report.h"
@@ -363,9 +364,13 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             int64_t revision_before = kv_revision(a->kv);
             uint64_t leases_before = kv_lease_count(a->kv);
             uint64_t renewed_before = kv_leases_renewed(a->kv);
+            uint64_t auth_before = kv_auth(a->kv)->revision;
             enum err error = kv_apply(a->kv, e, now_us, ours, &result);
             if (error != OK) {
                 apply_fail(error, "apply");
+            }
+            if (kv_auth(a->kv)->revision != auth_before) {
+                auth_report_change(e, a->links);
             }
             count_command(a, e, revision_before, leases_before);
             a->leases_renewed += kv_leases_renewed(a->kv) - renewed_before;
@@ -495,6 +500,7 @@ static void take_installed(struct apply_actor *a, struct install *m)
     struct kv_limits limits = *kv_limits_of(a->kv);
     kv_destroy(&a->kv);
     a->kv = kv_create(&m->reader, &m->meta, &limits);
+    auth_report_all(a->kv, a->links);
     a->installing = false;
     a->facts_told = false;
     reads_go_on(&a->reads);
@@ -535,6 +541,7 @@ static void started(void *self, uint64_t now_us)
     struct apply_actor *a = self;
     UNUSED(now_us);
     a->reads.links = a->links;
+    auth_report_all(a->kv, a->links);
     a->raft = a->links->raft;
     a->flush = a->links->flush;
     a->snapshot = a->links->snapshot;

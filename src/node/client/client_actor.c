@@ -17,6 +17,7 @@
  */
 #include "client_actor.h"
 
+#include "access/access.h"
 #include "client_grpc.h"
 #include "client_lease.h"
 #include "client_watch.h"
@@ -39,6 +40,9 @@ static void started(void *self, uint64_t now_us)
     a->span = a->config.partitions != NULL ? a->links->span : NULL;
     a->watch = a->span != NULL ? a->span : a->links->watch;
     a->shared.actor = a->actor;
+    if (a->index >= a->links->checking_count) { /* no CLIENT_AUTH will come */
+        a->auth = auth_create();
+    }
 }
 
 /* ---- messages -------------------------------------------------------------------------------------- */
@@ -73,6 +77,11 @@ static void take_state(struct client_actor *a, const struct client_state *state)
 
 static void take_socket(struct client_actor *a, struct client_socket *socket, uint64_t now_us)
 {
+    if (a->auth == NULL) {
+        ARRAY_RESERVE(a->early, a->early_capacity, a->early_count + 1);
+        a->early[a->early_count++] = socket;
+        return;
+    }
     if (!a->stopping && a->state.port != PORT_CLOSED) {
         (void)connection_open(&a->shared, socket->fd, now_us);
         socket->fd = -1;
@@ -80,6 +89,22 @@ static void take_socket(struct client_actor *a, struct client_socket *socket, ui
         credits_give(a->connections, 1);
     }
     MSG_FREE(socket);
+}
+
+static void take_auth(struct client_actor *a, struct client_auth *m)
+{
+    access_take_auth(a, m);
+    while (a->early_count > 0) {
+        take_socket(a, a->early[--a->early_count], a->now_us);
+    }
+}
+
+static void take_password(struct client_actor *a, const struct password_job *job)
+{
+    struct client_call *call = call_of_stream_number(a, job->number);
+    if (call != NULL) {
+        call->ops->password(a, call, job);
+    }
 }
 
 static void connection_closed(void *owner, struct client_connection *c)
@@ -121,6 +146,18 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_GROUPS:
         calls_take_groups(a, (struct client_groups *)m);
         return;
+    case CLIENT_AUTH:
+        take_auth(a, (struct client_auth *)m);
+        break;
+    case CLIENT_SESSION:
+        access_take_session(a, (const struct client_session *)m);
+        break;
+    case CLIENT_PASSWORD:
+        take_password(a, (const struct password_job *)m);
+        break;
+    case CLIENT_WALL_CLOCK:
+        a->wall_offset_us = ((const struct client_wall_clock *)m)->offset_us;
+        break;
     case CLIENT_UNKNOWN:
         calls_take_unknown(a, (struct client_barrier *)m);
         break;
@@ -247,6 +284,13 @@ static void destroy(void *self)
     calls_free(a);
     keepalives_free(a->keepalives);
     watches_free(a);
+    for (size_t i = 0; i < a->early_count; i++) {
+        credits_give(a->connections, 1);
+        MSG_FREE(a->early[i]);
+    }
+    mem_free(a->early);
+    auth_free(&a->auth);
+    sessions_free(&a->sessions);
     MSG_FREE(a->groups);
     pending_free(&a->pending);
     pending_free(&a->numbers);
@@ -276,6 +320,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
     a->config = settings->config;
     a->state = settings->state;
     a->random = settings->seed;
+    a->token_keys = settings->token_keys;
     a->connections = settings->connections;
     a->requests = settings->requests;
     a->streams = settings->streams;

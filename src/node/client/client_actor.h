@@ -12,6 +12,7 @@
  *   client_calls.c       the life of a call: admission, deadlines, its answer
  *   client_steps.c       what a call asks of other actors, and their replies
  *   client_routes.c      in a partitioned cluster: to which group a step goes
+ *   access/              which user makes a call, and whether the user may (start with access.h)
  *   client_methods.c     which call_ops implement which method
  *   rpc/                 what the methods do; also client_lease.c and client_watch.c
  *
@@ -34,6 +35,7 @@
 #ifndef HOLDFAST_CLIENT_ACTOR_H
 #define HOLDFAST_CLIENT_ACTOR_H
 
+#include "access/sessions.h"
 #include "call_transport.h"
 #include "client_connection.h"
 #include "client_settings.h"
@@ -67,6 +69,8 @@ struct call_ops {
     /* The method's calls may stay open for long. They use a credit of client.streams_max instead of one of
      * requests_in_flight_max, and have no deadline unless the client sets one. */
     bool long_lived;
+    /* For calls that are no RPC: they need no user, and their steps are not checked. */
+    bool open;
 
     /* A request message, borrowed for this function. Unary and server-streaming methods get exactly one,
      * client-streaming methods any number. */
@@ -94,6 +98,12 @@ struct call_ops {
     void (*drained)(struct client_actor *a, struct client_call *call);
     /* The time of call_set_timer has come. */
     void (*timer)(struct client_actor *a, struct client_call *call);
+    /* The reply of the password actor (access_send_job); borrowed. */
+    void (*password)(struct client_actor *a, struct client_call *call, const struct password_job *job);
+    /* Instead of `message`: the user may not send it. NULL: the call fails. */
+    void (*denied)(struct client_actor *a, struct client_call *call, enum err refusal);
+    /* The user of this long-lived call may have lost a right. Also called before the first message. */
+    void (*rights_changed)(struct client_actor *a, struct client_call *call);
     /* The node is about to stop: end the long-lived call. NULL: it fails with ERR_STOPPED. */
     void (*stopping)(struct client_actor *a, struct client_call *call);
 };
@@ -147,6 +157,12 @@ struct client_call {
     struct client_call *next, *previous; /* in the list of long-lived calls */
     struct client_call **list;           /* the head of the list that it is in; NULL: none */
 
+    /* for access/ */
+    bool trusted;               /* its steps are not checked */
+    bool waits_for_access;      /* the current step was not sent, because its check waits */
+    uint64_t rights_revision;   /* of the users and roles, at the last check */
+    struct call_access *access; /* may be NULL */
+
     /* for gRPC */
     struct http2_stream *stream; /* also used by plain HTTP over HTTP/2 */
     struct view content_type;    /* of the answer */
@@ -190,6 +206,16 @@ struct client_actor {
     uint64_t random;
     bool stopping;
     uint64_t stop_at_us;
+
+    /* for access/ */
+    struct auth *auth;        /* NULL until the first CLIENT_AUTH; until then sockets wait in `early` */
+    bool auth_confirmed;      /* this actor has caught up since the last change of the leader */
+    bool auth_ever_confirmed; /* ... since the start */
+    struct client_socket **early;
+    size_t early_count, early_capacity;
+    struct sessions sessions;
+    struct token_keys token_keys;
+    uint64_t wall_offset_us; /* as in CLIENT_WALL_CLOCK */
 };
 
 /* ---- for ops: answers ------------------------------------------------------------------------------ */
@@ -293,6 +319,8 @@ struct client_call *call_of_stream_number(struct client_actor *a, uint64_t numbe
  * holds no credits, so the caller must limit how many there are.
  */
 struct client_call *call_create_internal(struct client_actor *a, const struct call_ops *ops);
+/* For ops->stopping of an internal call that goes on for as long as the stop allows. */
+void call_goes_on(struct client_actor *a, struct client_call *call);
 
 /* ---- for transports ------------------------------------------------------------------------------------ */
 
@@ -305,7 +333,9 @@ struct call_request {
     const struct method *method; /* NULL: not an RPC */
     uint64_t timeout_us;         /* the client's own timeout; UINT64_MAX: none */
     bool has_leader;
-    uint64_t max_staleness_us; /* for its reads; 0: they are linearizable */
+    uint64_t max_staleness_us;        /* for its reads; 0: they are linearizable */
+    const struct http_fields *fields; /* with its credentials; may be NULL */
+    const char *http_method;          /* if it is no RPC */
 };
 
 /*
@@ -373,6 +403,8 @@ void calls_take_barrier(struct client_actor *a, const struct client_barrier *bar
 void calls_take_state(struct client_actor *a, const struct client_state *state);
 void call_expired(struct client_actor *a, struct client_call *call);
 void call_timer_expired(struct client_actor *a, struct client_call *call);
+/* Call `what` once for every long-lived call that exists now. It may end any of them or create new ones. */
+void calls_each_long_lived(struct client_actor *a, void (*what)(struct client_actor *a, struct client_call *call));
 void calls_leaderless(struct client_actor *a);
 /* The node is about to stop: end long-lived calls. */
 void calls_stop(struct client_actor *a);

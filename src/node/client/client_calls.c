@@ -18,6 +18,8 @@
  */
 #include "client_actor.h"
 
+#include "access/access.h"
+
 #include <string.h>
 
 #define LEADERLESS_ELECTION_TIMEOUTS 3 /* as long as etcd waits before it ends streams that require a leader */
@@ -52,8 +54,7 @@ static void list_remove(struct client_call *call)
     call->list = NULL;
 }
 
-/* Call `what` once for every long-lived call that exists now. It may end any of them or create new ones. */
-static void for_each_long_lived(struct client_actor *a, void (*what)(struct client_actor *a, struct client_call *call))
+void calls_each_long_lived(struct client_actor *a, void (*what)(struct client_actor *a, struct client_call *call))
 {
     struct client_call **old = &a->long_lived[a->long_lived_current];
     a->long_lived_current ^= 1;
@@ -91,6 +92,7 @@ static struct client_call *call_create(struct client_actor *a)
 static void call_settle(struct client_actor *a, struct client_call *call)
 {
     call_forget_step(a, call);
+    access_forget(a, call);
     call_drop_read(a, call);
     deadlines_clear(&a->deadlines, &call->deadline);
     deadlines_clear(&a->deadlines, &call->timer);
@@ -133,10 +135,12 @@ static void count_handled(struct client_actor *a, const struct method *method, u
 void call_close(struct client_actor *a, struct client_call *call)
 {
     if (!call->answered) { /* its client is gone */
+        access_ended(a, call, AUDIT_UNKNOWN);
         count_handled(a, call->method, GRPC_CANCELED);
         count_time(a, call);
     }
     call_settle(a, call);
+    access_free(call);
     grpc_reader_free(&call->reader);
     http2_chunk_free(&call->chunk);
     if (call->transport->release != NULL) {
@@ -235,6 +239,7 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
     call->has_leader = request->has_leader;
     call->max_staleness_us = request->max_staleness_us;
     call->bytes_held = CALL_BYTES;
+    access_begin(a, call, request);
     if (request->timeout_us < UINT64_MAX - a->now_us) {
         call->client_until_us = a->now_us + request->timeout_us;
     }
@@ -282,9 +287,16 @@ struct client_call *call_create_internal(struct client_actor *a, const struct ca
     call->transport = &internal_transport;
     call->ops = ops;
     call->long_lived = true;
+    call->trusted = true;
     a->internal_count++;
     list_add(a, call);
     return call;
+}
+
+void call_goes_on(struct client_actor *a, struct client_call *call)
+{
+    UNUSED(a);
+    UNUSED(call);
 }
 
 /* ---- requests ------------------------------------------------------------------------------------- */
@@ -298,7 +310,7 @@ void call_dispatch(struct client_actor *a, struct client_call *call, struct view
         a->metrics.messages_received[call->method->kind]++;
     }
     call->dispatched = call->method == NULL || !call->method->client_streams;
-    call->ops->message(a, call, message);
+    access_dispatch(a, call, message);
 }
 
 void call_arm_deadline(struct client_actor *a, struct client_call *call)
@@ -328,6 +340,9 @@ void call_partial(struct client_actor *a, struct client_call *call, bool partial
 
 void call_half_close(struct client_actor *a, struct client_call *call)
 {
+    if (access_holds_half_close(call)) {
+        return;
+    }
     call->half_closed = true;
     if (!call->answered && call->ops->half_closed != NULL) {
         call->ops->half_closed(a, call);
@@ -410,6 +425,7 @@ void call_finish(struct client_actor *a, struct client_call *call)
         call_fail_with(a, call, call_no_room(a, call->bytes_held));
         return;
     }
+    access_ended(a, call, err_text(OK));
     count_handled(a, call->method, 0);
     count_time(a, call);
     call_end(a, call);
@@ -418,6 +434,7 @@ void call_finish(struct client_actor *a, struct client_call *call)
 
 void call_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
+    access_ended(a, call, error.text);
     count_handled(a, call->method, error.code);
     count_time(a, call);
     call_end(a, call);
@@ -487,6 +504,7 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
 {
     struct msg base = a->state.base;
     bool had_leader = a->state.leader_id != 0;
+    a->auth_confirmed = a->auth_confirmed && state->leader_id == a->state.leader_id;
     a->state = *state;
     a->state.base = base;
     if (a->state.leader_id != 0) {
@@ -508,7 +526,7 @@ static void end_leaderless(struct client_actor *a, struct client_call *call)
 
 void calls_leaderless(struct client_actor *a)
 {
-    for_each_long_lived(a, end_leaderless);
+    calls_each_long_lived(a, end_leaderless);
 }
 
 void call_expired(struct client_actor *a, struct client_call *call)
@@ -538,7 +556,7 @@ static void stop_one(struct client_actor *a, struct client_call *call)
 
 void calls_stop(struct client_actor *a)
 {
-    for_each_long_lived(a, stop_one);
+    calls_each_long_lived(a, stop_one);
 }
 
 static void end_internal(struct client_actor *a, struct client_call *call)
@@ -555,7 +573,7 @@ void calls_end_now(struct client_actor *a)
             call_fail_with(a, a->pending.slots[i].call, ERR_STOPPED);
         }
     }
-    for_each_long_lived(a, end_internal); /* calls that wait for a timer, not for a reply */
+    calls_each_long_lived(a, end_internal); /* calls that wait for a timer, not for a reply */
 }
 
 void calls_free(struct client_actor *a)

@@ -31,7 +31,9 @@ extern const struct call_ops client_health_check_ops, client_health_watch_ops;
 /* client_maintenance.c */
 extern const struct call_ops client_alarm_ops, client_defragment_ops;
 extern const struct call_ops client_downgrade_ops;
-extern const struct call_ops client_authenticate_ops, client_auth_status_ops;
+
+/* client_auth.c */
+extern const struct call_ops client_authenticate_ops, client_auth_change_ops, client_auth_question_ops;
 
 /* client_members.c */
 extern const struct call_ops client_member_list_ops, client_member_add_ops, client_member_remove_ops,

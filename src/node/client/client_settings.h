@@ -14,6 +14,7 @@
 #ifndef HOLDFAST_CLIENT_SETTINGS_H
 #define HOLDFAST_CLIENT_SETTINGS_H
 
+#include "auth/token.h"
 #include "config.h"
 #include "node/node_actors.h"
 
@@ -23,6 +24,7 @@ struct client_actor_settings {
     struct config config;      /* copied */
     struct client_state state; /* first value; only the fields after `base` count */
     struct credits *connections, *requests, *streams, *bytes; /* shared by all client actors; borrowed */
+    struct token_keys token_keys;
     const struct node_actors *actors;
 };
 struct actor *client_actor_create(const struct client_actor_settings *settings);

@@ -14,6 +14,8 @@
  */
 #include "client_actor.h"
 
+#include "access/access.h"
+
 struct kept_read {
     struct query *query;
     struct kv_parts parts; /* bytes_max 0: the answer comes in one piece */
@@ -36,6 +38,13 @@ void call_forget_step(struct client_actor *a, struct client_call *call)
     if (call->request_id != 0) {
         (void)pending_take(&a->pending, call->request_id);
         call->request_id = 0;
+        if (call->step_is_write) {
+            access_audit_write(a, call, ERR_TIMEOUT);
+        }
+        if (call->waits_for_access) {
+            call->waits_for_access = false;
+            access_forget(a, call);
+        }
         drop_command(call);
     }
 }
@@ -65,35 +74,56 @@ static uint64_t step_until_us(const struct client_call *call)
     return call->step_until_us < call->client_until_us ? call->step_until_us : call->client_until_us;
 }
 
-static void send_proposal(struct client_actor *a, struct client_call *call)
-{
-    uint64_t request_id = step_number(a, call);
-    if (a->state.low_space && call->step_grows) {
-        /* The refusal comes as a message, as it would from raft, so that ops are never called while they propose. */
-        call->proposed_us = a->now_us;
-        client_refuse(a->actor, request_id, ERR_NO_SPACE_LEFT);
-        return;
-    }
-    struct step_route to = {.group = GROUP_DEFAULT, .raft = a->raft};
-    if (a->span != NULL && !route_command(a, call, bytes_view(&call->command), &to)) {
-        call->proposed_us = a->now_us;
-        return;
-    }
-    struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
-    m->group = call->group = to.group;
-    m->request_id = request_id;
-    m->deadline_us = step_until_us(call);
-    m->command = bytes_copy(bytes_view(&call->command));
-    call->proposed_us = a->now_us;
-    ACTOR_SEND(to.raft, m);
-}
-
 static struct bytes encoded(const struct command *command)
 {
     struct bytes out = {.size = command_size(command)};
     out.data = mem_alloc(out.size);
     command_encode(command, out.data);
     return out;
+}
+
+/* False: the step is refused, or it is sent again when its check can go on. */
+static bool step_allowed(struct client_actor *a, struct client_call *call, const struct need *need)
+{
+    enum err error = OK;
+    call->waits_for_map = false;
+    call->waits_for_access = !access_check(a, call, need, call_send_again, &error);
+    if (error != OK && !call->waits_for_access) {
+        client_refuse(a->actor, call->request_id, error);
+    }
+    return error == OK && !call->waits_for_access;
+}
+
+/* The call's command as it goes into the log. */
+static struct bytes proposal_of(const struct client_actor *a, const struct client_call *call)
+{
+    const struct command checked = {
+        .op = COMMAND_CHECKED, .revision = (int64_t)a->auth->revision, .inner = bytes_view(&call->command)};
+    return a->auth->enabled && a->span == NULL ? encoded(&checked) : bytes_copy(checked.inner);
+}
+
+static void send_proposal(struct client_actor *a, struct client_call *call)
+{
+    uint64_t request_id = step_number(a, call);
+    call->proposed_us = a->now_us;
+    if (!step_allowed(a, call, &(struct need){.kind = NEED_COMMAND})) {
+        return;
+    }
+    if (a->state.low_space && call->step_grows) {
+        /* The refusal comes as a message, as it would from raft, so that ops are never called while they propose. */
+        client_refuse(a->actor, request_id, ERR_NO_SPACE_LEFT);
+        return;
+    }
+    struct step_route to = {.group = GROUP_DEFAULT, .raft = a->raft};
+    if (a->span != NULL && !route_command(a, call, bytes_view(&call->command), &to)) {
+        return;
+    }
+    struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
+    m->group = call->group = to.group;
+    m->request_id = request_id;
+    m->deadline_us = step_until_us(call);
+    m->command = proposal_of(a, call);
+    ACTOR_SEND(to.raft, m);
 }
 
 void call_propose(struct client_actor *a, struct client_call *call, const struct command *command)
@@ -129,6 +159,9 @@ static void send_read(struct client_actor *a, struct client_call *call, const st
 {
     bool serializable = query != NULL && query->serializable;
     uint64_t request_id = step_number(a, call);
+    if (query != NULL && !step_allowed(a, call, &(struct need){.kind = NEED_QUERY, .query = query})) {
+        return;
+    }
     struct step_route to = {.group = GROUP_DEFAULT, .raft = a->raft, .apply = a->apply};
     if (a->span != NULL && query != NULL && !route_query(a, call, query, &to)) {
         return;
@@ -378,6 +411,16 @@ static void keys_moved(struct client_actor *a, struct client_call *call)
     }
 }
 
+/* The user may have lost a right before the read was answered. Drop the answer, and check the read again. */
+static void read_again(struct client_actor *a, struct client_call *call, const struct client_reply *reply)
+{
+    if (reply->result != NULL && reply->result->partial) {
+        read_is_over(reader_of(a, &reply->base), call->group, reply->request_id);
+    }
+    call->read_id = call->request_id = 0;
+    call_send_again(a, call);
+}
+
 void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
 {
     struct client_call *call = pending_take(&a->pending, reply->request_id);
@@ -396,7 +439,7 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
     if (error == OK && reply->result != NULL) {
         error = reply->result->error;
     }
-    if (error == ERR_TAKEN && call->step_is_write) { /* the change that held the group is over */
+    if ((error == ERR_TAKEN || error == ERR_RIGHTS_CHANGED) && call->step_is_write) { /* nothing has happened */
         call->request_id = 0;
         propose_again(a, call);
         return;
@@ -404,6 +447,14 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
     if (error == ERR_MOVED && (call->step_is_write || call->kept != NULL) && a->links->span != NULL) {
         keys_moved(a, call);
         return;
+    }
+    if (call->kept != NULL && !call->trusted && a->auth->enabled &&
+        a->auth->restricted_revision > call->rights_revision) {
+        read_again(a, call, reply);
+        return;
+    }
+    if (call->step_is_write) {
+        access_audit_write(a, call, error);
     }
     step_done(a, call);
     if (error != OK || reply->result == NULL) {
@@ -524,7 +575,7 @@ static void each_write(struct client_actor *a, const struct client_barrier *thro
         const struct pending_slot *slot = &a->pending.slots[i];
         const struct client_call *call = slot->call;
         if (slot->id != 0 && slot->id <= through->request_id && call->step_is_write && call->group == through->group &&
-            !call->waits_for_map) {
+            !call->waits_for_map && !call->waits_for_access) {
             ARRAY_RESERVE(found, capacity, count + 1);
             found[count++] = slot->call;
         }

@@ -17,9 +17,12 @@
  */
 #include "client_watch.h"
 
+#include "access/access.h"
 #include "client_methods.h"
 
+#include "api/rpc_auth.h"
 #include "api/rpc_watch.h"
+#include "auth/watched.h"
 
 #include <string.h>
 
@@ -328,12 +331,83 @@ static size_t send_events(struct client_actor *a, struct client_call *call, stru
 
 /* ---- the Watch service ---------------------------------------------------------------------------- */
 
-static struct call_watches *state_of(struct client_call *call)
+struct watch_state {
+    struct call_watches watches;
+    bool checked; /* authentication was on at the first message, so `watched` has all watchers */
+    struct watched watched;
+};
+
+static struct watch_state *state_of(const struct client_actor *a, struct client_call *call)
 {
     if (call->state == NULL) {
-        call->state = mem_zalloc(sizeof(struct call_watches));
+        struct watch_state *state = mem_zalloc(sizeof(*state));
+        state->checked = a->auth->enabled;
+        call->state = state;
     }
     return call->state;
+}
+
+static void pass_on(struct client_actor *a, struct client_call *call, const struct watch_call *request,
+                    enum err refusal)
+{
+    struct watch_state *state = state_of(a, call);
+    if (call_watch(a, call, &state->watches, request) && state->checked && request->kind == WATCH_CALL_CREATE) {
+        watched_ask(&state->watched, request->key, request->range_end, refusal);
+    }
+}
+
+/* Clients match answers to requests by their order. So the watch actor gets a request that it refuses in its turn. */
+static void watch_denied(struct client_actor *a, struct client_call *call, enum err refusal)
+{
+    const struct watch_call impossible = {.kind = WATCH_CALL_CREATE, .key = view_of("", 1), .start_revision = -1};
+    pass_on(a, call, &impossible, refusal);
+}
+
+/* Cancel the watcher if its user may no longer read its keys. False: the call has failed. */
+static bool check_again(struct client_actor *a, struct client_call *call, struct watched_range *range)
+{
+    const struct need need = {
+        .kind = NEED_KEYS, .key = bytes_view(&range->key), .range_end = bytes_view(&range->range_end)};
+    const struct watch_call cancel = {.kind = WATCH_CALL_CANCEL, .watch_id = range->id};
+    if (range->refusal != OK) {
+        return true;
+    }
+    range->refusal = access_check_again(a, call, &need);
+    return range->refusal == OK || call_watch(a, call, &state_of(a, call)->watches, &cancel);
+}
+
+static void watch_rights_changed(struct client_actor *a, struct client_call *call)
+{
+    struct watch_state *state = call->state;
+    if (state != NULL && !state->checked) {
+        call_fail_with(a, call, ERR_RIGHTS_CHANGED); /* the client logs in, and creates its watchers again */
+        return;
+    }
+    for (size_t i = 0; state != NULL && i < state->watched.open_count; i++) {
+        if (!check_again(a, call, &state->watched.open[i])) {
+            return;
+        }
+    }
+}
+
+/* Applies the user's rights to a response. False: send nothing; the call may have failed. */
+static bool may_send(struct client_actor *a, struct client_call *call, const struct watch_response *response,
+                     struct watch_answer *answer)
+{
+    struct watch_state *state = call->state;
+    enum err refusal = watched_take(&state->watched, response);
+    if (response->kind == WATCH_RESPONSE_CREATED) {
+        return check_again(a, call, watched_find(&state->watched, response->watch_id));
+    }
+    if (refusal == OK) {
+        return true;
+    }
+    if (response->kind == WATCH_RESPONSE_EVENTS || response->kind == WATCH_RESPONSE_PROGRESS) {
+        call_watch_done(a, &state->watches, response);
+        return false;
+    }
+    answer->cancel_reason = rpc_auth_watch_reason(refusal);
+    return true;
 }
 
 static void watch_message(struct client_actor *a, struct client_call *call, struct view message)
@@ -345,15 +419,15 @@ static void watch_message(struct client_actor *a, struct client_call *call, stru
         return;
     }
     if (request.kind != WATCH_CALL_NONE) {
-        bool sent = call_watch(a, call, state_of(call), &request);
-        UNUSED(sent); /* otherwise the call has failed */
+        pass_on(a, call, &request, OK);
     }
 }
 
 static void watch_response(struct client_actor *a, struct client_call *call, const struct client_watch *m,
                            const struct watch_response *response)
 {
-    struct call_watches *w = state_of(call);
+    struct watch_state *state = call->state;
+    struct call_watches *w = &state->watches;
     struct watch_answer answer = {
         .header = call_header(a, response->revision),
         .watch_id = response->watch_id,
@@ -361,7 +435,7 @@ static void watch_response(struct client_actor *a, struct client_call *call, con
         .cancel_reason = response->cancel_reason,
     };
     size_t sent = 0;
-    if (!call_watch_taken(w, response)) {
+    if (!call_watch_taken(w, response) || (state->checked && !may_send(a, call, response, &answer))) {
         return;
     }
     switch (response->kind) {
@@ -390,13 +464,15 @@ static void watch_response(struct client_actor *a, struct client_call *call, con
 
 static void watch_drained(struct client_actor *a, struct client_call *call)
 {
-    call_watch_drained(a, call, state_of(call));
+    call_watch_drained(a, call, &state_of(a, call)->watches);
 }
 
 static void watch_closed(struct client_actor *a, struct client_call *call)
 {
-    if (call->state != NULL) {
-        call_watch_close(a, call->state);
+    struct watch_state *state = call->state;
+    if (state != NULL) {
+        call_watch_close(a, &state->watches);
+        watched_free(&state->watched);
         mem_free(call->state);
         call->state = NULL;
     }
@@ -406,6 +482,8 @@ static void watch_closed(struct client_actor *a, struct client_call *call)
 const struct call_ops client_watch_ops = {
     .long_lived = true,
     .message = watch_message,
+    .denied = watch_denied,
+    .rights_changed = watch_rights_changed,
     .closed = watch_closed,
     .watch = watch_response,
     .drained = watch_drained,

@@ -112,6 +112,8 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
+    case COMMAND_AUTH:
+    case COMMAND_CHECKED:
         break;
     }
     return GROUP_DEFAULT;

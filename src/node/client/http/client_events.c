@@ -14,6 +14,7 @@
  *  1. The watch actor's credit limits what is queued for a client that does not read: each response is acknowledged
  *     when its bytes have been sent (call_watch_sent).
  */
+#include "node/client/access/access.h"
 #include "node/client/client_watch.h"
 #include "client_web.h"
 
@@ -30,6 +31,7 @@ struct events_carrier {
     struct web_carrier base;
     struct rest_request request;
     struct call_watches watches;
+    int64_t start_revision;
     bool begun;
     struct buffer text;
 };
@@ -46,6 +48,34 @@ static void events_release(struct client_call *call)
     buffer_free(&carrier->text);
     mem_free(carrier);
     call->carrier = NULL;
+}
+
+static struct need need_of(struct client_call *call)
+{
+    const struct rest_request *r = &carrier_of(call)->request;
+    return (struct need){.kind = NEED_KEYS,
+                         .key = view_of(r->key.data, r->key.size),
+                         .range_end = view_of(r->range_end.data, r->range_end.size)};
+}
+
+static void events_watch(struct client_actor *a, struct client_call *call)
+{
+    struct events_carrier *carrier = carrier_of(call);
+    const struct need need = need_of(call);
+    const struct watch_call watch = {.kind = WATCH_CALL_CREATE,
+                                     .key = need.key,
+                                     .range_end = need.range_end,
+                                     .start_revision = carrier->start_revision};
+    bool sent = access_require(a, call, &need, events_watch) && call_watch(a, call, &carrier->watches, &watch);
+    UNUSED(sent); /* otherwise the call waits or has failed */
+}
+
+static void events_rights_changed(struct client_actor *a, struct client_call *call)
+{
+    const struct need need = need_of(call);
+    if (carrier_of(call)->watches.stream != 0) {
+        access_require_still(a, call, &need);
+    }
 }
 
 static void events_closed(struct client_actor *a, struct client_call *call)
@@ -190,7 +220,7 @@ static void stream_fail(struct client_actor *a, struct client_call *call, struct
 {
     struct events_carrier *carrier = carrier_of(call);
     if (!carrier->begun) {
-        answer_text(a, call, web_status_of_code(error.code), error.text);
+        answer_text(a, call, web_status_of_error(error), error.text);
         return;
     }
     json_write_raw(&carrier->text, "event: error\ndata: {\"reason\":");
@@ -203,6 +233,7 @@ static void stream_fail(struct client_actor *a, struct client_call *call, struct
 static const struct call_ops stream_ops = {
     .long_lived = true,
     .closed = events_closed,
+    .rights_changed = events_rights_changed,
     .watch = stream_watch,
     .drained = events_drained,
     .timer = stream_timer,
@@ -306,11 +337,14 @@ static void wait_watch(struct client_actor *a, struct client_call *call, const s
 
 static void wait_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
-    answer_text(a, call, web_status_of_code(error.code), error.text);
+    answer_text(a, call, web_status_of_error(error), error.text);
 }
 
-static const struct call_ops wait_ops = {
-    .long_lived = true, .closed = events_closed, .watch = wait_watch, .drained = events_drained};
+static const struct call_ops wait_ops = {.long_lived = true,
+                                         .closed = events_closed,
+                                         .rights_changed = events_rights_changed,
+                                         .watch = wait_watch,
+                                         .drained = events_drained};
 static const struct call_transport wait_transport = {
     .fail = wait_fail,
     .want_drained = web_want_drained,
@@ -341,16 +375,11 @@ static void start(struct client_actor *a, const struct web_request *request, str
     if (call == NULL) {
         rest_request_free(&carrier->request);
         mem_free(carrier);
-        refuse(request, web_status_of_code(error.code), error.text);
+        refuse(request, web_status_of_error(error), error.text);
         return;
     }
-    const struct rest_request *r = &carrier->request;
-    const struct watch_call watch = {.kind = WATCH_CALL_CREATE,
-                                     .key = view_of(r->key.data, r->key.size),
-                                     .range_end = view_of(r->range_end.data, r->range_end.size),
-                                     .start_revision = start_revision};
-    bool sent = call_watch(a, call, &carrier->watches, &watch);
-    UNUSED(sent); /* otherwise the call has failed */
+    carrier->start_revision = start_revision;
+    events_watch(a, call);
 }
 
 void events_wait(struct client_actor *a, const struct web_request *request, struct rest_request *parsed)

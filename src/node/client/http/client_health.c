@@ -4,7 +4,8 @@
  * /readyz, /metrics. A check that needs a read is a call, and the read is its step.
  */
 #include "client_web.h"
-#include "process_metrics.h"
+
+#include "node/client/access/access.h" #include "process_metrics.h"
 
 #include "api/web_routes.h"
 
@@ -58,7 +59,7 @@ static void health_fail(struct client_actor *a, struct client_call *call, struct
     web_answer_call(a, call, &answer);
 }
 
-static const struct call_ops health_ops = {.reply = health_reply};
+static const struct call_ops health_ops = {.open = true, .reply = health_reply};
 static const struct call_transport health_transport = {.fail = health_fail};
 
 /* Does the query have name=value? */
@@ -187,7 +188,7 @@ static void checks_release(struct client_call *call)
     mem_free(call->carrier);
 }
 
-static const struct call_ops checks_ops = {.reply = checks_reply, .refused = checks_refused};
+static const struct call_ops checks_ops = {.open = true, .reply = checks_reply, .refused = checks_refused};
 static const struct call_transport checks_transport = {.fail = checks_fail, .release = checks_release};
 
 static void start_checks(struct client_actor *a, const struct web_request *request, const struct web_checks *checks)
@@ -220,6 +221,10 @@ struct metrics_carrier {
  * snapshot, /metrics omits the number. */
 static void count_keys(struct client_actor *a, struct client_call *call)
 {
+    if (a->config.auth.metrics && !access_require(a, call, &(struct need){.kind = NEED_USER}, count_keys)) {
+        return;
+    }
+    call->trusted = true;
     const struct view all = view_of("", 1); /* from the first key to the last */
     struct query query = {.key = all, .range_end = all, .count_only = true, .serializable = true};
     call->uncounted = true;
@@ -277,7 +282,7 @@ static void metrics_fail(struct client_actor *a, struct client_call *call, struc
 {
     char line[160];
     (void)snprintf(line, sizeof line, "%s\n", error.text);
-    struct web_answer answer = web_text(web_status_of_code(error.code), line);
+    struct web_answer answer = web_text(web_status_of_error(error), line);
     web_answer_call(a, call, &answer);
 }
 
@@ -293,7 +298,7 @@ static void start_metrics(struct client_actor *a, const struct web_request *requ
     struct client_call *call = web_admit(a, request, &what, &carrier->base, &error);
     if (call == NULL) {
         mem_free(carrier);
-        struct web_answer answer = web_text(web_status_of_code(error.code), error.text);
+        struct web_answer answer = web_text(web_status_of_error(error), error.text);
         web_answer_request(request, &answer);
         return;
     }

@@ -73,7 +73,7 @@ static void rest_fail(struct client_actor *a, struct client_call *call, struct r
     }
     char line[REST_PROBLEM_MAX + 8];
     (void)snprintf(line, sizeof line, "%s\n", error.text);
-    struct web_answer answer = web_text(web_status_of_code(error.code), line);
+    struct web_answer answer = web_text(web_status_of_error(error), line);
     struct view leader;
     if (call_leader_hint(a, error, &leader)) {
         web_add_header(&answer, RPC_LEADER_FIELD, leader);
@@ -87,7 +87,7 @@ static int status_of(enum err error)
     if (error == ERR_TOO_LARGE || error == ERR_ANSWER_TOO_LARGE) {
         return 413;
     }
-    return error == ERR_COMPACTED ? 410 : web_status_of_code(rpc_error_of(error).code);
+    return error == ERR_COMPACTED ? 410 : web_status_of_error(rpc_error_of(error));
 }
 
 static void rest_refused(struct client_actor *a, struct client_call *call, enum err error)
@@ -360,7 +360,7 @@ static void start(struct client_actor *a, const struct web_request *request, str
     }
     struct client_call *call = web_admit(a, request, &what, &carrier->base, &error);
     if (call == NULL) {
-        refuse(request, web_status_of_code(error.code), error.text);
+        refuse(request, web_status_of_error(error), error.text);
         return;
     }
     *moved = NULL;

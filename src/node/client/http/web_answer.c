@@ -25,6 +25,11 @@ static void add_common(const struct client_connection *c, const struct http2_str
 {
     struct view origin = http_fields_get(fields_of(c, s), "origin");
     web_add_header(answer, "x-content-type-options", view_of_text("nosniff"));
+    if (answer->status == 401) {
+        /* A browser would remember a Basic password, and send it with the requests of any page. */
+        bool browser = http_fields_get(fields_of(c, s), "accept-language").size > 0;
+        web_add_header(answer, "www-authenticate", view_of_text(browser ? "Bearer" : "Basic realm=\"holdfast\""));
+    }
     if (origin.size > 0 && answer->status != 403 && answer->status != 421) {
         web_add_header(answer, "access-control-allow-origin", origin);
         web_add_header(answer, "access-control-expose-headers", view_of_text(EXPOSED_HEADERS));
@@ -189,7 +194,10 @@ struct client_call *web_admit(struct client_actor *a, const struct web_request *
                               const struct call_request *what, struct web_carrier *carrier, struct rpc_error *error)
 {
     struct client_connection *c = request->connection;
-    struct client_call *call = call_admit(a, c, what, error);
+    struct call_request whole = *what;
+    whole.fields = request->fields;
+    whole.http_method = request->method;
+    struct client_call *call = call_admit(a, c, &whole, error);
     if (call == NULL) {
         return NULL;
     }

@@ -10,6 +10,7 @@
  */
 #include "node/client/client_methods.h"
 #include "client_lock.h"
+#include "node/client/access/access.h"
 #include "node/client/client_watch.h"
 
 #include "api/rpc_election.h"
@@ -258,6 +259,16 @@ static void observe_refused(struct client_actor *a, struct client_call *call, en
     }
 }
 
+static void observe_rights_changed(struct client_actor *a, struct client_call *call)
+{
+    const struct observer *o = call->state;
+    if (o != NULL && o->watching) { /* otherwise its next read is checked */
+        const struct need need = {
+            .kind = NEED_KEYS, .key = bytes_view(&o->queue.prefix), .range_end = bytes_view(&o->queue.end)};
+        access_require_still(a, call, &need);
+    }
+}
+
 static void observe_closed(struct client_actor *a, struct client_call *call)
 {
     struct observer *o = call->state;
@@ -278,5 +289,6 @@ const struct call_ops client_observe_ops = {
     .watch = observe_watch,
     .drained = observe_drained,
     .timer = observe_look,
+    .rights_changed = observe_rights_changed,
     .closed = observe_closed,
 };

@@ -33,6 +33,7 @@
  */
 #include "client_lock.h"
 
+#include "node/client/access/access.h"
 #include "node/client/client_lease.h"
 #include "node/client/client_methods.h"
 #include "node/client/client_watch.h"
@@ -163,6 +164,7 @@ static void leave(struct client_actor *a, struct lock_waiter *w)
     }
     w->stage = WAITER_LEAVING;
     w->leave_tries++;
+    w->worker->trusted = true; /* a user who has lost the right must not block the queue */
     if (w->lease_is_ours) {
         struct command revoke = {.op = COMMAND_LEASE_REVOKE, .lease_id = w->lease};
         call_propose(a, w->worker, &revoke);
@@ -469,19 +471,13 @@ static void worker_timer(struct client_actor *a, struct client_call *worker)
 }
 
 /* When the node stops, the client's call ends, and the worker leaves the queue if there is time. */
-static void worker_stopping(struct client_actor *a, struct client_call *worker)
-{
-    UNUSED(a);
-    UNUSED(worker);
-}
-
 static const struct call_ops worker_ops = {
     .long_lived = true,
     .reply = worker_reply,
     .refused = worker_refused,
     .watch = worker_watch,
     .timer = worker_timer,
-    .stopping = worker_stopping,
+    .stopping = call_goes_on,
     .closed = worker_closed,
 };
 
@@ -506,6 +502,7 @@ static void begin(struct client_actor *a, struct client_call *client, enum waite
     client->state = w;
     w->worker = call_create_internal(a, &worker_ops);
     w->worker->state = w;
+    access_inherit(w->worker, client);
     lock_queue_of(name, &w->queue);
     w->name = bytes_copy(name);
     w->value = bytes_copy(value);

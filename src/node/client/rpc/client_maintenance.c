@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_maintenance.c: Alarm, Defragment and Downgrade, and what clients must be told about authentication. Most
- * answers follow from the request and the node's state.
+ * client_maintenance.c: Alarm, Defragment and Downgrade. Most answers follow from the request and the node's state.
  */
 #include "node/client/client_methods.h"
 
@@ -50,7 +49,7 @@ static void defragment_message(struct client_actor *a, struct client_call *call,
 
 const struct call_ops client_defragment_ops = {.message = defragment_message};
 
-/* ---- Downgrade, Auth ------------------------------------------------------------------------------- */
+/* ---- Downgrade ------------------------------------------------------------------------------------- */
 
 static void downgrade_message(struct client_actor *a, struct client_call *call, struct view message)
 {
@@ -68,29 +67,3 @@ static void downgrade_status(struct client_actor *a, struct client_call *call, c
 }
 
 const struct call_ops client_downgrade_ops = {.message = downgrade_message, .status = downgrade_status};
-
-static void authenticate_message(struct client_actor *a, struct client_call *call, struct view message)
-{
-    struct rpc_error error;
-    bool possible = rpc_authenticate_decode(message, &error);
-    ASSERT(!possible);
-    call_fail(a, call, error);
-}
-
-const struct call_ops client_authenticate_ops = {.message = authenticate_message};
-
-static void auth_status_message(struct client_actor *a, struct client_call *call, struct view message)
-{
-    enum err error = rpc_empty_decode(message);
-    ask_status(a, call, error == OK, rpc_error_of(error));
-}
-
-static void auth_status_answer(struct client_actor *a, struct client_call *call, const struct node_status *status)
-{
-    struct response_header header = call_header(a, status->revision);
-    rpc_auth_status_write(&header, call_reserve(a, call, rpc_auth_status_size(&header)));
-    call_commit(a, call);
-    call_finish(a, call);
-}
-
-const struct call_ops client_auth_status_ops = {.message = auth_status_message, .status = auth_status_answer};

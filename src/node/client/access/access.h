@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * access.h: which user makes a call, and whether the user may. Each client actor has a copy of the users and roles, which
+ * the apply actor of group 0 keeps up to date (CLIENT_AUTH).
+ *
+ *   access_check.c     the check itself, and what it may have to wait for
+ *   access_identity.c  finds the user: by token, password or certificate
+ *   access_methods.c   what each method needs; holds a call's messages while its check waits
+ *   access_audit.c     lines for the audit log
+ *   sessions.c         tokens and passwords that were found to be right
+ *
+ * Every message of an RPC and every step is checked, so most ops need nothing from here. Ops that watch keys must check
+ * them, and again in ops->rights_changed.
+ *
+ * The copy is as new as this node's store, which may be behind. docs/decisions/0110-rights.md says why that is safe:
+ *  1. Before a refusal the node catches up, and checks again.
+ *  2. A write names the revision of the copy (COMMAND_CHECKED). If a right was taken away since, the state machine refuses
+ *     it, and the client actor checks it again.
+ *  3. CLIENT_AUTH arrives before any answer or event from a later state. A read is then checked and sent again.
+ *  4. Other groups than 0 and changes of members have no such order. For them the node catches up first.
+ */
+#ifndef HOLDFAST_CLIENT_ACCESS_H
+#define HOLDFAST_CLIENT_ACCESS_H
+
+#include "node/client/client_actor.h"
+
+enum need_kind {
+    NEED_USER,    /* any user */
+    NEED_ROOT,    /* the role root */
+    NEED_CLUSTER, /* the same, for a change that the state machine does not check */
+    NEED_KEYS,    /* the right to read key and range_end */
+    NEED_COMMAND, /* the rights for call->command */
+    NEED_QUERY,   /* the rights for query */
+};
+
+/* Everything in it is borrowed. */
+struct need {
+    enum need_kind kind;
+    struct view key, range_end;
+    const struct query *query;
+};
+
+typedef void access_resume_fn(struct client_actor *a, struct client_call *call);
+
+/* True: *error is OK, the refusal, or why the check failed. False: the check waits. Then `resume` is called later, unless the
+ * call ends, and must ask for the same need again. */
+MUST_USE bool access_check(struct client_actor *a, struct client_call *call, const struct need *need,
+                           access_resume_fn *resume, enum err *error);
+/* The same, but an error fails the call. True: go on. */
+MUST_USE bool access_require(struct client_actor *a, struct client_call *call, const struct need *need,
+                             access_resume_fn *resume);
+/* Checks again, without waiting, what access_check has allowed before. */
+MUST_USE enum err access_check_again(struct client_actor *a, struct client_call *call, const struct need *need);
+/* The same for ops->rights_changed: a refusal fails the call. */
+void access_require_still(struct client_actor *a, struct client_call *call, const struct need *need);
+/* Whether the error says that the user is unknown or lacks a right. */
+bool access_is_refusal(enum err error);
+
+/* The call's user after a successful check while authentication is on. */
+const struct auth_user *access_user(const struct client_actor *a, const struct client_call *call);
+/* The internal call acts for the user of `client` from now on. */
+void access_inherit(struct client_call *internal, struct client_call *client);
+
+/* Sends a job to the password actor, which takes it over; ops->password follows. */
+void access_send_job(struct client_actor *a, struct client_call *call, struct password_job **job);
+/* The same for the job to check a user's password. */
+void access_check_password(struct client_actor *a, struct client_call *call, struct view name, struct view password,
+                           bool want_token);
+
+#define AUDIT_UNKNOWN "unknown" /* the result of a change whose call has ended before it */
+
+/* Write a line to the audit log, if there is one. key: the first key of the call; may be empty. */
+void access_audit(struct client_actor *a, struct client_call *call, struct view key, const char *result);
+/* The same for the current step, which is a write. ERR_TIMEOUT: its outcome is unknown. */
+void access_audit_write(struct client_actor *a, struct client_call *call, enum err error);
+/* The same for a log-in under this name that was refused. */
+void access_audit_login(struct client_actor *a, struct client_call *call, const char *name, enum err error);
+
+/* ---- for client_calls.c and client_actor.c ---------------------------------------------------------- */
+
+/* A call was admitted. */
+void access_begin(struct client_actor *a, struct client_call *call, const struct call_request *request);
+/* Passes the message to the ops if the user may call the method, now or later. May free the call. */
+void access_dispatch(struct client_actor *a, struct client_call *call, struct view message);
+/* True: messages are held, and call_half_close is called again after them. */
+bool access_holds_half_close(struct client_call *call);
+/* A check that waits is given up. */
+void access_forget(struct client_actor *a, struct client_call *call);
+/* The call ends with this result, for the audit log. */
+void access_ended(struct client_actor *a, struct client_call *call, const char *result);
+void access_free(struct client_call *call);
+
+/* The messages CLIENT_AUTH, whose contents move, and CLIENT_SESSION. */
+void access_take_auth(struct client_actor *a, struct client_auth *m);
+void access_take_session(struct client_actor *a, const struct client_session *m);
+
+#endif

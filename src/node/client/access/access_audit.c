@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * access_audit.c: makes the lines of the audit log, each one a JSON object, and sends them to the audit actor. A line never
+ * has a value, a password, a hash or a token. docs/users.md lists the fields.
+ */
+#include "access_parts.h"
+
+#include "api/base64.h"
+#include "api/json_text.h"
+#include "node/service/audit_actor.h"
+#include "text.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#define AUDIT_KEY_MAX 1024 /* bytes of a key in a line */
+
+static void add_text(struct buffer *line, const char *name, struct view text)
+{
+    json_write_raw(line, line->size == 0 ? "{\"" : ",\"");
+    json_write_raw(line, name);
+    json_write_raw(line, "\":");
+    json_write_string(line, text);
+}
+
+static void add_key(struct buffer *line, struct view key)
+{
+    if (key.size > AUDIT_KEY_MAX) {
+        json_write_raw(line, ",\"key_cut\":true");
+        key.size = AUDIT_KEY_MAX;
+    }
+    if (!utf8_valid(key)) {
+        json_write_raw(line, ",\"key_base64\":\"");
+        base64_write(line, key);
+        json_write_raw(line, "\"");
+    } else if (key.size > 0) {
+        add_text(line, "key", key);
+    }
+}
+
+static struct buffer line_begin(const struct client_actor *a, const struct caller *caller, const char *user)
+{
+    struct buffer line = {0};
+    struct tm parts;
+    char text[48];
+    uint64_t wall_us = a->now_us + a->wall_offset_us;
+    time_t seconds = (time_t)(wall_us / US_PER_SECOND);
+    size_t size = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &parts));
+    (void)snprintf(text + size, sizeof(text) - size, ".%03uZ", (unsigned)(wall_us % US_PER_SECOND / 1000));
+    add_text(&line, "time", view_of_text(text));
+    add_text(&line, "user", view_of_text(user));
+    add_text(&line, "address", view_of_text(caller->address));
+    add_text(&line, "method", view_of_text(caller->method));
+    return line;
+}
+
+static void line_send(struct client_actor *a, struct buffer *line, const char *result)
+{
+    add_text(line, "result", view_of_text(result));
+    json_write_raw(line, "}\n");
+    audit_write(a->links->audit, view_of(line->data, line->size));
+    buffer_free(line);
+}
+
+/* The node's own calls, such as batches of keepalives, have no caller. */
+static bool is_audited(const struct client_actor *a, const struct client_call *call)
+{
+    return a->links->audit != NULL && call->access != NULL;
+}
+
+void access_audit(struct client_actor *a, struct client_call *call, struct view key, const char *result)
+{
+    if (is_audited(a, call)) {
+        struct buffer line = line_begin(a, &call->access->caller, call->access->caller.login.user);
+        add_key(&line, key);
+        line_send(a, &line, result);
+    }
+}
+
+void access_audit_login(struct client_actor *a, struct client_call *call, const char *name, enum err error)
+{
+    if (is_audited(a, call)) {
+        /* An unknown name may be a password that was typed in the wrong place. */
+        struct buffer line = line_begin(a, &call->access->caller, auth_user(a->auth, name) != NULL ? name : "");
+        line_send(a, &line, err_text(error));
+    }
+}
+
+static void add_subjects(struct buffer *line, const struct command *command)
+{
+    struct auth_change change;
+    char lease[24];
+    add_key(line, command->key);
+    if (command->op == COMMAND_LEASE_GRANT || command->op == COMMAND_LEASE_REVOKE) {
+        (void)snprintf(lease, sizeof(lease), "%016" PRIx64, (uint64_t)command->lease_id);
+        add_text(line, "lease", view_of_text(lease));
+    } else if (command->op == COMMAND_AUTH && auth_change_decode(command->second, &change) == OK) {
+        if (change.user[0] != '\0') {
+            add_text(line, "target_user", view_of_text(change.user));
+        }
+        if (change.role[0] != '\0') {
+            add_text(line, "target_role", view_of_text(change.role));
+        }
+        add_key(line, change.key);
+    }
+}
+
+void access_audit_write(struct client_actor *a, struct client_call *call, enum err error)
+{
+    if (is_audited(a, call) && !call->access->changes_cluster) {
+        struct command command = access_command(call);
+        struct buffer line = line_begin(a, &call->access->caller, call->access->caller.login.user);
+        add_subjects(&line, &command);
+        line_send(a, &line, error == ERR_TIMEOUT ? AUDIT_UNKNOWN : err_text(error));
+    }
+}
+
+void access_ended(struct client_actor *a, struct client_call *call, const char *result)
+{
+    if (call->access != NULL && call->access->changes_cluster) {
+        access_audit(a, call, view_of(NULL, 0), result);
+    }
+}

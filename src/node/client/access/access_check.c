@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * access_check.c: whether a call's user has what it needs. Usually the copy of users and roles answers that at once.
+ * Otherwise a *helper*, which is an internal call, finds out what is missing, and the check runs again:
+ *  - it lets this node catch up, with a linearizable read of nothing,
+ *  - it lets the password actor check Basic credentials,
+ *  - it reads the keys of a lease.
+ */
+#include "access_parts.h"
+
+/* ---- helpers -------------------------------------------------------------------------------------- */
+
+static struct check_state *check_of(const struct client_call *helper)
+{
+    const struct client_call *call = helper->state;
+    return &call->access->check;
+}
+
+static void helper_closed(struct client_actor *a, struct client_call *helper)
+{
+    UNUSED(a);
+    check_of(helper)->helper = NULL;
+}
+
+static void helper_done(struct client_actor *a, struct client_call *helper, enum err error)
+{
+    struct client_call *call = helper->state;
+    call->access->check.error = error;
+    call_finish(a, helper);
+    call->access->check.resume(a, call);
+}
+
+static void caught_up(struct client_actor *a, struct client_call *helper, const struct result *result)
+{
+    UNUSED(result);
+    check_of(helper)->caught_up = true;
+    a->auth_confirmed = a->auth_ever_confirmed = true;
+    helper_done(a, helper, OK);
+}
+
+static void password_checked(struct client_actor *a, struct client_call *helper, const struct password_job *job)
+{
+    struct client_call *call = helper->state;
+    access_basic_take(a, &call->access->caller, job);
+    helper_done(a, helper, job->error);
+}
+
+static void lease_read(struct client_actor *a, struct client_call *helper, const struct result *result)
+{
+    struct check_state *check = check_of(helper);
+    const struct auth_user *user = access_user(a, helper->state);
+    bool allowed = user != NULL;
+    for (size_t i = 0; allowed && i < result->kv_count; i++) {
+        allowed = auth_allows(a->auth, user, check->lease_access, result->kvs[i].key, view_of(NULL, 0));
+    }
+    check->leases_checked++;
+    helper_done(a, helper, allowed || !a->auth->enabled ? OK : ERR_PERMISSION_DENIED);
+}
+
+static const struct call_ops catch_up_ops = {
+    .reply = caught_up, .refused = helper_done, .closed = helper_closed, .stopping = call_goes_on};
+static const struct call_ops password_ops = {
+    .password = password_checked, .closed = helper_closed, .stopping = call_goes_on};
+static const struct call_ops lease_ops = {
+    .reply = lease_read, .refused = helper_done, .closed = helper_closed, .stopping = call_goes_on};
+
+static struct client_call *helper_create(struct client_actor *a, struct client_call *call, const struct call_ops *ops)
+{
+    struct client_call *helper = call_create_internal(a, ops);
+    helper->state = call;
+    helper->uncounted = true;
+    call->access->check.helper = helper;
+    return helper;
+}
+
+static void catch_up(struct client_actor *a, struct client_call *call)
+{
+    const struct query nothing = {.kind = QUERY_REVISION};
+    call_query(a, helper_create(a, call, &catch_up_ops), &nothing);
+}
+
+void access_forget(struct client_actor *a, struct client_call *call)
+{
+    if (call->access == NULL) {
+        return;
+    }
+    if (call->access->check.helper != NULL) {
+        call_finish(a, call->access->check.helper);
+    }
+    call->access->check = (struct check_state){0};
+}
+
+/* ---- the check ------------------------------------------------------------------------------------ */
+
+struct command access_command(const struct client_call *call)
+{
+    struct command command;
+    enum err error = command_decode(command_innermost(bytes_view(&call->command)), &command);
+    ASSERT(error == OK); /* call_propose has encoded it */
+    return command;
+}
+
+static enum err refusal_of(struct client_actor *a, struct client_call *call, const struct need *need,
+                           struct auth_leases *leases)
+{
+    if (!a->auth->enabled) {
+        return OK;
+    }
+    enum err error = access_identify(a, &access_of(call)->caller);
+    if (error != OK) {
+        return error;
+    }
+    const struct auth_user *user = access_user(a, call);
+    bool allowed = false;
+    switch (need->kind) {
+    case NEED_USER:
+        return OK;
+    case NEED_ROOT:
+    case NEED_CLUSTER:
+        allowed = auth_has_role(user, AUTH_ROOT);
+        break;
+    case NEED_KEYS:
+        allowed = auth_allows(a->auth, user, AUTH_READ, need->key, need->range_end);
+        break;
+    case NEED_COMMAND: {
+        struct command command = access_command(call);
+        allowed = auth_allows_command(a->auth, user, &command, leases);
+        break;
+    }
+    case NEED_QUERY:
+        allowed = auth_allows_query(a->auth, user, need->query, leases);
+        break;
+    }
+    return allowed ? OK : ERR_PERMISSION_DENIED;
+}
+
+/* Whether authentication is on, or may be on soon. */
+static bool has_root(const struct client_actor *a)
+{
+    return auth_user(a->auth, AUTH_ROOT) != NULL;
+}
+
+/* Whether an old copy could allow the call without any actor noticing (access.h, 4). A cluster without the user root pays
+ * for that only once after each change of the leader. */
+static bool needs_newest_rights(const struct client_actor *a, const struct client_call *call, const struct need *need)
+{
+    bool of_keys = need->kind == NEED_KEYS || need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
+    if ((need->kind != NEED_CLUSTER && !(of_keys && a->span != NULL)) || a->index >= a->links->checking_count) {
+        return false;
+    }
+    if (need->kind == NEED_KEYS ||
+        (need->kind == NEED_QUERY && (need->query->serializable || call->max_staleness_us != 0))) {
+        /* These work without a leader. But a new node may get the keys of a group before it gets the users. */
+        return !a->auth_ever_confirmed && a->state.leader_id != 0;
+    }
+    return !a->auth_confirmed || has_root(a);
+}
+
+/* The result counts only if no helper was created. */
+static enum err check_or_ask(struct client_actor *a, struct client_call *call, const struct need *need)
+{
+    struct check_state *check = &call->access->check;
+    struct auth_leases leases = {0};
+    enum err error = refusal_of(a, call, need, &leases);
+    if (!check->caught_up && (error != OK ? a->state.leader_id != 0 : needs_newest_rights(a, call, need))) {
+        catch_up(a, call);
+    } else if (error == ERR_LOGIN_FAILED) {
+        access_basic_ask(a, &call->access->caller, helper_create(a, call, &password_ops));
+    } else if (error == OK && check->leases_checked < leases.count) {
+        const struct query keys = {
+            .kind = QUERY_LEASE_TTL, .lease = leases.ids[check->leases_checked], .want_keys = true};
+        check->lease_access = leases.access;
+        call_query(a, helper_create(a, call, &lease_ops), &keys);
+    }
+    mem_free(leases.ids);
+    return error;
+}
+
+bool access_is_refusal(enum err error)
+{
+    return error == ERR_PERMISSION_DENIED || error == ERR_USER_EMPTY || error == ERR_LOGIN_FAILED ||
+           error == ERR_TOKEN_INVALID || error == ERR_TOKEN_OLD;
+}
+
+/* A write gets its line when its step ends. */
+static void audit_refusal(struct client_actor *a, struct client_call *call, const struct need *need, enum err error)
+{
+    if (!access_is_refusal(error) || need->kind == NEED_COMMAND) {
+        return;
+    }
+    struct txn_body *body = NULL;
+    struct view key = need->kind == NEED_QUERY ? need->query->key : need->key;
+    if (need->kind == NEED_QUERY && need->query->kind == QUERY_TXN && txn_body_decode(need->query->body, &body) == OK) {
+        key = txn_body_first_key(body);
+    }
+    access_audit(a, call, key, err_text(error));
+    mem_free(body);
+}
+
+bool access_check(struct client_actor *a, struct client_call *call, const struct need *need, access_resume_fn *resume,
+                  enum err *error)
+{
+    *error = OK;
+    call->rights_revision = a->auth->revision;
+    if (call->trusted || (call->access == NULL && !a->auth->enabled && !needs_newest_rights(a, call, need))) {
+        return true;
+    }
+    struct check_state *check = &access_of(call)->check;
+    ASSERT(check->helper == NULL);
+    check->resume = resume;
+    *error = check->error != OK ? check->error : check_or_ask(a, call, need);
+    if (check->helper != NULL) {
+        return false;
+    }
+    *check = (struct check_state){0};
+    audit_refusal(a, call, need, *error);
+    return true;
+}
+
+bool access_require(struct client_actor *a, struct client_call *call, const struct need *need, access_resume_fn *resume)
+{
+    enum err error = OK;
+    if (!access_check(a, call, need, resume, &error)) {
+        return false;
+    }
+    if (error != OK) {
+        call_fail_with(a, call, error);
+    }
+    return error == OK;
+}
+
+enum err access_check_again(struct client_actor *a, struct client_call *call, const struct need *need)
+{
+    ASSERT(need->kind != NEED_COMMAND && need->kind != NEED_QUERY); /* they may have to wait for leases */
+    enum err error = refusal_of(a, call, need, NULL);
+    audit_refusal(a, call, need, error);
+    return error;
+}
+
+void access_require_still(struct client_actor *a, struct client_call *call, const struct need *need)
+{
+    enum err error = access_check_again(a, call, need);
+    if (error != OK) {
+        call_fail_with(a, call, error);
+    }
+}

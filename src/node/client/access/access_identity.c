@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* access_identity.c: which user makes a call. A token or a password counts first, then the client's certificate. */
+#include "access_parts.h"
+
+#include "api/base64.h"
+#include "auth/password.h"
+#include "base/sha256.h"
+#include "text.h"
+
+#include <string.h>
+#include <strings.h>
+
+/* A simple token that is in use gets this fraction of auth.token_ttl_s on top, so that not each call has to renew it. */
+#define RENEWAL_SHARE 8
+
+_Static_assert(SESSION_DIGEST_BYTES == SHA256_BYTES, "a session is found by a SHA-256");
+
+static uint64_t wall_s(const struct client_actor *a)
+{
+    return (a->now_us + a->wall_offset_us) / US_PER_SECOND;
+}
+
+/* ---- the caller of a call ------------------------------------------------------------------------- */
+
+struct call_access *access_of(struct client_call *call)
+{
+    if (call->access != NULL) {
+        return call->access;
+    }
+    call->access = mem_zalloc(sizeof(*call->access));
+    struct caller *caller = &call->access->caller;
+    const char *name = call->connection->common_name;
+    if (name != NULL && auth_name_copy(view_of_text(name), caller->login.user)) {
+        caller->kind = CREDENTIALS_CERTIFICATE;
+    }
+    return call->access;
+}
+
+static bool take_scheme(struct view *value, const char *scheme)
+{
+    size_t size = strlen(scheme);
+    if (value->size < size || strncasecmp((const char *)value->data, scheme, size) != 0) {
+        return false;
+    }
+    *value = view_of(value->data + size, value->size - size);
+    return true;
+}
+
+void access_set_credentials(struct client_call *call, const struct http_fields *fields)
+{
+    struct view value = http_fields_get(fields, "token");
+    value = value.size > 0 ? value : http_fields_get(fields, "authorization");
+    if (value.size == 0) {
+        return;
+    }
+    struct caller *caller = &access_of(call)->caller;
+    caller->login.user[0] = '\0';
+    caller->kind =
+        !take_scheme(&value, "Bearer ") && take_scheme(&value, "Basic ") ? CREDENTIALS_BASIC : CREDENTIALS_TOKEN;
+    if (value.size <= TOKEN_MAX) { /* longer ones are wrong, as empty ones are */
+        caller->credentials = bytes_copy(value);
+    }
+}
+
+void access_inherit(struct client_call *internal, struct client_call *client)
+{
+    const struct caller *caller = &access_of(client)->caller;
+    ASSERT(internal->access == NULL);
+    internal->trusted = false;
+    internal->access = mem_zalloc(sizeof(*internal->access));
+    internal->access->caller = *caller;
+    internal->access->caller.credentials = bytes_copy(bytes_view(&caller->credentials));
+}
+
+void access_free(struct client_call *call)
+{
+    if (call->access != NULL) {
+        bytes_free(&call->access->caller.credentials);
+        buffer_free(&call->access->held);
+        mem_free(call->access);
+        call->access = NULL;
+    }
+}
+
+const struct auth_user *access_user(const struct client_actor *a, const struct client_call *call)
+{
+    return auth_user(a->auth, call->access->caller.login.user);
+}
+
+/* ---- sessions ------------------------------------------------------------------------------------- */
+
+static void digest_of(const struct caller *caller, uint8_t out[SESSION_DIGEST_BYTES])
+{
+    struct sha256 digest;
+    uint8_t kind = (uint8_t)caller->kind;
+    sha256_start(&digest);
+    sha256_add(&digest, view_of(&kind, 1));
+    sha256_add(&digest, bytes_view(&caller->credentials));
+    sha256_finish(&digest, out);
+}
+
+/* The client's next connection may go to another client actor, so all of them learn the session. */
+static void share_session(struct client_actor *a, const uint8_t digest[SESSION_DIGEST_BYTES],
+                          const struct auth_login *login)
+{
+    sessions_put(&a->sessions, digest, login);
+    for (size_t i = 0; i < a->links->checking_count; i++) {
+        if (i != a->index) {
+            struct client_session *m = MSG_NEW(struct client_session, CLIENT_SESSION, NULL);
+            memcpy(m->digest, digest, sizeof(m->digest));
+            m->login = *login;
+            ACTOR_SEND(a->links->clients[i], m);
+        }
+    }
+}
+
+void access_take_session(struct client_actor *a, const struct client_session *m)
+{
+    sessions_put(&a->sessions, m->digest, &m->login);
+}
+
+static bool login_counts(const struct auth *auth, const struct auth_login *login)
+{
+    const struct auth_user *user = auth_user(auth, login->user);
+    return user != NULL && login->revision >= user->password_revision && login->revision >= auth->enabled_revision &&
+           login->revision <= auth->revision;
+}
+
+/* Fills caller->login from a session or from the token. False: there is none that has not expired. */
+static bool find_login(struct client_actor *a, struct caller *caller)
+{
+    uint8_t digest[SESSION_DIGEST_BYTES];
+    digest_of(caller, digest);
+    bool is_token = caller->kind == CREDENTIALS_TOKEN;
+    const struct auth_login *found = sessions_find(&a->sessions, digest);
+    if (found != NULL) {
+        caller->login = *found;
+    } else if (is_token && token_read(&a->token_keys, a->auth, bytes_view(&caller->credentials), &caller->login)) {
+        sessions_put(&a->sessions, digest, &caller->login);
+    } else {
+        return false;
+    }
+    uint64_t now_s = wall_s(a);
+    uint64_t ttl_s = a->config.auth.token_ttl_s;
+    if (caller->login.expires_s < now_s) {
+        return false;
+    }
+    if (is_token && a->token_keys.kind == TOKEN_SIMPLE && caller->login.expires_s < now_s + ttl_s) {
+        caller->login.expires_s = now_s + ttl_s + ttl_s / RENEWAL_SHARE;
+        share_session(a, digest, &caller->login);
+    }
+    return true;
+}
+
+enum err access_identify(struct client_actor *a, struct caller *caller)
+{
+    if (caller->kind == CREDENTIALS_NONE) {
+        return ERR_USER_EMPTY;
+    }
+    if (caller->kind == CREDENTIALS_CERTIFICATE) {
+        return auth_user(a->auth, caller->login.user) != NULL ? OK : ERR_PERMISSION_DENIED;
+    }
+    caller->known = caller->known || find_login(a, caller);
+    if (caller->known && login_counts(a->auth, &caller->login)) {
+        return OK;
+    }
+    if (caller->kind == CREDENTIALS_BASIC) {
+        return ERR_LOGIN_FAILED;
+    }
+    return caller->known && a->token_keys.kind != TOKEN_SIMPLE ? ERR_TOKEN_OLD : ERR_TOKEN_INVALID;
+}
+
+/* ---- passwords ------------------------------------------------------------------------------------ */
+
+void access_send_job(struct client_actor *a, struct client_call *call, struct password_job **job)
+{
+    (*job)->number = call_stream_number(a, call);
+    (*job)->deadline_us = a->now_us + a->request_timeout_us;
+    ACTOR_SEND(a->links->password, *job);
+}
+
+void access_check_password(struct client_actor *a, struct client_call *call, struct view name, struct view password,
+                           bool want_token)
+{
+    struct password_job *job = MSG_NEW(struct password_job, PASSWORD_CHECK, release_password_job);
+    bool possible = auth_name_copy(name, job->login.user) && password_copy(password, job->password);
+    const struct auth_user *user = possible ? auth_user(a->auth, job->login.user) : NULL;
+    if (user != NULL) {
+        text_copy(job->hash, sizeof(job->hash), user->hash);
+    }
+    job->login.revision = a->auth->revision;
+    job->login.expires_s = wall_s(a) + a->config.auth.token_ttl_s;
+    job->want_token = want_token;
+    access_send_job(a, call, &job);
+}
+
+void access_basic_ask(struct client_actor *a, const struct caller *caller, struct client_call *helper)
+{
+    uint8_t text[TOKEN_MAX];
+    size_t size = 0;
+    struct view name = {0};
+    struct view password = {0};
+    const uint8_t *colon =
+        base64_read(bytes_view(&caller->credentials), text, &size) == OK ? memchr(text, ':', size) : NULL;
+    if (colon != NULL) {
+        name = view_of(text, (size_t)(colon - text));
+        password = view_of(colon + 1, size - name.size - 1);
+    }
+    access_check_password(a, helper, name, password, false);
+}
+
+void access_basic_take(struct client_actor *a, struct caller *caller, const struct password_job *job)
+{
+    uint8_t digest[SESSION_DIGEST_BYTES];
+    caller->known = job->error == OK;
+    if (auth_user(a->auth, job->login.user) != NULL) { /* another name may be a password in the wrong place */
+        caller->login = job->login;
+    }
+    if (caller->known) {
+        digest_of(caller, digest);
+        share_session(a, digest, &job->login);
+    }
+}

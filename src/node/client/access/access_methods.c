@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * access_methods.c: what a user needs to call each method, and the check before each message of a call. While a check
+ * waits, the call's messages wait here in their order, charged as bytes in flight.
+ */
+#include "access_parts.h"
+
+#include "api/rpc_watch.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define HELD_BYTES 16 /* charged for each message that waits, in addition to its size */
+
+enum rule {
+    RULE_CLUSTER, /* the role root, for a change of the cluster; also for each method that the table lacks */
+    RULE_ROOT,
+    RULE_USER,
+    RULE_STEPS, /* nothing but what its steps need */
+    RULE_WATCH, /* the right to read the keys of each watcher */
+    RULE_OPEN,  /* nothing: clients call these before they log in */
+};
+
+static const enum rule rules[METHOD_COUNT] = {
+    [METHOD_RANGE] = RULE_STEPS,
+    [METHOD_RANGE_STREAM] = RULE_STEPS,
+    [METHOD_PUT] = RULE_STEPS,
+    [METHOD_DELETE_RANGE] = RULE_STEPS,
+    [METHOD_TXN] = RULE_STEPS,
+    [METHOD_LEASE_GRANT] = RULE_STEPS,
+    [METHOD_LEASE_REVOKE] = RULE_STEPS,
+    [METHOD_LEASE_TIME_TO_LIVE] = RULE_STEPS,
+    [METHOD_LEASE_LEASES] = RULE_STEPS,
+    [METHOD_PROCLAIM] = RULE_STEPS,
+    [METHOD_LEADER] = RULE_STEPS,
+    [METHOD_RESIGN] = RULE_STEPS,
+    [METHOD_UNLOCK] = RULE_STEPS,
+    [METHOD_CAMPAIGN] = RULE_STEPS,
+    [METHOD_LOCK] = RULE_STEPS,
+    [METHOD_OBSERVE] = RULE_STEPS,
+    [METHOD_WATCH] = RULE_WATCH,
+    [METHOD_LEASE_KEEPALIVE] = RULE_USER,
+    [METHOD_GET_CLUSTER] = RULE_USER,
+    [METHOD_GET_PARTITIONS] = RULE_USER,
+    [METHOD_AUTH_USER_GET] = RULE_USER,
+    [METHOD_AUTH_ROLE_GET] = RULE_USER,
+    [METHOD_DEFRAGMENT] = RULE_ROOT,
+    [METHOD_DOWNGRADE] = RULE_ROOT,
+    [METHOD_HASH] = RULE_ROOT,
+    [METHOD_HASH_KV] = RULE_ROOT,
+    [METHOD_SNAPSHOT] = RULE_ROOT,
+    [METHOD_AUTH_ENABLE] = RULE_ROOT,
+    [METHOD_AUTH_DISABLE] = RULE_ROOT,
+    [METHOD_AUTH_USER_ADD] = RULE_ROOT,
+    [METHOD_AUTH_USER_LIST] = RULE_ROOT,
+    [METHOD_AUTH_USER_DELETE] = RULE_ROOT,
+    [METHOD_AUTH_USER_CHANGE_PASSWORD] = RULE_ROOT,
+    [METHOD_AUTH_USER_GRANT_ROLE] = RULE_ROOT,
+    [METHOD_AUTH_USER_REVOKE_ROLE] = RULE_ROOT,
+    [METHOD_AUTH_ROLE_ADD] = RULE_ROOT,
+    [METHOD_AUTH_ROLE_LIST] = RULE_ROOT,
+    [METHOD_AUTH_ROLE_DELETE] = RULE_ROOT,
+    [METHOD_AUTH_ROLE_GRANT_PERMISSION] = RULE_ROOT,
+    [METHOD_AUTH_ROLE_REVOKE_PERMISSION] = RULE_ROOT,
+    [METHOD_AUTHENTICATE] = RULE_OPEN,
+    [METHOD_AUTH_STATUS] = RULE_OPEN,
+    [METHOD_STATUS] = RULE_OPEN,
+    [METHOD_MEMBER_LIST] = RULE_OPEN,
+    [METHOD_ALARM] = RULE_OPEN,
+    [METHOD_HEALTH_CHECK] = RULE_OPEN,
+    [METHOD_HEALTH_WATCH] = RULE_OPEN,
+};
+
+static enum rule rule_of(const struct client_call *call)
+{
+    if (call->method != NULL) {
+        return rules[call->method->kind];
+    }
+    return call->ops->open ? RULE_OPEN : RULE_STEPS;
+}
+
+void access_begin(struct client_actor *a, struct client_call *call, const struct call_request *request)
+{
+    call->trusted = rule_of(call) == RULE_OPEN;
+    if (request->fields != NULL) {
+        access_set_credentials(call, request->fields);
+    }
+    if (a->links->audit != NULL) {
+        struct caller *caller = &access_of(call)->caller;
+        (void)snprintf(caller->method, sizeof(caller->method), "%s",
+                       call->method != NULL ? strrchr(call->method->path, '/') + 1 : request->http_method);
+        memcpy(caller->address, call->connection->remote, sizeof(caller->address));
+    }
+}
+
+/* ---- messages ------------------------------------------------------------------------------------- */
+
+/* False: the message needs no check. */
+static bool need_of(const struct client_call *call, struct view message, struct need *out)
+{
+    struct watch_call request;
+    switch (rule_of(call)) {
+    case RULE_CLUSTER:
+        *out = (struct need){.kind = NEED_CLUSTER};
+        return true;
+    case RULE_ROOT:
+        *out = (struct need){.kind = NEED_ROOT};
+        return true;
+    case RULE_USER:
+        *out = (struct need){.kind = NEED_USER};
+        return true;
+    case RULE_WATCH:
+        if (rpc_watch_decode(message, &request) != OK || request.kind != WATCH_CALL_CREATE) {
+            return false;
+        }
+        *out = (struct need){.kind = NEED_KEYS, .key = request.key, .range_end = request.range_end};
+        return true;
+    case RULE_STEPS:
+    case RULE_OPEN:
+        break;
+    }
+    return false;
+}
+
+static void dispatch_held(struct client_actor *a, struct client_call *call);
+
+/* As access_check. */
+static bool check_message(struct client_actor *a, struct client_call *call, struct view message, enum err *error)
+{
+    struct need need;
+    *error = OK;
+    return !need_of(call, message, &need) || access_check(a, call, &need, dispatch_held, error);
+}
+
+static void deliver(struct client_actor *a, struct client_call *call, struct view message, enum err error)
+{
+    if (error == OK) {
+        if (call->access != NULL) {
+            call->access->changes_cluster = rule_of(call) == RULE_CLUSTER;
+        }
+        call->ops->message(a, call, message);
+    } else if (call->ops->denied != NULL && access_is_refusal(error)) {
+        call->ops->denied(a, call, error);
+    } else {
+        call_fail_with(a, call, error);
+    }
+}
+
+static bool holds(const struct client_call *call)
+{
+    return call->access != NULL && call->access->held.size > 0;
+}
+
+static void dispatch_held(struct client_actor *a, struct client_call *call)
+{
+    struct call_access *access = call->access;
+    uint64_t number = call_stream_number(a, call);
+    while (holds(call)) {
+        struct reader in = {.data = access->held.data + access->held_at, .size = access->held.size - access->held_at};
+        struct view first = reader_view(&in);
+        enum err error = OK;
+        if (!check_message(a, call, first, &error)) {
+            return;
+        }
+        struct bytes message = bytes_copy(first); /* the ops may free the call */
+        access->held_at = access->held.size - in.size;
+        if (in.size == 0) {
+            buffer_free(&access->held);
+            access->held_at = 0;
+        } else if (access->held_at > in.size) {
+            buffer_consume(&access->held, access->held_at);
+            access->held_at = 0;
+        }
+        call_refund(a, call, HELD_BYTES + message.size);
+        deliver(a, call, bytes_view(&message), error);
+        bytes_free(&message);
+        if (call_of_stream_number(a, number) == NULL) {
+            return;
+        }
+    }
+    if (access->half_close_held) {
+        call_half_close(a, call);
+    }
+}
+
+void access_dispatch(struct client_actor *a, struct client_call *call, struct view message)
+{
+    enum err error = OK;
+    if (!holds(call) && check_message(a, call, message, &error)) {
+        deliver(a, call, message, error);
+    } else if (call_charge(a, call, HELD_BYTES + message.size)) {
+        buffer_view(&call->access->held, message);
+    } else {
+        call_fail_with(a, call, ERR_OVERLOAD);
+    }
+}
+
+bool access_holds_half_close(struct client_call *call)
+{
+    if (!holds(call)) {
+        return false;
+    }
+    call->access->half_close_held = true;
+    return true;
+}
+
+/* ---- changes of users and roles ------------------------------------------------------------------- */
+
+static void check_open_call(struct client_actor *a, struct client_call *call)
+{
+    if (call->ops->rights_changed != NULL) {
+        call->ops->rights_changed(a, call);
+    } else if (rule_of(call) == RULE_ROOT && call->dispatched && !holds(call)) {
+        access_require_still(a, call, &(struct need){.kind = NEED_ROOT});
+    }
+}
+
+void access_take_auth(struct client_actor *a, struct client_auth *m)
+{
+    uint64_t before = a->auth != NULL ? a->auth->revision : 0;
+    client_auth_take(m, &a->auth);
+    if (a->auth->enabled && a->auth->restricted_revision > before) {
+        calls_each_long_lived(a, check_open_call);
+    }
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* access_parts.h: what the files of this folder share. */
+#ifndef HOLDFAST_CLIENT_ACCESS_PARTS_H
+#define HOLDFAST_CLIENT_ACCESS_PARTS_H
+
+#include "access.h"
+
+#define US_PER_SECOND UINT64_C(1000000)
+
+enum credentials_kind { CREDENTIALS_NONE, CREDENTIALS_CERTIFICATE, CREDENTIALS_TOKEN, CREDENTIALS_BASIC };
+
+/* Who makes a call. */
+struct caller {
+    enum credentials_kind kind;
+    struct bytes credentials; /* without "Bearer " or "Basic " */
+    bool known;               /* `login` is proven. It stays so after its token has expired */
+    struct auth_login login;
+    /* for the audit log */
+    char method[32];
+    char address[SOCKET_ADDRESS_TEXT_MAX + 1];
+};
+
+/* The progress of one check. */
+struct check_state {
+    struct client_call *helper; /* the internal call that the check waits for; NULL: none */
+    access_resume_fn *resume;
+    bool caught_up;
+    size_t leases_checked;
+    enum auth_access lease_access;
+    enum err error; /* of the helper */
+};
+
+/* A call has it only if it came with credentials, needs a check, or may get into the audit log. */
+struct call_access {
+    struct caller caller;
+    struct check_state check;
+    struct buffer held; /* messages that wait for the check, each with its size (buffer_view) */
+    size_t held_at;
+    bool half_close_held;
+    bool changes_cluster; /* its end goes into the audit log */
+};
+
+/* access_identity.c */
+struct call_access *access_of(struct client_call *call);
+void access_set_credentials(struct client_call *call, const struct http_fields *fields);
+/* OK: the caller is a user whose log-in still counts. */
+MUST_USE enum err access_identify(struct client_actor *a, struct caller *caller);
+/* Lets the helper check the caller's Basic credentials, and takes the result. */
+void access_basic_ask(struct client_actor *a, const struct caller *caller, struct client_call *helper);
+void access_basic_take(struct client_actor *a, struct caller *caller, const struct password_job *job);
+
+/* access_check.c: the command of the current step, without AT. */
+struct command access_command(const struct client_call *call);
+
+#endif

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sessions.c: see sessions.h. */
+#include "sessions.h"
+
+#include <string.h>
+
+#define EVICTION_LOOKS 32 /* sessions among which one is chosen to go */
+
+struct session {
+    uint8_t digest[SESSION_DIGEST_BYTES];
+    struct auth_login login;
+};
+
+static uint64_t id_of(const uint8_t digest[SESSION_DIGEST_BYTES])
+{
+    uint64_t id = 0;
+    memcpy(&id, digest, sizeof(id));
+    return id != 0 ? id : 1;
+}
+
+const struct auth_login *sessions_find(const struct sessions *s, const uint8_t digest[SESSION_DIGEST_BYTES])
+{
+    const struct session *session = pending_find(&s->table, id_of(digest));
+    return session != NULL && memcmp(session->digest, digest, SESSION_DIGEST_BYTES) == 0 ? &session->login : NULL;
+}
+
+static void evict(struct sessions *s, uint64_t first_slot)
+{
+    const struct session *earliest = NULL;
+    for (uint64_t at = first_slot, looks = 0; looks < EVICTION_LOOKS; at++) {
+        const struct pending_slot *slot = &s->table.slots[at % s->table.capacity];
+        if (slot->id != 0) {
+            const struct session *session = slot->call;
+            earliest = looks++ == 0 || session->login.expires_s < earliest->login.expires_s ? session : earliest;
+        }
+    }
+    mem_free(pending_take(&s->table, id_of(earliest->digest)));
+}
+
+void sessions_put(struct sessions *s, const uint8_t digest[SESSION_DIGEST_BYTES], const struct auth_login *login)
+{
+    uint64_t id = id_of(digest);
+    struct session *session = pending_find(&s->table, id);
+    if (session == NULL) {
+        if (s->table.count == SESSIONS_MAX) {
+            evict(s, id);
+        }
+        session = mem_alloc(sizeof(*session));
+        pending_add(&s->table, id, session);
+    }
+    memcpy(session->digest, digest, SESSION_DIGEST_BYTES);
+    session->login = *login;
+}
+
+void sessions_free(struct sessions *s)
+{
+    for (size_t i = 0; i < s->table.capacity; i++) {
+        if (s->table.slots[i].id != 0) {
+            mem_free(s->table.slots[i].call);
+        }
+    }
+    pending_free(&s->table);
+}

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * client_auth.c: the methods of etcd's Auth service. A change is one entry in the log; the password actor hashes a password
+ * before that. A question or a log-in lets this node catch up, and is then answered from the actor's copy of the users and
+ * roles. Without a leader the copy counts as it is, so that an operator can still log in and save a snapshot.
+ */
+#include "node/client/access/access.h"
+#include "node/client/client_methods.h"
+
+#include "api/rpc_auth.h"
+#include "auth/password.h"
+
+#include <string.h>
+
+struct auth_call {
+    struct bytes message;
+    struct auth_request request; /* points into the message */
+    int64_t revision;            /* of the store, for the answer's header */
+};
+
+static void auth_closed(struct client_actor *a, struct client_call *call)
+{
+    struct auth_call *state = call->state;
+    UNUSED(a);
+    if (state != NULL) {
+        bytes_free(&state->message);
+        mem_free(state);
+        call->state = NULL;
+    }
+}
+
+/* NULL: the call has failed. */
+static const struct auth_request *take_request(struct client_actor *a, struct client_call *call, struct view message)
+{
+    struct auth_call *state = mem_zalloc(sizeof(*state));
+    call->state = state;
+    state->message = bytes_copy(message);
+    enum err error = message.size > a->config.request_bytes_max
+                         ? ERR_TOO_LARGE
+                         : rpc_auth_decode(call->method->kind, bytes_view(&state->message), &state->request);
+    if (error != OK) {
+        call_fail_with(a, call, error);
+        return NULL;
+    }
+    return &state->request;
+}
+
+/* ---- changes -------------------------------------------------------------------------------------- */
+
+static void propose(struct client_actor *a, struct client_call *call, const struct auth_change *change)
+{
+    struct buffer encoded = {0};
+    auth_change_encode(change, &encoded);
+    const struct command command = {.op = COMMAND_AUTH, .second = view_of(encoded.data, encoded.size)};
+    call_propose(a, call, &command);
+    buffer_free(&encoded);
+}
+
+static void change_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    const struct auth_request *request = take_request(a, call, message);
+    if (request == NULL) {
+        return;
+    }
+    if (!request->needs_hash) {
+        propose(a, call, &request->change);
+        return;
+    }
+    struct password_job *job = MSG_NEW(struct password_job, PASSWORD_HASH, release_password_job);
+    if (password_copy(request->password, job->password)) {
+        access_send_job(a, call, &job);
+    } else {
+        MSG_FREE(job);
+        call_fail_with(a, call, ERR_PASSWORD_FORM);
+    }
+}
+
+static void change_hashed(struct client_actor *a, struct client_call *call, const struct password_job *job)
+{
+    struct auth_call *state = call->state;
+    if (job->error != OK) {
+        call_fail_with(a, call, job->error);
+        return;
+    }
+    memcpy(state->request.change.hash, job->hash, sizeof(job->hash));
+    propose(a, call, &state->request.change);
+}
+
+const struct call_ops client_auth_change_ops = {
+    .message = change_message, .password = change_hashed, .reply = call_reply_bare, .closed = auth_closed};
+
+/* ---- questions ------------------------------------------------------------------------------------ */
+
+static void catch_up_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    if (take_request(a, call, message) != NULL) {
+        const struct query nothing = {.kind = QUERY_REVISION, .serializable = a->state.leader_id == 0};
+        call->uncounted = true;
+        call_query(a, call, &nothing);
+    }
+}
+
+/* Every user may see the own roles and their permissions. */
+static bool needs_root(const struct client_actor *a, const struct client_call *call, const struct auth_change *names)
+{
+    if (call->method->kind == METHOD_AUTH_STATUS || !a->auth->enabled) {
+        return false;
+    }
+    const struct auth_user *user = access_user(a, call);
+    return strcmp(user->name, names->user) != 0 && !auth_has_role(user, names->role);
+}
+
+static enum err encode_answer(const struct auth *auth, enum method_kind method, const struct auth_change *names,
+                              const struct response_header *header, struct buffer *out)
+{
+    if (method == METHOD_AUTH_STATUS) {
+        rpc_auth_status_encode(header, auth, out);
+    } else if (method == METHOD_AUTH_USER_GET) {
+        const struct auth_user *user = auth_user(auth, names->user);
+        if (user == NULL) {
+            return ERR_USER_NOT_FOUND;
+        }
+        rpc_auth_names_encode(header, &user->roles, out);
+    } else if (method == METHOD_AUTH_ROLE_GET) {
+        const struct auth_role *role = auth_role(auth, names->role);
+        if (role == NULL) {
+            return ERR_ROLE_NOT_FOUND;
+        }
+        rpc_auth_role_encode(header, role, out);
+    } else {
+        rpc_auth_names_encode(header, method == METHOD_AUTH_USER_LIST ? &auth->users : &auth->roles, out);
+    }
+    return OK;
+}
+
+static void question_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    const struct auth_call *state = call->state;
+    const struct auth_change *names = &state->request.change;
+    struct response_header header = call_header(a, result->revision);
+    struct buffer answer = {0};
+    enum err error = needs_root(a, call, names) ? access_check_again(a, call, &(struct need){.kind = NEED_ROOT}) : OK;
+    if (error == OK) {
+        error = encode_answer(a->auth, call->method->kind, names, &header, &answer);
+    }
+    if (error != OK) {
+        call_fail_with(a, call, error);
+        return;
+    }
+    call_answer_encoded(a, call, &answer.data, answer.size);
+}
+
+const struct call_ops client_auth_question_ops = {
+    .message = catch_up_message, .reply = question_reply, .closed = auth_closed};
+
+/* ---- Authenticate --------------------------------------------------------------------------------- */
+
+static void login_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct auth_call *state = call->state;
+    if (!a->auth->enabled) {
+        call_fail_with(a, call, ERR_AUTH_OFF);
+        return;
+    }
+    state->revision = result->revision;
+    access_check_password(a, call, view_of_text(state->request.change.user), state->request.password, true);
+}
+
+static void login_checked(struct client_actor *a, struct client_call *call, const struct password_job *job)
+{
+    const struct auth_call *state = call->state;
+    struct response_header header = call_header(a, state->revision);
+    struct buffer answer = {0};
+    if (job->error != OK) {
+        const struct auth_user *user = auth_user(a->auth, job->login.user);
+        enum err error = user != NULL && user->hash[0] == '\0' ? ERR_NO_PASSWORD : job->error;
+        access_audit_login(a, call, job->login.user, error);
+        call_fail_with(a, call, error);
+        return;
+    }
+    rpc_auth_token_encode(&header, job->token, &answer);
+    call_answer_encoded(a, call, &answer.data, answer.size);
+}
+
+const struct call_ops client_authenticate_ops = {
+    .message = catch_up_message, .reply = login_reply, .password = login_checked, .closed = auth_closed};

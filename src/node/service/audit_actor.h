@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * audit_actor.h: appends lines to the audit log. Only its thread waits for that disk. When AUDIT_BYTES_MAX of lines wait, or
+ * the file cannot be written, lines are dropped, and a later line says how many.
+ *
+ * In    from client: AUDIT_LINE
+ */
+#ifndef HOLDFAST_AUDIT_ACTOR_H
+#define HOLDFAST_AUDIT_ACTOR_H
+
+#include "actor.h"
+
+#define AUDIT_BYTES_MAX ((uint64_t)16 << 20)
+
+/* What the senders use. It does not change, and belongs to the actor. */
+struct audit {
+    struct actor *actor;
+    struct credits *bytes; /* of the lines that wait */
+    struct credits *drops; /* a counter: one is taken for each dropped line, and none returned */
+};
+
+/* Opens or creates the file. NULL: that has failed, and errno says why. */
+const struct audit *audit_actor_create(const char *path);
+/* Copies the line, which ends with a newline. Never waits. */
+void audit_write(const struct audit *audit, struct view line);
+
+#endif
