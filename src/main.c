@@ -11,6 +11,7 @@
 #include "config.h"
 #include "net/peer_wire.h"
 #include "net/socket.h"
+#include "node/client/access/sessions.h"
 #include "node/client/client_connection.h"
 #include "node/client/client_lease.h"
 #include "node/groups/groups_actor.h"
@@ -72,9 +73,11 @@ static void apply_limits(struct config *config)
         .connection_bytes = CONNECTION_BYTES,
         .waiting_output_bytes = CONNECTIONS_WAITING_BYTES,
         .databases_descriptors = DATABASES_DESCRIPTORS + groups * GROUP_DESCRIPTORS,
-        .shared_threads = GROUP_ROLES + 2, /* and those of groups and span */
+        .shared_threads = GROUP_ROLES + 4, /* and those of groups, span, password and audit */
         .watch_changes_bytes = WATCH_CHANGES_BYTES_MAX,
         .keepalive_bytes = KEEPALIVES_WAITING_MAX * KEEPALIVE_WAITING_BYTES,
+        .access_bytes = (uint64_t)config->client_threads * SESSIONS_MAX * sizeof(struct client_session) +
+                        PASSWORD_JOBS_MAX * sizeof(struct password_job) + AUDIT_BYTES_MAX,
     };
     struct limits limits;
     limits_compute(config, &fixed, &limits);

@@ -55,6 +55,9 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
     add(out, "client", "keepalives that wait for their turn", "a bound per client thread, then refusal", 0,
         c->client_threads * fixed->keepalive_bytes);
 
+    add(out, "client", "sessions, passwords that wait, lines for the audit log",
+        "a bound for each, then some are dropped", 0, fixed->access_bytes);
+
     add(out, "raft", "entries not yet committed", "raft.uncommitted_bytes_max, then refusal", 0,
         c->raft.uncommitted_bytes_max);
     add(out, "raft", "applied entries kept for followers", "raft.cache_bytes_max", 0, c->raft.cache_bytes_max);

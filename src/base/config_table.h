@@ -164,7 +164,7 @@
                                                                                                                        \
     X("auth", "token", CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,                       \
       "kind of the tokens that users get: simple, RS256, ES256 or HS256")                                              \
-    X("auth", "jwt_key", CONFIG_FILE, struct config, auth.jwt_key, "", 0, PATH_TEXT_MAX, 0,                            \
+    X("auth", "jwt_key", CONFIG_PATH, struct config, auth.jwt_key, "", 0, PATH_TEXT_MAX, 0,                            \
       "private key or secret that signs JSON Web Tokens, the same on all nodes")                                       \
     X("auth", "token_ttl_s", CONFIG_U32, struct config, auth.token_ttl_s, "s", 1, 31536000, 300,                       \
       "life of a token; of a simple token, after its last use")                                                        \
@@ -172,7 +172,7 @@
       CONFIG_BCRYPT_COST_MAX, 10, "work to hash a new password; each step doubles it")                                 \
     X("auth", "metrics", CONFIG_FLAG, struct config, auth.metrics, "", 0, 1, 0,                                        \
       "true: /metrics needs a user while authentication is on")                                                        \
-    X("auth", "audit_log", CONFIG_FILE, struct config, auth.audit_log, "", 0, PATH_TEXT_MAX, 0,                        \
+    X("auth", "audit_log", CONFIG_PATH, struct config, auth.audit_log, "", 0, PATH_TEXT_MAX, 0,                        \
       "file that gets a line for each change and each refused call")                                                   \
                                                                                                                        \
     X("watch", "progress_interval_ms", CONFIG_U32, struct config, watch.progress_interval_ms, "ms", 100, 86400000,     \

@@ -196,6 +196,8 @@ enum err lease_apply(struct kv *kv, const struct command *c, struct result *resu
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
+    case COMMAND_AUTH:
+    case COMMAND_CHECKED:
         break;
     }
     ASSERT(c->op == COMMAND_CLOCK); /* lease_apply gets no other operation */

@@ -82,7 +82,6 @@ static void maintenance(struct view in)
         ASSERT(error.text != NULL && error.text[0] != '\0');
     }
     ASSERT(rpc_downgrade_decode(in, &error) || error.text[0] != '\0');
-    ASSERT(!rpc_authenticate_decode(in, &error) && error.text[0] != '\0');
     (void)rpc_move_leader_decode(in, &target, &error);
     (void)(rpc_hash_kv_decode(in, &revision) == OK);
     (void)(rpc_empty_decode(in) == OK);

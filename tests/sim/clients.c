@@ -346,6 +346,10 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_SNAPSHOT:
     case CLIENT_STATE:
     case CLIENT_METRICS:
+    case CLIENT_AUTH:
+    case CLIENT_SESSION:
+    case CLIENT_PASSWORD:
+    case CLIENT_WALL_CLOCK:
     case CLIENT_SETTLE:
         break;
     case CLIENT_GROUPS:

@@ -95,25 +95,4 @@ static void moving_the_lead(void)
     CU_ASSERT_EQUAL(rpc_move_leader_check(10, 10, 10, &c).code, 0);
 }
 
-static void auth_is_off(void)
-{
-    struct rpc_error e;
-    CU_ASSERT_FALSE(rpc_authenticate_decode(VIEW("\x0a\x01"
-                                                 "a\x12\x01"
-                                                 "b"),
-                                            &e));
-    CU_ASSERT_TRUE(is(e, 9, "etcdserver: authentication is not enabled"));
-    const struct response_header header = {.cluster_id = 1, .member_id = 2, .revision = 3};
-    uint8_t bytes[64];
-    size_t size = rpc_auth_status_size(&header);
-    CU_ASSERT_TRUE_FATAL(size <= sizeof bytes);
-    rpc_auth_status_write(&header, bytes);
-    Etcdserverpb__AuthStatusResponse *m = etcdserverpb__auth_status_response__unpack(NULL, size, bytes);
-    CU_ASSERT_PTR_NOT_NULL_FATAL(m);
-    CU_ASSERT_EQUAL(m->header->revision, 3);
-    CU_ASSERT_FALSE(m->enabled);
-    CU_ASSERT_EQUAL(m->authrevision, 1);
-    etcdserverpb__auth_status_response__free_unpacked(m, NULL);
-}
-
-SUITE("api rpc_admin", TEST(alarms), TEST(downgrades), TEST(moving_the_lead), TEST(auth_is_off))
+SUITE("api rpc_admin", TEST(alarms), TEST(downgrades), TEST(moving_the_lead))

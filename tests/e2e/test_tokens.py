@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+"""JSON Web Tokens as another library sees them, wrong keys in the configuration, and the audit log."""
+import json
+import os
+import unittest
+
+import jwt
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+
+import cluster as e2e
+import web
+from users import BAD_TOKEN, User, basic, refusal
+
+
+def pem(key):
+    return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+
+
+class OneNode(unittest.TestCase):
+    def setUp(self):
+        self.cluster = e2e.Cluster(1)
+        self.addCleanup(self.cluster.close)
+        self.node = self.cluster["n1"]
+        self.path = os.path.join(self.cluster.directory, "file")
+
+    def start(self):
+        self.cluster.start()
+        return self.enterContext(User(self.node.client_address)).enable()
+
+
+class Tokens(OneNode):
+    def configure(self, kind, key, mode=0o600):
+        with open(self.path, "wb") as file:
+            file.write(key)
+        os.chmod(self.path, mode)
+        self.node.write_config(extra=f'auth = {{ bcrypt_cost = 4; token = "{kind}"; jwt_key = "{self.path}"; }};')
+
+    def check(self, kind, private, public):
+        self.configure(kind, private)
+        root = self.start()
+        claims = jwt.decode(root.token, public, algorithms=[kind])
+        self.assertEqual((claims["username"], claims["revision"]), ("root", root.auth("AuthStatus").authRevision))
+        for token, expected in [(root.token, None), (jwt.encode({**claims, "exp": 1000}, private, kind), BAD_TOKEN),
+                                (jwt.encode(claims, None, "none"), BAD_TOKEN), (jwt.encode(claims, "x" * 32, "HS256"), BAD_TOKEN),
+                                (root.token.rsplit(".", 1)[0] + ".", BAD_TOKEN), (root.token[:-12] + "A" * 12, BAD_TOKEN),
+                                (jwt.encode(claims, private, kind), None)]:
+            root.token = token
+            self.assertEqual(refusal(root.put, "k", "v"), expected, token)
+        root.auth("UserChangePassword", name="root", password="another")
+        self.assertEqual(refusal(root.put, "k", "v"), "etcdserver: revision of auth store is old")
+
+    def test_rs256(self):
+        key = rsa.generate_private_key(65537, 2048)
+        self.check("RS256", pem(key), key.public_key())
+
+    def test_es256(self):
+        key = ec.generate_private_key(ec.SECP256R1())
+        self.check("ES256", pem(key), key.public_key())
+
+    def test_hs256(self):
+        self.check("HS256", b"s" * 32, b"s" * 32)
+
+    def test_wrong_keys_are_named(self):
+        p384 = pem(ec.generate_private_key(ec.SECP384R1()))
+        for kind, key, mode, text in [("HS256", b"short", 0o600, "at least 32 bytes"), ("HS256", b"s" * 32, 0o644, "chmod o="),
+                                      ("RS256", p384, 0o600, "an RSA key"), ("ES256", p384, 0o600, "P-256"),
+                                      ("ES256", b"text", 0o600, "in PEM"), ("jwt", b"", 0o600, "expected simple, RS256"),
+                                      ("simple", b"", 0o600, "use no key")]:
+            self.configure(kind, key, mode)
+            code, _, err = e2e.run([e2e.HOLDFASTD, "--check-config", self.node.config_path])
+            self.assertEqual(code, 78)
+            self.assertIn(text, err)
+
+
+class Audit(OneNode):
+    def setUp(self):
+        super().setUp()
+        self.node.write_config(extra=f'auth = {{ bcrypt_cost = 4; audit_log = "{self.path}"; }};')
+        self.root = self.start()
+
+    def lines(self):
+        with open(self.path) as file:
+            text = file.read()
+        self.assertNotRegex(text, r"secret|\$2b\$|" + self.root.token)
+        return [json.loads(line) for line in text.split("\n")[:-1]]
+
+    def test_one_line_for_each_change_and_refusal(self):
+        self.root.add("ann")
+        ann = self.enterContext(User(self.node.client_address)).log_in("ann")
+        ann.put('ann/"\n', "secret")
+        ann.range("ann/k")
+        refusal(ann.put, b"\xff", "secret")
+        refusal(ann.range, "k")
+        refusal(ann.auth, "Authenticate", name="secret as a name")
+        refusal(self.root.ask, "Cluster", "MemberRemove", ID=5)
+        web.ask(self.node.client_address, "DELETE", "/kv/ann/k", headers=basic("ann"))
+        self.node.terminate()
+        lines = self.lines()[8:]
+        for line in lines:
+            self.assertRegex(line.pop("time") + line.pop("address"), r"^2\d{3}-\d\d-\d\dT[\d:]{8}\.\d{3}Z127\.0\.0\.1:\d+$")
+        self.assertEqual(lines, [
+            {"user": "root", "method": "RoleGrantPermission", "target_role": "ann", "key": "ann/", "result": "ok"},
+            {"user": "ann", "method": "Put", "key": 'ann/"\n', "result": "ok"},
+            {"user": "ann", "method": "Put", "key_base64": "/w==", "result": "permission denied"},
+            {"user": "ann", "method": "Range", "key": "k", "result": "permission denied"},
+            {"user": "", "method": "Authenticate", "result": "authentication failed, invalid user ID or password"},
+            {"user": "root", "method": "MemberRemove", "result": "etcdserver: member not found"},
+            {"user": "ann", "method": "DELETE", "key": "ann/k", "result": "ok"}])
+
+    def test_a_full_disk_stops_no_call_and_lost_lines_are_counted(self):
+        e2e.wait_until(lambda: len(self.lines()) == 5, "the first lines")
+        os.remove(self.path)
+        os.symlink("/dev/full", self.path)
+        self.root.put("lost", "v")
+        self.node.wait_log("audit log cannot be written")
+        os.remove(self.path)
+        self.root.put("kept", "v")
+        self.node.terminate()
+        self.assertCountEqual([line.get("key") or line["dropped_lines"] for line in self.lines()], ["kept", 1])
+
+
+if __name__ == "__main__":
+    e2e.main()

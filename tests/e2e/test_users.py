@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rights are checked on every way to the keys, on every node, with and without partitions."""
+import os
+import re
+import unittest
+
+import cluster as e2e
+import rpc
+import watching
+import web
+from users import BAD_TOKEN, DENIED, NO_USER, READ, WRITE, User, basic, password, refusal
+
+FAST = "auth = { bcrypt_cost = 4; metrics = true; };\n"
+
+
+class Rights(e2e.ClusterTest):
+    extra = FAST
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.root = User(cls.cluster.leader().client_address).enable()
+        cls.node = cls.cluster.followers()[0]
+        cls.address = cls.node.client_address
+
+    def user(self, name):
+        """It logs in at one node, and calls another."""
+        self.root.add(name)
+        return self.enterContext(User(self.address, self.root.auth("Authenticate", name=name, password=password(name)).token))
+
+    def test_only_the_listed_methods_work_without_a_user(self):
+        stranger = self.enterContext(User(self.address))
+        self.assertEqual(refusal(stranger.range, "k"), NO_USER)
+        with open(os.path.join(e2e.ROOT, "src/api/method.c")) as source:
+            paths = re.findall(r'"(/[\w.]+/\w+)"', source.read())
+        key, leader = b"\x0a\x01k", b"\x0a\x03\x12\x01k"
+        unchecked = set()
+        for path in paths:
+            method = stranger.channel.unary_stream(path)
+            if all(refusal(lambda: next(method(request, timeout=60))) != NO_USER for request in (key, leader, b"\x08\x05")):
+                unchecked.add(path.split(".")[-1])
+        # Watch refuses each watcher instead of the stream.
+        self.assertEqual(unchecked, {"Auth/Authenticate", "Auth/AuthStatus", "Maintenance/Status", "Maintenance/Alarm",
+                                     "Cluster/MemberList", "Health/Check", "Health/Watch", "Watch/Watch"})
+
+    def test_management_needs_root(self):
+        ann = self.user("ann")
+        self.assertEqual(ann.auth("UserGet", name="ann").roles, ["ann"])
+        self.assertEqual(ann.auth("RoleGet", role="ann").perm[0].key, b"ann/")
+        for service, method, fields in [("Auth", "UserGet", {"name": "root"}), ("Auth", "RoleGet", {"role": "root"}),
+                                        ("Auth", "UserList", {}), ("Auth", "UserGrantRole", {"user": "ann", "role": "root"}),
+                                        ("Cluster", "MemberRemove", {"ID": 5}), ("Maintenance", "Snapshot", {})]:
+            self.assertEqual(refusal(ann.ask, service, method, **fields), DENIED, method)
+
+    def test_every_part_of_a_transaction_counts(self):
+        tom = self.user("tom")
+        self.root.grant("tom", "drop/", WRITE)
+        own, other = {"request_put": {"key": b"tom/k"}}, {"request_delete_range": {"key": b"tom/", "range_end": b"tom1"}}
+        for more in [{"compare": [{"key": b"drop/k"}]}, {"failure": [other]}, {"failure": [{"request_txn": {"success": [other]}}]},
+                     {"failure": [{"request_txn": {"compare": [{"key": b"k"}]}}]},
+                     {"failure": [{"request_put": {"key": b"drop/k", "prev_kv": True}}]}]:
+            self.assertEqual(refusal(tom.ask, "KV", "Txn", success=[own], **more), DENIED, more)
+        self.assertEqual(tom.prefix("tom/").count, 0)
+        self.assertTrue(tom.ask("KV", "Txn", success=[own, {"request_put": {"key": b"drop/k"}}]).succeeded)
+
+    def test_a_change_counts_at_once_on_a_node_that_is_behind(self):
+        """Partition trap 39. The requests wait in the node's socket while it misses the change."""
+        zoe = self.user("zoe")
+        for turn in range(10):
+            zoe.status()
+            self.node.pause()
+            try:
+                (self.root.grant if turn % 2 else self.root.revoke)("zoe", "zoe/")
+                calls = [zoe.begin("/etcdserverpb.KV/Put", zoe.rpc.PutRequest(key=b"zoe/k"), zoe.rpc.PutResponse),
+                         zoe.begin("/etcdserverpb.KV/Range", zoe.rpc.RangeRequest(key=b"zoe/k"), zoe.rpc.RangeResponse)]
+            finally:
+                self.node.resume()
+            self.assertEqual([refusal(call.result) for call in calls], 2 * [None if turn % 2 else DENIED])
+        self.assertEqual(self.root.range("zoe/k").kvs[0].version, 5)
+
+    def test_a_lease_does_not_reach_the_keys_of_others(self):
+        lea, leo = self.user("lea"), self.user("leo")
+        lease = lea.ask("Lease", "LeaseGrant", TTL=600).ID
+        lea.put("lea/k", "v", lease=lease)
+        self.assertEqual(refusal(leo.put, "leo/k", "v", lease=lease), DENIED)
+        self.assertEqual(refusal(leo.ask, "Lease", "LeaseRevoke", ID=lease), DENIED)
+        self.assertEqual(refusal(leo.ask, "Lease", "LeaseTimeToLive", ID=lease, keys=True), DENIED)
+        self.assertEqual(lea.ask("Lease", "LeaseTimeToLive", ID=lease, keys=True).keys, [b"lea/k"])
+        lea.ask("Lease", "LeaseRevoke", ID=lease)
+        self.assertEqual(lea.range("lea/k").count, 0)
+
+    def test_a_waiter_that_loses_its_right_leaves_the_queue(self):
+        kim, lock = self.user("kim"), rpc.proto("lock")
+        request = ("/v3lockpb.Lock/Lock", lock.LockRequest(name=b"kim/lock"), lock.LockResponse)
+        held = self.root.call(*request)
+        waiting = kim.begin(*request)
+        e2e.wait_until(lambda: self.root.prefix("kim/lock/").count == 2, "the second key in the queue")
+        self.root.revoke("kim", "kim/")
+        self.root.delete(held.key)
+        self.assertEqual(refusal(waiting.result), DENIED)
+        e2e.wait_until(lambda: self.root.prefix("kim/lock/").count == 0, "an empty queue")
+
+    def test_a_revoked_right_ends_only_its_watchers(self):
+        wes = self.user("wes")
+        self.root.grant("wes", "news/", READ)
+        stream = watching.Stream(wes, wes.metadata)
+        for key in ("news/k", "other", "wes/k"):
+            stream.send_create(key)
+        news, other, own = stream.take(), stream.take(), stream.take()
+        self.assertEqual([r.canceled for r in (news, other, own)], [False, True, False])
+        self.assertIn(DENIED, other.cancel_reason)
+        election = rpc.proto("election")
+        observer = wes.channel.unary_stream("/v3electionpb.Election/Observe")(
+            election.LeaderRequest(name=b"news").SerializeToString(), metadata=wes.metadata, timeout=60)
+        events = self.enterContext(web.Stream(self.address, "GET", "/watch/news/k", headers=basic("wes")))
+        self.assertEqual(events.status, 200)
+        self.root.put("news/leader", "v")
+        next(observer)
+
+        self.root.revoke("wes", "news/")
+        ended = stream.take()
+        self.assertEqual((ended.watch_id, ended.canceled, ended.cancel_reason), (news.watch_id, True, other.cancel_reason))
+        self.assertEqual(refusal(next, observer), DENIED)
+        self.assertIn(DENIED, next(line for line in (events.line() for _ in range(20)) if line.startswith("data:")))
+        self.root.put("news/k", "hidden")
+        self.root.put("wes/k", "shown")
+        self.assertEqual(stream.take_events(1)[0].kv.value, b"shown")
+
+        self.root.auth("UserChangePassword", name="wes", password="another")
+        self.assertIn(BAD_TOKEN, stream.take().cancel_reason)
+        self.assertEqual(refusal(wes.range, "wes/k"), BAD_TOKEN)
+        self.assertEqual(web.ask(self.address, "GET", "/kv/wes/k", headers=basic("wes")).status, 401)
+
+    def test_plain_http_and_the_gateway(self):
+        bearer = {"Authorization": "Bearer " + self.user("hal").token}
+        for headers, method, path, status in [
+                (basic("hal"), "PUT", "/kv/hal/k", 200), (bearer, "GET", "/kv/hal/k", 200), (bearer, "GET", "/kv/k", 403),
+                (bearer, "DELETE", "/kv/k", 403), (bearer, "GET", "/watch/k", 403), (bearer, "GET", "/kv/k?wait", 403),
+                (basic("hal", "wrong"), "GET", "/kv/hal/k", 401), (basic("unknown"), "GET", "/kv/hal/k", 401),
+                ({"Authorization": "Basic ???"}, "GET", "/kv/hal/k", 401), ({"Authorization": "Bearer x"}, "GET", "/kv/hal/k", 401),
+                ({}, "GET", "/kv/hal/k", 401), ({}, "GET", "/metrics", 401), (basic("hal"), "GET", "/metrics", 200),
+                ({}, "GET", "/health", 200), ({}, "GET", "/readyz", 200)]:
+            self.assertEqual(web.ask(self.address, method, path, headers=headers).status, status, (headers, path))
+        token = web.post(self.address, "/v3/auth/authenticate", {"name": "hal", "password": password("hal")}).json["token"]
+        self.assertEqual(web.post(self.address, "/v3/kv/range", {"key": web.b64("hal/k")}, {"Authorization": token}).json["count"], "1")
+        self.assertEqual(web.post(self.address, "/v3/auth/user/list", {}, basic("root")).status, 200)
+        self.assertEqual(web.post(self.address, "/v3/auth/user/list", {}, basic("hal")).status, 403)
+
+
+class RightsWithPartitions(Rights):
+    extra = FAST + 'partitions = ({ name = "low"; to = "e"; }, { name = "high"; from = "e"; });'
+
+
+class Lifetime(unittest.TestCase):
+    def test_a_watch_from_before_authentication_ends(self):
+        cluster = e2e.Cluster(1, extra=FAST)
+        self.addCleanup(cluster.close)
+        stream = watching.Stream(cluster.start()["n1"].client)
+        stream.create("k")
+        self.enterContext(User(cluster.endpoints)).enable().put("k", "hidden")
+        self.assertIsNone(stream.responses.get(timeout=e2e.LIMIT_S))
+        self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
+
+    def test_users_survive_a_crash_and_a_restore_and_views_show_no_hash(self):
+        cluster = e2e.Cluster(1, extra=FAST)
+        self.addCleanup(cluster.close)
+        node = cluster.start()["n1"]
+        root = self.enterContext(User(node.client_address)).enable()
+        root.add("ann")
+        root.put("ann/k", "v")
+        node.kill9()
+        cluster.start()
+        self.assertEqual(refusal(node.client.range, "ann/k"), NO_USER)
+        backup = os.path.join(cluster.directory, "backup.db")
+        with User(node.client_address, root.token) as again, open(backup, "wb") as file:
+            for chunk in again.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", metadata=again.metadata):
+                file.write(root.rpc.SnapshotResponse.FromString(chunk).blob)
+        node.terminate()
+        shown = e2e.run(["sqlite3", os.path.join(node.group_dir, "kv.db"),
+                         "SELECT * FROM users_readable; SELECT * FROM roles_readable; SELECT * FROM system_readable"])[1]
+        shown += e2e.run(["sqlite3", os.path.join(node.data_dir, "raft.db"), "SELECT op, key FROM log_readable"])[1]
+        for line in ('ann|["ann"]|1', 'ann|readwrite|"ann/"|"ann0"', "auth|", "put|ann/k"):
+            self.assertIn(line, shown.splitlines())
+        self.assertNotRegex(shown + node.log_text(), r"\$2b\$|secret of|" + root.token)
+
+        node.wipe()
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", backup, "-f", node.config_path])
+        self.assertEqual(code, 0, err)
+        cluster.start()
+        ann = self.enterContext(User(node.client_address)).log_in("ann")
+        self.assertEqual((ann.range("ann/k").count, refusal(ann.range, "k")), (1, DENIED))
+
+
+if __name__ == "__main__":
+    e2e.main()

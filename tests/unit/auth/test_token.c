@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_token.c: tokens and passwords. tests/e2e/test_tokens.py has keys from files, and another library's view of a JWT. */
+#include "suite.h"
+
+#include "auth/password.h"
+#include "auth/token.h"
+
+static const struct token_keys simple;
+
+static bool is_taken(const struct auth *auth, const char *user, const char *hash)
+{
+    struct auth_login login = {.revision = 7, .expires_s = 1234};
+    struct auth_login read = {0};
+    (void)snprintf(login.user, sizeof(login.user), "%s", user);
+    char *token = token_make(&simple, &login, hash);
+    for (size_t i = 0; token[i] != '\0'; i++) { /* no changed or shortened token counts */
+        CU_ASSERT_FALSE(token_read(&simple, auth, view_of(token, i), &read));
+        token[i] ^= 1;
+        CU_ASSERT_FALSE(token_read(&simple, auth, view_of_text(token), &read));
+        token[i] ^= 1;
+    }
+    bool taken = token_read(&simple, auth, view_of_text(token), &read);
+    CU_ASSERT(!taken || (strcmp(read.user, user) == 0 && read.revision == 7 && read.expires_s == 1234));
+    mem_free(token);
+    return taken;
+}
+
+static void a_simple_token_needs_the_hash_of_its_user(void)
+{
+    struct auth *a = auth_create();
+    CU_ASSERT_EQUAL(
+        auth_change_apply(a, &(struct auth_change){.kind = AUTH_USER_ADD, .user = "j.ö", .hash = "h"}, NULL), OK);
+    CU_ASSERT_EQUAL(auth_change_apply(a, &(struct auth_change){.kind = AUTH_USER_ADD, .user = "cert"}, NULL), OK);
+    CU_ASSERT_TRUE(is_taken(a, "j.ö", "h"));
+    CU_ASSERT_FALSE(is_taken(a, "j.ö", "older"));
+    CU_ASSERT_FALSE(is_taken(a, "unknown", "h"));
+    CU_ASSERT_FALSE(is_taken(a, "cert", ""));
+    auth_free(&a);
+}
+
+static void passwords_are_salted_and_count_whole(void)
+{
+    char first[AUTH_HASH_SIZE + 1];
+    char second[AUTH_HASH_SIZE + 1];
+    char text[PASSWORD_MAX + 1];
+    char copy[PASSWORD_MAX + 1];
+    password_hash("secret", 4, first);
+    password_hash("secret", 4, second);
+    CU_ASSERT_STRING_NOT_EQUAL(first, second);
+    CU_ASSERT_TRUE(password_matches("secret", first));
+    CU_ASSERT_FALSE(password_matches("secreT", first));
+    CU_ASSERT_FALSE(password_matches("", ""));
+    memset(text, 'x', sizeof(text));
+    CU_ASSERT_TRUE(password_copy(view_of(text, PASSWORD_MAX), copy));
+    CU_ASSERT_FALSE(password_copy(view_of(text, PASSWORD_MAX + 1), copy));
+    CU_ASSERT_FALSE(password_copy(view_of("a\0b", 3), copy));
+    first[4] = '2'; /* cost 24 would block all log-ins for minutes */
+    CU_ASSERT_FALSE(password_is_hash(first));
+}
+
+SUITE("auth tokens", TEST(a_simple_token_needs_the_hash_of_its_user), TEST(passwords_are_salted_and_count_whole))
