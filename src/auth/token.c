@@ -93,7 +93,8 @@ static char *make_jwt(const struct token_keys *keys, const struct auth_login *cl
 static bool names_algorithm(const char *token, jwt_alg_t algorithm)
 {
     jwt_t *unchecked = NULL;
-    bool named = jwt_decode(&unchecked, token, NULL, 0) == 0 && jwt_get_alg(unchecked) == algorithm;
+    const char *name = jwt_decode(&unchecked, token, NULL, 0) == 0 ? jwt_get_header(unchecked, "alg") : NULL;
+    bool named = name != NULL && jwt_str_alg(name) == algorithm;
     jwt_free(unchecked);
     return named;
 }

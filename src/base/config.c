@@ -87,7 +87,7 @@ static bool is_text(const struct config_key *key)
 static bool may_be_missing(const struct config_key *key)
 {
     return key->type == CONFIG_WORDS || key->type == CONFIG_BOUND || key->type == CONFIG_HEX ||
-           key->type == CONFIG_NODES;
+           key->type == CONFIG_NODES || (key->type == CONFIG_PATH && key->least == 0);
 }
 
 static void number_store(const struct config_key *key, void *owner, uint64_t value)

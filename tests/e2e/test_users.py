@@ -37,7 +37,7 @@ class Rights(e2e.ClusterTest):
         unchecked = set()
         for path in paths:
             method = stranger.channel.unary_stream(path)
-            if all(refusal(lambda: next(method(request, timeout=60))) != NO_USER for request in (key, leader, b"\x08\x05")):
+            if all(refusal(lambda: next(method(request, timeout=60))) != NO_USER for request in (key, leader, b"")):
                 unchecked.add(path.split(".")[-1])
         # Watch refuses each watcher instead of the stream.
         self.assertEqual(unchecked, {"Auth/Authenticate", "Auth/AuthStatus", "Maintenance/Status", "Maintenance/Alarm",

@@ -5,7 +5,8 @@
  */
 #include "client_web.h"
 
-#include "node/client/access/access.h" #include "process_metrics.h"
+#include "node/client/access/access.h"
+#include "process_metrics.h"
 
 #include "api/web_routes.h"
 
