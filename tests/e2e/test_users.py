@@ -33,15 +33,15 @@ class Rights(e2e.ClusterTest):
         self.assertEqual(refusal(stranger.range, "k"), NO_USER)
         with open(os.path.join(e2e.ROOT, "src/api/method.c")) as source:
             paths = re.findall(r'"(/[\w.]+/\w+)"', source.read())
+        paths.remove("/etcdserverpb.Watch/Watch")  # it refuses each watcher instead of the stream
         key, leader = b"\x0a\x01k", b"\x0a\x03\x12\x01k"
         unchecked = set()
         for path in paths:
             method = stranger.channel.unary_stream(path)
             if all(refusal(lambda: next(method(request, timeout=60))) != NO_USER for request in (key, leader, b"")):
                 unchecked.add(path.split(".")[-1])
-        # Watch refuses each watcher instead of the stream.
         self.assertEqual(unchecked, {"Auth/Authenticate", "Auth/AuthStatus", "Maintenance/Status", "Maintenance/Alarm",
-                                     "Cluster/MemberList", "Health/Check", "Health/Watch", "Watch/Watch"})
+                                     "Cluster/MemberList", "Health/Check", "Health/Watch"})
 
     def test_management_needs_root(self):
         ann = self.user("ann")

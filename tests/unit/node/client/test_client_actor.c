@@ -204,8 +204,6 @@ static void errors_have_etcds_words(void)
     expect_error(&l, id, "3", "etcdserver: invalid sort option");
     id = link_unary(&l, PATH_RANGE, VIEW("\x0a\x09k"));
     expect_error(&l, id, "13", "grpc: error unmarshalling request: malformed protobuf");
-    id = link_unary(&l, "/etcdserverpb.Auth/UserAdd", VIEW(""));
-    expect_error(&l, id, "12", "holdfast: not implemented");
     id = link_unary(&l, "/etcdserverpb.KV/Nope", VIEW(""));
     expect_error(&l, id, "12", "unknown method Nope for service etcdserverpb.KV");
     id = link_unary(&l, "/foo.Bar/Baz", VIEW(""));
