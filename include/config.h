@@ -32,6 +32,19 @@ struct config_member {
     char client[MEMBER_ADDRESS_MAX + 1];
 };
 
+#define CONFIG_MODE_MAX 15
+
+/* Whether a port uses TLS, or whether its clients need a certificate. */
+enum tls_mode { TLS_OFF, TLS_ACCEPT, TLS_REQUIRE };
+
+struct config_tls {
+    char mode_word[CONFIG_MODE_MAX + 1];                                                        /* as in the file ... */
+    enum tls_mode mode;                                                                         /* ... and parsed */
+    char cert_file[PATH_TEXT_MAX + 1], key_file[PATH_TEXT_MAX + 1], ca_file[PATH_TEXT_MAX + 1]; /* "": not given */
+    char client_certificates_word[CONFIG_MODE_MAX + 1];                                         /* only client_tls */
+    enum tls_mode client_certificates;
+};
+
 struct config {
     char cluster[MEMBER_NAME_MAX + 1];
     char node[MEMBER_NAME_MAX + 1];
@@ -60,6 +73,8 @@ struct config {
     uint32_t finish_upgrade_after_s;
     char admit[CONFIG_ADMIT_MAX + 1]; /* "any" or "declared" ... */
     bool admit_declared;              /* ... parsed: only members that are listed or were added may join */
+
+    struct config_tls client_tls, peer_tls;
 
     enum log_level log_level;
 

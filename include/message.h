@@ -387,7 +387,15 @@ struct groups_map {
 
 /* ---- to peer ------------------------------------------------------------------------------------ */
 
-enum peer_kind { PEER_SEND = 300, PEER_SOCKET, PEER_IDENTITY, PEER_METRICS, PEER_TARGET, PEER_GROUP };
+enum peer_kind {
+    PEER_SEND = 300,
+    PEER_SOCKET,
+    PEER_IDENTITY,
+    PEER_METRICS,
+    PEER_TARGET,
+    PEER_GROUP,
+    PEER_CERTIFICATES
+};
 
 /* raft -> peer: send this message. Dropped if there is no connection. */
 struct peer_send {
@@ -399,7 +407,8 @@ struct peer_send {
 /* listener -> peer: a connection that this peer opened. The handshake is complete. */
 struct peer_socket {
     struct msg base;
-    int fd; /* moved; release closes it */
+    int fd;          /* moved; release closes it */
+    struct tls *tls; /* moved; NULL: plain text */
     struct peer_hello hello;
     uint32_t version;    /* of the protocol, as agreed in the handshake */
     struct buffer early; /* bytes that were read after the hello */
@@ -448,7 +457,7 @@ struct discovery_wanted {
 
 /* ---- to listener -------------------------------------------------------------------------------- */
 
-enum listener_kind { LISTENER_IDENTITY = 350, LISTENER_PEERS, LISTENER_STATE };
+enum listener_kind { LISTENER_IDENTITY = 350, LISTENER_PEERS, LISTENER_STATE, LISTENER_CERTIFICATES };
 /* LISTENER_IDENTITY carries struct peer_identity; LISTENER_STATE struct client_state, raft -> listener, as to the
  * clients. */
 
@@ -711,6 +720,7 @@ struct snapshot_taken {
 
 enum client_kind {
     CLIENT_SOCKET = 600,
+    CLIENT_CERTIFICATES,
     CLIENT_REPLY,
     CLIENT_STATUS,
     CLIENT_BARRIER,
@@ -887,6 +897,17 @@ struct probe {
 /* ---- to space ----------------------------------------------------------------------------------- */
 
 enum space_kind { SPACE_GROUP = 850 };
+
+/* ---- to certificates ---------------------------------------------------------------------------- */
+
+enum certificates_kind { CERTIFICATES_SUBSCRIBE = 880 };
+
+/* client, peer, listener -> certificates: send struct certificates_changed (certificates_actor.h), now and after each
+ * change. */
+struct certificates_subscribe {
+    struct msg base;
+    uint32_t kind; /* of the answers */
+};
 
 /* ---- to logger ---------------------------------------------------------------------------------- */
 

@@ -12,6 +12,7 @@
 #define HOLDFAST_NODE_METRICS_H
 
 #include "actor.h"
+#include "certificate_facts.h"
 #include "histogram.h"
 #include "membership.h"
 #include "raft.h"
@@ -71,6 +72,12 @@ struct metrics_clients {
     struct histogram write_us;   /* from the proposal to its answer, in the client actor */
 };
 
+struct metrics_tls {
+    struct certificate_facts certificates;
+    uint64_t full_handshakes, resumed_handshakes, failed_handshakes; /* at the client port */
+    uint64_t plain_connections;                                      /* of clients, open now */
+};
+
 struct node_metrics {
     struct msg base;
     uint64_t request_id;
@@ -111,6 +118,7 @@ struct node_metrics {
     size_t peer_count; /* peers whose id is known */
     struct metrics_peer peers[MEMBERS_MAX];
     struct metrics_clients clients;
+    struct metrics_tls tls;
 };
 
 struct node_actors;

@@ -11,6 +11,7 @@
 #include "config.h"
 #include "net/peer_wire.h"
 #include "net/socket.h"
+#include "net/tls.h"
 #include "node/client/access/sessions.h"
 #include "node/client/client_connection.h"
 #include "node/client/client_lease.h"
@@ -70,10 +71,10 @@ static void apply_limits(struct config *config)
         .peer_unsent_bytes = PEER_UNSENT_BYTES_MAX + config->raft.window_bytes,
         .peer_slots = PEER_SLOTS_MAX,
         .peer_frame_bytes = PEER_FRAME_BYTES_MAX,
-        .connection_bytes = CONNECTION_BYTES,
+        .connection_bytes = CONNECTION_BYTES + (config->client_tls.mode != TLS_OFF ? TLS_CONNECTION_BYTES : 0),
         .waiting_output_bytes = CONNECTIONS_WAITING_BYTES,
         .databases_descriptors = DATABASES_DESCRIPTORS + groups * GROUP_DESCRIPTORS,
-        .shared_threads = GROUP_ROLES + 4, /* and those of groups, span, password and audit */
+        .shared_threads = GROUP_ROLES + 5, /* and those of groups, span, password, audit and certificates */
         .watch_changes_bytes = WATCH_CHANGES_BYTES_MAX,
         .keepalive_bytes = KEEPALIVES_WAITING_MAX * KEEPALIVE_WAITING_BYTES,
         .access_bytes = (uint64_t)config->client_threads * SESSIONS_MAX * sizeof(struct client_session) +
@@ -92,6 +93,7 @@ struct daemon {
     struct config config;
     struct node_stores stores;
     struct space *space;
+    struct certificates certificates; /* until the actors have their copies */
     struct node_actors actors;
     struct group_links groups; /* of this node; the groups actor adds to it */
     struct actor *logger;
@@ -119,6 +121,7 @@ static void create_clients(struct daemon *d)
             .streams = d->streams,
             .bytes = d->bytes,
             .token_keys = d->token_keys,
+            .certificates = d->certificates,
             .actors = &d->actors,
         };
         settings.state.cluster_id = d->hello.cluster_id;
@@ -153,6 +156,7 @@ static void create_peers(struct daemon *d)
             .heartbeat_ms = d->config.raft.heartbeat_ms,
             .election_timeout_ms = d->config.raft.election_timeout_ms,
             .window_bytes = d->config.raft.window_bytes,
+            .tls_mode = d->config.peer_tls.mode,
             .seed = random_id(),
             .actors = &d->actors,
         };
@@ -215,12 +219,18 @@ static void build(struct daemon *d)
     struct listener_actor_settings listener = {
         .client_fd = d->client_fd,
         .peer_fd = d->peer_fd,
+        .tls_mode = d->config.peer_tls.mode,
+        .tls = d->certificates.ports[TLS_PEER_PORT],
         .hello = d->hello,
         .configuration = d->configuration,
         .connections = d->connections,
         .actors = &d->actors,
     };
     d->actors.listener = listener_actor_create(&listener);
+    if (d->config.client_tls.mode != TLS_OFF || d->config.peer_tls.mode != TLS_OFF) {
+        d->actors.certificates = certificates_actor_create(&d->config, &d->certificates);
+    }
+    certificates_free(&d->certificates);
 }
 
 /* Handlers read no clock, so the time of day comes to them as a message. */
@@ -245,6 +255,9 @@ static void start(struct daemon *d)
     actor_start(a->watch);
     actor_start(a->apply);
     actor_start(a->log);
+    if (a->certificates != NULL) {
+        actor_start(a->certificates);
+    }
     for (size_t i = 0; i < a->peer_count; i++) {
         actor_start(a->peers[i]);
     }
@@ -301,6 +314,9 @@ static void stop(struct daemon *d)
     struct node_actors *a = &d->actors;
     size_t clients = a->client_count - (a->span != NULL ? 1 : 0); /* span serves the others */
     stop_and_join(a->listener);
+    if (a->certificates != NULL) {
+        stop_and_join(a->certificates);
+    }
     for (size_t i = 0; i < clients; i++) {
         actor_stop(a->clients[i]);
     }
@@ -341,6 +357,9 @@ static void destroy(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
     actor_destroy(a->listener);
+    if (a->certificates != NULL) {
+        actor_destroy(a->certificates);
+    }
     for (size_t i = 0; i < a->client_count; i++) {
         actor_destroy(a->clients[i]);
     }
@@ -579,10 +598,13 @@ static enum exit_code run(struct daemon *d)
               " client=%s peer=%s",
               d->config.cluster, d->config.node, d->stores.identity.member_id, d->stores.identity.boot_number,
               d->config.listen_client, d->config.listen_peer);
-    if (!web_is_loopback(d->config.listen_client)) {
+    if (d->config.client_tls.mode != TLS_REQUIRE && !web_is_loopback(d->config.listen_client)) {
         log_event(LOG_WARNING, "clients are served without encryption beyond this machine",
-                  "client=%s next=\"trust the network, or listen on 127.0.0.1 behind a proxy\"",
-                  d->config.listen_client);
+                  "client=%s next=\"trust the network, or set client_tls.mode to require\"", d->config.listen_client);
+    }
+    if (d->config.peer_tls.mode == TLS_ACCEPT) {
+        log_event(LOG_WARNING, "nodes without a certificate are accepted",
+                  "peer=%s next=\"set peer_tls.mode to require when no member has off\"", d->config.listen_peer);
     }
     apply_limits(&d->config);
     build(d);
@@ -627,6 +649,13 @@ int main(int argc, char **argv)
     }
     if (token_keys_load(daemon.config.auth.token, daemon.config.auth.jwt_key, &daemon.token_keys, problem,
                         sizeof(problem)) != OK) {
+        fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem);
+        return EXIT_CODE_CONFIG;
+    }
+    _Static_assert(PROBLEM_TEXT_MAX >= TLS_PROBLEM_MAX, "a problem of certificates fits");
+    bool checks = arguments.check_path != NULL;
+    if ((checks || !arguments.print_config) &&
+        certificates_load(&daemon.config, checks, &daemon.certificates, problem) != OK) {
         fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem);
         return EXIT_CODE_CONFIG;
     }

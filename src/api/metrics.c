@@ -504,6 +504,24 @@ static void write_process(const struct process_metrics *p, struct buffer *out)
     }
 }
 
+static void write_tls(const struct metrics_tls *tls, struct buffer *out)
+{
+    static const char remaining[] = "holdfast_tls_certificate_remaining_seconds";
+    static const char handshakes[] = "holdfast_tls_handshakes_total";
+    head(out, remaining, "gauge", "Time until a certificate in use expires.");
+    for (size_t i = 0; i < tls->certificates.count; i++) {
+        const struct certificate_fact *fact = &tls->certificates.items[i];
+        print(out, "%s{certificate=\"%s\"} %" PRId64 "\n", remaining, fact->name, fact->remaining_s);
+    }
+    gauge(out, "holdfast_tls_files_invalid", "1 if changed certificate files cannot be used.",
+          tls->certificates.files_invalid);
+    head(out, handshakes, "counter", "TLS handshakes at the client port.");
+    print(out, "%s{result=\"full\"} %" PRIu64 "\n", handshakes, tls->full_handshakes);
+    print(out, "%s{result=\"resumed\"} %" PRIu64 "\n", handshakes, tls->resumed_handshakes);
+    print(out, "%s{result=\"failed\"} %" PRIu64 "\n", handshakes, tls->failed_handshakes);
+    gauge(out, "holdfast_tls_plain_connections", "Open connections of clients without TLS.", tls->plain_connections);
+}
+
 void metrics_write(const struct node_metrics *metrics, const struct metrics_keys *keys,
                    const struct process_metrics *process, uint64_t member_id, struct buffer *out)
 {
@@ -514,5 +532,8 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_actors(metrics, out);
     write_own(metrics, out);
     write_groups(metrics, out);
+    if (metrics->tls.certificates.count > 0) {
+        write_tls(&metrics->tls, out);
+    }
     write_process(process, out);
 }

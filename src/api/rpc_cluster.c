@@ -239,6 +239,25 @@ static Holdfast__V1__Autopilot__Action action_of(enum pilot_action action)
     return HOLDFAST__V1__AUTOPILOT__ACTION__REST;
 }
 
+struct certificate_list {
+    struct certificate_facts facts;
+    Holdfast__V1__Certificate items[CERTIFICATES_MAX], *pointers[CERTIFICATES_MAX];
+};
+
+static void add_certificates(struct certificate_list *list, Holdfast__V1__GetClusterResponse *response)
+{
+    for (size_t i = 0; i < list->facts.count; i++) {
+        Holdfast__V1__Certificate *item = list->pointers[i] = &list->items[i];
+        holdfast__v1__certificate__init(item);
+        item->name = list->facts.items[i].name;
+        item->expires_s = list->facts.items[i].expires_s;
+        item->remaining_s = list->facts.items[i].remaining_s;
+    }
+    response->n_certificates = list->facts.count;
+    response->certificates = list->pointers;
+    response->certificate_files_invalid = list->facts.files_invalid;
+}
+
 uint8_t *rpc_get_cluster_encode(const struct response_header *header, const struct cluster_facts *facts,
                                 size_t prefix_size, size_t *size)
 {
@@ -275,6 +294,8 @@ uint8_t *rpc_get_cluster_encode(const struct response_header *header, const stru
     upgrade.raises_in_s = facts->upgrade->raises_in_us / 1000000;
     upgrade.waits_for = waits_for;
     response.upgrade = &upgrade;
+    struct certificate_list certificates = {.facts = facts->certificates};
+    add_certificates(&certificates, &response);
     response.n_members = list->count;
     response.members = list->sorted;
     response.wish = &wish;

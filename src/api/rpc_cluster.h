@@ -6,6 +6,7 @@
 #ifndef HOLDFAST_API_RPC_CLUSTER_H
 #define HOLDFAST_API_RPC_CLUSTER_H
 
+#include "certificate_facts.h"
 #include "feature.h"
 #include "member_request.h"
 #include "pilot.h"
@@ -26,6 +27,7 @@ struct cluster_facts {
     uint64_t leader_id; /* 0: unknown */
     const struct cluster_report *report;
     const struct upgrade_report *upgrade;
+    struct certificate_facts certificates;
 };
 
 /* Encode responses, as in rpc_members.h. */

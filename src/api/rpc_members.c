@@ -11,13 +11,18 @@
 #include <stdio.h>
 #include <string.h>
 
+static const char *scheme_of(bool tls)
+{
+    return tls ? "https://" : "http://";
+}
+
 /* ---- requests ------------------------------------------------------------------------------------------- */
 
-/* Read "http://host:port", with or without a slash at the end. */
+/* Read "http://host:port" or "https://host:port", with or without a slash at the end. */
 static bool url_take(struct view url, char out[MEMBER_ADDRESS_MAX + 1])
 {
-    static const char scheme[] = "http://";
-    size_t skip = sizeof(scheme) - 1;
+    const char *scheme = scheme_of(url.size > 4 && url.data[4] == 's');
+    size_t skip = strlen(scheme);
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port;
     if (url.size <= skip || memcmp(url.data, scheme, skip) != 0) {
@@ -111,7 +116,7 @@ enum err rpc_member_list_decode(struct view in, bool *linearizable)
 
 enum {
     LIST_MAX = MEMBERS_MAX + DECLARED_MAX,
-    URL_SIZE = MEMBER_ADDRESS_MAX + sizeof "http://",
+    URL_SIZE = MEMBER_ADDRESS_MAX + sizeof "https://",
 };
 
 /* protobuf-c has char * fields, but only reads them. */
@@ -122,6 +127,7 @@ struct member_texts {
 };
 
 struct member_list {
+    unsigned schemes;
     size_t count;
     struct member_texts texts[LIST_MAX];
     Etcdserverpb__Member members[LIST_MAX];
@@ -135,8 +141,8 @@ static void list_add(struct member_list *list, uint64_t id, const char *name, co
     struct member_texts *texts = &list->texts[i];
     Etcdserverpb__Member *m = &list->members[i];
     (void)snprintf(texts->name, sizeof texts->name, "%s", name);
-    (void)snprintf(texts->peer, URL_SIZE, "http://%s", peer);
-    (void)snprintf(texts->client, URL_SIZE, "http://%s", client);
+    (void)snprintf(texts->peer, URL_SIZE, "%s%s", scheme_of(list->schemes & URLS_PEER_TLS), peer);
+    (void)snprintf(texts->client, URL_SIZE, "%s%s", scheme_of(list->schemes & URLS_CLIENT_TLS), client);
     texts->peers[0] = texts->peer;
     texts->clients[0] = texts->client;
     etcdserverpb__member__init(m);
@@ -159,10 +165,11 @@ static void list_add(struct member_list *list, uint64_t id, const char *name, co
     list->sorted[place] = m;
 }
 
-static struct member_list *list_of(const struct configuration *c)
+static struct member_list *list_of(const struct configuration *c, unsigned schemes)
 {
     struct member_list *list = mem_alloc(sizeof(*list));
     list->count = 0;
+    list->schemes = schemes;
     ASSERT(c->count <= MEMBERS_MAX);
     for (size_t i = 0; i < c->count; i++) {
         const struct member *m = &c->members[i];
@@ -176,9 +183,9 @@ static struct member_list *list_of(const struct configuration *c)
 }
 
 uint8_t *rpc_member_list_encode(const struct response_header *header, const struct configuration *configuration,
-                                size_t prefix_size, size_t *size)
+                                unsigned schemes, size_t prefix_size, size_t *size)
 {
-    struct member_list *list = list_of(configuration);
+    struct member_list *list = list_of(configuration, schemes);
     Etcdserverpb__ResponseHeader head = rpc_header(header);
     Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
     response.header = &head;
@@ -190,12 +197,12 @@ uint8_t *rpc_member_list_encode(const struct response_header *header, const stru
 }
 
 uint8_t *rpc_member_add_encode(const struct response_header *header, const struct configuration *configuration,
-                               const struct member_request *added, size_t prefix_size, size_t *size)
+                               const struct member_request *added, unsigned schemes, size_t prefix_size, size_t *size)
 {
-    struct member_list *list = list_of(configuration);
+    struct member_list *list = list_of(configuration, schemes);
     char url[URL_SIZE];
     char *urls[1] = {url};
-    (void)snprintf(url, sizeof url, "http://%s", added->peer);
+    (void)snprintf(url, sizeof url, "%s%s", scheme_of(schemes & URLS_PEER_TLS), added->peer);
     Etcdserverpb__Member member;
     etcdserverpb__member__init(&member);
     member.id = added->id;

@@ -135,6 +135,53 @@ static enum err check_admit(struct config *c, const struct config_lines *lines, 
     return OK;
 }
 
+/* False: the word is no mode. An empty word means "require" if the file that the mode needs is given. */
+static bool parse_mode(const char *word, bool has_file, enum tls_mode *out)
+{
+    static const char *const words[] = {[TLS_OFF] = "off", [TLS_ACCEPT] = "accept", [TLS_REQUIRE] = "require"};
+    *out = has_file ? TLS_REQUIRE : TLS_OFF;
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++) {
+        if (strcmp(word, words[i]) == 0) {
+            *out = (enum tls_mode)i;
+            return true;
+        }
+    }
+    return word[0] == '\0';
+}
+
+static enum err check_tls(struct config_tls *tls, bool peers, const struct config_lines *lines,
+                          const struct config_problem *problem)
+{
+    static const char expected[] = "expected \"off\", \"accept\" or \"require\"";
+    const char *group = peers ? "peer_tls" : "client_tls";
+    if (!parse_mode(tls->client_certificates_word, tls->ca_file[0] != '\0', &tls->client_certificates)) {
+        return config_refuse(problem, line_of(lines, group, "client_certificates"),
+                             "%s.client_certificates is \"%s\"; %s", group, tls->client_certificates_word, expected);
+    }
+    bool wanted = tls->cert_file[0] != '\0' || tls->key_file[0] != '\0' || tls->client_certificates != TLS_OFF;
+    if (!parse_mode(tls->mode_word, wanted, &tls->mode)) {
+        return config_refuse(problem, line_of(lines, group, "mode"), "%s.mode is \"%s\"; %s", group, tls->mode_word,
+                             expected);
+    }
+    const char *missing = NULL;
+    if (tls->cert_file[0] == '\0') {
+        missing = "cert_file";
+    } else if (tls->key_file[0] == '\0') {
+        missing = "key_file";
+    } else if (tls->ca_file[0] == '\0' && (peers || tls->client_certificates != TLS_OFF)) {
+        missing = "ca_file";
+    }
+    if (tls->mode == TLS_OFF || missing == NULL) {
+        return OK;
+    }
+    unsigned line = 0;
+    for (size_t i = 0; line == 0 && i < config_key_count; i++) {
+        line = strcmp(config_keys[i].group, group) == 0 ? lines->keys[i] : 0;
+    }
+    return config_refuse(problem, line, "%s.%s is missing; expected a PEM file, as holdfastctl certs create makes it",
+                         group, missing);
+}
+
 /* The form in which browsers name an origin: scheme://host:port and nothing after it. */
 static bool is_origin(const char *word, size_t size)
 {
@@ -267,6 +314,12 @@ enum err config_check(struct config *c, const struct config_lines *lines, const 
                              c->raft.election_timeout_ms, c->raft.heartbeat_ms, HEARTBEATS_PER_ELECTION_TIMEOUT);
     }
     error = check_admit(c, lines, problem);
+    if (error == OK) {
+        error = check_tls(&c->client_tls, false, lines, problem);
+    }
+    if (error == OK) {
+        error = check_tls(&c->peer_tls, true, lines, problem);
+    }
     if (error == OK) {
         error = check_web(c, lines, problem);
     }

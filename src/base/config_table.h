@@ -9,8 +9,8 @@
  *   type      an enum config_type of config_internal.h
  *   owner     the struct that contains the field
  *   least, most   of the number, or of the text's length in bytes
- *   fallback  the value of a number that is not given. A text has no default and must be given, except lists and bounds,
- *             which are then empty
+ *   fallback  the value of a number that is not given. A text has no default and must be given, unless `least` is 0:
+ *             then it is empty
  *   text      a description, for error messages and operators
  *
  * Keep keys of one group together; the printed form has this order.
@@ -78,6 +78,26 @@
       3600, "time for which members can go back to the version before once all are upgraded")                          \
     X("membership", "admit", CONFIG_WORDS, struct config, admit, "", 0, CONFIG_ADMIT_MAX, 0,                           \
       "who may become a member: any node of the cluster's name, or declared ones only")                                \
+                                                                                                                       \
+    X("client_tls", "mode", CONFIG_WORDS, struct config, client_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,              \
+      "TLS with clients: off, accept or require; empty: require if there is a certificate")                            \
+    X("client_tls", "cert_file", CONFIG_PATH, struct config, client_tls.cert_file, "", 0, PATH_TEXT_MAX, 0,            \
+      "PEM file with the certificate that clients see")                                                                \
+    X("client_tls", "key_file", CONFIG_PATH, struct config, client_tls.key_file, "", 0, PATH_TEXT_MAX, 0,              \
+      "PEM file with the key of that certificate")                                                                     \
+    X("client_tls", "ca_file", CONFIG_PATH, struct config, client_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,                \
+      "PEM file with the CAs that sign the certificates of clients")                                                   \
+    X("client_tls", "client_certificates", CONFIG_WORDS, struct config, client_tls.client_certificates_word, "", 0,    \
+      CONFIG_MODE_MAX, 0, "certificates of clients: off, accept or require; empty: require if there is a ca_file")     \
+                                                                                                                       \
+    X("peer_tls", "mode", CONFIG_WORDS, struct config, peer_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,                  \
+      "TLS with other nodes: off, accept or require; empty: require if there is a certificate")                        \
+    X("peer_tls", "cert_file", CONFIG_PATH, struct config, peer_tls.cert_file, "", 0, PATH_TEXT_MAX, 0,                \
+      "PEM file with the certificate that other nodes see")                                                            \
+    X("peer_tls", "key_file", CONFIG_PATH, struct config, peer_tls.key_file, "", 0, PATH_TEXT_MAX, 0,                  \
+      "PEM file with the key of that certificate")                                                                     \
+    X("peer_tls", "ca_file", CONFIG_PATH, struct config, peer_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,                    \
+      "PEM file with the CAs that sign the certificates of other nodes")                                               \
                                                                                                                        \
     X("raft", "election_timeout_ms", CONFIG_U32, struct config, raft.election_timeout_ms, "ms", 50, 60000, 1000,       \
       "silence of the leader after which a follower starts an election")                                               \

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* arguments.c: reads the command line into struct cli_arguments, with the option values that only holdfastctl has. */
 #include "cli.h"
+#include "password.h"
 #include "text.h"
 
 #include <errno.h>
@@ -33,20 +34,16 @@ bool cli_take_lease(const char *value, void *values, char *problem)
 #define ENDPOINT_BLANKS " \t\r\n"
 
 /*
- * Parse one endpoint: "host:port" or "http://host:port/", with optional blanks around it. On error return false and write
+ * Parse one endpoint: "host:port", "http://host:port/" or "https://host:port/", with optional blanks around it. On error return false and write
  * what is wrong to `problem`.
  */
-static bool take_endpoint(const char *text, size_t size, char *out, char *problem)
+static bool take_endpoint(const char *text, size_t size, char *out, enum endpoint_scheme *scheme, char *problem)
 {
     static const char http[] = "http://";
     static const char https[] = "https://";
     const char *whole = text;
     int whole_size = (int)size;
-    if (size >= strlen(https) && strncasecmp(text, https, strlen(https)) == 0) {
-        (void)snprintf(problem, USAGE_PROBLEM_MAX,
-                       "asks for TLS, which holdfastctl does not speak; expected host:port");
-        return false;
-    }
+    *scheme = SCHEME_NONE;
     char stray[TEXT_STRAY_MAX];
     if (text_find_stray(view_of(text, size), stray)) {
         (void)snprintf(problem, USAGE_PROBLEM_MAX, "has a character that no address has: %s", stray);
@@ -55,6 +52,11 @@ static bool take_endpoint(const char *text, size_t size, char *out, char *proble
     if (size >= strlen(http) && strncasecmp(text, http, strlen(http)) == 0) {
         text += strlen(http);
         size -= strlen(http);
+        *scheme = SCHEME_HTTP;
+    } else if (size >= strlen(https) && strncasecmp(text, https, strlen(https)) == 0) {
+        text += strlen(https);
+        size -= strlen(https);
+        *scheme = SCHEME_HTTPS;
     }
     size -= size > 0 && text[size - 1] == '/';
     char host[MEMBER_ADDRESS_MAX + 1];
@@ -86,7 +88,8 @@ bool cli_take_endpoints(const char *value, void *values, char *problem)
             (void)snprintf(problem, USAGE_PROBLEM_MAX, "has too many addresses; expected %d at most", ENDPOINTS_MAX);
             return false;
         }
-        if (size > 0 && !take_endpoint(value, size, a->endpoints[a->endpoint_count], problem)) {
+        if (size > 0 &&
+            !take_endpoint(value, size, a->endpoints[a->endpoint_count], &a->schemes[a->endpoint_count], problem)) {
             return false;
         }
         a->endpoint_count += size > 0;
@@ -110,6 +113,37 @@ int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out)
     memcpy(out->words, line.words, sizeof(out->words));
     out->command = line.user_command;
     return USAGE_GO_ON;
+}
+
+/* `value` is that of an option, and `password` its end or NULL. The environment stays as it is, for child processes. */
+static void take_password(const char *value, const char *password, const char *variable, char **out)
+{
+    if (password != NULL && (variable == NULL || value != getenv(variable))) {
+        password_free(out);
+        *out = password_take(password);
+    }
+}
+
+static const char *after_colon(const char *text)
+{
+    const char *colon = text != NULL ? strchr(text, ':') : NULL;
+    return colon != NULL ? colon + 1 : NULL;
+}
+
+void cli_arguments_take_passwords(struct cli_arguments *a)
+{
+    take_password(a->user, after_colon(a->user), "HOLDFASTCTL_USER", &a->password);
+    take_password(a->password_option, a->password_option, "HOLDFASTCTL_PASSWORD", &a->password);
+    /* The command line goes before the environment. */
+    const char *inherited = after_colon(a->user) != NULL ? after_colon(a->user) : a->password_option;
+    bool file_given = a->password_file != NULL && a->password_file != getenv("HOLDFASTCTL_PASSWORD_FILE");
+    if (a->password == NULL && inherited != NULL && !file_given) {
+        a->password = mem_strdup(inherited);
+    }
+    if (a->usage->run == command_user_add) {
+        take_password(a->words[2], after_colon(a->words[2]), NULL, &a->new_password);
+    }
+    take_password(a->new_password_option, a->new_password_option, NULL, &a->new_password);
 }
 
 int cli_misuse(const struct cli_arguments *arguments, const char *problem)

@@ -25,6 +25,7 @@
 #define TIMEOUT_MS_MAX    (3600 * 1000)
 
 #define CLI_CONFIG_DEFAULT "/etc/holdfast/holdfast.conf"
+#define CLI_PERMISSIONS    "read|write|readwrite" /* in the order of authpb.Permission.Type */
 #define CLI_SORT_ORDERS    "none|ascend|descend"
 #define CLI_SORT_TARGETS   "key|version|create|modify|value"
 
@@ -42,9 +43,12 @@ enum cli_exit {
 
 enum output_format { OUTPUT_SIMPLE, OUTPUT_JSON, OUTPUT_TABLE };
 
+enum endpoint_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
+
 struct cli_arguments {
     size_t endpoint_count;
     char endpoints[ENDPOINTS_MAX][MEMBER_ADDRESS_MAX + 1];
+    enum endpoint_scheme schemes[ENDPOINTS_MAX];
     enum output_format output;
     uint32_t timeout_ms;
     size_t word_count; /* the command's name and its arguments */
@@ -69,6 +73,18 @@ struct cli_arguments {
     const char *file;                     /* recover, cluster plan and apply, partition plan; NULL: the default;
                                              bench: output for the times of calls */
     uint32_t ttl_s, wait_ms;              /* lock, elect; wait_ms 0: without limit */
+
+    /* TLS and users; NULL: not given */
+    const char *ca_file, *cert_file, *key_file;
+    const char *user; /* the name ends at a colon */
+    const char *password_option, *password_file, *new_password_option, *new_password_file;
+    char *password, *new_password; /* from cli_arguments_take_passwords */
+    bool no_password, detail;
+
+    /* certs */
+    const char *certs_dir, *install_dir, *hosts;
+    uint32_t days;
+    int certs_mode; /* the place in "require|accept" */
 
     /* snapshot restore */
     size_t prefix_at; /* words before --prefix */
@@ -158,6 +174,26 @@ int command_snapshot_status(const struct cli_arguments *arguments);  /* offline 
 int command_snapshot_restore(const struct cli_arguments *arguments); /* offline, except with --prefix */
 int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
+int command_certs_create(const struct cli_arguments *arguments); /* offline */
+int command_certs_client(const struct cli_arguments *arguments); /* offline */
+int command_certs_renew(const struct cli_arguments *arguments);  /* offline */
+int command_certs_list(const struct cli_arguments *arguments);   /* offline */
+int command_auth_enable(const struct cli_arguments *arguments);
+int command_auth_disable(const struct cli_arguments *arguments);
+int command_auth_status(const struct cli_arguments *arguments);
+int command_user_add(const struct cli_arguments *arguments);
+int command_user_delete(const struct cli_arguments *arguments);
+int command_user_get(const struct cli_arguments *arguments);
+int command_user_list(const struct cli_arguments *arguments);
+int command_user_passwd(const struct cli_arguments *arguments);
+int command_user_grant_role(const struct cli_arguments *arguments);
+int command_user_revoke_role(const struct cli_arguments *arguments);
+int command_role_add(const struct cli_arguments *arguments);
+int command_role_delete(const struct cli_arguments *arguments);
+int command_role_get(const struct cli_arguments *arguments);
+int command_role_list(const struct cli_arguments *arguments);
+int command_role_grant_permission(const struct cli_arguments *arguments);
+int command_role_revoke_permission(const struct cli_arguments *arguments);
 int command_bench(const struct cli_arguments *arguments);
 
 /* The members, sorted by name, from the first endpoint that answers. Free them with free_unpacked. */
@@ -171,6 +207,8 @@ extern const struct usage_program cli_program; /* commands.c */
 
 /* USAGE_GO_ON, or the code to exit with: help or a mistake has been printed. */
 int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out);
+/* Move passwords out of the command line, into `password` and `new_password`. The caller frees them. */
+void cli_arguments_take_passwords(struct cli_arguments *a);
 /* Print what is wrong with the command line. Return CLI_USAGE. */
 int cli_misuse(const struct cli_arguments *arguments, const char *problem);
 /* A lease id: 64 bits in hexadecimal. */

@@ -38,6 +38,16 @@
     {                                                                                                           \
         .name = (name_), .kind = USAGE_CHOICE, .offset = FIELD(int, field_), .value = (value_), .text = (text_) \
     }
+#define TEXT(name_, kind_, field_, value_, fallback_, text_)                                        \
+    {                                                                                               \
+        .name = (name_), .kind = (kind_), .offset = FIELD(const char *, field_), .value = (value_), \
+        .fallback = (fallback_), .text = (text_)                                                    \
+    }
+#define CREDENTIAL(name_, kind_, field_, value_, environment_, text_)                                \
+    {                                                                                                \
+        .name = (name_), .kind = (kind_), .everywhere = true, .offset = FIELD(const char *, field_), \
+        .value = (value_), .environment = (environment_), .text = (text_)                            \
+    }
 
 static const struct usage_option options[] = {
     /* for every command */
@@ -49,7 +59,7 @@ static const struct usage_option options[] = {
      .environment = "HOLDFASTCTL_ENDPOINTS",
      .fallback = "127.0.0.1:2379",
      .take = cli_take_endpoints,
-     .text = "Nodes to ask, tried in this order"},
+     .text = "Nodes to ask, tried in this order; https:// before an address means TLS"},
     {.name = "output",
      .letter = 'o',
      .kind = USAGE_CHOICE,
@@ -66,6 +76,15 @@ static const struct usage_option options[] = {
      .most = TIMEOUT_MS_MAX,
      .fallback = "10s",
      .text = "For each try: 500ms, 5s, 2m"},
+    CREDENTIAL("cacert", USAGE_FILE, ca_file, "FILE", "HOLDFASTCTL_CACERT",
+               "Use TLS, and trust these CAs instead of the system's"),
+    CREDENTIAL("cert", USAGE_FILE, cert_file, "FILE", "HOLDFASTCTL_CERT", "Use TLS, and show this client certificate"),
+    CREDENTIAL("key", USAGE_FILE, key_file, "FILE", "HOLDFASTCTL_KEY", "The key of --cert"),
+    CREDENTIAL("user", USAGE_TEXT, user, "NAME", "HOLDFASTCTL_USER", "Log in as this user; NAME:PASSWORD works too"),
+    CREDENTIAL("password-file", USAGE_FILE, password_file, "FILE", "HOLDFASTCTL_PASSWORD_FILE",
+               "Its first line is the password of --user; - is standard input"),
+    CREDENTIAL("password", USAGE_TEXT, password_option, "TEXT", "HOLDFASTCTL_PASSWORD",
+               "The password of --user; without one the terminal asks"),
 
     /* keys */
     {.name = "prefix",
@@ -134,6 +153,22 @@ static const struct usage_option options[] = {
            "Add N to the revision and mark all before as compacted, so that watchers and caches notice"),
     FLAG("exact", exact, "With --prefix: also delete the keys that FILE does not have"),
 
+    /* certs */
+    TEXT("dir", USAGE_FILE, certs_dir, "DIR", "certs", "Directory of the CA and its certificates"),
+    COUNT("days", days, "N", 1, 36500, "365", "How long new certificates are valid"),
+    TEXT("hosts", USAGE_TEXT, hosts, "HOST,...", NULL,
+         "More names and IP addresses that clients dial, such as a load balancer's"),
+    TEXT("install-dir", USAGE_TEXT, install_dir, "DIR", "/etc/holdfast/tls",
+         "Where the printed lines expect a node's files"),
+    CHOICE("mode", certs_mode, "require|accept",
+           "The mode in the printed lines; accept is the first step for a running cluster"),
+
+    /* users */
+    TEXT("new-password-file", USAGE_FILE, new_password_file, "FILE", NULL, "Its first line is the new password"),
+    TEXT("new-user-password", USAGE_TEXT, new_password_option, "TEXT", NULL, "The new password"),
+    FLAG("no-password", no_password, "The user is known only by a client certificate"),
+    FLAG("detail", detail, "Also print the permissions of each role"),
+
     /* bench */
     COUNT("connections", bench_connections, "N", 1, 1000, "10", "Connections"),
     COUNT("streams", bench_streams, "N", 1, 0, "10", "Calls under way on each connection"),
@@ -169,6 +204,8 @@ static const struct usage_option options[] = {
 #define HOLDS   "Leases, locks, elections"
 #define CLUSTER "Cluster"
 #define STORE   "Snapshots and history"
+#define CERTS   "Certificates"
+#define USERS   "Users and roles"
 #define TOOLS   "Tools"
 
 static const struct usage_command commands[] = {
@@ -444,6 +481,150 @@ static const struct usage_command commands[] = {
      .details = "The exit code is 1 if the members differ.",
      .example = "holdfastctl hash"},
 
+    {.group = CERTS,
+     .name = "certs create",
+     .arguments = "",
+     .run = command_certs_create,
+     .offline = true,
+     .text = "Make a private CA and certificates for all members, and print the lines for the configuration",
+     .options = {"file=Configuration that lists the members (default: " CLI_CONFIG_DEFAULT ")", "dir", "days", "hosts",
+                 "install-dir", "mode"},
+     .details = "A CA in the directory is used again. A valid certificate is replaced only if it lacks a host.",
+     .example = "holdfastctl certs create -f holdfast.conf --hosts kv.example.org"},
+    {.group = CERTS,
+     .name = "certs client",
+     .arguments = "NAME",
+     .run = command_certs_client,
+     .offline = true,
+     .text = "Make a certificate for the user NAME, and print the environment variables for it",
+     .options = {"dir", "days"},
+     .example = "holdfastctl certs client alice --days 90"},
+    {.group = CERTS,
+     .name = "certs renew",
+     .arguments = "[NAME]",
+     .run = command_certs_renew,
+     .offline = true,
+     .text = "Make new keys and certificates for all nodes and clients, or for one",
+     .options = {"dir", "days"},
+     .details =
+         "Names and hosts stay. Nodes use copied files without a restart. The old certificates remain valid until they expire.",
+     .example = "holdfastctl certs renew"},
+    {.group = CERTS,
+     .name = "certs list",
+     .arguments = "",
+     .run = command_certs_list,
+     .offline = true,
+     .text = "Print all certificates of the CA, and when they expire",
+     .options = {"dir"},
+     .example = "holdfastctl certs list"},
+
+    {.group = USERS,
+     .name = "auth enable",
+     .arguments = "",
+     .run = command_auth_enable,
+     .text = "Check the rights of every call from now on",
+     .details = "The user root must exist. It gets the role root, which allows everything.",
+     .example = "holdfastctl auth enable"},
+    {.group = USERS,
+     .name = "auth disable",
+     .arguments = "",
+     .run = command_auth_disable,
+     .text = "Allow every call again; users and roles stay",
+     .example = "holdfastctl auth disable --user root"},
+    {.group = USERS,
+     .name = "auth status",
+     .arguments = "",
+     .run = command_auth_status,
+     .text = "Print whether authentication is enabled",
+     .example = "holdfastctl auth status"},
+    {.group = USERS,
+     .name = "user add",
+     .arguments = "NAME",
+     .run = command_user_add,
+     .text = "Add a user",
+     .options = {"new-password-file", "new-user-password", "no-password"},
+     .details =
+         "The password comes from the terminal, or from the first line of standard input if that is no terminal. NAME:PASSWORD works too.",
+     .example = "holdfastctl user add alice"},
+    {.group = USERS,
+     .name = "user passwd",
+     .arguments = "NAME",
+     .run = command_user_passwd,
+     .text = "Change the password of a user",
+     .options = {"new-password-file", "new-user-password"},
+     .details =
+         "The password comes from the terminal, or from the first line of standard input if that is no terminal.",
+     .example = "holdfastctl user passwd alice --new-password-file alice.password"},
+    {.group = USERS,
+     .name = "user get",
+     .arguments = "NAME",
+     .run = command_user_get,
+     .text = "Print the roles of a user",
+     .options = {"detail"},
+     .example = "holdfastctl user get alice --detail"},
+    {.group = USERS,
+     .name = "user list",
+     .arguments = "",
+     .run = command_user_list,
+     .text = "Print all users",
+     .example = "holdfastctl user list"},
+    {.group = USERS,
+     .name = "user grant-role",
+     .arguments = "NAME ROLE",
+     .run = command_user_grant_role,
+     .text = "Give a role to a user",
+     .example = "holdfastctl user grant-role alice editor"},
+    {.group = USERS,
+     .name = "user revoke-role",
+     .arguments = "NAME ROLE",
+     .run = command_user_revoke_role,
+     .text = "Take a role from a user",
+     .example = "holdfastctl user revoke-role alice editor"},
+    {.group = USERS,
+     .name = "user delete",
+     .arguments = "NAME",
+     .run = command_user_delete,
+     .text = "Delete a user",
+     .example = "holdfastctl user delete alice"},
+    {.group = USERS,
+     .name = "role add",
+     .arguments = "ROLE",
+     .run = command_role_add,
+     .text = "Add a role without permissions",
+     .example = "holdfastctl role add editor"},
+    {.group = USERS,
+     .name = "role get",
+     .arguments = "ROLE",
+     .run = command_role_get,
+     .text = "Print the permissions of a role",
+     .example = "holdfastctl role get editor"},
+    {.group = USERS,
+     .name = "role list",
+     .arguments = "",
+     .run = command_role_list,
+     .text = "Print all roles",
+     .example = "holdfastctl role list"},
+    {.group = USERS,
+     .name = "role grant-permission",
+     .arguments = "ROLE " CLI_PERMISSIONS " KEY [RANGE_END]",
+     .run = command_role_grant_permission,
+     .text = "Let a role read or write a key or a range of keys",
+     .options = {"prefix", "from-key"},
+     .example = "holdfastctl role grant-permission editor readwrite config/ --prefix"},
+    {.group = USERS,
+     .name = "role revoke-permission",
+     .arguments = "ROLE KEY [RANGE_END]",
+     .run = command_role_revoke_permission,
+     .text = "Take a permission from a role; name the range as it was granted",
+     .options = {"prefix", "from-key"},
+     .example = "holdfastctl role revoke-permission editor config/ --prefix"},
+    {.group = USERS,
+     .name = "role delete",
+     .arguments = "ROLE",
+     .run = command_role_delete,
+     .text = "Delete a role, and take it from all users",
+     .example = "holdfastctl role delete editor"},
+
     {.group = TOOLS,
      .name = "bench",
      .arguments = "put|get|txn|swap|grant|keep-alive|watch",
@@ -471,6 +652,12 @@ static const struct usage_exit exits[] = {
 
 static const struct usage_term environment[] = {
     {"HOLDFASTCTL_ENDPOINTS", "Nodes to ask when --endpoints is not given"},
+    {"HOLDFASTCTL_CACERT", "Used when --cacert is not given"},
+    {"HOLDFASTCTL_CERT", "Used when --cert is not given"},
+    {"HOLDFASTCTL_KEY", "Used when --key is not given"},
+    {"HOLDFASTCTL_USER", "Used when --user is not given"},
+    {"HOLDFASTCTL_PASSWORD_FILE", "Used when --password-file is not given"},
+    {"HOLDFASTCTL_PASSWORD", "Used when --password is not given"},
     {0},
 };
 

@@ -10,8 +10,10 @@
 #include "api/web_target.h"
 
 #include "config.h"
+#include "credentials.h"
 #include "net/grpc.h"
 #include "net/socket.h"
+#include "net/tls.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -28,6 +30,7 @@
 #define CHANNEL_MESSAGE_MAX  (INT32_MAX)
 /* Servers such as etcd close connections that send pings more often than every 5 s. */
 #define CHANNEL_PING_IDLE_MS 6000
+#define CALL_LOGINS_MAX      3 /* new tokens for one call */
 
 struct grpc_call {
     struct grpc_channel *channel;
@@ -36,6 +39,12 @@ struct grpc_call {
     grpc_message_fn *message;          /* NULL: unary */
     grpc_done_fn *done;                /* NULL: cancelled */
     void *context;
+    const char *path;
+    bool has_leader;
+    uint32_t max_staleness_ms;
+    bool waits_for_token; /* it is submitted after the log-in */
+    bool repeatable;      /* there is a user, and no answer has come: `request` keeps what was sent */
+    unsigned logins;
     struct buffer request;
     size_t request_sent;
     bool stays_open, request_ended;
@@ -55,11 +64,14 @@ enum channel_state {
 
 struct grpc_channel {
     int fd;
+    struct tls *tls; /* NULL: plain text */
     enum channel_state state;
+    bool logs_in;         /* a log-in is under way */
+    const char *mismatch; /* the server's first bytes show that it expects something else; NULL: they do not */
     bool in_work;
     uint32_t timeout_ms;
     char address[MEMBER_ADDRESS_MAX + 1];
-    char problem[MEMBER_ADDRESS_MAX + 128];
+    char problem[MEMBER_ADDRESS_MAX + TLS_REASON_MAX + 128];
     struct addrinfo *found, *next_address;
     uint64_t connect_end_ms; /* deadline of the present address; 0: not set yet */
     nghttp2_session *session;
@@ -70,6 +82,8 @@ struct grpc_channel {
     bool heard; /* bytes have arrived since the last tick */
     uint64_t quiet_since_ms, ping_sent_ms;
 };
+
+static void submit(struct grpc_call *call);
 
 /* ---- nghttp2 callbacks ----------------------------------------------------------------------------- */
 
@@ -90,8 +104,10 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t
     }
     call->request_sent += count;
     if (call->request_sent == call->request.size) {
-        call->request.size = 0;
-        call->request_sent = 0;
+        if (!call->repeatable) {
+            call->request.size = 0;
+            call->request_sent = 0;
+        }
         if (!call->stays_open) {
             call->request_ended = true;
             *flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -169,6 +185,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
             grpc_reader_admit(&call->reader);
             break;
         case GRPC_READ_MESSAGE:
+            call->repeatable = false;
             if (call->message != NULL) {
                 call->message(call->context, message);
             } else {
@@ -213,10 +230,31 @@ static void end_call(struct grpc_channel *channel, struct grpc_call *call)
     mem_free(call);
 }
 
+/* True: the server has refused the call's token, and the call is sent again with a new one. */
+static bool repeat_with_new_token(struct grpc_call *call)
+{
+    if (call->done == NULL || call->status <= GRPC_OK || call->logins == CALL_LOGINS_MAX ||
+        !credentials_expire(call->text)) {
+        return false;
+    }
+    if (!call->repeatable) {
+        call->status = GRPC_UNAVAILABLE;
+        return false;
+    }
+    call->logins++;
+    call->stream_id = 0;
+    call->request_sent = 0;
+    call->request_ended = false;
+    call->status = -1;
+    call->text[0] = '\0';
+    submit(call);
+    return true;
+}
+
 static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t error_code, void *user_data)
 {
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);
-    if (call != NULL) {
+    if (call != NULL && !repeat_with_new_token(call)) {
         call->refused = error_code == NGHTTP2_REFUSED_STREAM;
         end_call(user_data, call);
     }
@@ -268,7 +306,7 @@ static enum err break_off(struct grpc_channel *channel, const char *why)
     bool nothing_left = channel->state == CHANNEL_CONNECTING || channel->state == CHANNEL_GREETING;
     channel->state = CHANNEL_BROKEN;
     while (channel->first != NULL) {
-        channel->first->refused = channel->first->refused || nothing_left;
+        channel->first->refused = channel->first->refused || nothing_left || channel->first->waits_for_token;
         end_call(channel, channel->first);
     }
     return ERR_CLOSED;
@@ -281,6 +319,7 @@ static enum err connect_next(struct grpc_channel *channel, const char *why)
 {
     channel->state = CHANNEL_CONNECTING;
     channel->out.size = 0;
+    tls_free(&channel->tls);
     if (channel->fd >= 0) {
         (void)close(channel->fd);
         channel->fd = -1;
@@ -302,6 +341,18 @@ static enum err connect_next(struct grpc_channel *channel, const char *why)
     return break_off(channel, why);
 }
 
+static void start_tls(struct grpc_channel *channel)
+{
+    char host[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port = 0;
+    const struct tls_context *context = credentials_tls(channel->address);
+    if (context != NULL) {
+        enum err error = address_split(channel->address, host, sizeof(host), &port);
+        ASSERT(error == OK); /* it has been resolved */
+        channel->tls = tls_connect(context, host);
+    }
+}
+
 static enum err connect_work(struct grpc_channel *channel)
 {
     while (channel->state == CHANNEL_CONNECTING) {
@@ -311,6 +362,7 @@ static enum err connect_work(struct grpc_channel *channel)
             return OK;
         case SOCKET_CONNECTED:
             socket_tune_client(channel->fd);
+            start_tls(channel);
             channel->state = CHANNEL_GREETING;
             buffer_append(&channel->out, channel->greeting.data, channel->greeting.size);
             break;
@@ -452,6 +504,7 @@ void grpc_channel_close(struct grpc_channel **pointer)
     nghttp2_session_del(channel->session);
     buffer_free(&channel->out);
     buffer_free(&channel->greeting);
+    tls_free(&channel->tls);
     if (channel->fd >= 0) {
         (void)close(channel->fd);
     }
@@ -482,35 +535,20 @@ static void add_message(struct grpc_call *call, struct view message)
     buffer_append(&call->request, message.data, message.size);
 }
 
-static struct grpc_call *begin(struct grpc_channel *channel, const struct grpc_stream_settings *settings)
+static struct grpc_call *add_call(struct grpc_channel *channel, const struct grpc_stream_settings *settings)
 {
     struct grpc_call *call = mem_zalloc(sizeof(*call));
     call->channel = channel;
     call->message = settings->message;
     call->done = settings->done;
     call->context = settings->context;
+    call->path = settings->path;
+    call->has_leader = settings->has_leader;
+    call->max_staleness_ms = settings->max_staleness_ms;
     call->stays_open = settings->stays_open;
     call->status = -1;
     if (!settings->stays_open || settings->first.data != NULL) {
         add_message(call, settings->first);
-    }
-    nghttp2_nv headers[] = {
-        header(":method", "POST"),
-        header(":scheme", "http"),
-        header(":path", settings->path),
-        header(":authority", channel->address),
-        header("te", "trailers"),
-        header("content-type", "application/grpc"),
-        header("user-agent", "holdfastctl/" HOLDFAST_VERSION),
-        header("", ""), /* the last one is optional */
-    };
-    char staleness[16];
-    size_t header_count = ARRAY_COUNT(headers) - 1;
-    if (settings->has_leader) {
-        headers[header_count++] = header("hasleader", "true");
-    } else if (settings->max_staleness_ms > 0) {
-        (void)snprintf(staleness, sizeof(staleness), "%" PRIu32, settings->max_staleness_ms);
-        headers[header_count++] = header("max-staleness-ms", staleness);
     }
     channel->calls++;
     call->next = channel->first;
@@ -518,10 +556,98 @@ static struct grpc_call *begin(struct grpc_channel *channel, const struct grpc_s
         call->next->previous = call;
     }
     channel->first = call;
+    return call;
+}
+
+/* token: "" for none. */
+static void open_stream(struct grpc_call *call, const char *token)
+{
+    struct grpc_channel *channel = call->channel;
+    nghttp2_nv headers[] = {
+        header(":method", "POST"),
+        header(":scheme", credentials_tls(channel->address) != NULL ? "https" : "http"),
+        header(":path", call->path),
+        header(":authority", channel->address),
+        header("te", "trailers"),
+        header("content-type", "application/grpc"),
+        header("user-agent", "holdfastctl/" HOLDFAST_VERSION),
+        header("", ""), /* the last two are optional */
+        header("", ""),
+    };
+    char staleness[16];
+    size_t header_count = ARRAY_COUNT(headers) - 2;
+    if (call->has_leader) {
+        headers[header_count++] = header("hasleader", "true");
+    } else if (call->max_staleness_ms > 0) {
+        (void)snprintf(staleness, sizeof(staleness), "%" PRIu32, call->max_staleness_ms);
+        headers[header_count++] = header("max-staleness-ms", staleness);
+    }
+    if (token[0] != '\0') {
+        headers[header_count++] = header("token", token);
+    }
     if (channel->state != CHANNEL_BROKEN) {
         nghttp2_data_provider body = {.source = {.ptr = call}, .read_callback = read_request};
         call->stream_id = nghttp2_submit_request(channel->session, NULL, headers, header_count, &body, call);
     }
+}
+
+/* Send the calls that have waited, oldest first. If the user is refused, end_unsubmitted ends them with that error. */
+static void logged_in(void *context, const struct grpc_answer *answer)
+{
+    struct grpc_channel *channel = context;
+    if (answer->transport || answer->status == GRPC_UNAVAILABLE || answer->status == GRPC_DEADLINE_EXCEEDED ||
+        answer->status == GRPC_RESOURCE_EXHAUSTED) {
+        if (channel->problem[0] == '\0') {
+            (void)snprintf(channel->problem, sizeof(channel->problem), "%s: cannot log in now: %s", channel->address,
+                           answer->transport ? "the call was reset" : answer->message);
+        }
+        return;
+    }
+    bool accepted = credentials_take_answer(answer);
+    struct grpc_call *call = channel->first;
+    channel->logs_in = false;
+    while (call != NULL && call->next != NULL) {
+        call = call->next;
+    }
+    for (; call != NULL; call = call->previous) {
+        if (call->waits_for_token && !accepted) {
+            call->status = GRPC_UNAUTHENTICATED;
+            (void)snprintf(call->text, sizeof(call->text), "%s",
+                           answer->status != GRPC_OK ? answer->message : "the answer to the log-in cannot be read");
+        } else if (call->waits_for_token && call->done != NULL) {
+            open_stream(call, credentials_token());
+        }
+        call->waits_for_token = false;
+    }
+}
+
+static void submit(struct grpc_call *call)
+{
+    struct grpc_channel *channel = call->channel;
+    const char *token = credentials_token();
+    if (token != NULL) {
+        open_stream(call, token);
+        return;
+    }
+    call->waits_for_token = true;
+    if (!channel->logs_in) {
+        struct buffer request = {0};
+        credentials_request(&request);
+        const struct grpc_stream_settings settings = {.path = method_path(METHOD_AUTHENTICATE),
+                                                      .first = view_of(request.data, request.size),
+                                                      .done = logged_in,
+                                                      .context = channel};
+        channel->logs_in = true;
+        open_stream(add_call(channel, &settings), "");
+        buffer_free(&request);
+    }
+}
+
+static struct grpc_call *begin(struct grpc_channel *channel, const struct grpc_stream_settings *settings)
+{
+    struct grpc_call *call = add_call(channel, settings);
+    call->repeatable = credentials_have_user();
+    submit(call);
     return call;
 }
 
@@ -595,8 +721,8 @@ short grpc_channel_events(const struct grpc_channel *channel)
     if (channel->state == CHANNEL_CONNECTING) {
         return POLLOUT;
     }
-    bool writes =
-        channel->out.size > 0 || (channel->state == CHANNEL_READY && nghttp2_session_want_write(channel->session) != 0);
+    bool writes = tls_is_blocked(channel->tls) || (channel->out.size > 0 && !tls_in_handshake(channel->tls)) ||
+                  (channel->state == CHANNEL_READY && nghttp2_session_want_write(channel->session) != 0);
     return writes ? POLLIN | POLLOUT : POLLIN;
 }
 
@@ -608,7 +734,7 @@ static enum err write_some(struct grpc_channel *channel)
             return error;
         }
         size_t done = 0;
-        error = socket_write(channel->fd, channel->out.data, channel->out.size, &done);
+        error = tls_write(channel->tls, channel->fd, channel->out.data, channel->out.size, &done);
         if (error != OK) {
             return error;
         }
@@ -624,7 +750,12 @@ static enum err read_some(struct grpc_channel *channel)
 {
     uint8_t bytes[CHANNEL_READ_BYTES];
     size_t done = 0;
-    enum err error = socket_read(channel->fd, bytes, sizeof(bytes), &done);
+    enum err error = tls_read(channel->tls, channel->fd, bytes, sizeof(bytes), &done);
+    if (channel->state == CHANNEL_GREETING &&
+        memmem(bytes, done, TLS_REQUIRED_TEXT, strlen(TLS_REQUIRED_TEXT)) != NULL) {
+        channel->mismatch = TLS_REQUIRED_TEXT " and --cacert";
+        return ERR_PROTOCOL;
+    }
     if (error == OK && done > 0) {
         channel->heard = true;
         error = nghttp2_session_mem_recv(channel->session, bytes, done) < 0 ? ERR_PROTOCOL : OK;
@@ -638,13 +769,24 @@ static void end_unsubmitted(struct grpc_channel *channel)
     struct grpc_call *call = channel->first;
     while (call != NULL) {
         struct grpc_call *next = call->next;
-        if (call->stream_id <= 0) {
+        if (call->stream_id <= 0 && !call->waits_for_token) {
             call->refused = true;
             end_call(channel, call);
             next = channel->first; /* `done` may have started or ended other calls */
         }
         call = next;
     }
+}
+
+static enum err break_off_protocol(struct grpc_channel *channel)
+{
+    char why[TLS_REASON_MAX + 64];
+    if (tls_reason(channel->tls)[0] == '\0') {
+        return break_off(channel, channel->mismatch != NULL ? channel->mismatch : "does not speak gRPC");
+    }
+    (void)snprintf(why, sizeof(why), "TLS: %s (%s)", tls_reason(channel->tls),
+                   tls_was_answered(channel->tls) ? "see --cacert, --cert and --key" : "use http://");
+    return break_off(channel, why);
 }
 
 enum err grpc_channel_work(struct grpc_channel *channel)
@@ -660,18 +802,23 @@ enum err grpc_channel_work(struct grpc_channel *channel)
             error = write_some(channel);
         }
         end_unsubmitted(channel);
+        if (error == OK && channel->problem[0] != '\0') {
+            error = ERR_CLOSED; /* this server cannot log the user in now */
+        }
         if (error == OK && nghttp2_session_want_read(channel->session) == 0 &&
             nghttp2_session_want_write(channel->session) == 0) {
             error = ERR_CLOSED;
         }
     }
     if (error == ERR_PROTOCOL) {
-        error = break_off(channel, "does not speak gRPC");
+        error = break_off_protocol(channel);
     } else if (error != OK && channel->state == CHANNEL_GREETING) {
         error = connect_next(
             channel,
-            "closed the connection at once: a node that is not yet a member of its cluster, a balancer without a "
-            "server, or a server that expects TLS");
+            channel->tls != NULL
+                ? "closed the connection at once: a node that is not yet a member of its cluster, a balancer without a server, or a server without TLS"
+                : "closed the connection at once: a node that is not yet a member of its cluster, a balancer without a "
+                  "server, or a server that expects TLS");
     } else if (error != OK) {
         error = break_off(channel, "connection broke");
     }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * grpc_channel.h: a gRPC client over one clear-text HTTP/2 connection (nghttp2), with many calls at the
+ * grpc_channel.h: a gRPC client over one HTTP/2 connection (nghttp2), with many calls at the
  * same time: unary calls, and streams in either or both directions. Single-threaded: the owner polls the
  * descriptor, calls grpc_channel_work when it is ready and grpc_channel_tick when time has passed.
+ *
+ * credentials.h says whether the connection uses TLS. If it has a user, calls wait until the channel has logged in.
  *
  * Only grpc_channel_open and the look-up of a host name (getaddrinfo) at the start of a connection block.
  *
@@ -10,7 +12,8 @@
  *  1. `done` is called exactly once per call that was not cancelled: with the server's status, or with
  *     `transport` set when the connection broke first. In the second case the outcome of a write is unknown,
  *     unless `refused` says that the server never accepted the call.
- *  2. The channel repeats no call. That is the owner's decision.
+ *  2. The channel repeats a call only if the server has refused its token before any answer. Everything else is
+ *     the owner's decision. A stream whose token is refused later ends as UNAVAILABLE, so that its owner opens it again.
  *  3. Callbacks run from grpc_channel_work, grpc_channel_tick and grpc_channel_close only. They may
  *     begin, feed and cancel calls, but not close the channel.
  *  4. After grpc_call_cancel no callback of that call runs.

@@ -61,10 +61,13 @@ static enum try_result try_once(struct cli_session *session, const char *path, s
     grpc_channel_read(session->channel, path, request, session->max_staleness_ms, take_answer, &waiting);
     bool in_time = work_until_done(session->channel, &waiting, arguments->timeout_ms);
     if (!in_time || waiting.transport) {
-        grpc_channel_close(&session->channel); /* ends the call: `waiting` is not used afterwards */
-        bytes_free(&waiting.answer.body);
         (void)snprintf(problem, problem_size, "%s: %s", address,
                        in_time ? "connection broke before the answer" : "no answer in time");
+        if (waiting.refused && grpc_channel_problem(session->channel)[0] != '\0') {
+            (void)snprintf(problem, problem_size, "%s", grpc_channel_problem(session->channel));
+        }
+        grpc_channel_close(&session->channel); /* ends the call: `waiting` is not used afterwards */
+        bytes_free(&waiting.answer.body);
         if (waiting.refused) {
             return TRY_NOT_CONNECTED; /* such as a server that shuts down: it has not executed the call */
         }

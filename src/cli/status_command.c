@@ -4,6 +4,7 @@
  * than STATUS_PATIENCE_MS are printed below the others after they have answered or failed.
  */
 #include "ask.h"
+#include "certificate_facts.h"
 #include "holdfast.pb-c.h"
 #include "listing.h"
 
@@ -18,6 +19,8 @@ struct member_status {
     Etcdserverpb__StatusResponse *status; /* NULL: it did not answer */
     char problem[512];                    /* why it did not answer */
     char version[64];                     /* of the program on that member; "" if unknown */
+    struct certificate_fact certificate;  /* the one that expires first; expires_s 0: it has none */
+    bool certificate_files_invalid;
     bool listed;
 };
 
@@ -28,6 +31,7 @@ struct status {
     struct cli_question *questions;
     uint64_t committed; /* the highest commit index of all members */
     bool leader_known;
+    bool shows_certificates; /* the table has that column */
 };
 
 /* ---- what the answers say ---------------------------------------------------------------------------------- */
@@ -77,6 +81,14 @@ static void read_version(struct member_status *of)
         holdfast__v1__get_cluster_response__unpack(NULL, q->answer.body.size, q->answer.body.data);
     if (cluster != NULL) {
         (void)snprintf(of->version, sizeof(of->version), "%s", cluster->version);
+        of->certificate_files_invalid = cluster->certificate_files_invalid;
+        for (size_t i = 0; i < cluster->n_certificates; i++) {
+            const Holdfast__V1__Certificate *c = cluster->certificates[i];
+            if (i == 0 || c->expires_s < of->certificate.expires_s) {
+                of->certificate = (struct certificate_fact){.expires_s = c->expires_s, .remaining_s = c->remaining_s};
+                (void)snprintf(of->certificate.name, sizeof(of->certificate.name), "%s", c->name);
+            }
+        }
         holdfast__v1__get_cluster_response__free_unpacked(cluster, NULL);
     }
 }
@@ -132,10 +144,18 @@ static void add_row(struct listing *l, const struct status *s, const struct memb
     listing_value(l, NULL, "DB SIZE", "%.1f MiB", (double)a->dbsize / (1024.0 * 1024.0));
     listing_text(l, "version", NULL, a->version);
     listing_text(l, "program_version", "VERSION", of->version);
+    listing_known(l, of->certificate.expires_s != 0, of->certificate.expires_s != 0);
+    listing_value(l, "certificate_remaining_s", NULL, "%" PRId64, of->certificate.remaining_s);
+    if (s->shows_certificates) {
+        listing_value(l, NULL, "CERTIFICATE", "%" PRId64 " days", of->certificate.remaining_s / DAY_S);
+    }
 }
 
 static void add_known_rows(struct listing *l, struct status *s)
 {
+    for (size_t i = 0; l->row_count == 0 && i < s->members->n_members; i++) {
+        s->shows_certificates = s->shows_certificates || s->all[i].certificate.expires_s != 0;
+    }
     for (size_t i = 0; i < s->members->n_members; i++) {
         if (!s->all[i].listed && is_known(&s->all[i])) {
             s->all[i].listed = true;
@@ -163,6 +183,13 @@ static void print_problems(const struct status *s)
         const struct member_status *of = &s->all[i];
         if (of->status == NULL) {
             printf("%s: %s\n", of->member->name, of->problem);
+        }
+        if (of->certificate.expires_s != 0 && of->certificate.remaining_s <= CERTIFICATE_WARNING_S) {
+            printf("%s: its %s certificate %s; renew it\n", of->member->name, of->certificate.name,
+                   of->certificate.remaining_s > 0 ? "expires soon" : "has expired");
+        }
+        if (of->certificate_files_invalid) {
+            printf("%s: its new certificate files are invalid; its log says why\n", of->member->name);
         }
         for (size_t k = 0; of->status != NULL && k < of->status->n_errors; k++) {
             printf("%s: %s\n", of->member->name, of->status->errors[k]);

@@ -2,6 +2,7 @@
 /* watch_stream.c: see watch_stream.h. */
 #include "watch_stream.h"
 
+#include "credentials.h"
 #include "net/grpc.h"
 
 #include <string.h>
@@ -64,7 +65,12 @@ static void on_message(void *context, struct view message)
     }
     int64_t revision = cli_revision_of(response->header);
     cli_loop_good(w->loop);
-    if (response->canceled) {
+    /* A server refuses the token of a watch in a message, and not with a status. */
+    w->has_new_token = response->canceled && !w->has_new_token && credentials_expire(response->cancel_reason);
+    if (w->has_new_token) {
+        grpc_call_cancel(&w->call);
+        watch_stream_up(w);
+    } else if (response->canceled) {
         canceled(w, response);
     } else if (response->created) {
         if (w->next_revision == 0) {

@@ -37,6 +37,7 @@ struct watch_stream {
     struct view key, range_end; /* borrowed */
     bool previous, progress_notify, no_put, no_delete;
     int64_t next_revision; /* 0: from now on */
+    bool has_new_token;    /* the last message has refused the token */
     struct grpc_call *call;
 };
 

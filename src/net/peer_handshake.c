@@ -29,6 +29,34 @@ enum log_level peer_refusal_level(const struct peer_refusal *why)
     return why->error == ERR_NO_CLUSTER ? LOG_DEBUG : LOG_WARNING;
 }
 
+bool peer_handshake_dials_tls(enum tls_mode mode, bool unanswered)
+{
+    return mode == TLS_REQUIRE || (mode == TLS_ACCEPT && !unanswered);
+}
+
+enum err peer_handshake_check_mode(enum tls_mode mode, bool tls, const char *own, struct peer_refusal *why)
+{
+    if (tls && mode == TLS_OFF) {
+        return refuse(why, ERR_PROTOCOL,
+                      "the other node uses TLS, but peer_tls is off on node '%s'; "
+                      "they connect only if one of them has peer_tls.mode 'accept'",
+                      own);
+    }
+    if (!tls && mode == TLS_REQUIRE) {
+        return refuse(why, ERR_PROTOCOL,
+                      "node '%s' requires TLS, but the other node uses plain text; set up peer_tls there", own);
+    }
+    return OK;
+}
+
+void peer_handshake_wrong_certificate(const char *own, const char *other, const char *subject, struct peer_refusal *why)
+{
+    (void)refuse(why, ERR_IDENTITY,
+                 "node '%s' expected a certificate that names '%s', but got '%s'; "
+                 "give each node its own certificate, and check the addresses in 'members'",
+                 own, other, subject);
+}
+
 static bool name_listed(const struct handshake_facts *facts, const char *name)
 {
     if (facts->expected != NULL) {

@@ -24,7 +24,7 @@
 #ifndef HOLDFAST_NET_PEER_HANDSHAKE_H
 #define HOLDFAST_NET_PEER_HANDSHAKE_H
 
-#include "base.h"
+#include "config.h"
 #include "peer_wire.h"
 
 /* The facts that the deciding node knows. All borrowed. */
@@ -63,6 +63,26 @@ MUST_USE enum err peer_handshake_check(const struct handshake_facts *facts, cons
  * OK, or ERR_OLDER_FILES with `why` filled: an older start, or two starts with the same number.
  */
 MUST_USE enum err peer_handshake_note(struct peer_hello *known, const struct peer_hello *hello, bool *changed,
+                                      struct peer_refusal *why);
+
+/*
+ * TLS between two nodes, by their peer_tls.mode:
+ *
+ *   dialling node    accepting node: off    accept    require
+ *   off                              plain  plain     refused
+ *   accept                           plain  TLS       TLS
+ *   require                        refused  TLS       TLS
+ *
+ * A node with "accept" dials with TLS. If the answer is not TLS, it dials once in plain text. A refused certificate never
+ * leads to plain text.
+ */
+
+/* Does the next dial use TLS? unanswered: the last dial used TLS, and the other node did not answer with TLS. */
+bool peer_handshake_dials_tls(enum tls_mode mode, bool unanswered);
+/* Does node `own` accept a connection with or without TLS? OK, or ERR_PROTOCOL with `why` filled. */
+MUST_USE enum err peer_handshake_check_mode(enum tls_mode mode, bool tls, const char *own, struct peer_refusal *why);
+/* Fill `why`: node `own` expected a certificate of node `other`, and got one with this subject. */
+void peer_handshake_wrong_certificate(const char *own, const char *other, const char *subject,
                                       struct peer_refusal *why);
 
 /* The log level of a refusal. That there is no cluster to join yet is normal at a first start. */

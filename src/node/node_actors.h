@@ -28,6 +28,7 @@ struct node_actors {
     struct actor *supervisor;     /* NULL in the simulator */
     struct actor *space;          /* NULL in the simulator */
     struct actor *discovery;      /* NULL without discovery_srv, and in the simulator */
+    struct actor *certificates;   /* NULL without TLS, and in the simulator */
     struct credits *answer_bytes; /* limits the bytes of answers to reads; NULL in the simulator: no limit */
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];

@@ -27,6 +27,7 @@ import random
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -123,11 +124,12 @@ def free_port() -> int:
 # ---- plain HTTP ----------------------------------------------------------------------------------
 
 
-def http_get(address: str, path: str, timeout_s: float = 10) -> tuple[int, str, dict[str, str]]:
-    """(status, body text, headers in lower case) of a plain HTTP/1.1 GET; other statuses do not raise."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+def http_get(address: str, path: str, timeout_s: float = 10,
+             tls: ssl.SSLContext | None = None) -> tuple[int, str, dict[str, str]]:
+    """(status, body text, headers in lower case) of an HTTP/1.1 GET; other statuses do not raise."""
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls))
     try:
-        with opener.open(f"http://{address}{path}", timeout=timeout_s) as answer:
+        with opener.open(f"{'https' if tls else 'http'}://{address}{path}", timeout=timeout_s) as answer:
             return answer.status, answer.read().decode(), {k.lower(): v for k, v in answer.headers.items()}
     except urllib.error.HTTPError as answer:
         return answer.code, answer.read().decode(), {k.lower(): v for k, v in answer.headers.items()}
@@ -188,6 +190,7 @@ class Node:
         self.process: subprocess.Popen[Any] | None = None
         self.program = HOLDFASTD  # a test may give a node another version
         self.paused = False
+        self.tls: Any = None  # secured.Files with which `client` and `healthy` connect
         self._client: Any = None  # rpc.Client
 
     @property
@@ -207,7 +210,8 @@ class Node:
         if self._client is None:
             import rpc  # pylint: disable=import-outside-toplevel
 
-            self._client = rpc.Client(self.client_address)
+            self._client = rpc.Client(self.client_address, credentials=self.tls and self.tls.credentials())
+            self._client.wait_for_ready = self.tls is not None  # gRPC works on a handshake only while a call waits
         return self._client
 
     def write_config(self, members: Iterable[Node] | None = None, cluster_name: str | None = None, extra: str = "",
@@ -295,7 +299,7 @@ class Node:
         """A linearizable read works through this node."""
         if not self.alive():
             raise NodeEnded(f"{self.name} ended with exit code {self.process.returncode}")
-        status, body, _ = http_get(self.client_address, "/health")
+        status, body, _ = http_get(self.client_address, "/health", tls=self.tls and self.tls.context())
         return status == 200 and json.loads(body)["health"] == "true"
 
     def wait_healthy(self, limit_s: float = LIMIT_S) -> None:

@@ -54,19 +54,20 @@ def prefix_end(key: bytes) -> bytes:
 class Client:
     """One gRPC channel to one address. Raises grpc.RpcError on anything but OK."""
 
-    def __init__(self, address: str, timeout_s: float = 20.0) -> None:
+    def __init__(self, address: str, timeout_s: float = 20.0, credentials: Any = None) -> None:
         self.address = address
         self.timeout_s = timeout_s
         self.wait_for_ready = False  # True: calls wait for a connection
         self.rpc = proto("rpc")
-        self.channel = grpc.insecure_channel(address, options=[
+        options = [
             ("grpc.enable_http_proxy", 0),
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.initial_reconnect_backoff_ms", 50),
             ("grpc.min_reconnect_backoff_ms", 5000),
             ("grpc.max_reconnect_backoff_ms", 300),
             ("grpc.max_receive_message_length", -1),
-            ("grpc.max_send_message_length", -1)])
+            ("grpc.max_send_message_length", -1)]
+        self.channel = grpc.secure_channel(address, credentials, options) if credentials else grpc.insecure_channel(address, options)
         self._methods: dict[str, Any] = {}
 
     def call(self, path: str, request: Any, response_type: Any, timeout_s: float | None = None) -> Any:

@@ -343,6 +343,7 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case CLIENT_READ_IS_LONG: /* only reads in several parts get this, and these clients send none */
     case CLIENT_SOCKET:
+    case CLIENT_CERTIFICATES:
     case CLIENT_SNAPSHOT:
     case CLIENT_STATE:
     case CLIENT_METRICS:

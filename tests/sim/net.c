@@ -508,6 +508,7 @@ static void peer_handle(void *self, struct msg *m, uint64_t now_us)
         (void)group_links_add(&p->groups, &((const struct group_told *)m)->actors);
         break;
     case PEER_METRICS:
+    case PEER_CERTIFICATES:
         break;
     }
     msg_free_base(&m);

@@ -43,6 +43,7 @@ static void started(void *self, uint64_t now_us)
     if (a->index >= a->links->checking_count) { /* no CLIENT_AUTH will come */
         a->auth = auth_create();
     }
+    certificates_subscribe(a->links, CLIENT_CERTIFICATES);
 }
 
 /* ---- messages -------------------------------------------------------------------------------------- */
@@ -135,11 +136,15 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_SOCKET:
         take_socket(a, (struct client_socket *)m, now_us);
         return;
+    case CLIENT_CERTIFICATES:
+        certificates_copy(&a->shared.certificates, &((struct certificates_changed *)m)->certificates);
+        break;
     case CLIENT_SNAPSHOT:
         take_snapshot(a, (const struct client_snapshot *)m);
         break;
     case CLIENT_METRICS: {
         struct node_metrics *metrics = (struct node_metrics *)m;
+        connections_add_metrics(&a->shared, &metrics->tls, now_us);
         calls_take_metrics(a, &metrics);
         return;
     }
@@ -298,6 +303,7 @@ static void destroy(void *self)
     deadlines_free(&a->deadlines);
     http2_shared_destroy(&a->shared.http2);
     buffer_free(&a->shared.scratch);
+    certificates_free(&a->shared.certificates);
     mem_free(a->shared.input);
     mem_free(a);
 }
@@ -350,7 +356,9 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
                                : UINT64_MAX,
         .input = mem_alloc(CONNECTION_INPUT_BYTES),
         .probes_only = settings->state.port != PORT_SERVES,
+        .tls_mode = settings->config.client_tls.mode,
     };
+    certificates_copy(&a->shared.certificates, &settings->certificates);
     char name[32];
     (void)snprintf(name, sizeof name, "client-%zu", a->index);
     return actor_create(&client_ops, a, name);

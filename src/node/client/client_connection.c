@@ -10,8 +10,35 @@
 
 #define SNIFF_BYTES 4 /* "PRI " starts only HTTP/2; no HTTP/1.1 method begins like that */
 
-#define TLS_HANDSHAKE    0x16 /* the first byte of every TLS connection; no HTTP method begins with it */
-#define TLS_LOG_EVERY_US UINT64_C(60000000)
+#define REASON_EVERY_US UINT64_C(60000000)
+
+_Static_assert(CONNECTION_INPUT_BYTES == TLS_READ_BYTES, "tls_read fills the input, and tls_accept takes all of it");
+
+/* Log why a client is refused. Many clients cannot tell their users. */
+static void log_refusal(struct client_connection *c, const char *event, const char *reason, uint64_t now_us)
+{
+    struct connection_shared *shared = c->shared;
+    uint64_t checksum = checksum64(view_of_text(reason));
+    if (now_us >= shared->reasons_until_us) {
+        shared->reasons_until_us = now_us + REASON_EVERY_US;
+        shared->reason_count = 0;
+    }
+    for (size_t i = 0; i < shared->reason_count; i++) {
+        if (shared->reasons[i] == checksum) {
+            return;
+        }
+    }
+    if (shared->reason_count < CONNECTION_REASONS_MAX) {
+        shared->reasons[shared->reason_count++] = checksum;
+        log_event(LOG_WARNING, event, "remote=%s reason=\"%s\"", c->remote, reason);
+    }
+}
+
+static void note_failed_handshake(struct client_connection *c, const char *reason, uint64_t now_us)
+{
+    c->shared->tls_counts.failed_handshakes++;
+    log_refusal(c, "TLS handshake with a client failed", reason, now_us);
+}
 
 static void watch(struct client_connection *c)
 {
@@ -116,6 +143,9 @@ static uint64_t idle_until_us(const struct client_connection *c)
 void connection_expired(struct client_connection *c, uint64_t now_us)
 {
     if (c->linger_until_us <= now_us || c->partial_until_us <= now_us) {
+        if (tls_in_handshake(c->tls)) {
+            note_failed_handshake(c, "the client did not finish the handshake in time", now_us);
+        }
         connection_close(c);
         return;
     }
@@ -229,6 +259,7 @@ void connection_close(struct client_connection *c)
     shared->closed(shared->owner, c);
     http2_destroy(&c->http2);
     http1_destroy(&c->http1);
+    shared->tls_counts.plain_connections -= c->plain;
     buffer_free(&c->in);
     buffer_free(&c->out);
     count_waiting(c);
@@ -245,6 +276,16 @@ void connection_close(struct client_connection *c)
     shared->count--;
     c->next = shared->dead;
     shared->dead = c;
+}
+
+/* Closing a socket with unread input would reset the connection, and the client might lose the end of the output. So end
+ * only the output, and discard input for a while. */
+static void linger(struct client_connection *c, uint64_t now_us)
+{
+    (void)shutdown(c->fd, SHUT_WR);
+    c->lingering = true;
+    c->linger_until_us = now_us + CONNECTION_LINGER_US;
+    look_at(c, c->linger_until_us);
 }
 
 /* ---- input --------------------------------------------------------------------------------------- */
@@ -290,22 +331,8 @@ static bool sniff(struct client_connection *c, struct view in)
     return true;
 }
 
-/* A client that was set up for https:// gets an error that it cannot read, and reports a wrong version. So the log
- * names the reason, once a minute. */
-static void note_tls(struct client_connection *c, struct view in, uint64_t now_us)
-{
-    struct connection_shared *shared = c->shared;
-    bool logged = shared->tls_logged_us != 0 && now_us - shared->tls_logged_us < TLS_LOG_EVERY_US;
-    if (c->protocol == PROTOCOL_UNKNOWN && c->in.size == 0 && in.data[0] == TLS_HANDSHAKE && !logged) {
-        shared->tls_logged_us = now_us;
-        log_event(LOG_WARNING, "a client uses TLS, which this port does not support",
-                  "remote=%s next=\"write http:// instead of https:// in the client's endpoints\"", c->remote);
-    }
-}
-
 static void take_input(struct client_connection *c, struct view in, uint64_t now_us)
 {
-    note_tls(c, in, now_us);
     if (c->protocol != PROTOCOL_UNKNOWN) {
         feed(c, in, now_us);
         return;
@@ -334,6 +361,71 @@ void connection_go_on(struct client_connection *c, uint64_t now_us)
     }
 }
 
+/* The answer is HTTP/1.1 for gRPC too: an HTTP/2 greeting would make the client dial again without a pause. */
+static enum err refuse_plain(struct client_connection *c, uint64_t now_us)
+{
+    static const char answer[] =
+        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" TLS_REQUIRED_TEXT "\n";
+    size_t done = 0;
+    log_refusal(c, "a client uses plain text, but this port requires TLS", "its endpoints must begin with https://",
+                now_us);
+    enum err error = socket_write(c->fd, answer, sizeof answer - 1, &done);
+    linger(c, now_us);
+    return error;
+}
+
+static enum err read_handshake(struct client_connection *c, size_t *done, uint64_t now_us)
+{
+    struct connection_shared *shared = c->shared;
+    enum err error = tls_read(c->tls, c->fd, shared->input, CONNECTION_INPUT_BYTES, done);
+    if (!tls_in_handshake(c->tls)) {
+        bool resumed = tls_was_resumed(c->tls);
+        shared->tls_counts.resumed_handshakes += resumed;
+        shared->tls_counts.full_handshakes += !resumed;
+        c->common_name = tls_common_name(c->tls);
+        c->partial_until_us = now_us + CONNECTION_REQUEST_US;
+    } else if (error == ERR_PROTOCOL) {
+        note_failed_handshake(c, tls_reason(c->tls), now_us);
+        tls_free(&c->tls);
+        linger(c, now_us); /* so that the client gets the alert */
+        return OK;
+    } else if (error != OK) {
+        note_failed_handshake(c, "the client closed the connection; it may not trust this node's certificate", now_us);
+    }
+    return error;
+}
+
+/* Read into shared->input, decrypted if the client uses TLS. */
+static enum err read_input(struct client_connection *c, size_t *done, uint64_t now_us)
+{
+    struct connection_shared *shared = c->shared;
+    if (tls_in_handshake(c->tls)) {
+        return read_handshake(c, done, now_us);
+    }
+    enum err error = tls_read(c->lingering ? NULL : c->tls, c->fd, shared->input, CONNECTION_INPUT_BYTES, done);
+    if (c->plain || c->tls != NULL || c->lingering || *done == 0) {
+        return error;
+    }
+    bool wants_tls = tls_sniff(view_of(shared->input, 1)); /* no HTTP method begins with that byte */
+    if (wants_tls && shared->tls_mode != TLS_OFF) {
+        c->tls = tls_accept(&shared->certificates.ports[TLS_CLIENT_PORT], view_of(shared->input, *done),
+                            shared->probes_only);
+        c->partial_until_us = now_us + CONNECTION_HANDSHAKE_US;
+        look_at(c, c->partial_until_us);
+        return read_handshake(c, done, now_us);
+    }
+    if (shared->tls_mode == TLS_REQUIRE) {
+        return refuse_plain(c, now_us);
+    }
+    if (wants_tls) {
+        log_refusal(c, "a client uses TLS, which this port does not support",
+                    "client_tls is off; set it up, or write http:// in the client's endpoints", now_us);
+    }
+    c->plain = true;
+    shared->tls_counts.plain_connections++;
+    return OK;
+}
+
 void connection_ready(struct client_connection *c, uint32_t events, uint64_t now_us)
 {
     if (c->fd < 0) {
@@ -344,15 +436,18 @@ void connection_ready(struct client_connection *c, uint32_t events, uint64_t now
     }
     if ((c->watched & EPOLLIN) != 0 && (events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0) {
         size_t done = 0;
-        enum err error = socket_read(c->fd, c->shared->input, CONNECTION_INPUT_BYTES, &done);
+        enum err error = read_input(c, &done, now_us);
         if (error == OK && c->lingering) {
             return;
+        }
+        if (tls_is_blocked(c->tls)) {
+            connection_touch(c);
         }
         if (error == OK && done > 0) {
             c->heard_us = now_us;
             take_input(c, view_of(c->shared->input, done), now_us);
         } else if (error != OK) {
-            if (c->protocol == PROTOCOL_HTTP1 && !c->lingering && !c->web_long_lived) {
+            if (error == ERR_CLOSED && c->protocol == PROTOCOL_HTTP1 && !c->lingering && !c->web_long_lived) {
                 /* A client may half-close the connection and still wait for its answer, unless the answer is
                  * endless. */
                 c->input_ended = true;
@@ -373,11 +468,11 @@ void connection_ready(struct client_connection *c, uint32_t events, uint64_t now
 static bool write_some(struct client_connection *c, struct buffer *from)
 {
     size_t done = 0;
-    if (socket_write(c->fd, from->data, from->size, &done) != OK) {
+    if (tls_write(c->tls, c->fd, from->data, from->size, &done) != OK) {
         return false;
     }
     c->sent_bytes += done;
-    c->blocked = done < from->size;
+    c->blocked = done < from->size || tls_is_blocked(c->tls);
     if (from == &c->out) {
         buffer_consume(&c->out, done);
     } else if (c->blocked) {
@@ -408,7 +503,7 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
     size_t room =
         c->shared->waiting_bytes < CONNECTIONS_WAITING_BYTES ? CONNECTION_OUTPUT_BYTES : CONNECTION_OUTPUT_LEAST_BYTES;
     bool more = true;
-    if (c->out.size > 0 && !write_some(c, &c->out)) {
+    if ((c->out.size > 0 || tls_is_blocked(c->tls)) && !write_some(c, &c->out)) {
         connection_close(c);
         return;
     }
@@ -437,19 +532,24 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
         buffer_free(&c->out);
     }
     if (!c->dirty && !c->lingering && is_finished(c)) {
+        tls_end(c->tls, c->fd);
         if (c->input_ended || c->draining) {
             connection_close(c);
             return;
         }
-        /* Closing a socket with unread input would reset the connection, and the client might lose the end of the
-         * answer. So end only the output, and discard input for a while. */
-        (void)shutdown(c->fd, SHUT_WR);
-        c->lingering = true;
-        c->linger_until_us = now_us + CONNECTION_LINGER_US;
-        look_at(c, c->linger_until_us);
+        linger(c, now_us);
     }
     update_stall(c, now_us);
     watch(c);
+}
+
+void connections_add_metrics(const struct connection_shared *shared, struct metrics_tls *sum, uint64_t now_us)
+{
+    certificates_describe(&shared->certificates, now_us, &sum->certificates);
+    sum->full_handshakes += shared->tls_counts.full_handshakes;
+    sum->resumed_handshakes += shared->tls_counts.resumed_handshakes;
+    sum->failed_handshakes += shared->tls_counts.failed_handshakes;
+    sum->plain_connections += shared->tls_counts.plain_connections;
 }
 
 void connections_flush(struct connection_shared *shared, uint64_t now_us)
@@ -472,6 +572,7 @@ void connections_flush(struct connection_shared *shared, uint64_t now_us)
         struct client_connection *c = shared->dead;
         shared->dead = c->next;
         ASSERT(c->charged_bytes == 0);
+        tls_free(&c->tls);
         mem_free(c);
     }
 }

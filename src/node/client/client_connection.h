@@ -14,6 +14,8 @@
  *     is also closed if nothing is in progress and nothing arrived for idle_timeout_us.
  *  4. The connection's entry in the heap of deadlines is never later than the earliest of these times, and usually
  *     earlier. The times are checked when it expires, so that requests and answers need not change the heap.
+ *  5. The first byte decides between TLS and plain text. With TLS, the engines see no byte before the handshake is
+ *     complete. A handshake may take CONNECTION_HANDSHAKE_US.
  */
 #ifndef HOLDFAST_CLIENT_CONNECTION_H
 #define HOLDFAST_CLIENT_CONNECTION_H
@@ -24,6 +26,9 @@
 #include "net/http1.h"
 #include "net/http2.h"
 #include "net/socket.h"
+#include "net/tls.h"
+#include "node/service/certificates_actor.h"
+#include "node_metrics.h"
 
 #define CONNECTION_INPUT_BYTES  (64 * 1024)  /* one read */
 #define CONNECTION_OUTPUT_BYTES (256 * 1024) /* prepared at a time */
@@ -46,8 +51,9 @@ enum deadline_kind {
     DEADLINE_OF_LEADERLESS, /* the actor's */
 };
 
-#define CONNECTION_LINGER_US  UINT64_C(2000000)  /* for a client to read an answer that it did not expect */
-#define CONNECTION_REQUEST_US UINT64_C(30000000) /* to send the rest of a request */
+#define CONNECTION_LINGER_US    UINT64_C(2000000)  /* for a client to read an answer that it did not expect */
+#define CONNECTION_REQUEST_US   UINT64_C(30000000) /* to send the rest of a request */
+#define CONNECTION_HANDSHAKE_US UINT64_C(10000000)
 /* In this time a client must read this many of the bytes that wait for it, or all of them. */
 #define CONNECTION_STALL_US    UINT64_C(60000000)
 #define CONNECTION_STALL_BYTES (16 * 1024)
@@ -57,6 +63,9 @@ enum deadline_kind {
 #define CONNECTION_SHARE_BYTES     ((uint64_t)64 * 1024) /* that every connection may hold if credits are left */
 
 enum connection_protocol { PROTOCOL_UNKNOWN, PROTOCOL_HTTP2, PROTOCOL_HTTP1 };
+
+/* Each reason for a refused connection is logged once a minute, and at most so many different ones. */
+#define CONNECTION_REASONS_MAX 16
 
 struct client_call;
 struct client_connection;
@@ -76,11 +85,17 @@ struct connection_shared {
     uint64_t idle_timeout_us; /* UINT64_MAX: forever */
     uint8_t *input;           /* CONNECTION_INPUT_BYTES */
     bool probes_only;         /* the port does not accept HTTP/2: PORT_PROBES */
-    uint64_t tls_logged_us;   /* when a client that uses TLS was logged last; 0: never */
     struct buffer scratch;    /* output is prepared here. Usually the socket takes all of it */
     uint64_t waiting_bytes;   /* HTTP/2: the sum of waiting_bytes of all connections */
     struct client_connection *all, *dirty, *dead;
     size_t count;
+
+    enum tls_mode tls_mode;
+    struct certificates certificates;
+    struct metrics_tls tls_counts;
+    uint64_t reasons[CONNECTION_REASONS_MAX]; /* checksums of those that were logged in this minute */
+    size_t reason_count;
+    uint64_t reasons_until_us;
 };
 
 struct client_connection {
@@ -90,6 +105,7 @@ struct client_connection {
     bool draining;  /* no new requests; close when those under way are answered */
     bool lingering; /* all output is sent; input is discarded until the client closes */
     bool input_ended;
+    bool plain; /* its first byte has come, and it is served without TLS */
     enum connection_protocol protocol;
     int fd; /* -1: closed */
     uint32_t watched;
@@ -97,6 +113,7 @@ struct client_connection {
     /* Of the client's verified certificate: UTF-8, not empty, without control characters. NULL: there is none. */
     const char *common_name;
     struct connection_shared *shared;
+    struct tls *tls; /* NULL: plain text, or no byte has come yet */
     struct http2 *http2;
     struct http1 *http1;
     struct client_call *web_call; /* the HTTP/1 request that waits for an answer */
@@ -145,6 +162,7 @@ void connection_drain(struct client_connection *c);
 /* Close the connection now. The engines call `closed` for its streams. */
 void connection_close(struct client_connection *c);
 
+void connections_add_metrics(const struct connection_shared *shared, struct metrics_tls *sum, uint64_t now_us);
 /* At the end of a round: send the output of all touched connections, and free the closed ones. */
 void connections_flush(struct connection_shared *shared, uint64_t now_us);
 

@@ -17,6 +17,7 @@
 #include "auth/token.h"
 #include "config.h"
 #include "node/node_actors.h"
+#include "node/service/certificates_actor.h"
 
 struct client_actor_settings {
     size_t client_index;
@@ -25,6 +26,7 @@ struct client_actor_settings {
     struct client_state state; /* first value; only the fields after `base` count */
     struct credits *connections, *requests, *streams, *bytes; /* shared by all client actors; borrowed */
     struct token_keys token_keys;
+    struct certificates certificates; /* copied */
     const struct node_actors *actors;
 };
 struct actor *client_actor_create(const struct client_actor_settings *settings);

@@ -6,6 +6,8 @@
  * (net/peer_handshake.h) and answers WELCOME or REFUSED. Then the socket goes to the actor of that peer, with all bytes
  * that were read after the HELLO. If no actor talks to a node of that name, the socket goes to raft.
  *
+ * The first bytes of a peer connection show whether it uses TLS. Then the TLS handshake comes before the HELLO.
+ *
  * The peer actor, not the listener, knows the newest start of a peer and refuses older ones.
  *
  * Invariants
@@ -22,6 +24,8 @@
 #include "net/peer_handshake.h"
 #include "net/peer_wire.h"
 #include "net/socket.h"
+#include "node/service/certificates_actor.h"
+#include "peer_certificate.h"
 
 #include <string.h>
 #include <sys/epoll.h>
@@ -55,7 +59,9 @@ struct port {
 };
 
 struct greeting {
-    int fd; /* -1: free */
+    int fd;          /* -1: free */
+    bool sniffed;    /* the first bytes have decided about TLS */
+    struct tls *tls; /* NULL: plain text */
     struct peer_decoder decoder;
     uint64_t deadline_us;
     bool lingering; /* refused; reading to the end */
@@ -73,6 +79,7 @@ struct listener {
     struct peer_hello own;
     struct configuration configuration;
     struct port clients, peers;
+    struct tls_context tls;
     size_t peer_count;
     char peer_names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1]; /* by the actor's place; "": no target */
     size_t client_count, client_next;                     /* without the span actor */
@@ -139,6 +146,29 @@ static void log_refusal(struct listener *l, const struct greeting *g, const stru
     socket_remote_text(g->fd, remote, sizeof(remote));
     log_event(peer_refusal_level(why), "peer refused", "peer=%s remote=%s error=\"%s\" reason=\"%s\"",
               greeting->hello.name, remote, err_text(why->error), why->sentence);
+}
+
+/* For a node whose name is not known yet. Each reason is logged once, until any node is welcomed. */
+static void log_tls_failure(struct listener *l, const struct greeting *g, const char *reason, uint64_t now_us)
+{
+    uint64_t hash = text_hash(reason);
+    if (refusal_of(l, hash) != NULL || !may_log(l, now_us)) {
+        return;
+    }
+    l->refusals[l->refusal_next] = (struct logged_refusal){.name_hash = hash};
+    l->refusal_next = (l->refusal_next + 1) % REFUSALS_REMEMBERED;
+    char remote[SOCKET_ADDRESS_TEXT_MAX + 1];
+    socket_remote_text(g->fd, remote, sizeof(remote));
+    log_event(LOG_WARNING, "TLS handshake with a peer failed", "remote=%s reason=\"%s\"", remote, reason);
+}
+
+static void forget_tls_failures(struct listener *l)
+{
+    for (size_t i = 0; i < REFUSALS_REMEMBERED; i++) {
+        if (l->refusals[i].sentence_hash == 0) {
+            l->refusals[i].name_hash = 0;
+        }
+    }
 }
 
 /* ---- ports -------------------------------------------------------------------------------------- */
@@ -248,6 +278,7 @@ static int greeting_take_fd(struct greeting *g)
     int fd = g->fd;
     actor_unwatch(actor_self(), fd);
     peer_decoder_free(&g->decoder);
+    tls_free(&g->tls);
     *g = (struct greeting){.fd = -1};
     return fd;
 }
@@ -291,24 +322,41 @@ static void accept_peers(struct listener *l, uint64_t now_us)
 }
 
 /* Send the whole frame. A new socket has room for it; otherwise the connection is broken. */
-static bool send_frame(int fd, const struct buffer *frame)
+static bool send_frame(struct greeting *g, const struct buffer *frame)
 {
     size_t done = 0;
-    return socket_write(fd, frame->data, frame->size, &done) == OK && done == frame->size;
+    return tls_write(g->tls, g->fd, frame->data, frame->size, &done) == OK && done == frame->size;
+}
+
+/* The reason has been sent: give the other node time to read it. */
+static void greeting_end(struct greeting *g, uint64_t now_us)
+{
+    if (shutdown(g->fd, SHUT_WR) != 0) {
+        greeting_close(g);
+        return;
+    }
+    actor_rewatch(actor_self(), g->fd, EPOLLIN, g);
+    g->lingering = true;
+    g->deadline_us = now_us + LINGER_TIMEOUT_US;
 }
 
 static void greeting_refuse(struct greeting *g, const struct peer_refusal *why, uint64_t now_us)
 {
     struct buffer frame = {0};
     peer_refusal_encode(why, &frame);
-    bool sent = send_frame(g->fd, &frame);
+    bool sent = send_frame(g, &frame);
     buffer_free(&frame);
-    if (!sent || shutdown(g->fd, SHUT_WR) != 0) {
+    if (sent) {
+        greeting_end(g, now_us);
+    } else {
         greeting_close(g);
-        return;
     }
-    g->lingering = true;
-    g->deadline_us = now_us + LINGER_TIMEOUT_US;
+}
+
+static void release_socket(struct msg *m)
+{
+    tls_free(&((struct peer_socket *)m)->tls);
+    release_peer_socket(m);
 }
 
 static void greeting_welcome(struct listener *l, struct greeting *g, const struct peer_greeting *greeting,
@@ -318,7 +366,7 @@ static void greeting_welcome(struct listener *l, struct greeting *g, const struc
     memcpy(answer.target, greeting->hello.name, sizeof(answer.target));
     struct buffer frame = {0};
     peer_greeting_encode(PEER_FRAME_WELCOME, &answer, &frame);
-    bool sent = send_frame(g->fd, &frame);
+    bool sent = send_frame(g, &frame);
     buffer_free(&frame);
     if (!sent) {
         greeting_close(g);
@@ -332,11 +380,14 @@ static void greeting_welcome(struct listener *l, struct greeting *g, const struc
     if (logged != NULL) {
         *logged = (struct logged_refusal){0}; /* log its next refusal */
     }
-    struct peer_socket *m = MSG_NEW(struct peer_socket, PEER_SOCKET, release_peer_socket);
+    forget_tls_failures(l);
+    struct peer_socket *m = MSG_NEW(struct peer_socket, PEER_SOCKET, release_socket);
     struct view early = peer_decoder_rest(&g->decoder);
     buffer_append(&m->early, early.data, early.size);
     m->hello = greeting->hello;
     m->version = version;
+    m->tls = g->tls;
+    g->tls = NULL;
     m->fd = greeting_take_fd(g);
     if (peer == l->peer_count) { /* raft decides which actor talks to this node */
         m->base.kind = RAFT_STRANGER;
@@ -360,7 +411,9 @@ static void greeting_judge(struct listener *l, struct greeting *g, const struct 
     };
     uint16_t version = 0;
     struct peer_refusal why;
-    if (peer_handshake_check(&facts, greeting, &version, &why) != OK) {
+    if (peer_handshake_check_mode(l->settings.tls_mode, g->tls != NULL, l->own.name, &why) != OK ||
+        !peer_certificate_names(g->tls, l->own.name, greeting->hello.name, &why) ||
+        peer_handshake_check(&facts, greeting, &version, &why) != OK) {
         log_refusal(l, g, greeting, &why, now_us);
         greeting_refuse(g, &why, now_us);
         return;
@@ -391,20 +444,60 @@ static void greeting_linger(struct greeting *g)
     }
 }
 
-static void greeting_read(struct listener *l, struct greeting *g, uint64_t now_us)
+/* Read into the decoder. False: the connection has ended. */
+static bool greeting_fill(struct listener *l, struct greeting *g, uint64_t now_us)
 {
     size_t came = 0;
-    uint8_t *room = peer_decoder_room(&g->decoder, PEER_HELLO_FRAME_BYTES_MAX);
-    enum err error = socket_read(g->fd, room, PEER_HELLO_FRAME_BYTES_MAX, &came);
-    peer_decoder_fed(&g->decoder, PEER_HELLO_FRAME_BYTES_MAX, came);
-    if (error != OK) {
+    size_t size = g->tls != NULL ? TLS_READ_BYTES : PEER_HELLO_FRAME_BYTES_MAX;
+    enum err error = tls_read(g->tls, g->fd, peer_decoder_room(&g->decoder, size), size, &came);
+    peer_decoder_fed(&g->decoder, size, came);
+    if (error == ERR_PROTOCOL) {
+        log_tls_failure(l, g, tls_reason(g->tls), now_us);
+        greeting_end(g, now_us);
+    } else if (error != OK) {
         greeting_close(g); /* closed before it sent anything: probably a health check or a port scan */
+    } else if (g->tls != NULL) {
+        actor_rewatch(actor_self(), g->fd, tls_is_blocked(g->tls) ? EPOLLOUT : EPOLLIN, g);
+    }
+    return error == OK;
+}
+
+/* Begin TLS if the first bytes ask for it. False: there are too few, or the connection has ended. */
+static bool greeting_sniff(struct listener *l, struct greeting *g, uint64_t now_us)
+{
+    struct peer_refusal why;
+    struct view first = peer_decoder_rest(&g->decoder);
+    g->sniffed = first.size >= TLS_SNIFF_BYTES;
+    if (!g->sniffed || !tls_sniff(first)) {
+        return g->sniffed;
+    }
+    if (peer_handshake_check_mode(l->settings.tls_mode, true, l->own.name, &why) != OK) {
+        log_tls_failure(l, g, why.sentence, now_us);
+        greeting_end(g, now_us);
+        return false;
+    }
+    g->tls = tls_accept(&l->tls, first, false);
+    peer_decoder_free(&g->decoder);
+    peer_decoder_init(&g->decoder, PEER_HELLO_FRAME_BYTES_MAX);
+    return greeting_fill(l, g, now_us);
+}
+
+static void greeting_read(struct listener *l, struct greeting *g, uint64_t now_us)
+{
+    if (!greeting_fill(l, g, now_us) || (!g->sniffed && !greeting_sniff(l, g, now_us))) {
         return;
     }
     struct peer_frame frame;
     bool have = false;
-    error = peer_decoder_next(&g->decoder, &frame, &have);
+    enum err error = peer_decoder_next(&g->decoder, &frame, &have);
     if (error == OK && !have) {
+        return;
+    }
+    struct peer_refusal why;
+    if (error == OK && g->tls != NULL && frame.type == PEER_FRAME_REFUSED &&
+        peer_refusal_decode(frame.body, &why) == OK) {
+        log_tls_failure(l, g, why.sentence, now_us); /* the other node expected another name in our certificate */
+        greeting_close(g);
         return;
     }
     struct peer_greeting greeting;
@@ -433,6 +526,7 @@ static void listener_started(void *self, uint64_t now_us)
     memcpy(l->peer_names, l->actors.peer_names, sizeof(l->actors.peer_names));
     l->client_count = l->actors.client_count - (l->actors.span != NULL ? 1 : 0); /* span has no connections */
     ASSERT(l->client_count > 0 || l->clients.fd < 0);
+    certificates_subscribe(&l->actors, LISTENER_CERTIFICATES);
     port_open(&l->clients);
     port_open(&l->peers);
 }
@@ -456,6 +550,10 @@ static void listener_handle(void *self, struct msg *m, uint64_t now_us)
         msg_free_base(&m);
         return;
     }
+    case LISTENER_CERTIFICATES:
+        tls_context_copy(&l->tls, &((struct certificates_changed *)m)->certificates.ports[TLS_PEER_PORT]);
+        msg_free_base(&m);
+        return;
     case LISTENER_STATE:
         if (((const struct client_state *)m)->port == PORT_CLOSED) {
             port_close(&l->clients);
@@ -495,7 +593,10 @@ static void listener_expired(void *self, uint64_t now_us)
             if (g->lingering) {
                 greeting_close(g);
             } else {
-                greeting_drop(l, g, "no hello came in time", now_us);
+                greeting_drop(l, g,
+                              tls_in_handshake(g->tls) ? "the TLS handshake was not finished in time"
+                                                       : "no hello came in time",
+                              now_us);
             }
         }
     }
@@ -550,8 +651,10 @@ static void listener_destroy(void *self)
         if (l->greetings[i].fd >= 0) {
             (void)close(l->greetings[i].fd);
             peer_decoder_free(&l->greetings[i].decoder);
+            tls_free(&l->greetings[i].tls);
         }
     }
+    tls_context_free(&l->tls);
     mem_free(l);
 }
 
@@ -569,6 +672,7 @@ struct actor *listener_actor_create(const struct listener_actor_settings *settin
     struct listener *l = mem_zalloc(sizeof(*l));
     l->settings = *settings;
     l->own = settings->hello;
+    tls_context_copy(&l->tls, &settings->tls);
     l->configuration = settings->configuration;
     l->clients.fd = settings->client_fd;
     l->peers.fd = settings->peer_fd;

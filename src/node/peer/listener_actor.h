@@ -4,6 +4,7 @@
  *
  * In    connections at the client port and the peer port
  *       from raft: LISTENER_IDENTITY, LISTENER_PEERS, LISTENER_STATE
+ *       from certificates: LISTENER_CERTIFICATES
  * Out   to clients, in turn: CLIENT_SOCKET
  *       to the peer actor that talks to the calling node: PEER_SOCKET, after the handshake
  *       to raft: RAFT_STRANGER, a node that no peer actor talks to yet
@@ -11,10 +12,13 @@
 #ifndef HOLDFAST_LISTENER_ACTOR_H
 #define HOLDFAST_LISTENER_ACTOR_H
 
+#include "net/tls_context.h"
 #include "node/node_actors.h"
 
 struct listener_actor_settings {
     int client_fd, peer_fd; /* listening sockets, moved in */
+    enum tls_mode tls_mode; /* of the peer port */
+    struct tls_context tls; /* copied */
     struct peer_hello hello;
     struct configuration configuration;
     struct credits *connections; /* limits client connections; the client actor gives a credit back when one ends */

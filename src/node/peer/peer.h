@@ -32,11 +32,13 @@
  *  8. The reason why there is no connection is logged when it changes, not at each dial.
  *  9. RAFT_PEER_UP is sent only while the outbound connection is UP: when it came up, and when a handshake on either
  *     connection has brought news. Each loss of the connection after it sends RAFT_PEER_DOWN.
+ * 10. With TLS, GREETING begins with the TLS handshake. HELLO is sent only to a node whose certificate names the target.
  */
 #ifndef HOLDFAST_NODE_PEER_H
 #define HOLDFAST_NODE_PEER_H
 
 #include "peer_actor.h"
+#include "peer_certificate.h"
 
 #include "node/group_links.h"
 
@@ -54,6 +56,7 @@
 #define PEER_DIAL_TIMEOUT_MIN_MS 1000 /* for one address, and for the handshake after it */
 #define PEER_LOOK_US             (5000 * PEER_US_PER_MS)
 
+_Static_assert(PEER_READ_BYTES >= TLS_READ_BYTES, "tls_read has room");
 _Static_assert(PEER_UNSENT_BYTES_MAX >= 4 * PEER_FRAME_BYTES_MAX, "there is room for a few frames");
 
 enum outbound_state {
@@ -70,6 +73,8 @@ enum outbound_state {
 struct outbound {
     enum outbound_state state;
     int fd;
+    struct tls *tls;      /* NULL: plain text */
+    bool tls_unanswered;  /* the last connection began with TLS, and the peer did not answer with TLS */
     uint64_t deadline_us; /* WAITING: dial then; UP: not used; else: give the attempt up then */
     uint64_t backoff_us;
     uint64_t up_since_us;
@@ -99,7 +104,8 @@ struct outbound {
 
 /* The connection that the peer dials. */
 struct inbound {
-    int fd; /* -1: none */
+    int fd;          /* -1: none */
+    struct tls *tls; /* NULL: plain text */
     struct peer_decoder decoder;
     struct peer_hello hello;
     bool proven;     /* a valid message has come */
@@ -112,6 +118,7 @@ struct peer {
     struct group_links groups;
     struct peer_hello own;
     struct configuration configuration;
+    struct tls_context tls; /* for new outbound connections */
     uint64_t random;
     uint64_t backoff_max_us, dial_timeout_us, stall_us;
     struct outbound out;
@@ -139,13 +146,14 @@ void peer_report_up(struct peer *p);
 void peer_report_refused(struct peer *p, const struct peer_refusal *why);
 /* Send the other node the reason why its connection is closed, if the socket takes it at once. `unsent`: bytes to send
  * before that; consumed. */
-void peer_say_refused(int fd, struct buffer *unsent, size_t unsent_start, const struct peer_refusal *why);
+void peer_say_refused(struct tls *tls, int fd, struct buffer *unsent, size_t unsent_start,
+                      const struct peer_refusal *why);
 /* Is this reason another one than the last logged? Remember it. */
 bool peer_is_news(uint64_t *logged, const char *reason);
 /* The same for a refusal. It is logged once even if it comes on both connections. */
 bool peer_refusal_is_news(struct peer *p, uint64_t *logged, const struct peer_refusal *why);
-/* Why socket_read failed, from errno. */
-const char *peer_closed_reason(void);
+/* Why tls_read failed, from the connection or from errno. */
+const char *peer_closed_reason(const struct tls *tls);
 
 /* ---- peer_outbound.c ---------------------------------------------------------------------------- */
 

@@ -6,6 +6,8 @@
  */
 #include "peer.h"
 
+#include "node/service/certificates_actor.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -77,18 +79,22 @@ void peer_report_refused(struct peer *p, const struct peer_refusal *why)
     }
 }
 
-void peer_say_refused(int fd, struct buffer *unsent, size_t unsent_start, const struct peer_refusal *why)
+void peer_say_refused(struct tls *tls, int fd, struct buffer *unsent, size_t unsent_start,
+                      const struct peer_refusal *why)
 {
     size_t done = 0;
     peer_refusal_encode(why, unsent);
-    if (socket_write(fd, unsent->data + unsent_start, unsent->size - unsent_start, &done) == OK) {
+    if (tls_write(tls, fd, unsent->data + unsent_start, unsent->size - unsent_start, &done) == OK) {
         (void)shutdown(fd, SHUT_WR);
     }
     buffer_free(unsent);
 }
 
-const char *peer_closed_reason(void)
+const char *peer_closed_reason(const struct tls *tls)
 {
+    if (tls_reason(tls)[0] != '\0') {
+        return tls_reason(tls);
+    }
     return errno == 0 ? "closed by the peer" : strerrordesc_np(errno);
 }
 
@@ -110,6 +116,7 @@ static void peer_started(void *self, uint64_t now_us)
     struct peer *p = self;
     p->raft = p->settings.actors->raft;
     group_links_init(&p->groups, p->settings.actors);
+    certificates_subscribe(p->settings.actors, PEER_CERTIFICATES);
     p->settings.actors = NULL;
     p->out.deadline_us = p->settings.address[0] != '\0' ? now_us : UINT64_MAX; /* dial at once */
 }
@@ -174,6 +181,10 @@ static void peer_handle(void *self, struct msg *m, uint64_t now_us)
         (void)group_links_add(&p->groups, &((const struct group_told *)m)->actors);
         msg_free_base(&m);
         return;
+    case PEER_CERTIFICATES:
+        tls_context_copy(&p->tls, &((struct certificates_changed *)m)->certificates.ports[TLS_PEER_PORT]);
+        msg_free_base(&m);
+        return;
     case PEER_TARGET:
         take_target(p, (const struct peer_target *)m, now_us);
         msg_free_base(&m);
@@ -221,6 +232,7 @@ static void peer_destroy(void *self)
 {
     struct peer *p = self;
     resolve_destroy(&p->out.resolver);
+    tls_context_free(&p->tls);
     mem_free(p);
 }
 

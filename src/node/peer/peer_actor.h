@@ -4,6 +4,7 @@
  *
  * In    from raft: PEER_TARGET, the node to talk to; PEER_SEND; PEER_IDENTITY
  *       from listener or raft: PEER_SOCKET, a connection that the other node opened
+ *       from certificates: PEER_CERTIFICATES
  * Out   to raft: RAFT_RECEIVED, RAFT_PEER_UP, RAFT_PEER_DOWN, RAFT_REMOVED, RAFT_OLDER_FILES
  *
  * Read peer.h first: it has the state, the invariants and the list of files.
@@ -11,6 +12,7 @@
 #ifndef HOLDFAST_PEER_ACTOR_H
 #define HOLDFAST_PEER_ACTOR_H
 
+#include "config.h"
 #include "node/node_actors.h"
 
 /* A peer that takes no byte for this many election timeouts, and at least for the minimum, is disconnected. */
@@ -33,6 +35,7 @@ struct peer_actor_settings {
     struct peer_hello hello;                /* this node's; PEER_IDENTITY updates it */
     struct configuration configuration;
     struct member_starts starts; /* of other members, as stored in raft.db */
+    enum tls_mode tls_mode;
     uint32_t heartbeat_ms, election_timeout_ms;
     uint64_t window_bytes;    /* what the core keeps in flight to one peer; limits the output buffer */
     uint64_t seed;            /* for the random part of pauses between dials */

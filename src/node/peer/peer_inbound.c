@@ -20,6 +20,7 @@ static void inbound_release(struct peer *p)
         p->in.fd = -1;
     }
     peer_decoder_free(&p->in.decoder);
+    tls_free(&p->in.tls);
     memset(&p->in.hello, 0, sizeof(p->in.hello));
     p->in.proven = false;
 }
@@ -67,7 +68,7 @@ static void log_refusal(struct peer *p, const char *event, const struct peer_ref
 static void inbound_refuse(struct peer *p, const struct peer_refusal *why)
 {
     struct buffer nothing = {0};
-    peer_say_refused(p->in.fd, &nothing, 0, why);
+    peer_say_refused(p->in.tls, p->in.fd, &nothing, 0, why);
     log_refusal(p, "peer refused", why);
     inbound_release(p);
 }
@@ -172,8 +173,8 @@ void peer_inbound_ready(struct peer *p, uint64_t now_us)
     for (int i = 0; i < PEER_READS_PER_READY && p->in.fd >= 0; i++) {
         size_t came = 0;
         uint8_t *room = peer_decoder_room(&p->in.decoder, PEER_READ_BYTES);
-        enum err error = socket_read(p->in.fd, room, PEER_READ_BYTES, &came);
-        const char *reason = error == OK ? NULL : peer_closed_reason();
+        enum err error = tls_read(p->in.tls, p->in.fd, room, PEER_READ_BYTES, &came);
+        const char *reason = error == OK ? NULL : peer_closed_reason(p->in.tls);
         peer_decoder_fed(&p->in.decoder, PEER_READ_BYTES, came);
         p->received_bytes += came;
         if (error != OK) {
@@ -196,13 +197,15 @@ void peer_inbound_take(struct peer *p, struct peer_socket *m, uint64_t now_us)
     /* The listener has checked the greeting, but this actor may know more. */
     if (!inbound_accept(p, &greeting, now_us, &why)) {
         struct buffer nothing = {0};
-        peer_say_refused(m->fd, &nothing, 0, &why);
+        peer_say_refused(m->tls, m->fd, &nothing, 0, &why);
         log_refusal(p, "peer refused", &why);
         return; /* the message's release closes the socket */
     }
     inbound_release(p);
     p->in.fd = m->fd;
     m->fd = -1;
+    p->in.tls = m->tls;
+    m->tls = NULL;
     p->in.hello = m->hello;
     socket_tune_peer(p->in.fd, (uint32_t)(p->stall_us / PEER_US_PER_MS));
     peer_decoder_init(&p->in.decoder, PEER_FRAME_BYTES_MAX);

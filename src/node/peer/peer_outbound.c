@@ -56,6 +56,7 @@ static void outbound_release(struct peer *p)
         out->fd = -1;
     }
     peer_decoder_free(&out->decoder);
+    tls_free(&out->tls);
     buffer_free(&out->unsent);
     out->unsent_start = 0;
     out->blocked = false;
@@ -125,7 +126,7 @@ static void outbound_refused(struct peer *p, uint64_t now_us, const struct peer_
 /* Refuse the peer. */
 static void outbound_refuse(struct peer *p, uint64_t now_us, const struct peer_refusal *why)
 {
-    peer_say_refused(p->out.fd, &p->out.unsent, p->out.unsent_start, why);
+    peer_say_refused(p->out.tls, p->out.fd, &p->out.unsent, p->out.unsent_start, why);
     p->out.unsent_start = 0;
     if (peer_refusal_is_news(p, &p->out.logged, why)) {
         log_event(peer_refusal_level(why), "peer refused", "peer=%s address=%s error=\"%s\" reason=\"%s\"",
@@ -147,24 +148,25 @@ static void outbound_write(struct peer *p, uint64_t now_us)
 {
     struct outbound *out = &p->out;
     bool progress = false;
-    for (int i = 0; i < PEER_WRITES_PER_FLUSH && unsent_bytes(out) > 0; i++) {
+    for (int i = 0; i < PEER_WRITES_PER_FLUSH && (unsent_bytes(out) > 0 || tls_is_blocked(out->tls)); i++) {
         size_t offered = unsent_bytes(out);
         if (offered > PEER_WRITE_BYTES) {
             offered = PEER_WRITE_BYTES;
         }
         size_t done = 0;
-        if (socket_write(out->fd, out->unsent.data + out->unsent_start, offered, &done) != OK) {
+        const uint8_t *data = offered > 0 ? out->unsent.data + out->unsent_start : NULL;
+        if (tls_write(out->tls, out->fd, data, offered, &done) != OK) {
             outbound_fail(p, now_us, "%s", strerrordesc_np(errno));
             return;
         }
         out->unsent_start += done;
         p->sent_bytes += done;
         progress = progress || done > 0;
-        if (done < offered) {
+        if (done < offered || tls_is_blocked(out->tls)) {
             break; /* the socket is full */
         }
     }
-    if (unsent_bytes(out) == 0) {
+    if (unsent_bytes(out) == 0 && !tls_is_blocked(out->tls)) {
         out->unsent.size = 0;
         out->unsent_start = 0;
         if (out->unsent.capacity > OUT_KEEP_BYTES) {
@@ -257,6 +259,7 @@ static void dial_next(struct peer *p, uint64_t now_us, const char *reason)
         }
         reason = strerrordesc_np(errno);
     }
+    out->tls_unanswered = false; /* the peer is down, and may return with TLS */
     outbound_fail(p, now_us, "%s", reason);
 }
 
@@ -364,7 +367,12 @@ static void dial_connected(struct peer *p, uint64_t now_us)
     outbound_move(p, OUT_GREETING);
     out->deadline_us = now_us + p->dial_timeout_us;
     outbound_watch(p, false);
-    outbound_announce(p, PEER_FRAME_HELLO);
+    if (peer_handshake_dials_tls(p->settings.tls_mode, out->tls_unanswered)) {
+        out->tls = tls_connect(&p->tls, NULL);
+    } else {
+        outbound_announce(p, PEER_FRAME_HELLO);
+    }
+    out->tls_unanswered = false;
     outbound_write(p, now_us);
 }
 
@@ -374,8 +382,8 @@ static void log_connected(struct peer *p)
 {
     char remote[SOCKET_ADDRESS_TEXT_MAX + 1];
     socket_remote_text(p->out.fd, remote, sizeof(remote));
-    log_event(LOG_NOTICE, "connected to peer", "peer=%s remote=%s member_id=%016" PRIx64, p->settings.name, remote,
-              p->out.hello.member_id);
+    log_event(LOG_NOTICE, "connected to peer", "peer=%s remote=%s member_id=%016" PRIx64 " tls=%s", p->settings.name,
+              remote, p->out.hello.member_id, p->out.tls != NULL ? "yes" : "no");
     p->out.flapping = false;
     p->out.logged = 0;
 }
@@ -384,7 +392,8 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
 {
     struct outbound *out = &p->out;
     struct peer_refusal why;
-    if (!peer_judge(p, greeting, &why) || peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
+    if (!peer_certificate_names(out->tls, p->own.name, greeting->hello.name, &why) || !peer_judge(p, greeting, &why) ||
+        peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
         outbound_refuse(p, now_us, &why);
         return;
     }
@@ -427,18 +436,56 @@ static void outbound_frame(struct peer *p, const struct peer_frame *frame, uint6
     outbound_fail(p, now_us, "%s", err_text(error));
 }
 
+/* The TLS handshake is complete. The name of a node that is known only by its address is checked with its WELCOME. */
+static void outbound_secured(struct peer *p, uint64_t now_us)
+{
+    struct peer_refusal why;
+    if (p->settings.name[0] != '\0' && !peer_certificate_names(p->out.tls, p->own.name, p->settings.name, &why)) {
+        outbound_refuse(p, now_us, &why);
+        return;
+    }
+    p->out.deadline_us = now_us + p->dial_timeout_us;
+    outbound_announce(p, PEER_FRAME_HELLO);
+    outbound_write(p, now_us);
+}
+
+/* The peer has closed the connection without a byte of TLS. */
+static void outbound_unanswered(struct peer *p, uint64_t now_us)
+{
+    p->out.tls_unanswered = true;
+    if (peer_handshake_dials_tls(p->settings.tls_mode, true)) {
+        outbound_fail(p, now_us,
+                      "this node requires TLS, but the peer does not answer with TLS; set up peer_tls there");
+        return;
+    }
+    outbound_release(p);
+    outbound_move(p, OUT_WAITING);
+    p->out.deadline_us = now_us + PEER_BACKOFF_MIN_US / 2;
+    p->out.alternate_turn = !p->out.alternate_turn; /* the same address again */
+}
+
 /* The peer sends only answers to handshakes here, so one read is enough. */
 static void outbound_read(struct peer *p, uint64_t now_us)
 {
     struct outbound *out = &p->out;
     size_t came = 0;
-    uint8_t *room = peer_decoder_room(&out->decoder, PEER_HELLO_FRAME_BYTES_MAX);
-    enum err error = socket_read(out->fd, room, PEER_HELLO_FRAME_BYTES_MAX, &came);
-    const char *reason = error == OK ? NULL : peer_closed_reason();
-    peer_decoder_fed(&out->decoder, PEER_HELLO_FRAME_BYTES_MAX, came);
+    size_t size = out->tls != NULL ? TLS_READ_BYTES : PEER_HELLO_FRAME_BYTES_MAX;
+    bool in_handshake = tls_in_handshake(out->tls);
+    enum err error = tls_read(out->tls, out->fd, peer_decoder_room(&out->decoder, size), size, &came);
+    const char *reason = error == OK ? NULL : peer_closed_reason(out->tls);
+    peer_decoder_fed(&out->decoder, size, came);
+    if (error != OK && in_handshake && !tls_was_answered(out->tls)) {
+        outbound_unanswered(p, now_us);
+        return;
+    }
     if (error != OK) {
         outbound_fail(p, now_us, "%s", reason);
         return;
+    }
+    if (in_handshake && !tls_in_handshake(out->tls)) {
+        outbound_secured(p, now_us);
+    } else if (tls_is_blocked(out->tls)) {
+        outbound_write(p, now_us);
     }
     /* This ends: each round takes a frame from a limited input, or closes the connection. */
     while (out->fd >= 0) {
@@ -551,6 +598,9 @@ uint64_t peer_outbound_deadline_us(struct peer *p, uint64_t now_us)
 {
     const struct outbound *out = &p->out;
     uint64_t at_us = UINT64_MAX;
+    if (p->settings.tls_mode != TLS_OFF && p->tls.ssl == NULL) {
+        return UINT64_MAX; /* the first dial waits for PEER_CERTIFICATES */
+    }
     switch (out->state) {
     case OUT_RESOLVING: {
         uint64_t wait_us = resolve_wait_us(out->resolver);

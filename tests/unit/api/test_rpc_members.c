@@ -42,7 +42,8 @@ static void decodes_changes(void)
     CU_ASSERT_EQUAL(rpc_member_add_decode(VIEW("\x0a\x07http://"), &r), ERR_MEMBER_URLS);
     CU_ASSERT_EQUAL(rpc_member_add_decode(VIEW("\x0a\x08http://h"), &r), ERR_MEMBER_URLS);
     CU_ASSERT_EQUAL(rpc_member_add_decode(VIEW("\x0a\x0chttp://h:1/a"), &r), ERR_MEMBER_URLS);
-    CU_ASSERT_EQUAL(rpc_member_add_decode(VIEW("\x0a\x0bhttps://h:1"), &r), ERR_MEMBER_URLS);
+    CU_ASSERT_EQUAL(rpc_member_add_decode(VIEW("\x0a\x0bhttps://h:1"), &r), OK);
+    CU_ASSERT_EQUAL(rpc_member_add_decode(VIEW("\x0a\x0bunixs://h:1"), &r), ERR_MEMBER_URLS);
     CU_ASSERT_EQUAL(rpc_member_add_decode(VIEW("\x0a\x0ahttp://h:1\x0a\x0ahttp://i:1"), &r), ERR_MEMBER_URLS);
     CU_ASSERT_EQUAL(rpc_member_add_decode(VIEW("\x0a\x7fhttp"), &r), ERR_MALFORMED);
     CU_ASSERT_EQUAL(rpc_member_remove_decode(VIEW("\x08\x07"), &r), OK);
@@ -98,7 +99,7 @@ static void encodes_member_list(void)
     struct response_header unset = header;
     unset.revision = 0;
     size_t size = 0;
-    uint8_t *out = rpc_member_list_encode(&unset, &c, 0, &size);
+    uint8_t *out = rpc_member_list_encode(&unset, &c, URLS_PLAIN, 0, &size);
     Etcdserverpb__MemberListResponse *m = etcdserverpb__member_list_response__unpack(NULL, size, out);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->header->revision, 0);
@@ -124,7 +125,7 @@ static void encodes_member_list(void)
 
     /* no configuration yet: an empty list; the greatest one fits */
     c.count = 0;
-    out = rpc_member_list_encode(&unset, &c, 0, &size);
+    out = rpc_member_list_encode(&unset, &c, URLS_PLAIN, 0, &size);
     m = etcdserverpb__member_list_response__unpack(NULL, size, out);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->n_members, 0);
@@ -139,7 +140,7 @@ static void encodes_member_list(void)
         c.members[i].client[MEMBER_ADDRESS_MAX] = 0;
         c.members[i].voter_incoming = c.members[i].voter_outgoing = true;
     }
-    out = rpc_member_list_encode(&unset, &c, 0, &size);
+    out = rpc_member_list_encode(&unset, &c, URLS_PLAIN, 0, &size);
     m = etcdserverpb__member_list_response__unpack(NULL, size, out);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->n_members, MEMBERS_MAX);
@@ -157,7 +158,7 @@ static void encodes_member_add(void)
     c.members[0] = member(5, "low", true);
     c.declared[0] = (struct declared_member){.id = 3, .peer = "new:1", .learner = true};
     size_t size = 0;
-    uint8_t *out = rpc_member_add_encode(&header, &c, &added, 0, &size);
+    uint8_t *out = rpc_member_add_encode(&header, &c, &added, URLS_PLAIN, 0, &size);
     Etcdserverpb__MemberAddResponse *m = etcdserverpb__member_add_response__unpack(NULL, size, out);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->member->id, 3);

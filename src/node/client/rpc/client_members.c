@@ -35,6 +35,13 @@ static void look(struct client_actor *a, struct client_call *call, struct view m
 
 /* ---- MemberList ------------------------------------------------------------------------------------------- */
 
+/* A client that takes its endpoints from the list keeps the scheme that it uses now. */
+static unsigned schemes_for(const struct client_actor *a, const struct client_call *call)
+{
+    return (a->config.peer_tls.mode != TLS_OFF ? (unsigned)URLS_PEER_TLS : 0) |
+           (call->connection->tls != NULL ? (unsigned)URLS_CLIENT_TLS : 0);
+}
+
 static void member_list_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     look(a, call, message, rpc_member_list_decode);
@@ -44,7 +51,7 @@ static void member_list_answer(struct client_actor *a, struct client_call *call,
 {
     struct response_header header = call_header(a, 0);
     size_t size = 0;
-    uint8_t *message = rpc_member_list_encode(&header, &status->configuration, 0, &size);
+    uint8_t *message = rpc_member_list_encode(&header, &status->configuration, schemes_for(a, call), 0, &size);
     call_answer_encoded(a, call, &message, size);
 }
 
@@ -87,7 +94,8 @@ static void member_add_answer(struct client_actor *a, struct client_call *call, 
 {
     struct response_header header = call_header(a, 0);
     size_t size = 0;
-    uint8_t *message = rpc_member_add_encode(&header, &status->configuration, call->state, 0, &size);
+    uint8_t *message =
+        rpc_member_add_encode(&header, &status->configuration, call->state, schemes_for(a, call), 0, &size);
     call_answer_encoded(a, call, &message, size);
 }
 
@@ -172,6 +180,7 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         .report = &status->report,
         .upgrade = &status->upgrade,
     };
+    certificates_describe(&a->shared.certificates, a->now_us, &out->certificates);
 }
 
 static void get_cluster_message(struct client_actor *a, struct client_call *call, struct view message)

@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tls_context.c: see tls_context.h. */
+#include "tls_context.h"
+
+#include "tls.h"
+#include "x509.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FILE_BYTES_MAX (1024 * 1024)
+/* Forward secrecy and authenticated encryption only, as HTTP/2 demands (RFC 9113 §9.2.2). */
+#define CIPHERS_1_2 "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20"
+#define CIPHERS_1_3 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
+
+/* ---- files -------------------------------------------------------------------------------------- */
+
+static bool has(const struct tls_files *files, enum tls_file which)
+{
+    return files->paths[which] != NULL && files->paths[which][0] != '\0';
+}
+
+/* NULL, or why the file cannot be read. */
+static const char *read_whole(int fd, struct stat *facts, struct bytes *out)
+{
+    if (fd < 0 || fstat(fd, facts) != 0) {
+        return strerrordesc_np(errno);
+    }
+    if (!S_ISREG(facts->st_mode) || facts->st_size > FILE_BYTES_MAX) {
+        return "expected a regular file of at most 1 MiB";
+    }
+    out->data = mem_alloc((size_t)facts->st_size);
+    ssize_t got = read(fd, out->data, (size_t)facts->st_size);
+    out->size = got > 0 ? (size_t)got : 0;
+    return got < 0 ? strerrordesc_np(errno) : NULL;
+}
+
+enum err tls_files_read(struct tls_files *files, char *problem)
+{
+    for (enum tls_file which = 0; which < TLS_FILES; which++) {
+        if (!has(files, which)) {
+            continue;
+        }
+        struct stat facts = {0};
+        int fd = open(files->paths[which], O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* a pipe must not block */
+        const char *why = read_whole(fd, &facts, &files->contents[which]);
+        if (fd >= 0) {
+            (void)close(fd);
+        }
+        if (why != NULL) {
+            (void)snprintf(problem, TLS_PROBLEM_MAX, "%s cannot be read: %s", files->paths[which], why);
+            return ERR_IO;
+        }
+        if (which == TLS_KEY_FILE) {
+            files->key_is_public = (facts.st_mode & (S_IROTH | S_IWOTH)) != 0;
+        }
+    }
+    return OK;
+}
+
+uint64_t tls_files_checksum(const struct tls_files *files)
+{
+    uint64_t sums[TLS_FILES];
+    for (size_t i = 0; i < TLS_FILES; i++) {
+        sums[i] = checksum64(bytes_view(&files->contents[i]));
+    }
+    return checksum64(view_of(sums, sizeof(sums)));
+}
+
+void tls_files_free(struct tls_files *files)
+{
+    for (size_t i = 0; i < TLS_FILES; i++) {
+        if (files->contents[i].size > 0) {
+            explicit_bzero(files->contents[i].data, files->contents[i].size);
+        }
+        bytes_free(&files->contents[i]);
+    }
+}
+
+/* ---- contexts ----------------------------------------------------------------------------------- */
+
+static STACK_OF(X509) * certificates_of(const struct tls_files *files, enum tls_file which, char *problem)
+{
+    STACK_OF(X509) *all = x509_read_all(bytes_view(&files->contents[which]));
+    if (all == NULL) {
+        (void)snprintf(problem, TLS_PROBLEM_MAX,
+                       "%s has no certificate, or a damaged one; expected PEM: -----BEGIN CERTIFICATE-----",
+                       files->paths[which]);
+    }
+    return all;
+}
+
+static enum err use_certificate(struct tls_context *context, const struct tls_files *files, char *problem)
+{
+    STACK_OF(X509) *chain = certificates_of(files, TLS_CERT_FILE, problem);
+    if (chain == NULL) {
+        return ERR_CONFIG;
+    }
+    context->expires_s = INT64_MAX;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        int64_t expires_s = x509_seconds(X509_get0_notAfter(sk_X509_value(chain, i)));
+        context->expires_s = expires_s < context->expires_s ? expires_s : context->expires_s;
+    }
+    enum err error = ERR_CONFIG;
+    X509 *own = sk_X509_shift(chain);
+    EVP_PKEY *key = x509_read_key(bytes_view(&files->contents[TLS_KEY_FILE]));
+    if (key == NULL) {
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s has no private key; expected PEM without a pass phrase",
+                       files->paths[TLS_KEY_FILE]);
+    } else if (X509_check_private_key(own, key) != 1) {
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s is not the key of the first certificate in %s",
+                       files->paths[TLS_KEY_FILE], files->paths[TLS_CERT_FILE]);
+    } else if (SSL_CTX_use_cert_and_key(context->ssl, own, key, chain, 1) != 1) {
+        const char *reason = ERR_reason_error_string(ERR_peek_error());
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s cannot be used: %s", files->paths[TLS_CERT_FILE],
+                       reason != NULL ? reason : "OpenSSL refuses it");
+    } else {
+        error = OK;
+    }
+    EVP_PKEY_free(key);
+    X509_free(own);
+    x509_free_all(chain);
+    return error;
+}
+
+static enum err trust(struct tls_context *context, const struct tls_files *files, char *problem)
+{
+    STACK_OF(X509) *all = certificates_of(files, TLS_CA_FILE, problem);
+    if (all == NULL) {
+        return ERR_CONFIG;
+    }
+    X509 *own = SSL_CTX_get0_certificate(context->ssl);
+    int64_t any_s = 0, signer_s = 0;
+    for (int i = 0; i < sk_X509_num(all); i++) {
+        X509 *ca = sk_X509_value(all, i);
+        int64_t *latest_s = own != NULL && X509_check_issued(ca, own) == X509_V_OK ? &signer_s : &any_s;
+        int64_t expires_s = x509_seconds(X509_get0_notAfter(ca));
+        *latest_s = expires_s > *latest_s ? expires_s : *latest_s;
+        (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(context->ssl), ca);
+    }
+    context->ca_expires_s = signer_s != 0 ? signer_s : any_s;
+    /* Every certificate in the file is trusted, also an intermediate CA without its root. */
+    (void)X509_STORE_set_flags(SSL_CTX_get_cert_store(context->ssl), X509_V_FLAG_PARTIAL_CHAIN);
+    x509_free_all(all);
+    return OK;
+}
+
+/* A resumed session skips the check of the client's certificate. So a ticket must end with the certificate. */
+static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *name, size_t name_size,
+                                      SSL_TICKET_STATUS status, void *argument)
+{
+    UNUSED(ssl);
+    UNUSED(name);
+    UNUSED(name_size);
+    UNUSED(argument);
+    if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW) {
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    }
+    const X509 *certificate = SSL_SESSION_get0_peer(session);
+    if (certificate != NULL && X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0) {
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    }
+    return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
+}
+
+static void set_options(SSL_CTX *ssl, enum tls_use use, enum tls_mode client_certificates)
+{
+    static const unsigned char session_name[] = "holdfast";
+    static const int verify[] = {[TLS_OFF] = SSL_VERIFY_NONE,
+                                 [TLS_ACCEPT] = SSL_VERIFY_PEER,
+                                 [TLS_REQUIRE] = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT};
+    bool set = SSL_CTX_set_min_proto_version(ssl, use == TLS_FOR_PEERS ? TLS1_3_VERSION : TLS1_2_VERSION) == 1 &&
+               SSL_CTX_set_cipher_list(ssl, CIPHERS_1_2) == 1 && SSL_CTX_set_ciphersuites(ssl, CIPHERS_1_3) == 1 &&
+               SSL_CTX_set_session_id_context(ssl, session_name, sizeof(session_name)) == 1 &&
+               SSL_CTX_set_num_tickets(ssl, use == TLS_FOR_CLIENT_PORT ? 1 : 0) == 1 &&
+               SSL_CTX_set_session_ticket_cb(ssl, NULL, judge_ticket, NULL) == 1;
+    ASSERT(set);
+    (void)SSL_CTX_set_options(ssl,
+                              SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+    (void)SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN | (use == TLS_FOR_CLIENT_PORT ? SSL_MODE_RELEASE_BUFFERS : 0));
+    (void)SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF); /* tickets need no memory in the node */
+    SSL_CTX_set_verify(ssl, verify[use == TLS_FOR_CLIENT_PORT ? client_certificates : TLS_REQUIRE], NULL);
+}
+
+enum err tls_context_create(const struct tls_files *files, enum tls_use use, enum tls_mode client_certificates,
+                            struct tls_context *out, char *problem)
+{
+    struct tls_context context = {.ssl = SSL_CTX_new(TLS_method()), .use = use};
+    if (context.ssl == NULL) {
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "OpenSSL cannot start; check its configuration file openssl.cnf");
+        return ERR_CONFIG;
+    }
+    set_options(context.ssl, use, client_certificates);
+    tls_set_callbacks(&context);
+    enum err error = has(files, TLS_CERT_FILE) ? use_certificate(&context, files, problem) : OK;
+    if (error == OK && has(files, TLS_CA_FILE)) {
+        error = trust(&context, files, problem);
+    } else if (error == OK && use == TLS_FOR_CALLING) {
+        (void)SSL_CTX_set_default_verify_paths(context.ssl);
+    }
+    ERR_clear_error();
+    if (error != OK) {
+        tls_context_free(&context);
+        return error;
+    }
+    *out = context;
+    return OK;
+}
+
+/* Verify the context's own certificate as the other side would. */
+static bool verifies(const struct tls_context *context, X509_STORE *trusted, int purpose, char why[TLS_REASON_MAX])
+{
+    STACK_OF(X509) *chain = NULL;
+    (void)SSL_CTX_get0_chain_certs(context->ssl, &chain);
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    bool ready = check != NULL &&
+                 X509_STORE_CTX_init(check, trusted, SSL_CTX_get0_certificate(context->ssl), chain) == 1 &&
+                 X509_STORE_CTX_set_purpose(check, purpose) == 1;
+    ASSERT(ready);
+    X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN);
+    bool good = X509_verify_cert(check) == 1;
+    if (!good) {
+        x509_explain(X509_STORE_CTX_get_current_cert(check), X509_STORE_CTX_get_error(check), why, TLS_REASON_MAX);
+    }
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return good;
+}
+
+/* The node does not know which CAs its clients trust. So it checks the certificate without them. */
+static bool verifies_alone(const struct tls_context *context, char why[TLS_REASON_MAX])
+{
+    X509_STORE *itself = X509_STORE_new();
+    ASSERT(itself != NULL);
+    (void)X509_STORE_add_cert(itself, SSL_CTX_get0_certificate(context->ssl));
+    bool good = verifies(context, itself, X509_PURPOSE_SSL_SERVER, why);
+    X509_STORE_free(itself);
+    return good;
+}
+
+enum err tls_context_check(const struct tls_context *context, const struct tls_files *files, const char *node,
+                           char *problem)
+{
+    char why[TLS_REASON_MAX];
+    const char *path = files->paths[TLS_CERT_FILE];
+    const X509 *own = SSL_CTX_get0_certificate(context->ssl);
+    X509_STORE *trusted = SSL_CTX_get_cert_store(context->ssl);
+    bool peers = context->use == TLS_FOR_PEERS;
+    bool good = peers ? verifies(context, trusted, X509_PURPOSE_SSL_SERVER, why) &&
+                            verifies(context, trusted, X509_PURPOSE_SSL_CLIENT, why)
+                      : verifies_alone(context, why);
+    if (!good) {
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s: %s", path, why);
+    } else if (peers && !x509_names_node(own, node)) {
+        x509_subject(own, why, sizeof(why));
+        (void)snprintf(
+            problem, TLS_PROBLEM_MAX,
+            "%s: certificate '%s' does not name this node; expected '%s' as its common name or as a DNS name", path,
+            why, node);
+    } else if (context->expires_s < x509_seconds(NULL)) {
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s: an intermediate CA expired on %s", path,
+                       x509_date(context->expires_s, why));
+    } else if (context->ca_expires_s != 0 && context->ca_expires_s < x509_seconds(NULL)) {
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s: the CA expired on %s", files->paths[TLS_CA_FILE],
+                       x509_date(context->ca_expires_s, why));
+    } else {
+        return OK;
+    }
+    return ERR_CONFIG;
+}
+
+bool tls_context_has_host(const struct tls_context *context, const char *host)
+{
+    X509 *own = SSL_CTX_get0_certificate(context->ssl);
+    return X509_check_ip_asc(own, host, 0) == 1 ||
+           X509_check_host(own, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+}
+
+void tls_context_copy(struct tls_context *to, const struct tls_context *from)
+{
+    if (from->ssl != NULL) {
+        (void)SSL_CTX_up_ref(from->ssl);
+    }
+    SSL_CTX_free(to->ssl);
+    *to = *from;
+}
+
+void tls_context_free(struct tls_context *context)
+{
+    SSL_CTX_free(context->ssl);
+    *context = (struct tls_context){0};
+}

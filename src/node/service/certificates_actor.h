@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * certificates_actor.h: the certificates actor looks at the files of client_tls and peer_tls every second. It loads
+ * changed files, and warns of certificates that expire soon. It has its own thread, so a slow disk delays no connection.
+ * A node without TLS has no such actor.
+ *
+ * In    from clients, peers and listener: CERTIFICATES_SUBSCRIBE
+ * Out   to them: struct certificates_changed, at once and after each change
+ */
+#ifndef HOLDFAST_CERTIFICATES_ACTOR_H
+#define HOLDFAST_CERTIFICATES_ACTOR_H
+
+#include "certificate_facts.h"
+#include "net/tls_context.h"
+#include "node/node_actors.h"
+
+enum tls_port { TLS_CLIENT_PORT, TLS_PEER_PORT, TLS_PORTS };
+
+/* The certificates that a node uses. Zeroed: none. */
+struct certificates {
+    struct tls_context ports[TLS_PORTS];
+    uint64_t checksums[TLS_PORTS]; /* of the files that they were made from */
+    bool files_invalid;
+    int64_t calendar_s; /* the date when the actors' time was 0, in seconds since 1970 */
+};
+
+/* CLIENT_CERTIFICATES, PEER_CERTIFICATES and LISTENER_CERTIFICATES */
+struct certificates_changed {
+    struct msg base;
+    struct certificates certificates;
+};
+
+/*
+ * Load the files that the configuration names, before any actor runs. Free *out in any case.
+ *
+ * strict   also refuse what a node starts with, and only logs: a certificate that others would refuse, and a key that
+ *          all users can read
+ * problem  TLS_PROBLEM_MAX bytes
+ *
+ * ERR_IO, ERR_CONFIG.
+ */
+MUST_USE enum err certificates_load(const struct config *config, bool strict, struct certificates *out, char *problem);
+/* Replace *to by a copy of *from. */
+void certificates_copy(struct certificates *to, const struct certificates *from);
+void certificates_free(struct certificates *certificates);
+void certificates_describe(const struct certificates *certificates, uint64_t now_us, struct certificate_facts *out);
+
+/* Let the running actor receive messages of this kind, if the node has a certificates actor. */
+void certificates_subscribe(const struct node_actors *actors, uint32_t kind);
+
+/* Both arguments are copied. */
+struct actor *certificates_actor_create(const struct config *config, const struct certificates *first);
+
+#endif
