@@ -11,7 +11,6 @@ import threading
 
 import grpc
 
-import partitioned  # noqa: F401  pylint: disable=unused-import
 import cluster as e2e
 
 DOCUMENT = os.path.join(e2e.ROOT, "docs", "inspect.md")
