@@ -60,7 +60,7 @@ static const char over_rows[] = "over/";
 static struct view name_of(const char *prefix, uint64_t change, char *room)
 {
     size_t size = strlen(prefix);
-    memcpy(room, prefix, size);
+    memcpy(room, prefix, size + 1);
     for (size_t i = NAME_DIGITS; i > 0; i--) {
         room[size + i - 1] = (char)('0' + change % 10);
         change /= 10;

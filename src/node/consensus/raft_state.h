@@ -56,6 +56,7 @@ struct raft_majority {
     uint64_t look_at_us;            /* when the next line is due */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per group, so fields are ordered by topic */
 struct raft_actor {
     struct raft *core;
     struct raft_effects effects;
