@@ -53,7 +53,7 @@ say = @printf '  %-4s %s\n' $(1) $(2)
 all: $(OUT)/holdfastd $(OUT)/holdfastctl texts
 
 define library_rule
-$(OUT)/lib$(1).a: $(call folder_objects,$(1)) $(if $(filter api,$(1)),$(PROTO_O))
+$(OUT)/lib$(1).a: $(call folder_objects,$(1)) $(if $(filter api,$(1)),$(PROTO_O) $(OUT)/gen/web_files.o)
 	@mkdir -p $$(@D)
 	@rm -f $$@
 	$$(call say,AR,$$@)
@@ -101,6 +101,14 @@ $(OUT)/gen/%.pb-c.c $(OUT)/gen/%.pb-c.h: src/api/proto/%.proto
 $(OUT)/gen/%.pb-c.o: $(OUT)/gen/%.pb-c.c $(PROTO_H)
 	$(call say,CC,$<)
 	$(Q)$(CC) -std=c11 $(MODE_$(MODE)) $(CPPFLAGS_ALL) -c -o $@ $<
+
+# The files of the web console become a table in libapi. Their folders change when a file is removed.
+WEB_FILES := $(sort $(wildcard $(addprefix src/web/,*.html *.css *.svg *.js */*.js)))
+$(OUT)/gen/web_files.o: src/web/embed.sh src/api/web_console.h $(WEB_FILES) $(dir $(WEB_FILES))
+	@mkdir -p $(@D)
+	$(call say,GEN,src/web)
+	$(Q)src/web/embed.sh $(WEB_FILES) >$(@:.o=.c)
+	$(Q)$(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c -o $@ $(@:.o=.c)
 
 $(OUT)/src/%.o: src/%.c | $(PROTO_H)
 	@mkdir -p $(@D)

@@ -69,6 +69,7 @@ static const struct method methods[] = {
     UNARY(RESIGN, "/v3electionpb.Election/Resign"),
     UNARY(LOCK, "/v3lockpb.Lock/Lock"),
     UNARY(UNLOCK, "/v3lockpb.Lock/Unlock"),
+    SERVER_STREAM(WATCH_STATUS, "/holdfast.v1.Cluster/WatchStatus"),
     UNARY(GET_CLUSTER, "/holdfast.v1.Cluster/GetCluster"),
     UNARY(GET_PARTITIONS, "/holdfast.v1.Cluster/GetPartitions"),
     UNARY(SET_WISH, "/holdfast.v1.Cluster/SetWish"),

@@ -4,6 +4,8 @@
  */
 #include "web_policy.h"
 
+#include "web_target.h"
+
 #include <arpa/inet.h>
 #include <string.h>
 #include <strings.h>
@@ -69,10 +71,10 @@ static bool is_host_of(struct view host, const char *address)
 }
 
 /* Does the host match a word of web.hosts: a name, "*.domain" or "*"? */
-static bool is_of_word(struct view host, struct view word)
+static bool is_of_word(struct view host, struct view word, bool star_counts)
 {
     if (word.size == 1 && word.data[0] == '*') {
-        return true;
+        return star_counts;
     }
     if (word.size > 2 && word.data[0] == '*' && word.data[1] == '.') {
         struct view end = view_of(word.data + 1, word.size - 1);
@@ -82,11 +84,8 @@ static bool is_of_word(struct view host, struct view word)
     return same_name(bare_host(word), host);
 }
 
-bool web_host_allowed(const struct config *config, struct view host)
+static bool is_known_host(const struct config *config, struct view host, bool star_counts)
 {
-    if (host.size == 0) {
-        return true;
-    }
     struct view name = bare_host(host);
     if (name.size == 0) {
         return false;
@@ -104,11 +103,16 @@ bool web_host_allowed(const struct config *config, struct view host)
     const char *list = config->web_hosts;
     struct view word;
     while (next_word(&list, &word)) {
-        if (is_of_word(name, word)) {
+        if (is_of_word(name, word, star_counts)) {
             return true;
         }
     }
     return false;
+}
+
+bool web_host_allowed(const struct config *config, struct view host)
+{
+    return host.size == 0 || is_known_host(config, host, true);
 }
 
 static bool ends_with(struct view v, const char *end)
@@ -149,9 +153,59 @@ bool web_origin_allowed(const struct config *config, struct view origin)
     return false;
 }
 
-bool web_is_loopback(const char *address)
+/* The port of host[:port], or `usual` if there is none. */
+static struct view port_of(struct view address, const char *usual)
 {
-    struct view host = bare_host(view_of_text(address));
+    const uint8_t *colon = address.size > 0 ? memrchr(address.data, ':', address.size) : NULL;
+    if (colon == NULL || address.data[address.size - 1] == ']') {
+        return view_of_text(usual);
+    }
+    return view_of(colon + 1, address.size - (size_t)(colon - address.data) - 1);
+}
+
+static bool is_loopback_host(struct view host)
+{
     return same_text(host, "localhost") || same_text(host, "::1") ||
            (host.size > 4 && memcmp(host.data, "127.", 4) == 0 && is_address(host));
+}
+
+/* An operator types "localhost" for a member at 127.0.0.1, and the reverse. */
+static bool is_localhost(struct view host)
+{
+    return same_text(host, "localhost") || same_text(host, "127.0.0.1");
+}
+
+static bool same_address(struct view a, struct view b, const char *usual_port)
+{
+    return view_equal(port_of(a, usual_port), port_of(b, usual_port)) &&
+           (same_name(bare_host(a), bare_host(b)) || (is_localhost(bare_host(a)) && is_localhost(bare_host(b))));
+}
+
+bool web_origin_is_console(const struct config *config, const struct configuration *members, struct view origin,
+                           struct view host, bool secure)
+{
+    bool https = web_path_take(&origin, "https://");
+    if (!config->web_console || (!https && (secure || !web_path_take(&origin, "http://"))) ||
+        bare_host(origin).size == 0) {
+        return false;
+    }
+    const char *usual_port = https ? "443" : "80";
+    if (same_address(origin, host, usual_port) && is_known_host(config, host, false)) {
+        return true;
+    }
+    /* A page from localhost comes from the browser's machine. It can be a member's only if this node runs there, too. */
+    if (is_localhost(bare_host(origin)) && !is_loopback_host(bare_host(host))) {
+        return false;
+    }
+    for (size_t i = 0; i < members->count; i++) {
+        if (same_address(origin, view_of_text(members->members[i].client), usual_port)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool web_is_loopback(const char *address)
+{
+    return is_loopback_host(bare_host(view_of_text(address)));
 }

@@ -78,6 +78,8 @@ const struct web_route web_routes[] = {
     {"lock/unlock", METHOD_UNLOCK, &v3lockpb__unlock_request__descriptor, &v3lockpb__unlock_response__descriptor},
     {"cluster", METHOD_GET_CLUSTER, &holdfast__v1__get_cluster_request__descriptor,
      &holdfast__v1__get_cluster_response__descriptor},
+    {"cluster/status", METHOD_WATCH_STATUS, &holdfast__v1__watch_status_request__descriptor,
+     &holdfast__v1__watch_status_response__descriptor},
     {"cluster/wish", METHOD_SET_WISH, &holdfast__v1__set_wish_request__descriptor,
      &holdfast__v1__set_wish_response__descriptor},
     {"cluster/replace", METHOD_REPLACE, &holdfast__v1__replace_request__descriptor,

@@ -181,6 +181,10 @@
       "names beside those of the members under which browsers reach this node")                                        \
     X("web", "origins", CONFIG_WORDS, struct config, web_origins, "", 0, CONFIG_WORDS_MAX, 0,                          \
       "web pages (their scheme and host) that may talk to this node")                                                  \
+    X("web", "console", CONFIG_FLAG, struct config, web_console, "", 0, 1, 1,                                          \
+      "true: the node serves the web console at /ui")                                                                  \
+    X("web", "console_read_only", CONFIG_FLAG, struct config, web_console_read_only, "", 0, 1, 0,                      \
+      "true: the node refuses changes that come from the web console")                                                 \
                                                                                                                        \
     X("auth", "token", CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,                       \
       "kind of the tokens that users get: simple, RS256, ES256 or HS256")                                              \

@@ -24,6 +24,7 @@ from selenium import webdriver
 from selenium.common import exceptions
 from selenium.webdriver.chromium.remote_connection import ChromiumRemoteConnection
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.remote.file_detector import UselessFileDetector
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 
@@ -48,7 +49,7 @@ NOT_YET.extend(PAGE_CHANGED)
 FIND_NAMED = """
     const [selector, name] = arguments;
     const names = e => [e.getAttribute("aria-label"), e.innerText, ...[...e.labels ?? []].map(l => l.innerText)];
-    return [...(document.querySelector("dialog:modal") ?? document).querySelectorAll(selector)]
+    return [...([...document.querySelectorAll("dialog:modal")].at(-1) ?? document).querySelectorAll(selector)]
         .find(e => e.checkVisibility() && !e.disabled && names(e).some(text => text?.trim() === name)) ?? null;
 """
 
@@ -75,6 +76,7 @@ class Browser(webdriver.Remote):
                                      stderr=subprocess.DEVNULL, env={**os.environ, "XDG_CONFIG_HOME": self.directory})
         wait_until(lambda: http_get(f"127.0.0.1:{port}", "/status")[0] == 200, "chromedriver answers")
         super().__init__(ChromiumRemoteConnection(f"http://127.0.0.1:{port}", "goog", "chrome", ignore_proxy=True), options=options)
+        self.file_detector = UselessFileDetector()  # the browser reads files itself: it runs on this machine
         self.set_script_timeout(LIMIT_S)
         self.look(WIDE)
 

@@ -34,6 +34,7 @@ const struct call_ops *ops_of_method(enum method_kind kind)
         [METHOD_MEMBER_UPDATE] = &client_member_update_ops,
         [METHOD_MEMBER_PROMOTE] = &client_member_promote_ops,
         [METHOD_GET_CLUSTER] = &client_get_cluster_ops,
+        [METHOD_WATCH_STATUS] = &client_watch_status_ops,
         [METHOD_SET_WISH] = &client_set_wish_ops,
         [METHOD_REPLACE] = &client_replace_ops,
         [METHOD_DRAIN] = &client_drain_ops,

@@ -40,6 +40,11 @@ extern const struct call_ops client_member_list_ops, client_member_add_ops, clie
     client_member_update_ops, client_member_promote_ops;
 extern const struct call_ops client_move_leader_ops;
 extern const struct call_ops client_get_cluster_ops, client_set_wish_ops, client_replace_ops, client_drain_ops;
+/* The answer of GetCluster for this status. Free it with mem_free. */
+uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_status *status, size_t *size);
+
+/* client_figures.c */
+extern const struct call_ops client_watch_status_ops;
 
 /* client_partitions.c */
 extern const struct call_ops client_get_partitions_ops;

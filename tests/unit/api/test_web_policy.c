@@ -90,6 +90,42 @@ static void pages_are_told_apart(void)
     CU_ASSERT_TRUE(web_origin_allowed(&all, view_of_text("https://evil.example")));
 }
 
+static void the_console_is_told_from_other_pages(void)
+{
+    static const struct configuration members = {
+        .count = 4,
+        .members = {
+            {.client = "late.example:2379"}, {.client = "[fd00::2]:443"}, {.client = "127.0.0.1:7"}, {.client = ""}}};
+    static const struct {
+        const char *origin, *host;
+        bool secure, console;
+    } cases[] = {
+        {"http://10.1.1.1:2379", "10.1.1.1:2379", false, true},
+        {"https://lb.example.org", "lb.example.org", false, true}, /* a proxy has ended TLS */
+        {"http://late.example:2379", "n1:2379", false, true},
+        {"https://[fd00::2]", "n1:2379", true, true},
+        {"http://localhost:7", "127.0.0.1:8", false, true},
+        {"http://localhost:7", "n1:2379", false, false}, /* a page of the browser's own machine */
+        {"http://late.example:2379", "n1:2379", true, false},
+        {"http://10.1.1.1:8080", "10.1.1.1:2379", false, false},
+        {"http://late.example", "n1:2379", false, false},
+        {"http://late.example.evil:2379", "n1:2379", false, false},
+        {"http://rebound.example:2379", "rebound.example:2379", false, false},
+        {"http://", "", false, false},
+        {"null", "n1", false, false},
+        {"", "", false, false},
+    };
+    struct config on = config;
+    on.web_console = true;
+    (void)snprintf(on.web_hosts, sizeof on.web_hosts, "* lb.example.org");
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        struct view page = view_of_text(cases[i].origin);
+        struct view target = view_of_text(cases[i].host);
+        CU_ASSERT_EQUAL(web_origin_is_console(&on, &members, page, target, cases[i].secure), cases[i].console);
+        CU_ASSERT_FALSE(web_origin_is_console(&config, &members, page, target, cases[i].secure));
+    }
+}
+
 static void loopback_is_known(void)
 {
     CU_ASSERT_TRUE(web_is_loopback("127.0.0.1:1"));
@@ -103,4 +139,4 @@ static void loopback_is_known(void)
 }
 
 SUITE("api web policy", TEST(our_names_are_known), TEST(foreign_names_are_not), TEST(pages_are_told_apart),
-      TEST(loopback_is_known))
+      TEST(the_console_is_told_from_other_pages), TEST(loopback_is_known))

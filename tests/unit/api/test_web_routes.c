@@ -10,7 +10,7 @@
 
 static void every_path_has_its_rpc(void)
 {
-    CU_ASSERT_EQUAL(web_route_count, 51 + 5);
+    CU_ASSERT_EQUAL(web_route_count, 51 + 6);
     for (size_t i = 0; i < web_route_count; i++) {
         CU_ASSERT_PTR_NOT_NULL_FATAL(method_of_kind(web_routes[i].method));
         CU_ASSERT_EQUAL(web_routes[i].request == NULL, web_routes[i].response == NULL);

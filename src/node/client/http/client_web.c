@@ -9,6 +9,7 @@
  */
 #include "client_web.h"
 
+#include "api/web_console.h"
 #include "api/web_policy.h"
 
 #include <stdio.h>
@@ -60,6 +61,19 @@ static bool shows_a_browser(const struct http_fields *fields)
     return web_path_take(&agent, "Mozilla/");
 }
 
+/* Why a request from this page is refused. NULL: it is allowed. */
+static const char *refusal_of_page(const struct client_actor *a, const struct web_request *request, struct view origin)
+{
+    bool console = web_is_from_console(request->connection, request->stream, origin);
+    if (!console && (origin.size == 0 || !web_origin_allowed(&a->config, origin))) {
+        return "403 requests from this web page are not allowed: see web.origins in the node's configuration\n";
+    }
+    if (console && a->config.web_console_read_only && !web_console_only_reads(request->method, request->target.path)) {
+        return "403 the console is read-only: see web.console_read_only in the node's configuration\n";
+    }
+    return NULL;
+}
+
 /* True: the request is refused and has been answered. */
 static bool is_turned_away(const struct client_actor *a, const struct web_request *request, struct view host)
 {
@@ -67,9 +81,9 @@ static bool is_turned_away(const struct client_actor *a, const struct web_reques
     size_t at = 0;
     struct view origin = {0};
     while (http_fields_next(request->fields, "origin", &at, &origin)) {
-        if (origin.size == 0 || !web_origin_allowed(&a->config, origin)) {
-            answer = web_text(403, "403 requests from this web page are not allowed: see "
-                                   "web.origins in the node's configuration\n");
+        const char *refusal = refusal_of_page(a, request, origin);
+        if (refusal != NULL) {
+            answer = web_text(403, refusal);
             web_answer_request(request, &answer);
             return true;
         }
@@ -105,7 +119,8 @@ static void take_request(struct client_actor *a, const struct web_request *reque
         connection_touch(request->connection);
         return;
     }
-    if (handle_json_request(a, request) || handle_rest_request(a, request) || handle_events_request(a, request)) {
+    if (handle_json_request(a, request) || handle_rest_request(a, request) || handle_events_request(a, request) ||
+        handle_console_request(a, request)) {
         return;
     }
     answer = web_not_found();
@@ -158,10 +173,6 @@ static struct view stream_path(const struct http2_stream *s)
 
 void web_http2_request(struct client_connection *c, struct http2_stream *s)
 {
-    struct view host = view_of_text(s->authority);
-    if (host.size == 0) {
-        host = http_fields_get(s->fields, "host");
-    }
     const struct web_request request = {
         .connection = c,
         .stream = s,
@@ -176,7 +187,7 @@ void web_http2_request(struct client_connection *c, struct http2_stream *s)
         web_answer_request(&request, &answer);
         return;
     }
-    take_request(client_actor_of(c), &request, host);
+    take_request(client_actor_of(c), &request, web_host_of(c, s));
 }
 
 void web_http2_data(struct client_connection *c, struct http2_stream *s, struct view data)

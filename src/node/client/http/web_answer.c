@@ -4,6 +4,8 @@
  */
 #include "web_answer.h"
 
+#include "api/web_policy.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -15,6 +17,17 @@
 static const struct http_fields *fields_of(const struct client_connection *c, const struct http2_stream *s)
 {
     return s != NULL ? s->fields : http1_fields(c->http1);
+}
+
+struct view web_host_of(const struct client_connection *c, const struct http2_stream *s)
+{
+    return s != NULL && s->authority[0] != 0 ? view_of_text(s->authority) : http_fields_get(fields_of(c, s), "host");
+}
+
+bool web_is_from_console(const struct client_connection *c, const struct http2_stream *s, struct view origin)
+{
+    const struct client_actor *a = client_actor_of(c);
+    return web_origin_is_console(&a->config, &a->state.configuration, origin, web_host_of(c, s), false);
 }
 
 /* ---- answers -------------------------------------------------------------------------------------- */
@@ -30,7 +43,14 @@ static void add_common(const struct client_connection *c, const struct http2_str
         bool browser = http_fields_get(fields_of(c, s), "accept-language").size > 0;
         web_add_header(answer, "www-authenticate", view_of_text(browser ? "Bearer" : "Basic realm=\"holdfast\""));
     }
-    if (origin.size > 0 && answer->status != 403 && answer->status != 421) {
+    if (origin.size == 0 || answer->status == 421) {
+        return;
+    }
+    bool console = web_is_from_console(c, s, origin);
+    if (console) { /* otherwise the browser does not show its client certificate to other members */
+        web_add_header(answer, "access-control-allow-credentials", view_of_text("true"));
+    }
+    if (console || web_origin_allowed(&client_actor_of(c)->config, origin)) {
         web_add_header(answer, "access-control-allow-origin", origin);
         web_add_header(answer, "access-control-expose-headers", view_of_text(EXPOSED_HEADERS));
         web_add_header(answer, "vary", view_of_text("origin"));

@@ -45,6 +45,11 @@ static inline bool web_method_is(const struct web_request *request, const char *
     return strcmp(request->method, method) == 0;
 }
 
+/* The field Host or :authority of the current request. s: NULL on HTTP/1.1. */
+struct view web_host_of(const struct client_connection *c, const struct http2_stream *s);
+/* Does the current request, which has this Origin, come from the web console of this cluster? */
+bool web_is_from_console(const struct client_connection *c, const struct http2_stream *s, struct view origin);
+
 /* Answer a request that has no call. */
 void web_answer_request(const struct web_request *request, const struct web_answer *answer);
 

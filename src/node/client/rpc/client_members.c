@@ -188,13 +188,18 @@ static void get_cluster_message(struct client_actor *a, struct client_call *call
     look(a, call, message, rpc_get_cluster_decode);
 }
 
-static void get_cluster_answer(struct client_actor *a, struct client_call *call, const struct node_status *status)
+uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_status *status, size_t *size)
 {
     struct response_header header = call_header(a, 0);
     struct cluster_facts facts;
-    size_t size = 0;
     fill_facts(a, status, &facts);
-    uint8_t *message = rpc_get_cluster_encode(&header, &facts, 0, &size);
+    return rpc_get_cluster_encode(&header, &facts, 0, size);
+}
+
+static void get_cluster_answer(struct client_actor *a, struct client_call *call, const struct node_status *status)
+{
+    size_t size = 0;
+    uint8_t *message = client_cluster_encode(a, status, &size);
     call_answer_encoded(a, call, &message, size);
 }
 

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// Numbers as text. NaN means unknown.
+
+const UNKNOWN = "–";
+
+/** @param {number | string} value */
+export const number = value => Number.isNaN(Number(value)) ? UNKNOWN : String(Math.round(Number(value))).replace(/\B(?=(\d{3})+$)/g, ",");
+
+/** @param {number} value */
+const short = value => value < 10 ? String(Number(value.toFixed(1))) : number(value);
+
+/**
+ * @param {number} value
+ * @param {string} noun
+ */
+export const count = (value, noun) => `${number(value)} ${noun}${value === 1 ? "" : "s"}`;
+
+/** @param {number} perSecond */
+export const rate = perSecond => Number.isNaN(perSecond) ? UNKNOWN : `${short(perSecond)}/s`;
+
+/** @param {number} bytes */
+export function size(bytes) {
+    const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+    return Number.isNaN(bytes) ? UNKNOWN : `${short(bytes / 1024 ** power)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
+/** @param {number} us */
+export function delay(us) {
+    if (Number.isNaN(us)) {
+        return UNKNOWN;
+    }
+    return us < 1e3 ? `${number(us)} µs` : us < 1e6 ? `${short(us / 1e3)} ms` : `${short(us / 1e6)} s`;
+}
+
+/** @param {number} seconds */
+export function duration(seconds) {
+    const s = Math.max(0, Math.round(seconds));
+    const [large, small, size] = s < 3600 ? ["min", "s", 1] : ["h", "min", 60];
+    const rest = Math.floor(s / size) % 60;
+    return s < 60 ? `${s} s` : `${number(Math.floor(s / size / 60))} ${large}${rest ? ` ${rest} ${small}` : ""}`;
+}
+
+/**
+ * The id of a lease or member, as the command lines write it.
+ * @param {string} decimal
+ */
+export const hexId = decimal => BigInt(decimal).toString(16);
+
+/** @param {unknown} error */
+export const message = error => error instanceof Error ? error.message : String(error);

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+// The console starts here. This file shows the view that the address names, and the status bar. README.md has a map of the files.
+
+import {connection} from "./data/api.js";
+import {caller, cluster, currentMember, members as allMembers, onStatus, outage, setListening} from "./data/cluster.js";
+import {originOf, readOnly} from "./data/reach.js";
+import {logInByCertificate, logOut, user} from "./data/session.js";
+import {byId, h, update} from "./lib/dom.js";
+import {isApplying, stopApplying} from "./parts/planner.js";
+import {badge, button, empty, heading} from "./parts/widgets.js";
+import {key} from "./views/key.js";
+import {keys} from "./views/keys.js";
+import {leases} from "./views/leases.js";
+import {askForLogin} from "./views/login.js";
+import {members} from "./views/members.js";
+import {overview} from "./views/overview.js";
+
+/**
+ * @typedef {{parameters: URLSearchParams, signal: AbortSignal, draw: () => void}} Page  the signal ends when the user leaves the view
+ * @typedef {(page: Page) => () => import("./lib/dom.js").Children[]} View
+ *     starts what it needs, and returns a function that describes its content; that is called again after each `draw`
+ */
+
+const VIEWS = new Map(Object.entries({overview, keys, key, leases, members}));
+const DRAW_MS = 50; // the least time between two drawings
+
+/** @type {View} */
+const notFound = () => () => [heading("No such view"), empty(h("a", {href: "#/overview"}, "Go to the overview"))];
+
+let view = new AbortController();
+let loggingIn = false;
+
+function showView() {
+    const [, name, query] = /^#?\/?([^?]*)(.*)$/.exec(location.hash) ?? [];
+    const main = byId("view");
+    view.abort();
+    const {signal} = view = new AbortController();
+    let timer = 0;
+    let drawnAt = -Infinity;
+
+    function drawNow() {
+        if (signal.aborted) {
+            return;
+        }
+        const focused = document.activeElement;
+        update(main, ...render());
+        if (!focused?.isConnected) {
+            main.querySelector("h1")?.focus({preventScroll: true});
+        }
+    }
+
+    function draw() {
+        timer = timer || setTimeout(() => {
+            [timer, drawnAt] = [0, cluster ? performance.now() : -Infinity];
+            drawNow();
+        }, Math.max(0, drawnAt + DRAW_MS - performance.now()));
+    }
+
+    const render = (VIEWS.get(name || "overview") ?? notFound)({parameters: new URLSearchParams(query), signal, draw});
+    document.querySelectorAll("dialog").forEach(dialog => dialog.classList.contains("login") || dialog.close());
+    main.replaceChildren();
+    drawNow();
+    for (const link of byId("views").querySelectorAll("a")) {
+        link.setAttribute("aria-current", link.hash === `#/${name === "key" ? "keys" : name || "overview"}` ? "page" : "false");
+    }
+    showStatus();
+}
+
+function outageNote() {
+    if (outage()) {
+        const links = allMembers().flatMap(({name, client}) =>
+            client ? [" ", h("a", {href: `${originOf(client)}/ui/${location.hash}`}, `Open at ${name}`)] : []);
+        return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`, links);
+    }
+    return cluster && !cluster.leader_id && h("p.note", {}, "The cluster has no leader. Reads and changes of keys wait for one.");
+}
+
+function showStatus() {
+    const node = currentMember()?.name;
+    document.title = [document.querySelector("h1")?.textContent, cluster?.cluster, "holdfast"].filter(Boolean).join(" · ");
+    update(byId("cluster"), cluster?.cluster);
+    update(byId("connection"), outage() ? badge("offline", "bad") : node ? badge(`connected to ${node}`, "good") : badge("connecting"));
+    update(byId("account"), readOnly && badge("read-only", "warn"),
+        user() && [h("span", {}, user()), connection.token && button("Log out", leave, {kind: "small"})]);
+    update(byId("outage"), outageNote());
+    setListening(!loggingIn && (!document.hidden || isApplying())); // a hidden tab costs the nodes nothing
+}
+
+function leave() {
+    logOut();
+    stopApplying();
+    view.abort();
+    byId("view").replaceChildren();
+    needLogin();
+}
+
+async function needLogin() {
+    if (loggingIn) {
+        return;
+    }
+    const before = user();
+    loggingIn = true;
+    showStatus();
+    await askForLogin();
+    loggingIn = false;
+    (before && before === user() && document.querySelector("dialog") ? showStatus : showView)();
+}
+
+connection.onLoginNeeded = needLogin;
+onStatus(() => {
+    const name = caller();
+    if (name && !user()) {
+        logInByCertificate(name);
+        showView();
+    }
+    showStatus();
+});
+document.addEventListener("visibilitychange", showStatus);
+byId("skip").onclick = () => document.querySelector("h1")?.focus();
+addEventListener("hashchange", () => {
+    showView();
+    scrollTo(0, 0);
+    document.querySelector("h1")?.focus();
+});
+setListening(true);
+showView();

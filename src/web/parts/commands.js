@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// "Copy as command": what a view shows, as command lines for curl, etcdctl and holdfastctl.
+
+import {connection} from "../data/api.js";
+import {user} from "../data/session.js";
+import {fromText, showKey, toHex} from "../lib/bytes.js";
+import {byId, h} from "../lib/dom.js";
+import {openDialog} from "./dialog.js";
+import {button, choice} from "./widgets.js";
+
+/**
+ * @typedef {{title: string, path: string, body?: object, words: string[], etcdctl?: string[] | null}} Command
+ *     words: arguments of holdfastctl, as Bytes; etcdctl: its arguments if they differ, or null if it has no such command
+ */
+
+let tool = "curl";
+
+/**
+ * One word for bash or zsh. A stored key must never become a command.
+ * @param {string} bytes
+ */
+function quote(bytes) {
+    if (/^[\w/.:,@+-][\w/.:,@+=-]*$/.test(bytes)) {
+        return bytes;
+    }
+    const shown = showKey(bytes);
+    return /['\\]/.test(shown) ? `$'${shown.replace(/['!]/g, sign => toHex(sign, "\\x"))}'` : `'${shown}'`;
+}
+
+/**
+ * A key in a path. curl would remove the segments "." and "..".
+ * @param {string} key
+ */
+export const inPath = key => key.replace(/[^\w/.~-]/g, byte => toHex(byte, "%"))
+    .replace(/[^/]+/g, segment => /^\.\.?$/.test(segment) ? toHex(segment, "%") : segment);
+
+/**
+ * A key as the last argument.
+ * @param {string} key
+ */
+export const asArgument = key => key.startsWith("-") ? ["--", key] : [key];
+
+/**
+ * With --user and no password, each tool asks for the password.
+ * @param {Command} command
+ * @returns {string} empty: impossible
+ */
+function lineOf({path, body, words, etcdctl = words}) {
+    const login = connection.token ? ["--user", fromText(user())] : [];
+    const own = tool === "etcdctl" ? etcdctl : words;
+    if (tool === "curl") {
+        return ["curl", "-sSN", ...login, connection.origin + path, ...body ? ["-d", JSON.stringify(body)] : []].map(quote).join(" ");
+    }
+    return own && !own.join().includes("\0") ? [tool, `--endpoints=${connection.origin}`, ...login, ...own].map(quote).join(" ") : "";
+}
+
+/**
+ * @param {HTMLElement} element
+ * @returns {Promise<boolean>}
+ */
+async function copy(element) {
+    getSelection()?.selectAllChildren(element);
+    try {
+        await navigator.clipboard.writeText(element.textContent ?? "");
+        return true;
+    } catch {
+        return document.execCommand("copy"); // a page without TLS has no navigator.clipboard
+    }
+}
+
+/** @param {Command[]} commands */
+function show(commands) {
+    let result = "";
+    openDialog("Copy as command", ({draw, close}) => [
+        choice("Tool", ["curl", "etcdctl", "holdfastctl"], tool, name => {
+            [tool, result] = [name, ""];
+            draw();
+        }),
+        commands.map((command, i) => h("div.command", {}, h("h3", {}, command.title), lineOf(command) ? [
+            h("pre", {id: `command-${i}`}, lineOf(command)),
+            button("Copy", async () => {
+                result = await copy(byId(`command-${i}`)) ? `Copied: ${command.title}` : "The command is selected. Press Ctrl+C.";
+                draw();
+            }, {label: `Copy: ${command.title}`}),
+        ] : h("p.quiet", {}, `${tool} cannot ask for this. Use curl.`))),
+        h("div.row.end", {}, h("span.quiet", {role: "status"}, result), button("Close", close)),
+    ]);
+}
+
+/** @param {() => Command[]} commands */
+export const commandButton = commands => button("Copy as command", () => show(commands()));

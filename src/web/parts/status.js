@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// The state of a member and of the autopilot, for the overview and the members' view.
+
+import {cluster, failedFeedOf, feedOf, members, outage, votes} from "../data/cluster.js";
+import {h} from "../lib/dom.js";
+import {duration} from "../lib/format.js";
+import {badge, card, facts, row} from "./widgets.js";
+
+/** @typedef {import("../data/cluster.js").Member} Member */
+
+/** @type {Record<string, string>} */
+const ROLES = {
+    ROLE_VOTER: "voter", ROLE_STANDBY: "standby", ROLE_JOINING: "becoming a voter", ROLE_LEAVING: "giving up its vote",
+    ROLE_DECLARED: "declared",
+};
+
+/** @param {Member} member */
+export function roleBadges(member) {
+    return row(member.leader ? badge("leader", "accent") : badge(ROLES[member.role] ?? "unknown"),
+        member.draining && badge("drained", "warn"));
+}
+
+/**
+ * @param {Member} member
+ * @returns {[string, "" | "good" | "warn" | "bad"]}
+ */
+export function healthOf(member) {
+    const status = feedOf(member.id)?.recent[0];
+    if (member.role === "ROLE_DECLARED") {
+        return ["not started", "warn"];
+    }
+    if (cluster?.from_leader && !member.alive && !outage()) {
+        return [`silent for ${duration(Number(member.silent_ms ?? 0) / 1000)}`, "bad"];
+    }
+    if (!status) {
+        const failed = failedFeedOf(member);
+        return failed ? [failed.refusesToken ? "log in again to see it" : "no answer to this page", "warn"] : ["connecting", ""];
+    }
+    if (status.disk_hangs || status.low_space) {
+        return [status.disk_hangs ? "disk hangs" : "disk nearly full", "bad"];
+    }
+    return status.cluster.leader_id ? ["up", "good"] : ["has no leader", "warn"];
+}
+
+/** @param {import("../lib/dom.js").Children[]} controls */
+export function autopilotCard(...controls) {
+    const {wish: policy = {}, autopilot = {}, from_leader: known = false, upgrade = {}} = cluster ?? {};
+    const state = policy.paused ? badge("paused", "warn") :
+        !known ? badge("unknown") :
+            cluster?.change_pending || autopilot.action === "CHANGE" ? badge("changing the voters", "accent") :
+                autopilot.action === "WAIT" ? badge("waiting", "warn") : badge("at rest", "good");
+    const ago = duration(Number(autopilot.last_change_ago_ms ?? 0) / 1000);
+    return card("autopilot", "Autopilot", state, facts("facts", {
+        "Voters": `${members().filter(votes).length} now, target ${policy.voters ?? `auto (${cluster?.voters_wanted})`}`,
+        "Replaces a silent voter": policy.heal_after_s ? `after ${duration(policy.heal_after_s)}` : "never",
+        "Last decision": known ? autopilot.reason || "nothing to change" : "only the leader knows it",
+        "Last change": autopilot.last_change ? `${autopilot.last_change}, ${ago} ago` : known ? "none by this leader" : "–",
+    }), upgrade.waits_for && h("p.quiet", {}, `The cluster uses version ${upgrade.release}: ${upgrade.waits_for}`), ...controls);
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// #/members: the members and the autopilot, with their actions. Each action asks for confirmation.
+
+import {write} from "../data/api.js";
+import {cluster, feedOf, members as allMembers, nameOf, onStatus, votes} from "../data/cluster.js";
+import {loader} from "../data/loader.js";
+import {removal} from "../data/plan.js";
+import {isRoot, mayManage} from "../data/session.js";
+import {h, input} from "../lib/dom.js";
+import {count, hexId} from "../lib/format.js";
+import {commandButton} from "../parts/commands.js";
+import {confirmAction} from "../parts/dialog.js";
+import {plannerCard} from "../parts/planner.js";
+import {autopilotCard, healthOf, roleBadges} from "../parts/status.js";
+import {badge, button, card, empty, field, form, heading, problem, table} from "../parts/widgets.js";
+
+/** @typedef {import("../data/cluster.js").Member} Member */
+
+const COMMANDS = [
+    {title: "Members", path: "/v3/cluster/member/list", body: {}, words: ["member", "list"]},
+    {title: "Autopilot", path: "/v3/cluster", body: {}, words: ["cluster", "status"], etcdctl: null},
+];
+
+/** @param {Member} member */
+function moveLeader({id, name}) {
+    const text = "Writes wait for a moment while the leader hands over.";
+    confirmAction({title: `Make ${name} the leader?`, text, verb: "Move leader"}, async () => {
+        const leader = feedOf(cluster?.leader_id);
+        if (!leader) {
+            throw new Error("Only the leader can hand over, and this page has no connection to it.");
+        }
+        await write("maintenance/transfer-leadership", {targetID: id}, leader.origin);
+        return `${name} is the leader.`;
+    });
+}
+
+/** @param {Member} member */
+function drain({id, name, draining}) {
+    const verb = draining ? "Undrain" : "Drain";
+    const text = draining ? `${name} may vote and lead again.` :
+        `${name} stops leading, and a standby gets its vote if there is one. It still serves clients.`;
+    confirmAction({title: `${verb} ${name}?`, text, verb},
+        () => write("cluster/drain", {id, undo: draining}).then(() => `${name} is ${draining ? "no longer" : "being"} drained.`));
+}
+
+/** @param {Member} member */
+function remove(member) {
+    const text = `${votes(member) ? "A standby gets its vote if there is one. " : ""}The node returns only with an empty data directory.`;
+    confirmAction({title: `Remove ${nameOf(member)}?`, text, verb: "Remove", danger: true},
+        () => write(...removal(member).call).then(() => `Removed ${nameOf(member)}.`));
+}
+
+function scale() {
+    const voters = Number(input("voters").value);
+    const target = voters ? count(voters, "voter") : "an automatic number of voters";
+    const text = [
+        voters === 0 ? "Five members vote if there are five, else three, else one." :
+            voters === 1 ? "The cluster stops if this one voter fails." : `${count((voters - 1) / 2, "voter")} of ${voters} may fail.`,
+        voters > allMembers().length && ` The cluster has only ${count(allMembers().length, "member")}, so fewer vote until more join.`,
+        cluster?.wish?.paused && " Nothing changes while the autopilot is paused.",
+    ];
+    confirmAction({title: `Scale to ${target}?`, text, verb: "Scale", danger: voters === 1},
+        () => write("cluster/wish", {set_voters: true, voters}).then(() => `The target is ${target}.`));
+}
+
+/** @param {boolean} paused */
+function setPaused(paused) {
+    const verb = paused ? "Pause" : "Resume";
+    const text = paused ? "A voter that fails is not replaced until you resume." : "The autopilot may change the voters at once.";
+    confirmAction({title: `${verb} the autopilot?`, text, verb},
+        () => write("cluster/wish", {set_paused: true, paused}).then(() => `The autopilot ${paused ? "is paused" : "runs"}.`));
+}
+
+/** @param {Member} member */
+function memberRow(member) {
+    /**
+     * @param {string} text
+     * @param {(member: Member) => void} act
+     */
+    const action = (text, act) => button(text, () => act(member), {kind: "small", label: `${text}: ${nameOf(member)}`});
+    const actions = h("div.row.end", {},
+        member.role === "ROLE_VOTER" && !member.leader && !member.draining && action("Make leader", moveLeader),
+        member.role !== "ROLE_DECLARED" && action(member.draining ? "Undrain" : "Drain", drain),
+        action("Remove", remove));
+    return {
+        key: member.id,
+        cells: [[nameOf(member), h("small.mono.quiet", {}, hexId(member.id))], roleBadges(member), badge(...healthOf(member)),
+            h("code", {}, member.client ?? "–"), h("code", {}, member.peer), ...mayManage() ? [actions] : []],
+    };
+}
+
+function autopilotControls() {
+    const {voters = 0, paused = false} = cluster?.wish ?? {};
+    return form("form.fields", scale,
+        field("Voters", "select", {id: "voters"},
+            [0, 1, 3, 5, 7].map(value => h("option", {value, selected: value === voters}, String(value || "auto")))),
+        h("button.button", {}, "Scale"),
+        button(paused ? "Resume autopilot" : "Pause autopilot", () => setPaused(!paused), {kind: "last"}));
+}
+
+/** @type {import("../main.js").View} */
+export function members({signal, draw}) {
+    const root = loader(signal, draw, async () => isRoot());
+    onStatus(draw, signal);
+    return () => [heading("Members", commandButton(() => COMMANDS)), problem(root.problem), !cluster ? empty("Connecting…") : [
+        root.value === false && h("p.quiet", {}, "Changes of members need the role root."),
+        card("members", count(allMembers().length, "member"), null, table("Members",
+            ["Member", "Role", "State", "Client address", "Peer address", ...mayManage() ? [">Actions"] : []],
+                allMembers().map(memberRow))),
+        autopilotCard(mayManage() && autopilotControls()),
+        plannerCard(draw),
+    ]];
+}

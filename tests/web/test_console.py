@@ -1,0 +1,250 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""The console in a browser, on one node: keys, leases, copied commands and the keyboard."""
+import os
+import re
+import urllib.parse
+
+from selenium.webdriver import ActionChains, Keys
+
+import accessibility
+from console import ConsoleTest
+
+import cluster as e2e
+from web import b64, unb64
+
+NAMES = "#list tbody th"
+
+
+class Console(ConsoleTest, e2e.ClusterTest):
+    count = 1
+
+    def setUp(self):
+        super().setUp()
+        self.node = self.cluster["n1"]
+        if self.node.client_address not in self.browser.current_url:
+            self.load()
+
+    def put_all(self, keys, value="v"):
+        for at in range(0, len(keys), 100):
+            self.call("kv/txn", success=[{"request_put": {"key": b64(key), "value": b64(value)}} for key in keys[at : at + 100]])
+
+    def type(self, *keys):
+        ActionChains(self.browser).send_keys(*keys).perform()
+
+    def test_browse_and_search(self):
+        b = self.browser
+        self.put_all([f"app/jobs/{i:04}" for i in range(1200)] + [f"app/users/{i:02}:name" for i in range(60)] + ["app/motd", "app0"])
+        self.go("keys")
+        b.press("app/")
+        self.wait_lines(NAMES, ["jobs/ 1,200 keys", "motd", "users/ 60 keys"])
+        self.put("app/flags/dark", "on")
+        self.wait_lines(NAMES, ["flags/ 1 key", "jobs/ 1,200 keys", "motd", "users/ 60 keys"])
+        self.wait_lines("#changes a", ["app/flags/dark"])
+        self.check_looks("keys")
+        b.press("users/")
+        b.press("Next page")
+        self.wait_lines(NAMES, [f"{i}:name" for i in range(50, 60)])
+        b.fill("Prefix", "app/users/07")
+        self.wait_lines(NAMES, ["07:name"])
+        b.fill("Separator", ":")
+        self.wait_lines(NAMES, ["app/users/07: 1 key"])
+        b.fill("As of revision", "1")
+        b.wait_text("No key begins with app/users/07")
+        b.fill("As of revision", "x")
+        b.wait_text('The revision is "x"; expected a whole number')
+
+    def test_pages_of_a_list_have_every_key_once(self):
+        """For folders smaller and larger than one answer, and for the greatest bytes."""
+        sizes = {b"p/%03d\xff" % i: size for i, size in enumerate([1, 50, 51, 52, 2, 103] + [1] * 43 + [70, 70, 3])}
+        sizes[b"p/\xff"] = 60
+        self.put_all([name + b"%d" % i for name, size in sizes.items() for i in range(size)])
+        listed = self.browser.execute_script("""
+            const {list} = await import("/ui/data/store.js");
+            const all = [];
+            for (let from = ""; from !== undefined;) {
+                const page = await list({prefix: "p/", separator: "\\xff", from, revision: 0});
+                all.push(...page.entries.map(entry => [btoa(entry.name), entry.count]));
+                from = page.next;
+            }
+            return all;""")
+        self.assertEqual([(unb64(name), count) for name, count in listed], list(sizes.items()))
+
+    def test_forms_of_a_value(self):
+        b = self.browser
+        self.put("forms", '{"id":9007199254740993,"a":[]}')
+        self.go("key", key="forms")
+        b.wait_text('{\n  "id": 9007199254740993,\n  "a": []\n}', "pre.value")
+        self.put("forms", unb64(b.execute_script("return document.createElement('canvas').toDataURL().split(',')[1]")))
+        self.wait_equal(lambda: b.execute_script("return document.querySelector('img.value')?.naturalWidth"), 300)
+        b.press("Hex")
+        b.wait_text("000000  89 50 4e 47", "pre.value")
+
+    def test_stored_text_stays_text(self):
+        b = self.browser
+        markup = "<img src=x onerror=alert(1)>"
+        self.go("keys", prefix="text/")
+        b.wait_text("No key begins")
+        self.put(f"text/{markup}ä\u202e\\".encode() + b"\0\xff", markup)
+        b.wait_text(markup, ".preview")
+        b.press(markup + r"ä\xe2\x80\xae\\\x00\xff")
+        self.wait_lines("pre.value, ins", [markup, markup])
+        self.assertEqual(b.texts("main img"), [])
+        self.assertEqual(b.execute_script("try { document.body.innerHTML = 'x' } catch (e) { return e.name }"), "TypeError")
+        e2e.wait_until(lambda: "TrustedHTML" in "".join(b.errors()), "the browser reports the refusal")
+
+    def test_history(self):
+        b = self.browser
+        revisions = [self.put("config/database", f'{{"host":"db1","pool":{i},"tls":true}}') for i in range(12)]
+        self.go("key", key="config/database")
+        self.wait_lines("del", [f'"pool": {i},' for i in range(10, 0, -1)])
+        b.press("Show older changes")
+        b.wait_text("created", "#history")
+        self.confirm(f"Restore revision {revisions[3]}", "Restore")
+        self.assertIn(b'"pool":3', self.stored("config/database"))
+        b.press(f"revision {revisions[5]}")
+        b.wait_text('"pool": 5', "pre.value")
+        self.assertNotIn("Edit", b.texts("button"))
+        self.call("kv/compaction", revision=revisions[10])
+        b.press("Back to now")
+        b.wait_text("Older changes are compacted.")
+        self.check_looks("key")
+        b.back()
+        b.wait_text("required revision has been compacted", ".problem")
+
+    def test_an_edit_shows_the_change_of_another_client(self):
+        b = self.browser
+        lease = self.call("lease/grant", TTL=3600)["ID"]
+        self.addCleanup(self.call, "lease/revoke", ID=lease)
+        self.put("edit", "first", lease=lease)
+        self.go("key", key="edit")
+        b.press("Edit")
+        b.fill("Value", "mine")
+        for theirs, button in ("second", "Save"), ("third", "Overwrite that change"):
+            self.put("edit", theirs, lease=lease)
+            b.press(button)
+            self.wait_lines("dialog del, dialog ins", ["first", theirs])
+            self.assertEqual(self.stored("edit"), theirs.encode())
+        self.check_looks("conflict")
+        b.press("Overwrite that change")
+        self.wait_lines("dialog, pre.value", ["mine"])
+        self.assertEqual(self.call("kv/range", key=b64("edit"))["kvs"][0]["lease"], lease)
+
+    def test_a_new_key_keeps_every_byte(self):
+        b = self.browser
+        self.go("keys", prefix="new")
+        b.press("New key")
+        b.press("Hex")
+        b.fill("Value", "0g")
+        b.press("Save")
+        b.wait_text('"g" at position 2 is not a hex digit', "dialog")
+        content = b"\xef\xbb\xbfone\r\ntwo"
+        with open(os.path.join(b.directory, "value"), "wb") as file:
+            file.write(content)
+        b.named("Or load a file").send_keys(file.name)
+        self.wait_lines("dialog .problem", [])
+        b.press("Save")
+        b.wait_text("two", "pre.value")
+        self.assertEqual(self.stored("new"), content)
+
+    def test_delete_and_undo(self):
+        b = self.browser
+        self.put("undo/a", "old")
+        self.go("key", key="undo/a")
+        b.press("Delete")
+        self.put("undo/a", "precious")
+        b.press("Delete")
+        b.wait_text("Another client has changed this key", "dialog")
+        b.press("Cancel")
+        b.wait_text("precious", "pre.value")
+        self.confirm("Delete", "Delete")
+        self.assertIsNone(self.stored("undo/a"))
+        self.go("key", key="undo/a")  # this view has not seen the deletion
+        b.press("Undo delete")
+        self.wait_lines("#history .badge", ["created", "deleted", "changed", "created"])
+        self.go("keys", prefix="undo/")
+        self.wait_lines(NAMES, ["a"])
+        self.call("kv/deleterange", key=b64("undo/a"))
+        b.press("Undo delete")
+        self.wait_equal(lambda: self.stored("undo/a"), b"precious")
+
+    def test_a_flood_pauses_the_live_changes_but_not_the_list(self):
+        self.put_all([f"flood/x/{i}" for i in range(2100)])
+        self.go("keys", prefix="flood/")
+        self.wait_lines(NAMES, ["x/ 2,100 keys"])
+        self.call("kv/deleterange", key=b64("flood/"), range_end=b64("flood0"))
+        self.browser.wait_text("too fast to follow")
+        self.put("flood/after", "")
+        self.wait_lines(NAMES, ["after"])
+
+    def test_copied_commands_run(self):
+        b = self.browser
+        key = "-c/../it's $(echo x) ä?&"
+        self.put(key, "the value")
+        environment = {"PATH": f"{e2e.BIN}:{os.environ['PATH']}"}
+        for view, parameters, wanted in [("key", {"key": key}, "the value"), ("keys", {"prefix": "-c/"}, "$(echo x)"),
+                                         ("overview", {}, ""), ("leases", {}, ""), ("members", {}, "n1")]:
+            self.go(view, **parameters)
+            b.press("Copy as command")
+            for tool in "curl", "etcdctl", "holdfastctl":
+                b.execute_script("arguments[0].click()", b.named(tool))
+                lines = [line for line in b.texts("dialog pre") if "watch" not in line]
+                self.assertTrue(lines)
+                for line in lines:
+                    self.assertTrue(line.startswith(tool), line)
+                    code, out, err = e2e.run(["bash", "-c", line + (" --fail" if tool == "curl" else "")], env=environment)
+                    self.assertEqual(code, 0, (line, err))
+                    self.assertIn(wanted, out, line)
+        b.devtools("Browser.grantPermissions", permissions=["clipboardReadWrite", "clipboardSanitizedWrite"])
+        b.press("Copy: Members")
+        self.wait_equal(lambda: b.execute_script("return navigator.clipboard.readText()"), lines[0])
+        self.check_looks("commands")
+
+    def test_leases_locks_and_elections(self):
+        b = self.browser
+        first, second = "7fffffffffffff01", "694d8a1c22f0b3"
+        self.go("leases")
+        b.wait_text("No locks.")
+        for lease in first, second:
+            self.call("lease/grant", ID=int(lease, 16), TTL=3000)
+        self.call("lock/lock", name=b64("locks/backup"), lease=int(first, 16))
+        self.put(f"locks/backup/{second}", "", lease=int(second, 16))
+        self.call("election/campaign", name=b64("scheduler"), lease=int(second, 16), value=b64("host-b"))
+        self.wait_lines("#locks a, #elections a", ["locks/backup", first, second, "scheduler", "host-b"])
+        e2e.wait_until(lambda: re.search(r"[34]\d min \d+ s of 50 min", self.lines("#locks")[0]), "the time runs")
+        self.check_looks("leases")
+        b.fill("Lease, name or key prefix", "sch\n")
+        self.wait_lines("#leases th a", [second])
+        b.press(first)
+        self.wait_lines("#leases th a", [first])
+        self.confirm(f"Revoke lease {first}", "Revoke")
+        b.press("Leases")
+        self.wait_lines("#locks a", ["locks/backup", second])
+
+    def test_keyboard_alone_while_the_list_changes(self):
+        self.put("k/b", "")
+        self.go("keys", prefix="k/")
+        self.wait_lines(NAMES, ["b"])
+        self.type(Keys.TAB * 8)
+        self.put("k/a", "")
+        self.wait_lines(NAMES, ["a", "b"])
+        self.assertEqual(self.lines(":focus"), ["b"])
+        self.type(Keys.ENTER)
+        self.browser.wait_text("The value is empty.")
+        self.type(Keys.TAB * 3, Keys.ENTER, "x", Keys.ESCAPE)
+        self.browser.wait_text("The value is not saved", "dialog")
+        self.type(Keys.TAB * 5, Keys.ENTER)
+        self.wait_lines(":focus, pre.value", ["Edit", "x"])
+
+    def test_the_accessibility_check_finds_faults(self):
+        self.browser.get("data:text/html," + urllib.parse.quote("""
+            <h1>a</h1><h3 style="color: #999; width: 200vw" onclick="1">pale</h3><input style="border: 1px solid #eee">
+            <div style="display: flex; flex-direction: column-reverse"><button style="outline: none">low</button><button>high</button>"""))
+        found = "\n".join(accessibility.problems(self.browser))
+        for text in ("a textbox has no name", '"pale" has 2.8', "the border of <input>", "no language", "no title", "sideways",
+                     "skip a level", "takes only clicks", '"low" does not show the focus', '"high", against the order'):
+            self.assertIn(text, found)
+
+
+if __name__ == "__main__":
+    e2e.main()

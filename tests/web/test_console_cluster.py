@@ -1,0 +1,235 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""The console in a browser while the cluster changes, and who may use it. No page is loaded twice."""
+import gzip
+import os
+import re
+
+from console import ConsoleTest
+
+import cluster as e2e
+import web
+from web import b64
+
+ROLES = "tbody td[data-title=Role]"
+STATES = "tbody td[data-title=State]"
+
+
+class Changes(ConsoleTest):
+    def test_the_node_behind_the_page_dies_as_leader(self):
+        b = self.browser
+        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200).start()
+        home = self.node = cluster.leader()
+        self.load("http://localhost")  # the members have 127.0.0.1
+        self.wait_lines(STATES, ["up"] * 3)
+        b.press("Keys")
+        b.wait_text("There are no keys.")
+        self.put("before", "")
+        self.wait_lines("#changes a", ["before"])
+        home.kill9()
+        self.node = cluster.leader()
+        self.put("after", "")
+        self.wait_lines("#list th a", ["after", "before"])
+        versions = sum(int(pair["version"]) for pair in self.call("kv/range", key=b64("a"), range_end=b64("c"))["kvs"])
+        self.wait_equal(lambda: len(b.texts("#changes li")), versions)
+        b.press("after")
+        b.press("Edit")
+        b.fill("Value", "edited")
+        self.submit("Save")
+        self.assertEqual(self.stored("after"), b"edited")
+        self.go("overview")
+        b.wait_text("silent for", STATES)
+        b.wait_text("Degraded")
+
+        home.start()
+        self.wait_lines(STATES, ["up"] * 3)
+        hanging = cluster[b.texts("#connection")[0].split()[-1]]
+        hanging.pause()  # its connections stay open
+        self.go("key", key="after")
+        b.wait_text("edited", "pre.value")
+
+        cluster.running()[0].kill9()
+        b.wait_text("The cluster has no leader")
+        cluster.running()[0].kill9()
+        b.wait_text("No connection", "#outage")
+
+    def test_from_three_voters_to_five(self):
+        b = self.browser
+        cluster = self.new_cluster(5, election_timeout_ms=2000, heartbeat_ms=200).start_bootstrapped(voters=3, count=3)
+        cluster.wait_healthy()
+        self.load()
+        b.press("Members")
+
+        def wait_roles(voters, standbys):
+            self.wait_equal(lambda: sorted(self.lines(ROLES)), ["leader"] + ["standby"] * standbys + ["voter"] * (voters - 1))
+
+        def plan(text):
+            b.execute_script("arguments[0].value = arguments[1]; arguments[0].oninput()", b.named("Declared cluster"), text)
+            b.press("Plan")
+
+        def plan_like_holdfastctl(names, voters):
+            path = os.path.join(cluster.directory, "plan.conf")
+            text = e2e.config_text("test", "n1", "/data", self.node.client_address, self.node.peer_address, [cluster[n] for n in names],
+                                   500, 50, f"membership = {{ voters = {voters}; }}; # a comment")
+            with open(path, "w", encoding="utf-8") as file:
+                file.write(text)
+            code, out, err = e2e.run([e2e.HOLDFASTCTL, "-e", self.node.client_address, "cluster", "plan", "-f", path])
+            self.assertEqual(code, 0, err)
+            plan(text)
+            self.wait_lines("#plan li", [line.split(" ", 1)[1] for line in out.splitlines()])
+
+        wait_roles(3, 0)
+        b.press("Plan")
+        b.wait_text("Nothing to do")
+        plan('cluster = "test";\nmembers = ( { name "n1" } );')
+        b.wait_text('Line 2: expected =, found "n1"')
+        b.press("Pause autopilot")
+        self.check_looks("question")
+        b.press("Cancel")
+        self.assertNotIn("paused", self.call("cluster", linearizable=True)["wish"])
+        self.confirm("Pause autopilot", "Pause")
+        b.wait_text("paused", "#autopilot")
+        plan_like_holdfastctl(["n1", "n4"], 1)
+        plan_like_holdfastctl(cluster.nodes, 5)
+        self.confirm("Apply", "Apply")
+        self.wait_lines("#plan .badge", ["done", "done", "under way"])
+        self.check_looks("members")
+        for name in "n4", "n5":
+            cluster[name].write_config([cluster[name]], join=[self.node])
+            cluster[name].start()
+        wait_roles(5, 0)
+        self.wait_lines(STATES, ["up"] * 5)  # the page's policy has neither n4 nor n5
+
+        for choices in ("n4", "n5"), ("n1", "n2"):  # the second request goes to a new member
+            target = next(name for name in choices if name != cluster.leader().name)
+            self.confirm(f"Make leader: {target}", "Move leader")
+            self.wait_lines("tbody tr:has(.accent) [data-title='Peer address']", [cluster[target].peer_address])
+        self.confirm("Drain: n5", "Drain")
+        b.wait_text("drained", ROLES)
+        b.named("Voters").send_keys("3")
+        self.confirm("Scale", "Scale")
+        b.wait_text("3 now, target 3")
+        self.confirm("Remove: n5", "Remove")
+        wait_roles(3, 1)
+
+    def test_figures_and_partitions(self):
+        b = self.browser
+        self.new_cluster(3, election_timeout_ms=1000, heartbeat_ms=100,
+                         extra='partitions = ({name = "apps"; to = "m/";}, {name = "metrics"; from = "m/";});').start()
+        self.load()
+        self.wait_lines("#partitions tbody th", ["apps", "metrics"])
+
+        def shows_load():
+            self.put("m/load", "x" * 1000)
+            self.stored("m/load")
+            for figure in self.lines(".legend dd"):
+                self.assertRegex(figure, r"[1-9]")
+            self.assertRegex(self.lines("#partitions")[0],
+                             r"apps the start m/ \S+ .iB 0/s n\d metrics m/ the end \S+ .iB [0.]*[1-9]\S* n\d")
+            return True
+
+        e2e.wait_until(shows_load, "graphs and partitions show the load", every_s=0.2)
+        self.wait_equal(lambda: len(re.findall(r"n\d \w+ up \d+ [\d,]+ 0 [\d.,]+ .?s [\d.,]+ .iB \d\.\d", self.lines("#nodes")[0])), 3)
+        b.wait_text("at rest", "#autopilot")
+        self.check_looks("overview")
+
+
+class Access(ConsoleTest):
+    def ask(self, method, path, body=None, **headers):
+        return web.ask(self.node.client_address, method, path, body, {name.replace("_", "-"): value for name, value in headers.items()})
+
+    def add_users(self):
+        for key in "app/a", "docs/one", "docs/two", "secret/x":
+            self.put(key, "value")
+        for user, role in ("root", "root"), ("ann", "app"):
+            self.call("auth/user/add", name=user, password=f"{user}-pw")
+            self.call("auth/role/add", name=role)
+            self.call("auth/user/grant", user=user, role=role)
+        self.call("auth/role/grant", name="app", perm={"permType": "READWRITE", "key": b64("app/"), "range_end": b64("app0")})
+        self.call("auth/role/grant", name="app", perm={"permType": "READ", "key": b64("docs/one")})
+        self.call("auth/enable")
+        self.headers = {"Authorization": "Basic " + b64("root:root-pw")}
+
+    def log_in(self, user, password):
+        self.browser.fill("User", user)
+        self.browser.fill("Password", password + "\n")
+
+    def test_a_user_sees_and_does_what_the_roles_allow(self):
+        b = self.browser
+        self.new_cluster(1, extra="auth = { bcrypt_cost = 4; token_ttl_s = 3600; };").start()
+        self.load()
+        self.wait_lines(STATES, ["up"])
+        with_status = web.Stream(self.node.client_address, "POST", "/v3/cluster/status", "{}")
+        self.addCleanup(with_status.connection.close)
+        self.add_users()
+        self.assertIn(b'{"error":', with_status.answer.read().splitlines()[-1])
+        self.assertEqual(self.ask("GET", "/ui/main.js").status, 200)
+        self.log_in("ann", "wrong")
+        b.wait_text("The user name or the password is wrong.", "dialog")
+        self.check_looks("login")
+        self.log_in("ann", "ann-pw")
+        b.press("Members")
+        b.wait_text("Changes of members need the role root.")
+        self.assertEqual(b.texts("main button"), ["Copy as command", "Plan"])
+        b.press("Keys")
+        self.wait_lines("#list tbody th", ["app/ 1 key", "docs/ 1 key"])
+        for lease, key in enumerate(["secret/x", "docs/one"], 1):
+            self.put(key, "new", lease=self.call("lease/grant", ID=lease, TTL=3600)["ID"])
+        self.wait_lines("#changes a", ["docs/one"])
+        b.press("Leases")
+        self.wait_lines("#leases :is(a, button)", ["2", "docs/one"])
+        b.press("docs/one")
+        self.wait_lines("pre.value, main > .heading button", ["Copy as command", "new"])
+        self.call("auth/role/revoke", role="app", key=b64("docs/one"))
+        self.wait_lines("pre.value, .problem", ["etcdserver: permission denied"])
+
+        self.go("key", key="app/a")
+        b.press("Edit")
+        b.fill("Value", "draft")
+        self.call("auth/user/changepw", name="ann", password="new-pw")  # ends the token
+        b.wait_text("Your log-in has ended.", "dialog")
+        self.log_in("ann", "new-pw")
+        b.press("Save")
+        self.wait_lines("dialog, pre.value", ["draft"])
+        self.assertNotIn("-pw", b.execute_script("return JSON.stringify([sessionStorage, localStorage, location])"))
+        b.press("Log out")
+        self.assertEqual(b.execute_script("return sessionStorage.length"), 0)
+        self.log_in("root", "root-pw")
+        b.press("Keys")
+        self.wait_lines("#list tbody th", ["app/ 1 key", "docs/ 2 keys", "secret/ 1 key"])
+
+    def test_read_only(self):
+        b = self.browser
+        self.new_cluster(1, extra="web = { console_read_only = true; };").start()
+        self.put("a", "kept", lease=self.call("lease/grant", TTL=3600)["ID"])
+        self.load()
+        for view, text in ("overview", "the end"), ("keys", "1 key"), ("key", "kept"), ("leases", "1 of 1"), ("members", "1 member"):
+            self.go(view, key="a")
+            b.wait_text(text)
+            self.assertEqual(b.texts("main > .heading button, td button, form.fields:not(.search), .problem"), ["Copy as command"])
+        for method, path in [("PUT", "/kv/a"), ("DELETE", "/kv/a"), ("POST", "/v3/kv/txn"), ("POST", "/v3beta/kv/put"),
+                             ("POST", "/v3/cluster/wish"), ("POST", "/v3/lease/revoke")]:
+            answer = b.execute_script("return (await fetch(arguments[0], {method: arguments[1], body: '{}'})).text()", path, method)
+            self.assertIn("403 the console is read-only", answer)
+        self.assertEqual(self.stored("a"), b"kept")
+
+    def test_turned_off(self):
+        self.new_cluster(1, extra="web = { console = false; };").start()
+        self.assertIn("404 the console is turned off", self.ask("GET", "/ui/").text)
+        self.assertEqual(self.ask("PUT", "/kv/a", Origin=f"http://{self.node.client_address}").status, 403)
+
+    def test_files(self):
+        self.new_cluster(1).start()
+        plain = self.ask("GET", "/ui/main.js")
+        self.assertEqual(gzip.decompress(self.ask("GET", "/ui/main.js", Accept_Encoding="gzip, br").body), plain.body)
+        self.assertEqual(self.ask("GET", "/ui/main.js", If_None_Match=plain.headers["etag"]).status, 304)
+        self.assertRegex(self.ask("GET", "/ui/").headers["content-security-policy"],
+                         f"^default-src 'none'; script-src 'self';.* connect-src 'self' {self.node.client_address}$")
+        self.assertEqual(self.ask("GET", "/ui/../kv/a").status, 404)
+        self.assertEqual(self.ask("PUT", "/ui/").status, 405)
+        self.assertEqual(self.ask("GET", "/ui/", Host="other.example", Accept_Language="en").status, 421)
+        self.assertEqual(self.ask("PUT", "/kv/a", Origin="http://127.0.0.1:1").status, 403)
+
+
+if __name__ == "__main__":
+    e2e.main()
