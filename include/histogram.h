@@ -31,6 +31,15 @@ static inline void histogram_add(struct histogram *h, uint64_t value, unsigned s
     h->sum += value;
 }
 
+static inline void histogram_merge(struct histogram *sum, const struct histogram *own)
+{
+    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
+        sum->buckets[i] += own->buckets[i];
+    }
+    sum->count += own->count;
+    sum->sum += own->sum;
+}
+
 static inline uint64_t histogram_bound(size_t place, unsigned scale)
 {
     return UINT64_C(1) << (place + scale);

@@ -499,15 +499,6 @@ void calls_take_status(struct client_actor *a, struct node_status *status)
     MSG_FREE(status);
 }
 
-static void add_histogram(struct histogram *sum, const struct histogram *own)
-{
-    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
-        sum->buckets[i] += own->buckets[i];
-    }
-    sum->count += own->count;
-    sum->sum += own->sum;
-}
-
 static uint64_t pending_events(const struct client_actor *a)
 {
     uint64_t events = 0;
@@ -528,7 +519,7 @@ static void add_metrics(struct metrics_clients *sum, const struct client_actor *
         sum->started[i] += own->started[i];
         sum->messages_received[i] += own->messages_received[i];
         sum->messages_sent[i] += own->messages_sent[i];
-        add_histogram(&sum->handling_us[i], &own->handling_us[i]);
+        histogram_merge(&sum->handling_us[i], &own->handling_us[i]);
         for (size_t k = 0; k < METRICS_CODES; k++) {
             sum->handled[i][k] += own->handled[i][k];
         }
@@ -537,7 +528,7 @@ static void add_metrics(struct metrics_clients *sum, const struct client_actor *
         const struct metrics_version *v = &own->versions[i];
         node_metrics_count_version(sum->versions, v->name, v->unary, v->streams);
     }
-    add_histogram(&sum->write_us, &own->write_us);
+    histogram_merge(&sum->write_us, &own->write_us);
     sum->pending_events += pending_events(a);
     sum->received_bytes += own->received_bytes;
     sum->sent_bytes += own->sent_bytes;

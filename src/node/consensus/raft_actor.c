@@ -215,6 +215,9 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     metrics->proposals_failed += a->proposals_failed;
     metrics->reads_slow += a->reads_slow;
     metrics->reads_failed += a->reads_failed;
+    histogram_merge(&metrics->write_disk_us, &a->stage_times.disk_us);
+    histogram_merge(&metrics->write_commit_us, &a->stage_times.commit_us);
+    histogram_merge(&metrics->write_apply_us, &a->stage_times.apply_us);
     if (raft_actor_follows(a)) {
         node_metrics_pass_on(&metrics);
         return;
@@ -224,9 +227,6 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     metrics->space = a->space;
     metrics->leader_changes = a->leader_changes;
     metrics->late_heartbeats = a->late_heartbeats;
-    metrics->write_disk_us = a->stage_times.disk_us;
-    metrics->write_commit_us = a->stage_times.commit_us;
-    metrics->write_apply_us = a->stage_times.apply_us;
     raft_peers_metrics(&a->peers, metrics);
     node_metrics_pass_on(&metrics);
 }
