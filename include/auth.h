@@ -17,6 +17,10 @@
 #define AUTH_ROOT            "root" /* a user, and the role that may do everything */
 #define AUTH_FIRST_REVISION  1
 
+/* Every client actor has a copy, and each change of a role writes the whole role. auth_change_fits says what counts. */
+#define AUTH_BYTES_MAX      ((size_t)16 << 20)
+#define AUTH_ROLE_BYTES_MAX ((size_t)1 << 20)
+
 enum auth_access { AUTH_READ = 1, AUTH_WRITE = 2, AUTH_READ_WRITE = 3 };
 
 struct auth_permission {
@@ -101,10 +105,14 @@ struct auth_change {
     char hash[AUTH_HASH_SIZE + 1];
     enum auth_access access;
     struct view key, range_end;
+    uint64_t checked_revision; /* of the users and roles that allowed it; 0: authentication was off */
 };
 
-/* Appends: u8 kind, u8 access, then user, role, hash, key and range_end, each as a u32 size and its bytes. */
+/* Appends: u8 kind, u8 access, then user, role, hash, key and range_end, each as a u32 size and its bytes, then u64
+ * checked_revision. */
 void auth_change_encode(const struct auth_change *change, struct buffer *out);
+/* Replaces checked_revision in bytes that end with an encoded change. */
+void auth_change_stamp(struct bytes *encoded, uint64_t checked_revision);
 /* Views point into the input. ERR_MALFORMED. */
 MUST_USE enum err auth_change_decode(struct view in, struct auth_change *out);
 
@@ -114,6 +122,8 @@ struct auth_writer {
     void *context;
 };
 
+/* False: the change adds something, and could exceed AUTH_BYTES_MAX or AUTH_ROLE_BYTES_MAX. */
+bool auth_change_fits(const struct auth *auth, const struct auth_change *change);
 /* Carries out a change. writer may be NULL. An error is etcd's refusal, and leaves the state as it was. */
 MUST_USE enum err auth_change_apply(struct auth *auth, const struct auth_change *change,
                                     const struct auth_writer *writer);
@@ -131,9 +141,8 @@ MUST_USE enum err auth_rows_load(struct auth *auth, struct view name, struct vie
 bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
                  struct view range_end);
 
-/* The leases whose keys a request reaches without naming them. Zero-initialised is empty; free `ids` with mem_free. */
+/* The leases whose keys a write reaches without naming them. Zero-initialised is empty; free `ids` with mem_free. */
 struct auth_leases {
-    enum auth_access access; /* that the user needs to each of their keys */
     int64_t *ids;
     size_t count, capacity;
 };
@@ -142,7 +151,7 @@ struct auth_leases {
  * also check the keys of the leases that are added to *leases. */
 bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command,
                          struct auth_leases *leases);
-bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query,
-                       struct auth_leases *leases);
+/* The same for a read. The caller must also check the keys in the answer to QUERY_LEASE_TTL. */
+bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query);
 
 #endif

@@ -112,6 +112,7 @@
     X(ERR_AUTH_NAME, "invalid name of a user or role")                                    \
     X(ERR_PASSWORD_FORM, "invalid password")                                              \
     X(ERR_HASH_FORM, "invalid hash of a password")                                        \
+    X(ERR_AUTH_FULL, "too many users, roles or permissions")                              \
     X(ERR_RIGHTS_CHANGED, "users or roles have changed since the request was checked")    \
     X(ERR_MOVED, "another group serves these keys; the request was not carried out")      \
     X(ERR_TAKEN, "a change over several groups holds this group")                         \

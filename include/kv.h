@@ -172,6 +172,8 @@ bool kv_system_next(const struct kv *kv, struct view prefix, struct view *name, 
 uint64_t kv_system_changes(const struct kv *kv);
 /* The users and roles, which only group 0 has. Borrowed until the next entry is applied. */
 const struct auth *kv_auth(const struct kv *kv);
+/* Not OK: kv_create could not read the table, so kv_auth is incomplete. */
+MUST_USE enum err kv_load_error(const struct kv *kv);
 
 /* What group 0 remembers for all groups. */
 /* The encoded partition map (partition.h); empty: the cluster has no partitions. */

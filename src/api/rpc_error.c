@@ -186,6 +186,9 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_HASH_FORM:
         return (struct rpc_error){CODE_INVALID,
                                   "holdfast: hashedPassword is no bcrypt hash in base64, with a cost from 4 to 15"};
+    case ERR_AUTH_FULL:
+        return (struct rpc_error){CODE_EXHAUSTED,
+                                  "holdfast: a role may take 1 MiB, and all users and roles 16 MiB: delete some"};
     case ERR_RIGHTS_CHANGED:
         return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: users or roles have changed: try again"};
     case ERR_CORRUPT:

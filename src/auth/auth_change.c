@@ -4,7 +4,12 @@
 
 #include "text.h"
 
+#include <endian.h>
 #include <string.h>
+
+/* About the memory of each item beside its keys. Not sizeof, because all nodes must count the same. */
+#define NAMED_BYTES ((size_t)384) /* a user or role */
+#define ITEM_BYTES  ((size_t)64)  /* a permission, or a role of a user */
 
 void auth_change_encode(const struct auth_change *change, struct buffer *out)
 {
@@ -15,6 +20,14 @@ void auth_change_encode(const struct auth_change *change, struct buffer *out)
     buffer_view(out, view_of_text(change->hash));
     buffer_view(out, change->key);
     buffer_view(out, change->range_end);
+    buffer_u64(out, change->checked_revision);
+}
+
+void auth_change_stamp(struct bytes *encoded, uint64_t checked_revision)
+{
+    uint64_t stored = htole64(checked_revision);
+    ASSERT(encoded->size > sizeof(stored));
+    memcpy(encoded->data + encoded->size - sizeof(stored), &stored, sizeof(stored));
 }
 
 enum err auth_change_decode(struct view in, struct auth_change *out)
@@ -28,6 +41,7 @@ enum err auth_change_decode(struct view in, struct auth_change *out)
                  auth_name_copy(reader_view(&r), hash) && strlen(hash) <= AUTH_HASH_SIZE;
     c.key = reader_view(&r);
     c.range_end = reader_view(&r);
+    c.checked_revision = reader_u64(&r);
     if (!texts || r.failed || r.size > 0 || kind < AUTH_ENABLE || kind > AUTH_ROLE_REVOKE || access > AUTH_READ_WRITE) {
         return ERR_MALFORMED;
     }
@@ -199,6 +213,44 @@ static enum err carry_out(struct auth *auth, const struct auth_change *c, const 
     return error;
 }
 
+static bool may_take_a_right(const struct auth *auth, const struct auth_change *c)
+{
+    if (c->kind == AUTH_ROLE_GRANT) { /* it may replace a wider permission */
+        const struct auth_role *role = auth_role(auth, c->role);
+        return role != NULL && (auth_role_access(role, c->key, c->range_end) & ~(unsigned)c->access) != 0;
+    }
+    return c->kind != AUTH_USER_ADD && c->kind != AUTH_ROLE_ADD && c->kind != AUTH_USER_GRANT;
+}
+
+static size_t role_bytes(const struct auth_role *role)
+{
+    size_t bytes = NAMED_BYTES;
+    for (size_t i = 0; i < role->count; i++) {
+        bytes += ITEM_BYTES + role->permissions[i].key.size + role->permissions[i].range_end.size;
+    }
+    return bytes;
+}
+
+bool auth_change_fits(const struct auth *auth, const struct auth_change *change)
+{
+    const struct auth_role *role = change->kind == AUTH_ROLE_GRANT ? auth_role(auth, change->role) : NULL;
+    size_t bytes = NAMED_BYTES + change->key.size + change->range_end.size;
+    if (may_take_a_right(auth, change)) {
+        return true;
+    }
+    if (role != NULL && role_bytes(role) + bytes > AUTH_ROLE_BYTES_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < auth->users.count; i++) {
+        const struct auth_user *user = auth->users.items[i];
+        bytes += NAMED_BYTES + user->roles.count * ITEM_BYTES;
+    }
+    for (size_t i = 0; i < auth->roles.count; i++) {
+        bytes += role_bytes(auth->roles.items[i]);
+    }
+    return bytes <= AUTH_BYTES_MAX;
+}
+
 enum err auth_change_apply(struct auth *auth, const struct auth_change *change, const struct auth_writer *writer)
 {
     if ((auth->enabled && locks_root_out(change)) || grants_nothing(change)) {
@@ -207,11 +259,12 @@ enum err auth_change_apply(struct auth *auth, const struct auth_change *change, 
     if (is_done_already(auth, change)) {
         return OK;
     }
+    bool restricts = may_take_a_right(auth, change);
     enum err error = carry_out(auth, change, writer);
     if (error == OK) {
         auth->revision++;
-        if (change->kind != AUTH_USER_ADD && change->kind != AUTH_ROLE_ADD && change->kind != AUTH_USER_GRANT) {
-            auth->restricted_revision = auth->revision; /* also a new permission: it may replace a wider one */
+        if (restricts) {
+            auth->restricted_revision = auth->revision;
         }
         auth_rows_write_head(auth, writer);
     }

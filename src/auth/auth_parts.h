@@ -12,6 +12,8 @@ void auth_user_grant(struct auth_user *user, const char *role);
 void auth_user_revoke(struct auth_user *user, const char *role);
 struct auth_role *auth_role_add(struct auth *auth, const char *name);
 void auth_role_remove(struct auth *auth, const char *name);
+/* The enum auth_access of the permission for exactly these keys; 0: there is none. */
+unsigned auth_role_access(const struct auth_role *role, struct view key, struct view range_end);
 /* Replaces a permission for exactly these keys. */
 void auth_role_grant(struct auth_role *role, enum auth_access access, struct view key, struct view range_end);
 /* False: the role has no permission for exactly these keys. */

@@ -87,14 +87,14 @@ bool auth_allows(const struct auth *auth, const struct auth_user *user, enum aut
 struct check {
     const struct auth *auth;
     const struct auth_user *user;
-    struct auth_leases *leases;
+    struct auth_leases *leases; /* NULL for a read */
 };
 
-static void add_lease(const struct check *c, enum auth_access access, int64_t id)
+static void add_lease(const struct check *c, int64_t id)
 {
     const struct view all = view_of("", 1);
     struct auth_leases *leases = c->leases;
-    if (id == 0 || auth_allows(c->auth, c->user, access, all, all)) {
+    if (id == 0 || leases == NULL || auth_allows(c->auth, c->user, AUTH_WRITE, all, all)) {
         return;
     }
     for (size_t i = 0; i < leases->count; i++) {
@@ -102,7 +102,6 @@ static void add_lease(const struct check *c, enum auth_access access, int64_t id
             return;
         }
     }
-    leases->access = access;
     ARRAY_RESERVE(leases->ids, leases->capacity, leases->count + 1);
     leases->ids[leases->count++] = id;
 }
@@ -120,7 +119,7 @@ static bool may_write(const struct check *c, uint16_t flags, struct view key, st
 /* A user who adds a key to the lease of another could keep that user from revoking it. So its other keys count, too. */
 static bool may_put(const struct check *c, uint16_t flags, struct view key, int64_t lease)
 {
-    add_lease(c, AUTH_WRITE, lease);
+    add_lease(c, lease);
     return may_write(c, flags, key, view_of(NULL, 0));
 }
 
@@ -183,7 +182,7 @@ bool auth_allows_command(const struct auth *auth, const struct auth_user *user, 
     case COMMAND_TXN:
         return may_run_txn(&c, command->body);
     case COMMAND_LEASE_REVOKE:
-        add_lease(&c, AUTH_WRITE, command->lease_id);
+        add_lease(&c, command->lease_id);
         return true;
     case COMMAND_LEASE_GRANT:
         return true;
@@ -192,10 +191,9 @@ bool auth_allows_command(const struct auth *auth, const struct auth_user *user, 
     }
 }
 
-bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query,
-                       struct auth_leases *leases)
+bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query)
 {
-    const struct check c = {.auth = auth, .user = user, .leases = leases};
+    const struct check c = {.auth = auth, .user = user};
     if (auth_has_role(user, AUTH_ROOT)) {
         return true;
     }
@@ -205,8 +203,6 @@ bool auth_allows_query(const struct auth *auth, const struct auth_user *user, co
     case QUERY_TXN:
         return may_run_txn(&c, query->body);
     case QUERY_LEASE_TTL:
-        add_lease(&c, AUTH_READ, query->want_keys ? query->lease : 0);
-        return true;
     case QUERY_LEASES:
     case QUERY_REVISION:
         return true;

@@ -167,6 +167,12 @@ static bool permission_find(const struct auth_role *role, struct view key, struc
     return false;
 }
 
+unsigned auth_role_access(const struct auth_role *role, struct view key, struct view range_end)
+{
+    size_t at = 0;
+    return permission_find(role, key, range_end, &at) ? role->permissions[at].access : 0;
+}
+
 void auth_role_grant(struct auth_role *role, enum auth_access access, struct view key, struct view range_end)
 {
     size_t at = 0;

@@ -18,7 +18,14 @@ enum err users_apply(struct kv *kv, struct view change)
     const struct auth_writer writer = {.write = write_row, .context = kv};
     struct auth_change decoded;
     enum err refusal = auth_change_decode(change, &decoded);
-    return refusal == OK ? auth_change_apply(kv->auth, &decoded, &writer) : refusal;
+    if (refusal != OK) {
+        return refusal;
+    }
+    /* Also with partitions. Otherwise a user could keep the role root by always having a grant of it under way. */
+    if (kv->auth->enabled && decoded.checked_revision < kv->auth->restricted_revision) {
+        return ERR_RIGHTS_CHANGED;
+    }
+    return auth_change_fits(kv->auth, &decoded) ? auth_change_apply(kv->auth, &decoded, &writer) : ERR_AUTH_FULL;
 }
 
 enum err users_refusal(const struct kv *kv, enum command_op op, uint64_t checked_revision)
@@ -39,6 +46,11 @@ enum err users_load(struct kv *kv)
         error = auth_rows_load(kv->auth, name, value);
     }
     return error;
+}
+
+enum err kv_load_error(const struct kv *kv)
+{
+    return kv->load_error;
 }
 
 const struct auth *kv_auth(const struct kv *kv)

@@ -44,6 +44,10 @@ class Tokens(OneNode):
         for token, expected in [(root.token, None), (jwt.encode({**claims, "exp": 1000}, private, kind), BAD_TOKEN),
                                 (jwt.encode(claims, None, "none"), BAD_TOKEN), (jwt.encode(claims, "x" * 32, "HS256"), BAD_TOKEN),
                                 (root.token.rsplit(".", 1)[0] + ".", BAD_TOKEN), (root.token[:-12] + "A" * 12, BAD_TOKEN),
+                                (jwt.encode({**claims, "username": 5}, private, kind), BAD_TOKEN),
+                                (jwt.encode({"username": "root", "revision": claims["revision"]}, private, kind), BAD_TOKEN),
+                                *[(web.b64(head).rstrip("=") + root.token[root.token.index("."):], BAD_TOKEN)
+                                  for head in ("{}", "[]", '{"alg":5}', f'{{"alg":"{kind}","typ":5}}', "[" * 2500, "")],
                                 (jwt.encode(claims, private, kind), None)]:
             root.token = token
             self.assertEqual(refusal(root.put, "k", "v"), expected, token)
@@ -57,6 +61,16 @@ class Tokens(OneNode):
     def test_es256(self):
         key = ec.generate_private_key(ec.SECP256R1())
         self.check("ES256", pem(key), key.public_key())
+
+    def test_es256_signatures_with_a_leading_zero(self):
+        """One signature in 128 has a number that is a byte shorter, and must be padded."""
+        key = ec.generate_private_key(ec.SECP256R1())
+        self.configure("ES256", pem(key))
+        root = self.start()
+        for _ in range(600):
+            claims = jwt.decode(root.log_in("root").token, key.public_key(), algorithms=["ES256"])
+            root.token = jwt.encode(claims, key, "ES256")
+            self.assertIsNone(refusal(root.range, "k"), root.token)
 
     def test_hs256(self):
         self.check("HS256", b"s" * 32, b"s" * 32)

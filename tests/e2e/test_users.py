@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rights are checked on every way to the keys, on every node, with and without partitions."""
+import base64
 import os
 import re
 import unittest
 
 import cluster as e2e
 import rpc
+import test_snapshot
 import watching
 import web
 from users import BAD_TOKEN, DENIED, NO_USER, READ, WRITE, User, basic, password, refusal
 
 FAST = "auth = { bcrypt_cost = 4; metrics = true; };\n"
+HASH_OF_HUGO = b"$2a$04$holdfastholdfastholdfuJrbyMcCboyrZTJ7sh2y/2GwHjVoy2I6"
 
 
 class Rights(e2e.ClusterTest):
@@ -77,6 +80,32 @@ class Rights(e2e.ClusterTest):
                 self.node.resume()
             self.assertEqual([refusal(call.result) for call in calls], 2 * [None if turn % 2 else DENIED])
         self.assertEqual(self.root.range("zoe/k").kvs[0].version, 5)
+
+    def test_grants_that_are_under_way_do_not_bring_the_role_root_back(self):
+        eve = self.user("eve")
+        grant = eve.rpc.AuthUserGrantRoleRequest(user="eve", role="root")
+        revoke = eve.rpc.AuthUserRevokeRoleRequest(name="eve", role="root")
+        for _ in range(5):
+            self.root.auth("UserGrantRole", user="eve", role="root")
+            eve.status()
+            self.node.pause()
+            try:
+                calls = [eve.begin("/etcdserverpb.Auth/UserRevokeRole", revoke, eve.rpc.AuthUserRevokeRoleResponse)]
+                calls += [eve.begin("/etcdserverpb.Auth/UserGrantRole", grant, eve.rpc.AuthUserGrantRoleResponse) for _ in range(5)]
+            finally:
+                self.node.resume()
+            self.assertLessEqual({refusal(call.result) for call in calls}, {None, DENIED})
+            self.assertEqual(self.root.auth("UserGet", name="eve").roles, ["eve"])
+
+    def test_a_hash_instead_of_a_password(self):
+        self.root.auth("UserAdd", name="hugo", hashedPassword=base64.b64encode(HASH_OF_HUGO))
+        self.assertEqual(self.enterContext(User(self.address)).log_in("hugo").auth("UserGet", name="hugo").roles, [])
+        self.assertIn("invalid user ID or password", refusal(self.root.auth, "Authenticate", name="hugo", password=HASH_OF_HUGO))
+        self.assertIn("no bcrypt hash in base64", refusal(self.root.auth, "UserChangePassword", name="hugo", hashedPassword="x"))
+
+    def test_a_role_has_a_limit(self):
+        self.root.add("max")
+        self.assertIn("a role may take 1 MiB", refusal(self.root.grant, "max", "k" * 600_000))
 
     def test_a_lease_does_not_reach_the_keys_of_others(self):
         lea, leo = self.user("lea"), self.user("leo")
@@ -160,6 +189,38 @@ class Lifetime(unittest.TestCase):
         self.enterContext(User(cluster.endpoints)).enable().put("k", "hidden")
         self.assertIsNone(stream.responses.get(timeout=e2e.LIMIT_S))
         self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
+
+    def test_a_node_gets_the_users_by_a_snapshot(self):
+        cluster = e2e.Cluster(3, extra=FAST, raft=f"log_keep_bytes = {test_snapshot.LOG_KEEP};")
+        self.addCleanup(cluster.close)
+        away = cluster.start().followers()[0]
+        away.kill9()
+        root = self.enterContext(User(cluster.leader().client_address)).enable()
+        root.add("ann")
+        for _ in range(80):
+            root.put("ann/k", "v" * 100_000)
+        e2e.wait_until(lambda: all(test_snapshot.log_rows(node)[1] < 4 * test_snapshot.LOG_KEEP for node in cluster.running()),
+                       "the logs to be trimmed")
+        away.start()
+        away.wait_log("snapshot installed")
+        away.wait_healthy()
+        ann = self.enterContext(User(away.client_address))
+        self.assertEqual(refusal(ann.range, "ann/k", serializable=True), NO_USER)
+        self.assertEqual((ann.log_in("ann").range("ann/k").count, refusal(ann.range, "k")), (1, DENIED))
+
+    def test_a_node_that_cannot_read_the_users_serves_no_call(self):
+        """Without a leader it applies no entry, which would show the damage too."""
+        cluster = e2e.Cluster(3, extra=FAST)
+        self.addCleanup(cluster.close)
+        node = cluster.start()["n1"]
+        self.enterContext(User(node.client_address)).enable()
+        for each in cluster:
+            each.terminate()
+        damage = "UPDATE system SET value = '{' WHERE CAST(name AS TEXT) = 'auth'; SELECT changes()"
+        self.assertEqual(e2e.run(["sqlite3", os.path.join(node.group_dir, "kv.db"), damage])[1], "1\n")
+        node.start()
+        self.assertNotEqual(node.wait(), 0)
+        self.assertIn("action=load", node.log_text())
 
     def test_users_survive_a_crash_and_a_restore_and_views_show_no_hash(self):
         cluster = e2e.Cluster(1, extra=FAST)

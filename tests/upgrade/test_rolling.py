@@ -20,6 +20,7 @@ import stored  # noqa: E402
 
 import cluster as e2e  # noqa: E402
 from acknowledged import AcknowledgedTest, Load  # noqa: E402
+from users import User, refusal  # noqa: E402
 
 EXIT_DATA_FORMAT = 65
 
@@ -49,6 +50,11 @@ class Rolling(AcknowledgedTest):
                 code, _, err = e2e.run([e2e.HOLDFASTCTL, "--endpoints", node.client_address, "cluster", "drain", name])
                 self.assertEqual(code, expected, err)
         return err
+
+    def users_must_wait(self, node: e2e.Node) -> None:
+        with User(node.client_address) as client:
+            e2e.wait_until(lambda: "older version" in (refusal(client.auth, "RoleAdd", name="r") or ""), "a role is refused")
+            self.assertEqual(client.auth("AuthStatus").authRevision, 1)
 
     def waits_for(self, text: str) -> None:
         """The leader, which runs the new version, says so."""
@@ -90,12 +96,14 @@ class Rolling(AcknowledgedTest):
         status = self.status(n1)
         self.assertEqual([m["version"] for m in status["members"]], ["0.2.0", "0.1", "0.1"])
         self.assertEqual((status["upgrade"]["release"], status["from_leader"]), ("0.1", True))
+        self.users_must_wait(n1)
         self.exchange(n2, e2e.HOLDFASTD)
         self.lead(n2)
         self.progress(load, "n2 upgraded, and leads")
         self.waits_for("n3 runs an older version: upgrade it")
         self.assertEqual([m["version"] for m in self.status(n2)["members"]][2], "0.1")
         self.assertIn("some members run an older version", self.drain("n3", 1))
+        self.users_must_wait(n2)
         self.exchange(n1, self.old)
         self.progress(load, "n1 taken back")
         self.lead(n1)

@@ -2,8 +2,13 @@
 /* auth_report.c: see auth_report.h. */
 #include "auth_report.h"
 
+#include "apply_reads.h"
+
 void auth_report_all(const struct kv *kv, const struct node_actors *links)
 {
+    if (links->checking_count > 0 && kv_load_error(kv) != OK) { /* an empty copy would allow every call */
+        apply_fail(kv_load_error(kv), "load");
+    }
     for (size_t i = 0; links->group == GROUP_DEFAULT && i < links->checking_count; i++) {
         struct client_auth *m = MSG_NEW(struct client_auth, CLIENT_AUTH, release_client_auth);
         m->all = auth_copy(kv_auth(kv));

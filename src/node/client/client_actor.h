@@ -141,7 +141,7 @@ struct client_call {
     uint32_t group;         /* of the current step; ROUTE_SPAN: several */
     bool waits_for_map;     /* the current step was not sent: this node does not know yet which group has its keys */
     uint64_t map_version;   /* the map by which the step was sent */
-    struct kept_read *kept; /* the current read, in a partitioned cluster, because it may have to be sent again */
+    struct kept_read *kept; /* the current read, because it may have to be sent again */
     uint64_t drain_mark;
     uint64_t client_until_us;  /* the client's deadline; UINT64_MAX in this and the next two: none */
     uint64_t step_until_us;    /* deadline of the step, if the call is long-lived or unhurried */
@@ -160,6 +160,8 @@ struct client_call {
     /* for access/ */
     bool trusted;               /* its steps are not checked */
     bool waits_for_access;      /* the current step was not sent, because its check waits */
+    bool leader_optional;       /* as given to call_catch_up */
+    bool went_without_leader;   /* ... and this node has not caught up */
     uint64_t rights_revision;   /* of the users and roles, at the last check */
     struct call_access *access; /* may be NULL */
 
@@ -264,8 +266,10 @@ void call_want_drained(struct client_actor *a, struct client_call *call, uint64_
 void call_propose(struct client_actor *a, struct client_call *call, const struct command *command);
 /* Read from the store: linearizably, or from this node's own state if query->serializable. *query is copied. */
 void call_query(struct client_actor *a, struct client_call *call, const struct query *query);
+/* Read nothing, linearizably. leader_optional: if there is no leader, now or while the step waits, ops->reply follows anyway. */
+void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional);
 /*
- * The same for a range whose answer may be large. While the result that ops->reply gets is `partial`, there is more.
+ * As call_query, for a range whose answer may be large. While the result that ops->reply gets is `partial`, there is more.
  * After it was written, call_want_next_part waits until most of it has been sent, and ops->drained, which must be
  * call_next_part, asks for the next part. Memory for two parts is charged with the first.
  */
@@ -386,6 +390,8 @@ void call_send_again(struct client_actor *a, struct client_call *call);
 
 /* Set the deadline to the earliest of those of the client, the step and the message. */
 void call_arm_deadline(struct client_actor *a, struct client_call *call);
+/* This node knows no leader any more: see call_catch_up. */
+void calls_go_without_leader(struct client_actor *a);
 /* The current step got no reply in time. */
 void call_step_timed_out(struct client_actor *a, struct client_call *call);
 

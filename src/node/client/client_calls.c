@@ -510,6 +510,7 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
     if (a->state.leader_id != 0) {
         deadlines_clear(&a->deadlines, &a->leaderless);
     } else if (had_leader) {
+        calls_go_without_leader(a);
         deadlines_set(&a->deadlines, &a->leaderless,
                       a->now_us + (uint64_t)LEADERLESS_ELECTION_TIMEOUTS * a->config.raft.election_timeout_ms * 1000);
     }

@@ -109,6 +109,7 @@ static void send_proposal(struct client_actor *a, struct client_call *call)
     if (!step_allowed(a, call, &(struct need){.kind = NEED_COMMAND})) {
         return;
     }
+    access_stamp(a, call);
     if (a->state.low_space && call->step_grows) {
         /* The refusal comes as a message, as it would from raft, so that ops are never called while they propose. */
         client_refuse(a->actor, request_id, ERR_NO_SPACE_LEFT);
@@ -181,12 +182,12 @@ static void send_read(struct client_actor *a, struct client_call *call, const st
     ACTOR_SEND(serializable ? to.apply : to.raft, m);
 }
 
-/* Keep what the call asks for until it has an answer, because the keys may go to another group. */
+/* Keep what the call asks for until it has an answer, because the keys may move or the rights may change. */
 static void begin_read(struct client_actor *a, struct client_call *call, const struct query *query,
                        const struct kv_parts *parts)
 {
     ASSERT(call->kept == NULL);
-    if (a->links->span != NULL && query != NULL) {
+    if (query != NULL) {
         call->kept = mem_zalloc(sizeof(*call->kept));
         call->kept->query = query_create(query);
         if (parts != NULL) {
@@ -213,6 +214,31 @@ void call_send_again(struct client_actor *a, struct client_call *call)
         call->request_id = 0;
     }
     send_read(a, call, call->kept->query, call->kept->parts.bytes_max > 0 ? &call->kept->parts : NULL);
+}
+
+void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional)
+{
+    call->uncounted = true;
+    call->leader_optional = leader_optional;
+    call->went_without_leader = leader_optional && a->state.leader_id == 0;
+    call_query(a, call, &(struct query){.kind = QUERY_REVISION, .serializable = call->went_without_leader});
+}
+
+void calls_go_without_leader(struct client_actor *a)
+{
+    struct client_call **found = mem_alloc((a->pending.count + 1) * sizeof(struct client_call *));
+    size_t count = 0;
+    for (size_t i = 0; i < a->pending.capacity; i++) {
+        struct client_call *call = a->pending.slots[i].call;
+        if (a->pending.slots[i].id != 0 && call->leader_optional && !call->went_without_leader) {
+            found[count++] = call;
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        call_forget_step(a, found[i]);
+        call_catch_up(a, found[i], true);
+    }
+    mem_free(found);
 }
 
 /* ---- answers in parts ------------------------------------------------------------------------------- */
@@ -455,6 +481,8 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
     }
     if (call->step_is_write) {
         access_audit_write(a, call, error);
+    } else if (call->kept != NULL && error == OK && reply->result != NULL) {
+        error = access_check_answer(a, call, call->kept->query, reply->result);
     }
     step_done(a, call);
     if (error != OK || reply->result == NULL) {

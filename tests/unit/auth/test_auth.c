@@ -143,5 +143,38 @@ static void damaged_rows_are_refused(void)
     auth_free(&a);
 }
 
-SUITE("auth", TEST(root_cannot_be_locked_out), TEST(a_range_is_allowed_exactly_if_each_of_its_keys_is),
+/* Writes that are under way must be checked again only after such a change. */
+static void only_a_narrower_permission_restricts(void)
+{
+    static const enum auth_access steps[] = {AUTH_READ, AUTH_READ_WRITE, AUTH_READ_WRITE, AUTH_WRITE, AUTH_READ};
+    struct auth *a = auth_create();
+    CU_ASSERT_EQUAL(CHANGE(a, AUTH_ROLE_ADD, .role = "r"), OK);
+    for (size_t i = 0; i < ARRAY_COUNT(steps); i++) {
+        CU_ASSERT_EQUAL(CHANGE(a, AUTH_ROLE_GRANT, .role = "r", .key = key_of(2), .access = steps[i]), OK);
+        CU_ASSERT_EQUAL(a->restricted_revision, i >= 3 ? a->revision : 0);
+    }
+    auth_free(&a);
+}
+
+static void roles_have_a_limit_each_and_together(void)
+{
+    static const uint8_t key[AUTH_ROLE_BYTES_MAX - 2000];
+    struct auth *a = auth_create();
+    struct auth_change grant = {.kind = AUTH_ROLE_GRANT, .access = AUTH_READ_WRITE};
+    for (size_t i = 0; i <= AUTH_BYTES_MAX / AUTH_ROLE_BYTES_MAX; i++) {
+        grant.role[0] = (char)('a' + i);
+        grant.key = view_of(key, sizeof(key));
+        CU_ASSERT_EQUAL(CHANGE(a, AUTH_ROLE_ADD, .role = {grant.role[0]}), OK);
+        CU_ASSERT_EQUAL(auth_change_fits(a, &grant), i < AUTH_BYTES_MAX / AUTH_ROLE_BYTES_MAX);
+        CU_ASSERT_EQUAL(auth_change_apply(a, &grant, NULL), OK);
+        grant.key.size = 2000;
+        CU_ASSERT_FALSE(auth_change_fits(a, &grant));
+    }
+    CU_ASSERT_FALSE(auth_change_fits(a, &(struct auth_change){.kind = AUTH_USER_ADD, .user = "u"}));
+    CU_ASSERT_TRUE(auth_change_fits(a, &(struct auth_change){.kind = AUTH_ROLE_DELETE, .role = "a"}));
+    auth_free(&a);
+}
+
+SUITE("auth", TEST(only_a_narrower_permission_restricts), TEST(roles_have_a_limit_each_and_together),
+      TEST(root_cannot_be_locked_out), TEST(a_range_is_allowed_exactly_if_each_of_its_keys_is),
       TEST(damaged_rows_are_refused))

@@ -38,6 +38,7 @@ struct need {
     enum need_kind kind;
     struct view key, range_end;
     const struct query *query;
+    bool with_leader; /* NEED_USER, NEED_ROOT: the call cannot succeed without a leader, so a refusal waits for one */
 };
 
 typedef void access_resume_fn(struct client_actor *a, struct client_call *call);
@@ -53,6 +54,11 @@ MUST_USE bool access_require(struct client_actor *a, struct client_call *call, c
 MUST_USE enum err access_check_again(struct client_actor *a, struct client_call *call, const struct need *need);
 /* The same for ops->rights_changed: a refusal fails the call. */
 void access_require_still(struct client_actor *a, struct client_call *call, const struct need *need);
+/* Checks the keys that only the answer to an allowed query names: those of a lease. */
+MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call *call, const struct query *query,
+                                      const struct result *result);
+/* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. */
+void access_stamp(const struct client_actor *a, struct client_call *call);
 /* Whether the error says that the user is unknown or lacks a right. */
 bool access_is_refusal(enum err error);
 
@@ -66,6 +72,8 @@ void access_send_job(struct client_actor *a, struct client_call *call, struct pa
 /* The same for the job to check a user's password. */
 void access_check_password(struct client_actor *a, struct client_call *call, struct view name, struct view password,
                            bool want_token);
+/* The job has made a token. This node then accepts it without checking its signature. */
+void access_take_token(struct client_actor *a, const struct password_job *job);
 
 #define AUDIT_UNKNOWN "unknown" /* the result of a change whose call has ended before it */
 

@@ -34,7 +34,9 @@ static void caught_up(struct client_actor *a, struct client_call *helper, const 
 {
     UNUSED(result);
     check_of(helper)->caught_up = true;
-    a->auth_confirmed = a->auth_ever_confirmed = true;
+    if (!helper->went_without_leader) {
+        a->auth_confirmed = a->auth_ever_confirmed = true;
+    }
     helper_done(a, helper, OK);
 }
 
@@ -45,16 +47,25 @@ static void password_checked(struct client_actor *a, struct client_call *helper,
     helper_done(a, helper, job->error);
 }
 
-static void lease_read(struct client_actor *a, struct client_call *helper, const struct result *result)
+/* OK if the call's user has this access to all keys of the result. */
+static enum err refusal_of_keys(const struct client_actor *a, const struct client_call *call, enum auth_access access,
+                                const struct result *result)
 {
-    struct check_state *check = check_of(helper);
-    const struct auth_user *user = access_user(a, helper->state);
+    if (!a->auth->enabled) {
+        return OK;
+    }
+    const struct auth_user *user = access_user(a, call);
     bool allowed = user != NULL;
     for (size_t i = 0; allowed && i < result->kv_count; i++) {
-        allowed = auth_allows(a->auth, user, check->lease_access, result->kvs[i].key, view_of(NULL, 0));
+        allowed = auth_allows(a->auth, user, access, result->kvs[i].key, view_of(NULL, 0));
     }
-    check->leases_checked++;
-    helper_done(a, helper, allowed || !a->auth->enabled ? OK : ERR_PERMISSION_DENIED);
+    return allowed ? OK : ERR_PERMISSION_DENIED;
+}
+
+static void lease_read(struct client_actor *a, struct client_call *helper, const struct result *result)
+{
+    check_of(helper)->leases_checked++;
+    helper_done(a, helper, refusal_of_keys(a, helper->state, AUTH_WRITE, result));
 }
 
 static const struct call_ops catch_up_ops = {
@@ -71,12 +82,6 @@ static struct client_call *helper_create(struct client_actor *a, struct client_c
     helper->uncounted = true;
     call->access->check.helper = helper;
     return helper;
-}
-
-static void catch_up(struct client_actor *a, struct client_call *call)
-{
-    const struct query nothing = {.kind = QUERY_REVISION};
-    call_query(a, helper_create(a, call, &catch_up_ops), &nothing);
 }
 
 void access_forget(struct client_actor *a, struct client_call *call)
@@ -98,6 +103,13 @@ struct command access_command(const struct client_call *call)
     enum err error = command_decode(command_innermost(bytes_view(&call->command)), &command);
     ASSERT(error == OK); /* call_propose has encoded it */
     return command;
+}
+
+void access_stamp(const struct client_actor *a, struct client_call *call)
+{
+    if (a->auth->enabled && access_command(call).op == COMMAND_AUTH) {
+        auth_change_stamp(&call->command, a->auth->revision);
+    }
 }
 
 static enum err refusal_of(struct client_actor *a, struct client_call *call, const struct need *need,
@@ -128,7 +140,7 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
         break;
     }
     case NEED_QUERY:
-        allowed = auth_allows_query(a->auth, user, need->query, leases);
+        allowed = auth_allows_query(a->auth, user, need->query);
         break;
     }
     return allowed ? OK : ERR_PERMISSION_DENIED;
@@ -140,20 +152,26 @@ static bool has_root(const struct client_actor *a)
     return auth_user(a->auth, AUTH_ROOT) != NULL;
 }
 
-/* Whether an old copy could allow the call without any actor noticing (access.h, 4). A cluster without the user root pays
- * for that only once after each change of the leader. */
+static bool needs_leader(const struct client_call *call, const struct need *need)
+{
+    if (need->kind == NEED_QUERY) {
+        return !need->query->serializable && call->max_staleness_us == 0;
+    }
+    return need->kind == NEED_COMMAND || need->kind == NEED_CLUSTER || need->with_leader;
+}
+
+/* Whether an old copy could allow the call without any actor noticing (access.h, 4). */
 static bool needs_newest_rights(const struct client_actor *a, const struct client_call *call, const struct need *need)
 {
     bool of_keys = need->kind == NEED_KEYS || need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
     if ((need->kind != NEED_CLUSTER && !(of_keys && a->span != NULL)) || a->index >= a->links->checking_count) {
         return false;
     }
-    if (need->kind == NEED_KEYS ||
-        (need->kind == NEED_QUERY && (need->query->serializable || call->max_staleness_us != 0))) {
-        /* These work without a leader. But a new node may get the keys of a group before it gets the users. */
-        return !a->auth_ever_confirmed && a->state.leader_id != 0;
+    if (!needs_leader(call, need)) { /* a new node may get the keys of a group before it gets the users */
+        return !a->auth_ever_confirmed;
     }
-    return !a->auth_confirmed || has_root(a);
+    /* Without the user root, calls for keys pay only once after each change of the leader. */
+    return !of_keys || !a->auth_confirmed || has_root(a);
 }
 
 /* The result counts only if no helper was created. */
@@ -162,14 +180,18 @@ static enum err check_or_ask(struct client_actor *a, struct client_call *call, c
     struct check_state *check = &call->access->check;
     struct auth_leases leases = {0};
     enum err error = refusal_of(a, call, need, &leases);
-    if (!check->caught_up && (error != OK ? a->state.leader_id != 0 : needs_newest_rights(a, call, need))) {
-        catch_up(a, call);
+    bool in_doubt = error != OK ? access_is_refusal(error) : needs_newest_rights(a, call, need);
+    if (check->leases_revision < a->auth->restricted_revision) {
+        check->leases_revision = a->auth->revision;
+        check->leases_checked = 0;
+    }
+    if (in_doubt && !check->caught_up && (a->state.leader_id != 0 || needs_leader(call, need))) {
+        call_catch_up(a, helper_create(a, call, &catch_up_ops), !needs_leader(call, need));
     } else if (error == ERR_LOGIN_FAILED) {
         access_basic_ask(a, &call->access->caller, helper_create(a, call, &password_ops));
     } else if (error == OK && check->leases_checked < leases.count) {
         const struct query keys = {
             .kind = QUERY_LEASE_TTL, .lease = leases.ids[check->leases_checked], .want_keys = true};
-        check->lease_access = leases.access;
         call_query(a, helper_create(a, call, &lease_ops), &keys);
     }
     mem_free(leases.ids);
@@ -231,9 +253,20 @@ bool access_require(struct client_actor *a, struct client_call *call, const stru
 
 enum err access_check_again(struct client_actor *a, struct client_call *call, const struct need *need)
 {
-    ASSERT(need->kind != NEED_COMMAND && need->kind != NEED_QUERY); /* they may have to wait for leases */
+    ASSERT(need->kind != NEED_COMMAND); /* it may have to wait for leases */
     enum err error = refusal_of(a, call, need, NULL);
     audit_refusal(a, call, need, error);
+    return error;
+}
+
+enum err access_check_answer(struct client_actor *a, struct client_call *call, const struct query *query,
+                             const struct result *result)
+{
+    if (call->trusted || query->kind != QUERY_LEASE_TTL) {
+        return OK;
+    }
+    enum err error = refusal_of_keys(a, call, AUTH_READ, result);
+    audit_refusal(a, call, &(struct need){.kind = NEED_QUERY, .query = query}, error);
     return error;
 }
 

@@ -13,6 +13,10 @@
 /* A simple token that is in use gets this fraction of auth.token_ttl_s on top, so that not each call has to renew it. */
 #define RENEWAL_SHARE 8
 
+/* libjwt needs about 0.6 ms for an RSA or ECDSA signature, on the thread that serves all clients. After this many wrong ones
+ * in a second, the actor refuses tokens that it does not know yet with ERR_OVERLOAD. */
+#define WRONG_SIGNATURES_MAX 64
+
 _Static_assert(SESSION_DIGEST_BYTES == SHA256_BYTES, "a session is found by a SHA-256");
 
 static uint64_t wall_s(const struct client_actor *a)
@@ -89,13 +93,13 @@ const struct auth_user *access_user(const struct client_actor *a, const struct c
 
 /* ---- sessions ------------------------------------------------------------------------------------- */
 
-static void digest_of(const struct caller *caller, uint8_t out[SESSION_DIGEST_BYTES])
+static void digest_of(enum credentials_kind of, struct view credentials, uint8_t out[SESSION_DIGEST_BYTES])
 {
     struct sha256 digest;
-    uint8_t kind = (uint8_t)caller->kind;
+    uint8_t kind = (uint8_t)of;
     sha256_start(&digest);
     sha256_add(&digest, view_of(&kind, 1));
-    sha256_add(&digest, bytes_view(&caller->credentials));
+    sha256_add(&digest, credentials);
     sha256_finish(&digest, out);
 }
 
@@ -119,6 +123,13 @@ void access_take_session(struct client_actor *a, const struct client_session *m)
     sessions_put(&a->sessions, m->digest, &m->login);
 }
 
+void access_take_token(struct client_actor *a, const struct password_job *job)
+{
+    uint8_t digest[SESSION_DIGEST_BYTES];
+    digest_of(CREDENTIALS_TOKEN, view_of_text(job->token), digest);
+    share_session(a, digest, &job->login);
+}
+
 static bool login_counts(const struct auth *auth, const struct auth_login *login)
 {
     const struct auth_user *user = auth_user(auth, login->user);
@@ -126,30 +137,54 @@ static bool login_counts(const struct auth *auth, const struct auth_login *login
            login->revision <= auth->revision;
 }
 
-/* Fills caller->login from a session or from the token. False: there is none that has not expired. */
-static bool find_login(struct client_actor *a, struct caller *caller)
+/* Checks a token that has no session, and gives it one. A wrong JWT gets one that has expired, so that it is checked only
+ * once. A simple token that is wrong now may be right when this node has caught up. */
+static enum err read_token(struct client_actor *a, struct caller *caller, const uint8_t digest[SESSION_DIGEST_BYTES])
+{
+    struct sessions *s = &a->sessions;
+    if (a->now_us >= s->wrong_until_us) {
+        s->wrong_until_us = a->now_us + US_PER_SECOND;
+        s->wrong_count = 0;
+    }
+    if (s->wrong_count == WRONG_SIGNATURES_MAX) {
+        return ERR_OVERLOAD;
+    }
+    if (token_read(&a->token_keys, a->auth, bytes_view(&caller->credentials), &caller->login)) {
+        sessions_put(s, digest, &caller->login);
+        return OK;
+    }
+    if (a->token_keys.kind == TOKEN_RS256 || a->token_keys.kind == TOKEN_ES256) {
+        s->wrong_count++;
+        sessions_put(s, digest, &(struct auth_login){0});
+    }
+    return ERR_TOKEN_INVALID;
+}
+
+/* Fills caller->login from a session or from the token. ERR_TOKEN_INVALID: there is none, or it has expired. ERR_OVERLOAD. */
+static enum err find_login(struct client_actor *a, struct caller *caller)
 {
     uint8_t digest[SESSION_DIGEST_BYTES];
-    digest_of(caller, digest);
+    digest_of(caller->kind, bytes_view(&caller->credentials), digest);
     bool is_token = caller->kind == CREDENTIALS_TOKEN;
     const struct auth_login *found = sessions_find(&a->sessions, digest);
     if (found != NULL) {
         caller->login = *found;
-    } else if (is_token && token_read(&a->token_keys, a->auth, bytes_view(&caller->credentials), &caller->login)) {
-        sessions_put(&a->sessions, digest, &caller->login);
     } else {
-        return false;
+        enum err error = is_token ? read_token(a, caller, digest) : ERR_TOKEN_INVALID;
+        if (error != OK) {
+            return error;
+        }
     }
     uint64_t now_s = wall_s(a);
     uint64_t ttl_s = a->config.auth.token_ttl_s;
     if (caller->login.expires_s < now_s) {
-        return false;
+        return ERR_TOKEN_INVALID;
     }
     if (is_token && a->token_keys.kind == TOKEN_SIMPLE && caller->login.expires_s < now_s + ttl_s) {
         caller->login.expires_s = now_s + ttl_s + ttl_s / RENEWAL_SHARE;
         share_session(a, digest, &caller->login);
     }
-    return true;
+    return OK;
 }
 
 enum err access_identify(struct client_actor *a, struct caller *caller)
@@ -160,7 +195,11 @@ enum err access_identify(struct client_actor *a, struct caller *caller)
     if (caller->kind == CREDENTIALS_CERTIFICATE) {
         return auth_user(a->auth, caller->login.user) != NULL ? OK : ERR_PERMISSION_DENIED;
     }
-    caller->known = caller->known || find_login(a, caller);
+    enum err error = caller->known ? OK : find_login(a, caller);
+    if (error == ERR_OVERLOAD) {
+        return error;
+    }
+    caller->known = error == OK;
     if (caller->known && login_counts(a->auth, &caller->login)) {
         return OK;
     }
@@ -175,7 +214,9 @@ enum err access_identify(struct client_actor *a, struct caller *caller)
 void access_send_job(struct client_actor *a, struct client_call *call, struct password_job **job)
 {
     (*job)->number = call_stream_number(a, call);
-    (*job)->deadline_us = a->now_us + a->request_timeout_us;
+    /* In a long queue each job begins just before its deadline. The call must still wait when the job is done. */
+    uint64_t left_us = call->client_until_us > a->now_us ? call->client_until_us - a->now_us : 0;
+    (*job)->deadline_us = a->now_us + (left_us < a->request_timeout_us ? left_us : a->request_timeout_us) / 4 * 3;
     ACTOR_SEND(a->links->password, *job);
 }
 
@@ -217,7 +258,7 @@ void access_basic_take(struct client_actor *a, struct caller *caller, const stru
         caller->login = job->login;
     }
     if (caller->known) {
-        digest_of(caller, digest);
+        digest_of(caller->kind, bytes_view(&caller->credentials), digest);
         share_session(a, digest, &job->login);
     }
 }

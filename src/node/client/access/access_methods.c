@@ -6,6 +6,7 @@
 #include "access_parts.h"
 
 #include "api/rpc_watch.h"
+#include "node/client/client_methods.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 
 enum rule {
     RULE_CLUSTER, /* the role root, for a change of the cluster; also for each method that the table lacks */
+    RULE_LEADER,  /* the same, but only the leader carries it out */
     RULE_ROOT,
     RULE_USER,
     RULE_STEPS, /* nothing but what its steps need */
@@ -45,6 +47,7 @@ static const enum rule rules[METHOD_COUNT] = {
     [METHOD_GET_PARTITIONS] = RULE_USER,
     [METHOD_AUTH_USER_GET] = RULE_USER,
     [METHOD_AUTH_ROLE_GET] = RULE_USER,
+    [METHOD_MOVE_LEADER] = RULE_LEADER,
     [METHOD_DEFRAGMENT] = RULE_ROOT,
     [METHOD_DOWNGRADE] = RULE_ROOT,
     [METHOD_HASH] = RULE_ROOT,
@@ -97,18 +100,23 @@ void access_begin(struct client_actor *a, struct client_call *call, const struct
 /* ---- messages ------------------------------------------------------------------------------------- */
 
 /* False: the message needs no check. */
-static bool need_of(const struct client_call *call, struct view message, struct need *out)
+static bool need_of(const struct client_actor *a, const struct client_call *call, struct view message, struct need *out)
 {
     struct watch_call request;
+    bool with_leader = call->ops == &client_auth_change_ops || call->ops == &client_auth_question_ops ||
+                       call->ops == &client_lease_keepalive_ops;
     switch (rule_of(call)) {
     case RULE_CLUSTER:
         *out = (struct need){.kind = NEED_CLUSTER};
         return true;
+    case RULE_LEADER: /* any other node says so at once, also without a quorum */
+        *out = (struct need){.kind = a->state.leader_id == a->state.member_id ? NEED_CLUSTER : NEED_ROOT};
+        return true;
     case RULE_ROOT:
-        *out = (struct need){.kind = NEED_ROOT};
+        *out = (struct need){.kind = NEED_ROOT, .with_leader = with_leader};
         return true;
     case RULE_USER:
-        *out = (struct need){.kind = NEED_USER};
+        *out = (struct need){.kind = NEED_USER, .with_leader = with_leader};
         return true;
     case RULE_WATCH:
         if (rpc_watch_decode(message, &request) != OK || request.kind != WATCH_CALL_CREATE) {
@@ -130,14 +138,14 @@ static bool check_message(struct client_actor *a, struct client_call *call, stru
 {
     struct need need;
     *error = OK;
-    return !need_of(call, message, &need) || access_check(a, call, &need, dispatch_held, error);
+    return !need_of(a, call, message, &need) || access_check(a, call, &need, dispatch_held, error);
 }
 
 static void deliver(struct client_actor *a, struct client_call *call, struct view message, enum err error)
 {
     if (error == OK) {
         if (call->access != NULL) {
-            call->access->changes_cluster = rule_of(call) == RULE_CLUSTER;
+            call->access->changes_cluster = rule_of(call) == RULE_CLUSTER || rule_of(call) == RULE_LEADER;
         }
         call->ops->message(a, call, message);
     } else if (call->ops->denied != NULL && access_is_refusal(error)) {

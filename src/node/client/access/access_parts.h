@@ -26,8 +26,8 @@ struct check_state {
     access_resume_fn *resume;
     bool caught_up;
     size_t leases_checked;
-    enum auth_access lease_access;
-    enum err error; /* of the helper */
+    uint64_t leases_revision; /* of the users and roles when the first lease was checked */
+    enum err error;           /* of the helper */
 };
 
 /* A call has it only if it came with credentials, needs a check, or may get into the audit log. */

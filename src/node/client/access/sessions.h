@@ -14,6 +14,8 @@
 /* Zero-initialised is empty. */
 struct sessions {
     struct pending table;
+    size_t wrong_count; /* signatures that were wrong in the second before wrong_until_us */
+    uint64_t wrong_until_us;
 };
 
 /* NULL: unknown. Borrowed until the next sessions_put. */

@@ -2,7 +2,8 @@
 /*
  * client_auth.c: the methods of etcd's Auth service. A change is one entry in the log; the password actor hashes a password
  * before that. A question or a log-in lets this node catch up, and is then answered from the actor's copy of the users and
- * roles. Without a leader the copy counts as it is, so that an operator can still log in and save a snapshot.
+ * roles. For Authenticate and AuthStatus the copy counts as it is while there is no leader. So an operator can still log in
+ * and save a snapshot.
  */
 #include "node/client/access/access.h"
 #include "node/client/client_methods.h"
@@ -94,9 +95,7 @@ const struct call_ops client_auth_change_ops = {
 static void catch_up_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     if (take_request(a, call, message) != NULL) {
-        const struct query nothing = {.kind = QUERY_REVISION, .serializable = a->state.leader_id == 0};
-        call->uncounted = true;
-        call_query(a, call, &nothing);
+        call_catch_up(a, call, call->method->kind == METHOD_AUTHENTICATE || call->method->kind == METHOD_AUTH_STATUS);
     }
 }
 
@@ -178,6 +177,7 @@ static void login_checked(struct client_actor *a, struct client_call *call, cons
         call_fail_with(a, call, error);
         return;
     }
+    access_take_token(a, job);
     rpc_auth_token_encode(&header, job->token, &answer);
     call_answer_encoded(a, call, &answer.data, answer.size);
 }
