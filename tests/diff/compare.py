@@ -83,6 +83,9 @@ def _as_promised(op: Op, left: Any, right: Any) -> bool:
         return _times(left, right)
     if kind == "LeaseLeasesResponse":
         return _sorted_equal(left, right, "leases", lambda lease: lease.ID)
+    if kind == "AuthRoleGetResponse":  # sorted by the first key only
+        return [p.key for p in left.perm] == [p.key for p in right.perm] and \
+            _sorted_equal(left, right, "perm", lambda p: (p.key, p.range_end))
     return False
 
 

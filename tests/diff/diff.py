@@ -9,6 +9,8 @@ things, generate.py for what is drawn, differences.py for what may differ and wh
     make diff SEED=17 OPS=5000   the run that was reported
     make diff SEED=17 OPS=5000 SHRINK=1     and leave out what the difference does not need
     make diff PAUSES=1                      nodes are stopped during the run, the leader too
+    make diff AUTH=1                        several users call, while users, roles and permissions change
+    make diff AGAINST=partitions            the cluster has four partitions
 
 A difference ends the run with exit code 1 and prints the seed, the operation's number, the operation and both
 answers; all operations up to there are kept in a file that --replay runs again.
@@ -27,7 +29,8 @@ from collections.abc import Iterable
 import sides
 import document
 from differences import as_text
-from generate import FAMILIES, Generator
+from generate import BOUNDS, FAMILIES, Generator
+from generate_auth import AuthGenerator
 from run import Failure, Run, replay, save, shrink
 import ops as operations
 
@@ -45,7 +48,7 @@ def page_with_table() -> tuple[str, str]:
 
 def start_pair(against: str) -> tuple[sides.Side, sides.Side]:
     left = sides.start_etcd()
-    right = sides.start_etcd("etcd again") if against == "etcd" else sides.start_holdfast()
+    right = sides.start_etcd("etcd again") if against == "etcd" else sides.start_holdfast(BOUNDS if against == "partitions" else ())
     return left, right
 
 
@@ -81,6 +84,10 @@ def summary(run: Run, seconds: float) -> None:
     kinds = ", ".join(f"{kind} {count}" for kind, count in sorted(run.count.items(), key=lambda i: -i[1]))
     print(f"{total} operations in {seconds:.0f} s ({total / max(seconds, 0.001):.0f} a second), "
           f"{run.refused} refused by both, revision {run.revision}: {kinds}")
+    if run.of_users:
+        print(f"calls of users other than root, by gRPC code: {dict(sorted(run.of_users.items()))}")
+    if run.right.ranks:
+        print(f"revision with gaps: {run.right.ranks.changes[-1]}")
     if run.again:
         print(f"{run.again} reads were asked again after a change of leaders")
     for name, count in sorted(run.known.used.items()):
@@ -95,8 +102,9 @@ def report(args: argparse.Namespace, failure: Failure, run: Run,
     done = run.done[: failure.number]
     save(path, done)
     print(f"\nDIFFERENCE at operation {failure.number} of seed {args.seed}: {failure.op}\n{failure}\n"
-          f"again:  make diff SEED={args.seed} OPS={failure.number} FAMILIES={','.join(families)}\n"
-          f"kept:   {path}   (tests/diff/diff.py --replay {path})", flush=True)
+          f"again:  make diff SEED={args.seed} OPS={failure.number} FAMILIES={','.join(families)} AGAINST={args.against}"
+          f"{' AUTH=1' if args.auth else ''}\n"
+          f"kept:   {path}   (tests/diff/diff.py --against {args.against} --replay {path})", flush=True)
     return done, path
 
 
@@ -105,8 +113,9 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=None)
     parser.add_argument("--ops", type=int, default=100_000)
     parser.add_argument("--families", default=",".join(FAMILIES), help="some of: " + ",".join(FAMILIES))
-    parser.add_argument("--against", choices=("holdfast", "etcd"), default="holdfast",
-                        help="etcd: a second etcd stands in for holdfast, a test of the test")
+    parser.add_argument("--against", choices=("holdfast", "partitions", "etcd"), default="holdfast",
+                        help="partitions: holdfast with four of them; etcd: a second etcd stands in for holdfast, a test of the test")
+    parser.add_argument("--auth", action="store_true", help="with users, roles and permissions")
     parser.add_argument("--replay", metavar="FILE", help="run the operations in FILE")
     parser.add_argument("--shrink", action="store_true", help="after a difference, look for fewer operations")
     parser.add_argument("--pauses", action="store_true", help="stop nodes for a while during the run, the leader too")
@@ -134,7 +143,7 @@ def main() -> int:
             run = replay(left, right, operations.load(args.replay))
         else:
             print(f"seed {args.seed}, {args.ops} operations, families {','.join(families)}", flush=True)
-            generator = Generator(args.seed, families)
+            generator = (AuthGenerator if args.auth else Generator)(args.seed, families, gaps=right.ranks is not None)
             run.go(generator.next, args.ops, generator.learn, report=10_000)
     except Failure as problem:
         failure = problem

@@ -19,7 +19,9 @@ if TYPE_CHECKING:
 
     Match = Callable[[Op, Answer, Answer], bool]
 
-INVALID_ARGUMENT, FAILED_PRECONDITION, INTERNAL, UNIMPLEMENTED = 3, 9, 13, 12
+UNKNOWN, INVALID_ARGUMENT, FAILED_PRECONDITION, INTERNAL, UNIMPLEMENTED = 2, 3, 9, 13, 12
+NO_USER = ((3, "etcdserver: user name is empty"), (16, "etcdserver: invalid auth token"))
+REFUSALS = (*NO_USER, (7, "etcdserver: permission denied"))
 
 
 class Allowed:
@@ -126,6 +128,28 @@ def _compact_zero(op: Op, left: Answer, right: Answer) -> bool:
     return op.kind == "Compact" and op.request.revision == 0 and left.code == 11 and right.code == 0
 
 
+def _auth_code(op: Op, left: Answer, right: Answer) -> bool:
+    return right.error in REFUSALS and not op.method.path.startswith(("/etcdserverpb.KV", "/etcdserverpb.Lease", "/etcdserverpb.Auth")) \
+        and left.error in ((UNKNOWN, right.error[1]), (UNKNOWN, right.error[1].replace("etcdserver:", "auth:")))
+
+
+def _auth_order(_op: Op, left: Answer, right: Answer) -> bool:
+    return left.error in REFUSALS and right.error[1] in (
+        "etcdserver: too large lease TTL", "etcdserver: request is too large", "holdfast: unknown result or target of a compare")
+
+
+def _open_call(op: Op, left: Answer, right: Answer) -> bool:
+    return op.kind == "Alarm" and left.text == "auth: invalid auth token" and right.code == 0
+
+
+def _root_role(op: Op, left: Answer, right: Answer) -> bool:
+    if op.kind != "RoleGet" or op.request.role != "root" or left.error[0] or right.error[0]:
+        return False
+    if op.via == "json":
+        return right.message["perm"] == [{"permType": "READWRITE", "range_end": "AA=="}]
+    return [(p.permType, p.key, p.range_end) for p in right.message.perm] == [(2, b"", b"\0")]
+
+
 TABLE = [
     Allowed("versions", "`Status` and `/version` contain version 3.6, and `Status` has the fields that 3.6 added.",
             "Version 3.4.23. Clients choose what they use by this version."),
@@ -178,6 +202,32 @@ TABLE = [
             "Accepts the transaction, and then fails with an internal error. Not tested."),
     Allowed("busy", "`etcdserver: too many requests` has the code RESOURCE_EXHAUSTED (8), as etcd defines it.",
             "Sends UNKNOWN (2). Not tested."),
+    Allowed("partition-header", "With [partitions](partitions.md#what-clients-notice), revisions have gaps. The header of a serializable "
+            "read may be older than a write to another partition.", "Has no partitions."),
+    Allowed("auth-txn", "Permissions also apply to nested transactions, and to `prev_kv` and the lease of a put in a transaction.",
+            "Does not check these, so every user can read and write all keys."),
+    Allowed("auth-anonymous", "With authentication, calls about leases and empty transactions need a valid user.",
+            "Answers them without a token."),
+    Allowed("auth-lease", "`LeaseTimeToLive` with `keys` needs the right to read these keys.", "Shows their names to every client."),
+    Allowed("auth-compact", "`Compact` needs the role root, as in etcd 3.5.28.", "Every client can remove the history."),
+    Allowed("auth-range", "A permission that covers no key is refused, as in etcd 3.5.8.", "Stores it."),
+    Allowed("auth-watch", "A watch ends when its user loses the right to read its keys.",
+            "Checks only when the watch is created. The test closes its watches before rights change."),
+    Allowed("auth-watch-end", "A watch up to the last key (`range_end` is one zero byte) needs the right to read that whole range.",
+            "Checks only the first key, and then sends the events of all later keys."),
+    Allowed("auth-again", "A permission always replaces the role's earlier one for the same range.",
+            "May keep both if the role has another range with the same first key. The test revokes the earlier one first."),
+    Allowed("auth-empty", "A request for a range without keys needs the right for its first key.",
+            "Needs one permission that includes both bounds. Not tested."),
+    Allowed("auth-code", "Locks, elections and maintenance calls refuse a user with the same codes and texts as other calls.",
+            "Sends UNKNOWN (2). For maintenance calls the text begins with `auth:`.", _auth_code),
+    Allowed("auth-order", "A request with a value out of range gets that error, also if its user is refused.",
+            "Reports the user first in some cases.", _auth_order),
+    Allowed("auth-root", "`RoleGet` of root shows one permission for all keys, as in later versions of etcd.",
+            "Shows the stored permissions, which have no effect.", _root_role),
+    Allowed("auth-open", "The list of alarms needs no user, and ignores an invalid token.", "Needs no user, but refuses an invalid token.",
+            _open_call),
+    Allowed("auth-off", "Without authentication a token is ignored, as in etcd 3.5.10.", "Refuses an invalid token. Not tested."),
 ]
 
 

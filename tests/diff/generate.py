@@ -25,6 +25,8 @@ FAMILIES = ("kv", "txn", "compact", "lease", "watch", "hash", "lock", "maintenan
 KEYS = [b"a", b"a/", b"a/1", b"a/2", b"a/22", b"a0", b"b", b"b\x00", b"b\x00\x00", b"b\xff", b"b\xff\xff", b"c",
         b"\x00", b"\x00\x01", b"\xff", b"\xff\xff", b"\xff\x00", "schlüssel/ключ".encode(), b"long/" + b"k" * 300]
 KEYS += [b"k/%d" % i for i in range(16)]
+# The bounds of four partitions: a key in use, a key that is no text, and a key that is never written.
+BOUNDS = [b"a/2", b"b\xff", b"k/4x"]
 VALUES = [b"", b"1", b"2", b"10", b"one", b"two", b"\x00", b"\xff\xfe", b"value", b"v" * 60]
 LEASES = [7, 11, 12, 13, 14, 15, 0x5EED, 1 << 62, -5]
 NO_LEASE = [99, -1, 1 << 40]
@@ -45,7 +47,9 @@ def line_key(name: bytes, lease: int) -> bytes:
 
 
 class Generator:
-    def __init__(self, seed: int, families: Iterable[str]) -> None:
+    def __init__(self, seed: int, families: Iterable[str], gaps: bool = False) -> None:
+        """gaps: revisions have gaps, so only the next one of the future can be named."""
+        self.gaps = gaps
         unknown = set(families) - set(FAMILIES)
         if unknown:
             raise SystemExit(f"unknown families: {', '.join(sorted(unknown))}; there are {', '.join(FAMILIES)}")
@@ -78,6 +82,9 @@ class Generator:
         self.plain = [self.put, self.range, self.delete] if "kv" in self.families else []
 
     def next(self) -> Op:
+        return self.drawn()
+
+    def drawn(self) -> Op:
         while True:
             _, make = self.draw.choices(self.table, self.weights)[0]
             op = make()
@@ -433,6 +440,8 @@ class Generator:
             "now": 0, "history": self.some_revision(), "current": self.revision, "next": self.revision + 1,
             "future": self.revision + self.draw.randint(2, 30), "compacted": self.compacted,
             "before": max(0, self.compacted - self.draw.randint(1, 5)), "negative": -self.draw.randint(1, 9)}[kind]
+        if self.gaps:
+            create.start_revision = min(create.start_revision, self.revision + 1)
         for filter_type in (0, 1):
             if self.chance(12):
                 create.filters.append(filter_type)
@@ -518,7 +527,7 @@ class Generator:
 
     def json(self) -> Op | None:
         for _ in range(20):
-            op = self.next()
+            op = self.drawn()
             if op.via == "grpc" and op.method and op.method.json_path and not isinstance(op.request, bytes) \
                     and not op.detail and op.request.ByteSize() < 1 << 16:
                 op.via = "json"

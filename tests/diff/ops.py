@@ -6,6 +6,7 @@ operation is data; a run of them can be written to a file and run again.
  write    it may change the store, so it goes alone: the next operation starts when both sides answered
  local    the node answers from its own state, so it must have applied the last write before it is asked
  via      "grpc", or "json": the same request as JSON over HTTP/1.1
+ user     whose token goes with the request; None: no token
  detail   what is no protobuf: ids of a keepalive stream, slots and ids of watch streams, raw bodies
 """
 from __future__ import annotations
@@ -71,20 +72,34 @@ def _add_lock_and_election() -> None:
                                getattr(election, name + "Response"), "/v3/election/" + name.lower(), name != "Leader")
 
 
+def _add_auth() -> None:
+    paths = {"AuthEnable": "enable", "AuthDisable": "disable", "Authenticate": "authenticate", "UserAdd": "user/add",
+             "UserGet": "user/get", "UserList": "user/list", "UserDelete": "user/delete", "UserChangePassword": "user/changepw",
+             "UserGrantRole": "user/grant", "UserRevokeRole": "user/revoke", "RoleAdd": "role/add", "RoleGet": "role/get",
+             "RoleList": "role/list", "RoleDelete": "role/delete", "RoleGrantPermission": "role/grant",
+             "RoleRevokePermission": "role/revoke"}
+    for name, path in paths.items():
+        stem = "Auth" + name.removeprefix("Auth")
+        METHODS[name] = _etcd("Auth", name, getattr(pb, stem + "Request"), getattr(pb, stem + "Response"), "/v3/auth/" + path,
+                              not name.endswith(("Get", "List")))
+
+
 _add_lock_and_election()
+_add_auth()
 
 
 class Op:
-    __slots__ = ("kind", "node", "request", "local", "via", "detail")
+    __slots__ = ("kind", "node", "request", "local", "via", "detail", "user")
 
     def __init__(self, kind: str, node: int, request: Any = None, local: bool = False, via: str = "grpc",
-                 detail: dict[str, Any] | None = None) -> None:
+                 detail: dict[str, Any] | None = None, user: str | None = None) -> None:
         self.kind = kind
         self.node = node
         self.request = request
         self.local = local
         self.via = via
         self.detail = detail or {}
+        self.user = user
 
     @property
     def method(self) -> Method | None:
@@ -98,6 +113,8 @@ class Op:
 
     def __str__(self) -> str:
         parts = [f"{self.kind} to node {self.node}"]
+        if self.user is not None:
+            parts.append(f"by {self.user}")
         if self.via != "grpc":
             parts.append(f"as {self.via}")
         if self.local:
@@ -112,7 +129,7 @@ class Op:
         return " ".join(parts)
 
     def to_json(self) -> dict[str, Any]:
-        row = {"kind": self.kind, "node": self.node, "local": self.local, "via": self.via, "detail": self.detail}
+        row = {"kind": self.kind, "node": self.node, "local": self.local, "via": self.via, "detail": self.detail, "user": self.user}
         if isinstance(self.request, bytes):
             row["bytes"] = base64.b64encode(self.request).decode()
         elif self.request is not None:
@@ -127,7 +144,7 @@ class Op:
             request = base64.b64decode(row["bytes"])
         elif "request" in row:
             request = Op._request_type(row["kind"]).FromString(base64.b64decode(row["request"]))
-        return Op(row["kind"], row["node"], request, row["local"], row["via"], row["detail"])
+        return Op(row["kind"], row["node"], request, row["local"], row["via"], row["detail"], row.get("user"))
 
     @staticmethod
     def _request_type(kind: str) -> Any:

@@ -10,7 +10,9 @@ from __future__ import annotations
 
 import json
 import time
+from collections import Counter
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from google.protobuf import json_format
@@ -20,8 +22,10 @@ import ops as operations
 from compare import Difference
 from differences import Known
 from ops import METHODS, Op, pb
+from ranks import raise_headers
 from sides import Answer, BadHeader
-from watches import Watching
+from stricter import Stricter
+from watches import Pair, Watching
 
 if TYPE_CHECKING:
     from sides import Side
@@ -58,12 +62,15 @@ class Run:
         self.known = Known()
         self.watching = Watching(left, right, self.known)
         self.alter = alter
+        self.stricter = Stricter(left)
+        self.root: str | None = None  # the user of the run's own calls; None while authentication is off
         self.revision = 1
         self.compacted = 0
         self.fresh = set(range(len(right.addresses)))
         self.done: list[Op] = []  # what was run, to be kept when it fails
         self.count: dict[str, int] = {}
         self.refused = 0
+        self.of_users: Counter[int] = Counter()  # gRPC codes of the calls of users other than root
         self.again = 0
         self._reads: list[tuple[int, Op, tuple[Any, Any]]] = []
 
@@ -87,6 +94,10 @@ class Run:
 
     def _step(self, number: int, op: Op, learn: Learn) -> None:
         self.count[op.kind] = self.count.get(op.kind, 0) + 1
+        if self.right.cluster and (refusal := self.stricter.refusal(op, self.root is not None)):
+            self._flush(learn)
+            self._guarded(number, op, lambda: self._must_refuse(number, op, *refusal))
+            return
         if op.write:
             self._flush(learn)
             answer = self._guarded(number, op, lambda: self._alone(number, op))
@@ -97,7 +108,7 @@ class Run:
         def send() -> tuple[Any, Any]:
             if op.local:
                 self._freshen(op.node)
-            return (self.left.send(op.node, op.method, op.request), self.right.send(op.node, op.method, op.request))
+            return self._begin(self.left, op), self._begin(self.right, op)
 
         self._reads.append((number, op, self._guarded(number, op, send)))
         if len(self._reads) >= READS_TOGETHER:
@@ -106,8 +117,7 @@ class Run:
     def _flush(self, learn: Learn) -> None:
         reads, self._reads = self._reads, []
         for number, op, (left, right) in reads:
-            learn(op, self._guarded(number, op, lambda: self._compare(
-                number, op, self._read(self.left, op, left), self._read(self.right, op, right))))
+            learn(op, self._guarded(number, op, lambda: self._compare(number, op, left(), right())))
 
     def _read(self, side: Side, op: Op, pending: Any) -> Answer:
         answer = side.wait(pending)
@@ -115,7 +125,7 @@ class Run:
             if answer.code != UNAVAILABLE:
                 break
             self.again += 1
-            answer = side.wait(side.send(op.node, op.method, op.request))
+            answer = side.wait(side.send(op.node, op.method, op.request, op.user))
         return answer
 
     def _guarded(self, number: int, op: Op | None, action: Callable[[], T]) -> T:
@@ -127,6 +137,17 @@ class Run:
     def _compare(self, number: int, op: Op, left: Answer, right: Answer) -> Answer:
         if self.alter is not None:
             right = self.alter(number, op, right)
+        if op.kind == "Authenticate":
+            self.left.keep_token(op.request.name, left)
+            self.right.keep_token(op.request.name, right)
+        if self.right.ranks and op.method and right.code in (0, 200):  # watch streams translate their own answers
+            if left.revision > self.right.ranks.newest:
+                self.right.ranks.add(right.revision)
+            self.right.ranks.to_ranks(right.message)
+            if op.local and raise_headers(right.message, self.revision):
+                self.known.count("partition-header")
+        if op.user not in (None, "root"):
+            self.of_users[left.error[0]] += 1
         if left.code not in (0, 200):
             self.refused += 1
         compare.answers(op, left, right, self.known)
@@ -136,16 +157,13 @@ class Run:
         """Where the store is now, by the oracle."""
         if answer is None or answer.code not in (0, 200):
             return
-        revision = self.revision
-        if op.via == "json":
-            header = answer.message.get("header", {}) if isinstance(answer.message, dict) else {}
-            revision = int(header.get("revision", 0))
-        elif hasattr(answer.message, "header"):
-            revision = answer.message.header.revision
         method = op.method
         if method is not None and method.write:
-            self.fresh = {self.right.node(op.node)}
-        self.revision = max(self.revision, revision)
+            # With partitions, the node that answered may still be behind in another group.
+            self.fresh = set() if self.right.ranks else {self.right.node(op.node)}
+        self.revision = max(self.revision, answer.revision)
+        if op.kind in ("AuthEnable", "AuthDisable"):
+            self.root = "root" if op.kind == "AuthEnable" else None
         if op.kind == "Compact":
             self.compacted = max(self.compacted, op.request.revision)
 
@@ -153,8 +171,8 @@ class Run:
         """Make sure that `node` of the right side has applied all that was acknowledged."""
         node = self.right.node(node)
         if node not in self.fresh:
-            op = Op("Range", node, pb.RangeRequest(key=b"\0", count_only=True))
-            answer = self._read(self.right, op, self.right.send(node, op.method, op.request))
+            op = Op("Range", node, pb.RangeRequest(key=b"\0", range_end=b"\0", count_only=True), user=self.root)
+            answer = self._begin(self.right, op)()
             if answer.code != 0:
                 raise Difference(f"{self.right.name}: a read answered {compare.shown(answer)}")
             self.fresh.add(node)
@@ -171,17 +189,36 @@ class Run:
             return None
         if op.local:
             self._freshen(op.node)
+        if self.right.ranks:
+            self.right.ranks.settled.clear()
+        try:
+            left, right = self._begin(self.left, op), self._begin(self.right, op)
+            return self._compare(number, op, left(), right())
+        finally:
+            if self.right.ranks:
+                self.right.ranks.settled.set()
+
+    def _begin(self, side: Side, op: Op) -> Callable[[], Answer]:
+        """Send an operation. The result waits for the answer."""
         if op.via == "json":
-            body = op.detail.get("body") if "body" in op.detail else json_body(op.request, op.detail["form"])
-            path = op.method.json_path
-            left, right = self.left.post(op.node, path, body), self.right.post(op.node, path, body)
-            return self._compare(number, op, self.left.posted(left), self.right.posted(right))
+            body = op.detail["body"] if "body" in op.detail else json_body(side.translated(op.request), op.detail["form"])
+            return partial(side.posted, side.post(op.node, op.method.json_path, body, op.user))
         if op.kind == "LeaseKeepAlive":
-            requests = [pb.LeaseKeepAliveRequest(ID=lease) for lease in op.detail["ids"]]
-            return self._compare(number, op, self.left.exchange(op.node, op.method, requests),
-                                 self.right.exchange(op.node, op.method, requests))
-        left, right = self.left.send(op.node, op.method, op.request), self.right.send(op.node, op.method, op.request)
-        return self._compare(number, op, self.left.wait(left), self.right.wait(right))
+            return partial(side.exchange, op.node, op.method, [pb.LeaseKeepAliveRequest(ID=lease) for lease in op.detail["ids"]], op.user)
+        pending = side.send(op.node, op.method, op.request, op.user)
+        return partial(side.wait, pending) if op.write else partial(self._read, side, op, pending)
+
+    def _must_refuse(self, number: int, op: Op, name: str, refusal: Answer) -> None:
+        """An operation that etcd would allow by mistake (stricter.py)."""
+        if op.local:
+            self._freshen(op.node)
+        right = self._begin(self.right, op)()
+        if right.error == refusal.error:
+            self.known.count(name)
+        elif right.code in (0, 200):
+            raise Difference(f"holdfast must refuse this ({name}) with {compare.shown(refusal)}, but answered {compare.shown(right)}")
+        else:  # the request has another fault, which etcd must find too
+            self._compare(number, op, self._begin(self.left, op)(), right)
 
     def _hash_agree(self, op: Op) -> None:
         """All nodes of a side have one hash at one revision."""
@@ -190,14 +227,17 @@ class Run:
             for node in range(len(side.addresses)):
                 if side is self.right:
                     self._freshen(node)
-                answers.append(side.wait(side.send(node, METHODS["HashKV"], op.request)))
+                answers.append(side.wait(side.send(node, METHODS["HashKV"], op.request, self.root)))
+                if side.ranks:
+                    side.ranks.to_ranks(answers[-1].message)
             forms = {(a.code, a.text, a.message and (a.message.hash, a.message.compact_revision, a.message.hash_revision))
                      for a in answers}
             if len(forms) != 1:
                 raise Difference(f"{side.name}: hashes differ: {'; '.join(compare.shown(a) for a in answers)}")
 
     def watch_open(self, _number: int, op: Op) -> Answer:
-        self.watching.open(op.detail["slot"], op.node)
+        self._freshen(op.node)  # a node ends its open streams when it applies AuthEnable
+        self.watching.open(op.detail["slot"], op.node, op.user)
         return Answer(0, "", None)
 
     def watch_close(self, _number: int, op: Op) -> Answer:
@@ -212,6 +252,8 @@ class Run:
         pair = self.watching.pairs[slot]
         self._freshen(pair.node)
         create = op.request.create_request
+        if self.root and self.right.cluster and self.stricter.refuses_watcher(create, pair.user):
+            return self._must_refuse_watcher(pair, op)
         if create.start_revision < 0:
             for stream in pair.streams:
                 stream.negative.add(create.watch_id)
@@ -232,6 +274,17 @@ class Run:
             self.watching.created(slot, create, answer, self.revision, self.compacted)
         return answer
 
+    def _must_refuse_watcher(self, pair: Pair, op: Op) -> Answer:
+        stream = pair.streams[1]
+        stream.send(op.request)
+        pair.controls[1] += 1
+        stream.wait(lambda s: len(s.control) >= pair.controls[1], "a refusal")
+        answer = Answer(0, "", stream.control[pair.controls[1] - 1])
+        if not answer.message.cancel_reason.endswith("permission denied"):
+            raise Difference(f"holdfast must refuse this watcher, but answered {compare.shown(answer)}")
+        self.known.count("auth-watch-end")
+        return answer
+
     def watch_cancel(self, number: int, op: Op) -> Answer:
         slot = op.detail["slot"]
         pair = self.watching.pairs[slot]
@@ -247,6 +300,8 @@ class Run:
         slot = op.detail["slot"]
         pair = self.watching.pairs[slot]
         self._freshen(pair.node)
+        if self.right.ranks and not self.watching.expects_progress(slot, self.revision):
+            return None  # a gap may have passed the start of a watcher, so an answer may come or not
         left, right = pair.streams
         before = len(left.progress), len(right.progress)
         self.watching.request(slot, op.request)

@@ -10,6 +10,7 @@ Invariants
  1. send() does not wait; wait() does. Both sides work on one request at the same time.
  2. The fields that name an answer's origin (cluster_id, member_id, raft_term) are checked by the side that got
     them and then replaced by 1, so that a difference in *presence* is still seen.
+ 3. A side keeps the token of each log-in, and replaces it in the answer in the same way.
 """
 from __future__ import annotations
 
@@ -27,12 +28,16 @@ import cluster as e2e  # noqa: E402
 import etcd  # noqa: E402
 import rpc  # noqa: E402
 import grpc  # noqa: E402  (after rpc, which sets its environment)
+from layout import partitions  # noqa: E402
+from ranks import Ranks  # noqa: E402
 
 if TYPE_CHECKING:
     from ops import Method
 
 # A write may be held while an election goes on; only a broken program needs longer.
 CALL_LIMIT_S = 60
+# For a user who never logged in. It has the form of etcd's tokens.
+UNKNOWN_TOKEN = "abcdefghijklmnop.1"
 
 
 class Answer:
@@ -44,6 +49,20 @@ class Answer:
         self.code = code
         self.text = text
         self.message = message
+
+    @property
+    def revision(self) -> int:
+        """The revision in the header, or 0."""
+        if isinstance(self.message, dict):
+            return int(self.message.get("header", {}).get("revision", 0))
+        return self.message.header.revision if hasattr(self.message, "header") else 0
+
+    @property
+    def error(self) -> tuple[int, str]:
+        """gRPC's code and text, also of an answer in JSON."""
+        if isinstance(self.message, dict):
+            return self.message.get("code", 0), self.message.get("message", "")
+        return self.code, self.text
 
 
 class BadHeader(Exception):
@@ -59,6 +78,8 @@ class Side:
         self._calls: dict[tuple[int, str], Any] = {}
         self._http: dict[int, http.client.HTTPConnection] = {}
         self.cluster: e2e.Cluster | None = None  # None: an etcd
+        self.ranks: Ranks | None = None  # None: revisions have no gaps
+        self.tokens: dict[str, str] = {}
         self.cluster_id = 0
         self.member_ids = [0] * len(addresses)
         self.terms = [0] * len(addresses)
@@ -66,9 +87,21 @@ class Side:
     def node(self, number: int) -> int:
         return number % len(self.addresses)
 
+    def translated(self, request: Any) -> Any:
+        return self.ranks.to_revisions(request) if self.ranks else request
+
+    def credentials(self, user: str | None, header: str = "token") -> list[tuple[str, str]]:
+        return [] if user is None else [(header, self.tokens.get(user, UNKNOWN_TOKEN))]
+
+    def keep_token(self, user: str, answer: Answer) -> None:
+        if answer.code == 200:
+            self.tokens[user], answer.message["token"] = answer.message["token"], "1"
+        elif answer.code == 0 and answer.message.token:
+            self.tokens[user], answer.message.token = answer.message.token, "1"
+
     # ---- gRPC
 
-    def send(self, node: int, method: Method, request: Any) -> tuple[int, Any]:
+    def send(self, node: int, method: Method, request: Any, user: str | None = None) -> tuple[int, Any]:
         """Start a unary call; `request` a message or bytes. The result goes to wait()."""
         node = self.node(node)
         call = self._calls.get((node, method.path))
@@ -76,7 +109,7 @@ class Side:
             call = self.clients[node].channel.unary_unary(
                 method.path, request_serializer=_bytes, response_deserializer=method.answer.FromString)
             self._calls[(node, method.path)] = call
-        return node, call.future(request, timeout=CALL_LIMIT_S)
+        return node, call.future(self.translated(request), timeout=CALL_LIMIT_S, metadata=self.credentials(user))
 
     def wait(self, pending: tuple[int, Any]) -> Answer:
         node, future = pending
@@ -87,13 +120,13 @@ class Side:
         self.own(node, message)
         return Answer(0, "", message)
 
-    def exchange(self, node: int, method: Method, requests: Iterable[Any]) -> Answer:
+    def exchange(self, node: int, method: Method, requests: Iterable[Any], user: str | None = None) -> Answer:
         """A two-way stream: all requests, half-close, all answers."""
         node = self.node(node)
         call = self.clients[node].channel.stream_stream(
             method.path, request_serializer=_bytes, response_deserializer=method.answer.FromString)
         try:
-            messages = list(call(iter(requests), timeout=CALL_LIMIT_S))
+            messages = list(call(iter(requests), timeout=CALL_LIMIT_S, metadata=self.credentials(user)))
         except grpc.RpcError as problem:
             return Answer(problem.code().value[0], problem.details(), None)
         for message in messages:
@@ -102,14 +135,14 @@ class Side:
 
     # ---- JSON
 
-    def post(self, node: int, path: str, body: str) -> tuple[int, Any]:
+    def post(self, node: int, path: str, body: str, user: str | None = None) -> tuple[int, Any]:
         """Send one JSON request; the result goes to posted()."""
         node = self.node(node)
         connection = self._http.get(node)
         if connection is None:
             connection = http.client.HTTPConnection(self.addresses[node], timeout=CALL_LIMIT_S)
             self._http[node] = connection
-        connection.request("POST", path, body, {"Content-Type": "application/json"})
+        connection.request("POST", path, body, {"Content-Type": "application/json", **dict(self.credentials(user, "Authorization"))})
         return node, connection
 
     def posted(self, pending: tuple[int, Any]) -> Answer:
@@ -181,14 +214,17 @@ def in_memory() -> None:
 
 
 def start_etcd(name: str = "etcd") -> Side:
+    os.environ.update(ETCD_BCRYPT_COST="4", ETCD_AUTH_TOKEN_TTL="86400")
     server = etcd.Etcd()
     return Side(name, [server.address], server.close)
 
 
-def start_holdfast() -> Side:
+def start_holdfast(bounds: Sequence[bytes] = ()) -> Side:
+    """bounds: the keys between partitions."""
     # etcd's own timing: the least lease time follows from it. Only the test compacts.
     nodes = e2e.Cluster(3, name="diff", election_timeout_ms=1000, heartbeat_ms=100,
-                        extra="compaction = { keep_s = 0; };").start()
+                        extra="compaction = { keep_s = 0; }; auth = { bcrypt_cost = 4; token_ttl_s = 86400; };"
+                        + partitions(bounds)).start()
 
     def stop() -> None:
         nodes.check_logs()
@@ -196,4 +232,5 @@ def start_holdfast() -> Side:
 
     side = Side("holdfast", [node.client_address for node in nodes], stop)
     side.cluster = nodes
+    side.ranks = Ranks() if bounds else None
     return side

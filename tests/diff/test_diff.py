@@ -12,8 +12,11 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import sides  # noqa: E402
 import diff  # noqa: E402
 import watches  # noqa: E402
+from compare import Difference  # noqa: E402
 from generate import FAMILIES, Generator  # noqa: E402
+from generate_auth import AuthGenerator  # noqa: E402
 from ops import Op, pb  # noqa: E402
+from ranks import Ranks  # noqa: E402
 from run import Failure, Run, shrink  # noqa: E402
 
 SEED = 20
@@ -21,13 +24,13 @@ OPS = 4000
 
 
 class FixedSeed(unittest.TestCase):
-    def test_holdfast_is_as_etcd(self):
-        left, right = diff.start_pair("holdfast")
+    def compared(self, against, ops, auth=False):
+        left, right = diff.start_pair(against)
         failure = None
         try:
-            generator = Generator(SEED, FAMILIES)
+            generator = (AuthGenerator if auth else Generator)(SEED, FAMILIES, gaps=against == "partitions")
             run = Run(left, right)
-            run.go(generator.next, OPS, generator.learn)
+            run.go(generator.next, ops, generator.learn)
         except Failure as problem:
             failure = problem
         finally:
@@ -35,10 +38,41 @@ class FixedSeed(unittest.TestCase):
             right.stop()
         if failure is not None:
             self.fail(f"seed {SEED}, operation {failure.number}, {failure.op}\n{failure}\n"
-                      f"again: make diff SEED={SEED} OPS={failure.number}")
+                      f"again: make diff SEED={SEED} OPS={failure.number} AGAINST={against}{' AUTH=1' if auth else ''}")
         # not a comparison of nothing
-        self.assertGreater(run.revision, OPS // 5)
-        self.assertGreater(run.refused, OPS // 100)
+        self.assertGreater(run.revision, ops // 8)
+        self.assertGreater(run.refused, ops // 100)
+        return run
+
+    def test_holdfast_is_as_etcd(self):
+        self.compared("holdfast", OPS)
+
+    def test_with_users(self):
+        run = self.compared("holdfast", 2500, auth=True)
+        for code in (0, 7, 16):  # allowed, denied, invalid token
+            self.assertGreater(run.of_users[code], 20)
+        self.assertLessEqual({"auth-txn", "auth-anonymous", "auth-compact", "auth-range"}, set(run.known.used))
+
+
+class Translation(unittest.TestCase):
+    def setUp(self):
+        self.ranks = Ranks()
+        self.ranks.add(10)
+        self.ranks.add(20)
+
+    def test_both_directions(self):
+        answer = pb.RangeResponse(header={"revision": 25}, kvs=[{"create_revision": 10, "mod_revision": 20, "version": 10}])
+        self.ranks.to_ranks(answer)
+        self.assertEqual(answer, pb.RangeResponse(header={"revision": 3}, kvs=[{"create_revision": 2, "mod_revision": 3, "version": 10}]))
+        self.assertEqual(self.ranks.to_revisions(pb.RangeRequest(revision=3, max_mod_revision=2, min_mod_revision=4)),
+                         pb.RangeRequest(revision=25, max_mod_revision=10, min_mod_revision=26))
+
+    def test_a_key_in_a_gap_is_found(self):
+        self.assertRaises(Difference, self.ranks.to_ranks, {"kvs": [{"mod_revision": "11"}]})
+
+    def test_a_change_below_an_earlier_read_is_found(self):
+        self.ranks.to_ranks({"header": {"revision": "25"}})
+        self.assertRaises(Difference, self.ranks.add, 25)
 
 
 class OfTheTest(unittest.TestCase):

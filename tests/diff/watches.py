@@ -48,7 +48,7 @@ EVENT_LIMIT_S = 30
 class Stream:
     """One watch call to one node; a thread takes its responses apart."""
 
-    def __init__(self, side: Side, node: int) -> None:
+    def __init__(self, side: Side, node: int, user: str | None = None) -> None:
         self.side = side
         self.node = side.node(node)
         self._requests: queue.SimpleQueue[Any] = queue.SimpleQueue()
@@ -62,17 +62,20 @@ class Stream:
         call = side.clients[self.node].channel.stream_stream(
             method.path, request_serializer=lambda m: m.SerializeToString(),
             response_deserializer=method.answer.FromString)
-        self._call = call(iter(self._requests.get, None))
+        self._call = call(iter(self._requests.get, None), metadata=side.credentials(user))
         self._thread = threading.Thread(target=self._read, daemon=True)
         self._thread.start()
 
     def send(self, request: Any) -> None:
-        self._requests.put(request)
+        self._requests.put(self.side.translated(request))
 
     def _read(self) -> None:
         try:
             for response in self._call:
                 self.side.own(self.node, response)
+                if self.side.ranks:
+                    self.side.ranks.settled.wait()
+                    self.side.ranks.to_ranks(response)
                 with self._changed:
                     self._take(response)
                     self._changed.notify_all()
@@ -143,9 +146,10 @@ class Watcher:
 class Pair:
     """One stream on each side."""
 
-    def __init__(self, left: Side, right: Side, node: int) -> None:
-        self.streams = (Stream(left, node), Stream(right, node))
+    def __init__(self, left: Side, right: Side, node: int, user: str | None) -> None:
+        self.streams = (Stream(left, node, user), Stream(right, node, user))
         self.node = node
+        self.user = user
         self.watchers: dict[int, Watcher] = {}
         self.unsynced = False
         self.controls = [0, 0]
@@ -185,8 +189,8 @@ class Watching:
                 key=b"\0", range_end=b"\0")))
             self._reference.wait(lambda s: s.control, "created")
 
-    def open(self, slot: int, node: int) -> None:
-        self.pairs[slot] = Pair(self.left, self.right, node)
+    def open(self, slot: int, node: int, user: str | None) -> None:
+        self.pairs[slot] = Pair(self.left, self.right, node, user)
 
     def close(self, slot: int) -> None:
         self.pairs.pop(slot).close()

@@ -16,7 +16,7 @@ import document
 PAGE = os.path.join(e2e.ROOT, "docs", "compatibility.md")
 BEGIN, END = "<!-- made by make diff-docs: clients -->\n", "<!-- made by make diff-docs: end of clients -->\n"
 
-TESTS = ("test_etcdctl", "test_etcdctl_same", "test_python_etcd3", "test_curl", "test_members", "test_tls")
+TESTS = ("test_etcdctl", "test_etcdctl_same", "test_etcdctl_auth", "test_python_etcd3", "test_curl", "test_members", "test_tls")
 
 
 def page_with_table() -> tuple[str, str]:

@@ -32,7 +32,6 @@ LEFT_OUT = [
     ("etcdctl 3.4", "check perf, check datascale", "a minute of load each; the benchmark measures"),
     ("etcdctl 3.4", "snapshot status, snapshot restore", "they read bbolt files; holdfast's snapshot is an SQLite file"),
     ("etcdctl 3.4", "migrate", "reads the files of an etcd of version 2"),
-    ("etcdctl 3.4", "auth, user, role", "there is no authentication yet"),
 ]
 
 
@@ -68,9 +67,9 @@ def as_text() -> str:
 class Ours:
     """Three nodes of holdfast, or what stands in for them."""
 
-    def __init__(self) -> None:
+    def __init__(self, extra: str = "") -> None:
         self.stand_in = etcd.Etcd() if AGAINST_ETCD else None
-        self.cluster = None if AGAINST_ETCD else e2e.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100).start()
+        self.cluster = None if AGAINST_ETCD else e2e.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100, extra=extra).start()
 
     @property
     def addresses(self) -> list[str]:

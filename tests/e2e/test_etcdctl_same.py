@@ -38,6 +38,10 @@ class Place:
         return [ETCDCTL, "--endpoints", address, "--command-timeout", "30s",
                 *[word.format(**self.names) if "{" in word else word for word in words]]
 
+    def revision(self, rank):
+        """This side's number for a revision of etcd."""
+        return rank
+
     def plain(self, text):
         text = re.sub(r'"(cluster_id|member_id|raft_term)":\d+', r'"\1":0', text)
         text = re.sub(r'"(ClusterID|MemberID|RaftTerm)" : \d+', r'"\1" : 0', text)
@@ -51,11 +55,13 @@ class Place:
         return "\n".join(line for line in text.splitlines() if not line.startswith('{"level":'))
 
 
-class SameAsEtcd(unittest.TestCase):
+class Comparison(unittest.TestCase):
+    extra = ""  # of the configuration
+
     @classmethod
     def setUpClass(cls):
         cls.oracle = etcd.Etcd()
-        cls.ours = clients.Ours()
+        cls.ours = clients.Ours(cls.extra)
         cls.theirs = Place([cls.oracle.address])
         cls.mine = Place(cls.ours.addresses)
         cls.places = (cls.theirs, cls.mine)
@@ -97,7 +103,8 @@ class SameAsEtcd(unittest.TestCase):
     def start(self, *words, input_text=""):
         """A command that goes on, on both."""
         self.next_node()
-        pair = [clients.Running(place.words(words), ENV, input_text) for place in self.places]
+        pair = [clients.Running(place.words(words), ENV, re.sub(r"(?<=--rev )\d+", lambda n: str(place.revision(int(n[0]))), input_text))
+                for place in self.places]
         self.running += pair
         return pair
 
@@ -120,6 +127,8 @@ class SameAsEtcd(unittest.TestCase):
         self.assertEqual(seen[1], seen[0])
         return seen[1]
 
+
+class SameAsEtcd(Comparison):
     @shows("etcdctl 3.4", "put, get, del", SAME + ", all options")
     def test_a_kv(self):
         """The first test, on an empty store."""
@@ -205,9 +214,9 @@ class SameAsEtcd(unittest.TestCase):
             self.same_lines(pair, lines)
         # how many events come in one response is not promised, the events are
         events = []
-        for running in prefix:
-            def all_events(running=running):
-                rows = [json.loads(line) for line in running.out.splitlines()]
+        for place, running in zip(self.places, prefix):
+            def all_events(place=place, running=running):
+                rows = [json.loads(line) for line in place.plain(running.out).splitlines()]
                 return [e for row in rows for e in row.get("Events", [])]
             e2e.wait_until(lambda all_events=all_events: len(all_events()) >= 8, "8 events")
             events.append(all_events())
@@ -222,9 +231,9 @@ class SameAsEtcd(unittest.TestCase):
         for place in self.places:
             code, text, err = e2e.run(place.words(["lock", "mutex", "--", "sh", "-c",
                                                    "echo $ETCD_LOCK_KEY $ETCD_LOCK_REV; exit 3"]), env=ENV)
-            out.append((code, re.sub(r"/[0-9a-f]+ ", "/<lease> ", text), err))
+            out.append((code, re.sub(r"/[0-9a-f]+ ", "/<lease> ", place.plain(text)), err))
         self.assertEqual(out[1], out[0])
-        self.assertRegex(out[1][1], r"^mutex/<lease> \d+\n$")
+        self.assertRegex(out[1][1], r"^mutex/<lease> \d+$")
         first = self.start("lock", "mutex")
         for running in first:
             running.wait_lines(1)
@@ -321,7 +330,7 @@ class SameAsEtcd(unittest.TestCase):
         code, out, err = e2e.run([*words, "endpoint", "health"], env=ENV)
         self.assertEqual(code, 0, err)
         self.assertEqual((out + err).count("is healthy"), 3)
-        for options in ([], ["--rev", str(revision - 1)]):
+        for options in ([], ["--rev", str(self.mine.revision(revision - 1))]):
             code, out, err = e2e.run([*words, "endpoint", "hashkv", "-w", "json", *options], env=ENV)
             self.assertEqual(code, 0, err)
             rows = json.loads(out)

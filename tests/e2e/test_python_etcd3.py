@@ -22,10 +22,12 @@ SAME = "the same checks pass against etcd and against each node"
 
 
 class PythonEtcd3(unittest.TestCase):
+    extra = ""  # of the configuration
+
     @classmethod
     def setUpClass(cls):
         cls.oracle = etcd.Etcd()
-        cls.ours = clients.Ours()
+        cls.ours = clients.Ours(cls.extra)
 
     @classmethod
     def tearDownClass(cls):
