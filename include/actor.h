@@ -171,6 +171,10 @@ void actor_set_program(char *const *arguments);
 
 /* ---- from outside (main, tests) ---------------------------------------------------------------- */
 
+/* Gives a running actor other handlers and another private struct, as if by a message. The old struct is destroyed without
+ * `stop`, the deadline is cleared, and the new `started` is called. The address stays valid. The actor watches no descriptors. */
+void actor_replace(struct actor *a, const struct actor_ops *ops, void *self);
+
 /* Asks the actor to stop and returns at once. Further calls have no effect. */
 void actor_stop(struct actor *a);
 

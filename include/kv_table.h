@@ -110,6 +110,8 @@ MUST_USE enum err kv_generation_find(const char *data_dir, uint32_t group, uint6
  * Removes the generations before and after the current one, which a finished or interrupted installation left. ERR_IO.
  */
 MUST_USE enum err kv_generations_clean(const char *data_dir, uint32_t group, uint64_t current);
+/* Removes all files of a group other than 0, which are closed. After a crash meanwhile they are not usable. ERR_IO. */
+MUST_USE enum err kv_group_remove(const char *data_dir, uint32_t group);
 MUST_USE enum err kv_generation_remove(const char *data_dir, uint32_t group, uint64_t generation);
 
 /* ---- the writer ------------------------------------------------------------------------------------ */

@@ -70,6 +70,16 @@ void log_db_set_has_others(struct log_db *db, bool has_others);
  * have voted. ERR_IO */
 MUST_USE enum err log_db_knows_group(struct log_db *db, uint32_t group, bool *out);
 /*
+ * Gives up this node's replica of a group other than 0, in a transaction of its own: deletes its entries, and forgets its
+ * table. Term and vote stay. If the node returns to the group, it does not vote until it has caught up, because it has
+ * forgotten entries that it acknowledged. Call log_db_recover again then.
+ *
+ * ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL
+ */
+MUST_USE enum err log_db_drop_group(struct log_db *db, uint32_t group);
+/* Whether the group was dropped, and not recovered since. ERR_IO */
+MUST_USE enum err log_db_was_dropped(struct log_db *db, uint32_t group, bool *out);
+/*
  * Begins the log of a new group, in one transaction: empty, after the entry of index and term 1 that stands for the
  * group's first state, in term 1 and without a vote. Call it before log_db_recover of a group whose first state is in kv.
  * It changes nothing if this disk knows the group.

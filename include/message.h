@@ -23,6 +23,7 @@
 #include "membership.h"
 #include "peer_hello.h"
 #include "pilot.h"
+#include "placement.h"
 #include "raft.h"
 #include "kv_snapshot.h"
 #include "kv_table.h"
@@ -37,14 +38,19 @@
 #define GROUP_DEFAULT 0
 #define GROUPS_MAX    64 /* on one node, with group 0 */
 
+#define GROUP_NUMBERS 1024       /* groups have numbers below it, because each has a place in raft.mark */
+#define GROUP_COURIER UINT32_MAX /* in place of a group: the courier actor (node/groups/courier_actor.h) */
+
 /* The actors of one group on this node. */
 struct group_actors {
     uint32_t group;
     struct actor *raft, *apply, *watch, *flush, *snapshot;
+    bool began_empty; /* the replica had no state when it was opened */
+    uint64_t link;    /* not 0: the relay stands in. Another number: it has forgotten the watchers */
 };
 
 /* groups -> the actors that all groups share (LOG_GROUP, PEER_GROUP, SPACE_GROUP): this node runs a replica of the group,
- * by these actors. They keep it in a table, node/group_links.h. */
+ * by these actors. They keep it in a table, node/group_links.h. Without actors: the replica has ended. */
 struct group_told {
     struct msg base;
     struct group_actors actors;
@@ -122,6 +128,9 @@ enum raft_kind {
     RAFT_FACTS,
     RAFT_IDENTITY,
     RAFT_MAP,
+    RAFT_PLACEMENT,
+    RAFT_REPORT,
+    RAFT_BOARD,
 };
 
 /* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
@@ -192,6 +201,7 @@ struct node_status {
     int64_t revision;
     uint64_t applied_index;
     uint64_t db_file_bytes, db_used_bytes;
+    uint64_t entries_per_second; /* committed in this group, lately */
 };
 
 /* peer -> raft: a Raft message of another node. */
@@ -282,6 +292,27 @@ struct raft_map {
     uint64_t version;
 };
 
+/* groups -> raft of another group than 0: which members its partition asks for. The partition has no bounds. */
+struct raft_placement {
+    struct msg base;
+    struct partition partition;
+};
+
+/* raft of a leader -> courier (COURIER_REPORT), about once a second. courier -> raft on another node (RAFT_REPORT), if the
+ * report lacks that node. */
+struct group_reported {
+    struct msg base;
+    struct group_report report;
+    uint64_t settled_index; /* the members are committed, and in force at this index; 0: they are changing */
+};
+
+/* courier -> raft of group 0 and relay (RAFT_BOARD): the newest report of each group of the map. */
+struct group_board {
+    struct msg base;
+    size_t count;
+    struct group_report reports[];
+};
+
 /* space -> raft after each look at the disk. As LOG_SPACE and FLUSH_SPACE to log and flush when `low` changes. */
 struct raft_space {
     struct msg base;
@@ -304,6 +335,7 @@ enum log_kind {
     LOG_GROUP,
     LOG_FIND_GROUP,
     LOG_OPEN_GROUP,
+    LOG_DROP_GROUP,
 };
 
 /* raft -> log: write this in one transaction with the other messages that wait. Answered by RAFT_DURABLE after the
@@ -350,12 +382,13 @@ struct log_renew {
     char told_by[MEMBER_NAME_MAX + 1];
 };
 
-/* groups -> log (LOG_FIND_GROUP) -> groups (GROUPS_FOUND): what raft.db knows of a group that shall run here. */
+/* groups -> log (LOG_FIND_GROUP) -> groups (GROUPS_FOUND): what raft.db knows of a group. LOG_DROP_GROUP deletes its log before. */
 struct group_find {
     struct msg base;
     uint32_t group;
     enum err error;
     bool known;          /* this disk has had the group */
+    bool dropped;        /* ... and has given its replica up */
     uint64_t generation; /* of its table, as named in raft.db */
 };
 
@@ -373,7 +406,15 @@ struct group_open {
 
 /* ---- to groups ---------------------------------------------------------------------------------- */
 
-enum groups_kind { GROUPS_MAP = 860, GROUPS_IDENTITY, GROUPS_FOUND, GROUPS_OPENED, GROUPS_LOG_READY };
+enum groups_kind {
+    GROUPS_MAP = 860,
+    GROUPS_IDENTITY,
+    GROUPS_FOUND,
+    GROUPS_OPENED,
+    GROUPS_LOG_READY,
+    GROUPS_LEFT,
+    GROUPS_RETIRED
+};
 
 /* apply of group 0 -> groups: the partitions of the cluster, at the start and after each change. */
 struct groups_map {
@@ -384,6 +425,13 @@ struct groups_map {
 /* GROUPS_IDENTITY carries struct peer_identity, raft of group 0 -> groups, as to the peers. */
 
 /* GROUPS_LOG_READY carries struct group_told, the answer to LOG_GROUP: the log actor answers the group's messages now. */
+
+/* GROUPS_LEFT carries struct group_told, raft -> groups: the group goes on without this replica, which is silent from now on.
+ * GROUPS_RETIRED carries nothing: an actor of a replica has closed its files (node/groups/retired.h). */
+
+/* ---- to courier --------------------------------------------------------------------------------- */
+
+enum courier_kind { COURIER_REPORT = 880 }; /* node/groups/courier_actor.h lists its other messages */
 
 /* ---- to peer ------------------------------------------------------------------------------------ */
 
@@ -778,8 +826,8 @@ struct client_barrier {
  * seen. So the outcome of writes to this group with ids up to this one that are still unanswered is unknown. */
 
 /*
- * groups -> every client actor and the span actor, at the start and after each change: which group serves which keys,
- * and the actors of the groups on this node. Each message replaces the one before. Without partitions there is none.
+ * groups -> relay -> every client actor and the span actor, at the start and after each change: which group serves which keys,
+ * and the actors of the groups. The relay adds itself for those that have no replica here. Each message replaces the one before. Without partitions there is none.
  */
 struct client_groups {
     struct msg base;

@@ -131,5 +131,7 @@ struct metrics_group *node_metrics_group(struct node_metrics *m, uint32_t group)
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind);
 /* Add the runner's statistics of the current actor and send the message to the next stop. *m moves. */
 void node_metrics_pass_on(struct node_metrics **m);
+/* The same without the figures of the running actor. */
+void node_metrics_skip(struct node_metrics **m);
 
 #endif

@@ -56,6 +56,8 @@ enum raft_message_type {
     RAFT_SEQUENCE_REPLY = 17,      /* ... from the leader of group 0 */
     RAFT_READ_REVISION = 18,       /* reads of a node need an index and a revision */
     RAFT_READ_REVISION_REPLY = 19, /* ... from the leader of the group */
+    RAFT_BUNDLE = 20,              /* small messages of several groups (node/groups/courier_actor.h) */
+    RAFT_RELAY = 21,               /* between a node without a replica and one with it (node/relay/relay_stream.h) */
 };
 
 /*
@@ -89,6 +91,9 @@ enum raft_message_type {
  *   sequence_reply        group, group_term and read_id as received; revision
  *   read_revision         read_id
  *   read_revision_reply   read_id as received; read_index and revision to read at
+ *   bundle                chunk
+ *   relay                 read_id: the session; chunk and its offset; total_bytes: received so far; granted: from the
+ *                         host; flag_transfer: the host is about to stop; done: the session is over
  */
 struct raft_message {
     enum raft_message_type type;
@@ -167,6 +172,9 @@ struct raft_boot {
      * off
      * (trap 10). Nodes always set it. */
     bool vote_guard;
+    /* This is not group 0. A member that has left may return under its id, because it keeps its term and vote. Heartbeats are
+ * due at multiples of their interval, so that those of all groups of a node travel together. */
+    bool further_group;
     uint64_t window_bytes;          /* appends in flight per follower */
     uint64_t append_bytes_max;      /* data bytes in one append_entries */
     uint64_t cache_bytes_max;       /* applied entries that are kept in memory for followers */

@@ -15,7 +15,10 @@
 #include "node/client/access/sessions.h"
 #include "node/client/client_connection.h"
 #include "node/client/client_lease.h"
+#include "node/groups/courier_actor.h"
 #include "node/groups/groups_actor.h"
+#include "node/relay/relay_actor.h"
+#include "api/rpc_kv.h"
 #include "api/web_policy.h"
 #include "node/node.h"
 #include "node/service/audit_actor.h"
@@ -74,7 +77,7 @@ static void apply_limits(struct config *config)
         .connection_bytes = CONNECTION_BYTES + (config->client_tls.mode != TLS_OFF ? TLS_CONNECTION_BYTES : 0),
         .waiting_output_bytes = CONNECTIONS_WAITING_BYTES,
         .databases_descriptors = DATABASES_DESCRIPTORS + groups * GROUP_DESCRIPTORS,
-        .shared_threads = GROUP_ROLES + 5, /* and those of groups, span, password, audit and certificates */
+        .shared_threads = GROUP_ROLES + 6, /* and those of groups, relay, span, password, audit and certificates */
         .watch_changes_bytes = WATCH_CHANGES_BYTES_MAX,
         .keepalive_bytes = KEEPALIVES_WAITING_MAX * KEEPALIVE_WAITING_BYTES,
         .access_bytes = (uint64_t)config->client_threads * SESSIONS_MAX * sizeof(struct client_session) +
@@ -96,6 +99,7 @@ struct daemon {
     struct certificates certificates; /* until the actors have their copies */
     struct node_actors actors;
     struct group_links groups; /* of this node; the groups actor adds to it */
+    struct retired retired;
     struct actor *logger;
     struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
@@ -109,8 +113,8 @@ struct daemon {
 
 static void create_clients(struct daemon *d)
 {
-    /* span takes the last place */
-    d->actors.client_count = d->config.client_threads < CLIENTS_MAX ? d->config.client_threads : CLIENTS_MAX - 1;
+    /* relay and span take the last places */
+    d->actors.client_count = d->config.client_threads < CLIENTS_MAX - 2 ? d->config.client_threads : CLIENTS_MAX - 2;
     for (size_t i = 0; i < d->actors.client_count; i++) {
         struct client_actor_settings settings = {
             .client_index = i,
@@ -132,6 +136,12 @@ static void create_clients(struct daemon *d)
     d->actors.checking_count = d->actors.client_count;
     d->actors.password = password_actor_create(&d->token_keys, d->config.auth.bcrypt_cost);
 
+    const struct relay_actor_settings relay = {.client_index = d->actors.client_count++,
+                                               .config = &d->config,
+                                               .hello = d->hello,
+                                               .pair_bytes = rpc_range_pair_size,
+                                               .actors = &d->actors};
+    d->actors.relay = d->actors.clients[relay.client_index] = relay_actor_create(&relay);
     size_t last = d->actors.client_count++;
     d->actors.span = d->actors.clients[last] = span_actor_create(last, &d->config, &d->actors);
 }
@@ -184,8 +194,14 @@ static void create_groups(struct daemon *d)
     for (size_t i = 0; i < GROUP_ROLES; i++) {
         d->actors.threads[i] = actor_thread_create(names[i]);
     }
-    const struct groups_actor_settings settings = {
-        .config = &d->config, .seed = random_id(), .hello = d->hello, .actors = &d->actors, .running = &d->groups};
+    const struct groups_actor_settings settings = {.config = &d->config,
+                                                   .seed = random_id(),
+                                                   .hello = d->hello,
+                                                   .actors = &d->actors,
+                                                   .running = &d->groups,
+                                                   .retired = &d->retired,
+                                                   .accept_damaged_log = d->accept_damaged_log};
+    d->actors.courier = courier_actor_create(&d->config, d->hello.member_id, &d->actors);
     d->actors.groups = groups_actor_create(&settings);
 }
 
@@ -267,6 +283,7 @@ static void start(struct daemon *d)
         actor_start(a->discovery);
     }
     if (a->groups != NULL) {
+        actor_start(a->courier);
         actor_start(a->groups);
     }
     actor_start(a->raft);
@@ -287,24 +304,14 @@ static void stop_and_join(struct actor *a)
     actor_join(a);
 }
 
-static struct actor *of_role(const struct group_actors *g, enum group_role role)
-{
-    struct actor *const all[GROUP_ROLES] = {[GROUP_RAFT] = g->raft,
-                                            [GROUP_APPLY] = g->apply,
-                                            [GROUP_WATCH] = g->watch,
-                                            [GROUP_FLUSH] = g->flush,
-                                            [GROUP_SNAPSHOT] = g->snapshot};
-    return all[role];
-}
-
 /* Stop the actors of this role in all groups. They stop at the same time: leaders of many groups hand over at once. */
 static void stop_role(struct daemon *d, enum group_role role)
 {
     for (size_t i = 0; i < d->groups.count; i++) {
-        actor_stop(of_role(&d->groups.items[i], role));
+        actor_stop(group_actor_of(&d->groups.items[i], role));
     }
     for (size_t i = 0; i < d->groups.count; i++) {
-        actor_join(of_role(&d->groups.items[i], role));
+        actor_join(group_actor_of(&d->groups.items[i], role));
     }
 }
 
@@ -312,7 +319,7 @@ static void stop_role(struct daemon *d, enum group_role role)
 static void stop(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
-    size_t clients = a->client_count - (a->span != NULL ? 1 : 0); /* span serves the others */
+    size_t clients = a->client_count - 2; /* relay and span serve the others */
     stop_and_join(a->listener);
     if (a->certificates != NULL) {
         stop_and_join(a->certificates);
@@ -325,11 +332,13 @@ static void stop(struct daemon *d)
     }
     if (a->span != NULL) {
         stop_and_join(a->span);
+        stop_and_join(a->relay);
     }
     if (a->groups != NULL) {
         stop_and_join(a->groups);
     }
     stop_role(d, GROUP_RAFT);
+    stop_and_join(a->courier);
     if (a->discovery != NULL) {
         stop_and_join(a->discovery);
     }
@@ -356,6 +365,8 @@ static void stop(struct daemon *d)
 static void destroy(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
+    retired_destroy(&d->retired);
+    actor_destroy(a->courier);
     actor_destroy(a->listener);
     if (a->certificates != NULL) {
         actor_destroy(a->certificates);
@@ -375,7 +386,7 @@ static void destroy(struct daemon *d)
     actor_destroy(a->log);
     for (size_t i = 0; i < d->groups.count; i++) {
         for (enum group_role role = GROUP_APPLY; role < GROUP_ROLES; role++) {
-            actor_destroy(of_role(&d->groups.items[i], role));
+            actor_destroy(group_actor_of(&d->groups.items[i], role));
         }
     }
     if (a->groups != NULL) {

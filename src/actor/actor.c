@@ -16,6 +16,7 @@
 #include "actor.h"
 
 #include "actor_internal.h"
+#include "actor_replace.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -178,6 +179,11 @@ static void wake(struct actor *a)
     }
 }
 
+void actor_replace(struct actor *a, const struct actor_ops *ops, void *self)
+{
+    replacement_send(a, ops, self);
+}
+
 void actor_stop(struct actor *a)
 {
     if (!stop_was_asked(a) && inbox_push(&a->inbox, &a->stop_request)) {
@@ -289,6 +295,9 @@ static void handle_one(struct actor *a, struct msg *m, uint64_t now_us)
     a->called = true;
     if (m == &a->stop_request) {
         a->ops->stop(a->self, now_us);
+    } else if (m->kind == KIND_REPLACE) {
+        a->deadline_us = UINT64_MAX;
+        replacement_carry_out(m, &a->ops, &a->self, now_us);
     } else {
         a->figures.messages++;
         if (m->sent_us != 0) { /* a message may have arrived after this round's time was read */

@@ -22,15 +22,15 @@ struct actor {
     _Atomic(bool) stop_asked;
 
     /* These never change. */
-    const struct actor_ops *ops;
-    void *self;
     struct poller *poller;       /* of the thread that runs the actor */
     struct actor_thread *thread; /* which it shares with others; NULL: it has a thread of its own */
     struct msg stop_request;     /* queued by actor_stop; part of the actor, so stopping needs no memory */
 
-    bool started, joined;         /* written by the thread that starts and joins the actor */
-    pthread_t own_thread;         /* if `thread` is NULL */
-    struct msg *parked;           /* found by the last check before sleeping; the first message of the next round */
+    bool started, joined; /* written by the thread that starts and joins the actor */
+    pthread_t own_thread; /* if `thread` is NULL */
+    struct msg *parked;   /* found by the last check before sleeping; the first message of the next round */
+    const struct actor_ops *ops;
+    void *self;
     bool stopped;                 /* actor_stopped was called */
     bool called;                  /* a handler ran in this round, so flush is due */
     uint64_t deadline_us;         /* UINT64_MAX: none */

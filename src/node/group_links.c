@@ -27,10 +27,10 @@ size_t group_links_add(struct group_links *links, const struct group_actors *act
 {
     size_t at = group_links_find(links, actors->group);
     if (at == SIZE_MAX) {
-        ASSERT(links->count < GROUPS_MAX);
+        ASSERT(links->count < ARRAY_COUNT(links->items));
         at = links->count++;
     }
-    links->items[at] = *actors;
+    links->items[at] = actors->raft != NULL ? *actors : links->items[--links->count];
     return at;
 }
 
@@ -54,4 +54,25 @@ struct actor *group_actor_create(const struct node_actors *actors, enum group_ro
     (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, name, actors->group);
     struct actor_thread *thread = actors->threads[role];
     return thread == NULL ? actor_create(ops, self, numbered) : actor_create_on(thread, ops, self, numbered);
+}
+
+const struct group_actors *client_groups_find(const struct client_groups *groups, uint32_t group)
+{
+    for (size_t i = 0; groups != NULL && i < groups->count; i++) {
+        if (groups->items[i].group == group) {
+            return &groups->items[i];
+        }
+    }
+    return NULL;
+}
+
+struct actor *group_actor_of(const struct group_actors *group, enum group_role role)
+{
+    struct actor *const all[GROUP_ROLES] = {[GROUP_RAFT] = group->raft,
+                                            [GROUP_APPLY] = group->apply,
+                                            [GROUP_WATCH] = group->watch,
+                                            [GROUP_FLUSH] = group->flush,
+                                            [GROUP_SNAPSHOT] = group->snapshot};
+    ASSERT(role < GROUP_ROLES);
+    return all[role];
 }

@@ -10,16 +10,20 @@
 
 struct group_links {
     size_t count;
-    struct group_actors items[GROUPS_MAX]; /* group 0 is the first */
+    struct group_actors items[GROUPS_MAX + 1]; /* group 0 is the first; one may be GROUP_COURIER */
 };
 
 /* The actors of the group that `actors` belongs to. */
 struct group_actors group_actors_of(const struct node_actors *actors);
 /* Begin the table with this group, which is group 0. */
 void group_links_init(struct group_links *links, const struct node_actors *actors);
-/* Add a group, or replace its actors. Returns its place, which does not change. */
+/* Add a group, or replace its actors. Without actors: remove it, and the last group takes its place. Returns the place. */
 size_t group_links_add(struct group_links *links, const struct group_actors *actors);
 /* SIZE_MAX: this node does not run the group, or the shared actor has not heard of it yet. */
 size_t group_links_find(const struct group_links *links, uint32_t group);
+
+/* NULL: the message does not have the group, or is NULL itself. */
+const struct group_actors *client_groups_find(const struct client_groups *groups, uint32_t group);
+struct actor *group_actor_of(const struct group_actors *group, enum group_role role);
 
 #endif

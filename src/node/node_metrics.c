@@ -75,10 +75,15 @@ void node_metrics_count_version(struct metrics_version all[METRICS_VERSIONS], co
 
 void node_metrics_pass_on(struct node_metrics **m)
 {
+    ASSERT((*m)->actor_count < METRICS_STOPS_MAX);
+    actor_figures(actor_self(), &(*m)->actors[(*m)->actor_count++]);
+    node_metrics_skip(m);
+}
+
+void node_metrics_skip(struct node_metrics **m)
+{
     struct node_metrics *moved = *m;
     *m = NULL;
-    ASSERT(moved->actor_count < METRICS_STOPS_MAX);
-    actor_figures(actor_self(), &moved->actors[moved->actor_count++]);
     ASSERT(moved->stop_at < moved->stop_count);
     const struct metrics_stop *stop = &moved->stops[moved->stop_at++];
     moved->base.kind = stop->kind;

@@ -195,6 +195,12 @@ static enum err may_change(const struct raft *r, uint64_t expected_index)
     return OK;
 }
 
+static void propose(struct raft *r, struct configuration *next)
+{
+    next->removed_count = r->further_group ? 0 : next->removed_count;
+    membership_propose(r, next);
+}
+
 void change_request(struct raft *r, struct raft_event *event)
 {
     enum err error = may_change(r, event->change.expected_index);
@@ -203,7 +209,7 @@ void change_request(struct raft *r, struct raft_event *event)
         error = change_first(membership_current(r), event->change.target, next);
     }
     if (error == OK && !are_equal(membership_current(r), next)) {
-        membership_propose(r, next);
+        propose(r, next);
     }
     if (error == OK) {
         event->change.index = membership_current_index(r);
@@ -222,7 +228,7 @@ void change_flush(struct raft *r)
     }
     struct configuration *next = mem_alloc(sizeof(*next));
     change_second(membership_current(r), next);
-    membership_propose(r, next);
+    propose(r, next);
     mem_free(next);
 }
 

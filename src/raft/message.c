@@ -32,6 +32,7 @@ enum {
 /* One bit for each message type. */
 #define TYPE(type)         (1U << (unsigned)(type))
 #define TYPES_OF_SNAPSHOTS (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_INSTALL_SNAPSHOT_REPLY))
+#define TYPES_WITH_CHUNK   (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_BUNDLE) | TYPE(RAFT_RELAY))
 #define TYPES_OF_REVISIONS \
     (TYPE(RAFT_SEQUENCE) | TYPE(RAFT_SEQUENCE_REPLY) | TYPE(RAFT_READ_REVISION) | TYPE(RAFT_READ_REVISION_REPLY))
 
@@ -55,7 +56,8 @@ static const struct {
     {offsetof(struct raft_message, kv_durable_index), TYPE(RAFT_APPEND_REPLY)},
     {offsetof(struct raft_message, vote_promise_us), TYPE(RAFT_APPEND_REPLY)},
     {offsetof(struct raft_message, disk_age_us), TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_APPEND_REPLY)},
-    {offsetof(struct raft_message, read_id), TYPE(RAFT_READ_INDEX) | TYPE(RAFT_READ_INDEX_REPLY) | TYPES_OF_REVISIONS},
+    {offsetof(struct raft_message, read_id),
+     TYPE(RAFT_READ_INDEX) | TYPE(RAFT_READ_INDEX_REPLY) | TYPES_OF_REVISIONS | TYPE(RAFT_RELAY)},
     {offsetof(struct raft_message, read_index), TYPE(RAFT_READ_INDEX_REPLY) | TYPE(RAFT_READ_REVISION_REPLY)},
     {offsetof(struct raft_message, group), TYPE(RAFT_SEQUENCE) | TYPE(RAFT_SEQUENCE_REPLY)},
     {offsetof(struct raft_message, group_term), TYPE(RAFT_SEQUENCE) | TYPE(RAFT_SEQUENCE_REPLY)},
@@ -63,8 +65,8 @@ static const struct {
     {offsetof(struct raft_message, revision), TYPE(RAFT_SEQUENCE_REPLY) | TYPE(RAFT_READ_REVISION_REPLY)},
     {offsetof(struct raft_message, last_included_index), TYPES_OF_SNAPSHOTS},
     {offsetof(struct raft_message, last_included_term), TYPES_OF_SNAPSHOTS},
-    {offsetof(struct raft_message, offset), TYPES_OF_SNAPSHOTS},
-    {offsetof(struct raft_message, total_bytes), TYPE(RAFT_INSTALL_SNAPSHOT)},
+    {offsetof(struct raft_message, offset), TYPES_OF_SNAPSHOTS | TYPE(RAFT_RELAY)},
+    {offsetof(struct raft_message, total_bytes), TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_RELAY)},
     {offsetof(struct raft_message, chunk_checksum), TYPE(RAFT_INSTALL_SNAPSHOT)},
 };
 
@@ -72,7 +74,7 @@ static const struct {
     (TYPE(RAFT_REQUEST_PRE_VOTE) | TYPE(RAFT_PRE_VOTE_REPLY) | TYPE(RAFT_REQUEST_VOTE) | TYPE(RAFT_VOTE_REPLY) | \
      TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_APPEND_REPLY) | TYPE(RAFT_READ_INDEX) | TYPE(RAFT_READ_INDEX_REPLY) | \
      TYPE(RAFT_TIMEOUT_NOW) | TYPES_OF_SNAPSHOTS | TYPE(RAFT_FORWARD) | TYPE(RAFT_FORWARD_REFUSED) |             \
-     TYPE(RAFT_MEMBERS) | TYPE(RAFT_MEMBERS_REPLY) | TYPES_OF_REVISIONS)
+     TYPE(RAFT_MEMBERS) | TYPE(RAFT_MEMBERS_REPLY) | TYPES_OF_REVISIONS | TYPES_WITH_CHUNK)
 #define TYPES_WITH_ENTRIES                                                                              \
     (TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_FORWARD) | TYPE(RAFT_FORWARD_REFUSED) | TYPE(RAFT_MEMBERS) | \
      TYPE(RAFT_MEMBERS_REPLY))
@@ -122,7 +124,7 @@ void raft_message_encode(const struct raft_message *m, struct buffer *out)
             buffer_u64(out, value);
         }
     }
-    if (m->type == RAFT_INSTALL_SNAPSHOT) {
+    if ((TYPE(m->type) & TYPES_WITH_CHUNK) != 0) {
         ASSERT(m->chunk.size <= SNAPSHOT_CHUNK_BYTES_MAX);
         buffer_view(out, bytes_view(&m->chunk));
     }
@@ -153,7 +155,7 @@ enum err raft_message_decode(struct view in, struct raft_message *out)
     if (m.term > TERM_MAX) {
         return ERR_MALFORMED;
     }
-    if (format == 0 || type > RAFT_READ_REVISION_REPLY || (TYPE(type) & TYPES_KNOWN) == 0) {
+    if (format == 0 || type > RAFT_RELAY || (TYPE(type) & TYPES_KNOWN) == 0) {
         return ERR_MALFORMED;
     }
     if ((flags & ~(unsigned)FLAGS_ALL) != 0) {
@@ -176,7 +178,7 @@ enum err raft_message_decode(struct view in, struct raft_message *out)
         m.refusal = refusal_of(reader_u8(&reader));
     }
     struct view chunk = {0};
-    if (type == RAFT_INSTALL_SNAPSHOT) {
+    if ((TYPE(type) & TYPES_WITH_CHUNK) != 0) {
         chunk = reader_view(&reader);
     }
     if (reader.failed) {

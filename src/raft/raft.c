@@ -229,6 +229,8 @@ static void received_old(struct raft *r, const struct raft_message *m)
     case RAFT_SEQUENCE_REPLY:
     case RAFT_READ_REVISION:
     case RAFT_READ_REVISION_REPLY:
+    case RAFT_BUNDLE:
+    case RAFT_RELAY:
         break;
     }
 }
@@ -297,6 +299,8 @@ static void received(struct raft *r, const struct raft_message *m, struct raft_e
     case RAFT_SEQUENCE_REPLY:
     case RAFT_READ_REVISION:
     case RAFT_READ_REVISION_REPLY:
+    case RAFT_BUNDLE:
+    case RAFT_RELAY:
         break; /* handled by the raft actors, not by the core */
     }
 }
@@ -469,6 +473,7 @@ struct raft *raft_create(const struct raft_boot *boot)
     r->id = boot->id;
     r->election_timeout_us = (uint64_t)boot->election_timeout_ms * 1000;
     r->heartbeat_us = (uint64_t)boot->heartbeat_ms * 1000;
+    r->further_group = boot->further_group;
     r->disk.stall_us = (uint64_t)boot->disk_stall_ms * 1000;
     r->disk.expected_us = boot->now_us;
     r->leader_lease = boot->leader_lease;

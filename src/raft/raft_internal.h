@@ -280,6 +280,7 @@ struct raft {
     /* Settings, which never change. */
     uint64_t id;
     uint64_t election_timeout_us, heartbeat_us;
+    bool further_group; /* struct raft_boot */
     uint64_t window_bytes, append_bytes_max, cache_bytes_max, uncommitted_bytes_max;
     uint64_t apply_bytes_max;
     uint64_t trim_slack_entries, trim_step_entries; /* the constants, unless a test sets smaller ones */

@@ -151,6 +151,10 @@ void replication_configuration_changed(struct raft *r)
     }
     for (size_t i = 0; i < c->count; i++) {
         uint64_t id = c->members[i].id;
+        const struct progress *before = replication_find(r, id);
+        if (before != NULL && before->leaving_index != 0) { /* it returns, perhaps without its log */
+            progress_remove(r, (size_t)(before - r->progress));
+        }
         if (id != r->id && replication_find(r, id) == NULL) {
             make_room(r);
             progress_add(r, id);
@@ -490,7 +494,7 @@ static void send_append(struct raft *r, struct progress *p, struct entries *entr
     if (p->leaving_index != 0 && p->told_us == 0 && p->sent_commit >= p->leaving_index) {
         p->told_us = r->now_us;
     }
-    p->heartbeat_due_us = r->now_us + r->heartbeat_us;
+    p->heartbeat_due_us = r->now_us + r->heartbeat_us - (r->further_group ? r->now_us % r->heartbeat_us : 0);
     raft_effects_send(r, out, &m);
 }
 

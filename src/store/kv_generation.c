@@ -10,6 +10,7 @@
  * but not recorded yet.
  */
 #include "db.h"
+#include "host_files.h"
 #include "kv_schema.h"
 #include "kv_table.h"
 #include "vfs_file.h"
@@ -103,6 +104,17 @@ static enum err search_newest(const char *data_dir, uint32_t group, uint64_t *ou
     return OK;
 }
 
+static bool lacks_folder(const char *data_dir, uint32_t group)
+{
+    char name[KV_NAME_MAX];
+    char *path = NULL;
+    uint64_t inode = 0;
+    (void)snprintf(name, sizeof(name), "group-%" PRIu32, group);
+    bool lacks = vfs_path(data_dir, name, &path) == OK && host_inode(path, &inode) == ERR_NOT_FOUND;
+    mem_free(path);
+    return lacks;
+}
+
 enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named, uint64_t *out)
 {
     bool there = false;
@@ -115,7 +127,7 @@ enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named
     error = is_whole(data_dir, group, named + 1, &next);
     if (error == OK && next) {
         *out = named + 1;
-    } else if (error == OK && named == 0) {
+    } else if (error == OK && named == 0 && !lacks_folder(data_dir, group)) {
         error = search_newest(data_dir, group, out);
     }
     return error;

@@ -340,6 +340,75 @@ enum err log_db_begin_group(struct log_db *db, uint32_t group, const struct kv_m
     return log_db_note(db, write_repaired(&r));
 }
 
+/* ---- a replica that ends ----------------------------------------------------------------------- */
+
+/* A dropped group has a row in hard_state, but none in the table `groups`. */
+enum err log_db_was_dropped(struct log_db *db, uint32_t group, bool *out)
+{
+    struct recovery r = {.db = db, .group = {.group = group}};
+    bool has_table = false;
+    enum err error = db->db.failed ? ERR_IO : read_state(&r);
+    if (error == OK) {
+        db_bind_u64(db->generation_read, 1, group);
+        error = db_step(&db->db, db->generation_read, &has_table);
+        db_done(db->generation_read);
+    }
+    *out = r.known && !has_table;
+    return log_db_note(db, error);
+}
+
+static enum err write_dropped(struct log_db *db, const struct log_group *g)
+{
+    char forget_table[64];
+    (void)snprintf(forget_table, sizeof(forget_table), "DELETE FROM groups WHERE group_id = %" PRIu32, g->group);
+    enum err error = db_begin(&db->db);
+    if (error != OK) {
+        return error;
+    }
+    error = log_entries_delete(db, g->group, 0, LOG_INDEX_MAX);
+    if (error == OK) {
+        error = db_execute(&db->db, forget_table);
+    }
+    if (error == OK) {
+        error = log_group_write(db, g);
+    }
+    if (error != OK) {
+        db_rollback(&db->db);
+        return error;
+    }
+    return db_commit(&db->db);
+}
+
+enum err log_db_drop_group(struct log_db *db, uint32_t group)
+{
+    ASSERT(group != 0);
+    struct recovery r = {.db = db, .group = {.group = group}};
+    struct log_group *open = log_group_find(db, group);
+    if (open != NULL) {
+        *open = db->groups[--db->group_count];
+    }
+    enum err error = db->db.failed ? ERR_IO : read_state(&r);
+    if (error == OK) {
+        error = raft_mark_load(db->mark, db->identity.member_id, group, &r.mark_state, &r.mark);
+    }
+    take_greater_term(&r);
+    uint64_t sequence =
+        r.mark.persist_sequence > r.group.persist_sequence ? r.mark.persist_sequence : r.group.persist_sequence;
+    struct log_group dropped = {.group = group,
+                                .current_term = r.group.current_term,
+                                .voted_for = r.group.voted_for,
+                                .persist_sequence = sequence + 1,
+                                .may_not_vote = true,
+                                .lost_entries = true};
+    if (error == OK) {
+        error = write_dropped(db, &dropped);
+    }
+    if (error == OK) {
+        error = log_group_mark(db, &dropped);
+    }
+    return log_db_note(db, error == OK ? raft_mark_sync(db->mark) : error);
+}
+
 /* ---- the whole --------------------------------------------------------------------------------- */
 
 static enum err find_configuration(const struct recovery *r, struct log_recovered *out)
@@ -461,7 +530,11 @@ enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta 
     r.group.group = group;
     uint64_t generation = 0;
     enum err error = log_db_generation(db, group, &generation);
-    r.other_generation = generation != kv->generation;
+    bool dropped = false;
+    if (error == OK && group != 0) {
+        error = log_db_was_dropped(db, group, &dropped);
+    }
+    r.other_generation = dropped || generation != kv->generation;
     if (error == OK) { /* before anything is changed */
         error = log_identity_check_table(db, group, kv);
     }

@@ -316,8 +316,13 @@ static void client_started(void *self, uint64_t now_us)
 static void take_groups(struct sim_client *c, const struct client_groups *groups)
 {
     for (size_t i = 0; i < groups->count; i++) {
-        if (groups->items[i].group == c->s.group) {
-            c->s.to = groups->items[i];
+        /* The history finds a write by its id in the log, so this client uses only the node's own replica. */
+        const struct group_actors own = groups->items[i].link == 0 ? groups->items[i] : (struct group_actors){0};
+        if (groups->items[i].group == c->s.group && own.raft != c->s.to.raft) {
+            watches_close(&c->watches, &c->s);
+            c->s.to = own;
+
+            c->session_revision = 0;
         }
     }
 }
@@ -456,5 +461,6 @@ struct actor *client_create(const struct client_settings *settings)
 
 bool client_finished(const struct actor *client)
 {
-    return ((const struct sim_client *)runner_private_of(client))->finished;
+    const struct sim_client *c = runner_private_of(client);
+    return c->finished || (c->s.group != GROUP_DEFAULT && c->s.to.raft == NULL);
 }

@@ -111,5 +111,7 @@ void watches_act(struct watches *w, struct drawer *d, const struct client_settin
 void watches_take(struct watches *w, const struct client_settings *s, const struct client_watch *m);
 /* The client ends, and releases its watches. */
 void watches_give_up(struct watches *w);
+/* The same, and tell the watch actor. */
+void watches_close(struct watches *w, const struct client_settings *s);
 
 #endif

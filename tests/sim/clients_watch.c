@@ -149,6 +149,16 @@ void watches_give_up(struct watches *w)
     }
 }
 
+void watches_close(struct watches *w, const struct client_settings *s)
+{
+    for (size_t i = 0; i < WATCHES_STREAMS; i++) {
+        if (w->streams[i].number != 0) {
+            send_request(s, w->streams[i].number, WATCH_STREAM_CLOSED, 0);
+        }
+    }
+    watches_give_up(w);
+}
+
 /* ---- answers --------------------------------------------------------------------------------------- */
 
 /* The place whose create request is answered next. */

@@ -523,6 +523,7 @@ void cluster_start_node(struct cluster *c, size_t node)
         actor_start(a->peers[i]);
     }
     if (a->groups != NULL) {
+        actor_start(a->courier);
         actor_start(a->groups);
     }
     actor_start(a->raft);

@@ -34,7 +34,8 @@ struct machine {
     struct config config;
     struct node_actors *actors;
     struct group_links running; /* the groups of the node, with group 0; only with cluster.groups */
-    uint64_t boot;              /* power-ons */
+    struct retired retired;
+    uint64_t boot; /* power-ons */
     uint64_t boot_id;
     enum disk_cut last_cut;
     size_t stop_step;      /* STOPPING: how many actors have been asked */

@@ -6,7 +6,9 @@
 
 #include "node/apply/apply_actor.h"
 #include "node/consensus/raft_actor.h"
+#include "node/groups/courier_actor.h"
 #include "node/groups/groups_actor.h"
+#include "node/relay/relay_actor.h"
 #include "node/span/span_actor.h"
 
 #include <stdio.h>
@@ -83,6 +85,9 @@ void groups_free(struct cluster *c)
         history_free(&all->items[i].history);
         checks_free(&all->items[i].checks);
     }
+    for (size_t i = 0; i < c->node_count; i++) {
+        mem_free(c->machines[i].retired.actors);
+    }
     span_history_free(&all->spans);
     partition_map_free(&all->map);
     mem_free(all);
@@ -97,16 +102,27 @@ static struct sim_group *group_of(struct cluster *c, uint32_t number)
 
 /* ---- nodes ------------------------------------------------------------------------------------------- */
 
+static size_t pair_bytes(const struct key_value *pair)
+{
+    return pair->key.size + pair->value.size;
+}
+
 /* The span actor is the last client, as in a real node. a->span stays empty: the simulated watchers ask the groups
  * themselves. */
-static void create_span(struct cluster *c, size_t node)
+static void create_span(struct cluster *c, size_t node, const struct peer_hello *hello)
 {
     struct machine *m = &c->machines[node];
     struct node_actors *a = m->actors;
     const struct client_settings settings = {
         .client_index = a->client_count, .seed = random_next(&c->random), .load = &c->load, .runner = c->runner};
-    struct actor *span = span_actor_create(a->client_count + 1, &m->config, a);
+    struct actor *span = span_actor_create(a->client_count + 2, &m->config, a);
     a->clients[a->client_count++] = span_client_create(&settings, span, &c->groups->spans);
+    const struct relay_actor_settings relay = {.client_index = a->client_count++,
+                                               .config = &m->config,
+                                               .hello = *hello,
+                                               .pair_bytes = pair_bytes,
+                                               .actors = a};
+    a->relay = a->clients[relay.client_index] = relay_actor_create(&relay);
     a->clients[a->client_count++] = span;
 }
 
@@ -133,9 +149,15 @@ void groups_create(struct cluster *c, size_t node, const struct peer_hello *hell
         };
         a->clients[a->client_count++] = client_create(&settings);
     }
-    create_span(c, node);
-    const struct groups_actor_settings settings = {
-        .config = &m->config, .seed = random_next(&c->random), .hello = *hello, .actors = a, .running = &m->running};
+    create_span(c, node, hello);
+    const struct groups_actor_settings settings = {.config = &m->config,
+                                                   .seed = random_next(&c->random),
+                                                   .hello = *hello,
+                                                   .actors = a,
+                                                   .running = &m->running,
+                                                   .retired = &m->retired};
+    a->threads[GROUP_RAFT] = actor_thread_create("raft-groups");
+    a->courier = courier_actor_create(&m->config, hello->member_id, a);
     group_links_init(&m->running, a);
     a->groups = groups_actor_create(&settings);
 }
@@ -161,7 +183,7 @@ struct checks *groups_checks_of(struct cluster *c, const struct msg *m)
     default: /* the rules do not concern the others */
         break;
     }
-    return group == GROUP_DEFAULT ? &c->checks : &group_of(c, group)->checks;
+    return group == GROUP_DEFAULT || group == GROUP_COURIER ? &c->checks : &group_of(c, group)->checks;
 }
 
 /* The log actor has read the log of a group: the node takes part in the group from now on. */
@@ -226,6 +248,8 @@ void groups_down(struct cluster *c, size_t node)
     for (size_t i = 0; c->groups != NULL && i < c->groups->count; i++) {
         checks_node_down(&c->groups->items[i].checks, node);
     }
+    mem_free(c->machines[node].retired.actors);
+    c->machines[node].retired = (struct retired){0};
     memset(&c->machines[node].running, 0, sizeof(c->machines[node].running));
 }
 

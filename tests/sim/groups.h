@@ -15,6 +15,7 @@
 #include "clients.h"
 #include "clients_span.h"
 #include "node/group_links.h"
+#include "node/groups/retired.h"
 
 struct cluster;
 
@@ -35,7 +36,7 @@ struct sim_groups {
     struct span_history spans;
 };
 
-#define GROUPS_SPAN_CLIENTS 2 /* the last clients of a node: one of the span actor, and that actor itself */
+#define GROUPS_SPAN_CLIENTS 3 /* the last clients of a node: one of the span actor, the relay, and the span actor */
 
 /* The nodes run so many groups beside group 0. Call it before a node runs. */
 void groups_use(struct cluster *c, size_t count);

@@ -11,6 +11,8 @@
  */
 #include "runner.h"
 
+#include "actor/actor_replace.h"
+
 #include <setjmp.h>
 #include <stdio.h>
 #include <string.h>
@@ -384,7 +386,12 @@ static void run_handlers(struct runner *r, struct actor *a)
         a->waiting--;
         r->spent_us += r->pace.handle_us;
         r->digest = r->digest * UINT64_C(0x100000001b3) + m->kind;
-        a->ops->handle(a->self, m, node_clock_at(n, runner_exact_us(r)));
+        if (m->kind == KIND_REPLACE) {
+            actor_set_deadline(a, UINT64_MAX);
+            replacement_carry_out(m, &a->ops, &a->self, node_clock_at(n, runner_exact_us(r)));
+        } else {
+            a->ops->handle(a->self, m, node_clock_at(n, runner_exact_us(r)));
+        }
     }
     if (a->deadline_due && !a->stopped) {
         a->deadline_due = false;
@@ -757,6 +764,11 @@ NO_RETURN void actor_fatal(enum exit_code code, const char *event, const char *d
 NO_RETURN void actor_start_again(const char *event, const char *detail)
 {
     actor_fatal(EXIT_CODE_OK, event, detail);
+}
+
+void actor_replace(struct actor *a, const struct actor_ops *ops, void *self)
+{
+    replacement_send(a, ops, self);
 }
 
 void actor_stop(struct actor *a)

@@ -103,6 +103,9 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     case RAFT_READ_REVISION_REPLY:
         raft_revisions_received(a, message, now_us);
         return;
+    case RAFT_BUNDLE:
+    case RAFT_RELAY:
+        return; /* meant for the courier */
     case RAFT_REQUEST_PRE_VOTE:
     case RAFT_PRE_VOTE_REPLY:
     case RAFT_REQUEST_VOTE:
@@ -286,6 +289,16 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case RAFT_IDENTITY:
         raft_groups_follow(a, (const struct peer_identity *)m);
         break;
+    case RAFT_PLACEMENT:
+        raft_placement_take(a, (const struct raft_placement *)m);
+        break;
+    case RAFT_REPORT:
+        raft_placement_reported(a, (const struct group_reported *)m);
+        break;
+    case RAFT_BOARD:
+        MSG_FREE(a->board);
+        a->board = (struct group_board *)m;
+        return;
     case RAFT_REMOVED:
         event.type = RAFT_EVENT_REMOVED;
         raft_actor_step(a, &event);
@@ -346,6 +359,13 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     msg_free_base(&m);
 }
 
+static void expired(void *self, uint64_t now_us)
+{
+    struct raft_actor *a = self;
+    a->now_us = now_us;
+    take_tick(a, a->timer_generation, now_us);
+}
+
 static void step_and_carry_out_once(struct raft_actor *a, uint64_t now_us)
 {
     a->now_us = now_us;
@@ -362,6 +382,7 @@ static void step_and_carry_out_once(struct raft_actor *a, uint64_t now_us)
     struct raft_status status;
     raft_status(a->core, &status);
     stage_times_note(&a->stage_times, &status, now_us);
+    raft_status_note_rate(a, &status, now_us);
     if (raft_port_flush(a, &status, now_us)) {
         a->effects.state_changed = true;
     }
@@ -437,6 +458,7 @@ static void destroy(void *self)
     proposal_queue_free(&a->leader_only);
     raft_reads_free(a);
     raft_revisions_free(a);
+    MSG_FREE(a->board);
     raft_effects_release(&a->effects);
     if (a->core != NULL) {
         raft_destroy(&a->core);
@@ -450,6 +472,7 @@ static const struct actor_ops raft_actor_ops = {
     .started = started,
     .handle = handle,
     .flush = flush,
+    .expired = expired,
     .stop = stop,
     .destroy = destroy,
 };

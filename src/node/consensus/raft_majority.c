@@ -84,7 +84,7 @@ void raft_majority_flush(struct raft_actor *a, const struct raft_status *status,
 {
     struct raft_majority *m = &a->majority;
     if (raft_actor_follows(a)) {
-        return; /* it has the same voters as group 0, which logs the line */
+        return; /* group 0 logs the line for the node */
     }
     const struct configuration *c = raft_configuration(a->core);
     uint64_t timeout_us = (uint64_t)a->config.raft.election_timeout_ms * 1000;

@@ -5,7 +5,7 @@
  *
  *   1. All nodes that found the cluster have the list of partitions. None of them serves clients until it has applied a
  *      map. So the store is empty until then, and no key has to move.
- *   2. The leader adds the voters of the new groups, which are those of group 0, and proposes the map.
+ *   2. The leader adds the voters of the new groups (placement.h), and proposes the map.
  *   3. The state machine takes a first map only if there is none. So a second proposal, by the same or by another leader,
  *      has no effect.
  *
@@ -17,15 +17,6 @@
 #include <string.h>
 
 #define PROPOSE_AGAIN_US UINT64_C(1000000) /* the proposal may have been refused or lost */
-
-static void add_founders(struct partition *p, const struct configuration *c)
-{
-    for (size_t i = 0; i < c->count; i++) {
-        if (c->members[i].voter_incoming) {
-            p->founders[p->founder_count++] = c->members[i].id;
-        }
-    }
-}
 
 /* The partition of group 0 gets all keys, and the others are left out. */
 static void keep_one(struct partition_map *map)
@@ -49,7 +40,7 @@ static void propose(struct raft_actor *a)
     map.version = 1;
     for (size_t i = 0; i < map.count; i++) {
         if (map.items[i].group != GROUP_DEFAULT) {
-            add_founders(&map.items[i], raft_configuration(a->core));
+            placement_found(&map.items[i], raft_configuration(a->core));
         }
     }
     partition_map_encode(&map, &encoded);

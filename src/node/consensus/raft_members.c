@@ -132,6 +132,9 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     struct configuration *target = mem_alloc(sizeof(*target));
     raft_pilot_view(a, now_us, view);
     enum err error = member_change(view, request, target);
+    if (error == OK && target->count < view->configuration->count) {
+        error = raft_placement_allows(a, target);
+    }
     if (error == OK && level > target->feature_level) {
         target->feature_level = level; /* one entry changes both */
     }
@@ -460,14 +463,15 @@ void raft_members_flush(struct raft_actor *a, uint64_t now_us)
         }
         raft_status(a->core, &status);
     }
+    raft_pilot_flush(a, &status, now_us);
     if (raft_actor_follows(a)) {
-        raft_groups_look(a, &status, now_us);
+        raft_placement_flush(a, &status, now_us);
         return;
     }
-    raft_pilot_flush(a, &status, now_us);
     if (now_us >= a->members.look_at_us) {
         a->members.look_at_us = now_us + raft_members_look_us(a);
         raft_pilot_look(a, now_us);
+        raft_placement_report(a);
         raft_status(a->core, &status);
         look_for_nodes(a, &status, now_us);
         raft_features_look(a, now_us);

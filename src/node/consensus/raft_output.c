@@ -102,7 +102,11 @@ static void arm(struct raft_actor *a, const struct raft_status *status, uint64_t
     if (at_us < a->armed_at_us) {
         a->timer_generation++;
         a->armed_at_us = at_us;
-        timer_arm(a->to.timer, actor_self(), RAFT_TIMER, RAFT_TICK, a->timer_generation, at_us);
+        if (raft_actor_follows(a) && a->to.courier != NULL) {
+            actor_set_deadline(actor_self(), at_us); /* the groups of a thread then wake in one round */
+        } else {
+            timer_arm(a->to.timer, actor_self(), RAFT_TIMER, RAFT_TICK, a->timer_generation, at_us);
+        }
     }
 }
 

@@ -92,6 +92,12 @@ static void remember_seen(struct raft_actor *a, const struct pilot_view *view, u
     a->pilot.seen_count = view->member_count;
 }
 
+void raft_pilot_observe(struct raft_actor *a, uint64_t now_us, struct pilot_view *out)
+{
+    raft_pilot_view(a, now_us, out);
+    remember_seen(a, out, now_us);
+}
+
 void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     struct raft_pilot *p = &a->pilot;
@@ -167,8 +173,7 @@ void raft_pilot_look(struct raft_actor *a, uint64_t now_us)
     }
     struct pilot_view *view = mem_alloc(sizeof(*view));
     struct pilot_decision *decision = mem_zalloc(sizeof(*decision));
-    raft_pilot_view(a, now_us, view);
-    remember_seen(a, view, now_us);
+    raft_pilot_observe(a, now_us, view);
     const struct membership_policy *replicated = &view->configuration->policy;
     const struct pilot_policy policy = {
         .voters = replicated->voters,

@@ -29,7 +29,7 @@ void raft_actor_refuse(struct raft_actor *a, uint64_t request_id, enum err error
 
 void raft_actor_send(struct raft_actor *a, struct raft_message *message)
 {
-    if (a->renewing) {
+    if (a->renewing || a->placement.left) {
         raft_message_free(message);
         return;
     }

@@ -18,6 +18,7 @@
  *   raft_snapshots.c  sends and receives snapshots
  *   raft_port.c       whether clients may use this node
  *   raft_groups.c     group 0 decides who is a member, the other groups of the node follow
+ *   raft_placement.c  the members of a group other than 0
  *   raft_map.c        proposes the first map of partitions
  *   raft_identity.c   a node whose files are older copies becomes a new member
  *   raft_majority.c   logs when the cluster has no leader for long
@@ -113,6 +114,16 @@ struct raft_actor {
 
     struct raft_revisions revisions;
     struct group_links groups; /* of this node, as the raft actor of group 0 knows them */
+    struct group_board *board; /* group 0: the reports of all groups; NULL: none yet */
+    struct {
+        struct partition partition; /* without bounds */
+        bool known;
+        bool left; /* the group goes on without this replica */
+    } placement;
+    struct {
+        uint64_t since_us, index; /* where the present measurement began */
+        uint64_t per_second;
+    } rate; /* of committed entries */
 
     bool map_waits;      /* the cluster shall have partitions, and this node does not know a map yet */
     bool map_keeps_keys; /* the store has keys, so they all stay in group 0 */
@@ -162,6 +173,8 @@ void raft_output_clock(struct raft_actor *a, const struct raft_status *status, u
 /* ---- raft_status.c ------------------------------------------------------------------------------------- */
 
 void raft_actor_status(struct raft_actor *a, struct node_status *status);
+/* Measure how many entries are committed in a second. */
+void raft_status_note_rate(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* Answer a request of this node with the status. Requests of other nodes are ignored. */
 void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id);
 /* The core reported state_changed: log what is new and tell the client actors, the supervisor and the listener. */
@@ -190,8 +203,19 @@ void raft_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
 void raft_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
 /* The other groups: these are the members of the cluster. */
 void raft_groups_follow(struct raft_actor *a, const struct peer_identity *m);
-/* The leader of another group changes its members to those of the cluster, when it is time to look. */
-void raft_groups_look(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+
+/* ---- raft_placement.c ---------------------------------------------------------------------------------- */
+
+void raft_placement_take(struct raft_actor *a, const struct raft_placement *m);
+/* The leader of another group than 0 changes its members and reports them, when it is time to look. */
+void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+/* If this node leads one of several groups, tell all nodes about the replicas. */
+void raft_placement_report(const struct raft_actor *a);
+/* The leader has reported members without this node. */
+void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);
+/* Group 0: whether the other groups keep their majorities if the cluster has only these members. ERR_NOT_ENOUGH_STARTED;
+ * ERR_CHANGE_PENDING: ask again. */
+MUST_USE enum err raft_placement_allows(const struct raft_actor *a, const struct configuration *cluster);
 
 /* ---- raft_map.c ---------------------------------------------------------------------------------------- */
 
@@ -233,6 +257,8 @@ void raft_members_stop(struct raft_actor *a);
 /* ---- raft_pilot.c -------------------------------------------------------------------------------------- */
 
 void raft_pilot_view(const struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
+/* The same, and note since when each member has been heard without a break. */
+void raft_pilot_observe(struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
 /* Note whether this node leads and when the members changed. */
 void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* Ask the autopilot and carry out its decision. Does nothing unless this node leads. */

@@ -48,6 +48,19 @@ void raft_actor_status(struct raft_actor *a, struct node_status *status)
     status->configuration.cluster_id = a->own.cluster_id;
     raft_pilot_report(a, a->now_us, &status->report);
     raft_features_report(a, &status->upgrade);
+    status->entries_per_second = a->rate.per_second;
+}
+
+void raft_status_note_rate(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+{
+    const uint64_t second_us = 1000000;
+    uint64_t passed_us = now_us - a->rate.since_us;
+    if (passed_us >= 2 * second_us) {
+        a->rate.per_second =
+            a->rate.index == 0 ? 0 : ((status->commit_index - a->rate.index) * second_us + passed_us / 2) / passed_us;
+        a->rate.since_us = now_us;
+        a->rate.index = status->commit_index;
+    }
 }
 
 /* ---- what has changed ------------------------------------------------------------------------------ */

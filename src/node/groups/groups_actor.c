@@ -14,10 +14,17 @@
  * A node that is no founder begins with an empty log and without members. It does not vote. The group's leader adds it as
  * a learner and sends it a snapshot.
  *
+ * A node opens a group if it is one of its hosts or founders, or still has its files. The replica ends when the group has
+ * removed this node, or some time after the group has left the map:
+ *
+ *   1. The others hear of it, and its actors close their files (retired.h).
+ *   2. log deletes the group's log, and notes that the table is void (LOG_DROP_GROUP).
+ *   3. This actor removes the files. It does so again at each start, and before it opens the group anew.
+ *
  * Invariants
  *  1. A crash between the steps does no harm: the next start does all of them again. Step 3 begins a log only if the disk
  *     has no trace of the group.
- *  2. A group runs until the node stops. Its actors are in `running` from their creation on.
+ *  2. The actors of a replica are in `running` from their creation on, and then in `retired`.
  */
 #include "groups_actor.h"
 
@@ -29,16 +36,31 @@
 #define OPEN_RETRY_US     (100 * UINT64_C(1000)) /* the disk is full, or another process has locked a file */
 #define GROUP_PROBLEM_MAX 1024
 
+/* A group that has left the map runs for so many more election timeouts. It tells the requests under way that their keys have
+ * moved, also those of nodes with an older map. */
+#define LINGER_TIMEOUTS 5
+
+struct replica {
+    struct node_actors *actors; /* NULL for group 0 */
+    uint64_t ends_at_us;        /* UINT64_MAX: it is needed */
+};
+
 struct groups_actor {
     struct config config;
     struct peer_hello own; /* cluster_id 0: this node does not belong to a cluster yet */
+    bool accept_damaged_log;
     uint64_t random_state;
     const struct node_actors *links;
     struct group_links *running;
-    struct node_actors *actors[GROUPS_MAX]; /* of the groups in `running`; NULL for group 0 */
+    struct replica replicas[GROUPS_MAX]; /* by the places in `running` */
+    struct retired *retired;
     struct partition_map map;
+    bool absent[GROUP_NUMBERS]; /* the disk is known to have no replica */
 
-    uint32_t opening; /* the group that is being opened; GROUP_DEFAULT: none */
+    uint32_t opening;             /* the group that is being opened or ended; GROUP_DEFAULT: none */
+    uint32_t dropping;            /* its replica has ended, and its log is not deleted yet; GROUP_DEFAULT: none */
+    struct node_actors *retiring; /* of the replica that is ending */
+    size_t retiring_count;        /* its actors that still have their files open */
     struct node_stores stores;
     uint64_t retry_at_us;
 };
@@ -48,7 +70,7 @@ static void fail(struct groups_actor *a, enum err error, const char *problem)
     char detail[GROUP_PROBLEM_MAX + 64];
     (void)snprintf(detail, sizeof(detail), "group=%" PRIu32 " error=\"%s\" problem=\"%s\"", a->opening, err_text(error),
                    problem);
-    actor_fatal(node_exit_code(error), "a group cannot be opened", detail);
+    actor_fatal(node_exit_code(error), "the files of a group cannot be used", detail);
 }
 
 /* Begin with the group again later if nothing is wrong with the disk. Otherwise end the process. */
@@ -73,36 +95,90 @@ static void tell(struct actor *to, uint32_t kind, const struct group_actors *gro
     }
 }
 
-static void tell_clients(const struct groups_actor *a)
+static void tell_senders(const struct groups_actor *a, const struct group_actors *group)
 {
-    for (size_t i = 0; i < a->links->client_count; i++) {
+    size_t peers = a->links->peer_slot_count > a->links->peer_count ? a->links->peer_slot_count : a->links->peer_count;
+    for (size_t i = 0; i < peers; i++) {
+        tell(a->links->peers[i], PEER_GROUP, group);
+    }
+    tell(a->links->raft, RAFT_GROUP, group);
+}
+
+static void tell_replicas(const struct groups_actor *a)
+{
+    struct actor *const receivers[] = {a->links->courier, a->links->relay};
+    for (size_t i = 0; i < ARRAY_COUNT(receivers); i++) {
         struct client_groups *m = MSG_NEW(struct client_groups, CLIENT_GROUPS, release_client_groups);
         partition_map_copy(&a->map, &m->map);
         m->count = a->running->count;
         memcpy(m->items, a->running->items, m->count * sizeof(m->items[0]));
-        ACTOR_SEND(a->links->clients[i], m);
+        ACTOR_SEND(receivers[i], m);
+    }
+}
+
+/* The replica has begun or ended. */
+static void tell_all(const struct groups_actor *a, const struct group_actors *group)
+{
+    tell_senders(a, group);
+    tell(a->links->space, SPACE_GROUP, group);
+    tell_replicas(a);
+}
+
+/* Lets the replica at this place follow the map. */
+static void follow_map(struct groups_actor *a, size_t at, uint64_t now_us)
+{
+    const struct partition *p = partition_map_running(&a->map, a->running->items[at].group);
+    if (p != NULL) {
+        struct raft_placement *m = MSG_NEW(struct raft_placement, RAFT_PLACEMENT, NULL);
+        m->partition = (struct partition){.group = p->group, .voters = p->voters, .node_count = p->node_count};
+        memcpy(m->partition.nodes, p->nodes, sizeof(p->nodes));
+        ACTOR_SEND(a->running->items[at].raft, m);
+    } else if (a->replicas[at].ends_at_us == UINT64_MAX) {
+        a->replicas[at].ends_at_us = now_us + LINGER_TIMEOUTS * 1000 * (uint64_t)a->config.raft.election_timeout_ms;
+    }
+}
+
+static void ask_log(struct groups_actor *a, uint32_t kind, uint32_t group)
+{
+    struct group_find *m = MSG_NEW(struct group_find, kind, NULL);
+    m->group = a->opening = group;
+    ACTOR_SEND(a->links->log, m);
+}
+
+/* ---- ending a replica -------------------------------------------------------------------------------- */
+
+static void retire(struct groups_actor *a, size_t at)
+{
+    const struct group_actors group = a->running->items[at], none = {.group = group.group};
+    a->opening = a->dropping = group.group;
+    a->retiring = a->replicas[at].actors;
+    a->retiring_count = GROUP_ROLES;
+    (void)group_links_add(a->running, &none);
+    a->replicas[at] = a->replicas[a->running->count];
+    a->replicas[a->running->count].actors = NULL;
+    tell_all(a, &none);
+    retired_add(a->retired, &group, a->links);
+    log_event(LOG_NOTICE, "replica ends", "group=%" PRIu32 " groups=%zu", group.group, a->running->count);
+}
+
+static void take_retired(struct groups_actor *a)
+{
+    if (--a->retiring_count == 0) {
+        mem_free(a->retiring);
+        a->retiring = NULL;
+        a->opening = GROUP_DEFAULT;
+    }
+}
+
+static void take_left(struct groups_actor *a, const struct group_actors *group)
+{
+    size_t at = group_links_find(a->running, group->group);
+    if (at != SIZE_MAX && a->running->items[at].raft == group->raft) {
+        a->replicas[at].ends_at_us = 0;
     }
 }
 
 /* ---- opening a group --------------------------------------------------------------------------------- */
-
-/* Begin with the next group of the map that does not run yet, if there is one. */
-static void open_next(struct groups_actor *a, uint64_t now_us)
-{
-    if (a->opening != GROUP_DEFAULT || a->own.cluster_id == 0 || now_us < a->retry_at_us) {
-        return;
-    }
-    a->retry_at_us = 0;
-    for (size_t i = 0; i < a->map.count; i++) {
-        if (group_links_find(a->running, a->map.items[i].group) == SIZE_MAX) {
-            a->opening = a->map.items[i].group;
-            struct group_find *m = MSG_NEW(struct group_find, LOG_FIND_GROUP, NULL);
-            m->group = a->opening;
-            ACTOR_SEND(a->links->log, m);
-            return;
-        }
-    }
-}
 
 static bool is_founder(const struct groups_actor *a, const struct partition *p)
 {
@@ -146,16 +222,11 @@ static enum err begin_table(struct groups_actor *a, const struct partition *p)
     return error;
 }
 
-static void take_found(struct groups_actor *a, const struct group_find *m, uint64_t now_us)
+static void open_table(struct groups_actor *a, const struct partition *p, const struct group_find *m, uint64_t now_us)
 {
-    char problem[GROUP_PROBLEM_MAX] = "raft.db cannot be read";
-    const struct partition *p = partition_map_of_group(&a->map, m->group);
-    ASSERT(m->group == a->opening);
-    enum err error = m->error;
-    if (error == OK) {
-        error = node_table_open(&a->config, m->group, m->generation, &a->stores, problem, sizeof(problem));
-    }
-    bool begins = !m->known && p != NULL && is_founder(a, p);
+    char problem[GROUP_PROBLEM_MAX] = "";
+    enum err error = node_table_open(&a->config, m->group, m->generation, &a->stores, problem, sizeof(problem));
+    bool begins = !m->known && is_founder(a, p);
     if (error == OK && begins && a->stores.meta.applied_index == 0) {
         (void)snprintf(problem, sizeof(problem), "its first state cannot be written");
         error = begin_table(a, p);
@@ -171,6 +242,48 @@ static void take_found(struct groups_actor *a, const struct group_find *m, uint6
     ACTOR_SEND(a->links->log, open);
 }
 
+static void take_found(struct groups_actor *a, const struct group_find *m, uint64_t now_us)
+{
+    const struct partition *p = partition_map_running(&a->map, m->group);
+    bool held = m->known && !m->dropped;
+    ASSERT(m->group == a->opening);
+    if (m->error != OK) {
+        open_failed(a, m->error, "raft.db cannot be used", now_us);
+        return;
+    }
+    enum err error = m->dropped || (p == NULL && !held) ? kv_group_remove(a->config.data_dir, m->group) : OK;
+    if (error != OK) {
+        open_failed(a, error, "its table cannot be removed", now_us);
+        return;
+    }
+    bool runs = p != NULL && (held || placement_is_host(p, a->own.name) || (!m->known && is_founder(a, p)));
+    a->dropping = p == NULL && held ? m->group : GROUP_DEFAULT;
+    a->absent[m->group] = !runs;
+    if (runs) {
+        open_table(a, p, m, now_us);
+    } else {
+        a->opening = GROUP_DEFAULT;
+    }
+}
+
+/* No leader can give the only voter back what it has lost. As in a cluster of one member (main.c), it goes on unless
+ * acknowledged writes are missing. */
+static void judge_damage(const struct groups_actor *a, struct log_recovered *found)
+{
+    const struct configuration *c = &found->configuration;
+    if (!found->may_not_vote || configuration_is_joint(c) || configuration_voter_count(c) != 1 ||
+        !configuration_is_voter(c, a->own.member_id)) {
+        return;
+    }
+    found->may_not_vote = found->lost_entries && !a->accept_damaged_log;
+    if (found->may_not_vote) {
+        log_event(LOG_ERROR, "the only voter of a group has lost writes",
+                  "group=%" PRIu32
+                  " next=\"put back what was lost, restore a backup, or start with --accept-damaged-log\"",
+                  a->opening);
+    }
+}
+
 static void take_opened(struct groups_actor *a, struct group_open *m, uint64_t now_us)
 {
     ASSERT(m->group == a->opening);
@@ -182,6 +295,7 @@ static void take_opened(struct groups_actor *a, struct group_open *m, uint64_t n
     if (error != OK) {
         fail(a, error, "old files of its table cannot be removed");
     }
+    judge_damage(a, &m->recovered);
     a->stores.recovered = m->recovered;
     a->stores.tail = m->tail;
     memset(&m->recovered, 0, sizeof(m->recovered));
@@ -191,8 +305,11 @@ static void take_opened(struct groups_actor *a, struct group_open *m, uint64_t n
     actors->first_raft = a->links->raft;
     node_create_group(&a->config, &a->own, &a->stores, random_next(&a->random_state), actors);
     node_stores_close(&a->stores);
-    const struct group_actors created = group_actors_of(actors);
-    a->actors[group_links_add(a->running, &created)] = actors;
+    struct group_actors created = group_actors_of(actors);
+    created.began_empty = m->meta.applied_index == 0;
+    size_t at = group_links_add(a->running, &created);
+    a->replicas[at] = (struct replica){.actors = actors, .ends_at_us = UINT64_MAX};
+    follow_map(a, at, now_us);
     tell(a->links->log, LOG_GROUP, &created);
 }
 
@@ -205,27 +322,28 @@ static void take_log_ready(struct groups_actor *a, const struct group_actors *gr
     actor_start(group->watch);
     actor_start(group->apply);
     actor_start(group->raft);
-    size_t peers = a->links->peer_slot_count > a->links->peer_count ? a->links->peer_slot_count : a->links->peer_count;
-    for (size_t i = 0; i < peers; i++) {
-        tell(a->links->peers[i], PEER_GROUP, group);
-    }
-    tell(a->links->space, SPACE_GROUP, group);
-    tell(a->links->raft, RAFT_GROUP, group);
-    tell_clients(a);
+    tell_all(a, group);
     log_event(LOG_INFO, "group runs", "group=%" PRIu32 " groups=%zu", group->group, a->running->count);
 }
 
 /* ---- handlers ---------------------------------------------------------------------------------------- */
 
-static void take_map(struct groups_actor *a, struct partition_map *map)
+static void take_map(struct groups_actor *a, struct partition_map *map, uint64_t now_us)
 {
     if (map->version <= a->map.version) {
         return; /* a map never goes back */
     }
+    if (a->map.version == 0) {
+        const struct group_actors courier = {.group = GROUP_COURIER, .raft = a->links->courier};
+        tell_senders(a, &courier);
+    }
     partition_map_free(&a->map);
     a->map = *map;
     memset(map, 0, sizeof(*map));
-    tell_clients(a);
+    for (size_t i = 1; i < a->running->count; i++) {
+        follow_map(a, i, now_us);
+    }
+    tell_replicas(a);
 }
 
 static void handle(void *self, struct msg *m, uint64_t now_us)
@@ -233,10 +351,16 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     struct groups_actor *a = self;
     switch ((enum groups_kind)m->kind) {
     case GROUPS_MAP:
-        take_map(a, &((struct groups_map *)m)->map);
+        take_map(a, &((struct groups_map *)m)->map, now_us);
         break;
     case GROUPS_IDENTITY:
         a->own = ((const struct peer_identity *)m)->own;
+        break;
+    case GROUPS_LEFT:
+        take_left(a, &((const struct group_told *)m)->actors);
+        break;
+    case GROUPS_RETIRED:
+        take_retired(a);
         break;
     case GROUPS_FOUND:
         take_found(a, (const struct group_find *)m, now_us);
@@ -251,11 +375,56 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     msg_free_base(&m);
 }
 
+/* The next group that may have to be opened or removed; GROUP_DEFAULT: none. Those of the map come first. */
+static uint32_t next_to_find(const struct groups_actor *a)
+{
+    for (size_t i = 0; i < partition_map_group_count(&a->map) && a->running->count < GROUPS_MAX; i++) {
+        const struct partition *p = partition_map_group_at(&a->map, i);
+        if (p->group < GROUP_NUMBERS && group_links_find(a->running, p->group) == SIZE_MAX &&
+            (!a->absent[p->group] || placement_is_host(p, a->own.name))) {
+            return p->group;
+        }
+    }
+    for (uint32_t group = 1; group < a->map.next_group && group < GROUP_NUMBERS; group++) {
+        if (!a->absent[group] && partition_map_has_ended(&a->map, group) &&
+            group_links_find(a->running, group) == SIZE_MAX) {
+            return group;
+        }
+    }
+    return GROUP_DEFAULT;
+}
+
+/* Begins the next piece of work. Returns when to look again; UINT64_MAX: after the next message. */
+static uint64_t work(struct groups_actor *a, uint64_t now_us)
+{
+    uint64_t at_us = UINT64_MAX;
+    if (a->opening != GROUP_DEFAULT || a->own.cluster_id == 0) {
+        return UINT64_MAX;
+    }
+    if (now_us < a->retry_at_us) {
+        return a->retry_at_us;
+    }
+    if (a->dropping != GROUP_DEFAULT) {
+        ask_log(a, LOG_DROP_GROUP, a->dropping);
+        return UINT64_MAX;
+    }
+    for (size_t i = 1; i < a->running->count; i++) {
+        if (a->replicas[i].ends_at_us <= now_us) {
+            retire(a, i);
+            return UINT64_MAX;
+        }
+        at_us = a->replicas[i].ends_at_us < at_us ? a->replicas[i].ends_at_us : at_us;
+    }
+    uint32_t group = next_to_find(a);
+    if (group != GROUP_DEFAULT) {
+        ask_log(a, LOG_FIND_GROUP, group);
+    }
+    return at_us;
+}
+
 static void flush(void *self, uint64_t now_us)
 {
-    struct groups_actor *a = self;
-    open_next(a, now_us);
-    actor_set_deadline(actor_self(), a->retry_at_us != 0 ? a->retry_at_us : UINT64_MAX);
+    actor_set_deadline(actor_self(), work(self, now_us));
 }
 
 /* The runner calls flush next, which tries again. */
@@ -276,8 +445,9 @@ static void destroy(void *self)
 {
     struct groups_actor *a = self;
     for (size_t i = 0; i < GROUPS_MAX; i++) {
-        mem_free(a->actors[i]);
+        mem_free(a->replicas[i].actors);
     }
+    mem_free(a->retiring);
     node_stores_close(&a->stores);
     partition_map_free(&a->map);
     mem_free(a);
@@ -299,6 +469,8 @@ struct actor *groups_actor_create(const struct groups_actor_settings *settings)
     a->random_state = settings->seed;
     a->links = settings->actors;
     a->running = settings->running;
+    a->retired = settings->retired;
+    a->accept_damaged_log = settings->accept_damaged_log;
     ASSERT(a->running->count == 1);
     return actor_create(&groups_actor_ops, a, "groups");
 }

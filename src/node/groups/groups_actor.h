@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * groups_actor.h: the groups actor creates and starts the actors of the Raft groups that this node runs beside group 0,
- * and tells the shared actors about them. A node without partitions has no groups actor.
+ * groups_actor.h: the groups actor opens and starts the replicas that this node has beside that of group 0, and ends and
+ * deletes those that it no longer needs. It tells the shared actors about them. Without partitions it rests.
  *
  * In    from apply of group 0: GROUPS_MAP, the partitions of the cluster and their groups
  *       from raft of group 0: GROUPS_IDENTITY, the identity of this node
  *       from log: GROUPS_FOUND, GROUPS_OPENED, GROUPS_LOG_READY
- * Out   to log: LOG_FIND_GROUP, LOG_OPEN_GROUP, LOG_GROUP
- *       to raft of group 0, the peers and space: a group runs here
- *       to every client actor and the span actor: CLIENT_GROUPS
+ *       from the actors of a replica: GROUPS_LEFT, GROUPS_RETIRED
+ * Out   to log: LOG_FIND_GROUP, LOG_OPEN_GROUP, LOG_GROUP, LOG_DROP_GROUP
+ *       to raft of group 0, the peers and space: a replica runs here, or has ended
+ *       to the other raft actors: RAFT_PLACEMENT
+ *       to relay and courier: CLIENT_GROUPS
  *
  * Only the map makes a group begin, never a message of another node. So an old message cannot bring back a group that no
  * longer exists.
@@ -18,6 +20,7 @@
 
 #include "config.h"
 #include "node/group_links.h"
+#include "retired.h"
 
 struct groups_actor_settings {
     const struct config *config; /* borrowed for the call */
@@ -31,6 +34,8 @@ struct groups_actor_settings {
      * then the groups actor, which owns their struct node_actors.
      */
     struct group_links *running;
+    struct retired *retired; /* in the same way */
+    bool accept_damaged_log; /* the only voter of a group goes on although it has lost entries */
 };
 struct actor *groups_actor_create(const struct groups_actor_settings *settings);
 

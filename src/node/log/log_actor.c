@@ -130,6 +130,7 @@ static bool trims(const struct log_actor *a)
 /* No transaction is open while messages are handled. */
 static void open_group(struct log_actor *a, struct group_open *m)
 {
+    log_db_set_has_others(a->db, true); /* a group that has lost its table waits, and the other groups go on */
     m->error = m->begin ? log_db_begin_group(a->db, m->group, &m->meta) : OK;
     if (m->error == OK) {
         m->error = log_db_recover(a->db, m->group, &m->meta, &m->recovered);
@@ -139,9 +140,71 @@ static void open_group(struct log_actor *a, struct group_open *m)
     }
 }
 
+/* The replica has ended. Its waiting writes are not needed: no node has had an acknowledgement for them. */
+static void forget_group(struct log_actor *a, uint32_t group)
+{
+    const struct group_actors none = {.group = group};
+    size_t persists = 0, reads = 0;
+    if (group_links_find(&a->groups, group) == SIZE_MAX) {
+        return;
+    }
+    size_t at = group_links_add(&a->groups, &none);
+    a->trims[at] = a->trims[a->groups.count];
+    a->trims[a->groups.count] = (struct log_trimming){0};
+    for (size_t i = 0; i < a->persist_count; i++) {
+        if (a->persists[i]->group == group) {
+            MSG_FREE(a->persists[i]);
+        } else {
+            a->persists[persists++] = a->persists[i];
+        }
+    }
+    for (size_t i = 0; i < a->read_count; i++) {
+        if (a->reads[i]->group == group) {
+            MSG_FREE(a->reads[i]);
+        } else {
+            a->reads[reads++] = a->reads[i];
+        }
+    }
+    a->persist_count = persists;
+    a->read_count = reads;
+}
+
+static void find_group(struct log_actor *a, struct group_find *m)
+{
+    if (m->base.kind == LOG_DROP_GROUP) {
+        forget_group(a, m->group);
+        m->error = log_db_drop_group(a->db, m->group);
+        a->give_back_at_us = 0; /* now */
+    }
+    if (m->error == OK) {
+        m->error = log_db_knows_group(a->db, m->group, &m->known);
+    }
+    if (m->error == OK) {
+        m->error = log_db_was_dropped(a->db, m->group, &m->dropped);
+    }
+    if (m->error == OK) {
+        m->error = log_db_generation(a->db, m->group, &m->generation);
+    }
+}
+
+/* The last messages of a raft actor may arrive after its replica was dropped. */
+static bool is_of_ended_replica(const struct log_actor *a, const struct msg *m)
+{
+    uint32_t group = m->kind == LOG_PERSIST ? ((const struct log_persist *)m)->group
+                     : m->kind == LOG_READ  ? ((const struct log_read *)m)->group
+                     : m->kind == LOG_TRIM  ? ((const struct log_trim *)m)->group
+                                            : GROUP_DEFAULT;
+    size_t at = group_links_find(&a->groups, group);
+    return group != GROUP_DEFAULT && (at == SIZE_MAX || (m->from != NULL && m->from != a->groups.items[at].raft));
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct log_actor *a = self;
+    if (is_of_ended_replica(a, m)) {
+        msg_free_base(&m);
+        return;
+    }
     switch ((enum log_kind)m->kind) {
     case LOG_PERSIST:
         ARRAY_RESERVE(a->persists, a->persist_capacity, a->persist_count + 1);
@@ -160,16 +223,12 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         }
         break;
     }
-    case LOG_FIND_GROUP: {
-        struct group_find *find = (struct group_find *)m;
-        find->error = log_db_knows_group(a->db, find->group, &find->known);
-        if (find->error == OK) {
-            find->error = log_db_generation(a->db, find->group, &find->generation);
-        }
+    case LOG_FIND_GROUP:
+    case LOG_DROP_GROUP:
+        find_group(a, (struct group_find *)m);
         m->kind = GROUPS_FOUND;
         actor_send_base(a->links->groups, &m);
         return;
-    }
     case LOG_OPEN_GROUP:
         open_group(a, (struct group_open *)m);
         m->kind = GROUPS_OPENED;

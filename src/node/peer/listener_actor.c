@@ -82,7 +82,7 @@ struct listener {
     struct tls_context tls;
     size_t peer_count;
     char peer_names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1]; /* by the actor's place; "": no target */
-    size_t client_count, client_next;                     /* without the span actor */
+    size_t client_count, client_next;                     /* without span and relay */
     struct greeting greetings[GREETINGS_MAX];
     struct logged_refusal refusals[REFUSALS_REMEMBERED];
     size_t refusal_next;
@@ -524,7 +524,7 @@ static void listener_started(void *self, uint64_t now_us)
     l->settings.actors = NULL;
     l->peer_count = l->actors.peer_count;
     memcpy(l->peer_names, l->actors.peer_names, sizeof(l->actors.peer_names));
-    l->client_count = l->actors.client_count - (l->actors.span != NULL ? 1 : 0); /* span has no connections */
+    l->client_count = l->actors.client_count - (l->actors.span != NULL ? 1 : 0) - (l->actors.relay != NULL ? 1 : 0);
     ASSERT(l->client_count > 0 || l->clients.fd < 0);
     certificates_subscribe(&l->actors, LISTENER_CERTIFICATES);
     port_open(&l->clients);

@@ -85,7 +85,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case SPACE_GROUP: {
         const struct group_actors *added = &((const struct group_told *)m)->actors;
         (void)group_links_add(&a->groups, added);
-        if (a->seen.low) {
+        if (a->seen.low && added->flush != NULL) {
             send_facts(added->flush, FLUSH_SPACE, added->group, &a->seen);
         }
         break; /* its raft actor hears of it after the next look */

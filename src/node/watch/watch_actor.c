@@ -285,7 +285,7 @@ static void started(void *self, uint64_t now_us)
     a->client_count = a->links->client_count;
     for (size_t i = 0; i < a->client_count; i++) {
         /* The span actor collects the events of all groups, for all clients. */
-        a->clients[i] = a->spanned ? a->links->span : a->links->clients[i];
+        a->clients[i] = a->spanned && a->links->clients[i] != a->links->relay ? a->links->span : a->links->clients[i];
     }
     a->progress_at_us = progress_next_us(a, now_us);
 }

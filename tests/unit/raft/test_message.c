@@ -24,7 +24,9 @@ static const enum raft_message_type types[] = {RAFT_REQUEST_PRE_VOTE,
                                                RAFT_SEQUENCE,
                                                RAFT_SEQUENCE_REPLY,
                                                RAFT_READ_REVISION,
-                                               RAFT_READ_REVISION_REPLY};
+                                               RAFT_READ_REVISION_REPLY,
+                                               RAFT_BUNDLE,
+                                               RAFT_RELAY};
 
 static struct entries *two_entries(void)
 {
@@ -126,6 +128,15 @@ static struct raft_message full(enum raft_message_type type)
         break;
     case RAFT_READ_REVISION:
         m.read_id = 51;
+        break;
+    case RAFT_BUNDLE:
+        m.chunk = bytes_copy(view_of_text("lines"));
+        break;
+    case RAFT_RELAY:
+        m.read_id = 7;
+        m.offset = 8;
+        m.total_bytes = 9;
+        m.chunk = bytes_copy(view_of_text("records"));
         break;
     case RAFT_READ_REVISION_REPLY:
         m.read_id = 52;

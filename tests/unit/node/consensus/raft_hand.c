@@ -398,6 +398,8 @@ static void hand_answer(struct raft_hand *h, struct hand_other *o, const struct 
     case RAFT_SEQUENCE_REPLY:
     case RAFT_READ_REVISION:
     case RAFT_READ_REVISION_REPLY:
+    case RAFT_BUNDLE:
+    case RAFT_RELAY:
         hand_keep_revision(h, m);
         break;
     }

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * placement.h: which members have a replica of a partition's Raft group, which of them vote, and which one leads. Pure
+ * functions, as those of pilot.h, which decides the same for group 0.
+ *
+ * The *hosts* of a partition are the members in its list `nodes`, or all members if it has no list. Each host has a replica.
+ * Without `nodes` and `voters`, the voters of the cluster vote.
+ *
+ * Rules
+ *  1. A member joins a group as a learner, and votes only when it has caught up.
+ *  2. A voter that is silent, draining or no host keeps its vote until a host can take it. So the quorum never shrinks for
+ *     these reasons. The exception is a draining one among an even number, because the others tolerate as many failures.
+ *  3. After a change a strict majority of the voters is alive and caught up.
+ *  4. A member that is no host first loses its vote, and its replica in a later change.
+ *  5. The leader hands over before it loses its vote, so that clients do not wait for an election.
+ */
+#ifndef HOLDFAST_PLACEMENT_H
+#define HOLDFAST_PLACEMENT_H
+
+#include "partition.h"
+#include "pilot.h"
+
+bool placement_is_host(const struct partition *p, const char *name);
+/* How many members should vote in the partition's group. 0: no member of the cluster is a host. */
+size_t placement_voters(const struct partition *p, const struct configuration *cluster);
+/* Sets the founders of a new partition. If no member is a host, the voters of the cluster begin the group. */
+void placement_found(struct partition *p, const struct configuration *cluster);
+/* Whether the group has the replicas and the number of voters that the partition asks for. If not, `reason` says what is
+ * missing, in at most PILOT_REASON_MAX bytes. */
+bool placement_is_reached(const struct partition *p, const struct configuration *cluster,
+                          const struct configuration *group, char *reason);
+
+struct placement_decision {
+    uint64_t successor;          /* not 0: hand over to this member, and change nothing */
+    struct configuration target; /* the next members of the group; they may be the present ones */
+};
+
+/* view: of the group's leader, whose configuration is settled. cluster: the committed members of group 0. */
+void placement_decide(const struct pilot_view *view, const struct partition *p, const struct configuration *cluster,
+                      struct placement_decision *out);
+/* Whether the leadership of the group should stay with this voter, once it is there. */
+bool placement_may_lead(const struct partition *p, const struct configuration *cluster, uint64_t id);
+
+/* ---- all groups together ---------------------------------------------------------------------------- */
+
+enum replica_flag {
+    REPLICA_VOTES = 1, /* in the incoming majority */
+    REPLICA_VOTED = 2, /* in the outgoing one, which is the same unless the voters are changing */
+    REPLICA_READY = 4, /* alive and caught up */
+    REPLICA_MAY_LEAD = 8,
+};
+
+/* What the leader of a group tells all nodes. Without padding, so that memcmp compares two of them. */
+struct group_report {
+    uint32_t group;
+    uint32_t count;
+    uint64_t term; /* 0: there is no report yet */
+    uint64_t leader;
+    uint64_t ids[MEMBERS_MAX];
+    uint8_t flags[MEMBERS_MAX];
+};
+
+/* The member's flags; -1: it has no replica. */
+int group_report_flags(const struct group_report *report, uint64_t id);
+/* Whether the group keeps a majority of ready voters if the cluster has only these members. */
+bool group_report_survives(const struct group_report *report, const struct configuration *cluster);
+/* Spreads the leaders: sets leaders[i] to the member that should lead group reports[i]. A group moves to a member that leads
+ * at least two groups fewer. Group 0 counts, but does not move. */
+void placement_spread(const struct group_report *reports, size_t count, uint64_t *leaders);
+
+#endif

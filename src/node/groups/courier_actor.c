@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * courier_actor.c: see courier_actor.h.
+ *
+ * A line of a bundle: u8 kind, u32 group, then its body with a u32 size. A node ignores lines that it cannot read.
+ */
+#include "courier_actor.h"
+
+#include "node/group_links.h"
+
+#include <string.h>
+
+#define BUNDLE_BYTES_FULL (SNAPSHOT_CHUNK_BYTES_MAX / 2) /* it leaves at once; a line is smaller than the other half */
+/* Leaders move only when the board has not changed for so many election timeouts. Then all nodes decide the same. */
+#define SPREAD_QUIET_TIMEOUTS 2
+
+enum line_kind { LINE_MESSAGE = 1, LINE_REPORT = 2 };
+
+struct destination {
+    uint64_t member_id; /* 0: not connected */
+    struct buffer bundle;
+};
+
+struct courier {
+    const struct node_actors *links;
+    uint64_t member_id, timeout_us;
+    struct destination destinations[PEER_SLOTS_MAX]; /* by the place of their peer actors */
+    struct buffer body;                              /* of the line that is being made */
+    struct client_groups *groups;                    /* NULL: there is no map yet */
+    struct group_report board[GROUPS_MAX];           /* one for each group of the map */
+    size_t board_count;
+    bool board_changed;
+    uint64_t spread_at_us;
+};
+
+/* ---- sending ----------------------------------------------------------------------------------------- */
+
+static void send_bundle(struct courier *a, size_t at)
+{
+    struct destination *d = &a->destinations[at];
+    struct peer_send *m = MSG_NEW(struct peer_send, PEER_SEND, release_peer_send);
+    m->group = GROUP_COURIER;
+    m->message = (struct raft_message){.type = RAFT_BUNDLE,
+                                       .from = a->member_id,
+                                       .to = d->member_id,
+                                       .chunk = {.data = d->bundle.data, .size = d->bundle.size}};
+    d->bundle = (struct buffer){0};
+    ACTOR_SEND(a->links->peers[at], m);
+}
+
+static void add_line(struct courier *a, size_t at, enum line_kind kind, uint32_t group)
+{
+    struct buffer *bundle = &a->destinations[at].bundle;
+    buffer_u8(bundle, (uint8_t)kind);
+    buffer_u32(bundle, group);
+    buffer_view(bundle, view_of(a->body.data, a->body.size));
+    if (bundle->size >= BUNDLE_BYTES_FULL) {
+        send_bundle(a, at);
+    }
+}
+
+static void take_send(struct courier *a, const struct peer_send *m)
+{
+    for (size_t i = 0; i < PEER_SLOTS_MAX && m->message.to != 0; i++) {
+        if (a->destinations[i].member_id == m->message.to) {
+            a->body.size = 0;
+            raft_message_encode(&m->message, &a->body);
+            add_line(a, i, LINE_MESSAGE, m->group);
+            return;
+        }
+    }
+}
+
+static void set_destination(struct courier *a, size_t at, uint64_t member_id)
+{
+    if (a->destinations[at].member_id != member_id) {
+        buffer_free(&a->destinations[at].bundle);
+        a->destinations[at].member_id = member_id;
+    }
+}
+
+/* ---- the board --------------------------------------------------------------------------------------- */
+
+static struct group_report *board_find(struct courier *a, uint32_t group)
+{
+    for (size_t i = 0; i < a->board_count; i++) {
+        if (a->board[i].group == group) {
+            return &a->board[i];
+        }
+    }
+    return NULL;
+}
+
+static void board_note(struct courier *a, const struct group_report *report)
+{
+    struct group_report *known = board_find(a, report->group);
+    if (known != NULL && report->term >= known->term && memcmp(known, report, sizeof(*known)) != 0) {
+        *known = *report;
+        a->board_changed = true;
+    }
+}
+
+static void take_groups(struct courier *a, struct client_groups *groups)
+{
+    size_t count = partition_map_group_count(&groups->map);
+    struct group_report *next = mem_zalloc(sizeof(a->board));
+    ASSERT(count <= GROUPS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        uint32_t group = partition_map_group_at(&groups->map, i)->group;
+        const struct group_report *known = board_find(a, group);
+        next[i] = known != NULL ? *known : (struct group_report){.group = group};
+    }
+    a->board_changed = a->board_changed || memcmp(a->board, next, sizeof(a->board)) != 0;
+    memcpy(a->board, next, sizeof(a->board));
+    a->board_count = count;
+    mem_free(next);
+    MSG_FREE(a->groups);
+    a->groups = groups;
+}
+
+static void tell_board(const struct courier *a, struct actor *to)
+{
+    struct group_board *m = msg_new(sizeof(*m) + a->board_count * sizeof(m->reports[0]), RAFT_BOARD, NULL);
+    m->count = a->board_count;
+    memcpy(m->reports, a->board, m->count * sizeof(m->reports[0]));
+    ACTOR_SEND(to, m);
+}
+
+static void take_own_report(struct courier *a, const struct group_reported *m)
+{
+    const struct group_report *r = &m->report;
+    board_note(a, r);
+    a->body.size = 0;
+    buffer_u64(&a->body, r->term);
+    buffer_u64(&a->body, m->settled_index);
+    buffer_u8(&a->body, (uint8_t)r->count);
+    for (size_t i = 0; i < r->count; i++) {
+        buffer_u64(&a->body, r->ids[i]);
+        buffer_u8(&a->body, r->flags[i]);
+    }
+    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+        if (a->destinations[i].member_id != 0) {
+            add_line(a, i, LINE_REPORT, r->group);
+        }
+    }
+}
+
+static void spread(const struct courier *a, uint64_t now_us)
+{
+    uint64_t leaders[GROUPS_MAX];
+    placement_spread(a->board, a->board_count, leaders);
+    for (size_t i = 0; i < a->board_count; i++) {
+        const struct group_actors *own = client_groups_find(a->groups, a->board[i].group);
+        if (own != NULL && a->board[i].leader == a->member_id && leaders[i] != a->member_id) {
+            struct raft_change_members *m = MSG_NEW(struct raft_change_members, RAFT_CHANGE_MEMBERS, NULL);
+            m->group = own->group;
+            m->deadline_us = now_us + a->timeout_us;
+            m->request = (struct member_request){.action = MEMBER_TRANSFER, .id = leaders[i]};
+            ACTOR_SEND(own->raft, m);
+        }
+    }
+}
+
+/* ---- receiving --------------------------------------------------------------------------------------- */
+
+static void read_report(struct courier *a, uint64_t from, uint32_t group, struct view body)
+{
+    struct reader in = {.data = body.data, .size = body.size};
+    struct group_report r = {.group = group, .leader = from, .term = reader_u64(&in)};
+    uint64_t settled_index = reader_u64(&in);
+    r.count = reader_u8(&in);
+    for (size_t i = 0; i < r.count && i < MEMBERS_MAX; i++) {
+        r.ids[i] = reader_u64(&in);
+        r.flags[i] = reader_u8(&in);
+    }
+    if (in.failed || r.count > MEMBERS_MAX) {
+        return;
+    }
+    board_note(a, &r);
+    const struct group_actors *own = client_groups_find(a->groups, group);
+    if (own != NULL && group != GROUP_DEFAULT && settled_index != 0 && group_report_flags(&r, a->member_id) < 0) {
+        struct group_reported *m = MSG_NEW(struct group_reported, RAFT_REPORT, NULL);
+        m->report = r;
+        m->settled_index = settled_index;
+        ACTOR_SEND(own->raft, m);
+    }
+}
+
+static void read_message(const struct courier *a, uint64_t from, uint32_t group, struct view body)
+{
+    const struct group_actors *own = client_groups_find(a->groups, group);
+    struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
+    m->group = group;
+    bool good = raft_message_decode(body, &m->message) == OK && m->message.from == from;
+    if (good && m->message.type == RAFT_RELAY) {
+        ACTOR_SEND(a->links->relay, m);
+    } else if (good && own != NULL) {
+        ACTOR_SEND(own->raft, m);
+    } else {
+        MSG_FREE(m);
+    }
+}
+
+static void take_bundle(struct courier *a, const struct raft_message *m)
+{
+    struct reader in = {.data = m->chunk.data, .size = m->chunk.size};
+    while (m->type == RAFT_BUNDLE && m->to == a->member_id && in.size > 0 && !in.failed) {
+        uint8_t kind = reader_u8(&in);
+        uint32_t group = reader_u32(&in);
+        struct view body = reader_view(&in);
+        if (!in.failed && kind == LINE_MESSAGE) {
+            read_message(a, m->from, group, body);
+        } else if (!in.failed && kind == LINE_REPORT) {
+            read_report(a, m->from, group, body);
+        }
+    }
+}
+
+/* ---- handlers ---------------------------------------------------------------------------------------- */
+
+/* For the peers and for group 0 the courier is the raft actor of a group. */
+enum courier_input {
+    IN_SEND = PEER_SEND,
+    IN_REPORT = COURIER_REPORT,
+    IN_RECEIVED = RAFT_RECEIVED,
+    IN_PEER_UP = RAFT_PEER_UP,
+    IN_PEER_DOWN = RAFT_PEER_DOWN,
+    IN_IDENTITY = RAFT_IDENTITY,
+    IN_GROUPS = CLIENT_GROUPS,
+};
+
+static void handle(void *self, struct msg *m, uint64_t now_us)
+{
+    struct courier *a = self;
+    UNUSED(now_us);
+    switch ((enum courier_input)m->kind) {
+    case IN_SEND:
+        take_send(a, (const struct peer_send *)m);
+        break;
+    case IN_REPORT:
+        take_own_report(a, (const struct group_reported *)m);
+        break;
+    case IN_RECEIVED:
+        take_bundle(a, &((const struct raft_received *)m)->message);
+        break;
+    case IN_PEER_UP: {
+        const struct raft_peer_up *up = (const struct raft_peer_up *)m;
+        set_destination(a, up->peer_index, up->hello.member_id);
+        break;
+    }
+    case IN_PEER_DOWN: {
+        const struct raft_peer_down *down = (const struct raft_peer_down *)m;
+        if (a->destinations[down->peer_index].member_id == down->member_id) {
+            set_destination(a, down->peer_index, 0);
+            actor_send_base(a->links->relay, &m);
+        }
+        break;
+    }
+    case IN_GROUPS:
+        take_groups(a, (struct client_groups *)m);
+        return;
+    case IN_IDENTITY:
+        break;
+    }
+    msg_free_base(&m);
+}
+
+/* Needs no deadline: a node that leads a group gets its reports regularly. */
+static void flush(void *self, uint64_t now_us)
+{
+    struct courier *a = self;
+    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+        if (a->destinations[i].bundle.size > 0) {
+            send_bundle(a, i);
+        }
+    }
+    if (a->board_changed) {
+        a->board_changed = false;
+        tell_board(a, a->links->raft);
+        tell_board(a, a->links->relay);
+    } else if (now_us >= a->spread_at_us) {
+        spread(a, now_us);
+    } else {
+        return;
+    }
+    a->spread_at_us = now_us + SPREAD_QUIET_TIMEOUTS * a->timeout_us;
+}
+
+static void stop(void *self, uint64_t now_us)
+{
+    flush(self, now_us);
+    actor_stopped(actor_self());
+}
+
+static void destroy(void *self)
+{
+    struct courier *a = self;
+    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+        buffer_free(&a->destinations[i].bundle);
+    }
+    buffer_free(&a->body);
+    MSG_FREE(a->groups);
+    mem_free(a);
+}
+
+struct actor *courier_actor_create(const struct config *config, uint64_t member_id, const struct node_actors *actors)
+{
+    static const struct actor_ops ops = {.handle = handle, .flush = flush, .stop = stop, .destroy = destroy};
+    struct courier *a = mem_zalloc(sizeof(*a));
+    a->links = actors;
+    a->member_id = member_id;
+    a->timeout_us = (uint64_t)config->raft.election_timeout_ms * 1000;
+    struct actor_thread *thread = actors->threads[GROUP_RAFT];
+    return thread != NULL ? actor_create_on(thread, &ops, a, "courier") : actor_create(&ops, a, "courier");
+}

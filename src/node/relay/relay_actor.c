@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* relay_actor.c: the handlers of the relay. Read relay_state.h first. */
+#include "relay_state.h"
+
+#include "node/groups/retired.h"
+
+uint64_t relay_next_id(struct relay_actor *a)
+{
+    return REQUEST_ID(a->index, ++a->counter);
+}
+
+uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m)
+{
+    const uint64_t *own = relay_fields_of(m).deadline_us;
+    return own != NULL ? *own : m->kind == RAFT_STATUS ? a->now_us + RELAY_STATUS_US : UINT64_MAX;
+}
+
+uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, uint64_t deadline_us)
+{
+    const struct query query = {.kind = QUERY_REVISION};
+    struct read_request *m = MSG_NEW(struct read_request, RAFT_READ, release_read_request);
+    uint64_t id = m->request_id = relay_next_id(a);
+    m->group = group->group;
+    m->deadline_us = deadline_us;
+    m->uncounted = true;
+    m->query = query_create(&query);
+    ACTOR_SEND(group->raft, m);
+    return id;
+}
+
+void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m)
+{
+    struct buffer record = {0};
+    relay_wire_encode(m, a->now_us, &record);
+    relay_stream_write(stream, view_of(record.data, record.size));
+    buffer_free(&record);
+}
+
+void **relay_list(const struct pending *table)
+{
+    void **list = mem_zalloc((table->count + 1) * sizeof(void *));
+    for (size_t i = 0, count = 0; i < table->capacity; i++) {
+        if (table->slots[i].id != 0) {
+            list[count++] = table->slots[i].call;
+        }
+    }
+    return list;
+}
+
+void relay_send(const struct relay_actor *a, struct relay_stream *stream)
+{
+    struct raft_message part;
+    while (relay_stream_next_part(stream, &part)) {
+        struct peer_send *m = MSG_NEW(struct peer_send, PEER_SEND, release_peer_send);
+        m->group = stream->group;
+        m->message = part;
+        m->message.from = a->own.member_id;
+        ACTOR_SEND(a->links->courier, m);
+    }
+}
+
+static void handle(void *self, struct msg *m, uint64_t now_us)
+{
+    struct relay_actor *a = self;
+    a->now_us = now_us;
+    switch (m->kind) {
+    case RAFT_PROPOSE:
+    case RAFT_READ:
+    case RAFT_STATUS:
+    case APPLY_READ:
+    case APPLY_READ_ON:
+    case APPLY_SNAPSHOT:
+    case APPLY_SNAPSHOT_CANCEL:
+    case SNAPSHOT_ACK:
+    case WATCH_CREATE:
+    case WATCH_CANCEL:
+    case WATCH_PROGRESS:
+    case WATCH_STREAM_CLOSED:
+    case WATCH_ACK:
+        relay_calls_request(a, m);
+        return;
+    case CLIENT_REPLY:
+        if (!routes_take_reply(a, (const struct client_reply *)m)) {
+            guests_answer(a, m);
+        }
+        break;
+    case CLIENT_READ_IS_LONG:
+    case CLIENT_STATUS:
+    case CLIENT_SNAPSHOT:
+    case CLIENT_WATCH:
+        guests_answer(a, m);
+        break;
+    case CLIENT_BARRIER:
+    case CLIENT_UNKNOWN:
+        guests_writes_lost(a, (const struct client_barrier *)m,
+                           m->kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT);
+        break;
+    case CLIENT_GROUPS:
+        MSG_FREE(a->replicas);
+        a->replicas = (struct client_groups *)m;
+        a->reconsider = a->publish = true;
+        return;
+    case RAFT_BOARD:
+        MSG_FREE(a->board);
+        a->board = (struct group_board *)m;
+        a->reconsider = true;
+        return;
+    case RAFT_PEER_DOWN:
+        routes_peer_down(a, ((const struct raft_peer_down *)m)->member_id);
+        break;
+    case RAFT_RECEIVED: {
+        const struct raft_received *part = (const struct raft_received *)m;
+        if (part->message.granted) {
+            routes_take_part(a, &part->message);
+        } else {
+            guests_take_part(a, part->group, &part->message);
+        }
+        break;
+    }
+    case CLIENT_METRICS: {
+        struct node_metrics *metrics = (struct node_metrics *)m;
+        node_metrics_pass_on(&metrics);
+        return;
+    }
+    default: /* news for all clients, and questions about the files of this node */
+        retired_refuse(a->links, m, ERR_UNIMPLEMENTED);
+        return;
+    }
+    msg_free_base(&m);
+}
+
+static void expired(void *self, uint64_t now_us)
+{
+    struct relay_actor *a = self;
+    a->now_us = now_us;
+    a->reconsider = true;
+    if (now_us >= a->tick_at_us) {
+        a->tick_at_us = now_us + a->timeout_us / 2;
+        routes_tick(a);
+        relay_calls_expire(a);
+        guests_tick(a);
+    }
+}
+
+static uint64_t next_deadline_us(const struct relay_actor *a)
+{
+    uint64_t at_us = a->sessions != NULL || a->guests != NULL || a->calls.count > 0 ? a->tick_at_us : UINT64_MAX;
+    for (const struct relay_route *route = a->routes; route != NULL; route = route->next) {
+        uint64_t due_us = route->retry_at_us > a->now_us ? route->retry_at_us : a->tick_at_us;
+        at_us = !route_is_local(a, route) && due_us < at_us ? due_us : at_us;
+    }
+    return at_us;
+}
+
+static void flush(void *self, uint64_t now_us)
+{
+    struct relay_actor *a = self;
+    a->now_us = now_us;
+    routes_flush(a);
+    size_t guests = guests_flush(a);
+    actor_set_deadline(actor_self(), next_deadline_us(a));
+    if (a->stopping && (guests == 0 || now_us >= a->stop_at_us)) {
+        actor_stopped(actor_self());
+    }
+}
+
+/* The guests get the answers to their writes, and go to other hosts. */
+static void stop(void *self, uint64_t now_us)
+{
+    struct relay_actor *a = self;
+    a->stopping = true;
+    a->stop_at_us = now_us + a->timeout_us;
+}
+
+static void destroy(void *self)
+{
+    struct relay_actor *a = self;
+    relay_calls_free(a);
+    routes_free(a);
+    guests_free(a);
+    MSG_FREE(a->replicas);
+    MSG_FREE(a->board);
+    mem_free(a);
+}
+
+struct actor *relay_actor_create(const struct relay_actor_settings *settings)
+{
+    static const struct actor_ops ops = {
+        .handle = handle, .flush = flush, .expired = expired, .stop = stop, .destroy = destroy};
+    struct relay_actor *a = mem_zalloc(sizeof(*a));
+    a->links = settings->actors;
+    a->own = settings->hello;
+    a->index = settings->client_index;
+    a->pair_bytes = settings->pair_bytes;
+    a->timeout_us = (uint64_t)settings->config->raft.election_timeout_ms * 1000;
+    a->beat_us = (uint64_t)settings->config->raft.heartbeat_ms * 1000;
+    a->session_counter = a->own.boot_number << 32;
+    return actor_create(&ops, a, "relay");
+}

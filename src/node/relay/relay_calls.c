@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * relay_calls.c: the requests of this node's clients that go to a host. A request with an answer is a *call*. It waits while
+ * its route has no session; the credits of the client actors limit how many there are. Messages about watchers do not wait,
+ * because the span actor creates its watchers again for each new session.
+ */
+#include "relay_state.h"
+
+#include "node/groups/retired.h"
+
+struct relay_call {
+    uint64_t id, deadline_us;
+    struct msg *request;
+    struct relay_session *session; /* NULL: it waits */
+    bool begun;                    /* its client has a part of the answer, so no other host can go on */
+};
+
+static struct relay_call *call_create(struct relay_actor *a, struct msg *request)
+{
+    struct relay_fields fields = relay_fields_of(request);
+    struct relay_call *call = mem_zalloc(sizeof(*call));
+    call->id = *fields.id;
+    call->deadline_us = relay_deadline_us(a, request);
+    call->request = request;
+    pending_add(&a->calls, call->id, call);
+    return call;
+}
+
+static void call_send(struct relay_actor *a, struct relay_call *call, struct relay_session *session)
+{
+    call->session = session;
+    session->calls++;
+    session->route->writes += call->request->kind == RAFT_PROPOSE;
+    relay_write(a, &session->stream, call->request);
+}
+
+static void call_detach(struct relay_actor *a, struct relay_call *call)
+{
+    struct relay_session *session = call->session;
+    if (session != NULL) {
+        session->calls--;
+        session->route->writes -= call->request->kind == RAFT_PROPOSE;
+        a->reconsider = a->reconsider || session->route->session != session;
+    }
+    call->session = NULL;
+}
+
+static void call_wait(struct relay_route *route, const struct relay_call *call)
+{
+    ARRAY_RESERVE(route->waiting, route->waiting_capacity, route->waiting_count + 1);
+    route->waiting[route->waiting_count++] = call->id;
+}
+
+/* Frees the call, and returns its request. */
+static struct msg *call_take(struct relay_actor *a, struct relay_call *call)
+{
+    struct msg *request = call->request;
+    call_detach(a, call);
+    (void)pending_take(&a->calls, call->id);
+    mem_free(call);
+    return request;
+}
+
+static void call_end(struct relay_actor *a, struct relay_call *call)
+{
+    if (call != NULL) {
+        struct msg *request = call_take(a, call);
+        msg_free_base(&request);
+    }
+}
+
+static struct relay_session *open_session(const struct relay_route *route)
+{
+    struct relay_session *s = route != NULL ? route->session : NULL;
+    return s != NULL && s->open && !s->stream.over ? s : NULL;
+}
+
+/* ---- requests ---------------------------------------------------------------------------------------- */
+
+/* A message that continues or ends the call `id`. */
+static void follow_up(struct relay_actor *a, struct msg *m, uint64_t id, bool ends)
+{
+    struct relay_call *first = pending_find(&a->calls, id);
+    struct relay_session *session = first != NULL ? first->session : NULL;
+    if (session == NULL) {
+        retired_refuse(a->links, m, ERR_LEADER_CHANGED);
+    } else if (m->kind == APPLY_READ_ON && !ends) {
+        struct relay_call *call = call_create(a, m);
+        call->begun = true;
+        call_send(a, call, session);
+    } else {
+        relay_write(a, &session->stream, m);
+        msg_free_base(&m);
+    }
+    if (ends) {
+        call_end(a, first);
+    }
+}
+
+static void send_acks(const struct relay_actor *a, struct relay_session *session, const struct watch_ack *all)
+{
+    struct watch_ack *one = msg_new(sizeof(*one) + sizeof(one->items[0]), WATCH_ACK, NULL);
+    one->group = all->group;
+    for (size_t i = 0; i < all->count; i++) {
+        one->items[0] = all->items[i];
+        relay_write(a, &session->stream, &one->base);
+    }
+    MSG_FREE(one);
+}
+
+void relay_calls_request(struct relay_actor *a, struct msg *m)
+{
+    struct relay_fields fields = relay_fields_of(m);
+    if (m->kind == APPLY_READ_ON) {
+        follow_up(a, m, ((const struct read_request *)m)->read_id, ((const struct read_request *)m)->over);
+        return;
+    }
+    if (fields.group == NULL) {
+        follow_up(a, m, *fields.id, m->kind == APPLY_SNAPSHOT_CANCEL);
+        return;
+    }
+    struct relay_route *route = routes_find(a, *fields.group);
+    struct relay_session *session = open_session(route);
+    if (relay_role_of(m) == GROUP_WATCH) {
+        if (session != NULL && m->kind == WATCH_ACK) {
+            send_acks(a, session, (const struct watch_ack *)m);
+        } else if (session != NULL) {
+            relay_write(a, &session->stream, m);
+        }
+        msg_free_base(&m);
+    } else if (route == NULL || *fields.id == 0 || (m->kind == RAFT_STATUS && session == NULL)) {
+        retired_refuse(a->links, m, ERR_MOVED);
+    } else {
+        call_wait(route, call_create(a, m));
+    }
+}
+
+/* The clients have been told of this node's replica. A write returns to its client, because the replica must get a client's
+ * writes in the order of their numbers. */
+static void give_to_replica(const struct relay_actor *a, const struct relay_route *route, struct msg *m)
+{
+    if (m->kind == RAFT_PROPOSE) {
+        retired_refuse(a->links, m, ERR_LEADER_CHANGED);
+    } else {
+        actor_send_base(group_actor_of(&route->used, relay_role_of(m)), &m);
+    }
+}
+
+void relay_calls_resume(struct relay_actor *a, struct relay_route *route)
+{
+    struct relay_session *session = open_session(route);
+    bool ended = route->waiting_count > 0 && partition_map_running(&a->replicas->map, route->group) == NULL;
+    size_t left = 0;
+    for (size_t i = 0; i < route->waiting_count; i++) {
+        struct relay_call *call = pending_find(&a->calls, route->waiting[i]);
+        if (call == NULL || call->session != NULL) {
+            continue;
+        }
+        if (ended) {
+            retired_refuse(a->links, call_take(a, call), ERR_MOVED);
+        } else if (route_is_local(a, route)) {
+            give_to_replica(a, route, call_take(a, call));
+        } else if (session == NULL) {
+            route->waiting[left++] = call->id;
+        } else if (relay_stream_backlog(&session->stream) > RELAY_BACKLOG_MAX) {
+            retired_refuse(a->links, call_take(a, call), ERR_OVERLOAD);
+        } else {
+            call_send(a, call, session);
+        }
+    }
+    route->waiting_count = left;
+}
+
+/* ---- answers ----------------------------------------------------------------------------------------- */
+
+void relay_calls_answer(struct relay_actor *a, struct relay_session *session, struct msg *m)
+{
+    const struct node_actors *links = a->links;
+    if (m->kind == CLIENT_WATCH) {
+        if (session->route->session == session) {
+            actor_send_base(links->clients[links->client_count - 1], &m); /* the span actor has all watchers */
+        }
+        msg_free_base(&m);
+        return;
+    }
+    struct relay_call *call = pending_find(&a->calls, *relay_fields_of(m).id);
+    if (call == NULL || call->session != session) {
+        msg_free_base(&m);
+        return;
+    }
+    struct actor *client = links->clients[REQUEST_CLIENT_OF(call->id)];
+    bool last = relay_is_last_answer(m);
+    if (call->request->kind == APPLY_READ_ON && m->kind == CLIENT_REPLY) {
+        call_end(a, last ? pending_find(&a->calls, ((const struct read_request *)call->request)->read_id) : NULL);
+        call_end(a, call);
+    } else if (last) {
+        call_end(a, call);
+    } else {
+        call->begun = true;
+        call->deadline_us = UINT64_MAX; /* its client ends it */
+    }
+    actor_send_base(client, &m);
+}
+
+void relay_calls_withdraw(struct relay_actor *a, struct relay_session *session, bool ended)
+{
+    void **calls = relay_list(&a->calls);
+    for (size_t i = 0; calls[i] != NULL; i++) {
+        struct relay_call *call = calls[i];
+        uint32_t kind = call->request->kind;
+        if (call->session != session) {
+            continue;
+        }
+        if ((kind == RAFT_READ || kind == APPLY_READ) && !call->begun) {
+            call_detach(a, call);
+            call_wait(session->route, call);
+        } else if (ended) {
+            retired_refuse(a->links, call_take(a, call), kind == RAFT_PROPOSE ? ERR_TIMEOUT : ERR_LEADER_CHANGED);
+        }
+    }
+    mem_free(calls);
+}
+
+/* Their clients have had an error. */
+static void end_calls_until(struct relay_actor *a, uint64_t until_us)
+{
+    void **calls = relay_list(&a->calls);
+    for (size_t i = 0; calls[i] != NULL; i++) {
+        struct relay_call *call = calls[i];
+        call_end(a, call->deadline_us <= until_us ? call : NULL);
+    }
+    mem_free(calls);
+}
+
+void relay_calls_expire(struct relay_actor *a)
+{
+    end_calls_until(a, a->now_us);
+}
+
+void relay_calls_free(struct relay_actor *a)
+{
+    end_calls_until(a, UINT64_MAX);
+    pending_free(&a->calls);
+}

@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * relay_routes.c: which replica of each group serves the clients of this node. It is the node's own one from when that has
+ * caught up until it is about to be removed. Otherwise it is a voter, at first the leader. A route keeps its host while that
+ * works, because the watchers must begin again after each change.
+ */
+#include "relay_state.h"
+
+struct relay_route *routes_find(const struct relay_actor *a, uint32_t group)
+{
+    struct relay_route *route = a->routes;
+    while (route != NULL && route->group != group) {
+        route = route->next;
+    }
+    return route;
+}
+
+bool route_is_local(const struct relay_actor *a, const struct relay_route *route)
+{
+    return route->used.raft != a->links->relay;
+}
+
+/* replica NULL: the relay stands in. */
+static void use(struct relay_actor *a, struct relay_route *route, const struct group_actors *replica)
+{
+    struct actor *relay = a->links->relay;
+    const struct group_actors stand_in = {
+        .group = route->group, .raft = relay, .apply = relay, .watch = relay, .flush = relay, .snapshot = relay};
+    route->used = replica != NULL ? *replica : stand_in;
+    route->used.link = replica != NULL ? 0 : ++a->counter;
+    route->served = route->served || replica != NULL;
+    a->publish = true;
+}
+
+/* The span actor is the last client. It hears first, because the others send it requests by the new map. */
+static void publish(struct relay_actor *a)
+{
+    const struct partition_map *map = &a->replicas->map;
+    a->publish = false;
+    for (size_t i = a->links->client_count; i-- > 0;) {
+        if (i == a->index) {
+            continue;
+        }
+        struct client_groups *m = MSG_NEW(struct client_groups, CLIENT_GROUPS, release_client_groups);
+        partition_map_copy(map, &m->map);
+        for (const struct relay_route *route = a->routes; route != NULL; route = route->next) {
+            if (partition_map_running(map, route->group) != NULL) {
+                m->items[m->count++] = route->used;
+            }
+        }
+        ACTOR_SEND(a->links->clients[i], m);
+    }
+}
+
+/* ---- sessions ---------------------------------------------------------------------------------------- */
+
+static void session_begin(struct relay_actor *a, struct relay_route *route, uint64_t host)
+{
+    struct relay_session *s = mem_zalloc(sizeof(*s));
+    s->stream = (struct relay_stream){
+        .id = ++a->session_counter, .member = host, .group = route->group, .speak = true, .heard_us = a->now_us};
+    s->route = route;
+    s->next = a->sessions;
+    a->sessions = route->session = s;
+    route->sessions++;
+}
+
+static void session_leave(struct relay_actor *a, struct relay_route *route)
+{
+    struct relay_session *s = route->session;
+    route->session = NULL;
+    if (s != NULL) {
+        relay_calls_withdraw(a, s, false);
+    }
+}
+
+void routes_take_part(struct relay_actor *a, const struct raft_message *part)
+{
+    struct relay_session *s = a->sessions;
+    struct view record;
+    while (s != NULL && (s->stream.id != part->read_id || s->stream.member != part->from)) {
+        s = s->next;
+    }
+    if (s == NULL) {
+        return;
+    }
+    relay_stream_take_part(&s->stream, part, a->now_us);
+    if (!s->open && !s->stream.over && s->route->session == s) {
+        s->open = s->route->served = true;
+        use(a, s->route, NULL);
+        log_event(LOG_INFO, "requests go to another node", "group=%" PRIu32 " member=%016" PRIx64, s->route->group,
+                  part->from);
+    }
+    while (relay_stream_read(&s->stream, &record)) {
+        struct msg *m = relay_wire_decode(record, true, a->now_us, NULL);
+        if (m == NULL) {
+            relay_stream_end(&s->stream);
+        } else {
+            relay_calls_answer(a, s, m);
+        }
+    }
+}
+
+void routes_peer_down(struct relay_actor *a, uint64_t member)
+{
+    for (struct relay_session *s = a->sessions; s != NULL; s = s->next) {
+        if (s->stream.member == member) {
+            relay_stream_end(&s->stream);
+        }
+    }
+}
+
+void routes_tick(struct relay_actor *a)
+{
+    for (struct relay_session *s = a->sessions; s != NULL; s = s->next) {
+        s->stream.speak = true;
+        if (a->now_us - s->stream.heard_us >= RELAY_SILENT_TIMEOUTS * a->timeout_us) {
+            relay_stream_end(&s->stream);
+        }
+    }
+}
+
+/* Frees the sessions that have ended or are not needed any more. */
+static void sessions_tidy(struct relay_actor *a)
+{
+    for (struct relay_session **at = &a->sessions, *s; (s = *at) != NULL;) {
+        struct relay_route *route = s->route;
+        if (route->session == s && (s->stream.over || s->stream.leaving)) {
+            route->failed_host = s->stream.member;
+            route->retry_at_us = s->open ? 0 : a->now_us + a->beat_us;
+            session_leave(a, route);
+            a->reconsider = true;
+        }
+        if (route->session == s || (s->calls > 0 && !s->stream.over)) {
+            at = &s->next;
+            continue;
+        }
+        relay_calls_withdraw(a, s, true);
+        relay_stream_end(&s->stream);
+        relay_send(a, &s->stream);
+        route->sessions--;
+        *at = s->next;
+        mem_free(s);
+    }
+}
+
+/* ---- choosing ---------------------------------------------------------------------------------------- */
+
+static const struct group_report *report_of(const struct relay_actor *a, uint32_t group)
+{
+    static const struct group_report none = {0};
+    for (size_t i = 0; a->board != NULL && i < a->board->count; i++) {
+        if (a->board->reports[i].group == group) {
+            return &a->board->reports[i];
+        }
+    }
+    return &none;
+}
+
+static bool has_flags(const struct group_report *report, uint64_t id, int wanted)
+{
+    int flags = group_report_flags(report, id);
+    return flags >= 0 && (flags & wanted) == wanted;
+}
+
+static bool can_host(const struct relay_actor *a, const struct group_report *report, uint64_t id)
+{
+    return id != a->own.member_id && has_flags(report, id, REPLICA_VOTES | REPLICA_READY);
+}
+
+/* The leader; after a failure the voters take turns. 0: none is known. */
+static uint64_t next_host(const struct relay_actor *a, const struct relay_route *route,
+                          const struct group_report *report)
+{
+    size_t first = 0;
+    for (size_t i = 0; i < report->count; i++) {
+        if (report->ids[i] == route->failed_host) {
+            first = i + 1;
+            break;
+        }
+        first = report->ids[i] == report->leader ? i : first;
+    }
+    for (size_t i = 0; i < report->count; i++) {
+        uint64_t id = report->ids[(first + i) % report->count];
+        if (can_host(a, report, id)) {
+            return id;
+        }
+    }
+    return 0;
+}
+
+static bool own_replica_serves(const struct relay_actor *a, const struct relay_route *route, const struct partition *p,
+                               const struct group_actors *own)
+{
+    const struct group_report *report = report_of(a, route->group);
+    uint64_t id = a->own.member_id;
+    if (own == NULL || route->group == GROUP_DEFAULT) {
+        return own != NULL;
+    }
+    bool stays = placement_is_host(p, a->own.name) || report->term == 0 || has_flags(report, id, REPLICA_VOTES);
+    bool filled =
+        route->used.raft == own->raft || has_flags(report, id, REPLICA_READY) || (!own->began_empty && !route->served);
+    return stays && filled;
+}
+
+static void turn_to_own(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
+{
+    session_leave(a, route);
+    if (!route->served) {
+        use(a, route, own);
+    } else if (route->writes == 0 && a->now_us >= route->proof_until_us) { /* invariants 2 and 3 */
+        route->proof_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
+        route->proof_id = relay_ask_revision(a, own, route->proof_until_us);
+        route->proving = own->raft;
+    }
+}
+
+bool routes_take_reply(struct relay_actor *a, const struct client_reply *reply)
+{
+    for (struct relay_route *route = a->routes; route != NULL; route = route->next) {
+        if (route->proof_id != reply->request_id) {
+            continue;
+        }
+        const struct group_actors *own = client_groups_find(a->replicas, route->group);
+        route->proof_id = 0;
+        route->proof_until_us = route->retry_at_us = a->now_us + a->beat_us;
+        if (own != NULL && own->raft == route->proving && reply->error == OK && reply->result->error == OK) {
+            use(a, route, own);
+        }
+        return true;
+    }
+    return false;
+}
+
+static void reconsider(struct relay_actor *a, struct relay_route *route)
+{
+    const struct partition *p = partition_map_running(&a->replicas->map, route->group);
+    const struct group_actors *own = client_groups_find(a->replicas, route->group);
+    const struct group_report *report = report_of(a, route->group);
+    if (p == NULL) {
+        session_leave(a, route);
+        return;
+    }
+    own = own_replica_serves(a, route, p, own) ? own : NULL;
+    if (own != NULL && route->used.raft == own->raft) {
+        return;
+    }
+    if (route_is_local(a, route)) {
+        use(a, route, NULL);
+    }
+    if (own != NULL) {
+        turn_to_own(a, route, own);
+        return;
+    }
+    route->proof_id = route->proof_until_us = 0;
+    uint64_t host = next_host(a, route, report);
+    if (host != 0 && a->now_us >= route->retry_at_us &&
+        (route->session == NULL || !can_host(a, report, route->session->stream.member))) {
+        session_leave(a, route);
+        session_begin(a, route, host);
+    }
+}
+
+static void route_free(struct relay_route **at)
+{
+    struct relay_route *route = *at;
+    *at = route->next;
+    mem_free(route->waiting);
+    mem_free(route);
+}
+
+static void follow_map(struct relay_actor *a)
+{
+    const struct partition_map *map = &a->replicas->map;
+    struct relay_route **at = &a->routes;
+    while (*at != NULL) {
+        if (partition_map_running(map, (*at)->group) == NULL && (*at)->sessions == 0 && (*at)->waiting_count == 0) {
+            route_free(at);
+        } else {
+            at = &(*at)->next;
+        }
+    }
+    for (size_t i = 0; i < partition_map_group_count(map); i++) {
+        uint32_t group = partition_map_group_at(map, i)->group;
+        if (routes_find(a, group) == NULL) {
+            *at = mem_zalloc(sizeof(**at));
+            (*at)->group = group;
+            use(a, *at, NULL);
+            at = &(*at)->next;
+        }
+    }
+}
+
+void routes_flush(struct relay_actor *a)
+{
+    sessions_tidy(a);
+    if (a->reconsider && a->replicas != NULL) {
+        a->reconsider = false;
+        follow_map(a);
+        for (struct relay_route *route = a->routes; route != NULL; route = route->next) {
+            reconsider(a, route);
+        }
+    }
+    if (a->publish) {
+        publish(a);
+    }
+    for (struct relay_route *route = a->routes; route != NULL; route = route->next) {
+        relay_calls_resume(a, route);
+    }
+    for (struct relay_session *s = a->sessions; s != NULL; s = s->next) {
+        relay_send(a, &s->stream);
+    }
+}
+
+void routes_free(struct relay_actor *a)
+{
+    while (a->sessions != NULL) {
+        struct relay_session *s = a->sessions;
+        a->sessions = s->next;
+        relay_stream_end(&s->stream);
+        mem_free(s);
+    }
+    while (a->routes != NULL) {
+        route_free(&a->routes);
+    }
+}

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * relay_state.h: what the files of the relay actor share.
+ *
+ *   relay_actor.c    messages and time
+ *   relay_routes.c   whether the clients use this node's replica of a group, or which host
+ *   relay_calls.c    requests of this node that go to a host
+ *   relay_guests.c   requests of other nodes
+ *   relay_stream.c   the bytes of a session
+ *   relay_wire.c     messages of actors as bytes
+ *
+ * A *session* connects a node with a host, for one group. It ends when a part of it is lost, or when the other side is silent.
+ *
+ * Invariants
+ *  1. A write is sent once. If its session ends without an answer, its outcome is unknown (partition trap 42). A read is sent
+ *     again.
+ *  2. A replica serves a read as of a revision only if it has all its changes up to there. Another replica may have named
+ *     that revision, so this one first makes a linearizable read.
+ *  3. No write is at a host when the clients begin to use this node's replica. The replica's next CLIENT_BARRIER would tell the
+ *     client that this write was lost, and the client would repeat it.
+ */
+#ifndef HOLDFAST_RELAY_STATE_H
+#define HOLDFAST_RELAY_STATE_H
+
+#include "node/client/pending.h"
+#include "node/group_links.h"
+#include "relay_actor.h"
+#include "relay_stream.h"
+#include "relay_wire.h"
+
+#define RELAY_SILENT_TIMEOUTS 2                  /* election timeouts without a word from the other side */
+#define RELAY_BACKLOG_MAX     ((size_t)64 << 20) /* unsent bytes of a session at which requests are refused */
+#define RELAY_STATUS_US       UINT64_C(10000000) /* a question about the status has no deadline of its own */
+
+struct relay_route;
+
+/* A session with a host. */
+struct relay_session {
+    struct relay_stream stream;
+    struct relay_route *route;
+    bool open;    /* the host has answered */
+    size_t calls; /* that were sent here and are not finished */
+    struct relay_session *next;
+};
+
+struct relay_route {
+    uint32_t group;
+    struct group_actors used;      /* by the clients */
+    bool served;                   /* any replica has been used, since this node started */
+    struct relay_session *session; /* for new requests; NULL: none. Earlier ones stay until their calls are finished */
+    uint64_t failed_host;          /* of the last session that ended unasked */
+    uint64_t retry_at_us;
+    uint64_t proof_id; /* of the linearizable read before this node's replica is used; 0: none is under way */
+    uint64_t proof_until_us;
+    const struct actor *proving; /* the raft actor that was asked */
+    size_t writes;               /* at hosts */
+    size_t sessions;
+    uint64_t *waiting; /* ids of calls that are not sent, in order */
+    size_t waiting_count, waiting_capacity;
+    struct relay_route *next;
+};
+
+struct relay_guest;
+
+struct relay_actor {
+    const struct node_actors *links;
+    struct peer_hello own;
+    size_t index;
+    size_t (*pair_bytes)(const struct key_value *pair);
+    uint64_t now_us, timeout_us, beat_us, tick_at_us;
+    uint64_t counter, session_counter;
+    struct client_groups *replicas; /* of this node; NULL: there is no map yet */
+    struct group_board *board;      /* NULL: none yet */
+    bool reconsider;                /* the routes */
+    bool publish;                   /* tell them to the clients */
+    struct relay_route *routes;
+    struct relay_session *sessions;
+    struct pending calls; /* struct relay_call by the client's id */
+    struct relay_guest *guests;
+    struct pending visits; /* struct visit by its id on this node */
+    bool stopping;
+    uint64_t stop_at_us;
+};
+
+/* ---- relay_actor.c ------------------------------------------------------------------------------------- */
+
+uint64_t relay_next_id(struct relay_actor *a);
+/* Until when the client waits for an answer to this message; UINT64_MAX: until it cancels. */
+uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m);
+/* Makes a linearizable read of nothing. Returns its id. */
+uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, uint64_t deadline_us);
+/* Appends the message, which is borrowed, to the stream. */
+void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m);
+/* A copy of the values in the table, to change it meanwhile. It ends with NULL; free it with mem_free. */
+void **relay_list(const struct pending *table);
+/* Sends what the stream has to say. */
+void relay_send(const struct relay_actor *a, struct relay_stream *stream);
+
+/* ---- relay_routes.c ------------------------------------------------------------------------------------ */
+
+struct relay_route *routes_find(const struct relay_actor *a, uint32_t group);
+bool route_is_local(const struct relay_actor *a, const struct relay_route *route);
+/* A part of a session, from its host. */
+void routes_take_part(struct relay_actor *a, const struct raft_message *part);
+/* False: the reply is not for a route. */
+bool routes_take_reply(struct relay_actor *a, const struct client_reply *reply);
+void routes_peer_down(struct relay_actor *a, uint64_t member);
+void routes_tick(struct relay_actor *a);
+void routes_flush(struct relay_actor *a);
+void routes_free(struct relay_actor *a);
+
+/* ---- relay_calls.c ------------------------------------------------------------------------------------- */
+
+/* A client's message to a group, and a host's answer. Both take the message. */
+void relay_calls_request(struct relay_actor *a, struct msg *m);
+void relay_calls_answer(struct relay_actor *a, struct relay_session *session, struct msg *m);
+/* Sends the calls that wait, if the route leads somewhere now. */
+void relay_calls_resume(struct relay_actor *a, struct relay_route *route);
+/* The session gets no new calls, and its reads wait for the next one. If it has `ended`, its other calls fail. */
+void relay_calls_withdraw(struct relay_actor *a, struct relay_session *session, bool ended);
+void relay_calls_expire(struct relay_actor *a);
+void relay_calls_free(struct relay_actor *a);
+
+/* ---- relay_guests.c ------------------------------------------------------------------------------------ */
+
+void guests_take_part(struct relay_actor *a, uint32_t group, const struct raft_message *part);
+/* A message of a group of this node to its client; borrowed and changed. */
+void guests_answer(struct relay_actor *a, struct msg *m);
+/* CLIENT_BARRIER and CLIENT_UNKNOWN: the writes that they cover fail with this error. */
+void guests_writes_lost(struct relay_actor *a, const struct client_barrier *through, enum err error);
+void guests_tick(struct relay_actor *a);
+/* Returns how many sessions are open. */
+size_t guests_flush(struct relay_actor *a);
+void guests_free(struct relay_actor *a);
+
+#endif

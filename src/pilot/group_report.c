@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* group_report.c: decisions that need the reports of all groups; see placement.h. */
+#include "placement.h"
+
+int group_report_flags(const struct group_report *report, uint64_t id)
+{
+    for (size_t i = 0; i < report->count; i++) {
+        if (report->ids[i] == id) {
+            return report->flags[i];
+        }
+    }
+    return -1;
+}
+
+static bool majority_stays(const struct group_report *report, const struct configuration *cluster, unsigned set)
+{
+    size_t voters = 0, left = 0;
+    for (size_t i = 0; i < report->count; i++) {
+        if ((report->flags[i] & set) != 0) {
+            voters++;
+            left += (report->flags[i] & REPLICA_READY) != 0 && configuration_find(cluster, report->ids[i]) >= 0;
+        }
+    }
+    return 2 * left > voters;
+}
+
+bool group_report_survives(const struct group_report *report, const struct configuration *cluster)
+{
+    return majority_stays(report, cluster, REPLICA_VOTES) && majority_stays(report, cluster, REPLICA_VOTED);
+}
+
+static size_t led_by(const uint64_t *leaders, size_t count, uint64_t id)
+{
+    size_t led = 0;
+    for (size_t i = 0; i < count; i++) {
+        led += leaders[i] == id;
+    }
+    return led;
+}
+
+void placement_spread(const struct group_report *reports, size_t count, uint64_t *leaders)
+{
+    for (size_t i = 0; i < count; i++) {
+        leaders[i] = reports[i].leader;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct group_report *r = &reports[i];
+        uint64_t best = r->leader;
+        size_t least = led_by(leaders, count, r->leader) - 1;
+        for (size_t k = 0; k < r->count && r->group != 0; k++) {
+            size_t led = led_by(leaders, count, r->ids[k]);
+            if ((r->flags[k] & REPLICA_MAY_LEAD) != 0 && led < least) {
+                best = r->ids[k];
+                least = led;
+            }
+        }
+        leaders[i] = best;
+    }
+}

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* placement.c: the replicas and voters of one group; see placement.h. */
+#include "placement.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Members get the votes in this order. */
+enum claim {
+    CLAIM_KEEPS,   /* a voter that should stay one */
+    CLAIM_READY,   /* a learner that can vote at once */
+    CLAIM_FAILED,  /* a voter that is silent or draining */
+    CLAIM_FOREIGN, /* a voter that the partition does not ask for */
+    CLAIM_NONE,
+};
+
+bool placement_is_host(const struct partition *p, const char *name)
+{
+    for (size_t i = 0; i < p->node_count; i++) {
+        if (strcmp(p->nodes[i], name) == 0) {
+            return true;
+        }
+    }
+    return p->node_count == 0;
+}
+
+static bool may_vote(const struct partition *p, const struct member *m)
+{
+    return p->voters == 0 && p->node_count == 0 ? m->voter_incoming : !m->leaving && placement_is_host(p, m->name);
+}
+
+bool placement_may_lead(const struct partition *p, const struct configuration *cluster, uint64_t id)
+{
+    int at = configuration_find(cluster, id);
+    return at >= 0 && may_vote(p, &cluster->members[at]) && !cluster->members[at].draining;
+}
+
+size_t placement_voters(const struct partition *p, const struct configuration *cluster)
+{
+    size_t wanted = p->voters != 0 ? p->voters : configuration_voter_count(cluster);
+    size_t able = 0, draining = 0;
+    for (size_t i = 0; i < cluster->count; i++) {
+        if (may_vote(p, &cluster->members[i])) {
+            able++;
+            draining += cluster->members[i].draining;
+        }
+    }
+    wanted = able < wanted ? able : wanted;
+    return wanted % 2 == 0 && able - draining < wanted ? wanted - 1 : wanted;
+}
+
+/* Each group begins at another member, so that groups with few voters use all members. */
+static size_t turn(const struct partition *p, const struct configuration *cluster, size_t step)
+{
+    return (p->group + step) % cluster->count;
+}
+
+void placement_found(struct partition *p, const struct configuration *cluster)
+{
+    size_t wanted = placement_voters(p, cluster);
+    p->founder_count = 0;
+    /* Voters of the cluster first: a standby may have been dead for long. */
+    for (size_t step = 0; step < 2 * cluster->count; step++) {
+        const struct member *m = &cluster->members[turn(p, cluster, step)];
+        bool fits = wanted == 0 ? m->voter_incoming : may_vote(p, m) && p->founder_count < wanted;
+        if (fits && m->voter_incoming == (step < cluster->count)) {
+            p->founders[p->founder_count++] = m->id;
+        }
+    }
+}
+
+static bool not_reached(char *reason, const char *name, const char *text)
+{
+    (void)snprintf(reason, PILOT_REASON_MAX, "%s %s", name, text);
+    return false;
+}
+
+bool placement_is_reached(const struct partition *p, const struct configuration *cluster,
+                          const struct configuration *group, char *reason)
+{
+    const char *learner = NULL, *foreign = NULL;
+    size_t voters = 0, wanted = placement_voters(p, cluster);
+    reason[0] = '\0';
+    for (size_t i = 0; i < p->node_count; i++) {
+        if (configuration_find_name(cluster, p->nodes[i]) < 0) {
+            return not_reached(reason, p->nodes[i], "is not a member of the cluster");
+        }
+    }
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct member *m = &cluster->members[i];
+        bool has = configuration_find(group, m->id) >= 0, votes = configuration_is_voter(group, m->id);
+        if (!has && placement_is_host(p, m->name)) {
+            return not_reached(reason, m->name, "has no replica yet");
+        }
+        voters += votes && may_vote(p, m);
+        learner = !votes && may_vote(p, m) ? m->name : learner;
+        foreign = has && !placement_is_host(p, m->name) ? m->name : foreign;
+    }
+    if (voters < wanted && learner != NULL) {
+        return not_reached(reason, learner, "has to catch up before it votes");
+    }
+    if (configuration_is_joint(group) || configuration_voter_count(group) != wanted) {
+        return not_reached(reason, "the voters", "are changing");
+    }
+    return foreign == NULL || not_reached(reason, foreign, "still has a replica");
+}
+
+/* ---- the next members -------------------------------------------------------------------------------- */
+
+static bool is_sound(const struct pilot_view *view, uint64_t id)
+{
+    const struct pilot_member *seen = pilot_seen(view, id);
+    return seen != NULL && seen->alive && seen->caught_up && !seen->unfit;
+}
+
+static enum claim claim_of(const struct pilot_view *view, const struct partition *p,
+                           const struct membership_policy *policy, const struct member *m)
+{
+    if (!configuration_is_voter(view->configuration, m->id)) {
+        return may_vote(p, m) && !m->draining && is_sound(view, m->id) ? CLAIM_READY : CLAIM_NONE;
+    }
+    if (!may_vote(p, m)) {
+        return CLAIM_FOREIGN;
+    }
+    bool heals = !policy->paused && policy->heal_after_s != POLICY_HEAL_NEVER;
+    bool silent = heals && pilot_seen(view, m->id)->silent_us >= (uint64_t)policy->heal_after_s * 1000000;
+    return silent || m->draining ? CLAIM_FAILED : CLAIM_KEEPS;
+}
+
+/* Sets votes[i] for each member i of the cluster that should vote next. */
+static void choose(const struct pilot_view *view, const struct partition *p, const struct configuration *cluster,
+                   bool votes[MEMBERS_MAX])
+{
+    enum claim claims[MEMBERS_MAX] = {0};
+    size_t counts[CLAIM_NONE + 1] = {0};
+    for (size_t i = 0; i < cluster->count; i++) {
+        claims[i] = claim_of(view, p, &cluster->policy, &cluster->members[i]);
+        counts[claims[i]]++;
+    }
+    size_t wanted = placement_voters(p, cluster);
+    size_t able = counts[CLAIM_KEEPS] + counts[CLAIM_READY] + counts[CLAIM_FAILED];
+    if (wanted == 0 || able < wanted) { /* the number stays until enough hosts are ready */
+        wanted = counts[CLAIM_KEEPS] + counts[CLAIM_FAILED] + counts[CLAIM_FOREIGN];
+    }
+    for (enum claim claim = CLAIM_KEEPS; claim < CLAIM_NONE; claim++) {
+        for (size_t step = 0; step < 2 * cluster->count && wanted > 0; step++) { /* sound members first */
+            size_t i = turn(p, cluster, step);
+            if (claims[i] == claim && is_sound(view, cluster->members[i].id) == (step < cluster->count)) {
+                votes[i] = true;
+                wanted--;
+            }
+        }
+    }
+}
+
+static bool has_sound_majority(const struct pilot_view *view, const struct configuration *cluster, const bool *votes)
+{
+    size_t voters = 0, sound = 0;
+    for (size_t i = 0; i < cluster->count; i++) {
+        voters += votes[i];
+        sound += votes[i] && is_sound(view, cluster->members[i].id);
+    }
+    return 2 * sound > voters;
+}
+
+/* A present voter that stays one and may lead; 0: there is none. */
+static uint64_t find_successor(const struct pilot_view *view, const struct partition *p,
+                               const struct configuration *cluster, const bool *votes)
+{
+    for (size_t step = 0; step < cluster->count; step++) {
+        size_t i = turn(p, cluster, step);
+        uint64_t id = cluster->members[i].id;
+        if (votes[i] && configuration_is_voter(view->configuration, id) && is_sound(view, id) &&
+            placement_may_lead(p, cluster, id)) {
+            return id;
+        }
+    }
+    return 0;
+}
+
+void placement_decide(const struct pilot_view *view, const struct partition *p, const struct configuration *cluster,
+                      struct placement_decision *out)
+{
+    const struct configuration *present = view->configuration;
+    bool votes[MEMBERS_MAX] = {false};
+    *out = (struct placement_decision){.target = *present};
+    int own = configuration_find(cluster, view->leader_id);
+    if (own < 0) {
+        return; /* this node's list of members is out of date */
+    }
+    choose(view, p, cluster, votes);
+    if (!votes[own] || !placement_may_lead(p, cluster, view->leader_id)) {
+        out->successor = find_successor(view, p, cluster, votes);
+        votes[own] = true;
+    }
+    if (out->successor != 0 || !has_sound_majority(view, cluster, votes)) {
+        return;
+    }
+    struct configuration *target = &out->target;
+    target->count = 0;
+    target->feature_level = cluster->feature_level;
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct member *m = &cluster->members[i];
+        if (placement_is_host(p, m->name) || configuration_is_voter(present, m->id)) {
+            target->members[target->count] = *m;
+            target->members[target->count++].voter_incoming = votes[i];
+        }
+    }
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* group_files.c: removes the folder of a Raft group that this node no longer has a replica of (kv_table.h). */
+#include "kv_snapshot.h"
+#include "kv_table.h"
+#include "vfs_file.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+/* Files that holdfast did not make stay, and so does their folder. */
+static void remove_link_and_folder(const char *data_dir, uint32_t group)
+{
+    char *folder = NULL;
+    char name[32];
+    (void)snprintf(name, sizeof(name), "group-%" PRIu32, group);
+    if (!vfs_is_host() || vfs_path(data_dir, name, &folder) != OK) {
+        return;
+    }
+    struct buffer link = {0};
+    buffer_append(&link, folder, view_of_text(folder).size);
+    buffer_append(&link, "/kv.db", sizeof("/kv.db"));
+    (void)unlink((const char *)link.data);
+    (void)rmdir(folder);
+    buffer_free(&link);
+    mem_free(folder);
+}
+
+enum err kv_group_remove(const char *data_dir, uint32_t group)
+{
+    ASSERT(group != 0);
+    uint64_t generation = 0;
+    enum err error = kv_generation_find(data_dir, group, 0, &generation);
+    for (uint32_t slot = 0; error == OK && slot < KV_SNAPSHOT_SLOTS; slot++) {
+        error = kv_snapshot_remove(data_dir, group, slot);
+    }
+    /* The table goes last, so that a start after a crash finds the other files by it. */
+    const uint64_t order[] = {generation + 1, generation > 0 ? generation - 1 : 0, generation};
+    for (size_t i = 0; error == OK && i < ARRAY_COUNT(order); i++) {
+        error = kv_generation_remove(data_dir, group, order[i]);
+    }
+    if (error == OK) {
+        remove_link_and_folder(data_dir, group);
+    }
+    return error;
+}
