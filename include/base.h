@@ -66,6 +66,7 @@
     X(ERR_LEARNER_NOT_READY, "that member is not in sync with the leader")                \
     X(ERR_UNHEALTHY, "no majority of the voters is alive")                                \
     X(ERR_NOT_ENOUGH_STARTED, "too few sound voters would be left")                       \
+    X(ERR_MEMBER_NEEDED, "a partition would lose its majority without that member")       \
     X(ERR_REMOVED, "this node was removed from the cluster")                              \
     X(ERR_NO_LEADER, "no leader")                                                         \
     X(ERR_NOT_LEADER, "not the leader")                                                   \

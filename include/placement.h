@@ -50,7 +50,7 @@ enum replica_flag {
     REPLICA_MAY_LEAD = 8,
 };
 
-/* What the leader of a group tells all nodes. Without padding, so that memcmp compares two of them. */
+/* The leader of a group tells this to all nodes. Without padding, so that memcmp compares two of them. */
 struct group_report {
     uint32_t group;
     uint32_t count;

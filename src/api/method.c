@@ -72,6 +72,7 @@ static const struct method methods[] = {
     SERVER_STREAM(WATCH_STATUS, "/holdfast.v1.Cluster/WatchStatus"),
     UNARY(GET_CLUSTER, "/holdfast.v1.Cluster/GetCluster"),
     UNARY(GET_PARTITIONS, "/holdfast.v1.Cluster/GetPartitions"),
+    UNARY(CHANGE_PARTITIONS, "/holdfast.v1.Cluster/ChangePartitions"),
     UNARY(SET_WISH, "/holdfast.v1.Cluster/SetWish"),
     UNARY(REPLACE, "/holdfast.v1.Cluster/Replace"),
     UNARY(DRAIN, "/holdfast.v1.Cluster/Drain"),

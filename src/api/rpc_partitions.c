@@ -19,8 +19,8 @@ enum err rpc_get_partitions_decode(struct view in)
 /* A message with what it points to, beside the partition. */
 struct partition_message {
     Holdfast__V1__Partition message;
-    char *nodes[MEMBERS_MAX];
-    char leader[MEMBER_NAME_MAX + 1];
+    char *nodes[MEMBERS_MAX], *voting[MEMBERS_MAX], *replicas[MEMBERS_MAX];
+    struct partition_facts facts;
 };
 
 /* The message points into *p and *out. */
@@ -38,14 +38,24 @@ static void describe(struct partition *p, const struct partition_facts *facts, s
     }
     m->n_nodes = p->node_count;
     m->nodes = out->nodes;
-    if (facts->here) {
-        memcpy(out->leader, facts->leader, sizeof(out->leader));
-        m->here = true;
-        m->leader_id = facts->leader_id;
-        m->leader = out->leader;
-        m->raft_term = facts->term;
-        m->applied_index = facts->applied_index;
-        m->last_log_index = facts->last_log_index;
+    out->facts = *facts;
+    m->here = facts->here;
+    m->transferring = facts->transferring;
+    m->progress = out->facts.progress;
+    m->leader_id = facts->leader_id;
+    m->leader = out->facts.leader;
+    m->raft_term = facts->term;
+    m->applied_index = facts->applied_index;
+    m->last_log_index = facts->last_log_index;
+    m->size_bytes = facts->size_bytes;
+    m->writes_per_second = facts->writes_per_second;
+    m->voting = out->voting;
+    m->replicas = out->replicas;
+    for (size_t i = 0; i < facts->replica_count; i++) {
+        m->replicas[m->n_replicas++] = out->facts.replicas[i].name;
+        if (facts->replicas[i].votes) {
+            m->voting[m->n_voting++] = out->facts.replicas[i].name;
+        }
     }
 }
 
@@ -92,7 +102,7 @@ enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response,
         struct partition p = {.group = m->group, .voters = m->voters, .node_count = m->n_nodes};
         p.from = (struct bytes){.data = m->from.data, .size = m->from.len};
         p.to = (struct bytes){.data = m->to.data, .size = m->to.len};
-        good = take_name(p.name, m->name) && m->n_nodes <= MEMBERS_MAX;
+        good = take_name(p.name, response->version == 0 ? PARTITION_FIRST_NAME : m->name) && m->n_nodes <= MEMBERS_MAX;
         for (size_t k = 0; good && k < m->n_nodes; k++) {
             good = take_name(p.nodes[k], m->nodes[k]);
         }
@@ -101,10 +111,80 @@ enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response,
             map.next_group = m->group >= map.next_group ? m->group + 1 : map.next_group;
         }
     }
-    if (!good) {
+    size_t at = 0;
+    char problem[PARTITION_PROBLEM_MAX];
+    if (!good || partition_map_check(&map, &at, problem) != OK || partition_map_of_group(&map, 0) == NULL) {
         partition_map_free(&map);
         return ERR_MALFORMED;
     }
     *out = map;
     return OK;
+}
+
+/* ---- ChangePartitions ---------------------------------------------------------------------------- */
+
+void rpc_change_partitions_request(const struct partition_request *r, struct buffer *out)
+{
+    Holdfast__V1__ChangePartitionsRequest m;
+    struct partition_request copy = *r;
+    char *nodes[MEMBERS_MAX];
+    holdfast__v1__change_partitions_request__init(&m);
+    m.action = (Holdfast__V1__ChangePartitionsRequest__Action)r->action;
+    m.name = copy.partition.name;
+    m.at = (ProtobufCBinaryData){.data = copy.at, .len = copy.at_size};
+    m.other = copy.other;
+    m.nodes = nodes;
+    for (; m.n_nodes < r->partition.node_count; m.n_nodes++) {
+        nodes[m.n_nodes] = copy.partition.nodes[m.n_nodes];
+    }
+    m.voters = r->partition.voters;
+    m.lower = r->lower;
+    m.place = r->place;
+    (void)protobuf_c_message_pack(&m.base, buffer_extend(out, protobuf_c_message_get_packed_size(&m.base)));
+}
+
+static const char *read_request(const Holdfast__V1__ChangePartitionsRequest *m, struct partition_request *out)
+{
+    *out = (struct partition_request){.action = (enum partition_action)m->action,
+                                      .partition = {.voters = m->voters, .node_count = m->n_nodes},
+                                      .place = m->place || m->voters != 0 || m->n_nodes != 0,
+                                      .lower = m->lower,
+                                      .at_size = m->at.len};
+    if (out->action < PARTITION_SPLIT || out->action > PARTITION_CANCEL) {
+        return "action is missing or unknown; expected SPLIT, MERGE, MOVE, RENAME or CANCEL";
+    }
+    if (m->at.len > PARTITION_BOUND_MAX || (m->at.len == 0) == (out->action == PARTITION_SPLIT)) {
+        return "at: expected a key of 1 to 1024 bytes for a split, and none otherwise";
+    }
+    if (m->n_nodes > MEMBERS_MAX) {
+        return "nodes: expected 16 at most";
+    }
+    if (m->at.len > 0) {
+        memcpy(out->at, m->at.data, m->at.len);
+    }
+    bool good = take_name(out->partition.name, m->name) && take_name(out->other, m->other);
+    for (size_t i = 0; i < m->n_nodes; i++) {
+        good = good && take_name(out->partition.nodes[i], m->nodes[i]);
+    }
+    return good ? NULL : "a name is too long; expected 63 characters at most";
+}
+
+enum err rpc_change_partitions_decode(struct view in, struct partition_request *out, const char **problem)
+{
+    Holdfast__V1__ChangePartitionsRequest *m = holdfast__v1__change_partitions_request__unpack(NULL, in.size, in.data);
+    if (m == NULL) {
+        return ERR_MALFORMED;
+    }
+    *problem = read_request(m, out);
+    holdfast__v1__change_partitions_request__free_unpacked(m, NULL);
+    return *problem == NULL ? OK : ERR_INVALID;
+}
+
+uint8_t *rpc_change_partitions_encode(const struct response_header *header, uint64_t version, size_t *size)
+{
+    Holdfast__V1__Header head = rpc_holdfast_header(header);
+    Holdfast__V1__ChangePartitionsResponse response = HOLDFAST__V1__CHANGE_PARTITIONS_RESPONSE__INIT;
+    response.header = &head;
+    response.version = version;
+    return rpc_pack(&response.base, 0, size);
 }

@@ -1,21 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * rpc_partitions.h: the answer of holdfast.v1.Cluster/GetPartitions (holdfast.proto), from the map of partitions and what
- * the node knows of the groups. holdfastctl reads the answer as a map again. Pure functions.
+ * the node knows of the groups. holdfastctl reads the answer as a map again. Also ChangePartitions. Pure functions.
  */
 #ifndef HOLDFAST_API_RPC_PARTITIONS_H
 #define HOLDFAST_API_RPC_PARTITIONS_H
 
 #include "holdfast.pb-c.h"
-#include "partition.h"
+#include "partition_request.h"
 #include "rpc_kv.h"
 
 /* A group, as this node sees it. */
 struct partition_facts {
-    bool here; /* this node has a replica; otherwise the rest is unknown */
+    bool here; /* this node uses a replica of its own */
+    bool transferring;
+    char progress[PARTITION_PROBLEM_MAX];
+    /* The rest is 0 if this node reaches no replica. */
     uint64_t leader_id;
     char leader[MEMBER_NAME_MAX + 1];
     uint64_t term, applied_index, last_log_index;
+    uint64_t size_bytes, writes_per_second;
+    size_t replica_count;
+    struct {
+        char name[MEMBER_NAME_MAX + 1];
+        bool votes;
+    } replicas[MEMBERS_MAX];
 };
 
 /* ERR_MALFORMED */
@@ -23,8 +32,13 @@ MUST_USE enum err rpc_get_partitions_decode(struct view in);
 /* facts: one for each partition of the map. Returns `prefix_size` bytes, then the message, as in rpc_answer.h. */
 uint8_t *rpc_get_partitions_encode(const struct response_header *header, const struct partition_map *map,
                                    const struct partition_facts *facts, size_t prefix_size, size_t *size);
-/* The map in an answer, without founders. The caller frees *out. ERR_MALFORMED: a name is too long, or there are too many
- * nodes. */
+/* The map in an answer, without founders and transfer. A cluster without partitions has PARTITION_FIRST_NAME. The caller frees
+ * *out. ERR_MALFORMED */
 MUST_USE enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response, struct partition_map *out);
+
+void rpc_change_partitions_request(const struct partition_request *r, struct buffer *out);
+/* ERR_MALFORMED. ERR_INVALID: *problem, a static text, says what is wrong. */
+MUST_USE enum err rpc_change_partitions_decode(struct view in, struct partition_request *out, const char **problem);
+uint8_t *rpc_change_partitions_encode(const struct response_header *header, uint64_t version, size_t *size);
 
 #endif

@@ -88,6 +88,8 @@ const struct web_route web_routes[] = {
      &holdfast__v1__drain_response__descriptor},
     {"cluster/partitions", METHOD_GET_PARTITIONS, &holdfast__v1__get_partitions_request__descriptor,
      &holdfast__v1__get_partitions_response__descriptor},
+    {"cluster/partitions/change", METHOD_CHANGE_PARTITIONS, &holdfast__v1__change_partitions_request__descriptor,
+     &holdfast__v1__change_partitions_response__descriptor},
     {"auth/enable", METHOD_AUTH_ENABLE, &etcdserverpb__auth_enable_request__descriptor,
      &etcdserverpb__auth_enable_response__descriptor},
     {"auth/disable", METHOD_AUTH_DISABLE, &etcdserverpb__auth_disable_request__descriptor,

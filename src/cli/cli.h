@@ -86,6 +86,10 @@ struct cli_arguments {
     uint32_t days;
     int certs_mode; /* the place in "require|accept" */
 
+    /* partition split and move; NULL: not given */
+    const char *partition_name, *partition_nodes, *partition_voters;
+    bool partition_hex, partition_lower;
+
     /* snapshot restore */
     size_t prefix_at; /* words before --prefix */
     bool exact;
@@ -168,6 +172,11 @@ int command_cluster_resume(const struct cli_arguments *arguments);
 int command_partition_list(const struct cli_arguments *arguments);
 int command_partition_leaders(const struct cli_arguments *arguments);
 int command_partition_plan(const struct cli_arguments *arguments);
+int command_partition_apply(const struct cli_arguments *arguments);
+int command_partition_split(const struct cli_arguments *arguments);
+int command_partition_merge(const struct cli_arguments *arguments);
+int command_partition_move(const struct cli_arguments *arguments);
+int command_partition_cancel(const struct cli_arguments *arguments);
 int command_recover(const struct cli_arguments *arguments); /* offline */
 int command_snapshot_save(const struct cli_arguments *arguments);
 int command_snapshot_status(const struct cli_arguments *arguments);  /* offline */

@@ -1,104 +1,111 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* partition_plan.c: see partition_plan.h. */
+/* partition_plan.c: see partition_plan.h. Merges come before splits, so that a cluster has few groups meanwhile. */
 #include "partition_plan.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-#define NONE SIZE_MAX
-
-static void add(struct partition_plan *plan, enum partition_step_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);
-
-static void add(struct partition_plan *plan, enum partition_step_kind kind, const char *format, ...)
+/* All keys of `a` are before those of `b`. */
+static bool is_before(const struct partition *a, const struct partition *b)
 {
-    ARRAY_RESERVE(plan->steps, plan->capacity, plan->count + 1);
-    struct partition_step *step = &plan->steps[plan->count++];
-    va_list arguments;
-    step->kind = kind;
-    va_start(arguments, format);
-    (void)vsnprintf(step->text, sizeof(step->text), format, arguments);
-    va_end(arguments);
+    return a->to.size > 0 && view_compare(bytes_view(&a->to), bytes_view(&b->from)) <= 0;
 }
 
-/* ---- which declared partition goes on with which group ------------------------------------------------------ */
-
-/* For each declared partition the index of the actual one whose group it keeps, or NONE; and the other way round. */
-struct pairs {
-    size_t actual_of[PARTITIONS_MAX], declared_of[PARTITIONS_MAX];
-};
-
-/* The keys that both have. False: none. */
-static bool common_keys(const struct partition *a, const struct partition *b, struct view *from, struct view *to)
+static bool overlap(const struct partition *a, const struct partition *b)
 {
-    *from = bytes_view(view_compare(bytes_view(&a->from), bytes_view(&b->from)) > 0 ? &a->from : &b->from);
-    bool a_ends_first = a->to.size > 0 && (b->to.size == 0 || view_compare(bytes_view(&a->to), bytes_view(&b->to)) < 0);
-    *to = bytes_view(a_ends_first ? &a->to : &b->to);
-    return to->size == 0 || view_compare(*from, *to) < 0;
+    return !is_before(a, b) && !is_before(b, a);
 }
 
-static bool has_same_name(const struct partition *a, const struct partition *b)
+/* The declared partitions with the first and with the last key of p. */
+static const struct partition *first_of(const struct partition_map *declared, const struct partition *p)
 {
-    return strcmp(a->name, b->name) == 0;
+    return &declared->items[partition_map_find(declared, bytes_view(&p->from))];
 }
 
-static bool has_same_keys(const struct partition *a, const struct partition *b)
+static const struct partition *last_of(const struct partition_map *declared, const struct partition *p)
 {
-    return view_equal(bytes_view(&a->from), bytes_view(&b->from)) && view_equal(bytes_view(&a->to), bytes_view(&b->to));
+    const struct partition *last = &declared->items[declared->count - 1];
+    while (!overlap(last, p)) {
+        last--;
+    }
+    return last;
 }
 
-/* Group 0 has the voters of the cluster, so it goes to the partition for which the configuration chose it. */
-static bool has_same_group_0(const struct partition *a, const struct partition *b)
+/* The declared partition with which the group of p goes on. NULL: p is in group 0, and none with its keys fits. */
+static const struct partition *heir_of(const struct partition_map *declared, const struct partition *p)
 {
-    return a->group == 0 && b->group == 0;
-}
-
-static bool has_common_keys(const struct partition *a, const struct partition *b)
-{
-    struct view from, to;
-    return common_keys(a, b, &from, &to);
-}
-
-static void pair_if(const struct partition_map *declared, const struct partition_map *actual,
-                    bool (*fits)(const struct partition *, const struct partition *), struct pairs *pairs)
-{
+    const struct partition *heir = NULL;
     for (size_t i = 0; i < declared->count; i++) {
-        for (size_t k = 0; k < actual->count && pairs->actual_of[i] == NONE; k++) {
-            if (pairs->declared_of[k] == NONE && fits(&declared->items[i], &actual->items[k])) {
-                pairs->actual_of[i] = k;
-                pairs->declared_of[k] = i;
-            }
+        const struct partition *d = &declared->items[i];
+        bool fits = overlap(d, p) && (p->group != 0 || (d->voters == 0 && d->node_count == 0));
+        heir = fits && (heir == NULL || strcmp(d->name, p->name) == 0) ? d : heir;
+    }
+    return heir;
+}
+
+/* model: for voters and nodes; NULL: none */
+static bool request(struct partition_request *out, enum partition_action action, const char *name, const char *other,
+                    const struct partition *model)
+{
+    *out = (struct partition_request){.action = action, .place = model != NULL};
+    (void)snprintf(out->partition.name, sizeof(out->partition.name), "%s", name);
+    (void)snprintf(out->other, sizeof(out->other), "%s", other);
+    if (model != NULL) {
+        out->partition.voters = model->voters;
+        out->partition.node_count = model->node_count;
+        memcpy(out->partition.nodes, model->nodes, sizeof(model->nodes));
+    }
+    return true;
+}
+
+static void free_name(const struct partition_map *declared, const struct partition_map *actual,
+                      char out[PARTITION_NAME_MAX + 1])
+{
+    unsigned number = 0;
+    do {
+        (void)snprintf(out, PARTITION_NAME_MAX + 1, "interim-%u", ++number);
+    } while (partition_map_named(declared, out) != NULL || partition_map_named(actual, out) != NULL);
+}
+
+static bool next_merge(const struct partition_map *declared, const struct partition_map *actual,
+                       struct partition_request *out)
+{
+    const struct partition *zero = partition_map_of_group(actual, 0);
+    if (heir_of(declared, zero) == NULL) { /* it grows until it reaches its keys */
+        const struct partition *neighbour = is_before(zero, partition_map_of_group(declared, 0)) ? zero + 1 : zero - 1;
+        return request(out, PARTITION_MERGE, neighbour->name, zero->name, NULL);
+    }
+    for (size_t i = 1; i < actual->count; i++) {
+        const struct partition *low = &actual->items[i - 1], *high = &actual->items[i], *d = first_of(declared, low);
+        if (d == last_of(declared, high)) {
+            bool up = high->group == 0 || (low->group != 0 && strcmp(high->name, d->name) == 0);
+            return request(out, PARTITION_MERGE, up ? low->name : high->name, up ? high->name : low->name, NULL);
         }
     }
+    return false;
 }
 
-static void find_pairs(const struct partition_map *declared, const struct partition_map *actual, struct pairs *out)
+/* Cuts from the ends, so that no key is split off twice. */
+static bool next_split(const struct partition_map *declared, const struct partition_map *actual,
+                       struct partition_request *out)
 {
-    for (size_t i = 0; i < PARTITIONS_MAX; i++) {
-        out->actual_of[i] = out->declared_of[i] = NONE;
-    }
-    pair_if(declared, actual, has_same_name, out);
-    pair_if(declared, actual, has_same_keys, out);
-    pair_if(declared, actual, has_same_group_0, out);
-    pair_if(declared, actual, has_common_keys, out);
-}
-
-/* ---- steps ------------------------------------------------------------------------------------------------- */
-
-static void add_moves(const struct partition_map *declared, const struct partition_map *actual,
-                      const struct pairs *pairs, struct partition_plan *out)
-{
-    for (size_t i = 0; i < declared->count; i++) {
-        for (size_t k = 0; k < actual->count; k++) {
-            struct view from, to;
-            char range[PARTITION_RANGE_TEXT_MAX];
-            size_t later = pairs->declared_of[k]; /* a partition that is renamed has its new name by now */
-            if (pairs->actual_of[i] != k && common_keys(&declared->items[i], &actual->items[k], &from, &to)) {
-                add(out, PARTITION_MOVE, "move %s from %s to %s", partition_range_text(from, to, range),
-                    later != NONE ? declared->items[later].name : actual->items[k].name, declared->items[i].name);
-            }
+    for (size_t i = 0; i < actual->count; i++) {
+        const struct partition *p = &actual->items[i], *first = first_of(declared, p), *last = last_of(declared, p);
+        if (first == last) {
+            continue;
         }
+        char interim[PARTITION_NAME_MAX + 1];
+        bool lower = heir_of(declared, p) != first;
+        const struct partition *d = lower ? first : last;
+        const struct bytes *at = lower ? &d->to : &d->from;
+        free_name(declared, actual, interim);
+        (void)request(out, PARTITION_SPLIT, partition_map_named(actual, d->name) == NULL ? d->name : interim, "", d);
+        out->lower = lower;
+        out->at_size = at->size;
+        memcpy(out->at, at->data, at->size);
+        return true;
     }
+    return false;
 }
 
 static bool is_placed_equal(const struct partition *a, const struct partition *b)
@@ -114,57 +121,88 @@ static bool is_placed_equal(const struct partition *a, const struct partition *b
     return equal;
 }
 
-/* " with 3 voters on n1, n2, n4"; "" for the cluster's own voters */
-static const char *place_text(const struct partition *p, char *out, size_t size)
+bool partition_plan_next(const struct partition_map *declared, const struct partition_map *actual,
+                         struct partition_request *out)
 {
-    size_t used = 0;
-    out[0] = '\0';
+    if (next_merge(declared, actual, out) || next_split(declared, actual, out)) {
+        return true;
+    }
+    ASSERT(declared->count == actual->count);
+    for (size_t i = 0; i < actual->count; i++) {
+        const struct partition *p = &actual->items[i], *d = &declared->items[i],
+                               *holder = partition_map_named(actual, d->name);
+        char interim[PARTITION_NAME_MAX + 1];
+        if (holder == NULL) {
+            return request(out, PARTITION_RENAME, p->name, d->name, NULL);
+        }
+        if (holder != p) {
+            free_name(declared, actual, interim);
+            return request(out, PARTITION_RENAME, holder->name, interim, NULL);
+        }
+        if (!is_placed_equal(p, d)) {
+            return request(out, PARTITION_MOVE, p->name, "", d);
+        }
+    }
+    return false;
+}
+
+/* " with 3 voters on n1, n2, n4"; nothing for the cluster's own voters */
+static void append_place(const struct partition *p, char *out)
+{
+    size_t used = strlen(out);
     if (p->voters != 0) {
-        used = (size_t)snprintf(out, size, " with %" PRIu32 " voter%s", p->voters, p->voters == 1 ? "" : "s");
+        used += (size_t)snprintf(out + used, PARTITION_STEP_TEXT_MAX - used, " with %" PRIu32 " voter%s", p->voters,
+                                 p->voters == 1 ? "" : "s");
     }
-    for (size_t i = 0; i < p->node_count && used < size; i++) {
-        used += (size_t)snprintf(out + used, size - used, "%s%s", i == 0 ? " on " : ", ", p->nodes[i]);
+    for (size_t i = 0; i < p->node_count && used < PARTITION_STEP_TEXT_MAX; i++) {
+        used +=
+            (size_t)snprintf(out + used, PARTITION_STEP_TEXT_MAX - used, "%s%s", i == 0 ? " on " : ", ", p->nodes[i]);
     }
+}
+
+const char *partition_plan_step_text(const struct partition_request *r, const struct partition_map *actual, char *out)
+{
+    const struct partition *p = &r->partition;
+    struct view at = view_of(r->at, r->at_size);
+    const struct partition *old = &actual->items[partition_map_find(actual, at)];
+    char range[PARTITION_RANGE_TEXT_MAX];
+    switch (r->action) {
+    case PARTITION_SPLIT:
+        partition_range_text(r->lower ? bytes_view(&old->from) : at, r->lower ? at : bytes_view(&old->to), range);
+        (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "split %s: %s become %s", old->name, range,
+                       p->name[0] != '\0' ? p->name : "a new partition");
+        break;
+    case PARTITION_MERGE:
+        (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "merge %s into %s", p->name, r->other);
+        break;
+    case PARTITION_MOVE:
+        (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "serve %s%s", p->name,
+                       p->voters == 0 && p->node_count == 0 ? " with the voters of the cluster" : "");
+        break;
+    case PARTITION_RENAME:
+        (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "rename %s to %s", p->name, r->other);
+        break;
+    case PARTITION_CANCEL:
+        (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "cancel the split or merge");
+        break;
+    }
+    append_place(p, out);
     return out;
 }
 
-void partition_plan_make(const struct partition_map *declared, const struct partition_map *actual,
-                         struct partition_plan *out)
+enum err partition_plan_make(const struct partition_map *declared, struct partition_map *actual, struct buffer *lines,
+                             char *problem)
 {
-    struct pairs pairs;
-    char place[PARTITION_STEP_TEXT_MAX / 2];
-    find_pairs(declared, actual, &pairs);
-    for (size_t i = 0; i < declared->count; i++) {
-        const struct partition *p = &declared->items[i];
-        if (pairs.actual_of[i] == NONE) {
-            add(out, PARTITION_CREATE, "create partition %s%s", p->name, place_text(p, place, sizeof(place)));
-            continue;
-        }
-        const struct partition *old = &actual->items[pairs.actual_of[i]];
-        if (old->name[0] == '\0') {
-            add(out, PARTITION_RENAME, "name the present group %s", p->name);
-        } else if (!has_same_name(p, old)) {
-            add(out, PARTITION_RENAME, "rename partition %s to %s", old->name, p->name);
+    struct partition_request step;
+    enum err error = OK;
+    for (unsigned number = 1; error == OK && partition_plan_next(declared, actual, &step); number++) {
+        char text[PARTITION_STEP_TEXT_MAX], line[PARTITION_STEP_TEXT_MAX + 16];
+        (void)snprintf(line, sizeof(line), "%u. %s\n", number, partition_plan_step_text(&step, actual, text));
+        buffer_append(lines, line, strlen(line));
+        error = partition_request_apply(&step, actual, problem);
+        while (actual->transfer.phase != TRANSFER_NONE) {
+            partition_map_advance(actual);
         }
     }
-    add_moves(declared, actual, &pairs, out);
-    for (size_t k = 0; k < actual->count; k++) {
-        if (pairs.declared_of[k] == NONE) {
-            add(out, PARTITION_REMOVE, "remove partition %s, which then has no keys", actual->items[k].name);
-        }
-    }
-    for (size_t i = 0; i < declared->count; i++) {
-        const struct partition *p = &declared->items[i];
-        if (pairs.actual_of[i] != NONE && !is_placed_equal(p, &actual->items[pairs.actual_of[i]])) {
-            const char *text = place_text(p, place, sizeof(place));
-            add(out, PARTITION_PLACE, "serve partition %s%s", p->name,
-                text[0] != '\0' ? text : " with the voters of the cluster");
-        }
-    }
-}
-
-void partition_plan_free(struct partition_plan *plan)
-{
-    mem_free(plan->steps);
-    *plan = (struct partition_plan){.count = 0};
+    return error;
 }

@@ -1,41 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * partition_plan.h: lists what has to happen before a cluster has the partitions that a file declares. A pure function of
- * two maps.
+ * partition_plan.h: the requests after which a cluster has the partitions that a file declares. Pure functions of two maps. Each
+ * step follows from the cluster's present map alone, so an interrupted `partition apply` continues when it is run again.
  *
- * A partition keeps its Raft group, and so its data, while it has the same name. A declared partition with a new name
- * takes the group of a partition that the file no longer has, if the two have keys in common. Otherwise it gets a new
- * group. Then the keys move whose group changes.
+ * A partition that keeps its name keeps its Raft group, and the keys that stay in it are not copied. Group 0 cannot end. It
+ * goes on with a declared partition that has neither voters nor nodes.
  */
 #ifndef HOLDFAST_CLI_PARTITION_PLAN_H
 #define HOLDFAST_CLI_PARTITION_PLAN_H
 
-#include "partition.h"
+#include "partition_request.h"
 
-#define PARTITION_STEP_TEXT_MAX 512
+#define PARTITION_STEP_TEXT_MAX 1536
 
-enum partition_step_kind {
-    PARTITION_RENAME, /* the group of one partition serves another one from now on */
-    PARTITION_CREATE, /* a new group, without keys */
-    PARTITION_MOVE,   /* keys move to another group */
-    PARTITION_REMOVE, /* a group that has no keys any more */
-    PARTITION_PLACE,  /* other voters or other nodes */
-};
-
-struct partition_step {
-    enum partition_step_kind kind;
-    char text[PARTITION_STEP_TEXT_MAX]; /* for display */
-};
-
-/* Zero-initialised is a plan without steps: the cluster is as declared. */
-struct partition_plan {
-    size_t count, capacity;
-    struct partition_step *steps;
-};
-
-/* Both maps must have partitions. A cluster that is not partitioned has one, whose name is empty. */
-void partition_plan_make(const struct partition_map *declared, const struct partition_map *actual,
-                         struct partition_plan *out);
-void partition_plan_free(struct partition_plan *plan);
+/* False: the cluster is as declared. Both maps have partitions, one of them in group 0. */
+bool partition_plan_next(const struct partition_map *declared, const struct partition_map *actual,
+                         struct partition_request *out);
+/* The request as a sentence. `out` has PARTITION_STEP_TEXT_MAX bytes; returns out. */
+const char *partition_plan_step_text(const struct partition_request *r, const struct partition_map *actual, char *out);
+/* Appends a numbered line for each step, and carries it out on `actual`. ERR_INVALID: the cluster would refuse the last one, and
+ * `problem` (PARTITION_PROBLEM_MAX bytes) says why. */
+MUST_USE enum err partition_plan_make(const struct partition_map *declared, struct partition_map *actual,
+                                      struct buffer *lines, char *problem);
 
 #endif

@@ -6,6 +6,8 @@
 #include "recover.h"
 
 #include "kv_table.h"
+#include "partition.h"
+#include "raft_mark.h"
 #include "restore.h"
 
 #include <stdio.h>
@@ -62,6 +64,48 @@ static int find_own(const struct recover_found *found)
     return own >= 0 || removed ? own : configuration_find_name(&found->configuration, found->identity.name);
 }
 
+/* Whether the map in the table, or a replica on this disk, shows another group than 0. */
+static enum err find_other_groups(struct recover *r, const char *data_dir, bool *found, char *problem,
+                                  size_t problem_size)
+{
+    struct kv_reader *reader = NULL;
+    struct buffer rows = {0};
+    struct partition_map map = {0};
+    enum err error = kv_reader_open(data_dir, r->group, r->found.kv.generation, &reader, problem, problem_size);
+    error = error == OK ? kv_reader_system(reader, &rows) : error;
+    for (struct reader in = {.data = rows.data, .size = rows.size}; error == OK && in.size > 0 && !in.failed;) {
+        struct view name = reader_view(&in);
+        struct view value = reader_view(&in);
+        error = view_equal(name, view_of_text("map")) ? partition_map_decode(value, &map) : OK;
+    }
+    *found = partition_map_group_count(&map) > 1;
+    if (error == OK && !*found) { /* the table may not have the newest map yet */
+        error = log_db_knows_group(r->log, map.next_group > 0 ? map.next_group % RAFT_MARK_GROUPS_MAX : 1, found);
+    }
+    partition_map_free(&map);
+    buffer_free(&rows);
+    kv_reader_close(&reader);
+    return error;
+}
+
+/* The logs of the groups on one node end at different moments, and the node may lack some groups. Going on from them could show
+ * half of a transaction. */
+static enum err refuse_partitions(struct recover *r, const char *data_dir, char *problem, size_t problem_size)
+{
+    bool found = false;
+    enum err error = find_other_groups(r, data_dir, &found, problem, problem_size);
+    if (error != OK) {
+        (void)snprintf(problem, problem_size, "%s: the partitions cannot be read: %s", data_dir, err_text(error));
+    } else if (found) {
+        (void)snprintf(
+            problem, problem_size,
+            "%s belongs to a cluster with several partitions, which cannot be recovered from one node; start a majority of the voters again, or restore a backup with holdfastctl snapshot restore",
+            data_dir);
+        error = ERR_UNIMPLEMENTED;
+    }
+    return error;
+}
+
 enum err recover_look(const char *data_dir, const char *cluster, const char *node, uint32_t group, uint64_t seed,
                       struct recover **out, char *problem, size_t problem_size)
 {
@@ -75,6 +119,9 @@ enum err recover_look(const char *data_dir, const char *cluster, const char *nod
     }
     if (error == OK) {
         error = look_at_table(r, data_dir, problem, problem_size);
+    }
+    if (error == OK) {
+        error = refuse_partitions(r, data_dir, problem, problem_size);
     }
     if (error != OK) {
         goto out;

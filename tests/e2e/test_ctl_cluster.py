@@ -70,8 +70,7 @@ class CtlCluster(unittest.TestCase):
         with open(self.declare(["n1", "n2"], 3), "a", encoding="utf-8") as file:
             file.write('partitions = ( { name = "a"; to = "m"; },\n { name = "b"; from = "m"; nodes = ("n2"); } );\n')
         self.assertEqual(self.ctl("partition", "plan", "-f", self.file)[:2],
-                         (0, '1. name the present group a\n2. create partition b on n2\n'
-                             '3. move the keys from "m" on from a to b\n'))
+                         (0, '1. split main: the keys from "m" on become b on n2\n2. rename main to a\n'))
         self.assertEqual(self.ctl("partition", "plan", "-f", self.file, "--offline")[:2],
                          (0, 'a: the keys before "m"\nb: the keys from "m" on\n'))
         code, _, err = self.ctl("partition", "plan", "-f", self.declare(["n1"], 3))

@@ -155,7 +155,8 @@ void groups_create(struct cluster *c, size_t node, const struct peer_hello *hell
                                                    .hello = *hello,
                                                    .actors = a,
                                                    .running = &m->running,
-                                                   .retired = &m->retired};
+                                                   .retired = &m->retired,
+                                                   .unbounded = true};
     a->threads[GROUP_RAFT] = actor_thread_create("raft-groups");
     a->courier = courier_actor_create(&m->config, hello->member_id, a);
     group_links_init(&m->running, a);

@@ -96,6 +96,8 @@ struct call_ops {
     void (*metrics)(struct client_actor *a, struct client_call *call, const struct node_metrics *metrics);
     /* The output has drained as far as call_want_drained asked for. */
     void (*drained)(struct client_actor *a, struct client_call *call);
+    /* The reply to call_wait_for_map. */
+    void (*new_map)(struct client_actor *a, struct client_call *call);
     /* The time of call_set_timer has come. */
     void (*timer)(struct client_actor *a, struct client_call *call);
     /* The reply of the password actor (access_send_job); borrowed. */
@@ -292,6 +294,8 @@ void call_members(struct client_actor *a, struct client_call *call);
 /* Change the members, the membership policy or the leader. ops->status follows when the change is complete, or
  * ops->refused. *request is copied. */
 void call_change_members(struct client_actor *a, struct client_call *call, const struct member_request *request);
+/* Wait for news about the partitions; ops->new_map follows. */
+void call_wait_for_map(struct client_actor *a, struct client_call *call);
 /* Forget the current step, if there is one. */
 void call_forget_step(struct client_actor *a, struct client_call *call);
 /* Charge the call for more bytes in flight. They are returned when it ends, or by call_refund. False: there are not

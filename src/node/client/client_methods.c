@@ -39,6 +39,7 @@ const struct call_ops *ops_of_method(enum method_kind kind)
         [METHOD_REPLACE] = &client_replace_ops,
         [METHOD_DRAIN] = &client_drain_ops,
         [METHOD_GET_PARTITIONS] = &client_get_partitions_ops,
+        [METHOD_CHANGE_PARTITIONS] = &client_change_partitions_ops,
         [METHOD_ALARM] = &client_alarm_ops,
         [METHOD_DEFRAGMENT] = &client_defragment_ops,
         [METHOD_MOVE_LEADER] = &client_move_leader_ops,

@@ -48,6 +48,7 @@ extern const struct call_ops client_watch_status_ops;
 
 /* client_partitions.c */
 extern const struct call_ops client_get_partitions_ops;
+extern const struct call_ops client_change_partitions_ops;
 
 /* client_snapshot.c */
 extern const struct call_ops client_hash_ops, client_hash_kv_ops, client_snapshot_ops;

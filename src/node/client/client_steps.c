@@ -202,13 +202,23 @@ void call_query(struct client_actor *a, struct client_call *call, const struct q
     begin_read(a, call, query, NULL);
 }
 
+void call_wait_for_map(struct client_actor *a, struct client_call *call)
+{
+    (void)step_number(a, call);
+    call->waits_for_map = true;
+}
+
 void call_send_again(struct client_actor *a, struct client_call *call)
 {
     if (call->step_is_write) {
         propose_again(a, call);
         return;
     }
-    ASSERT(call->kept != NULL);
+    if (call->kept == NULL) {
+        call_forget_step(a, call);
+        call->ops->new_map(a, call);
+        return;
+    }
     if (call->request_id != 0) {
         (void)pending_take(&a->pending, call->request_id);
         call->request_id = 0;

@@ -446,6 +446,7 @@ static const enum err reply_errors[] = {
     ERR_INVALID,
     ERR_TOO_LARGE,
     ERR_NOT_AGREED,
+    ERR_MEMBER_NEEDED,
 };
 
 void member_reply_encode(const struct member_reply *reply, struct buffer *out)

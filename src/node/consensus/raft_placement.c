@@ -83,7 +83,7 @@ enum err raft_placement_allows(const struct raft_actor *a, const struct configur
                   "group=%" PRIu32 " reason=\"the group would lose its majority\" next=\"drain the member, or move the "
                   "group's partition to other members\"",
                   report->group);
-        return ERR_NOT_ENOUGH_STARTED;
+        return ERR_MEMBER_NEEDED;
     }
     return OK;
 }

@@ -213,7 +213,7 @@ void raft_placement_flush(struct raft_actor *a, const struct raft_status *status
 void raft_placement_report(const struct raft_actor *a);
 /* The leader has reported members without this node. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);
-/* Group 0: whether the other groups keep their majorities if the cluster has only these members. ERR_NOT_ENOUGH_STARTED;
+/* Group 0: whether the other groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED;
  * ERR_CHANGE_PENDING: ask again. */
 MUST_USE enum err raft_placement_allows(const struct raft_actor *a, const struct configuration *cluster);
 

@@ -19,7 +19,7 @@
  *
  *   1. The others hear of it, and its actors close their files (retired.h).
  *   2. log deletes the group's log, and notes that the table is void (LOG_DROP_GROUP).
- *   3. This actor removes the files. It does so again at each start, and before it opens the group anew.
+ *   3. This actor removes the files. It repeats that at each start, and before it opens the group again.
  *
  * Invariants
  *  1. A crash between the steps does no harm: the next start does all of them again. Step 3 begins a log only if the disk
@@ -48,7 +48,7 @@ struct replica {
 struct groups_actor {
     struct config config;
     struct peer_hello own; /* cluster_id 0: this node does not belong to a cluster yet */
-    bool accept_damaged_log;
+    bool accept_damaged_log, unbounded;
     uint64_t random_state;
     const struct node_actors *links;
     struct group_links *running;
@@ -213,6 +213,9 @@ static enum err begin_table(struct groups_actor *a, const struct partition *p)
     first->applied_index = first->applied_term = 1;
     first->revision = a->stores.meta.revision;
     first->members = first_configuration(a, p);
+    if (!a->unbounded) {
+        kv_batch_add_partition(first, p);
+    }
     enum err error = kv_writer_write(a->stores.writer, first);
     if (error == OK) {
         a->stores.meta.applied_index = a->stores.meta.applied_term = 1;
@@ -470,6 +473,7 @@ struct actor *groups_actor_create(const struct groups_actor_settings *settings)
     a->links = settings->actors;
     a->running = settings->running;
     a->retired = settings->retired;
+    a->unbounded = settings->unbounded;
     a->accept_damaged_log = settings->accept_damaged_log;
     ASSERT(a->running->count == 1);
     return actor_create(&groups_actor_ops, a, "groups");

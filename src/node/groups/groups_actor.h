@@ -35,6 +35,7 @@ struct groups_actor_settings {
      */
     struct group_links *running;
     struct retired *retired; /* in the same way */
+    bool unbounded;          /* for the simulator: a new group serves any key */
     bool accept_damaged_log; /* the only voter of a group goes on although it has lost entries */
 };
 struct actor *groups_actor_create(const struct groups_actor_settings *settings);

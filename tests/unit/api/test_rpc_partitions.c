@@ -38,7 +38,7 @@ static void the_map_arrives(void)
     CU_ASSERT_EQUAL(response->partitions[0]->applied_index, 9);
     CU_ASSERT_EQUAL(response->partitions[0]->last_log_index, 11);
     CU_ASSERT_FALSE(response->partitions[1]->here);
-    CU_ASSERT_STRING_EQUAL(response->partitions[1]->leader, ""); /* nothing is known without a replica */
+    CU_ASSERT_STRING_EQUAL(response->partitions[1]->leader, "n2"); /* from the replica of another node */
     holdfast__v1__get_partitions_response__free_unpacked(response, NULL);
     partition_map_free(&got);
     partition_map_free(&m);
@@ -64,7 +64,7 @@ static void answers_without_limits_are_refused(void)
     response.partitions = list;
     response.n_partitions = PARTITIONS_MAX + 1;
     CU_ASSERT_EQUAL(rpc_partitions_map(&response, &got), ERR_MALFORMED);
-    response.n_partitions = 2;
+    response.n_partitions = response.version = 1;
     p.nodes = nodes;
     p.n_nodes = MEMBERS_MAX + 1;
     CU_ASSERT_EQUAL(rpc_partitions_map(&response, &got), ERR_MALFORMED);

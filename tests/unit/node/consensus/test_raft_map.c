@@ -80,7 +80,7 @@ static void the_first_leader_proposes_the_map(void)
     CU_ASSERT_EQUAL(map.items[0].founder_count, 0); /* group 0 has begun already */
     CU_ASSERT_EQUAL_FATAL(map.items[1].founder_count, 3);
     for (size_t i = 0; i < 3; i++) {
-        CU_ASSERT_EQUAL(map.items[1].founders[i], HAND_ID(i + 1));
+        CU_ASSERT_EQUAL(map.items[1].founders[i], HAND_ID((i + 1) % 3 + 1));
     }
     partition_map_free(&map);
     finish(&h);

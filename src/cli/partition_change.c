@@ -1,0 +1,343 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * partition_change.c: the commands `partition split`, `merge`, `move`, `cancel`, `plan` and `apply`. The cluster carries out a
+ * request by itself, so a command only waits and prints the progress. `apply` sends one request after the other.
+ */
+#include "partition_commands.h"
+#include "partition_plan.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define PROBLEM_TEXT_MAX 1024
+#define LOOK_EVERY_MS    100
+#define APPLY_STEPS_MAX  (8 * (size_t)PARTITIONS_MAX) /* more than any plan has */
+
+struct change {
+    struct cli_session session;
+    struct partition_map map; /* as last seen */
+    uint64_t version;         /* of the newest map that this command knows of */
+    uint64_t began_us;
+    bool says; /* the steps and their progress */
+    char said[PROBLEM_TEXT_MAX];
+};
+
+static struct change change_begin(const struct cli_arguments *arguments)
+{
+    return (struct change){
+        .session = {.arguments = arguments}, .began_us = stopwatch_us(), .says = arguments->output != OUTPUT_JSON};
+}
+
+static int change_end(struct change *c, enum cli_exit code)
+{
+    if (code == CLI_OK && c->says) {
+        printf("done\n");
+    } else if (code == CLI_OK) {
+        printf("{\"version\":%" PRIu64 "}\n", c->version);
+    }
+    cli_session_close(&c->session);
+    partition_map_free(&c->map);
+    return code;
+}
+
+/* ---- waiting ------------------------------------------------------------------------------------- */
+
+/* Reads the map. *busy: it is older than the last request, keys are being moved, or the partition `placed` ("": none, NULL: any) is
+ * not on its members yet. */
+static enum cli_exit look(struct change *c, const char *placed, bool *busy)
+{
+    Holdfast__V1__GetPartitionsResponse *response = NULL;
+    enum cli_exit code = partitions_ask(&c->session, &response);
+    if (code != CLI_OK) {
+        return code;
+    }
+    partition_map_free(&c->map);
+    if (rpc_partitions_map(response, &c->map) != OK) {
+        fprintf(stderr, "holdfastctl: the answer has no map of partitions that this version can read\n");
+        code = CLI_FAILED;
+    }
+    *busy = response->version < c->version;
+    c->version = *busy ? c->version : response->version;
+    for (size_t i = 0; i < response->n_partitions && !*busy; i++) {
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        *busy = p->progress[0] != '\0' && (p->transferring || placed == NULL || strcmp(p->name, placed) == 0);
+        if (*busy && c->says && strcmp(c->said, p->progress) != 0) {
+            (void)snprintf(c->said, sizeof(c->said), "%s", p->progress);
+            printf("  %s: %s\n", p->name, p->progress);
+            (void)fflush(stdout);
+        }
+    }
+    partitions_release(response);
+    return code;
+}
+
+static enum cli_exit wait_for_rest(struct change *c, const char *placed)
+{
+    const struct timespec pause = {.tv_nsec = LOOK_EVERY_MS * 1000000L};
+    uint64_t limit_us = (uint64_t)c->session.arguments->wait_ms * 1000;
+    bool busy = false;
+    enum cli_exit code = look(c, placed, &busy);
+    while (code == CLI_OK && busy) {
+        if (limit_us != 0 && stopwatch_us() - c->began_us >= limit_us) {
+            fprintf(stderr, "holdfastctl: the time of --wait is over, and the cluster continues with this step\n"
+                            "  'holdfastctl partition list' shows its progress\n");
+            return CLI_UNKNOWN;
+        }
+        (void)nanosleep(&pause, NULL);
+        code = look(c, placed, &busy);
+    }
+    return code;
+}
+
+/* ---- one request --------------------------------------------------------------------------------- */
+
+static enum cli_exit send_request(struct change *c, const struct partition_request *r)
+{
+    struct buffer request = {0};
+    struct cli_answer answer = {0};
+    rpc_change_partitions_request(r, &request);
+    enum cli_exit code = cli_call(&c->session, method_path(METHOD_CHANGE_PARTITIONS),
+                                  view_of(request.data, request.size), true, &answer);
+    buffer_free(&request);
+    if (code != CLI_OK) {
+        return code;
+    }
+    Holdfast__V1__ChangePartitionsResponse *response =
+        holdfast__v1__change_partitions_response__unpack(NULL, answer.body.size, answer.body.data);
+    if (response == NULL) {
+        return cli_unreadable(&answer);
+    }
+    c->version = response->version;
+    holdfast__v1__change_partitions_response__free_unpacked(response, NULL);
+    bytes_free(&answer.body);
+    return CLI_OK;
+}
+
+static bool was_cancelled(const struct partition_request *r, const struct partition_map *map)
+{
+    struct view at = view_of(r->at, r->at_size);
+    return (r->action == PARTITION_SPLIT &&
+            !view_equal(at, bytes_view(&map->items[partition_map_find(map, at)].from))) ||
+           (r->action == PARTITION_MERGE && partition_map_named(map, r->partition.name) != NULL);
+}
+
+static enum cli_exit carry_out(struct change *c, const struct partition_request *r)
+{
+    char text[PARTITION_STEP_TEXT_MAX];
+    enum cli_exit code = send_request(c, r);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (c->says) {
+        printf("%s\n", partition_plan_step_text(r, &c->map, text));
+        (void)fflush(stdout);
+    }
+    code = wait_for_rest(c, r->action == PARTITION_MOVE ? r->partition.name : "");
+    if (code == CLI_OK && was_cancelled(r, &c->map)) {
+        fprintf(stderr, "holdfastctl: the step was cancelled; its keys are where they were\n");
+        return CLI_FAILED;
+    }
+    return code;
+}
+
+/* A move keeps what the command line does not name. */
+static void complete_move(const struct cli_arguments *arguments, const struct partition_map *map, struct partition *p)
+{
+    const struct partition *old = partition_map_named(map, p->name);
+    if (old != NULL && arguments->partition_nodes == NULL) {
+        p->node_count = old->node_count;
+        memcpy(p->nodes, old->nodes, sizeof(p->nodes));
+    }
+    if (old != NULL && arguments->partition_voters == NULL) {
+        p->voters = old->voters;
+    }
+}
+
+static int run(const struct cli_arguments *arguments, struct partition_request *r)
+{
+    struct change c = change_begin(arguments);
+    bool busy = false;
+    enum cli_exit code = look(&c, "", &busy);
+    if (r->action == PARTITION_MOVE) {
+        complete_move(arguments, &c.map, &r->partition);
+    }
+    return change_end(&c, code == CLI_OK ? carry_out(&c, r) : code);
+}
+
+/* ---- command lines: each function returns what is wrong, or NULL ---------------------------------- */
+
+static const char *read_name(const char *text, size_t size, char out[PARTITION_NAME_MAX + 1])
+{
+    if (size == 0 || size > PARTITION_NAME_MAX) {
+        return "expected names of 1 to 63 characters";
+    }
+    memcpy(out, text, size);
+    return NULL;
+}
+
+static const char *read_place(const struct cli_arguments *arguments, struct partition_request *r)
+{
+    const char *nodes = arguments->partition_nodes, *voters = arguments->partition_voters;
+    struct partition *p = &r->partition;
+    r->place = nodes != NULL || voters != NULL;
+    if (voters != NULL && strcmp(voters, "cluster") != 0) {
+        if (strlen(voters) != 1 || strchr("1357", voters[0]) == NULL) {
+            return "--voters: expected 1, 3, 5, 7 or cluster";
+        }
+        p->voters = (uint32_t)(voters[0] - '0');
+    }
+    for (const char *at = nodes; at != NULL && strcmp(nodes, "any") != 0;) {
+        size_t size = strcspn(at, ",");
+        if (p->node_count == MEMBERS_MAX || read_name(at, size, p->nodes[p->node_count++]) != NULL) {
+            return "--to: expected up to 16 names of members with commas between them, or any";
+        }
+        at = at[size] == ',' ? at + size + 1 : NULL;
+    }
+    return NULL;
+}
+
+static const char *read_key(const char *text, bool hex, struct partition_request *r)
+{
+    size_t size = strlen(text);
+    r->at_size = hex ? size / 2 : size;
+    if (hex && (size % 2 != 0 || strspn(text, "0123456789abcdefABCDEF") != size)) {
+        return "AT: expected pairs of hexadecimal digits";
+    }
+    if (r->at_size == 0 || r->at_size > PARTITION_BOUND_MAX) {
+        return "AT: expected a key of 1 to 1024 bytes";
+    }
+    for (size_t i = 0; i < r->at_size; i++) {
+        r->at[i] =
+            hex ? (uint8_t)strtoul((const char[]){text[2 * i], text[2 * i + 1], '\0'}, NULL, 16) : (uint8_t)text[i];
+    }
+    return NULL;
+}
+
+static const char *read_word(const char *word, char out[PARTITION_NAME_MAX + 1])
+{
+    return word != NULL ? read_name(word, strlen(word), out) : NULL;
+}
+
+int command_partition_split(const struct cli_arguments *arguments)
+{
+    struct partition_request r = {.action = PARTITION_SPLIT, .lower = arguments->partition_lower};
+    const char *problem = read_key(arguments->words[2], arguments->partition_hex, &r);
+    problem = problem != NULL ? problem : read_word(arguments->partition_name, r.partition.name);
+    problem = problem != NULL ? problem : read_place(arguments, &r);
+    return problem != NULL ? cli_misuse(arguments, problem) : run(arguments, &r);
+}
+
+int command_partition_merge(const struct cli_arguments *arguments)
+{
+    struct partition_request r = {.action = PARTITION_MERGE};
+    const char *problem = read_word(arguments->words[2], r.partition.name);
+    problem = problem != NULL ? problem : read_word(arguments->words[3], r.other);
+    return problem != NULL ? cli_misuse(arguments, problem) : run(arguments, &r);
+}
+
+int command_partition_move(const struct cli_arguments *arguments)
+{
+    struct partition_request r = {.action = PARTITION_MOVE};
+    const char *problem = read_word(arguments->words[2], r.partition.name);
+    problem = problem != NULL ? problem : read_place(arguments, &r);
+    problem = problem != NULL || r.place ? problem : "expected --to or --voters";
+    return problem != NULL ? cli_misuse(arguments, problem) : run(arguments, &r);
+}
+
+int command_partition_cancel(const struct cli_arguments *arguments)
+{
+    struct partition_request r = {.action = PARTITION_CANCEL};
+    return run(arguments, &r);
+}
+
+/* ---- a file -------------------------------------------------------------------------------------- */
+
+/* Finds out whether the cluster would take every step. */
+static enum cli_exit check_plan(const struct partition_map *declared, const struct partition_map *actual, bool print)
+{
+    struct partition_map copy;
+    struct buffer lines = {0};
+    char problem[PARTITION_PROBLEM_MAX];
+    partition_map_copy(actual, &copy);
+    enum err error = partition_plan_make(declared, &copy, &lines, problem);
+    buffer_u8(&lines, 0);
+    if (print) {
+        printf("%s", lines.size > 1 ? (const char *)lines.data : "nothing to do: the partitions are as declared\n");
+    }
+    if (error != OK) {
+        fprintf(stderr, "holdfastctl: a step of the plan is not possible: %s\n", problem);
+    }
+    buffer_free(&lines);
+    partition_map_free(&copy);
+    return error == OK ? CLI_OK : CLI_FAILED;
+}
+
+static int plan(const struct cli_arguments *arguments, const struct partition_map *declared)
+{
+    if (arguments->offline) {
+        for (size_t i = 0; i < declared->count; i++) {
+            const struct partition *p = &declared->items[i];
+            char range[PARTITION_RANGE_TEXT_MAX];
+            printf("%s: %s\n", p->name, partition_range_text(bytes_view(&p->from), bytes_view(&p->to), range));
+        }
+        return CLI_OK;
+    }
+    struct change c = change_begin(arguments);
+    bool busy = false;
+    enum cli_exit code = look(&c, "", &busy);
+    code = code == CLI_OK ? check_plan(declared, &c.map, true) : code;
+    cli_session_close(&c.session);
+    partition_map_free(&c.map);
+    return code;
+}
+
+static int apply(const struct cli_arguments *arguments, const struct partition_map *declared)
+{
+    struct change c = change_begin(arguments);
+    struct partition_request step;
+    enum cli_exit code = wait_for_rest(&c, "");
+    code = code == CLI_OK ? check_plan(declared, &c.map, false) : code;
+    for (size_t steps = 0; code == CLI_OK && partition_plan_next(declared, &c.map, &step); steps++) {
+        if (steps == APPLY_STEPS_MAX) {
+            fprintf(stderr,
+                    "holdfastctl: automatic splits or another operator undo the steps; stop them and apply again\n");
+            return change_end(&c, CLI_FAILED);
+        }
+        code = carry_out(&c, &step);
+    }
+    return change_end(&c, code == CLI_OK ? wait_for_rest(&c, NULL) : code);
+}
+
+static int with_file(const struct cli_arguments *arguments,
+                     int (*work)(const struct cli_arguments *, const struct partition_map *))
+{
+    char problem[PROBLEM_TEXT_MAX] = "";
+    if (arguments->file == NULL) {
+        return cli_misuse(arguments, "--file is missing");
+    }
+    struct config *config = mem_zalloc(sizeof(*config));
+    int code = CLI_FAILED;
+    if (config_load(arguments->file, config, problem, sizeof(problem)) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem);
+    } else if (config->partitions == NULL) {
+        fprintf(stderr,
+                "holdfastctl: %s has no partitions; expected partitions = ( { name = ...; to = ...; }, ... );\n",
+                arguments->file);
+    } else {
+        code = work(arguments, config->partitions);
+    }
+    config_free(config);
+    mem_free(config);
+    return code;
+}
+
+int command_partition_plan(const struct cli_arguments *arguments)
+{
+    return with_file(arguments, plan);
+}
+
+int command_partition_apply(const struct cli_arguments *arguments)
+{
+    return with_file(arguments, apply);
+}
