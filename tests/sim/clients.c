@@ -344,7 +344,7 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
         take_unknown(c, (const struct client_barrier *)m, now_us);
         break;
     case CLIENT_WATCH:
-        watches_take(&c->watches, &c->s, (const struct client_watch *)m);
+        watches_receive(&c->watches, &c->s, (const struct client_watch *)m);
         break;
     case CLIENT_READ_IS_LONG: /* only reads in several parts get this, and these clients send none */
     case CLIENT_SOCKET:

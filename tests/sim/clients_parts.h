@@ -108,7 +108,7 @@ void watches_begin(struct watches *w, struct drawer *d, uint64_t now_us);
 /* At w->at_us: open a stream, cancel a watch, close a stream, or acknowledge. number: the source of stream numbers. */
 void watches_act(struct watches *w, struct drawer *d, const struct client_settings *s, uint64_t *counter,
                  uint64_t now_us);
-void watches_take(struct watches *w, const struct client_settings *s, const struct client_watch *m);
+void watches_receive(struct watches *w, const struct client_settings *s, const struct client_watch *m);
 /* The client ends, and releases its watches. */
 void watches_give_up(struct watches *w);
 /* The same, and tell the watch actor. */

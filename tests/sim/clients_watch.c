@@ -268,7 +268,7 @@ static void take_response(struct watch_history *h, struct watches_stream *stream
     }
 }
 
-void watches_take(struct watches *w, const struct client_settings *s, const struct client_watch *m)
+void watches_receive(struct watches *w, const struct client_settings *s, const struct client_watch *m)
 {
     const struct watch_batch *batch = m->batch;
     for (size_t i = 0; i < batch->response_count; i++) {

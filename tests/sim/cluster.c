@@ -361,6 +361,7 @@ void cluster_destroy(struct cluster **cluster)
     net_destroy(&c->net);
     disk_destroy(&c->disk);
     groups_free(c);
+    users_free(c);
     history_free(&c->history);
     checks_free(&c->checks);
     mem_free(c->lines);
@@ -435,7 +436,7 @@ static void create_clients(struct cluster *c, size_t node)
     for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
         const struct client_settings settings = {
             .node = node + 1,
-            .client_index = i,
+            .client_index = a->client_count,
             .seed = random_next(&c->random),
             .origin = m->boot_id,
             .load = &c->load,
@@ -507,6 +508,7 @@ void cluster_start_node(struct cluster *c, size_t node)
     node_create_core(&m->config, &stores, random_next(&c->random), m->boot_id, m->actors);
     versions_created(c, node);
     create_peers(c, node, &hello, &configuration, &starts);
+    users_create(c, node);
     create_clients(c, node);
     groups_create(c, node, &hello);
     struct node_actors *a = m->actors;

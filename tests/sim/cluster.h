@@ -14,6 +14,7 @@
 #include "losses.h"
 #include "members.h"
 #include "net.h"
+#include "users.h"
 #include "versions.h"
 
 #define CLUSTER_NODES_MAX  7
@@ -71,6 +72,7 @@ struct cluster {
     struct history history;
     struct watch_history watches;
     struct sim_groups *groups; /* NULL: the nodes run only group 0 */
+    struct sim_users *users;   /* NULL: a run without users */
     struct client_load load;
     struct machine machines[CLUSTER_NODES_MAX]; /* machine i is node i+1 in names and paths */
     struct cluster_figures figures;

@@ -76,6 +76,9 @@ struct model_change {
 #define MODEL_CHANGES_ENDED_MAX   16
 
 struct model {
+    /* In a run with users: unwraps the command of an entry. False: it does nothing to the keys. */
+    bool (*reaches_store)(void *context, const struct entry *e, struct command *c);
+    void *context;
     struct model_entry *entries; /* entries[i-1] is index i */
     size_t count, capacity;
     struct map requests; /* (origin, request_id) -> index */

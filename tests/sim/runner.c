@@ -54,7 +54,7 @@ struct actor {
     char name[64]; /* "n1/raft" */
     struct msg *first, *last;
     size_t waiting;
-    bool start_asked, started, stop_asked, stop_said, stopped, dead, run_scheduled, deadline_due;
+    bool start_asked, started, stop_asked, stop_said, stopped, dead, run_scheduled, deadline_due, keeps_order;
     uint64_t deadline_us; /* on the node's clock */
     uint64_t deadline_generation;
     uint64_t busy_until_us;
@@ -267,6 +267,18 @@ void *runner_private_of(const struct actor *a)
     return a->self;
 }
 
+const struct actor_ops *runner_replace_ops(struct actor *a, const struct actor_ops *ops)
+{
+    const struct actor_ops *before = a->ops;
+    a->ops = ops;
+    return before;
+}
+
+void runner_keep_order(struct actor *a)
+{
+    a->keeps_order = true;
+}
+
 bool runner_is_alive(const struct actor *a)
 {
     return !a->dead;
@@ -342,7 +354,7 @@ static uint64_t *last_arrival_of(struct actor *to, size_t sender)
 static void enqueue(struct runner *r, struct actor *from, struct actor *to, struct msg *m, uint64_t delay_us)
 {
     ASSERT(from == NULL || from->node == to->node); /* nodes communicate only through the simulated network */
-    uint64_t *last = last_arrival_of(to, from == NULL ? 0 : from->slot + 1);
+    uint64_t *last = last_arrival_of(to, from == NULL || to->keeps_order ? 0 : from->slot + 1);
     uint64_t at_us = runner_exact_us(r) + delay_us;
     if (at_us < *last) {
         at_us = *last;

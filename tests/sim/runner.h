@@ -71,6 +71,10 @@ void runner_enter_node(struct runner *r, size_t node);
 size_t runner_node_of(const struct actor *a);
 const char *runner_name_of(const struct actor *a);
 void *runner_private_of(const struct actor *a);
+/* Returns the handlers that the actor had. */
+const struct actor_ops *runner_replace_ops(struct actor *a, const struct actor_ops *ops);
+/* Messages of all senders reach this actor in the order of sending, as in a real inbox. The client actor relies on that. */
+void runner_keep_order(struct actor *a);
 bool runner_is_alive(const struct actor *a);
 bool runner_has_stopped(const struct actor *a);
 bool runner_was_started(const struct actor *a);

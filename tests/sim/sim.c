@@ -36,7 +36,7 @@ struct options {
     uint64_t length_s;
     size_t node_count; /* 0: drawn */
     size_t jobs;
-    bool verbose, twice, no_fork, keep_going, fixed;
+    bool verbose, twice, no_fork, keep_going, fixed, users;
     bool scenarios; /* run scenarios; the seeds are their numbers, from 1 */
 };
 
@@ -54,6 +54,7 @@ struct outcome {
     uint64_t versions_seeds;
     struct versions_figures versions;
     struct members_figures members;
+    struct rights_figures rights;
     struct net_figures net;
     uint64_t injected, snapshots_installed;
 };
@@ -80,8 +81,8 @@ static void print_failure(const struct cluster *c, const char *what)
                scenario_name(c->seed - 1), SIM_COMMIT, at_s, what, scenario_name(c->seed - 1));
     } else {
         printf("FAILED seed=%" PRIu64 " commit=%s at=%.6f s nodes=%zu: %s\n"
-               "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s\n",
-               c->seed, SIM_COMMIT, at_s, c->node_count, what, c->seed, opt.length_s,
+               "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s%s\n",
+               c->seed, SIM_COMMIT, at_s, c->node_count, what, c->seed, opt.length_s, opt.users ? " USERS=1" : "",
                opt.node_count != 0 ? " NODES=... as given" : "");
     }
     fflush(stdout);
@@ -133,6 +134,7 @@ static void note_outcome(const struct cluster *c, struct outcome *out)
         .machines = c->figures,
         .members_change = c->plan.on,
         .members = c->members,
+        .rights = users_figures(c),
         .versions_mixed = c->versions.on,
         .versions = c->version_figures,
     };
@@ -178,7 +180,11 @@ static void run_seed(uint64_t seed, struct outcome *out)
         }
         runner_at(c->runner, at_us, call_start, c, i);
     }
-    versions_draw(c);
+    if (opt.users) {
+        users_begin(c);
+    } else {
+        versions_draw(c);
+    }
     versions_begin(c);
     members_begin(c);
     runner_run(c->runner, opt.length_s * 1000000);
@@ -362,6 +368,11 @@ static void add(struct outcome *sum, const struct outcome *o)
     sum->versions.refused_starts += o->versions.refused_starts;
     sum->versions.agreed += o->versions.agreed;
     sum->versions.drains += o->versions.drains;
+    sum->rights.changes += o->rights.changes;
+    sum->rights.allowed += o->rights.allowed;
+    sum->rights.refused += o->rights.refused;
+    sum->rights.refused_in_log += o->rights.refused_in_log;
+    sum->rights.watchers_ended += o->rights.watchers_ended;
     sum->net.sent += o->net.sent;
     sum->net.lost += o->net.lost;
     sum->net.connections += o->net.connections;
@@ -402,6 +413,12 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
            ", levels raised %" PRIu64 ", drains requested %" PRIu64 "\n",
            sum->versions_seeds, sum->versions.exchanged, sum->versions.refused_starts, sum->versions.agreed,
            sum->versions.drains);
+    if (opt.users) {
+        printf("  changes of rights %" PRIu64 "; calls allowed %" PRIu64 ", refused %" PRIu64
+               "; entries with an old check %" PRIu64 "; watchers ended %" PRIu64 "\n",
+               sum->rights.changes, sum->rights.allowed, sum->rights.refused, sum->rights.refused_in_log,
+               sum->rights.watchers_ended);
+    }
     printf("  messages %" PRIu64 ", lost %" PRIu64 ", connections %" PRIu64 ", events %" PRIu64 "\n", sum->net.sent,
            sum->net.lost, sum->net.connections, sum->events);
 }
@@ -496,7 +513,7 @@ static void usage(void)
 {
     fprintf(stderr, "sim --seeds N|FROM-TO|random | --scenario NAME|all [--length VIRTUAL_SECONDS] "
                     "[--nodes 3|5] [--jobs N]\n"
-                    "    [--twice] [--keep-going] [--no-fork] [--fixed] [-v]\n"
+                    "    [--twice] [--keep-going] [--no-fork] [--fixed] [--users] [-v]\n"
                     "--fixed: members never change\n");
     exit(64);
 }
@@ -512,6 +529,8 @@ static void parse(int argc, char **argv)
             opt.twice = true;
         } else if (strcmp(argv[i], "--no-fork") == 0) {
             opt.no_fork = true;
+        } else if (strcmp(argv[i], "--users") == 0) {
+            opt.users = true;
         } else if (strcmp(argv[i], "--fixed") == 0) {
             opt.fixed = true;
         } else if (strcmp(argv[i], "--keep-going") == 0) {

@@ -37,7 +37,8 @@ $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 	$(call say,CC,$<)
 	$(Q)$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
 
-$(SIM): $(SIM_O) $(SIM_CORE_O)
+# The libraries add the client actor, for users.c.
+$(SIM): $(SIM_O) $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libapi.a $(OUT)/libnet.a
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS)
 
 $(OUT)/tests/sim/sim.o: CPPFLAGS_ALL += -DSIM_COMMIT='"$(SIM_COMMIT)"'
@@ -60,13 +61,14 @@ sim: $(SIM)
 ifneq ($(SCENARIO),)
 	$(SIM) --scenario $(SCENARIO) --twice $(if $(V),-v)
 else ifneq ($(SEED),)
-	$(SIM) --seed $(SEED) --length $(LENGTH) --twice $(if $(V),-v)
+	$(SIM) --seed $(SEED) $(if $(USERS),--users) --length $(LENGTH) --twice $(if $(V),-v)
 else ifneq ($(SEEDS),)
-	$(SIM) --seeds $(SEEDS) --length $(LENGTH) --jobs $(JOBS) --keep-going
+	$(SIM) --seeds $(SEEDS) $(if $(USERS),--users) --length $(LENGTH) --jobs $(JOBS) --keep-going
 else
 	$(SIM) --scenario all --jobs $(JOBS)
 	$(SIM) --seeds 1-5 --length $(LENGTH) --jobs $(JOBS) --twice
 	$(SIM) --seeds 6-200 --length $(LENGTH) --jobs $(JOBS)
+	$(SIM) --seeds 1-40 --users --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 

@@ -12,7 +12,7 @@
 
 #define AUDIT_BYTES_MAX ((uint64_t)16 << 20)
 
-/* What the senders use. It does not change, and belongs to the actor. */
+/* The part for the senders. It does not change, and belongs to the actor. */
 struct audit {
     struct actor *actor;
     struct credits *bytes; /* of the lines that wait */

@@ -9,7 +9,7 @@
 
 enum credentials_kind { CREDENTIALS_NONE, CREDENTIALS_CERTIFICATE, CREDENTIALS_TOKEN, CREDENTIALS_BASIC };
 
-/* Who makes a call. */
+/* The identity of a call. */
 struct caller {
     enum credentials_kind kind;
     struct bytes credentials; /* without "Bearer " or "Basic " */
