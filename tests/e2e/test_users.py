@@ -3,10 +3,12 @@
 import base64
 import os
 import re
+import sys
 import unittest
 
 import cluster as e2e
 import rpc
+import secured
 import test_snapshot
 import watching
 import web
@@ -14,6 +16,19 @@ from users import BAD_TOKEN, DENIED, NO_USER, READ, WRITE, User, basic, password
 
 FAST = "auth = { bcrypt_cost = 4; metrics = true; };\n"
 HASH_OF_HUGO = b"$2a$04$holdfastholdfastholdfuJrbyMcCboyrZTJ7sh2y/2GwHjVoy2I6"
+# It runs in a process of its own, because the library has its own copy of etcd's messages.
+ETCD3 = """
+import sys, etcd3, grpc
+client = etcd3.client(*sys.argv[1:4], user="pia", password="secret", timeout=60)
+events, cancel = client.watch_prefix("pia/")
+client.put("pia/k", "v", lease=client.lease(600))
+print(client.get("pia/k")[0], next(events).value)
+cancel()
+try:
+    client.get("other")
+except grpc.RpcError as error:
+    print(error.details())
+"""
 
 
 class Rights(e2e.ClusterTest):
@@ -178,6 +193,19 @@ class Rights(e2e.ClusterTest):
 
 class RightsWithPartitions(Rights):
     extra = FAST + 'partitions = ({ name = "low"; to = "e"; }, { name = "high"; from = "e"; });'
+
+
+class Clients(unittest.TestCase):
+    def test_python_etcd3_with_a_user(self):
+        """Its gRPC library sends a token only over TLS."""
+        cluster = secured.Cluster(1, extra=FAST)
+        self.addCleanup(cluster.close)
+        cluster.configure(cluster["n1"], client="accept", client_certificates="off")
+        root = self.enterContext(User(cluster.start().endpoints)).enable()
+        root.add("pia")
+        root.auth("UserChangePassword", name="pia", password="secret")
+        code, out, err = e2e.run([sys.executable, "-c", ETCD3, *cluster.endpoints.split(":"), cluster.root.ca])
+        self.assertEqual((code, out.splitlines()), (0, ["b'v' b'v'", DENIED]), err)
 
 
 class Lifetime(unittest.TestCase):

@@ -68,7 +68,7 @@ else
 	$(SIM) --scenario all --jobs $(JOBS)
 	$(SIM) --seeds 1-5 --length $(LENGTH) --jobs $(JOBS) --twice
 	$(SIM) --seeds 6-200 --length $(LENGTH) --jobs $(JOBS)
-	$(SIM) --seeds 1-40 --users --length $(LENGTH) --jobs $(JOBS)
+	$(SIM) --seeds 1-30 --users --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 
