@@ -35,7 +35,7 @@
 
 enum change_kind {
     CHANGE_TXN = 0,    /* body: txn_body.h */
-    CHANGE_LEASES = 1, /* body: struct change_lease each; the decider is group 0 */
+    CHANGE_LEASES = 1, /* body: u64 id and u64 deadline of each struct change_lease; the decider is group 0 */
 };
 
 /* The work of one group: the request, and the keys [from, to) for which this group answers. The groups have the same

@@ -34,15 +34,15 @@
  *   DECIDE                4       0         empty          change.h (3)
  *   OUTCOME               4       0         empty          change.h (3)
  *   ASK                   4       change    empty          empty (3)
- *   LEASE_OPEN            4       lease id  empty          empty (3)
- *   LEASE_JOIN            4       lease id  empty          change.h
- *   LEASE_COUNT           4       lease id  empty          change.h (3)
+ *   TRANSFER              4       transfer  empty          transfer.h (3)
+ *   LEASE_JOIN            4       lease id  empty          group u32 (3)
+ *   LEASE_COUNT           4       lease id  empty          revision of JOIN u64 (3)
  *   DONE                  4       change    empty          empty (3)
  *   AUTH                  4       0         empty          a change of users or roles, auth.h
  *   CHECKED               4       revision  empty          an encoded command (2)
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
  *   (2) of any operation but AT and CHECKED, with its own stamp
- *   (3) for a change over several groups; always inside AT
+ *   (3) for work of several groups; always inside AT
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
@@ -86,7 +86,7 @@ enum command_op {
     COMMAND_DECIDE = 15,
     COMMAND_OUTCOME = 16,
     COMMAND_ASK = 17,
-    COMMAND_LEASE_OPEN = 18,
+    COMMAND_TRANSFER = 18, /* a step of a split or merge: transfer.h */
     COMMAND_LEASE_JOIN = 19,
     COMMAND_LEASE_COUNT = 20,
     COMMAND_DONE = 21,

@@ -125,6 +125,8 @@ struct kv_batch *kv_seal(struct kv *kv);
 /* The flush actor committed batch `number`. */
 void kv_flushed(struct kv *kv, uint64_t number);
 bool kv_is_full(const struct kv *kv);
+/* kv_is_full is true because the next entries need the last one in kv.db, which is no sign of a slow disk. */
+bool kv_awaits_flush(const struct kv *kv);
 /* Applies and reads share one snapshot of kv.db until this call. Call it after each group of them. */
 void kv_release(struct kv *kv);
 
@@ -145,6 +147,8 @@ uint64_t kv_cluster_time_us(const struct kv *kv);
 uint64_t kv_lease_count(const struct kv *kv);
 /* Renewals applied since kv_create, for metrics. */
 uint64_t kv_leases_renewed(const struct kv *kv);
+/* Leases that have expired since kv_create by a change over several groups, for metrics. */
+uint64_t kv_leases_expired_together(const struct kv *kv);
 /* A lease that is due, with its current deadline. */
 struct lease_due {
     int64_t id;
@@ -188,6 +192,14 @@ struct kv_leader {
     uint64_t term;
 };
 const struct kv_leader *kv_leaders(const struct kv *kv, size_t *count);
+
+/* The keys that this group serves. Views are borrowed until the next entry is applied. */
+struct kv_served {
+    uint64_t map_version; /* with which they have changed last; 0: the cluster has no partitions */
+    bool none;
+    struct view from, to; /* as in partition.h */
+};
+struct kv_served kv_served(const struct kv *kv);
 
 /* Adds the keys with which the group of the partition began to its first batch. */
 struct partition;

@@ -68,6 +68,13 @@ MUST_USE enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64
  * Copies at most `pages` pages of 4096 bytes. *done: the copy is complete and on the disk. After an error, only close.
  */
 MUST_USE enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done);
+/*
+ * Turns the complete copy of group 0 into the table of a cluster without partitions. Call it with each part of a range over
+ * all keys. They replace the keys and the history of the copy, which is complete again after the last part. After an
+ * error, only close.
+ */
+struct result;
+MUST_USE enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part);
 void kv_snapshot_facts(const struct kv_snapshot *s, struct kv_snapshot_facts *out);
 /* Reads bytes of the complete copy. */
 MUST_USE enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size);

@@ -89,6 +89,11 @@ struct kv_batch {
     size_t lease_count;
     struct buffer system;
     size_t system_count;
+    /* Rows of keys that went to another group: those with changes in (after, through]. They are removed last. */
+    struct kv_dropped {
+        struct bytes from, to;
+        uint64_t after, through; /* through 0: none */
+    } dropped;
 };
 void kv_batch_add_history(struct kv_batch *b, const struct kv_history *row);
 void kv_batch_add_current(struct kv_batch *b, const struct kv_current *row);
@@ -197,6 +202,10 @@ MUST_USE enum err kv_reader_count(struct kv_reader *r, struct view start, struct
                                   uint64_t *out);
 /* Counts all rows of `current`. SQLite counts them by pages, in a quarter of the time that kv_reader_count needs. */
 MUST_USE enum err kv_reader_count_all(struct kv_reader *r, uint64_t *out);
+/* Appends the key of the row of `current` that has `place` rows before it. ERR_NOT_FOUND. */
+MUST_USE enum err kv_reader_key_at(struct kv_reader *r, uint64_t place, struct buffer *out);
+/* The version of the map with which the keys of the group have changed last, in the open snapshot; 0: no partitions. */
+MUST_USE enum err kv_reader_map_version(struct kv_reader *r, uint64_t *out);
 /* Size on disk: allocated and in use. */
 void kv_reader_sizes(struct kv_reader *r, uint64_t *file_bytes, uint64_t *used_bytes);
 

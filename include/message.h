@@ -630,6 +630,10 @@ struct watch_changes {
     struct bytes key, range_end;
     uint64_t bytes; /* the actor returns them by APPLY_WATCH when the changes are processed */
     bool paused;    /* changes after this message are not recorded until enough bytes were returned */
+    /* If map_version is not 0, the group serves these keys from now on, as in struct kv_served. There are no events. */
+    uint64_t map_version;
+    bool serves_none;
+    struct bytes from, to;
 };
 
 /* client -> watch: create a watcher. Its responses come by CLIENT_WATCH. A stream's number is a REQUEST_ID, so it says
@@ -642,6 +646,10 @@ struct watch_create {
     struct bytes key, range_end;
     int64_t start_revision; /* 0: from now on */
     bool no_put, no_delete, prev_kv, progress_notify, fragment;
+    /* watch -> span, when a cluster gets partitions: the client has this watcher already. With start_revision 0 the
+     * message is about the stream: watch_id is its next id, and the client has yet to acknowledge `in_flight`. */
+    bool handed_over;
+    uint64_t in_flight;
 };
 
 /* client -> watch: WATCH_CANCEL (with watch_id), WATCH_PROGRESS and WATCH_STREAM_CLOSED, the last message for a
@@ -695,6 +703,7 @@ enum snapshot_kind {
     SNAPSHOT_CHUNK,
     SNAPSHOT_DISCARD,
     SNAPSHOT_METRICS,
+    SNAPSHOT_FILL,
 };
 
 /*
@@ -712,6 +721,14 @@ struct snapshot_request {
     bool closed;           /* hash_revision may be later than the store's (kv_hasher_begin) */
     enum kv_hash_form hash_form;
     int64_t revision; /* set by apply: the newest revision when the request came */
+    uint64_t fill_id; /* from span: CLIENT_REPLY to this request says that the copy waits for SNAPSHOT_FILL; 0: none */
+};
+
+/* span -> snapshot of group 0: the next keys of all groups, for a client's copy. Answered by CLIENT_REPLY. */
+struct snapshot_fill {
+    struct msg base;
+    uint64_t number, request_id;
+    struct result *part; /* the last one is not `partial` */
 };
 
 /* client -> snapshot (SNAPSHOT_ACK): this many bytes of chunks were written to the socket. client -> apply
@@ -992,6 +1009,7 @@ void release_client_reply(struct msg *m);
 void release_client_snapshot(struct msg *m);
 void release_client_groups(struct msg *m);
 void release_snapshot_chunk(struct msg *m);
+void release_snapshot_fill(struct msg *m);
 void release_group_open(struct msg *m);
 void release_groups_map(struct msg *m);
 

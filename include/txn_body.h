@@ -34,9 +34,10 @@ enum sort_target { SORT_KEY = 0, SORT_VERSION = 1, SORT_CREATE = 2, SORT_MOD = 3
 enum query_kind {
     QUERY_RANGE = 0, /* etcd's RangeRequest */
     QUERY_TXN,       /* a transaction without puts and deletes: `body` */
-    QUERY_LEASE_TTL, /* `lease`, with its keys if want_keys */
+    QUERY_LEASE_TTL, /* `lease`, with its keys if want_keys. count_only: further leases in the answer name its groups */
     QUERY_LEASES,    /* all leases, ordered by deadline */
     QUERY_REVISION,  /* reads nothing. The answer's revision is at_revision, its count the store's own revision */
+    QUERY_TRANSFER,  /* for a split or merge: `body` (transfer.h) */
 };
 
 /* One allocation (query_create), moved from client to raft to apply. */

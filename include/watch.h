@@ -71,6 +71,9 @@ struct watch_response {
     uint64_t cost; /* bytes charged to the stream's credit; WATCH_ACK returns them */
 };
 
+/* Set in the numbers of the span actor's own streams. It is the highest bit of the counter of a request id. */
+#define WATCH_STREAM_OF_SPAN (UINT64_C(1) << 55)
+
 #define WATCH_PREVIOUS_NONE UINT32_MAX
 
 /* One message to a client actor: each event once, and which watcher gets which. */
@@ -93,5 +96,9 @@ void watch_batch_free(struct watch_batch **b);
 #define WATCH_REASON_COMPACTED "etcdserver: mvcc: required revision has been compacted"
 #define WATCH_REASON_TOO_MANY  "holdfast: too many watchers on this node (client.watchers_max)"
 #define WATCH_REASON_TOO_LARGE "holdfast: the events of one revision are too large (watch.response_bytes_max)"
+
+/* Only the span actor gets it: the group does not serve the keys any more. The response has the revision up to which the
+ * watcher has got all events. */
+#define WATCH_REASON_MOVED "holdfast: another group serves these keys"
 
 #endif

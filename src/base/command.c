@@ -51,7 +51,7 @@ static const struct shape shapes[COMMAND_OP_LAST + 1] = {
     [COMMAND_DECIDE] = {.format = 4, .flags = COMMAND_GROWS, .bytes = true},
     [COMMAND_OUTCOME] = {.format = 4, .bytes = true},
     [COMMAND_ASK] = {.format = 4, .number = true, .number_not_0 = true},
-    [COMMAND_LEASE_OPEN] = {.format = 4, .number = true, .number_not_0 = true},
+    [COMMAND_TRANSFER] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_LEASE_JOIN] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_LEASE_COUNT] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_DONE] = {.format = 4, .number = true, .number_not_0 = true},
@@ -346,7 +346,7 @@ bool command_grows(const struct command *c)
     case COMMAND_LEADER:
     case COMMAND_OUTCOME:
     case COMMAND_ASK:
-    case COMMAND_LEASE_OPEN:
+    case COMMAND_TRANSFER:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:

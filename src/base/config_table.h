@@ -140,6 +140,8 @@
       "newest rows kept in memory for reads of single keys")                                                           \
     X("kv", "read_hold_s", CONFIG_U32, struct config, kv.read_hold_s, "s", 1, 86400, 300,                              \
       "how long compaction waits for clients that are reading a large answer")                                         \
+    X("kv", "split_bytes", CONFIG_U64, struct config, kv.split_bytes, "bytes", 0, INT64_C(1) << 50, 0,                 \
+      "size of a partition's kv.db above which it is split in two; 0: never")                                          \
                                                                                                                        \
     X("store", "reserve_bytes", CONFIG_U64, struct config, store.reserve_bytes, "bytes", 0, 1024 * GIB, 32 * MIB,      \
       "space reserved for a full disk by a file in data_dir; 0: none")                                                 \

@@ -5,6 +5,7 @@
 #include "partition.h"
 #include "state.h"
 #include "system.h"
+#include "group_lease.h"
 
 #include <string.h>
 
@@ -16,10 +17,10 @@
 
 static enum err map_refusal(const struct kv *kv, const struct command *c, const struct partition_map *map)
 {
-    if ((uint64_t)c->version != kv->cluster.map_version) {
+    if ((uint64_t)c->version != kv->cluster.map.version) {
         return ERR_NOT_FOUND; /* another change was faster */
     }
-    if (map->count == 0 || map->version != kv->cluster.map_version + 1) {
+    if (map->count == 0 || map->version != kv->cluster.map.version + 1) {
         return ERR_INVALID;
     }
     /* New groups have no keys. So the first map of a store with keys leaves them all in group 0. */
@@ -35,7 +36,11 @@ static void map_apply(struct kv *kv, const struct command *c, enum err *refusal)
         *refusal = map_refusal(kv, c, &map);
     }
     if (*refusal == OK) {
-        kv->cluster.map_version = map.version;
+        if (kv->cluster.map.transfer.phase == TRANSFER_SWITCHING && map.transfer.phase == TRANSFER_CLEANING) {
+            group_lease_inherit(kv, map.transfer.source, map.transfer.target);
+        }
+        partition_map_free(&kv->cluster.map);
+        partition_map_copy(&map, &kv->cluster.map);
         system_put(kv, view_of_text(MAP_NAME), c->map);
         if (c->version == 0) {
             ranges_begin(kv, partition_map_of_group(&map, 0), map.version);
@@ -52,7 +57,7 @@ struct view kv_map(const struct kv *kv)
 
 uint64_t kv_map_version(const struct kv *kv)
 {
-    return kv->cluster.map_version;
+    return kv->cluster.map.version;
 }
 
 /* ---- the sequencer's facts ------------------------------------------------------------------------ */
@@ -127,12 +132,8 @@ void cluster_apply(struct kv *kv, const struct command *c, enum err *refusal)
 
 static enum err load_map(struct kv *kv)
 {
-    struct partition_map map = {0};
     struct view encoded = kv_map(kv);
-    enum err error = encoded.size == 0 ? OK : partition_map_decode(encoded, &map);
-    kv->cluster.map_version = map.version;
-    partition_map_free(&map);
-    return error == OK ? OK : ERR_CORRUPT;
+    return encoded.size == 0 || partition_map_decode(encoded, &kv->cluster.map) == OK ? OK : ERR_CORRUPT;
 }
 
 static enum err load_leaders(struct kv *kv)
@@ -168,5 +169,6 @@ enum err cluster_load(struct kv *kv)
 void cluster_free(struct kv *kv)
 {
     mem_free(kv->cluster.leaders);
+    partition_map_free(&kv->cluster.map);
     kv->cluster = (struct cluster){0};
 }

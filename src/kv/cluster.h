@@ -10,9 +10,10 @@
 #define HOLDFAST_KV_CLUSTER_H
 
 #include "kv.h"
+#include "partition.h"
 
 struct cluster {
-    uint64_t map_version; /* 0: there is no map */
+    struct partition_map map; /* version 0: there is none */
     int64_t bound;
     struct kv_leader *leaders; /* ascending by group */
     size_t leader_count, leader_capacity;

@@ -11,6 +11,7 @@
 
 #include "ranges.h"
 #include "txn.h"
+#include "group_lease.h"
 
 _Static_assert(CHANGE_CHANGES_MAX == CHANGE_SUB_MAX, "the changes of all groups share the sub numbers of one revision");
 
@@ -82,11 +83,15 @@ static void clip(const struct change_part *part, struct view *key, struct view *
     }
 }
 
-/* The transaction as this group carries it out. Free it with mem_free. ERR_MOVED: this group does not serve the keys. */
+/* The transaction as this group carries it out; none for leases. Free it with mem_free.
+ * ERR_MOVED: this group does not serve the keys. */
 static enum err part_decode(const struct kv *kv, const struct change_part *part, struct txn_body **out)
 {
     size_t compares = 0;
     size_t ops = 0;
+    if (part->kind == CHANGE_LEASES) {
+        return OK;
+    }
     enum err error = txn_body_decode(part->body, out);
     if (error != OK) {
         return error;
@@ -142,7 +147,8 @@ static enum err take(struct kv *kv, struct view second, struct result *result, e
     if (*refusal != OK) {
         return OK;
     }
-    enum err error = txn_examine(kv, body, CHANGE_CHANGES_MAX, &compares, &ops, &facts.changes);
+    enum err error = body == NULL ? group_lease_count_keys(kv, take.part.body, &facts.changes)
+                                  : txn_examine(kv, body, CHANGE_CHANGES_MAX, &compares, &ops, &facts.changes);
     if (error == OK) {
         *refusal = changes_take(kv->changes, (uint64_t)number_of(kv), &take);
     }
@@ -186,6 +192,23 @@ static enum err choose(struct kv *kv, const struct change_decide *d, const struc
     return error;
 }
 
+static enum err choose_leases(struct kv *kv, const struct change_decide *d, struct buffer *path, enum err *refusal)
+{
+    uint64_t changes = 0;
+    enum err error = group_lease_count_keys(kv, d->part.body, &changes);
+    group_lease_choose(kv, d, path);
+    *refusal = changes > CHANGE_CHANGES_MAX - d->first_sub ? ERR_TOO_MANY_OPS : OK;
+    return error;
+}
+
+/* here: from part_decode. */
+static enum err run_part(struct kv *kv, const struct change_part *part, struct txn_body *here, struct view path,
+                         uint64_t first_sub, struct result *result)
+{
+    return here == NULL ? group_lease_end(kv, part->body, path, first_sub)
+                        : txn_run_part(kv, here, path, first_sub, result);
+}
+
 static void commit(struct kv *kv, const struct change_decide *d, int64_t revision, struct view path,
                    struct result *result)
 {
@@ -219,9 +242,9 @@ static enum err decide(struct kv *kv, struct view second, struct result *result,
     if (*refusal != OK) {
         return OK;
     }
-    enum err error = choose(kv, &d, here, &path, refusal);
+    enum err error = here == NULL ? choose_leases(kv, &d, &path, refusal) : choose(kv, &d, here, &path, refusal);
     if (error == OK && *refusal == OK) {
-        error = txn_run_part(kv, here, view_of(path.data, path.size), d.first_sub, result);
+        error = run_part(kv, &d.part, here, view_of(path.data, path.size), d.first_sub, result);
     }
     if (error == OK && *refusal == OK) {
         commit(kv, &d, revision, view_of(path.data, path.size), result);
@@ -253,7 +276,7 @@ static enum err outcome(struct kv *kv, struct view second, struct result *result
         ASSERT(o.revision > (int64_t)changes_taken(kv->changes));
         ASSERT(o.revision < number_of(kv));
         kv->present = o.revision - 1;
-        error = txn_run_part(kv, here, o.path, o.first_sub, result);
+        error = run_part(kv, &changes_take_of(kv->changes)->part, here, o.path, o.first_sub, result);
         kv->revision = kv->present = o.revision;
         mem_free(here);
     }

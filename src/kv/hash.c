@@ -79,7 +79,7 @@ enum err kv_hash(struct kv *kv, uint64_t *out)
     error = merge_begin(&m, kv, everything, everything.start);
     while (error == OK) {
         error = merge_next(&m, &newest);
-        if (error == OK) {
+        if (error == OK && ranges_have(kv, newest.current.key, view_of(NULL, 0))) {
             error = hash_key(kv, &h, &newest);
         }
     }

@@ -17,12 +17,12 @@
 #include "large_delete.h"
 #include "range.h"
 #include "write.h"
+#include "group_lease.h"
 
 #include <stdlib.h>
 
 #define SECOND_US       UINT64_C(1000000)
 #define LEASE_TTL_MAX_S INT64_C(9000000000) /* etcd's limit; 9e15 us, so sums stay far from 2^64 */
-#define LEASE_TIME_MAX  (UINT64_C(1) << 62) /* 146,000 years */
 #define LEASE_LOOKS_MAX 16384               /* entries of the queue that one kv_leases_take_due may look at: a few ms */
 
 /* ---- entries -------------------------------------------------------------------------------------- */
@@ -129,7 +129,7 @@ static enum err lease_end(struct kv *kv, struct lease *lease)
         done += slice;
     }
     if (error == OK && lease->key_count == 0) {
-        lease_table_remove(&kv->leases, &lease);
+        group_lease_remove(kv, &lease);
     } else if (error == OK) {
         ASSERT(kv->at);
         lease_table_renew(&kv->leases, lease, lease->deadline_us); /* its end will be proposed again */
@@ -139,23 +139,25 @@ static enum err lease_end(struct kv *kv, struct lease *lease)
     return error;
 }
 
-static enum err revoke(struct kv *kv, const struct command *c, enum err *refusal)
+static enum err revoke(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
 {
     struct lease *lease = lease_table_find(&kv->leases, c->lease_id);
     if (lease == NULL) {
         *refusal = ERR_LEASE_NOT_FOUND;
         return OK;
     }
-    return lease_end(kv, lease);
+    *refusal = group_lease_end_refusal(kv, lease->id, result);
+    return *refusal == OK ? lease_end(kv, lease) : OK;
 }
 
-static enum err expire(struct kv *kv, const struct command *c)
+static enum err expire(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
 {
     struct lease *lease = lease_table_find(&kv->leases, c->lease_id);
     if (lease == NULL || lease->deadline_us != c->deadline_us || lease->deadline_us > kv->cluster_time_us) {
         return OK; /* no effect: the lease ended, or was renewed after the expiry was proposed */
     }
-    return lease_end(kv, lease);
+    *refusal = group_lease_end_refusal(kv, lease->id, result);
+    return *refusal == OK ? lease_end(kv, lease) : OK;
 }
 
 enum err lease_apply(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
@@ -172,12 +174,12 @@ enum err lease_apply(struct kv *kv, const struct command *c, struct result *resu
         grant(kv, c, result, refusal);
         return OK;
     case COMMAND_LEASE_REVOKE:
-        return revoke(kv, c, refusal);
+        return revoke(kv, c, result, refusal);
     case COMMAND_LEASE_KEEPALIVE:
         keepalive(kv, c, result);
         return OK;
     case COMMAND_LEASE_EXPIRE:
-        return expire(kv, c);
+        return expire(kv, c, result, refusal);
     case COMMAND_CLOCK:
         return OK;
     case COMMAND_PUT:
@@ -192,7 +194,7 @@ enum err lease_apply(struct kv *kv, const struct command *c, struct result *resu
     case COMMAND_DECIDE:
     case COMMAND_OUTCOME:
     case COMMAND_ASK:
-    case COMMAND_LEASE_OPEN:
+    case COMMAND_TRANSFER:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
@@ -248,6 +250,9 @@ void lease_time_to_live(const struct kv *kv, const struct query *q, struct resul
     info.ttl_s = seconds_left(lease->deadline_us, now_us);
     info.granted_ttl_s = lease->ttl_s;
     result_add_lease(result, &info);
+    if (q->count_only) {
+        group_lease_name_groups(kv, lease->id, result);
+    }
     if (q->want_keys) {
         struct view *keys = lease_table_keys(lease);
         for (size_t i = 0; i < lease->key_count; i++) {
@@ -264,7 +269,12 @@ uint64_t kv_cluster_time_us(const struct kv *kv)
 
 uint64_t kv_lease_count(const struct kv *kv)
 {
-    return kv->leases.leases.count;
+    return group_lease_has_records(kv) ? 0 : kv->leases.leases.count;
+}
+
+uint64_t kv_leases_expired_together(const struct kv *kv)
+{
+    return kv->leases_expired_together;
 }
 
 uint64_t kv_leases_renewed(const struct kv *kv)
@@ -324,6 +334,9 @@ enum err lease_load(struct kv *kv)
     }
     for (size_t i = 0; error == OK && i < count; i++) {
         struct lease *lease = lease_table_find(&kv->leases, keys[i].lease);
+        if (!ranges_have(kv, keys[i].key, view_of(NULL, 0))) {
+            continue; /* a split or merge is under way */
+        }
         if (lease == NULL || keys[i].key.size == 0) {
             error = ERR_CORRUPT;
             break;

@@ -21,6 +21,8 @@
  * Returns OK or a fatal store error.
  */
 MUST_USE enum err lease_apply(struct kv *kv, const struct command *c, struct result *result, enum err *refusal);
+#define LEASE_TIME_MAX (UINT64_C(1) << 62) /* 146,000 years */
+
 bool lease_exists(const struct kv *kv, int64_t id);
 /* The key was written with this lease. The lease exists, and the key is attached to no lease at the moment. */
 void lease_attach(struct kv *kv, int64_t id, struct view key);

@@ -21,6 +21,8 @@
 #include "txn.h"
 #include "users.h"
 #include "write.h"
+#include "group_lease.h"
+#include "group_transfer.h"
 
 struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, const struct kv_limits *limits)
 {
@@ -41,10 +43,7 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     kv->applied_term = meta->applied_term;
     kv->next_number = 1;
     kv->auth = auth_create();
-    kv->load_error = lease_load(kv);
-    if (kv->load_error == OK) {
-        kv->load_error = system_load(kv);
-    }
+    kv->load_error = system_load(kv);
     if (kv->load_error == OK) {
         kv->load_error = cluster_load(kv);
     }
@@ -56,6 +55,12 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     }
     if (kv->load_error == OK) {
         kv->load_error = users_load(kv);
+    }
+    if (kv->load_error == OK) {
+        kv->load_error = group_transfer_load(kv);
+    }
+    if (kv->load_error == OK) {
+        kv->load_error = lease_load(kv);
     }
     kv_reader_release(kv->reader);
     return kv;
@@ -132,7 +137,7 @@ static enum err put(struct kv *kv, const struct command *c, struct result *resul
 
     *refusal = put_refusal(&p);
     if (*refusal == OK && p.lease != 0 && !lease_exists(kv, p.lease)) {
-        *refusal = ERR_LEASE_NOT_FOUND;
+        *refusal = group_lease_missing(kv);
     }
     if (*refusal != OK) {
         return OK;
@@ -172,11 +177,12 @@ static enum err delete_range(struct kv *kv, const struct command *c, struct resu
  * compaction is not a change, so it gets no revision. The revision may be one that another group has made. */
 static void compact(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
 {
+    int64_t compacted = group_transfer_compacted(kv);
     if (c->revision > kv->present) {
         *refusal = ERR_FUTURE_REVISION;
-    } else if (c->revision < 0 || (c->revision <= kv->compact_revision && kv->compact_revision > 0)) {
+    } else if (c->revision < 0 || (c->revision <= compacted && compacted > 0)) {
         *refusal = ERR_COMPACTED;
-    } else {
+    } else if (!group_transfer_defers(kv, c->revision)) {
         kv->compact_revision = c->revision;
         kv->revision = c->revision > kv->revision ? c->revision : kv->revision;
         if (result != NULL && (c->flags & COMMAND_PHYSICAL) != 0) {
@@ -184,7 +190,7 @@ static void compact(struct kv *kv, const struct command *c, struct result *resul
         }
     }
     if (result != NULL && *refusal == ERR_COMPACTED) {
-        result->compact_revision = kv->compact_revision;
+        result->compact_revision = compacted;
     }
 }
 
@@ -257,11 +263,15 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
     case COMMAND_DECIDE:
     case COMMAND_OUTCOME:
     case COMMAND_ASK:
-    case COMMAND_LEASE_OPEN:
-    case COMMAND_LEASE_JOIN:
-    case COMMAND_LEASE_COUNT:
+
     case COMMAND_DONE:
         return change_apply(kv, &c, result, refusal);
+    case COMMAND_LEASE_JOIN:
+    case COMMAND_LEASE_COUNT:
+        *refusal = group_lease_apply(kv, &c);
+        return OK;
+    case COMMAND_TRANSFER:
+        return group_transfer_apply(kv, c.second, result, refusal);
     case COMMAND_AUTH:
         *refusal = users_apply(kv, c.second);
         return OK;

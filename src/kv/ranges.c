@@ -14,21 +14,11 @@
 
 /* ---- questions ------------------------------------------------------------------------------------ */
 
-/* Whether `end` is not after `to`. Both are the first key after a range; empty: the range goes to the end of the keys. */
-static bool ends_within(struct view end, struct view to)
+struct kv_served kv_served(const struct kv *kv)
 {
-    return to.size == 0 || (end.size > 0 && view_compare(end, to) <= 0);
-}
-
-static const struct served_range *range_with(const struct ranges *r, struct view key)
-{
-    for (size_t i = 0; i < r->count; i++) {
-        struct view to = bytes_view(&r->items[i].to);
-        if (view_compare(bytes_view(&r->items[i].from), key) <= 0 && (to.size == 0 || view_compare(key, to) < 0)) {
-            return &r->items[i];
-        }
-    }
-    return NULL;
+    const struct ranges *r = &kv->ranges;
+    return (struct kv_served){
+        .map_version = r->map_version, .none = r->none, .from = bytes_view(&r->from), .to = bytes_view(&r->to)};
 }
 
 bool ranges_have(const struct kv *kv, struct view key, struct view range_end)
@@ -37,12 +27,7 @@ bool ranges_have(const struct kv *kv, struct view key, struct view range_end)
     if (r->map_version == 0 || key.size == 0) {
         return true;
     }
-    const struct served_range *found = range_with(r, key);
-    struct key_range asked = key_range_of(key, range_end);
-    if (found == NULL || asked.single) {
-        return found != NULL;
-    }
-    return ends_within(asked.unbounded ? view_of(NULL, 0) : range_end, bytes_view(&found->to));
+    return !r->none && partition_bounds_cover(bytes_view(&r->from), bytes_view(&r->to), key, range_end);
 }
 
 static bool have_compares(const struct kv *kv, const struct txn_body *body)
@@ -108,31 +93,41 @@ enum err ranges_refusal(const struct kv *kv, const struct command *c)
 
 /* ---- changes -------------------------------------------------------------------------------------- */
 
-/* Appends [from, to). Call it in ascending order. */
-static void append(struct ranges *r, struct view from, struct view to)
-{
-    ARRAY_RESERVE(r->items, r->capacity, r->count + 1);
-    r->items[r->count++] = (struct served_range){.from = bytes_copy(from), .to = bytes_copy(to)};
-}
-
 static void name_range(struct buffer *name, struct view from)
 {
     buffer_append(name, RANGE_PREFIX, strlen(RANGE_PREFIX));
     buffer_append(name, from.data, from.size);
 }
 
-void ranges_begin(struct kv *kv, const struct partition *p, uint64_t map_version)
+void ranges_set(struct kv *kv, const struct kv_served *served)
 {
+    const struct ranges next = {.map_version = served->map_version,
+                                .none = served->none,
+                                .from = bytes_copy(served->from),
+                                .to = bytes_copy(served->to)};
     struct buffer name = {0};
-    ASSERT(kv->ranges.map_version == 0);
-    kv->ranges.map_version = map_version;
-    system_put_number(kv, view_of_text(RANGES_NAME), map_version);
-    if (p != NULL) {
-        append(&kv->ranges, bytes_view(&p->from), bytes_view(&p->to));
-        name_range(&name, bytes_view(&p->from));
-        system_put(kv, view_of(name.data, name.size), bytes_view(&p->to));
+    name_range(&name, bytes_view(&kv->ranges.from));
+    system_remove(kv, view_of(name.data, name.size));
+    ranges_free(kv);
+    kv->ranges = next;
+    system_put_number(kv, view_of_text(RANGES_NAME), next.map_version);
+    if (!next.none) {
+        name.size = 0;
+        name_range(&name, bytes_view(&next.from));
+        system_put(kv, view_of(name.data, name.size), bytes_view(&next.to));
     }
     buffer_free(&name);
+}
+
+void ranges_begin(struct kv *kv, const struct partition *p, uint64_t map_version)
+{
+    struct kv_served served = {.map_version = map_version, .none = p == NULL};
+    ASSERT(kv->ranges.map_version == 0);
+    if (p != NULL) {
+        served.from = bytes_view(&p->from);
+        served.to = bytes_view(&p->to);
+    }
+    ranges_set(kv, &served);
 }
 
 void kv_batch_add_partition(struct kv_batch *b, const struct partition *p)
@@ -159,18 +154,18 @@ enum err ranges_load(struct kv *kv)
         (!system_number(value, &r->map_version) || r->map_version == 0)) {
         return ERR_CORRUPT;
     }
-    while (kv_system_next(kv, prefix, &name, &value)) {
-        append(r, view_of(name.data + prefix.size, name.size - prefix.size), value);
+    if (!kv_system_next(kv, prefix, &name, &value)) {
+        r->none = r->map_version != 0;
+        return OK;
     }
-    return r->count > 0 && r->map_version == 0 ? ERR_CORRUPT : OK;
+    r->from = bytes_copy(view_of(name.data + prefix.size, name.size - prefix.size));
+    r->to = bytes_copy(value);
+    return r->map_version == 0 || kv_system_next(kv, prefix, &name, &value) ? ERR_CORRUPT : OK;
 }
 
 void ranges_free(struct kv *kv)
 {
-    for (size_t i = 0; i < kv->ranges.count; i++) {
-        bytes_free(&kv->ranges.items[i].from);
-        bytes_free(&kv->ranges.items[i].to);
-    }
-    mem_free(kv->ranges.items);
+    bytes_free(&kv->ranges.from);
+    bytes_free(&kv->ranges.to);
     kv->ranges = (struct ranges){0};
 }

@@ -12,23 +12,17 @@
  *   name            value
  *   ranges          the version of the partition map with which the ranges have changed last
  *   range/FIRST     the first key after the range that begins with the key FIRST; empty: it goes to the end of the keys
- *
- * Invariant: the ranges ascend, and there is a gap between any two.
  */
 #ifndef HOLDFAST_KV_RANGES_H
 #define HOLDFAST_KV_RANGES_H
 
 #include "kv.h"
 
-struct served_range {
-    struct bytes from, to; /* to empty: to the end of the keys */
-};
-
 /* Zero-initialised serves all keys. */
 struct ranges {
-    uint64_t map_version; /* 0: the group serves all keys, and changes them without a revision from the sequencer */
-    struct served_range *items;
-    size_t count, capacity;
+    uint64_t map_version;  /* 0: the group serves all keys, and changes them without a revision from the sequencer */
+    bool none;             /* it has not got keys yet, or has given all of them away */
+    struct bytes from, to; /* to empty: to the end of the keys */
 };
 
 /* Whether this group serves all keys that the request names, as etcd encodes them. An empty key belongs to every group,
@@ -43,6 +37,8 @@ enum err ranges_refusal(const struct kv *kv, const struct command *c);
 /* The first partition map exists. From now on the group serves only the keys of this partition; NULL: none. */
 void ranges_begin(struct kv *kv, const struct partition *p, uint64_t map_version);
 
+/* From now on the group serves these keys. The views may point to its present bounds. */
+void ranges_set(struct kv *kv, const struct kv_served *served);
 /* Reads the struct from the system rows, which are loaded. ERR_CORRUPT. */
 MUST_USE enum err ranges_load(struct kv *kv);
 void ranges_free(struct kv *kv);

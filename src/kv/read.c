@@ -15,13 +15,15 @@
 #include "lease.h"
 #include "range.h"
 #include "txn.h"
+#include "group_transfer.h"
 
 struct kv_read {
     struct query *query;
     struct result *result;
     int64_t revision; /* the revision that is read; INT64_MAX before the first step, when there is nothing to lose */
     bool begun;
-    bool running; /* range, txn or lines must be freed */
+    uint64_t drops; /* kv->drops at the last step */
+    bool running;   /* range, txn or lines must be freed */
     struct range_run range;
     struct txn_read *txn;     /* allocated, because it is large and few queries are transactions */
     struct lease_line *lines; /* leases that are not in the answer yet */
@@ -119,6 +121,7 @@ static void run_free(struct kv_read *read)
         mem_free(read->lines);
         break;
     case QUERY_REVISION:
+    case QUERY_TRANSFER:
         break;
     }
 }
@@ -185,7 +188,10 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         return true;
     case QUERY_REVISION:
         result->count = kv->revision;
+        result->compact_revision = group_transfer_compacted(kv);
         return false;
+    case QUERY_TRANSFER: /* kv_read_step answers it */
+        break;
     }
     result->error = ERR_UNIMPLEMENTED;
     return false;
@@ -247,10 +253,21 @@ static enum err run_step(struct kv *kv, struct kv_read *read, uint64_t *budget, 
         *going = read->line_count > 0;
         return OK;
     case QUERY_REVISION:
+    case QUERY_TRANSFER:
         break;
     }
     *going = false;
     return OK;
+}
+
+/* The group has given keys of the read away, and has begun to remove their rows. */
+static bool has_lost_rows(const struct kv *kv, const struct kv_read *read)
+{
+    const struct query *q = read->query;
+    if (read->drops == kv->drops) {
+        return false;
+    }
+    return q->kind == QUERY_TXN ? !ranges_have_txn(kv, read->txn->body) : !ranges_have(kv, q->key, q->range_end);
 }
 
 enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bool *done)
@@ -266,12 +283,19 @@ enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bo
         *done = false; /* keys that a large deletion has ended are still attached to the lease */
         return OK;
     }
-    if (!read->begun) {
+    if (read->query->kind == QUERY_TRANSFER) {
+        error = group_transfer_read(kv, read->query->body, read->result);
+    } else if (!read->begun) {
         read->begun = true;
         going = is_passed(kv, read) ? run_passed(kv, read) : run_begin(kv, read);
+    } else if (going && has_lost_rows(kv, read)) {
+        run_free(read);
+        read->result->error = ERR_MOVED;
+        going = false;
     } else if (going && !read->held && revision_needed(read) < kv->compact_revision) {
         going = run_passed(kv, read);
     }
+    read->drops = kv->drops;
     if (going) {
         error = run_step(kv, read, &budget, &going);
     }

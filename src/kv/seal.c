@@ -25,7 +25,8 @@ bool kv_should_seal(const struct kv *kv, uint64_t now_us)
     /* kv_is_full is true, so no entry is applied until a flush. Waiting for the batch's age as well would stop the
      * node. */
     return kv->open->history_count + large_deletes_open_count(kv) >= kv->limits.batch_changes_max ||
-           open_bytes(kv) >= kv->limits.batch_bytes_max || kv_is_full(kv) || now_us >= kv_seal_deadline_us(kv);
+           open_bytes(kv) >= kv->limits.batch_bytes_max || kv_is_full(kv) || kv->hurried_number != 0 ||
+           now_us >= kv_seal_deadline_us(kv);
 }
 
 uint64_t kv_seal_deadline_us(const struct kv *kv)
@@ -87,6 +88,8 @@ void kv_flushed(struct kv *kv, uint64_t number)
     kv->sealed_number = 0;
     kv->sealed_bytes = 0;
     kv->committed_revision = kv->sealed_revision;
+    kv->hurried_number = kv->hurried_number > number ? kv->hurried_number : 0;
+    kv->awaited_number = kv->awaited_number > number ? kv->awaited_number : 0;
 #ifdef HOLDFAST_CHECK_SLOW
     overlay_check(&kv->overlay);
     key_counts_check(&kv->counts);
@@ -115,9 +118,14 @@ static size_t waiting_bytes(const struct kv *kv)
     return overlay_dirty_bytes(&kv->overlay) + encoded + kv->leases.changed_count * sizeof(kv->leases.changed[0]);
 }
 
+bool kv_awaits_flush(const struct kv *kv)
+{
+    return kv->awaited_number != 0;
+}
+
 bool kv_is_full(const struct kv *kv)
 {
-    return waiting_bytes(kv) > kv->limits.overlay_bytes_max;
+    return kv_awaits_flush(kv) || waiting_bytes(kv) > kv->limits.overlay_bytes_max;
 }
 
 bool kv_is_reading(const struct kv *kv)

@@ -10,6 +10,8 @@
  *   system.c        rows beside the keys, for clusters with partitions
  *   users.c         users and roles
  *   group_change.c  changes over several groups
+ *   group_lease.c   leases with keys in several groups
+ *   group_transfer.c keys come from another group, or go there
  *   cluster.c       what group 0 remembers for all groups
  *   ranges.c        the keys that this group serves, in a cluster with partitions
  *   read.c          reads in slices
@@ -38,6 +40,7 @@
 #include "overlay.h"
 #include "ranges.h"
 #include "system.h"
+#include "transfer.h"
 
 /* A result that does not fit into one gRPC message is refused, as by etcd. */
 #define RESULT_BYTES_MAX ((size_t)INT32_MAX)
@@ -72,11 +75,16 @@ struct kv {
     struct auth *auth;
     struct cluster cluster;
     struct ranges ranges;
-    struct changes *changes; /* over several groups; NULL after an error of load */
+    struct changes *changes;        /* over several groups; NULL after an error of load */
+    struct transfer_state transfer; /* its views point into its system row */
+    uint64_t drops;                 /* steps since kv_create that removed rows of keys which another group serves */
+    uint64_t hurried_number;        /* this batch is sealed at once; 0: it is in kv.db */
+    uint64_t awaited_number;        /* no entry is applied until this batch is in kv.db; 0: none */
 
     struct lease_table leases;
-    uint64_t leases_renewed; /* since kv_create; not part of the replicated state */
-    enum err load_error;     /* from kv_create; the first call that can return an error returns it */
+    uint64_t leases_renewed;          /* since kv_create; not part of the replicated state */
+    uint64_t leases_expired_together; /* likewise */
+    enum err load_error;              /* from kv_create; the first call that can return an error returns it */
 
     struct large_delete *large_deletes; /* those that kv.db does not have yet, in the order of their changes */
 

@@ -8,6 +8,8 @@
  *   bound            the sequencer may give out revisions up to this one
  *   leader/GROUP     the newest term in which the group's leader has registered
  *   ranges, range/   the keys that the group serves (ranges.h)
+ *   lease/, ended/   leases with keys in several groups (group_lease.h)
+ *   transfer         the newest split or merge of this group (transfer.h)
  *   auth, auth/...   users and roles (auth/auth_rows.c), also without partitions
  *   change/...       changes over several groups (partition/change_state.c)
  *

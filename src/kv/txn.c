@@ -20,6 +20,7 @@
 #include "change.h"
 #include "lease.h"
 #include "write.h"
+#include "group_lease.h"
 
 /* ---- the cursor ----------------------------------------------------------------------------------- */
 
@@ -253,7 +254,7 @@ static enum err refuse_put(struct kv *kv, const struct txn_op *op, struct view e
         }
     }
     if (p.lease != 0 && !lease_exists(kv, p.lease)) {
-        *refusal = ERR_LEASE_NOT_FOUND;
+        *refusal = group_lease_missing(kv);
     }
     return OK;
 }

@@ -73,6 +73,8 @@ void release_flush_batch(struct msg *m)
 
 void release_watch_changes(struct msg *m)
 {
+    bytes_free(&((struct watch_changes *)m)->from);
+    bytes_free(&((struct watch_changes *)m)->to);
     struct watch_changes *changes = (struct watch_changes *)m;
     bytes_free(&changes->key);
     bytes_free(&changes->range_end);
@@ -178,6 +180,11 @@ void release_install(struct msg *m)
     struct install *install = (struct install *)m;
     kv_reader_close(&install->reader);
     kv_reader_close(&install->watch_reader);
+}
+
+void release_snapshot_fill(struct msg *m)
+{
+    result_free(&((struct snapshot_fill *)m)->part);
 }
 
 void release_snapshot_chunk(struct msg *m)

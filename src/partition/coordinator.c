@@ -398,13 +398,13 @@ void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, s
     enum effect effect = effect_of(error);
     ASSERT(m->proposed);
     m->proposed = false;
-    m->again = effect == EFFECT_NONE || effect == EFFECT_UNKNOWN;
+    m->again = effect == EFFECT_NONE || effect == EFFECT_UNKNOWN || (effect == EFFECT_REFUSED && c->phase >= PHASE_ASK);
     switch (c->phase) {
     case PHASE_TAKE:
         if (effect == EFFECT_DONE) {
             taken(c, m, *result);
         } else if (effect != EFFECT_NONE || c->stopped) {
-            give_up(c, effect == EFFECT_REFUSED ? error : ERR_GIVEN_UP);
+            give_up(c, effect == EFFECT_REFUSED && error != ERR_NOT_FOUND ? error : ERR_GIVEN_UP);
         }
         break;
     case PHASE_DECIDE:
@@ -418,10 +418,12 @@ void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, s
     case PHASE_ASK:
         if (effect == EFFECT_DONE) {
             asked(c, *result);
+        } else if (error == ERR_NOT_FOUND) { /* a group ends only when all have the outcomes of its decisions */
+            give_up(c, ERR_TIMEOUT);
         }
         break;
     case PHASE_OUTCOME:
-        if (effect == EFFECT_DONE || effect == EFFECT_REFUSED) {
+        if (effect == EFFECT_DONE || error == ERR_DECIDED || error == ERR_NOT_FOUND) {
             informed(c, m, effect == EFFECT_DONE ? result : NULL);
         }
         break;

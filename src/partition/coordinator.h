@@ -52,7 +52,7 @@ bool coordinator_next(struct coordinator *c, struct coordinator_command *out);
  * The answer to a command.
  *
  * place   of the command
- * error   ERR_TIMEOUT: it is not known whether the command has an effect
+ * error   ERR_TIMEOUT: it is not known whether the command has an effect. ERR_NOT_FOUND: the group has ended
  * result  taken over; NULL if there is an error
  */
 void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, struct result **result);

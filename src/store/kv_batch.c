@@ -99,6 +99,8 @@ void kv_batch_free(struct kv_batch **b)
     buffer_free(&batch->current);
     buffer_free(&batch->leases);
     buffer_free(&batch->system);
+    bytes_free(&batch->dropped.from);
+    bytes_free(&batch->dropped.to);
     mem_free(batch);
 }
 

@@ -23,6 +23,7 @@
 
 #include "kv_schema.h"
 #include "kv_snapshot.h"
+#include "partition.h"
 
 #include <stdio.h>
 
@@ -40,6 +41,8 @@ struct kv_hasher {
     int64_t revision;
     uint64_t sum, count;
     struct buffer scratch;
+    sqlite3_stmt *has_system, *range; /* prepared at their first use */
+    struct bytes from, to;            /* the keys that the group serves */
 };
 
 enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_hasher **out,
@@ -107,6 +110,8 @@ void kv_hasher_close(struct kv_hasher **h)
     release(freed);
     db_close(&freed->db);
     buffer_free(&freed->scratch);
+    bytes_free(&freed->from);
+    bytes_free(&freed->to);
     mem_free(freed);
 }
 
@@ -126,6 +131,34 @@ static enum err read_meta(struct kv_hasher *h, int64_t *newest)
     return error;
 }
 
+static enum err first_row(struct kv_hasher *h, sqlite3_stmt **s, const char *sql, bool *row)
+{
+    enum err error = *s == NULL ? db_prepare(&h->db, sql, s) : OK;
+    return error == OK ? db_step(&h->db, *s, row) : error;
+}
+
+/* During a split or merge, the table also has rows of keys that another group serves. */
+static enum err read_range(struct kv_hasher *h)
+{
+    bool row = false;
+    enum err error = first_row(h, &h->has_system, "SELECT 1 FROM sqlite_master WHERE name = 'system'", &row);
+    (void)sqlite3_reset(h->has_system);
+    bytes_free(&h->from);
+    bytes_free(&h->to);
+    if (error == OK && row) {
+        error = first_row(h, &h->range,
+                          "SELECT substr(name, 7), value FROM system "
+                          "WHERE name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)",
+                          &row);
+    }
+    if (error == OK && row) {
+        h->from = bytes_copy(db_column_view(h->range, 0));
+        h->to = bytes_copy(db_column_view(h->range, 1));
+    }
+    (void)sqlite3_reset(h->range);
+    return error;
+}
+
 enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool closed, enum kv_hash_form form)
 {
     int64_t newest = 0;
@@ -136,6 +169,9 @@ enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool closed, enu
     h->held = error == OK;
     if (error == OK) {
         error = read_meta(h, &newest);
+    }
+    if (error == OK) {
+        error = read_range(h);
     }
     if (error == OK && revision > newest && !closed) {
         error = ERR_FUTURE_REVISION;
@@ -198,6 +234,10 @@ static enum err take_row(struct kv_hasher *h)
 {
     uint64_t change = db_column_u64(h->rows, 0);
     uint64_t previous = db_column_u64(h->rows, 2);
+    if (!partition_bounds_cover(bytes_view(&h->from), bytes_view(&h->to), db_column_view(h->rows, 6),
+                                view_of(NULL, 0))) {
+        return OK;
+    }
     if (counts(h, h->rows)) {
         h->sum += row_checksum(h, h->rows);
         h->count++;

@@ -21,6 +21,7 @@ struct kv_reader {
     sqlite3_stmt *current, *history, *scan, *changes, *compacted, *begin, *end;
     /* prepared at their first use */
     sqlite3_stmt *leases, *lease_keys, *value_size, *count_from, *count_between, *count_all, *system;
+    sqlite3_stmt *key_at, *format, *map_version;
     bool scanning;
     bool scanning_changes;
     bool held;                              /* a read transaction is open */
@@ -477,6 +478,40 @@ enum err kv_reader_count_all(struct kv_reader *r, uint64_t *out)
 {
     const struct view none = {0};
     return count(r, &r->count_all, "SELECT count(*) FROM current", none, 0, none, out);
+}
+
+enum err kv_reader_key_at(struct kv_reader *r, uint64_t place, struct buffer *out)
+{
+    bool row = false;
+    enum err error = hold(r);
+    if (error == OK && r->key_at == NULL) {
+        error = db_prepare(&r->db, "SELECT key FROM current ORDER BY key LIMIT 1 OFFSET ?1", &r->key_at);
+    }
+    if (error != OK) {
+        return error;
+    }
+    db_bind_u64(r->key_at, 1, place);
+    error = db_step(&r->db, r->key_at, &row);
+    if (error == OK && row) {
+        struct view key = db_column_view(r->key_at, 0);
+        buffer_append(out, key.data, key.size);
+    }
+    db_done(r->key_at);
+    return error == OK && !row ? ERR_NOT_FOUND : error;
+}
+
+enum err kv_reader_map_version(struct kv_reader *r, uint64_t *out)
+{
+    const struct view none = {0};
+    if (r->map_version == NULL) { /* the writer may have added the table since this reader was opened */
+        enum err error =
+            count(r, &r->format, "SELECT count(*) FROM sqlite_master WHERE name = 'system'", none, 0, none, out);
+        if (error != OK || *out == 0) {
+            return error;
+        }
+    }
+    return count(r, &r->map_version, "SELECT CAST(value AS INTEGER) FROM system WHERE name = CAST('ranges' AS BLOB)",
+                 none, 0, none, out);
 }
 
 void kv_reader_sizes(struct kv_reader *r, uint64_t *file_bytes, uint64_t *used_bytes)

@@ -22,6 +22,7 @@
 #include "kv_schema.h"
 #include "kv_snapshot.h"
 #include "vfs_file.h"
+#include "command.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -39,7 +40,8 @@ struct kv_snapshot {
     char *folder;
     struct kv_snapshot_facts facts;
     uint32_t unsynced_pages;
-    struct vfs_file *file; /* opened when the copy is complete */
+    sqlite3_stmt *inserts[3]; /* while it is filled */
+    struct vfs_file *file;    /* opened when the copy is complete */
 };
 
 static enum err slot_path(const char *data_dir, uint32_t group, uint32_t slot, char **out)
@@ -122,7 +124,7 @@ static enum err check_room(const struct kv_snapshot *s)
     return error;
 }
 
-static enum err copy_open(struct kv_snapshot *s)
+static int copy_connect(struct kv_snapshot *s)
 {
     errno = 0;
     int rc = sqlite3_open_v2(s->path, &s->copy, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
@@ -131,6 +133,12 @@ static enum err copy_open(struct kv_snapshot *s)
         /* an unfinished copy is thrown away, so it needs neither a journal nor SQLite's syncs */
         rc = sqlite3_exec(s->copy, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF", NULL, NULL, NULL);
     }
+    return rc;
+}
+
+static enum err copy_open(struct kv_snapshot *s)
+{
+    int rc = copy_connect(s);
     if (rc != SQLITE_OK) {
         return copy_error(rc);
     }
@@ -179,6 +187,10 @@ enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t genera
 
 static void sources_close(struct kv_snapshot *s)
 {
+    for (size_t i = 0; i < ARRAY_COUNT(s->inserts); i++) {
+        (void)sqlite3_finalize(s->inserts[i]);
+        s->inserts[i] = NULL;
+    }
     if (s->backup != NULL) {
         (void)sqlite3_backup_finish(s->backup);
         s->backup = NULL;
@@ -255,6 +267,73 @@ enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
     }
     return error;
 }
+
+/* ---- the keys of all groups ---------------------------------------------------------------------- */
+
+/* The table counts as compacted at the next revision, because it lacks the deletions of this one. */
+static int fill_begin(struct kv_snapshot *s, int64_t revision)
+{
+    static const char *const inserts[] = {
+        "INSERT INTO history SELECT coalesce(max(change) + 1, ?1), ?2, ?3, ?4, ?5, 0, 0, 0, ?6 "
+        "FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575",
+        "INSERT INTO current VALUES(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0)",
+        /* a lease that has ended since the revision ends again, a second after the restore */
+        "INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0 WHERE ?5 <> 0",
+    };
+    s->facts.revision = s->facts.compact_revision = revision + 1;
+    char *sql = sqlite3_mprintf("PRAGMA cache_size=-16384; BEGIN; DELETE FROM history; DELETE FROM current; "
+                                "DELETE FROM partitions; DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB 'auth*'; "
+                                "UPDATE meta SET revision = %lld, compact_revision = %lld, compact_progress = 0",
+                                (long long)revision + 1, (long long)revision + 1);
+    vfs_file_close(&s->file);
+    int rc = sql == NULL ? SQLITE_NOMEM : copy_connect(s);
+    rc = rc == SQLITE_OK ? sqlite3_exec(s->copy, sql, NULL, NULL, NULL) : rc;
+    sqlite3_free(sql);
+    for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(inserts); i++) {
+        rc = sqlite3_prepare_v2(s->copy, inserts[i], -1, &s->inserts[i], NULL);
+    }
+    return rc;
+}
+
+static int fill_pair(struct kv_snapshot *s, const struct key_value *pair)
+{
+    int rc = SQLITE_OK;
+    db_bind_blob(s->inserts[0], 6, pair->value);
+    for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(s->inserts); i++) {
+        sqlite3_stmt *insert = s->inserts[i];
+        db_bind_u64(insert, 1, change_id(pair->mod_revision, 0));
+        db_bind_blob(insert, 2, pair->key);
+        db_bind_i64(insert, 3, pair->create_revision);
+        db_bind_i64(insert, 4, pair->version);
+        db_bind_i64(insert, 5, pair->lease);
+        (void)sqlite3_step(insert);
+        rc = sqlite3_reset(insert);
+    }
+    return rc;
+}
+
+enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part)
+{
+    s->facts.bytes = part->bytes;
+    enum err error = check_room(s);
+    if (error != OK) {
+        return error;
+    }
+    errno = 0;
+    int rc = s->copy == NULL ? fill_begin(s, part->revision) : SQLITE_OK;
+    for (size_t i = 0; rc == SQLITE_OK && i < part->kv_count; i++) {
+        rc = fill_pair(s, &part->kvs[i]);
+    }
+    if (rc == SQLITE_OK && !part->partial) {
+        rc = sqlite3_exec(s->copy, "COMMIT; PRAGMA incremental_vacuum", NULL, NULL, NULL);
+    }
+    if (rc != SQLITE_OK) {
+        return copy_error(rc);
+    }
+    return part->partial ? sync_some(s, (uint32_t)(part->bytes / DB_PAGE_BYTES)) : complete(s);
+}
+
+/* ---- the complete copy --------------------------------------------------------------------------- */
 
 void kv_snapshot_facts(const struct kv_snapshot *s, struct kv_snapshot_facts *out)
 {

@@ -42,6 +42,7 @@ struct kv_writer {
     sqlite3_stmt *cluster_write, *meta_write, *lease_write, *lease_delete;
     /* prepared when they are needed: the tables exist since format 4 */
     sqlite3_stmt *system_write, *system_delete, *partition_write;
+    sqlite3_stmt *drops[2];
 };
 
 /* Makes group-<g>/ and the link kv.db for operators. */
@@ -377,6 +378,26 @@ static enum err write_system(struct kv_writer *w, const struct kv_batch *batch)
     return error;
 }
 
+#define DROPPED_ROWS "FROM history WHERE change > ?1 AND change <= ?2 AND key >= ?3 AND (length(?4) = 0 OR key < ?4)"
+
+static enum err write_dropped(struct kv_writer *w, const struct kv_dropped *d)
+{
+    static const char *const texts[] = {"DELETE FROM current WHERE key IN (SELECT key " DROPPED_ROWS ")",
+                                        "DELETE " DROPPED_ROWS};
+    enum err error = OK;
+    for (size_t i = 0; error == OK && d->through != 0 && i < ARRAY_COUNT(texts); i++) {
+        error = w->drops[i] == NULL ? db_prepare(&w->db, texts[i], &w->drops[i]) : OK;
+        if (error == OK) {
+            db_bind_u64(w->drops[i], 1, d->after);
+            db_bind_u64(w->drops[i], 2, d->through);
+            db_bind_blob(w->drops[i], 3, bytes_view(&d->from));
+            db_bind_blob(w->drops[i], 4, bytes_view(&d->to));
+            error = db_run(&w->db, w->drops[i]);
+        }
+    }
+    return error;
+}
+
 enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
 {
     enum err error = db_begin(&w->db);
@@ -389,6 +410,9 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
     }
     if (error == OK) {
         error = write_current(w, batch);
+    }
+    if (error == OK) {
+        error = write_dropped(w, &batch->dropped);
     }
     if (error == OK) {
         error = write_leases(w, batch);

@@ -180,7 +180,7 @@ enum err restore_check_bump(const struct backup *b, int64_t bump_revision, char 
     return ERR_INVALID;
 }
 
-/* A store with system rows is one group of a cluster with partitions. Alone it lacks the keys of the others, and it would
+/* A store with a range of keys is one group of a cluster with partitions. Alone it lacks the keys of the others, and it would
  * give out their revisions again. */
 static enum err check_whole(const struct backup *b, char *problem, size_t problem_size)
 {
@@ -188,9 +188,10 @@ static enum err check_whole(const struct backup *b, char *problem, size_t proble
         return OK;
     }
     (void)snprintf(problem, problem_size,
-                   "%s has one group of a cluster with partitions; holdfast cannot restore such a cluster yet",
+                   "%s has one group of a cluster with partitions; it lacks the keys of the others. "
+                   "Expected a file of holdfastctl snapshot save",
                    b->path);
-    return ERR_UNIMPLEMENTED;
+    return ERR_INVALID;
 }
 
 static enum err check_room(const struct backup *b, const char *data_dir, char *problem, size_t problem_size)

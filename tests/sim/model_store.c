@@ -340,7 +340,7 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
     case COMMAND_DECIDE:
     case COMMAND_OUTCOME:
     case COMMAND_ASK:
-    case COMMAND_LEASE_OPEN:
+    case COMMAND_TRANSFER:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:

@@ -81,6 +81,7 @@ struct apply_actor {
     uint64_t watch_bytes; /* changes that the watch actor has not processed */
     /* As in the last WATCH_CHANGES. */
     int64_t watch_revision, watch_compacted, watch_committed;
+    uint64_t watch_map_version;
     bool watch_paused;    /* watch_bytes is too large: changes are not recorded */
     int64_t seal_through; /* the watch actor waits until kv.db holds this revision */
     struct held_reply *held;
@@ -184,12 +185,30 @@ static void send_changes(struct apply_actor *a, int64_t revision)
     ACTOR_SEND(a->watch, m);
 }
 
+/* Tell the watch actor which keys the group serves, if that is new. It has got all changes so far. */
+static void send_served(struct apply_actor *a)
+{
+    const struct kv_served served = kv_served(a->kv);
+    if (served.map_version == a->watch_map_version) {
+        return;
+    }
+    struct watch_changes *m = changes_until(a, a->watch_revision);
+    m->map_version = a->watch_map_version = served.map_version;
+    m->serves_none = served.none;
+    m->from = bytes_copy(served.from);
+    m->to = bytes_copy(served.to);
+    m->paused = a->watch_paused;
+    ACTOR_SEND(a->watch, m);
+}
+
 /* Begin to record changes, after the current revision. */
 static void start_recording(struct apply_actor *a)
 {
     kv_events_want(a->kv, true);
     a->watch_revision = kv_revision(a->kv);
     a->seal_through = a->watch_revision;
+    a->watch_map_version = 0;
+    send_served(a);
     send_changes(a, a->watch_revision);
 }
 
@@ -319,7 +338,8 @@ static void work_on_deletions(struct apply_actor *a, uint64_t keys_max)
 /* ---- entries ------------------------------------------------------------------------------------ */
 
 /* Count an entry by its effect. An entry that was refused changes neither the revision nor the leases. */
-static void count_command(struct apply_actor *a, const struct entry *e, int64_t revision_before, uint64_t leases_before)
+static void count_command(struct apply_actor *a, const struct entry *e, int64_t revision_before, uint64_t leases_before,
+                          uint64_t expired_before)
 {
     uint8_t op = 0;
     uint32_t key_size = 0;
@@ -335,6 +355,11 @@ static void count_command(struct apply_actor *a, const struct entry *e, int64_t 
     a->leases_granted += kv_lease_count(a->kv) > leases_before ? 1 : 0;
     a->leases_revoked += op == COMMAND_LEASE_REVOKE && fewer_leases ? 1 : 0;
     a->leases_expired += op == COMMAND_LEASE_EXPIRE && fewer_leases ? 1 : 0;
+    if (op == COMMAND_DECIDE && fewer_leases) {
+        uint64_t ran_out = kv_leases_expired_together(a->kv) - expired_before;
+        a->leases_expired += ran_out;
+        a->leases_revoked += leases_before - kv_lease_count(a->kv) - ran_out;
+    }
 }
 
 /* Apply entries until none is left or the overlay is full. */
@@ -346,7 +371,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
         while (a->entry_at < block->entries->count) {
             if (kv_is_full(a->kv)) {
                 seal_if_due(a, now_us);
-                if (!a->overlay_full_logged) {
+                if (!a->overlay_full_logged && !kv_awaits_flush(a->kv)) {
                     log_event(LOG_WARNING, "apply waits",
                               "reason=\"kv.db does not keep up with the log\" applied=%" PRIu64,
                               kv_applied_index(a->kv));
@@ -363,6 +388,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             struct result *result = NULL;
             int64_t revision_before = kv_revision(a->kv);
             uint64_t leases_before = kv_lease_count(a->kv);
+            uint64_t expired_before = kv_leases_expired_together(a->kv);
             uint64_t renewed_before = kv_leases_renewed(a->kv);
             uint64_t auth_before = kv_auth(a->kv)->revision;
             enum err error = kv_apply(a->kv, e, now_us, ours, &result);
@@ -372,12 +398,16 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             if (kv_auth(a->kv)->revision != auth_before) {
                 auth_report_change(e, a->links);
             }
-            count_command(a, e, revision_before, leases_before);
+            count_command(a, e, revision_before, leases_before, expired_before);
             a->leases_renewed += kv_leases_renewed(a->kv) - renewed_before;
             uint64_t ended_us = actor_stopwatch_us();
             a->slow_applies += ended_us - begun_us > APPLY_SLOW_US;
             begun_us = ended_us;
             send_unrecorded(a, revision_before);
+            if (a->watch_epoch != 0 && !a->watch_paused && kv_served(a->kv).map_version != a->watch_map_version) {
+                update_watch(a);
+                send_served(a);
+            }
             if (ours && result == NULL) {
                 answer_deletions(a); /* a large deletion, which is usually not complete yet */
             } else if (ours && result->physical_revision > a->compacted_revision) {
@@ -638,6 +668,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         answer_compactions(a, a->compacted_revision);
         break;
     case APPLY_CLOCK:
+        if (a->leases.span == NULL && a->links->groups != NULL && kv_map_version(a->kv) != 0) {
+            a->leases.span = a->clients[a->client_count - 1];
+            kv_leases_untake(a->kv); /* expiries under way lack a revision */
+        }
         lease_expiry_clock(&a->leases, (const struct apply_clock *)m, a->kv, a->raft);
         silent_change_clock(&a->silent_change, (const struct apply_clock *)m, a->kv, a->links);
         if (kv_taken(a->kv) == 0) {
@@ -691,7 +725,7 @@ static void propose_compaction(struct apply_actor *a, uint64_t now_us)
 {
     int64_t revision =
         auto_compact_step(&a->auto_compact, now_us, kv_revision(a->kv), kv_compact_revision(a->kv), a->leases.leads);
-    if (revision == 0) {
+    if (revision == 0 || kv_served(a->kv).map_version != 0) { /* the span actor compacts all groups alike */
         return;
     }
     const struct command compact = {.op = COMMAND_COMPACT, .revision = revision};

@@ -104,6 +104,28 @@ static bool ask_cluster(struct apply_reads *r, struct pending_read *pending)
     return true;
 }
 
+/* This replica refuses keys that the map gives to its group. It may lag, so the leader says how far it must apply. True: the
+ * request was sent. */
+static bool ask_for_keys(struct apply_reads *r, struct pending_read *pending)
+{
+    struct read_request *request = pending->request;
+    bool confirmed = request->read_index != 0 && request->max_staleness_us == 0;
+    if (confirmed || request->read_id != 0 || r->links->raft == NULL) {
+        return false;
+    }
+    request->query = kv_read_take_query(pending->read);
+    if (request->read_index == 0 && request->query->at_revision != 0) {
+        return false; /* the span actor has asked the leader */
+    }
+    struct result *refusal = kv_read_finish(&pending->read);
+    result_free(&refusal);
+    give_back(r->links, pending->charged);
+    request->max_staleness_us = 0;
+    request->base.kind = RAFT_READ;
+    ACTOR_SEND(r->links->raft, request);
+    return true;
+}
+
 /* Send a complete part to the client and keep the read for the next part. */
 static void hand_out_part(struct apply_reads *r, struct pending_read *pending)
 {
@@ -171,6 +193,9 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
     if (kv_read_error(pending->read) == ERR_FUTURE_REVISION && ask_cluster(r, pending)) {
         return true;
     }
+    if (kv_read_error(pending->read) == ERR_MOVED && ask_for_keys(r, pending)) {
+        return true;
+    }
     struct result *result = kv_read_finish(&pending->read);
     r->answered += pending->request->uncounted ? 0 : 1;
     apply_reply(r->links, pending->request->request_id, &result, pending->charged);
@@ -207,6 +232,14 @@ void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *reque
     }
     if (must_wait(r, kv, request)) {
         reads_push(&r->waiting, (struct pending_read){.request = request});
+        return;
+    }
+    if (request->read_index != 0 && request->query->at_revision == 0 && r->links->groups != NULL &&
+        kv_map_version(kv) != 0) {
+        request->max_staleness_us =
+            0; /* it was confirmed before this node knew of partitions, so it lacks a revision */
+        request->base.kind = RAFT_READ;
+        ACTOR_SEND(r->links->raft, request);
         return;
     }
     read_begin(r, kv, request);

@@ -19,7 +19,7 @@ static void propose_due(struct lease_expiry *k, struct kv *kv, struct actor *raf
     for (size_t i = 0; i < count; i++) {
         const struct command expire = {
             .op = COMMAND_LEASE_EXPIRE, .lease_id = due[i].id, .deadline_us = due[i].deadline_us};
-        propose_as_leader(raft, k->group, &expire);
+        propose_as_leader(k->span != NULL ? k->span : raft, k->group, &expire);
         k->progress_us = k->cluster_time_us;
     }
     k->proposed = proposed + count;
@@ -45,7 +45,7 @@ void lease_expiry_clock(struct lease_expiry *k, const struct apply_clock *clock,
     if (!clock->leads || !k->leads || clock->term != k->term) {
         /* Proposals of an earlier term may be lost. */
         kv_leases_untake(kv);
-        *k = (struct lease_expiry){.leads = clock->leads, .group = clock->group, .term = clock->term};
+        *k = (struct lease_expiry){.leads = clock->leads, .group = clock->group, .term = clock->term, .span = k->span};
         k->progress_us = clock->cluster_time_us;
     }
     k->cluster_time_us = clock->cluster_time_us;

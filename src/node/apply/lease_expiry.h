@@ -30,6 +30,7 @@ struct lease_expiry {
     uint64_t clock_proposed_us; /* cluster time of the last COMMAND_CLOCK */
     uint64_t progress_us;       /* cluster time when an expiry was last proposed or applied */
     size_t proposed;            /* expiries in progress */
+    struct actor *span;         /* ends the leases of a cluster with partitions; NULL: raft does */
 };
 
 /* raft has sent the cluster time, and whether this node leads. */

@@ -141,6 +141,7 @@ struct client_call {
     uint64_t read_id;       /* under which apply keeps the state of a read in parts; 0: none */
     struct actor *read_by;  /* the actor that keeps it */
     uint32_t group;         /* of the current step; ROUTE_SPAN: several */
+    bool needs_lease;       /* the group does not know a lease of the write, so the span actor gets it */
     bool waits_for_map;     /* the current step was not sent: this node does not know yet which group has its keys */
     uint64_t map_version;   /* the map by which the step was sent */
     struct kept_read *kept; /* the current read, because it may have to be sent again */

@@ -52,7 +52,7 @@ bool route_command(struct client_actor *a, struct client_call *call, struct view
     }
     enum err error = command_decode(command, &decoded);
     ASSERT(error == OK); /* call_propose has encoded it */
-    return find(a, call, route_of_command(&a->groups->map, &decoded), out);
+    return find(a, call, call->needs_lease ? ROUTE_SPAN : route_of_command(&a->groups->map, &decoded), out);
 }
 
 bool route_query(struct client_actor *a, struct client_call *call, const struct query *query, struct step_route *out)

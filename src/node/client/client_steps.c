@@ -24,6 +24,7 @@ struct kept_read {
 static void drop_command(struct client_call *call)
 {
     call->step_is_write = false;
+    call->needs_lease = false;
     call->waits_for_map = false;
     bytes_free(&call->command);
     if (call->kept != NULL) {
@@ -475,12 +476,15 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
     if (error == OK && reply->result != NULL) {
         error = reply->result->error;
     }
-    if ((error == ERR_TAKEN || error == ERR_RIGHTS_CHANGED) && call->step_is_write) { /* nothing has happened */
+    bool no_effect = error == ERR_TAKEN || error == ERR_RIGHTS_CHANGED || error == ERR_LEASE_UNKNOWN_HERE;
+    if (no_effect && call->step_is_write) {
+        call->needs_lease = call->needs_lease || error == ERR_LEASE_UNKNOWN_HERE;
         call->request_id = 0;
         propose_again(a, call);
         return;
     }
-    if (error == ERR_MOVED && (call->step_is_write || call->kept != NULL) && a->links->span != NULL) {
+    if ((error == ERR_MOVED || error == ERR_LEASE_ELSEWHERE) && (call->step_is_write || call->kept != NULL) &&
+        a->links->span != NULL) {
         keys_moved(a, call);
         return;
     }

@@ -93,10 +93,11 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
         return route_of_range(map, command->key, command->range_end);
     case COMMAND_TXN:
         return route_of_txn(map, command->body);
-    case COMMAND_COMPACT: /* concerns the history of all keys */
-        return map->count > 1 ? ROUTE_SPAN : GROUP_DEFAULT;
+    case COMMAND_COMPACT:      /* concerns the history of all keys */
+    case COMMAND_LEASE_REVOKE: /* its keys may be anywhere */
+        return ROUTE_SPAN;
     case COMMAND_LEASE_GRANT:
-    case COMMAND_LEASE_REVOKE:
+
     case COMMAND_LEASE_KEEPALIVE:
     case COMMAND_LEASE_EXPIRE:
     case COMMAND_CLOCK:
@@ -108,7 +109,7 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
     case COMMAND_DECIDE:
     case COMMAND_OUTCOME:
     case COMMAND_ASK:
-    case COMMAND_LEASE_OPEN:
+    case COMMAND_TRANSFER:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
@@ -127,8 +128,10 @@ uint32_t route_of_query(const struct partition_map *map, const struct query *que
     case QUERY_TXN:
         return route_of_txn(map, query->body);
     case QUERY_LEASE_TTL:
+        return query->want_keys ? ROUTE_SPAN : GROUP_DEFAULT;
     case QUERY_LEASES:
     case QUERY_REVISION:
+    case QUERY_TRANSFER:
         break;
     }
     return GROUP_DEFAULT;

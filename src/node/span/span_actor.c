@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* span_actor.c: the span actor's handlers, and its questions to groups. Read span_state.h first. */
 #include "span_state.h"
+#include "route.h"
+#include "span_job.h"
 
 /* ---- groups ----------------------------------------------------------------------------------------- */
 
 const struct group_actors *span_group(const struct span_actor *a, uint32_t group)
 {
     for (size_t i = 0; a->groups != NULL && i < a->groups->count; i++) {
-        if (a->groups->items[i].group == group) {
+        if (a->groups->items[i].group == group && !partition_map_has_ended(&a->groups->map, group)) {
             return &a->groups->items[i];
         }
     }
@@ -26,7 +28,7 @@ size_t span_place(struct span_actor *a, uint32_t group)
             free = i; /* that group is gone */
         }
     }
-    ASSERT(free < GROUPS_MAX);
+    ASSERT(free < SPAN_PLACES_MAX);
     a->closer_count += free == a->closer_count ? 1 : 0;
     a->closers[free] = (struct span_closer){.group = group};
     return free;
@@ -161,6 +163,15 @@ static void take_long_read(struct span_actor *a, const struct client_barrier *to
     }
 }
 
+/* Begin the work that has no client. */
+static void start_jobs(struct span_actor *a)
+{
+    if (a->state != NULL && a->groups != NULL && a->groups->map.count > 0) {
+        span_transfer_start(a);
+        span_upkeep_start(a);
+    }
+}
+
 static void take_groups(struct span_actor *a, struct client_groups *groups)
 {
     if (a->groups != NULL && groups->map.version < a->groups->map.version) {
@@ -170,6 +181,8 @@ static void take_groups(struct span_actor *a, struct client_groups *groups)
     MSG_FREE(a->groups);
     a->groups = groups;
     span_watch_groups(a);
+    span_jobs_wake(a);
+    start_jobs(a);
 }
 
 /* ---- handlers --------------------------------------------------------------------------------------- */
@@ -199,10 +212,32 @@ enum span_kind {
     SPAN_SETTLE = CLIENT_SETTLE,
 };
 
+static void take_proposal(struct span_actor *a, struct raft_propose *request)
+{
+    const struct command command = span_command_of(request);
+    if (command.op == COMMAND_LEASE_EXPIRE) {
+        span_lease_end(a, request); /* apply limits their number */
+    } else if (span_job_refusal(a) != OK) {
+        span_refuse(a, request->request_id, span_job_refusal(a));
+        MSG_FREE(request);
+    } else if (command.op == COMMAND_LEASE_REVOKE) {
+        span_lease_end(a, request);
+    } else if (command.op == COMMAND_COMPACT) {
+        span_compact_take(a, request);
+    } else if (REQUEST_CLIENT_OF(request->request_id) == a->index ||
+               route_of_command(&a->groups->map, &command) == ROUTE_SPAN) {
+        span_change_take(a, request);
+    } else {
+        span_write_take(a, request);
+    }
+}
+
 static void take_read(struct span_actor *a, struct read_request *request)
 {
     if (request->query != NULL && request->query->kind == QUERY_TXN) {
         span_txn_take(a, request);
+    } else if (request->query != NULL && request->query->kind == QUERY_LEASE_TTL) {
+        span_lease_keys(a, request);
     } else {
         span_range_take(a, request);
     }
@@ -214,7 +249,7 @@ static void take_snapshot(struct span_actor *a, struct snapshot_request *request
         span_hash_take(a, request);
         return;
     }
-    span_refuse_snapshot(a, request->number, ERR_UNIMPLEMENTED);
+    span_backup_begin(a, request->number);
     MSG_FREE(request);
 }
 
@@ -224,7 +259,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     a->now_us = now_us;
     switch ((enum span_kind)m->kind) {
     case SPAN_PROPOSE:
-        span_change_take(a, (struct raft_propose *)m);
+        take_proposal(a, (struct raft_propose *)m);
         return;
     case SPAN_READ:
     case SPAN_READ_HERE:
@@ -258,6 +293,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         take_snapshot(a, (struct snapshot_request *)m);
         return;
     case SPAN_SNAPSHOT_CANCEL:
+        span_backup_cancel(a, ((const struct snapshot_ack *)m)->number);
         span_hash_cancel(a, ((const struct snapshot_ack *)m)->number);
         break;
     case SPAN_HASHED:
@@ -269,16 +305,21 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         return;
     }
     case SPAN_BARRIER:
+        span_jobs_lost(a, (const struct client_barrier *)m, ERR_LEADER_CHANGED);
         span_changes_lost(a, (const struct client_barrier *)m, ERR_LEADER_CHANGED);
         break;
     case SPAN_UNKNOWN:
+        span_jobs_lost(a, (const struct client_barrier *)m, ERR_TIMEOUT);
         span_changes_lost(a, (const struct client_barrier *)m, ERR_TIMEOUT);
         break;
     case SPAN_SETTLE:
         span_settle(a, (const struct client_settle *)m);
         break;
     case SPAN_STATE:
-        break;
+        MSG_FREE(a->state);
+        a->state = (struct client_state *)m;
+        start_jobs(a);
+        return;
     }
     msg_free_base(&m);
 }
@@ -313,6 +354,9 @@ static void expired(void *self, uint64_t now_us)
             break;
         case SPAN_DEADLINE_POINT:
             span_point_expired(a, d);
+            break;
+        case SPAN_DEADLINE_JOB:
+            span_job_expired(a, d);
             break;
         case SPAN_DEADLINE_CHANGE:
             span_change_expired(a, d);
@@ -351,6 +395,8 @@ static void destroy(void *self)
     span_watch_free(a);
     span_hashes_free(a);
     span_changes_free(a);
+    span_jobs_free(a);
+    MSG_FREE(a->state);
     MSG_FREE(a->groups);
     pending_free(&a->steps);
     pending_free(&a->ranges);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * span_change.c: transactions and range deletes whose keys are in several groups. partition/coordinator.h knows the steps
- * of such a change. This file makes a coordinator of a client's request, proposes its commands in the groups, and joins
+ * span_change.c: transactions, range deletes and ends of leases whose keys are in several groups. partition/coordinator.h
+ * knows the steps of such a change.
+ * This file makes a coordinator of a client's request, proposes its commands in the groups, and joins
  * the groups' answers.
  *
  * A change that was given up had no effect, so it begins again until its client has timed out. Changes that another node
@@ -11,6 +12,7 @@
 
 #include "partition/change_txn.h"
 #include "partition/coordinator.h"
+#include "span_job.h"
 
 #define CHANGE_AGAIN_US UINT64_C(10000) /* before a command that was refused is proposed again */
 
@@ -22,6 +24,7 @@ struct change_step {
     uint32_t group, place;
     uint64_t number; /* of the step; 0: it waits for the change's deadline `again` */
     struct bytes command;
+    uint64_t until_us; /* the command or its answer was lost if no reply has come by then */
 };
 
 struct span_change {
@@ -32,7 +35,7 @@ struct span_change {
     struct coordinator *coordinator;
     struct change_step *steps;
 
-    /* A transaction; a range delete is one with a single operation. */
+    /* A transaction; a range delete is one with a single operation. Without a body: the DECIDE of an end of leases. */
     struct buffer encoded;
     struct txn_body *body;
     bool is_delete;
@@ -103,6 +106,11 @@ static struct result *delete_answer(struct result **txn)
 
 static struct result *join(const struct span_change *c)
 {
+    if (c->body == NULL) {
+        struct result *decision = result_create();
+        result_add(decision, &coordinator_result(c->coordinator, 0)->kvs[0], false);
+        return decision;
+    }
     struct result *parts[CHANGE_GROUPS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < c->part_count; i++) {
@@ -119,7 +127,10 @@ static void answer(struct span_actor *a, struct span_change *c)
 {
     enum err error = coordinator_error(c->coordinator);
     struct result *result = NULL;
-    if (error == ERR_TIMEOUT || error == ERR_MOVED || error == ERR_NOT_AGREED) {
+    if (error == ERR_LEASE_UNKNOWN_HERE && REQUEST_CLIENT_OF(c->request->request_id) != a->index) {
+        span_write_take(a, c->request);
+        c->request = NULL;
+    } else if (error == ERR_TIMEOUT || error == ERR_MOVED || error == ERR_NOT_AGREED) {
         span_refuse(a, c->request->request_id, error);
     } else {
         result = error == OK ? join(c) : result_create();
@@ -136,14 +147,6 @@ static void answer(struct span_actor *a, struct span_change *c)
 
 /* ---- commands ------------------------------------------------------------------------------------------------ */
 
-static struct bytes encoded(const struct command *command)
-{
-    struct bytes out = {.size = command_size(command)};
-    out.data = mem_alloc(out.size);
-    command_encode(command, out.data);
-    return out;
-}
-
 /* The command inside AT, as every command that needs a number. */
 static struct bytes command_of(struct coordinator_command *from)
 {
@@ -151,9 +154,7 @@ static struct bytes command_of(struct coordinator_command *from)
     if (from->second.size > 0) {
         command.second = view_of(from->second.data, from->second.size);
     }
-    struct bytes inner = encoded(&command);
-    struct bytes out = encoded(&(struct command){.op = COMMAND_AT, .inner = bytes_view(&inner)});
-    bytes_free(&inner);
+    struct bytes out = span_command(&command);
     buffer_free(&from->second);
     return out;
 }
@@ -175,7 +176,7 @@ static void step_end(struct span_actor *a, struct change_step *step, enum err er
 
 static void take_reply(struct span_actor *a, struct span_asker *asker, uint64_t number, struct client_reply *reply)
 {
-    enum err error = reply->error;
+    enum err error = reply->error == ERR_MOVED ? ERR_NO_LEADER : reply->error; /* the replica has left this node */
     struct result *result = reply->result;
     UNUSED(number);
     reply->result = NULL;
@@ -187,6 +188,13 @@ static void take_reply(struct span_actor *a, struct span_asker *asker, uint64_t 
     step_end(a, step_of(asker), error, &result);
 }
 
+static void again_at(struct span_actor *a, struct span_change *c, uint64_t at_us)
+{
+    if (c->again.place == DEADLINE_NONE || at_us < c->again.at_us) {
+        deadlines_set(&a->deadlines, &c->again, at_us);
+    }
+}
+
 /* False: the group does not run here. */
 static bool step_send(struct span_actor *a, struct change_step *step)
 {
@@ -195,10 +203,12 @@ static bool step_send(struct span_actor *a, struct change_step *step)
         return false;
     }
     step->number = span_step(a, &step->asker);
+    step->until_us = span_timeout_us(a);
+    again_at(a, step->change, step->until_us);
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     m->group = step->group;
     m->request_id = step->number;
-    m->deadline_us = UINT64_MAX; /* the groups that are taken wait for it */
+    m->deadline_us = step->until_us;
     m->command = bytes_copy(bytes_view(&step->command));
     ACTOR_SEND(group->raft, m);
     return true;
@@ -219,7 +229,7 @@ static void propose_next(struct span_actor *a, struct span_change *c)
         bool later = command.again;
         step->command = command_of(&command);
         if (later || !step_send(a, step)) {
-            deadlines_set(&a->deadlines, &c->again, a->now_us + CHANGE_AGAIN_US);
+            again_at(a, c, a->now_us + CHANGE_AGAIN_US);
         }
     }
 }
@@ -229,8 +239,20 @@ void span_change_again(struct span_actor *a, struct deadline *d)
     uint8_t *at = (void *)d;
     struct span_change *c = (void *)(at - offsetof(struct span_change, again));
     for (struct change_step *step = c->steps; step != NULL; step = step->next) {
-        if (step->number == 0 && !step_send(a, step)) {
-            deadlines_set(&a->deadlines, &c->again, a->now_us + CHANGE_AGAIN_US);
+        bool ended = a->groups != NULL && partition_map_has_ended(&a->groups->map, step->group);
+        if (ended || (step->number != 0 && step->until_us <= a->now_us)) {
+            struct result *none = NULL;
+            if (step->number != 0) {
+                span_forget(a, step->number);
+            }
+            again_at(a, c, a->now_us); /* for the other steps */
+            step_end(a, step, ended ? ERR_NOT_FOUND : ERR_TIMEOUT, &none);
+            return;
+        }
+        if (step->number != 0) {
+            again_at(a, c, step->until_us);
+        } else if (!step_send(a, step)) {
+            again_at(a, c, a->now_us + CHANGE_AGAIN_US);
         }
     }
 }
@@ -268,7 +290,8 @@ static bool change_read(struct span_change *c, const struct command *command)
     } else if (command->op == COMMAND_TXN) {
         buffer_append(&c->encoded, command->body.data, command->body.size);
     } else {
-        return false;
+        buffer_append(&c->encoded, command->second.data, command->second.size);
+        return command->op == COMMAND_DECIDE;
     }
     return txn_body_decode(view_of(c->encoded.data, c->encoded.size), &c->body) == OK;
 }
@@ -317,10 +340,28 @@ static bool coordinate(struct span_change *c, const struct partition_map *map)
     return true;
 }
 
+/* False: one of the groups has no keys any more. */
+static bool coordinate_leases(struct span_change *c, const struct partition_map *map)
+{
+    struct coordinator_part parts[CHANGE_GROUPS_MAX + 1];
+    struct change_decide d;
+    enum err error = change_decide_decode(view_of(c->encoded.data, c->encoded.size), &d);
+    ASSERT(error == OK); /* span_lease.c has encoded it */
+    for (size_t i = 0; i <= d.taken_count; i++) {
+        parts[i] = (struct coordinator_part){.group = i == 0 ? GROUP_DEFAULT : d.taken[i - 1].group, .part = d.part};
+        if (partition_map_of_group(map, parts[i].group) == NULL) {
+            return false;
+        }
+    }
+    coordinator_free(&c->coordinator);
+    c->coordinator = coordinator_create(parts, d.taken_count + 1, false, false);
+    return true;
+}
+
 /* Begin, or begin again after the change was given up. */
 static void change_begin(struct span_actor *a, struct span_change *c)
 {
-    if (coordinate(c, &a->groups->map)) {
+    if (c->body == NULL ? coordinate_leases(c, &a->groups->map) : coordinate(c, &a->groups->map)) {
         propose_next(a, c);
         return;
     }
@@ -348,15 +389,10 @@ static void change_continue(struct span_actor *a, struct span_change *c)
 
 void span_change_take(struct span_actor *a, struct raft_propose *request)
 {
-    struct command command;
+    const struct command command = span_command_of(request);
     struct span_change *c = NULL;
-    enum err error = command_decode(bytes_view(&request->command), &command);
-    if (error == OK && command.op == COMMAND_AT) {
-        error = command_decode(command.inner, &command);
-    }
-    if (error == OK && (a->groups == NULL || a->groups->map.count < 2)) {
-        error = ERR_MOVED;
-    } else if (error == OK && a->change_count >= SPAN_CHANGES_MAX) {
+    enum err error = OK;
+    if (a->change_count >= SPAN_CHANGES_MAX) {
         error = ERR_OVERLOAD;
     }
     if (error == OK) {

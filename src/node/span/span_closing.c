@@ -68,7 +68,7 @@ static void closer_ask(struct span_actor *a, struct span_closer *c)
         return;
     }
     if (group == NULL) {
-        span_retry_soon(a);
+        c->wanted = false; /* the watchers ask again when the groups change */
         return;
     }
     c->turn = ++a->turn;
@@ -106,10 +106,13 @@ void part_check_closing(struct span_part *p, int64_t revision)
 /* The group was closed at this revision. */
 static void part_close(struct span_actor *a, struct span_part *p, const struct closing *closing)
 {
+    if (p->number == 0 || closing->turn <= p->begun_turn || !part_is_settled(a, p)) {
+        return; /* it says nothing about these keys (trap 13 of partitions) */
+    }
     p->closing = *closing;
     part_check_closing(p, p->through);
     if (p->closing.turn != 0 && !p->asked) {
-        part_ask_progress(a, p);
+        part_ask_progress(p);
     }
 }
 
@@ -119,10 +122,10 @@ static void part_close(struct span_actor *a, struct span_part *p, const struct c
 static bool watcher_is_closed(const struct span_watcher *w, uint64_t since, int64_t *revision)
 {
     for (size_t i = 0; i < w->part_count; i++) {
-        if (w->parts[i].closed_turn <= since) {
+        if (w->parts[i]->closed_turn <= since) {
             return false;
         }
-        *revision = w->parts[i].closed < *revision ? w->parts[i].closed : *revision;
+        *revision = w->parts[i]->closed < *revision ? w->parts[i]->closed : *revision;
     }
     return true;
 }
@@ -139,13 +142,14 @@ static void tell_progress(struct span_actor *a, struct span_stream *s, int64_t w
 void watcher_advance(struct span_actor *a, struct span_watcher *w)
 {
     if (!w->begun) {
-        closer_want(a, w->parts[0].group, w->since);
+        closer_want(a, w->parts[0]->group, w->since);
         return;
     }
     const struct span_stream *s = w->stream;
     int64_t revision = INT64_MAX;
     watcher_deliver(a, w);
     int64_t held = watcher_held(w);
+    held = w->needed > held ? w->needed : held;
     if (w->progress && watcher_is_closed(w, w->progress_since, &revision)) {
         w->progress = false;
         if (w->from <= revision + 1) {
@@ -154,13 +158,16 @@ void watcher_advance(struct span_actor *a, struct span_watcher *w)
     }
     bool waits = false;
     for (size_t i = 0; i < w->part_count; i++) {
-        const struct span_part *p = &w->parts[i];
+        const struct span_part *p = w->parts[i];
         bool closes = (w->progress && p->closed_turn <= w->progress_since) ||
                       (s->progress && p->closed_turn <= s->progress_since);
         uint64_t since = p->through < held ? w->since : 0;
         since = w->progress && w->progress_since > since ? w->progress_since : since;
         since = s->progress && s->progress_since > since ? s->progress_since : since;
-        if (p->through < held || closes) {
+        since = p->begun_turn > since ? p->begun_turn : since;
+        if (p->number == 0 || !part_is_settled(a, p)) {
+            waits = true; /* for the next map, or until its group cancels it */
+        } else if (p->through < held || closes) {
             waits = true;
             if (p->closing.turn <= since) { /* otherwise only its watch actor is behind */
                 closer_want(a, p->group, since);
@@ -220,13 +227,14 @@ static void use_closing(struct span_actor *a, uint32_t group, const struct closi
         next = w->waits_next;
         if (!w->begun) {
             int64_t from = w->request->start_revision != 0 ? w->request->start_revision : closing->revision + 1;
-            if (w->parts[0].group != group || closing->turn <= w->since || !watcher_begin(a, w, from)) {
+            if (w->parts[0]->group != group || closing->turn <= w->since) {
                 continue;
             }
+            watcher_begin(a, w, from);
         } else {
             for (size_t i = 0; i < w->part_count; i++) {
-                if (w->parts[i].group == group) {
-                    part_close(a, &w->parts[i], closing);
+                if (w->parts[i]->group == group) {
+                    part_close(a, w->parts[i], closing);
                 }
             }
         }
@@ -240,7 +248,7 @@ static void take_revision(struct span_actor *a, struct span_asker *asker, uint64
     struct span_closer *c = (struct span_closer *)(void *)asker;
     UNUSED(step);
     c->step = 0;
-    if (reply->error != OK || reply->result->error != OK) {
+    if (reply->error != OK || reply->result->error != OK || reply->result->map_version > a->groups->map.version) {
         c->wanted = true;
         span_retry_soon(a);
         MSG_FREE(reply);
@@ -256,10 +264,11 @@ static void take_revision(struct span_actor *a, struct span_asker *asker, uint64
 
 void span_watch_retry(struct span_actor *a)
 {
-    for (struct span_watcher *w = a->waiting; w != NULL; w = w->waits_next) {
-        if (!w->begun) { /* it had an answer while this node did not run all groups yet */
-            closer_want(a, w->parts[0].group, w->since);
-        }
+    struct span_watcher *next = NULL;
+    for (struct span_watcher *w = a->waiting; w != NULL; w = next) {
+        next = w->waits_next;
+        watcher_place(a, w);
+        watcher_advance(a, w);
     }
     for (size_t i = 0; i < a->closer_count; i++) {
         struct span_closer *c = &a->closers[i];
@@ -276,10 +285,10 @@ void span_watch_retry(struct span_actor *a)
     }
     for (struct span_watcher *w = a->waiting; w != NULL; w = w->waits_next) {
         for (size_t i = 0; i < w->part_count; i++) {
-            struct span_part *p = &w->parts[i];
+            struct span_part *p = w->parts[i];
             if (p->retry) {
                 p->retry = false;
-                part_ask_progress(a, p);
+                part_ask_progress(p);
             }
         }
     }

@@ -6,6 +6,7 @@
  *      be later.
  *   2. The snapshot actors of all groups hash their keys at the revision.
  *   3. The sum is the hash of all keys. So members can be compared as in a cluster with one group.
+ *  4. Ask all groups again. If keys have gone to another group meanwhile, they may be in two hashes or in none.
  */
 #include "span_state.h"
 
@@ -21,7 +22,9 @@ struct span_hash {
     struct span_point point; /* first, see point_done */
     struct snapshot_request *request;
     unsigned tries;
-    size_t waiting; /* parts without a hash */
+    uint64_t map_version; /* by which the groups were asked; 0: keys were switching */
+    int64_t revision;     /* of the first point */
+    size_t waiting;       /* parts without a hash */
     size_t part_count;
     struct hash_part parts[PARTITIONS_MAX];
 };
@@ -61,7 +64,10 @@ static void ask_parts(struct span_actor *a, struct span_hash *h, int64_t revisio
     const struct partition_map *map = &a->groups->map;
     for (size_t i = 0; i < map->count; i++) {
         const struct group_actors *group = span_group(a, map->items[i].group);
-        ASSERT(group != NULL); /* it has answered, and groups do not end while the node runs */
+        if (group == NULL) {
+            hash_fail(a, h, ERR_LEADER_CHANGED);
+            return;
+        }
         struct hash_part *p = &h->parts[h->part_count++];
         *p = (struct hash_part){.group = *group, .number = REQUEST_ID(a->index, ++a->counter)};
         pending_add(&a->hash_parts, p->number, h);
@@ -76,6 +82,17 @@ static void ask_parts(struct span_actor *a, struct span_hash *h, int64_t revisio
     h->waiting = h->part_count;
 }
 
+static void answer(struct span_actor *a, struct span_hash *h);
+
+static void ask_point(struct span_actor *a, struct span_hash *h)
+{
+    if (!span_point_ask(a, &h->point)) {
+        hash_fail(a, h, ERR_LEADER_CHANGED); /* a group is about to begin on this node */
+    } else if (h->part_count == 0) {
+        h->map_version = a->groups->map.transfer.phase == TRANSFER_SWITCHING ? 0 : a->groups->map.version;
+    }
+}
+
 static void point_done(struct span_actor *a, struct span_point *point, enum err error)
 {
     _Static_assert(offsetof(struct span_hash, point) == 0, "a point begins where its hash does");
@@ -86,8 +103,16 @@ static void point_done(struct span_actor *a, struct span_point *point, enum err 
     }
     if (error != OK) {
         hash_fail(a, h, error);
-    } else {
+    } else if (h->part_count == 0) {
+        h->revision = point->revision;
         ask_parts(a, h, wanted > 0 ? wanted : point->revision);
+    } else if (point->map_version <= h->map_version) {
+        answer(a, h);
+    } else if (h->tries++ < HASH_TRIES_MAX) {
+        parts_drop(a, h);
+        ask_point(a, h);
+    } else {
+        hash_fail(a, h, ERR_LEADER_CHANGED);
     }
 }
 
@@ -98,9 +123,7 @@ void span_hash_take(struct span_actor *a, struct snapshot_request *request)
     h->point.done = point_done;
     h->point.deadline.place = DEADLINE_NONE;
     pending_add(&a->hashes, request->number, h);
-    if (!span_point_ask(a, &h->point)) {
-        hash_fail(a, h, ERR_LEADER_CHANGED); /* a group is about to begin on this node */
-    }
+    ask_point(a, h);
 }
 
 /* All groups have hashed their keys. */
@@ -114,7 +137,7 @@ static void answer(struct span_actor *a, struct span_hash *h)
     if (client != NULL) {
         struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
         m->number = h->request->number;
-        m->revision = h->point.revision;
+        m->revision = h->revision;
         kv_hash_join(parts, h->part_count, &m->hash);
         ACTOR_SEND(client, m);
     }
@@ -136,9 +159,7 @@ void span_hash_answer(struct span_actor *a, const struct client_snapshot *m)
     h->parts[at].hash = m->hash;
     if (m->error == ERR_COMPACTED && h->request->hash_revision == 0 && h->tries++ < HASH_TRIES_MAX) {
         parts_drop(a, h); /* a compaction has passed the revision: take a new one */
-        if (!span_point_ask(a, &h->point)) {
-            hash_fail(a, h, ERR_LEADER_CHANGED);
-        }
+        ask_point(a, h);
         return;
     }
     if (m->error != OK) {
@@ -147,7 +168,7 @@ void span_hash_answer(struct span_actor *a, const struct client_snapshot *m)
     }
     h->waiting--;
     if (h->waiting == 0) {
-        answer(a, h);
+        ask_point(a, h);
     }
 }
 

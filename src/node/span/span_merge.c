@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * span_merge.c: joins the events of a watcher's parts in the order of their changes. An event is delivered when all parts
+ * span_merge.c: joins the events of a watcher's parts by revision, then by part. An event is delivered when all parts
  * have everything up to its revision. Read span_watch.h first.
  */
 #include "span_watch.h"
@@ -69,7 +69,7 @@ int64_t watcher_held(const struct span_watcher *w)
 {
     int64_t newest = 0;
     for (size_t i = 0; i < w->part_count; i++) {
-        const struct held_events *h = w->parts[i].last;
+        const struct held_events *h = w->parts[i]->last;
         int64_t revision = h != NULL ? change_revision(h->events.events.items[h->events.events.count - 1].change) : 0;
         newest = revision > newest ? revision : newest;
     }
@@ -80,7 +80,7 @@ int64_t watcher_through(const struct span_watcher *w)
 {
     int64_t least = INT64_MAX;
     for (size_t i = 0; i < w->part_count; i++) {
-        least = w->parts[i].through < least ? w->parts[i].through : least;
+        least = w->parts[i]->through < least ? w->parts[i]->through : least;
     }
     return least;
 }
@@ -89,12 +89,13 @@ int64_t watcher_through(const struct span_watcher *w)
 static struct span_part *next_part(struct span_watcher *w, int64_t through)
 {
     struct span_part *next = NULL;
-    uint64_t least = change_id(through + 1, 0);
+    int64_t least = INT64_MAX;
     for (size_t i = 0; i < w->part_count; i++) {
-        struct span_part *p = &w->parts[i];
-        uint64_t change = p->first != NULL ? p->first->events.events.items[p->first->at].change : UINT64_MAX;
-        if (change < least) {
-            least = change;
+        struct span_part *p = w->parts[i];
+        int64_t revision =
+            p->first != NULL ? change_revision(p->first->events.events.items[p->first->at].change) : INT64_MAX;
+        if (revision <= through && revision < least) {
+            least = revision;
             next = p;
         }
     }
@@ -116,7 +117,9 @@ static uint64_t move_event(struct span_stream *s, struct span_part *p, struct wa
     p->first = h->next;
     p->last = p->first == NULL ? NULL : p->last;
     held_free(h);
-    stream_owes(s, p->number, p->group, cost);
+    if (cost > 0) {
+        stream_owes(s, p->number, p->group, cost);
+    }
     return cost;
 }
 

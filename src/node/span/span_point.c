@@ -38,6 +38,9 @@ static void take_reply(struct span_actor *a, struct span_asker *asker, uint64_t 
     }
     p->steps[at] = p->steps[--p->step_count];
     p->revision = revision < p->revision ? revision : p->revision;
+    if (error == OK && reply->result->map_version > p->map_version) {
+        p->map_version = reply->result->map_version;
+    }
     MSG_FREE(reply);
     if (error != OK || p->step_count == 0) {
         end(a, p, error);

@@ -9,6 +9,7 @@
  *   span_point.c  a revision as of which all groups can be read
  *   span_hash.c   hashes of all keys
  *   span_change.c transactions and range deletes over several groups
+ *   span_job.h    work that asks one group after the other: leases, compaction, backups, split and merge
  *   route.c       which group has a key; also for client actors
  *
  * A question to a group is a *step*. Its number is a request id of this actor, by which the reply finds the struct that
@@ -23,6 +24,7 @@
 
 #include "node/client/deadlines.h"
 #include "node/client/pending.h"
+#include "node/apply/auto_compact.h"
 
 struct span_actor;
 struct span_change;
@@ -36,6 +38,7 @@ struct span_asker {
 };
 
 #define SPAN_CHANGES_MAX 4096
+#define SPAN_PLACES_MAX  (2 * GROUPS_MAX) /* groups that have just ended keep their places for a moment */
 
 enum span_deadline {
     SPAN_DEADLINE_RANGE,
@@ -45,6 +48,7 @@ enum span_deadline {
     SPAN_DEADLINE_RETRY,
     SPAN_DEADLINE_PROGRESS,
     SPAN_DEADLINE_POINT,
+    SPAN_DEADLINE_JOB,
 };
 
 /* Asks one group for closed revisions, one question at a time, for all watchers (span_closing.c). */
@@ -85,16 +89,25 @@ struct span_actor {
     size_t notified_count;  /* watchers with progress_notify */
     uint64_t turn;          /* counts questions for closed revisions */
     int64_t known;          /* the newest revision that this actor has heard of */
-    struct span_closer closers[GROUPS_MAX];
+    struct span_closer closers[SPAN_PLACES_MAX];
     size_t closer_count;
     struct deadline retry, progress;
     struct watch_batch *outputs[CLIENTS_MAX]; /* responses for each client actor; NULL: none */
     struct {
         struct watch_acked *items;
         size_t count, capacity;
-    } acks[GROUPS_MAX]; /* by the place of the group in `closers` */
+    } acks[SPAN_PLACES_MAX]; /* by the place of the group in `closers` */
     struct span_change *changes;
     size_t change_count;
+
+    struct client_state *state; /* the newest one; NULL: none yet */
+    struct span_job *jobs;
+    size_t job_count;
+    struct span_job *transfer, *upkeep; /* NULL: it does not run */
+    struct lease_batch *lease_batches;
+    struct auto_compact auto_compact;
+    struct pending expiries; /* jobs by the id of their lease */
+    struct pending backups;  /* jobs by the number of the client's call */
 };
 
 /* ---- span_actor.c ------------------------------------------------------------------------------------- */
@@ -137,7 +150,8 @@ struct span_point {
      * the question. ERR_TIMEOUT, and what the groups refuse with: there is no revision. */
     void (*done)(struct span_actor *a, struct span_point *p, enum err error);
     int64_t revision;
-    size_t step_count; /* under way */
+    uint64_t map_version; /* the newest one with which the keys of a group have changed */
+    size_t step_count;    /* under way */
     uint64_t steps[PARTITIONS_MAX];
 };
 /* Ask all groups; p->done follows. False: this node does not run all of them yet, and nothing follows. */
@@ -191,6 +205,8 @@ void span_watch_ack(struct span_actor *a, const struct watch_ack *m);
 void span_watch_take(struct span_actor *a, struct client_watch *m);
 /* There is a newer map, or another group on this node. */
 void span_watch_groups(struct span_actor *a);
+/* Find out that all watchers have got everything up to this compacted revision, so that they can begin again elsewhere. */
+void span_watch_reach(struct span_actor *a, int64_t revision);
 void span_watch_retry(struct span_actor *a);
 void span_watch_tick(struct span_actor *a);
 /* At the end of a round: send responses and acknowledgements. */

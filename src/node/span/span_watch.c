@@ -64,8 +64,8 @@ static void taken(struct span_actor *a, const struct span_stream *s)
 
 static void ack(struct span_actor *a, uint32_t group, uint64_t number, uint64_t cost)
 {
-    size_t i = span_place(a, group);
-    if (number != 0 && cost > 0) {
+    if (number != 0 && cost > 0 && pending_find(&a->parts, number) != NULL) {
+        size_t i = span_place(a, group);
         ARRAY_RESERVE(a->acks[i].items, a->acks[i].capacity, a->acks[i].count + 1);
         a->acks[i].items[a->acks[i].count++] = (struct watch_acked){.stream = number, .cost = cost};
     }
@@ -136,48 +136,81 @@ void span_watch_ack(struct span_actor *a, const struct watch_ack *m)
 
 /* ---- parts -------------------------------------------------------------------------------------------- */
 
-static void part_request(struct span_actor *a, const struct span_part *p, enum watch_kind kind)
+static void part_request(const struct span_part *p, enum watch_kind kind)
 {
-    const struct group_actors *group = span_group(a, p->group);
-    if (group != NULL) {
-        struct watch_request *m = MSG_NEW(struct watch_request, kind, NULL);
-        m->group = p->group;
-        m->stream = p->number;
-        ACTOR_SEND(group->watch, m);
-    }
+    struct watch_request *m = MSG_NEW(struct watch_request, kind, NULL);
+    m->group = p->group;
+    m->stream = p->number;
+    ACTOR_SEND(p->watch, m);
 }
 
-void part_ask_progress(struct span_actor *a, struct span_part *p)
+void part_ask_progress(struct span_part *p)
 {
     p->asked = true;
-    part_request(a, p, WATCH_PROGRESS);
+    part_request(p, WATCH_PROGRESS);
 }
 
-static void part_end(struct span_actor *a, struct span_part *p)
+/* The events that the part holds stay. */
+static void part_leave(struct span_actor *a, struct span_part *p)
 {
-    part_drop_held(p);
     if (p->number != 0) {
         (void)pending_take(&a->parts, p->number);
-        part_request(a, p, WATCH_STREAM_CLOSED);
-        p->number = 0;
+        part_request(p, WATCH_STREAM_CLOSED);
     }
+    for (struct held_events *h = p->first; h != NULL; h = h->next) {
+        h->cost = 0; /* their stream has ended */
+    }
+    p->number = 0;
+    p->closing = (struct closing){0};
+    p->asked = p->retry = false;
 }
 
-/* first, last: whether the part has the beginning and the end of the watcher's range. */
-static void part_begin(struct span_actor *a, struct span_part *p, const struct partition *partition, bool first,
-                       bool last)
+static struct span_part *part_insert(struct span_watcher *w, size_t at, struct view key, struct view range_end)
+{
+    struct span_part *p = mem_alloc(sizeof(*p));
+    *p = (struct span_part){.watcher = w, .key = bytes_copy(key), .range_end = bytes_copy(range_end)};
+    ARRAY_RESERVE(w->parts, w->part_capacity, w->part_count + 1);
+    memmove(&w->parts[at + 1], &w->parts[at], (w->part_count++ - at) * sizeof(struct span_part *));
+    w->parts[at] = p;
+    return p;
+}
+
+bool part_is_settled(const struct span_actor *a, const struct span_part *p)
+{
+    const struct partition_transfer *t = &a->groups->map.transfer;
+    const struct partition *home = partition_map_of_group(&a->groups->map, p->group);
+    if (home == NULL) {
+        return false;
+    }
+    struct view from = bytes_view(&home->from);
+    struct view to = bytes_view(&home->to);
+    if (t->phase == TRANSFER_SWITCHING && t->source == p->group) {
+        if (!t->has_spare) {
+            return false; /* a merge leaves no keys there */
+        }
+        if (view_equal(from, bytes_view(&t->from))) {
+            from = bytes_view(&t->to);
+        } else {
+            to = bytes_view(&t->from);
+        }
+    }
+    return partition_bounds_cover(from, to, bytes_view(&p->key), bytes_view(&p->range_end));
+}
+
+static void part_begin(struct span_actor *a, struct span_part *p, const struct group_actors *group)
 {
     const struct watch_create *request = p->watcher->request;
-    const struct group_actors *group = span_group(a, p->group);
     struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
     p->number = PART_NUMBER(p->watcher->stream->client, ++a->counter);
-    p->through = p->watcher->from - 1;
+    p->watch = group->watch;
+    p->link = group->link;
+    p->begun_turn = a->turn;
     pending_add(&a->parts, p->number, p);
     m->group = p->group;
     m->stream = p->number;
-    m->key = bytes_copy(bytes_view(first ? &request->key : &partition->from));
-    m->range_end = bytes_copy(bytes_view(last ? &request->range_end : &partition->to));
-    m->start_revision = p->watcher->from;
+    m->key = bytes_copy(bytes_view(&p->key));
+    m->range_end = bytes_copy(bytes_view(&p->range_end));
+    m->start_revision = p->through + 1;
     m->no_put = request->no_put;
     m->no_delete = request->no_delete;
     m->prev_kv = request->prev_kv;
@@ -186,6 +219,43 @@ static void part_begin(struct span_actor *a, struct span_part *p, const struct p
 }
 
 /* ---- watchers ----------------------------------------------------------------------------------------- */
+
+void watcher_place(struct span_actor *a, struct span_watcher *w)
+{
+    for (size_t i = 0; a->groups != NULL && a->groups->map.count > 0 && i < w->part_count; i++) {
+        struct span_part *p = w->parts[i];
+        size_t first = 0;
+        size_t last = 0;
+        if (p->number != 0) {
+            continue;
+        }
+        partition_map_span(&a->groups->map, bytes_view(&p->key), bytes_view(&p->range_end), &first, &last);
+        const struct partition *home = &a->groups->map.items[first];
+        const struct group_actors *group = span_group(a, home->group);
+        p->group = home->group;
+        if (first < last) {
+            part_insert(w, i + 1, bytes_view(&home->to), bytes_view(&p->range_end))->through = p->through;
+            bytes_free(&p->range_end);
+            p->range_end = bytes_copy(bytes_view(&home->to));
+        }
+        if (w->begun && group != NULL && part_is_settled(a, p)) {
+            part_begin(a, p, group);
+        }
+    }
+}
+
+static void watcher_free(struct span_watcher *w)
+{
+    for (size_t i = 0; i < w->part_count; i++) {
+        part_drop_held(w->parts[i]);
+        bytes_free(&w->parts[i]->key);
+        bytes_free(&w->parts[i]->range_end);
+        mem_free(w->parts[i]);
+    }
+    mem_free(w->parts);
+    MSG_FREE(w->request);
+    mem_free(w);
+}
 
 static struct span_watcher *watcher_find(const struct span_stream *s, int64_t id)
 {
@@ -204,18 +274,12 @@ static uint64_t range_bytes(const struct watch_create *m)
 /* The request moves. */
 static struct span_watcher *watcher_create(struct span_actor *a, struct span_stream *s, struct watch_create *request)
 {
-    size_t first = 0;
-    size_t last = 0;
-    partition_map_span(&a->groups->map, bytes_view(&request->key), bytes_view(&request->range_end), &first, &last);
-    size_t count = last - first + 1;
-    struct span_watcher *w = mem_zalloc(sizeof(*w) + count * sizeof(w->parts[0]));
+    struct span_watcher *w = mem_zalloc(sizeof(*w));
     w->stream = s;
-    w->part_count = count;
-    for (size_t i = 0; i < count; i++) {
-        w->parts[i] = (struct span_part){.watcher = w, .group = a->groups->map.items[first + i].group};
-    }
+    (void)part_insert(w, 0, bytes_view(&request->key), bytes_view(&request->range_end));
+    watcher_place(a, w);
     w->id = request->watch_id;
-    while (request->watch_id == 0 && watcher_find(s, w->id = s->next_id++) != NULL) {}
+    while (request->watch_id == 0 && !request->handed_over && watcher_find(s, w->id = s->next_id++) != NULL) {}
     w->request = request;
     w->next = s->watchers;
     if (w->next != NULL) {
@@ -235,7 +299,7 @@ static void watcher_end(struct span_actor *a, struct span_watcher *w)
     struct span_stream *s = w->stream;
     watcher_set_waiting(a, w, false);
     for (size_t i = 0; i < w->part_count; i++) {
-        part_end(a, &w->parts[i]);
+        part_leave(a, w->parts[i]);
     }
     if (w->previous != NULL) {
         w->previous->next = w->next;
@@ -251,8 +315,7 @@ static void watcher_end(struct span_actor *a, struct span_watcher *w)
     a->watcher_count--;
     a->watcher_bytes -= range_bytes(w->request);
     a->notified_count -= w->request->progress_notify ? 1 : 0;
-    MSG_FREE(w->request);
-    mem_free(w);
+    watcher_free(w);
     stream_set_ready(a, s);
 }
 
@@ -273,26 +336,21 @@ static void watcher_cancel(struct span_actor *a, struct span_watcher *w, const c
     watcher_end(a, w);
 }
 
-bool watcher_begin(struct span_actor *a, struct span_watcher *w, int64_t from)
+void watcher_begin(struct span_actor *a, struct span_watcher *w, int64_t from)
 {
-    const struct partition_map *map = &a->groups->map;
-    for (size_t i = 0; i < w->part_count; i++) {
-        if (span_group(a, w->parts[i].group) == NULL || partition_map_of_group(map, w->parts[i].group) == NULL) {
-            span_retry_soon(a);
-            return false;
-        }
-    }
     w->from = from;
-    for (size_t i = 0; i < w->part_count; i++) {
-        part_begin(a, &w->parts[i], partition_map_of_group(map, w->parts[i].group), i == 0, i + 1 == w->part_count);
-    }
     w->begun = true;
-    (void)span_respond(a, w->stream, WATCH_RESPONSE_CREATED, w->id, header_of(a, w));
+    for (size_t i = 0; i < w->part_count; i++) {
+        w->parts[i]->through = from - 1;
+    }
+    watcher_place(a, w);
+    if (!w->request->handed_over) {
+        (void)span_respond(a, w->stream, WATCH_RESPONSE_CREATED, w->id, header_of(a, w));
+    }
     if (w->stream->beginning == w) {
         w->stream->beginning = NULL;
         stream_set_ready(a, w->stream);
     }
-    return true;
 }
 
 /* ---- streams ------------------------------------------------------------------------------------------ */
@@ -373,7 +431,9 @@ static void take_create(struct span_actor *a, struct span_stream *s, struct watc
         return;
     }
     struct span_watcher *w = watcher_create(a, s, m);
-    if (m->start_revision != 0 && watcher_begin(a, w, m->start_revision)) {
+    if (m->start_revision != 0) {
+        watcher_begin(a, w, m->start_revision);
+        watcher_advance(a, w);
         return;
     }
     s->beginning = w;
@@ -401,6 +461,19 @@ static void take_request(struct span_actor *a, struct span_stream *s, struct msg
     msg_free_base(&m);
 }
 
+static void take_over(struct span_actor *a, struct span_stream *s, struct watch_create *m)
+{
+    if (m->start_revision != 0) {
+        watcher_begin(a, watcher_create(a, s, m), m->start_revision);
+        return;
+    }
+    s->next_id = m->watch_id;
+    if (m->in_flight > 0) {
+        stream_owes(s, 0, GROUP_DEFAULT, m->in_flight);
+    }
+    MSG_FREE(m);
+}
+
 static bool must_wait(const struct span_actor *a, const struct span_stream *s)
 {
     return s->beginning != NULL || a->groups == NULL || a->groups->map.count == 0;
@@ -422,6 +495,8 @@ void span_watch_request(struct span_actor *a, struct msg *m)
     struct span_stream *s = stream_of(a, number);
     if (s == NULL) {
         msg_free_base(&m);
+    } else if (m->kind == WATCH_CREATE && ((const struct watch_create *)m)->handed_over) {
+        take_over(a, s, (struct watch_create *)m);
     } else if (must_wait(a, s) || s->deferred_count > 0) {
         ARRAY_RESERVE(s->deferred, s->deferred_capacity, s->deferred_count + 1);
         s->deferred[s->deferred_count++] = m;
@@ -442,11 +517,43 @@ static void take_deferred(struct span_actor *a, struct span_stream *s)
     }
 }
 
+/* A part stays in a group that has lost its keys until that group cancels it, and so tells how far it has come. */
+static void watcher_follow(struct span_actor *a, struct span_watcher *w)
+{
+    for (size_t i = 0; i < w->part_count; i++) {
+        struct span_part *p = w->parts[i];
+        const struct group_actors *group = span_group(a, p->group);
+        if (group == NULL || group->watch != p->watch || group->link != p->link) {
+            part_leave(a, p);
+        }
+    }
+    watcher_place(a, w);
+    watcher_advance(a, w);
+}
+
 void span_watch_groups(struct span_actor *a)
 {
     for (size_t i = 0; i < a->streams.capacity; i++) {
         if (a->streams.slots[i].id != 0) {
-            stream_set_ready(a, a->streams.slots[i].call);
+            struct span_stream *s = a->streams.slots[i].call;
+            for (struct span_watcher *w = s->watchers; w != NULL; w = w->next) {
+                watcher_follow(a, w);
+            }
+            stream_set_ready(a, s);
+        }
+    }
+}
+
+void span_watch_reach(struct span_actor *a, int64_t revision)
+{
+    for (size_t i = 0; i < a->streams.capacity; i++) {
+        const struct span_stream *s = a->streams.slots[i].id != 0 ? a->streams.slots[i].call : NULL;
+        for (struct span_watcher *w = s != NULL ? s->watchers : NULL; w != NULL; w = w->next) {
+            if (w->begun) {
+                w->needed = revision;
+                w->since = a->turn;
+                watcher_advance(a, w);
+            }
         }
     }
 }
@@ -510,6 +617,13 @@ static void take_response(struct span_actor *a, struct span_part *p, const struc
         return;
     case WATCH_RESPONSE_CANCELED:
     case WATCH_RESPONSE_REFUSED:
+        if (r->cancel_reason != NULL && strcmp(r->cancel_reason, WATCH_REASON_MOVED) == 0) {
+            p->through = r->revision > p->through ? r->revision : p->through;
+            part_leave(a, p);
+            watcher_advance(a, w);
+            span_retry_soon(a); /* the map may have changed already, or the replica lags */
+            return;
+        }
         watcher_cancel(a, w, r->cancel_reason, r->compact_revision);
         return;
     case WATCH_RESPONSE_CREATED:
@@ -583,11 +697,7 @@ void span_watch_free(struct span_actor *a)
         while (s != NULL && s->watchers != NULL) {
             struct span_watcher *w = s->watchers;
             s->watchers = w->next;
-            for (size_t k = 0; k < w->part_count; k++) {
-                part_drop_held(&w->parts[k]);
-            }
-            MSG_FREE(w->request);
-            mem_free(w);
+            watcher_free(w);
         }
         if (s != NULL) {
             stream_free(s);
@@ -596,7 +706,7 @@ void span_watch_free(struct span_actor *a)
     for (size_t i = 0; i < CLIENTS_MAX; i++) {
         watch_batch_free(&a->outputs[i]);
     }
-    for (size_t i = 0; i < GROUPS_MAX; i++) {
+    for (size_t i = 0; i < SPAN_PLACES_MAX; i++) {
         mem_free(a->acks[i].items);
     }
     pending_free(&a->streams);

@@ -18,6 +18,9 @@
  *   2. A part that has got everything up to the own newest revision has everything up to C. If the part's last event is
  *      older, WATCH_PROGRESS asks the watch actor how far it is.
  *
+ * A part *leaves* its group when its keys or the replica do. It is then cut at the bounds of the map, and each piece begins
+ * again after `through`. The other group has the history of the keys, so no event is lost.
+ *
  * Memory: the group's watch actor charges what it has sent to a part until it is acknowledged, and stops at a limit. Held
  * events are acknowledged only after the client has read them. So if one group is silent, the others stop at their limits
  * for the watchers that need it, and read the rest from history later (trap 15 of partitions).
@@ -35,7 +38,7 @@
 
 /* Numbers of parts' streams. The upper bits are those of the client, so that a group's watch actor puts all parts of one
  * client into one batch. This bit separates them from the client's own numbers. */
-#define PART_NUMBER(client, counter) (REQUEST_ID((client), (counter)) | (UINT64_C(1) << (REQUEST_CLIENT_SHIFT - 1)))
+#define PART_NUMBER(client, counter) (REQUEST_ID((client), (counter)) | WATCH_STREAM_OF_SPAN)
 
 #define SPAN_RESPONSE_BYTES (1 << 20) /* a response of joined events ends after the revision that reaches this size */
 
@@ -60,7 +63,11 @@ struct closing {
 struct span_part {
     struct span_watcher *watcher;
     uint32_t group;
-    uint64_t number; /* of its stream; 0: not begun */
+    uint64_t number; /* of its stream; 0: it is in no group now */
+    struct bytes key, range_end;
+    struct actor *watch; /* has its stream, under this link: */
+    uint64_t link;
+    uint64_t begun_turn; /* earlier questions may be from before the group had its keys */
     int64_t through;
     int64_t closed;       /* the last closed revision that counts */
     uint64_t closed_turn; /* when the group was asked for it */
@@ -83,8 +90,9 @@ struct span_watcher {
     bool progress;           /* the client is to be told how far it is ... */
     uint64_t progress_since; /* ... by answers of groups that were asked after this turn */
     bool quiet;              /* no event since the last progress tick */
-    size_t part_count;
-    struct span_part parts[];
+    int64_t needed;          /* all parts are to reach this revision, although no event waits */
+    size_t part_count, part_capacity;
+    struct span_part **parts; /* in the order of their keys */
 };
 
 /* A cost that the client has to acknowledge, and the part to which it belongs. */
@@ -113,9 +121,12 @@ struct span_stream {
 
 /* ---- span_watch.c ------------------------------------------------------------------------------------- */
 
-/* Begin the watcher at this revision: tell the client, and create its parts. False: a group does not run on this node
- * yet. */
-bool watcher_begin(struct span_actor *a, struct span_watcher *w, int64_t from);
+/* By the map, the part's group has all of its keys, and they are not switching to another one. */
+bool part_is_settled(const struct span_actor *a, const struct span_part *p);
+/* Begin the parts that are in no group, as far as the map allows. */
+void watcher_place(struct span_actor *a, struct span_watcher *w);
+/* Begin the watcher at this revision: tell the client, and create its parts. */
+void watcher_begin(struct span_actor *a, struct span_watcher *w, int64_t from);
 /* A response for the client, to be filled in. It is sent at the end of the round. */
 struct watch_response *span_respond(struct span_actor *a, const struct span_stream *s, enum watch_response_kind kind,
                                     int64_t watch_id, int64_t revision);
@@ -124,7 +135,7 @@ struct watch_batch *span_output(struct span_actor *a, size_t client);
 void stream_owes(struct span_stream *s, uint64_t number, uint32_t group, uint64_t cost);
 bool stream_may_tell(const struct span_actor *a, const struct span_stream *s);
 void stream_set_ready(struct span_actor *a, struct span_stream *s);
-void part_ask_progress(struct span_actor *a, struct span_part *p);
+void part_ask_progress(struct span_part *p);
 
 /* ---- span_merge.c ------------------------------------------------------------------------------------- */
 

@@ -59,11 +59,14 @@ struct receiver {
     struct sha256 digest;
     uint8_t sum[SHA256_BYTES]; /* member: the digest, once the whole file was read */
     bool ended;                /* member: the last chunk was sent */
+    uint64_t fill_id;          /* client: as in its request. If it is not 0, the receiver has a slot to itself */
 };
 
 struct slot {
     struct kv_snapshot *snapshot; /* NULL: free */
     bool complete;
+    uint64_t fill_id; /* of its receiver */
+    bool filling;     /* the pages are copied, and it waits for SNAPSHOT_FILL */
     uint64_t begun_us;
 };
 
@@ -203,7 +206,7 @@ static bool slot_in_use(const struct snapshot_actor *a, uint32_t slot)
 static void slot_free(struct snapshot_actor *a, uint32_t slot)
 {
     kv_snapshot_close(&a->slots[slot].snapshot);
-    a->slots[slot].complete = false;
+    a->slots[slot] = (struct slot){.snapshot = NULL};
     enum err error = kv_snapshot_remove(a->data_dir, a->links->group, slot);
     if (error != OK) {
         log_event(LOG_WARNING, "copy of kv.db not removed", "slot=%" PRIu32 " error=\"%s\"", slot, err_text(error));
@@ -256,7 +259,7 @@ static void receivers_refuse(struct snapshot_actor *a, uint32_t slot, enum err e
 static uint32_t copying(const struct snapshot_actor *a)
 {
     for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
-        if (a->slots[i].snapshot != NULL && !a->slots[i].complete) {
+        if (a->slots[i].snapshot != NULL && !a->slots[i].complete && !a->slots[i].filling) {
             return i;
         }
     }
@@ -296,10 +299,32 @@ static void slots_update(struct snapshot_actor *a, uint64_t now_us)
     a->slots[slot].begun_us = now_us;
     for (size_t i = 0; i < SNAPSHOT_RECEIVERS_MAX; i++) {
         struct receiver *r = &a->receivers[i];
-        if (is_receiver(r) && r->slot == NO_SLOT) {
+        if (is_receiver(r) && r->slot == NO_SLOT && (!slot_in_use(a, slot) || r->fill_id == a->slots[slot].fill_id)) {
             r->slot = slot;
+            a->slots[slot].fill_id = r->fill_id;
         }
     }
+}
+
+static void answer_fill(struct snapshot_actor *a, uint64_t request_id, enum err error)
+{
+    struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
+    m->request_id = request_id;
+    m->error = error;
+    ACTOR_SEND(a->clients[REQUEST_CLIENT_OF(request_id)], m);
+}
+
+/* After an error, the span actor tells the client and cancels the copy. */
+static void take_fill(struct snapshot_actor *a, const struct snapshot_fill *m)
+{
+    const struct receiver *r = receiver_find(a, m->number, 0);
+    struct slot *s = r != NULL && r->slot != NO_SLOT ? &a->slots[r->slot] : NULL;
+    enum err error = s != NULL && s->filling ? kv_snapshot_fill(s->snapshot, m->part) : ERR_STOPPED;
+    if (error == OK && !m->part->partial) {
+        s->filling = false;
+        s->complete = true;
+    }
+    answer_fill(a, m->request_id, error);
 }
 
 static void copy_slice(struct snapshot_actor *a, uint32_t slot, uint64_t now_us)
@@ -311,6 +336,10 @@ static void copy_slice(struct snapshot_actor *a, uint32_t slot, uint64_t now_us)
         log_event(LOG_WARNING, "kv.db cannot be copied", "error=\"%s\"", err_text(error));
         receivers_refuse(a, slot, error);
         slot_free(a, slot);
+    } else if (s->complete && s->fill_id != 0) {
+        s->complete = false;
+        s->filling = true;
+        answer_fill(a, s->fill_id, OK);
     } else if (s->complete) {
         kv_snapshot_facts(s->snapshot, &facts);
         log_event(LOG_INFO, "snapshot made",
@@ -553,6 +582,7 @@ static void take_request(struct snapshot_actor *a, struct snapshot_request *requ
     } else {
         r->number = request->member != 0 ? 0 : request->number;
         r->member = request->member;
+        r->fill_id = request->fill_id;
         r->slot = NO_SLOT;
     }
     MSG_FREE(request);
@@ -583,6 +613,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         node_metrics_pass_on(&metrics);
         return;
     }
+    case SNAPSHOT_FILL:
+        take_fill(a, (const struct snapshot_fill *)m);
+        break;
     case SNAPSHOT_GO:
         take_go(a, (const struct snapshot_go *)m);
         break;

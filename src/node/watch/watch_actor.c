@@ -97,6 +97,9 @@ static void take_changes(struct watch_actor *a, struct watch_changes *m)
         kv_reader_release(a->reader); /* its snapshot is older */
         a->committed_revision = m->committed_revision;
     }
+    if (m->map_version != 0) {
+        moved_take_keys(a, m);
+    }
     if (m->unrecorded) {
         catch_up_unrecorded(a, bytes_view(&m->key), bytes_view(&m->range_end), m->revision);
     }
@@ -150,7 +153,9 @@ static void take_create(struct watch_actor *a, const struct watch_create *m)
     struct watcher *w = watcher_create(a, s, id, m);
     deliver_plain(a, s, WATCH_RESPONSE_CREATED, id, a->ring.revision, NULL);
     w->next_revision = m->start_revision != 0 ? m->start_revision : a->ring.revision + 1;
-    catch_up_add(a, w);
+    if (!moved_cancel(a, w)) {
+        catch_up_add(a, w);
+    }
 }
 
 static void take_cancel(struct watch_actor *a, const struct watch_request *m)
@@ -212,6 +217,9 @@ static void take_request(struct watch_actor *a, struct msg *m)
     }
     if (a->source == SOURCE_ASKED || a->paused) {
         defer(a, m);
+        return;
+    }
+    if (moved_pass_on(a, m)) {
         return;
     }
     switch (kind) {
@@ -372,6 +380,8 @@ static void destroy(void *self)
         msg_free_base(&a->deferred[i]);
     }
     mem_free(a->deferred);
+    bytes_free(&a->from);
+    bytes_free(&a->to);
     kv_reader_close(&a->reader);
     mem_free(a);
 }

@@ -186,6 +186,10 @@ static enum err row_of(struct watch_actor *a, uint64_t change, struct kv_history
         return ERR_BUSY_FILE;
     }
     enum err error = kv_reader_history(a->reader, change, out);
+    if (error == ERR_NOT_FOUND) {
+        error = moved_check_table(a);
+        error = error == OK ? ERR_NOT_FOUND : error;
+    }
     a->busy = error == ERR_BUSY_FILE;
     return error;
 }

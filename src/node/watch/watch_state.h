@@ -6,6 +6,7 @@
  *   watch_streams.c   streams and watchers: how they are found, where they are, and the credit of each stream
  *   watch_delivery.c  from changes to responses: which watcher gets which event, and the batches for the client actors
  *   watch_catch_up.c  watchers that lag, and the scans of history that serve them
+ *   watch_moved.c     watchers that leave this actor in a cluster with partitions
  *   watch_ring.c      the newest changes, in memory
  *
  * A *live* watcher has got all events so far and gets new ones at once. A watcher is *behind* if it lacks events: it
@@ -156,6 +157,10 @@ struct watch_actor {
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
     bool spanned; /* the cluster has partitions: the span actor has the streams of clients */
+    /* The keys of the group, as in struct kv_served. */
+    uint64_t map_version;
+    bool serves_none;
+    struct bytes from, to;
 
     uint32_t watchers_max;
     uint64_t progress_interval_us;
@@ -273,6 +278,17 @@ bool catch_up_work(struct watch_actor *a, uint64_t now_us);
 /* kv.db holds everything that the ring does not. */
 bool source_ready(const struct watch_actor *a);
 void catch_up_free(struct watch_actor *a);
+
+/* ---- watch_moved.c ---------------------------------------------------------------------------------- */
+
+/* The group serves other keys now. Cancels the watchers of those that have gone. */
+void moved_take_keys(struct watch_actor *a, const struct watch_changes *m);
+/* True: the group does not serve all keys of the watcher, which is cancelled and destroyed. */
+bool moved_cancel(struct watch_actor *a, struct watcher *w);
+/* True: the request is about a stream that the span actor has, and has moved there. */
+bool moved_pass_on(struct watch_actor *a, struct msg *m);
+/* ERR_BUSY_FILE: keys have left kv.db, and apply has not said so yet. Their rows may be missing. */
+MUST_USE enum err moved_check_table(struct watch_actor *a);
 
 /* ---- watch_actor.c ---------------------------------------------------------------------------------- */
 

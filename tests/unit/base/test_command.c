@@ -330,7 +330,7 @@ static const struct command of_partitions[] = {
     {.op = COMMAND_DECIDE, .second = {.data = (const uint8_t *)"decide", .size = 6}},
     {.op = COMMAND_OUTCOME, .second = {.data = (const uint8_t *)"outcome", .size = 7}},
     {.op = COMMAND_ASK, .number = 12},
-    {.op = COMMAND_LEASE_OPEN, .lease_id = 5},
+    {.op = COMMAND_TRANSFER, .lease_id = 5},
     {.op = COMMAND_LEASE_JOIN, .lease_id = 5, .second = {.data = (const uint8_t *)"join", .size = 4}},
     {.op = COMMAND_LEASE_COUNT, .lease_id = 5, .second = {.data = (const uint8_t *)"count", .size = 5}},
     {.op = COMMAND_DONE, .number = 12},

@@ -244,7 +244,7 @@ static void one_group_of_several_is_refused(void)
     CU_ASSERT_EQUAL(fixture_error(&f, &bound), OK);
     fixture_flush(&f);
     source_copy(&s, &f);
-    CU_ASSERT_EQUAL(restore(&s, 0, &done, problem), ERR_UNIMPLEMENTED);
+    CU_ASSERT_EQUAL(restore(&s, 0, &done, problem), ERR_INVALID);
     CU_ASSERT_PTR_NOT_NULL(strstr(problem, "one group of a cluster with partitions"));
     CU_ASSERT_NOT_EQUAL(access(s.data_dir, F_OK), 0);
     fixture_end(&f);

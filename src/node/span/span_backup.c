@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * span_backup.c: a client's snapshot of a cluster with partitions. The file is that of a cluster without partitions.
+ *
+ *  1. A range over all keys begins, in parts. So all groups are read as of one revision (trap 40 of partitions).
+ *  2. The snapshot actor of group 0 copies its table, for members, leases and users, and removes the keys.
+ *  3. It gets the parts of the range, one at a time. After the last one it sends the file to the client.
+ */
+#include "route.h"
+#include "span_job.h"
+
+#define BACKUP_PART_BYTES (512 << 10)
+
+/* job.kept is the part that the snapshot actor gets next. */
+struct span_backup {
+    struct span_job job;
+    uint64_t number;
+    uint64_t read_id;
+    uint64_t until_us; /* for the first part */
+    bool complete;     /* the snapshot actor has got the last part */
+};
+
+static void end(struct span_actor *a, struct span_backup *b)
+{
+    span_read_over(a->actor, ROUTE_SPAN, b->read_id);
+    (void)pending_take(&a->backups, b->number);
+    span_job_end(a, &b->job);
+}
+
+void span_backup_cancel(struct span_actor *a, uint64_t number)
+{
+    struct span_backup *b = pending_find(&a->backups, number);
+    const struct group_actors *first = span_group(a, GROUP_DEFAULT);
+    if (b != NULL) {
+        end(a, b);
+    }
+    if (first != NULL) {
+        struct snapshot_ack *m = MSG_NEW(struct snapshot_ack, APPLY_SNAPSHOT_CANCEL, NULL);
+        m->number = number;
+        ACTOR_SEND(first->apply, m);
+    }
+}
+
+static void fail(struct span_actor *a, const struct span_backup *b, enum err error)
+{
+    span_refuse_snapshot(a, b->number, error);
+    span_backup_cancel(a, b->number);
+}
+
+static struct read_request *read_new(struct span_actor *a, struct span_backup *b, uint32_t kind, span_job_fn *then)
+{
+    struct read_request *m = MSG_NEW(struct read_request, kind, release_read_request);
+    m->deadline_us = span_timeout_us(a);
+    m->request_id = span_job_expect(a, &b->job, m->deadline_us, then);
+    return m;
+}
+
+/* A part has come, or the snapshot actor wants one. */
+static void go_on(struct span_actor *a, void *job, enum err error)
+{
+    struct span_backup *b = job;
+    struct result **part = b->job.kept != NULL ? &b->job.kept : &b->job.result;
+    if (error != OK) {
+        fail(a, b, error);
+    } else if (b->complete) {
+        end(a, b);
+    } else if (*part == NULL) {
+        struct read_request *m = read_new(a, b, APPLY_READ_ON, go_on);
+        m->read_id = b->read_id;
+        ACTOR_SEND(a->actor, m);
+    } else {
+        struct snapshot_fill *m = MSG_NEW(struct snapshot_fill, SNAPSHOT_FILL, release_snapshot_fill);
+        m->part = *part;
+        *part = NULL;
+        b->complete = !m->part->partial;
+        m->number = b->number;
+        m->request_id = span_job_expect(a, &b->job, UINT64_MAX, go_on);
+        ACTOR_SEND(span_group(a, GROUP_DEFAULT)->snapshot, m);
+    }
+}
+
+static span_job_fn read_all;
+
+static void take_first_part(struct span_actor *a, void *job, enum err error)
+{
+    struct span_backup *b = job;
+    if (error == ERR_MOVED && a->now_us < b->until_us) {
+        span_job_wait(a, &b->job, SPAN_JOB_PAUSE_US, read_all);
+        return;
+    }
+    if (error != OK) {
+        fail(a, b, error);
+        return;
+    }
+    b->job.kept = b->job.result;
+    b->job.result = NULL;
+    struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
+    m->number = b->number;
+    m->snapshot = true;
+    m->fill_id = span_job_expect(a, &b->job, UINT64_MAX, go_on);
+    ACTOR_SEND(span_group(a, GROUP_DEFAULT)->apply, m);
+}
+
+static void read_all(struct span_actor *a, void *job, enum err error)
+{
+    struct span_backup *b = job;
+    struct read_request *m = read_new(a, b, RAFT_READ, take_first_part);
+    UNUSED(error);
+    m->query = query_create(&(struct query){.key = view_of("", 1), .range_end = view_of("", 1)});
+    m->parts = (struct kv_parts){.bytes_max = BACKUP_PART_BYTES, .first_pairs_max = 1};
+    b->read_id = m->request_id;
+    ACTOR_SEND(a->actor, m);
+}
+
+void span_backup_begin(struct span_actor *a, uint64_t number)
+{
+    struct span_backup *b = span_job_create(a, sizeof(*b), NULL);
+    b->number = number;
+    b->until_us = span_timeout_us(a);
+    pending_add(&a->backups, number, b);
+    read_all(a, b, OK);
+}

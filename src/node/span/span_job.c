@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* span_job.c: see span_job.h. */
+#include "span_job.h"
+
+#include "route.h"
+
+#include <stddef.h>
+
+#define JOB_AGAIN_US UINT64_C(10000) /* the group has no leader, or does not run yet */
+
+uint64_t span_timeout_us(const struct span_actor *a)
+{
+    return a->now_us + (uint64_t)a->config.request_timeout_ms * 1000;
+}
+
+bool span_leads(const struct span_actor *a)
+{
+    return a->state != NULL && a->state->leader_id != 0 && a->state->leader_id == a->state->member_id;
+}
+
+uint32_t span_group_after(const struct span_actor *a, uint32_t group)
+{
+    uint32_t next = GROUP_DEFAULT;
+    for (size_t i = 0; i < a->groups->map.count; i++) {
+        uint32_t found = a->groups->map.items[i].group;
+        next = found > group && (next == GROUP_DEFAULT || found < next) ? found : next;
+    }
+    return next;
+}
+
+static struct bytes encoded(const struct command *command)
+{
+    struct bytes out = {.size = command_size(command)};
+    out.data = mem_alloc(out.size);
+    command_encode(command, out.data);
+    return out;
+}
+
+struct bytes span_command(const struct command *command)
+{
+    struct bytes inner = encoded(command);
+    struct bytes out = encoded(&(struct command){.op = COMMAND_AT, .inner = bytes_view(&inner)});
+    bytes_free(&inner);
+    return out;
+}
+
+struct command span_command_of(const struct raft_propose *request)
+{
+    struct command command;
+    enum err error = command_decode(bytes_view(&request->command), &command);
+    if (error == OK && command.op == COMMAND_AT) {
+        error = command_decode(command.inner, &command);
+    }
+    ASSERT(error == OK); /* this node has encoded it */
+    return command;
+}
+
+/* ---- questions --------------------------------------------------------------------------------------- */
+
+static void forget_step(struct span_actor *a, struct span_job *job)
+{
+    if (job->step != 0) {
+        span_forget(a, job->step);
+        job->step = 0;
+    }
+}
+
+static void forget_question(struct span_actor *a, struct span_job *job)
+{
+    forget_step(a, job);
+    deadlines_clear(&a->deadlines, &job->deadline);
+    bytes_free(&job->command);
+    mem_free(job->query);
+    job->query = NULL;
+    job->waits = false;
+}
+
+static void go_on(struct span_actor *a, struct span_job *job, enum err error)
+{
+    forget_question(a, job);
+    job->then(a, job, error);
+}
+
+static void send_question(struct span_actor *a, struct span_job *job)
+{
+    const struct group_actors self = {.group = ROUTE_SPAN, .raft = a->actor, .apply = a->actor};
+    const struct group_actors *to = job->group == ROUTE_SPAN ? &self : span_group(a, job->group);
+    deadlines_set(&a->deadlines, &job->deadline, to == NULL ? a->now_us + JOB_AGAIN_US : job->until_us);
+    if (to == NULL || job->until_us <= a->now_us) {
+        return;
+    }
+    if (job->query != NULL) {
+        job->step = span_ask(a, &job->asker, to, !job->query->serializable, job->query, NULL, job->until_us);
+        return;
+    }
+    struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
+    m->group = job->group;
+    m->request_id = job->step = span_step(a, &job->asker);
+    m->deadline_us = job->until_us;
+    m->command = bytes_copy(bytes_view(&job->command));
+    ACTOR_SEND(to->raft, m);
+}
+
+static void take_reply(struct span_actor *a, struct span_asker *asker, uint64_t step, struct client_reply *reply)
+{
+    struct span_job *job = (void *)asker;
+    enum err error = reply->result != NULL ? reply->result->error : reply->error;
+    bool replica_left = reply->error == ERR_MOVED && job->group != ROUTE_SPAN;
+    bool unheard = error == ERR_LEADER_CHANGED || error == ERR_NO_LEADER || error == ERR_NOT_LEADER || replica_left;
+    UNUSED(step);
+    job->step = 0;
+    if (error == ERR_TAKEN) { /* the change that held the group is over */
+        send_question(a, job);
+    } else if (unheard && (job->query != NULL || job->command.size > 0)) {
+        deadlines_set(&a->deadlines, &job->deadline, a->now_us + JOB_AGAIN_US);
+    } else {
+        job->result = reply->result;
+        reply->result = NULL;
+        go_on(a, job, error);
+    }
+    MSG_FREE(reply);
+}
+
+static void take_is_long(struct span_actor *a, struct span_asker *asker)
+{
+    struct span_job *job = (void *)asker;
+    deadlines_clear(&a->deadlines, &job->deadline);
+}
+
+void span_job_expired(struct span_actor *a, struct deadline *d)
+{
+    uint8_t *at = (void *)d;
+    struct span_job *job = (void *)(at - offsetof(struct span_job, deadline));
+    if (job->waits) {
+        go_on(a, job, OK);
+    } else if (job->until_us <= a->now_us) {
+        go_on(a, job, ERR_TIMEOUT);
+    } else if (a->groups != NULL && partition_map_has_ended(&a->groups->map, job->group)) {
+        go_on(a, job, ERR_MOVED);
+    } else {
+        send_question(a, job);
+    }
+}
+
+static void prepare(struct span_job *job, uint32_t group, uint64_t until_us, span_job_fn *then)
+{
+    ASSERT(job->step == 0);
+    result_free(&job->result);
+    job->group = group;
+    job->until_us = until_us;
+    job->then = then;
+}
+
+void span_job_propose(struct span_actor *a, struct span_job *job, uint32_t group, const struct command *command,
+                      uint64_t until_us, span_job_fn *then)
+{
+    job->command = span_command(command);
+    prepare(job, group, until_us, then);
+    send_question(a, job);
+}
+
+void span_job_propose_map(struct span_actor *a, struct span_job *job, struct partition_map *next, span_job_fn *then)
+{
+    struct buffer map = {0};
+    partition_map_encode(next, &map);
+    const struct command command = {
+        .op = COMMAND_MAP, .version = (int64_t)next->version - 1, .map = view_of(map.data, map.size)};
+    span_job_propose(a, job, GROUP_DEFAULT, &command, span_timeout_us(a), then);
+    buffer_free(&map);
+    partition_map_free(next);
+}
+
+void span_job_read(struct span_actor *a, struct span_job *job, uint32_t group, const struct query *query,
+                   uint64_t until_us, span_job_fn *then)
+{
+    job->query = query_create(query);
+    prepare(job, group, until_us, then);
+    send_question(a, job);
+}
+
+uint64_t span_job_expect(struct span_actor *a, struct span_job *job, uint64_t until_us, span_job_fn *then)
+{
+    prepare(job, ROUTE_SPAN, until_us, then);
+    deadlines_set(&a->deadlines, &job->deadline, until_us);
+    job->step = span_step(a, &job->asker);
+    return job->step;
+}
+
+void span_job_wait(struct span_actor *a, struct span_job *job, uint64_t wait_us, span_job_fn *then)
+{
+    prepare(job, ROUTE_SPAN, a->now_us + wait_us, then);
+    job->waits = true;
+    deadlines_set(&a->deadlines, &job->deadline, job->until_us);
+}
+
+void span_jobs_wake(struct span_actor *a)
+{
+    for (struct span_job *job = a->jobs; job != NULL; job = job->next) {
+        if (job->waits) {
+            deadlines_set(&a->deadlines, &job->deadline, a->now_us);
+        }
+    }
+}
+
+void span_jobs_lost(struct span_actor *a, const struct client_barrier *through, enum err error)
+{
+    for (struct span_job *job = a->jobs; job != NULL; job = job->next) {
+        if (job->command.size > 0 && job->group == through->group && job->step != 0 &&
+            job->step <= through->request_id) {
+            forget_step(a, job);
+            job->until_us = error == ERR_TIMEOUT ? a->now_us : job->until_us;
+            deadlines_set(&a->deadlines, &job->deadline, a->now_us);
+        }
+    }
+}
+
+/* ---- life -------------------------------------------------------------------------------------------- */
+
+enum err span_job_refusal(const struct span_actor *a)
+{
+    if (a->groups == NULL || a->groups->map.count == 0) {
+        return ERR_MOVED;
+    }
+    return a->job_count >= SPAN_JOBS_MAX ? ERR_OVERLOAD : OK;
+}
+
+void *span_job_create(struct span_actor *a, size_t size, void *request)
+{
+    struct span_job *job = mem_zalloc(size);
+    job->asker = (struct span_asker){.reply = take_reply, .is_long = take_is_long};
+    job->deadline = (struct deadline){.place = DEADLINE_NONE, .kind = SPAN_DEADLINE_JOB};
+    job->request = request;
+    job->next = a->jobs;
+    if (a->jobs != NULL) {
+        a->jobs->previous = job;
+    }
+    a->jobs = job;
+    a->job_count++;
+    return job;
+}
+
+void span_job_end(struct span_actor *a, struct span_job *job)
+{
+    forget_question(a, job);
+    *(job->previous != NULL ? &job->previous->next : &a->jobs) = job->next;
+    if (job->next != NULL) {
+        job->next->previous = job->previous;
+    }
+    a->job_count--;
+    msg_free_base(&job->request);
+    result_free(&job->result);
+    result_free(&job->kept);
+    mem_free(job);
+}
+
+void span_job_answer(struct span_actor *a, struct span_job *job, uint64_t request_id, enum err error)
+{
+    if (job->result != NULL) {
+        job->result->error = error;
+        span_answer(a, request_id, &job->result, 0);
+    } else {
+        span_refuse(a, request_id, error);
+    }
+    span_job_end(a, job);
+}
+
+void span_jobs_free(struct span_actor *a)
+{
+    struct span_job *next = NULL;
+    for (struct span_job *job = a->jobs; job != NULL; job = next) {
+        next = job->next;
+        span_job_end(a, job);
+    }
+    pending_free(&a->expiries);
+    pending_free(&a->backups);
+    auto_compact_free(&a->auto_compact);
+}

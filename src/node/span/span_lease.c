@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * span_lease.c: revocations and expiries in a cluster with partitions, and the keys of a lease (kv/group_lease.h).
+ *
+ *  1. The command goes to group 0. That ends the lease, or names the other groups that may have keys of it.
+ *  2. Leases with the same groups wait in one *batch*. One change over these groups ends all that wait (trap 35 of
+ *     partitions). A group without a leader so delays only the leases that have keys there.
+ *  3. A lease that the change has not ended begins again at step 1. It was renewed, or it has another group now.
+ */
+#include "change.h"
+#include "route.h"
+#include "span_job.h"
+
+#include <string.h>
+#include <stdlib.h>
+
+#define BATCH_LEASES_MAX 512
+
+struct lease_groups {
+    size_t count;
+    uint32_t items[PARTITIONS_MAX]; /* ascending */
+};
+
+struct lease_end {
+    struct span_job job;
+    const struct raft_propose *request; /* the job owns it; an expiry has no client, and request_id 0 */
+    struct change_lease lease;
+    struct lease_end *next; /* in its batch */
+};
+
+struct lease_batch {
+    struct span_job job;
+    struct lease_batch *next;
+    struct lease_groups groups;
+    struct lease_end *first, **last;
+    size_t proposed; /* the first so many are in the change that is under way */
+    size_t most;     /* in one change */
+    size_t trimmed;  /* counts through the groups, for a lease with too many keys */
+};
+
+/* The groups that a result names after its first `skipped` leases. */
+static struct lease_groups groups_in(const struct result *result, size_t skipped)
+{
+    struct lease_groups groups = {.count = 0};
+    for (size_t i = skipped; i < result->lease_count && groups.count < PARTITIONS_MAX; i++) {
+        size_t at = groups.count++;
+        for (; at > 0 && groups.items[at - 1] > result->leases[i].id; at--) {
+            groups.items[at] = groups.items[at - 1];
+        }
+        groups.items[at] = (uint32_t)result->leases[i].id;
+    }
+    return groups;
+}
+
+/* ---- one lease --------------------------------------------------------------------------------------- */
+
+static void batch_add(struct span_actor *a, struct lease_end *e);
+static span_job_fn ask;
+
+/* An expiry goes on until it has an answer, or another node leads. */
+static void conclude(struct span_actor *a, struct lease_end *e, enum err error)
+{
+    bool expiry = e->request->request_id == 0;
+    if (expiry ? error != OK && span_leads(a) : error == ERR_MOVED) {
+        span_job_wait(a, &e->job, SPAN_JOB_PAUSE_US, ask);
+    } else if (expiry) {
+        (void)pending_take(&a->expiries, (uint64_t)e->lease.id);
+        span_job_end(a, &e->job);
+    } else {
+        span_job_answer(a, &e->job, e->request->request_id, error);
+    }
+}
+
+static void asked(struct span_actor *a, void *job, enum err error)
+{
+    if (error == ERR_LEASE_ELSEWHERE) {
+        batch_add(a, job);
+    } else {
+        conclude(a, job, error);
+    }
+}
+
+static void ask(struct span_actor *a, void *job, enum err error)
+{
+    struct lease_end *e = job;
+    struct command command = span_command_of(e->request);
+    UNUSED(error);
+    command.deadline_us = e->lease.deadline_us;
+    span_job_propose(a, &e->job, GROUP_DEFAULT, &command,
+                     e->request->request_id == 0 ? span_timeout_us(a) : e->request->deadline_us, asked);
+}
+
+void span_lease_end(struct span_actor *a, struct raft_propose *request)
+{
+    const struct command command = span_command_of(request);
+    struct lease_end *e = request->request_id == 0 ? pending_find(&a->expiries, (uint64_t)command.lease_id) : NULL;
+    if (e != NULL) {
+        e->lease.deadline_us = command.deadline_us;
+        MSG_FREE(request);
+        return;
+    }
+    e = span_job_create(a, sizeof(*e), request);
+    e->request = request;
+    e->lease = (struct change_lease){.id = command.lease_id, .deadline_us = command.deadline_us};
+    if (request->request_id == 0) {
+        pending_add(&a->expiries, (uint64_t)command.lease_id, e);
+    }
+    ask(a, e, OK);
+}
+
+/* ---- batches ----------------------------------------------------------------------------------------- */
+
+static span_job_fn batch_propose;
+
+/* One revision cannot delete so many keys. The batch gets smaller. A single lease loses its keys group by group. */
+static void batch_shrink(struct span_actor *a, struct lease_batch *b)
+{
+    const struct command revoke = {.op = COMMAND_LEASE_REVOKE, .lease_id = b->first->lease.id};
+    if (b->proposed > 1) {
+        b->most = b->proposed / 2;
+        span_job_wait(a, &b->job, 0, batch_propose);
+    } else {
+        span_job_propose(a, &b->job, b->groups.items[b->trimmed++ % b->groups.count], &revoke, span_timeout_us(a),
+                         batch_propose);
+    }
+}
+
+static void batch_decided(struct span_actor *a, void *job, enum err error)
+{
+    struct lease_batch *b = job;
+    struct change_decision decision = {.revision = 0};
+    if (error == ERR_TOO_MANY_OPS && b->trimmed < 2 * b->groups.count) {
+        batch_shrink(a, b);
+        return;
+    }
+    error = error == OK ? change_decision_decode(b->job.result->kvs[0].value, &decision) : error;
+    for (size_t i = 0; i < b->proposed; i++) {
+        struct lease_end *e = b->first;
+        b->first = e->next;
+        if (error != OK) {
+            conclude(a, e, error);
+        } else if (i < decision.path.size && decision.path.data[i] == 1) {
+            e->job.result = result_create();
+            e->job.result->revision = decision.revision;
+            conclude(a, e, OK);
+        } else {
+            ask(a, e, OK);
+        }
+    }
+    b->trimmed = 0;
+    b->most = BATCH_LEASES_MAX;
+    if (b->first != NULL) {
+        batch_propose(a, b, OK);
+        return;
+    }
+    struct lease_batch **at = &a->lease_batches;
+    while (*at != b) {
+        at = &(*at)->next;
+    }
+    *at = b->next;
+    span_job_end(a, &b->job);
+}
+
+/* Two clients may revoke one lease. The second one must hear that it is gone. */
+static bool is_repeated(const struct lease_batch *b, const struct lease_end *e)
+{
+    const struct lease_end *other = b->first;
+    while (other->lease.id != e->lease.id) {
+        other = other->next;
+    }
+    return other != e;
+}
+
+static void batch_propose(struct span_actor *a, void *job, enum err error)
+{
+    struct lease_batch *b = job;
+    struct buffer body = {0};
+    struct buffer second = {0};
+    UNUSED(error);
+    b->proposed = 0;
+    for (const struct lease_end *e = b->first; e != NULL && b->proposed < b->most && !is_repeated(b, e); e = e->next) {
+        buffer_u64(&body, (uint64_t)e->lease.id);
+        buffer_u64(&body, e->lease.deadline_us);
+        b->proposed++;
+    }
+    struct change_decide d = {.taken_count = b->groups.count,
+                              .part = {.kind = CHANGE_LEASES, .body = view_of(body.data, body.size)}};
+    for (size_t i = 0; i < b->groups.count; i++) {
+        d.taken[i].group = b->groups.items[i];
+    }
+    change_decide_encode(&d, &second);
+    const struct command command = {.op = COMMAND_DECIDE, .second = view_of(second.data, second.size)};
+    span_job_propose(a, &b->job, ROUTE_SPAN, &command, span_timeout_us(a), batch_decided);
+    buffer_free(&body);
+    buffer_free(&second);
+}
+
+static void batch_add(struct span_actor *a, struct lease_end *e)
+{
+    const struct lease_groups groups = groups_in(e->job.result, 0);
+    struct lease_batch *b = a->lease_batches;
+    result_free(&e->job.result);
+    while (b != NULL && memcmp(b->groups.items, groups.items, sizeof(groups.items)) != 0) {
+        b = b->next;
+    }
+    if (b == NULL) {
+        b = span_job_create(a, sizeof(*b), NULL);
+        b->groups = groups;
+        b->last = &b->first;
+        b->most = BATCH_LEASES_MAX;
+        b->next = a->lease_batches;
+        a->lease_batches = b;
+        span_job_wait(a, &b->job, 0, batch_propose); /* after the other answers of this round */
+    }
+    e->next = NULL;
+    *b->last = e;
+    b->last = &e->next;
+}
+
+/* ---- the keys of a lease ------------------------------------------------------------------------------- */
+
+/* job.kept is the answer of group 0, with the keys so far. */
+struct lease_keys {
+    struct span_job job;
+    const struct read_request *request;
+    uint64_t map_version;
+    struct lease_groups groups; /* yet to be asked */
+};
+
+static int key_order(const void *a, const void *b)
+{
+    return view_compare(((const struct key_value *)a)->key, ((const struct key_value *)b)->key);
+}
+
+static void keys_read(struct span_actor *a, void *job, enum err error)
+{
+    struct lease_keys *k = job;
+    struct span_job *j = &k->job;
+    if (error != OK || j->result->map_version > k->map_version) { /* keys may be between two groups */
+        span_job_answer(a, j, k->request->request_id, error == OK ? ERR_MOVED : error);
+        return;
+    }
+    if (j->kept == NULL) {
+        k->groups = groups_in(j->result, 1);
+        j->kept = j->result;
+        j->kept->lease_count = 1;
+        j->result = NULL;
+    }
+    for (size_t i = 0; j->result != NULL && i < j->result->kv_count; i++) {
+        result_add(j->kept, &j->result->kvs[i], true);
+    }
+    if (k->groups.count > 0) {
+        span_job_read(a, j, k->groups.items[--k->groups.count], k->request->query, k->request->deadline_us, keys_read);
+        return;
+    }
+    if (j->kept->kv_count > 1) {
+        qsort(j->kept->kvs, j->kept->kv_count, sizeof(j->kept->kvs[0]), key_order);
+    }
+    span_answer(a, k->request->request_id, &j->kept, 0);
+    span_job_end(a, j);
+}
+
+void span_lease_keys(struct span_actor *a, struct read_request *request)
+{
+    enum err error = span_job_refusal(a);
+    struct lease_keys *k = span_job_create(a, sizeof(*k), request);
+    if (error != OK) {
+        span_job_answer(a, &k->job, request->request_id, error);
+        return;
+    }
+    const struct partition_map *map = &a->groups->map;
+    k->request = request;
+    k->map_version = map->transfer.phase == TRANSFER_SWITCHING ? map->transfer.id : map->version;
+    request->query->count_only = true;
+    span_job_read(a, &k->job, GROUP_DEFAULT, request->query, request->deadline_us, keys_read);
+}

@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * span_transfer.c: the leader of group 0 carries out the split or merge that the map names. transfer.h has the steps.
+ *
+ * The job remembers only what the two groups have answered. `work` chooses the next step from that and from the map. After
+ * a failure it forgets the answers, and so begins as a new leader would. An old leader that still works does no harm:
+ * the groups ignore its late steps, and group 0 refuses its maps.
+ */
+#include "span_job.h"
+#include "transfer.h"
+
+#include <inttypes.h>
+
+#define TRANSFER_POLL_US     UINT64_C(5000)    /* the group is writing kv.db */
+#define TRANSFER_STEP_US     UINT64_C(2000000) /* a step without an answer is repeated */
+#define TRANSFER_PROGRESS_US UINT64_C(2000000) /* between two reports in the map */
+/* The source keeps its rows so long after the switch, for reads and watchers that have begun there. Slower ones begin again. */
+#define TRANSFER_LINGER_US UINT64_C(1000000)
+
+struct span_transfer {
+    struct span_job job;
+    uint64_t id;
+    enum transfer_phase phase;
+    uint64_t since_us;                    /* of the phase, or of the last report */
+    uint64_t proposed_version;            /* the map is about to have this version */
+    struct transfer_state source, target; /* id 0: not known. Without views */
+    bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
+    bool stall_logged;
+};
+
+static span_job_fn work;
+
+static void failed(struct span_actor *a, struct span_transfer *t, enum err error)
+{
+    if (error == ERR_OVERLOAD) {
+        span_job_wait(a, &t->job, TRANSFER_POLL_US, work);
+        return;
+    }
+    if (!t->stall_logged && error == ERR_TIMEOUT) {
+        t->stall_logged = true;
+        log_event(LOG_WARNING, "split or merge waits",
+                  "group=%" PRIu32 " next=\"see that a majority of the group's voters runs\"", t->job.group);
+    }
+    t->source.id = t->target.id = t->proposed_version = 0;
+    t->caught_up = false;
+    span_job_wait(a, &t->job, SPAN_JOB_PAUSE_US, work);
+}
+
+/* The value in the last answer. */
+static struct view message_of(const struct span_transfer *t)
+{
+    return t->job.result->kv_count > 0 ? t->job.result->kvs[0].value : view_of(NULL, 0);
+}
+
+/* ---- steps ------------------------------------------------------------------------------------------- */
+
+static void take_state(struct span_actor *a, void *job, enum err error)
+{
+    struct span_transfer *t = job;
+    struct transfer_state *state = t->job.group == a->groups->map.transfer.source ? &t->source : &t->target;
+    error = error == OK ? transfer_state_decode(message_of(t), state) : error;
+    state->from = state->to = view_of(NULL, 0);
+    if (error != OK) {
+        failed(a, t, error);
+    } else {
+        work(a, t, OK);
+    }
+}
+
+static void propose_encoded(struct span_actor *a, struct span_transfer *t, uint32_t group, struct view step)
+{
+    const struct command command = {.op = COMMAND_TRANSFER, .number = (int64_t)t->id, .second = step};
+    span_job_propose(a, &t->job, group, &command, a->now_us + TRANSFER_STEP_US, take_state);
+}
+
+static void propose(struct span_actor *a, struct span_transfer *t, uint32_t group, enum transfer_kind kind,
+                    int64_t compact_revision)
+{
+    const struct partition_map *map = &a->groups->map;
+    struct buffer encoded = {0};
+    const struct transfer_step step = {.kind = kind,
+                                       .id = t->id,
+                                       .map_version = map->version,
+                                       .compact_revision = compact_revision,
+                                       .from = bytes_view(&map->transfer.from),
+                                       .to = bytes_view(&map->transfer.to)};
+    transfer_step_encode(&step, &encoded);
+    propose_encoded(a, t, group, view_of(encoded.data, encoded.size));
+    buffer_free(&encoded);
+}
+
+/* A group has answered with the next IMPORT or DROP. */
+static void take_step(struct span_actor *a, void *job, enum err error)
+{
+    struct span_transfer *t = job;
+    const struct partition_transfer *plan = &a->groups->map.transfer;
+    if (error != OK || plan->id != t->id) {
+        failed(a, t, error);
+        return;
+    }
+    bool imports = t->phase == TRANSFER_COPYING || t->phase == TRANSFER_SWITCHING;
+    t->caught_up = !t->job.result->more;
+    propose_encoded(a, t, imports ? plan->target : t->job.group, message_of(t));
+}
+
+static void read_step(struct span_actor *a, struct span_transfer *t, uint32_t group, enum transfer_kind kind,
+                      uint64_t after)
+{
+    struct buffer body = {0};
+    transfer_step_encode(&(struct transfer_step){.kind = kind, .id = t->id, .after = after}, &body);
+    const struct query q = {.kind = QUERY_TRANSFER, .body = view_of(body.data, body.size)};
+    span_job_read(a, &t->job, group, &q, a->now_us + TRANSFER_STEP_US, take_step);
+    buffer_free(&body);
+}
+
+static void map_changed(struct span_actor *a, void *job, enum err error)
+{
+    struct span_transfer *t = job;
+    if (error != OK) {
+        t->proposed_version = 0;
+        failed(a, t, error);
+    } else {
+        work(a, t, OK);
+    }
+}
+
+/* Write the progress into the map. advances: the phase is complete. */
+static void report(struct span_actor *a, struct span_transfer *t, bool advances)
+{
+    struct partition_map map;
+    partition_map_copy(&a->groups->map, &map);
+    map.transfer.copied_rows = t->target.rows;
+    map.transfer.copied_bytes = t->target.bytes;
+    if (advances) {
+        partition_map_advance(&map);
+    } else {
+        map.version++;
+        t->since_us = a->now_us;
+    }
+    t->proposed_version = map.version;
+    span_job_propose_map(a, &t->job, &map, map_changed);
+}
+
+/* ---- phases ------------------------------------------------------------------------------------------ */
+
+static void copy(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
+{
+    if (t->caught_up || a->now_us - t->since_us >= TRANSFER_PROGRESS_US) {
+        report(a, t, t->caught_up);
+    } else {
+        read_step(a, t, plan->source, TRANSFER_READ_ROWS, t->target.imported);
+    }
+}
+
+static void switch_over(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
+{
+    if (t->source.role == TRANSFER_OFFERS) {
+        propose(a, t, plan->source, TRANSFER_GIVE, 0);
+    } else if (t->target.role == TRANSFER_EXPECTS) {
+        read_step(a, t, plan->source, TRANSFER_READ_ROWS, t->target.imported);
+    } else if (t->target.role == TRANSFER_HAS_ALL) {
+        propose(a, t, plan->target, TRANSFER_ADOPT, t->source.compact_revision);
+    } else {
+        report(a, t, true);
+    }
+}
+
+static bool is_over(const struct transfer_state *state)
+{
+    return state->id != 0 && state->role == TRANSFER_OVER;
+}
+
+/* A group that ends need not remove rows, because its files go. */
+static void clean(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
+{
+    if (a->now_us < t->since_us + TRANSFER_LINGER_US) {
+        span_job_wait(a, &t->job, t->since_us + TRANSFER_LINGER_US - a->now_us, work);
+    } else if (!is_over(&t->target)) {
+        propose(a, t, plan->target, TRANSFER_END, 0);
+    } else if (is_over(&t->source)) {
+        report(a, t, true);
+    } else if (plan->has_spare) {
+        propose(a, t, plan->source, TRANSFER_END, 0);
+    } else {
+        read_step(a, t, plan->source, TRANSFER_READ_WINDOW, t->source.dropped);
+    }
+}
+
+/* The new group of a split is not asked, because it may never have had a leader. */
+static void cancel(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
+{
+    if (!is_over(&t->source)) {
+        propose(a, t, plan->source, TRANSFER_END, 0);
+    } else if (plan->has_spare || is_over(&t->target)) {
+        report(a, t, true);
+    } else if (t->target.id == 0) {
+        propose(a, t, plan->target, TRANSFER_EXPECT, 0);
+    } else {
+        read_step(a, t, plan->target, TRANSFER_READ_WINDOW, t->target.dropped);
+    }
+}
+
+static void enter_phase(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
+{
+    if (plan->id != t->id) {
+        t->id = plan->id;
+        t->source = t->target = (struct transfer_state){.id = 0};
+        t->caught_up = false;
+    }
+    t->phase = plan->phase;
+    t->since_us = a->now_us;
+    t->stall_logged = false;
+    log_event(LOG_NOTICE, "keys go to another group", "phase=%s source=%" PRIu32 " target=%" PRIu32 " rows=%" PRIu64,
+              transfer_phase_text(plan->phase), plan->source, plan->target, plan->copied_rows);
+}
+
+static void work(struct span_actor *a, void *job, enum err error)
+{
+    struct span_transfer *t = job;
+    const struct partition_transfer *plan = &a->groups->map.transfer;
+    UNUSED(error);
+    if (plan->phase == TRANSFER_NONE || !span_leads(a)) {
+        a->transfer = NULL;
+        span_job_end(a, &t->job);
+        return;
+    }
+    if (plan->id != t->id || plan->phase != t->phase) {
+        enter_phase(a, t, plan);
+    }
+    if (a->groups->map.version < t->proposed_version || (plan->phase == TRANSFER_COPYING && a->state->low_space)) {
+        span_job_wait(a, &t->job, SPAN_JOB_PAUSE_US, work);
+    } else if (plan->phase == TRANSFER_CANCELLING) {
+        cancel(a, t, plan);
+    } else if (t->target.id == 0) {
+        propose(a, t, plan->target, TRANSFER_EXPECT, 0);
+    } else if (t->source.id == 0) {
+        propose(a, t, plan->source, TRANSFER_OFFER, t->target.compact_revision);
+    } else if (plan->phase == TRANSFER_COPYING) {
+        copy(a, t, plan);
+    } else if (plan->phase == TRANSFER_SWITCHING) {
+        switch_over(a, t, plan);
+    } else {
+        clean(a, t, plan);
+    }
+}
+
+void span_transfer_start(struct span_actor *a)
+{
+    if (a->transfer == NULL && a->groups->map.transfer.phase != TRANSFER_NONE && span_leads(a)) {
+        a->transfer = span_job_create(a, sizeof(struct span_transfer), NULL);
+        work(a, a->transfer, OK);
+    }
+}

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * watch_moved.c: watchers leave this actor without losing an event.
+ *
+ *  - When a cluster gets partitions, the streams of clients go to the span actor. Client actors keep sending their
+ *    requests here, and this actor passes them on. So the requests stay in order.
+ *  - When keys go to another group, their watchers are cancelled. The span actor begins them again there.
+ */
+#include "watch_state.h"
+
+_Static_assert(WATCH_STREAM_OF_SPAN << 1 == REQUEST_ID(1, 0), "the bit is below the index of the client");
+
+/* The first revision that the watcher lacks. */
+static int64_t lacking(const struct watch_actor *a, const struct watcher *w)
+{
+    int64_t reached = w->place == WATCHER_LIVE ? a->ring.revision + 1 : w->place == WATCHER_SCAN ? w->scan->next : 0;
+    return reached > w->next_revision ? reached : w->next_revision;
+}
+
+static struct watch_create *handed(const struct watch_stream *s, int64_t id)
+{
+    struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
+    m->stream = s->number;
+    m->watch_id = id;
+    m->handed_over = true;
+    return m;
+}
+
+static void hand_over_stream(struct watch_actor *a, struct watch_stream *s)
+{
+    struct watch_create *m = handed(s, s->next_id);
+    m->in_flight = s->in_flight;
+    ACTOR_SEND(a->links->span, m);
+    for (const struct watcher *w = s->watchers; w != NULL; w = w->next) {
+        m = handed(s, w->id);
+        m->key = bytes_copy(watcher_key(w));
+        m->range_end = bytes_copy(watcher_end(w));
+        m->start_revision = lacking(a, w);
+        m->no_put = w->no_put;
+        m->no_delete = w->no_delete;
+        m->prev_kv = w->prev_kv;
+        m->progress_notify = w->progress_notify;
+        m->fragment = w->fragment;
+        ACTOR_SEND(a->links->span, m);
+    }
+    stream_destroy(a, s);
+}
+
+static void hand_over(struct watch_actor *a)
+{
+    if (a->spanned || a->links->span == NULL) {
+        return;
+    }
+    deliver_flush(a);
+    for (size_t i = 0; i < a->stream_buckets; i++) {
+        while (a->streams[i] != NULL) {
+            hand_over_stream(a, a->streams[i]);
+        }
+    }
+    for (size_t i = 0; i < a->client_count; i++) {
+        a->clients[i] = a->links->span;
+    }
+    a->spanned = true;
+}
+
+static uint64_t stream_in(const struct msg *m)
+{
+    if (m->kind == WATCH_ACK) {
+        const struct watch_ack *ack = (const struct watch_ack *)m;
+        return ack->count > 0 ? ack->items[0].stream : 0;
+    }
+    return m->kind == WATCH_CREATE ? ((const struct watch_create *)m)->stream
+                                   : ((const struct watch_request *)m)->stream;
+}
+
+bool moved_pass_on(struct watch_actor *a, struct msg *m)
+{
+    if ((stream_in(m) & WATCH_STREAM_OF_SPAN) != 0) {
+        hand_over(a);
+        return false;
+    }
+    if (!a->spanned || a->group != GROUP_DEFAULT) {
+        return false;
+    }
+    actor_send_base(a->links->span, &m);
+    return true;
+}
+
+bool moved_cancel(struct watch_actor *a, struct watcher *w)
+{
+    bool served = !a->serves_none &&
+                  partition_bounds_cover(bytes_view(&a->from), bytes_view(&a->to), watcher_key(w), watcher_end(w));
+    if (served || !a->spanned) {
+        return false;
+    }
+    deliver_plain(a, w->stream, WATCH_RESPONSE_CANCELED, w->id, lacking(a, w) - 1, WATCH_REASON_MOVED);
+    watcher_destroy(a, w);
+    return true;
+}
+
+void moved_take_keys(struct watch_actor *a, const struct watch_changes *m)
+{
+    bytes_free(&a->from);
+    bytes_free(&a->to);
+    a->from = bytes_copy(bytes_view(&m->from));
+    a->to = bytes_copy(bytes_view(&m->to));
+    a->serves_none = m->serves_none;
+    a->map_version = m->map_version;
+    hand_over(a);
+    for (size_t i = 0; i < a->stream_buckets; i++) {
+        for (struct watch_stream *s = a->streams[i]; s != NULL; s = s->hash_next) {
+            struct watcher *next = NULL;
+            for (struct watcher *w = s->watchers; w != NULL; w = next) {
+                next = w->next;
+                (void)moved_cancel(a, w);
+            }
+        }
+    }
+}
+
+enum err moved_check_table(struct watch_actor *a)
+{
+    uint64_t version = 0;
+    enum err error = a->links->span != NULL ? kv_reader_map_version(a->reader, &version) : OK;
+    return error == OK && version > a->map_version ? ERR_BUSY_FILE : error;
+}
