@@ -239,7 +239,7 @@ static void check_kv_meta(struct checks *c, size_t node, const struct kv_meta *m
         return;
     }
     const struct model_entry *e = &m->entries[meta->applied_index - 1];
-    if (meta->revision != e->revision || meta->applied_term != e->term) {
+    if ((meta->revision != e->revision && !m->opaque) || meta->applied_term != e->term) {
         checks_fail(c, node, RULE_APPLY_IN_ORDER,
                     "kv.db at index %" PRIu64 " has revision %" PRId64 " of term %" PRIu64 ", the log says %" PRId64
                     " of term %" PRIu64,
@@ -653,7 +653,7 @@ void checks_raft_ran(struct checks *c, size_t node, const struct raft *core)
 void checks_state(struct checks *c, size_t node, const struct kv *kv)
 {
     uint64_t index = kv_applied_index(kv);
-    if (index == 0 || index > c->model.count) {
+    if (index == 0 || index > c->model.count || c->model.opaque) {
         return;
     }
     const struct model_entry *e = &c->model.entries[index - 1];

@@ -4,6 +4,7 @@
 
 #include "node/apply/apply_actor.h"
 #include "node/consensus/raft_actor.h"
+#include "whole.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -84,6 +85,7 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
     }
     checks_sent(groups_checks_of(c, m), node, m);
     groups_sent(c, node, m);
+    whole_sent(c, m);
 }
 
 static void check_hash(struct cluster *c, size_t node)
@@ -217,6 +219,7 @@ static void draw_config(struct cluster *c, struct config *shared)
     shared->log_level = LOG_DEBUG;
     shared->client_threads = CLUSTER_CLIENTS;
     shared->request_bytes_max = 1 << 20;
+    shared->request_timeout_ms = 3000;
     shared->raft.election_timeout_ms = election_ms[draw(c, 0, 3)];
     shared->raft.heartbeat_ms = shared->raft.election_timeout_ms / 5;
     shared->raft.disk_stall_ms = 1500;
@@ -362,6 +365,7 @@ void cluster_destroy(struct cluster **cluster)
     disk_destroy(&c->disk);
     groups_free(c);
     users_free(c);
+    whole_free(c);
     history_free(&c->history);
     checks_free(&c->checks);
     mem_free(c->lines);
@@ -437,6 +441,7 @@ static void create_clients(struct cluster *c, size_t node)
         const struct client_settings settings = {
             .node = node + 1,
             .client_index = a->client_count,
+            .group = c->whole != NULL ? UINT32_MAX : GROUP_DEFAULT, /* no group has that number, so they rest */
             .seed = random_next(&c->random),
             .origin = m->boot_id,
             .load = &c->load,

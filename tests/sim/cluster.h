@@ -73,6 +73,7 @@ struct cluster {
     struct watch_history watches;
     struct sim_groups *groups; /* NULL: the nodes run only group 0 */
     struct sim_users *users;   /* NULL: a run without users */
+    struct whole *whole;       /* NULL: each group has clients and a model of its own */
     struct client_load load;
     struct machine machines[CLUSTER_NODES_MAX]; /* machine i is node i+1 in names and paths */
     struct cluster_figures figures;

@@ -3,6 +3,7 @@
 #include "ending.h"
 
 #include "node/apply/apply_actor.h"
+#include "whole.h"
 
 #define FINISH_US_MAX  60000000
 #define WATCHES_US_MAX 600000000
@@ -161,6 +162,10 @@ void ending_run(struct cluster *c)
     }
     if (c->versions.on) {
         run_until(c, versions_settled, "the members have not agreed on the newest version");
+    }
+    if (c->whole != NULL) {
+        whole_end(c);
+        return;
     }
     run_until(c, clients_finished, "a client still waits for a linearizable read");
     run_until(c, users_finished, "a watcher that has lost its right is still open");

@@ -10,6 +10,7 @@
 #include "node/groups/groups_actor.h"
 #include "node/relay/relay_actor.h"
 #include "node/span/span_actor.h"
+#include "whole.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -59,7 +60,7 @@ void groups_use(struct cluster *c, size_t count)
     all->count = count;
     make_map(&all->map, count);
     history_share_order(&c->history, &all->order);
-    span_history_start(&all->spans, count + 1, check_spans_failed, c);
+    span_history_start(&all->spans, c->whole != NULL ? 0 : count + 1, check_spans_failed, c);
     for (size_t i = 0; i < count; i++) {
         struct sim_group *g = &all->items[i];
         g->cluster = c;
@@ -116,7 +117,9 @@ static void create_span(struct cluster *c, size_t node, const struct peer_hello 
     const struct client_settings settings = {
         .client_index = a->client_count, .seed = random_next(&c->random), .load = &c->load, .runner = c->runner};
     struct actor *span = span_actor_create(a->client_count + 2, &m->config, a);
-    a->clients[a->client_count++] = span_client_create(&settings, span, &c->groups->spans);
+    a->clients[a->client_count++] = c->whole != NULL ? whole_client_create(c, node, &settings, span)
+                                                     : span_client_create(&settings, span, &c->groups->spans);
+    a->span = c->whole != NULL ? span : NULL;
     const struct relay_actor_settings relay = {.client_index = a->client_count++,
                                                .config = &m->config,
                                                .hello = *hello,
@@ -133,7 +136,7 @@ void groups_create(struct cluster *c, size_t node, const struct peer_hello *hell
     if (c->groups == NULL) {
         return;
     }
-    for (size_t i = 0; i < c->groups->count; i++) {
+    for (size_t i = 0; c->whole == NULL && i < c->groups->count; i++) {
         struct sim_group *g = &c->groups->items[i];
         const struct client_settings settings = {
             .node = node + 1,
@@ -155,8 +158,8 @@ void groups_create(struct cluster *c, size_t node, const struct peer_hello *hell
                                                    .hello = *hello,
                                                    .actors = a,
                                                    .running = &m->running,
-                                                   .retired = &m->retired,
-                                                   .unbounded = true};
+                                                   .unbounded = c->whole == NULL,
+                                                   .retired = &m->retired};
     a->threads[GROUP_RAFT] = actor_thread_create("raft-groups");
     a->courier = courier_actor_create(&m->config, hello->member_id, a);
     group_links_init(&m->running, a);

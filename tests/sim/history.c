@@ -325,7 +325,8 @@ static bool is_of_change(const struct entry *e)
     uint32_t key_size = 0;
     command_peek(e->data, &op, &key_size);
     return op == COMMAND_TAKE || op == COMMAND_DECIDE || op == COMMAND_OUTCOME || op == COMMAND_ASK ||
-           op == COMMAND_DONE;
+           op == COMMAND_DONE || op == COMMAND_LEASE_EXPIRE ||
+           (op == COMMAND_COMPACT && command_takes_revision(e->data));
 }
 
 /* A read that was told this revision, or a greater one, lacks the write. */

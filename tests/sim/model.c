@@ -101,7 +101,7 @@ bool model_committed(struct model *m, const struct entry *e, bool *is_new, char 
         if (e->request_id != 0) {
             map_put(&m->requests, e->origin, e->request_id, e->index);
         }
-        if (!model_carry_out(m, e, &text)) {
+        if (!m->opaque && !model_carry_out(m, e, &text)) {
             (void)snprintf(why, MODEL_TEXT_MAX, "index %" PRIu64 " has a command that simulated clients do not send",
                            e->index);
             buffer_free(&text);

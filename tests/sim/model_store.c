@@ -286,7 +286,8 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
     bool stamped = c.op == COMMAND_LEASE_GRANT || c.op == COMMAND_LEASE_KEEPALIVE || c.op == COMMAND_LEASE_EXPIRE ||
                    c.op == COMMAND_CLOCK;
     bool leaders = c.op == COMMAND_LEASE_EXPIRE || c.op == COMMAND_CLOCK;
-    bool anybodys = c.op == COMMAND_COMPACT || c.op == COMMAND_MAP || c.op == COMMAND_BOUND || c.op == COMMAND_LEADER;
+    bool anybodys = (at && c.op == COMMAND_LEASE_EXPIRE) || c.op == COMMAND_COMPACT || c.op == COMMAND_MAP ||
+                    c.op == COMMAND_BOUND || c.op == COMMAND_LEADER;
     if ((e->request_id == 0) != leaders && !anybodys) {
         return false;
     }

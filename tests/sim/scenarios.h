@@ -44,6 +44,8 @@ extern const struct scenario scenarios_groups[];
 extern const size_t scenarios_groups_count;
 extern const struct scenario scenarios_changes[];
 extern const size_t scenarios_changes_count;
+extern const struct scenario scenarios_whole[];
+extern const size_t scenarios_whole_count;
 
 void stage_start(struct cluster *c, size_t first, size_t count);
 void stage_pass(struct cluster *c, uint64_t ms);

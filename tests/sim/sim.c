@@ -10,6 +10,7 @@
 #include "ending.h"
 #include "nemesis.h"
 #include "scenarios.h"
+#include "whole.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -36,7 +37,7 @@ struct options {
     uint64_t length_s;
     size_t node_count; /* 0: drawn */
     size_t jobs;
-    bool verbose, twice, no_fork, keep_going, fixed, users;
+    bool verbose, twice, no_fork, keep_going, fixed, users, whole;
     bool scenarios; /* run scenarios; the seeds are their numbers, from 1 */
 };
 
@@ -57,6 +58,7 @@ struct outcome {
     struct rights_figures rights;
     struct net_figures net;
     uint64_t injected, snapshots_installed;
+    uint64_t reshapes;
 };
 
 static struct cluster *running; /* only for the handler of fatal signals */
@@ -82,7 +84,10 @@ static void print_failure(const struct cluster *c, const char *what)
     } else {
         printf("FAILED seed=%" PRIu64 " commit=%s at=%.6f s nodes=%zu: %s\n"
                "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s%s\n",
-               c->seed, SIM_COMMIT, at_s, c->node_count, what, c->seed, opt.length_s, opt.users ? " USERS=1" : "",
+               c->seed, SIM_COMMIT, at_s, c->node_count, what, c->seed, opt.length_s,
+               opt.users   ? " USERS=1"
+               : opt.whole ? " WHOLE=1"
+                           : "",
                opt.node_count != 0 ? " NODES=... as given" : "");
     }
     fflush(stdout);
@@ -138,6 +143,12 @@ static void note_outcome(const struct cluster *c, struct outcome *out)
         .versions_mixed = c->versions.on,
         .versions = c->version_figures,
     };
+    if (c->whole != NULL) {
+        out->operations = c->whole->op_count;
+        out->done = c->whole->answered;
+        out->watch_events = c->whole->events;
+        out->reshapes = c->whole->switched;
+    }
     net_figures(c->net, &out->net);
     struct disk_figures disk;
     disk_figures(c->disk, &disk);
@@ -182,6 +193,8 @@ static void run_seed(uint64_t seed, struct outcome *out)
     }
     if (opt.users) {
         users_begin(c);
+    } else if (opt.whole) {
+        whole_draw(c);
     } else {
         versions_draw(c);
     }
@@ -332,6 +345,7 @@ static void add(struct outcome *sum, const struct outcome *o)
     sum->committed += o->committed;
     sum->terms += o->terms;
     sum->injected += o->injected;
+    sum->reshapes += o->reshapes;
     sum->machines.crashes += o->machines.crashes;
     sum->txns += o->txns;
     sum->leases += o->leases;
@@ -400,6 +414,7 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
     printf("  disks that lost files or went back to a copy %" PRIu64 ", nodes that learned it from others %" PRIu64
            "\n",
            sum->machines.losses, sum->machines.renewed);
+    printf("  splits and merges %" PRIu64 "\n", sum->reshapes);
     printf("  snapshots begun %" PRIu64 ", installed %" PRIu64 "\n", sum->machines.snapshots_sent,
            sum->snapshots_installed);
     printf("  transfers requested %" PRIu64 ", targets told to take over %" PRIu64 "\n", sum->machines.transfers,
@@ -513,7 +528,8 @@ static void usage(void)
 {
     fprintf(stderr, "sim --seeds N|FROM-TO|random | --scenario NAME|all [--length VIRTUAL_SECONDS] "
                     "[--nodes 3|5] [--jobs N]\n"
-                    "    [--twice] [--keep-going] [--no-fork] [--fixed] [--users] [-v]\n"
+                    "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--users] [-v]\n"
+                    "--whole: one store in groups that are split and merged\n"
                     "--fixed: members never change\n");
     exit(64);
 }
@@ -531,6 +547,8 @@ static void parse(int argc, char **argv)
             opt.no_fork = true;
         } else if (strcmp(argv[i], "--users") == 0) {
             opt.users = true;
+        } else if (strcmp(argv[i], "--whole") == 0) {
+            opt.whole = opt.fixed = true;
         } else if (strcmp(argv[i], "--fixed") == 0) {
             opt.fixed = true;
         } else if (strcmp(argv[i], "--keep-going") == 0) {

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* whole.c: see whole.h. */
+#include "whole.h"
+
+#include "ending.h"
+#include "scenarios.h"
+
+#include "node/apply/apply_actor.h"
+#include "store/kv_batch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define REST_MS_MAX 90000
+
+static void make_map(struct partition_map *map, size_t count)
+{
+    partition_map_free(map);
+    map->next_group = (uint32_t)count;
+    for (size_t i = 0; i < count; i++) {
+        char text[8];
+        struct partition p = {.group = (uint32_t)((i + 2) % count)};
+        (void)snprintf(p.name, sizeof(p.name), "first%zu", i);
+        if (i > 0) {
+            p.from = bytes_copy(bytes_view(&map->items[i - 1].to));
+        }
+        if (i + 1 < count) {
+            p.to =
+                bytes_copy(view_of(text, model_key_text((uint32_t)((i + 1) * WHOLE_KEYS / count), text, sizeof(text))));
+        }
+        partition_map_add(map, &p);
+        partition_free(&p);
+    }
+}
+
+void whole_use(struct cluster *c, size_t partitions)
+{
+    c->whole = mem_alloc(sizeof(*c->whole));
+    *c->whole = (struct whole){.weights = {20, 15, 4, 15, 5, 5, 8, 3, 2, 6}, .think_us_max = 100000};
+    groups_use(c, WHOLE_GROUPS);
+    make_map(&c->groups->map, partitions);
+    for (size_t i = 0; i <= WHOLE_GROUPS; i++) {
+        struct checks *checks = i == WHOLE_GROUPS ? &c->checks : &c->groups->items[i].checks;
+        checks->model.opaque = true;
+        checks->committed = NULL;
+    }
+    for (size_t i = 0; i < c->node_count; i++) {
+        struct config *config = &c->machines[i].config;
+        config->partitions = partitions > 0 ? &c->groups->map : NULL;
+        config->compaction.keep_s = config->compaction.keep_revisions = 0;
+        config->kv.read_hold_s = 60;
+    }
+}
+
+void whole_draw(struct cluster *c)
+{
+    whole_use(c, (size_t)random_below(&c->random, 5));
+    c->whole->think_us_max = 100000 + random_below(&c->random, 600000);
+    for (size_t i = 0; i < WHOLE_KINDS; i++) {
+        c->whole->weights[i] *= (uint32_t)random_below(&c->random, 3) + (i == WHOLE_RESHAPE ? 1 : 0);
+    }
+}
+
+void whole_free(struct cluster *c)
+{
+    struct whole *w = c->whole;
+    if (w == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < w->watch_count; i++) {
+        mem_free(w->watches[i].events);
+    }
+    mem_free(w->watches);
+    mem_free(w->rows);
+    mem_free(w->ops);
+    map_free(&w->places);
+    partition_map_free(&w->map);
+    mem_free(w);
+    c->whole = NULL;
+}
+
+/* ---- rows -------------------------------------------------------------------------------------------- */
+
+static void take_row(struct cluster *c, const struct kv_history *from)
+{
+    struct whole *w = c->whole;
+    struct whole_row row = {.change = from->change,
+                            .previous_change = from->previous_change,
+                            .value = from->deleted ? 0 : model_value_of(from->value),
+                            .version = from->version,
+                            .lease = from->lease,
+                            .seen_us = runner_exact_us(c->runner)};
+    bool named = model_key_of(from->key, &row.key);
+    const uint64_t *place = map_get(&w->places, row.change, 0);
+    ASSERT(named);
+    if (place == NULL) {
+        map_put(&w->places, row.change, 0, w->row_count);
+        ARRAY_RESERVE(w->rows, w->row_capacity, w->row_count + 1);
+        w->rows[w->row_count++] = row;
+        w->last_revision =
+            change_revision(row.change) > w->last_revision ? change_revision(row.change) : w->last_revision;
+        return;
+    }
+    const struct whole_row *known = &w->rows[*place];
+    if (known->key != row.key || known->value != row.value || known->version != row.version ||
+        known->lease != row.lease) {
+        cluster_fail(c, "rule 1 of whole.h: a change of revision %" PRId64 " has two contents",
+                     change_revision(row.change));
+    }
+}
+
+static void take_batch(struct cluster *c, const struct kv_batch *batch)
+{
+    struct kv_batch_cursor at;
+    struct kv_history row;
+    for (kv_batch_history_start(batch, &at); kv_batch_history_next(&at, &row);) {
+        take_row(c, &row);
+    }
+    for (const struct kv_deleted_keys *d = batch->deleted; d != NULL; d = d->next) {
+        row = (struct kv_history){.change = d->first_change, .deleted = true};
+        for (kv_deleted_keys_start(d, &at); kv_deleted_keys_next(&at, &row.key, &row.previous_change); row.change++) {
+            take_row(c, &row);
+        }
+    }
+}
+
+void whole_sent(struct cluster *c, const struct msg *m)
+{
+    struct whole *w = c->whole;
+    if (w != NULL && m->kind == FLUSH_BATCH) {
+        take_batch(c, ((const struct flush_batch *)m)->batch);
+    } else if (w != NULL && m->kind == GROUPS_MAP) {
+        const struct partition_map *map = &((const struct groups_map *)m)->map;
+        if (map->version > w->map.version) {
+            w->switched += w->map.count != 0 && map->count != w->map.count ? 1 : 0;
+            partition_map_free(&w->map);
+            partition_map_copy(map, &w->map);
+        }
+    }
+}
+
+/* ---- the end ----------------------------------------------------------------------------------------- */
+
+static struct kv *store_of(const struct group_actors *group)
+{
+    return apply_actor_kv(runner_private_of(group->apply));
+}
+
+static struct checks *checks_of(struct cluster *c, uint32_t group)
+{
+    return group == GROUP_DEFAULT ? &c->checks : &c->groups->items[group - 1].checks;
+}
+
+static bool node_rests(const struct cluster *c, size_t node)
+{
+    const struct machine *m = &c->machines[node];
+    struct kv_change unfinished;
+    if (m->state != MACHINE_RUNNING) {
+        return false;
+    }
+    for (size_t i = 0; i < m->running.count; i++) {
+        uint32_t group = m->running.items[i].group;
+        const struct kv *kv = store_of(&m->running.items[i]);
+        size_t entries =
+            group == GROUP_DEFAULT ? c->checks.model.count : c->groups->items[group - 1].checks.model.count;
+        if (partition_map_has_ended(&c->whole->map, group) || kv_applied_index(kv) != entries ||
+            kv_lease_count(kv) > 0 || kv_unfinished_change(kv, &unfinished) ||
+            kv_committed_revision(kv) != kv_revision(kv)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool transfer_is_over(const struct cluster *c, size_t unused)
+{
+    UNUSED(unused);
+    return c->whole->map.transfer.phase == TRANSFER_NONE;
+}
+
+static bool all_rest(const struct cluster *c, size_t with_clients)
+{
+    for (size_t i = 0; i < c->node_count; i++) {
+        if (!ending_is_out(c, i) &&
+            (!node_rests(c, i) ||
+             (with_clients != 0 && !whole_client_reached(c->whole->clients[i], c->whole->last_revision)))) {
+            return false;
+        }
+    }
+    return transfer_is_over(c, 0);
+}
+
+static void check_replica(struct cluster *c, size_t node, const struct group_actors *group)
+{
+    struct kv *kv = store_of(group);
+    const struct kv_served served = kv_served(kv);
+    const struct partition *p = partition_map_of_group(&c->whole->map, group->group);
+    uint64_t hash = 0;
+    if (kv_hash(kv, &hash) != OK || (p != NULL && (served.none || !view_equal(served.from, bytes_view(&p->from)) ||
+                                                   !view_equal(served.to, bytes_view(&p->to))))) {
+        cluster_fail(c, "rule 7 of whole.h: group %" PRIu32 " on n%zu does not have the keys of its partition",
+                     group->group, node + 1);
+    }
+    checks_hash(checks_of(c, group->group), node, kv_applied_index(kv), hash);
+}
+
+void whole_end(struct cluster *c)
+{
+    stage_pass(c, 3000); /* requests under way end */
+    stage_wait(c, transfer_is_over, 0, REST_MS_MAX, "the last split or merge is over");
+    stage_wait(c, all_rest, 0, REST_MS_MAX, "all leases and changes have ended on all nodes");
+    stage_wait(c, all_rest, 1, REST_MS_MAX, "each client has read and watched everything");
+    for (size_t i = 0; i < c->node_count && !c->failed; i++) {
+        for (size_t k = 0; !ending_is_out(c, i) && k < c->machines[i].running.count; k++) {
+            check_replica(c, i, &c->machines[i].running.items[k]);
+        }
+    }
+    if (!c->failed) {
+        whole_judge(c);
+    }
+}

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* whole_judge.c: the rules of whole.h, at the end of a run. */
+#include "whole.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define RENEWED_US (WHOLE_TTL_S * UINT64_C(800000)) /* clocks may run fast */
+
+static int by_change(const void *left, const void *right)
+{
+    const struct whole_row *a = left;
+    const struct whole_row *b = right;
+    return (a->change > b->change) - (a->change < b->change);
+}
+
+/* The key as of the revision. All 0: it does not exist. */
+static struct whole_row row_at(const struct whole *w, uint32_t key, int64_t revision)
+{
+    size_t low = 0;
+    size_t high = w->row_count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (change_revision(w->rows[middle].change) <= revision) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    while (low > 0 && w->rows[low - 1].key != key) {
+        low--;
+    }
+    return low > 0 && w->rows[low - 1].value != 0 ? w->rows[low - 1] : (struct whole_row){0};
+}
+
+/* No client deletes the key, so its lease has ended. */
+static bool ended_in_time(const struct whole *w, int64_t lease, uint64_t at_us)
+{
+    bool early = false;
+    for (size_t i = 0; i < w->op_count; i++) {
+        const struct whole_op *op = &w->ops[i];
+        if (op->lease == lease && op->kind == WHOLE_REVOKE) {
+            return true;
+        }
+        early = early ||
+                (op->lease == lease && op->kind == WHOLE_RENEW && op->succeeded && at_us < op->asked_us + RENEWED_US);
+    }
+    return lease != 0 && !early;
+}
+
+static void judge_rows(struct cluster *c)
+{
+    const struct whole *w = c->whole;
+    struct whole_row newest[WHOLE_KEYS] = {{0}};
+    for (size_t i = 0; i < w->row_count; i++) {
+        const struct whole_row *row = &w->rows[i];
+        struct whole_row *before = &newest[row->key];
+        if ((before->value != 0 && row->previous_change != before->change) ||
+            (row->value != 0 ? row->version != before->version + 1 : before->value == 0)) {
+            cluster_fail(c, "rule 1 of whole.h: revision %" PRId64 " of key %" PRIu32 " does not follow %" PRId64,
+                         change_revision(row->change), row->key, change_revision(before->change));
+        }
+        if (row->value == 0 && row->key >= WHOLE_KEYS / 2 && !ended_in_time(w, before->lease, row->seen_us)) {
+            cluster_fail(c, "rule 6 of whole.h: lease %" PRId64 " loses key %" PRIu32 " too early", before->lease,
+                         row->key);
+        }
+        *before = *row;
+    }
+    for (size_t key = 0; key < WHOLE_KEYS; key++) {
+        if (newest[key].lease != 0) {
+            cluster_fail(c, "rule 6 of whole.h: key %zu outlives lease %" PRId64, key, newest[key].lease);
+        }
+    }
+}
+
+static bool write_is_right(const struct whole *w, const struct whole_op *op)
+{
+    uint64_t value = (uint64_t)(op - w->ops) + 1;
+    uint32_t wanted = 1U << op->first | 1U << op->last | 1U << (op->first + op->last) / 2;
+    uint32_t found = 0;
+    int64_t revision = 0;
+    for (size_t i = 0; i < w->row_count; i++) {
+        if (w->rows[i].value == value) {
+            if (found != 0 && revision != change_revision(w->rows[i].change)) {
+                return false;
+            }
+            revision = change_revision(w->rows[i].change);
+            found |= 1U << w->rows[i].key;
+        }
+    }
+    bool holds = op->kind == WHOLE_PUT ||
+                 change_revision(row_at(w, op->last, found != 0 ? revision - 1 : op->revision).change) == op->named;
+    if (found == 0) {
+        return op->error != OK || (!op->succeeded && !holds);
+    }
+    return found == wanted && holds && revision > op->floor &&
+           (op->error == ERR_TIMEOUT || (op->succeeded && op->revision == revision));
+}
+
+static bool keys_are_right(const struct whole *w, const struct whole_op *op)
+{
+    int64_t count = 0;
+    for (uint32_t key = op->first; key <= op->last; key++) {
+        uint64_t value = row_at(w, key, op->kind == WHOLE_PAST ? op->named : op->revision).value;
+        if (value != op->values[key]) {
+            return false;
+        }
+        count +=
+            (op->kind == WHOLE_DELETE && op->count > 0 ? row_at(w, key, op->revision - 1).value : value) != 0 ? 1 : 0;
+    }
+    return count == op->count;
+}
+
+static bool lease_is_gone(const struct whole *w, const struct whole_op *op)
+{
+    for (uint32_t key = 0; key < WHOLE_KEYS; key++) {
+        if (row_at(w, key, op->revision).lease == op->lease) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The rule that the answer breaks; 0: none. */
+static int broken_rule(const struct whole *w, const struct whole_op *op)
+{
+    if (op->error == OK && op->kind != WHOLE_RENEW && op->kind != WHOLE_RESHAPE && op->revision < op->floor) {
+        return 2;
+    }
+    if (op->kind == WHOLE_PUT || op->kind == WHOLE_TXN) {
+        return write_is_right(w, op) ? 0 : 3;
+    }
+    if (op->error == OK && (op->kind == WHOLE_DELETE || op->kind == WHOLE_READ || op->kind == WHOLE_PAST)) {
+        return keys_are_right(w, op) ? 0 : 4;
+    }
+    return op->error == OK && op->kind == WHOLE_REVOKE && !lease_is_gone(w, op) ? 6 : 0;
+}
+
+static void judge_watch(struct cluster *c, const struct whole_watch *watch)
+{
+    const struct whole *w = c->whole;
+    size_t first = 0;
+    size_t count = 0;
+    for (size_t i = 0; watch->from != 0 && i < w->row_count; i++) {
+        const struct whole_row *row = &w->rows[i];
+        int64_t revision = change_revision(row->change);
+        if (revision < watch->from || revision > watch->through || row->key < watch->first || row->key > watch->last) {
+            continue;
+        }
+        while (first < watch->count && watch->events[first].revision < revision) {
+            first++;
+        }
+        size_t at = first;
+        while (at < watch->count && watch->events[at].key != row->key) {
+            at++;
+        }
+        const struct whole_event *e = at < watch->count ? &watch->events[at] : NULL;
+        if (e == NULL || e->revision != revision || e->value != row->value ||
+            (e->previous != UINT64_MAX && e->previous != row_at(w, row->key, revision - 1).value)) {
+            cluster_fail(
+                c, "rule 5 of whole.h: watch %td lacks revision %" PRId64 " of key %" PRIu32 ", or its previous value",
+                watch - w->watches, revision, row->key);
+        }
+        count++;
+    }
+    if (count != watch->count) {
+        cluster_fail(c, "rule 5 of whole.h: a watcher has %zu events instead of %zu", watch->count, count);
+    }
+}
+
+void whole_judge(struct cluster *c)
+{
+    struct whole *w = c->whole;
+    if (w->row_count > 1) {
+        qsort(w->rows, w->row_count, sizeof(w->rows[0]), by_change);
+    }
+    judge_rows(c);
+    for (size_t i = 0; i < w->op_count; i++) {
+        const struct whole_op *op = &w->ops[i];
+        int rule = broken_rule(w, op);
+        if (rule != 0) {
+            cluster_fail(c,
+                         "rule %d of whole.h: request %zu of kind %d for keys %" PRIu32 " to %" PRIu32
+                         ", asked at %" PRIu64 " us after revision %" PRId64 ", got revision %" PRId64 ": %s",
+                         rule, i + 1, (int)op->kind, op->first, op->last, op->asked_us, op->floor, op->revision,
+                         err_text(op->error));
+        }
+    }
+    for (size_t i = 0; i < w->watch_count; i++) {
+        judge_watch(c, &w->watches[i]);
+    }
+}
