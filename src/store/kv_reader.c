@@ -413,30 +413,6 @@ enum err kv_reader_lease_keys(struct kv_reader *r, struct kv_lease_key **out, si
     return OK;
 }
 
-enum err kv_reader_system(struct kv_reader *r, struct buffer *out)
-{
-    bool row = false;
-    if (r->db.format < DB_FORMAT_0_1 + (int)FEATURE_LEVEL_PARTITIONS) {
-        return OK;
-    }
-    enum err error = hold(r);
-    if (error == OK && r->system == NULL) {
-        error = db_prepare(&r->db, "SELECT name, value FROM system", &r->system);
-    }
-    while (error == OK) {
-        error = db_step(&r->db, r->system, &row);
-        if (error != OK || !row) {
-            break;
-        }
-        buffer_view(out, db_column_view(r->system, 0));
-        buffer_view(out, db_column_view(r->system, 1));
-    }
-    if (r->system != NULL) {
-        db_done(r->system);
-    }
-    return error;
-}
-
 /* Prepares *s at its first use, and binds those of the values that the statement names. */
 static enum err count(struct kv_reader *r, sqlite3_stmt **s, const char *sql, struct view start, uint64_t most,
                       struct view end, uint64_t *out)
@@ -500,12 +476,43 @@ enum err kv_reader_key_at(struct kv_reader *r, uint64_t place, struct buffer *ou
     return error == OK && !row ? ERR_NOT_FOUND : error;
 }
 
+/* The writer may have added the table since this reader was opened. */
+static enum err has_system(struct kv_reader *r, uint64_t *out)
+{
+    const struct view none = {0};
+    return count(r, &r->format, "SELECT count(*) FROM sqlite_master WHERE name = 'system'", none, 0, none, out);
+}
+
+enum err kv_reader_system(struct kv_reader *r, struct buffer *out)
+{
+    bool row = false;
+    uint64_t there = 0;
+    enum err error = has_system(r, &there);
+    if (error != OK || there == 0) {
+        return error;
+    }
+    if (r->system == NULL) {
+        error = db_prepare(&r->db, "SELECT name, value FROM system", &r->system);
+    }
+    while (error == OK) {
+        error = db_step(&r->db, r->system, &row);
+        if (error != OK || !row) {
+            break;
+        }
+        buffer_view(out, db_column_view(r->system, 0));
+        buffer_view(out, db_column_view(r->system, 1));
+    }
+    if (r->system != NULL) {
+        db_done(r->system);
+    }
+    return error;
+}
+
 enum err kv_reader_map_version(struct kv_reader *r, uint64_t *out)
 {
     const struct view none = {0};
-    if (r->map_version == NULL) { /* the writer may have added the table since this reader was opened */
-        enum err error =
-            count(r, &r->format, "SELECT count(*) FROM sqlite_master WHERE name = 'system'", none, 0, none, out);
+    if (r->map_version == NULL) {
+        enum err error = has_system(r, out);
         if (error != OK || *out == 0) {
             return error;
         }
