@@ -97,7 +97,7 @@ static void a_question_gives_up_what_is_not_decided(void)
 }
 
 /* A DECIDE that is older than everything that is remembered is refused. */
-static void what_is_forgotten_is_never_decided(void)
+static void trap_19_what_is_forgotten_is_never_decided(void)
 {
     struct row_store rows = {0};
     struct changes *c = row_store_changes(&rows);
@@ -309,6 +309,6 @@ static void a_change_that_is_too_large_is_refused(void)
 
 SUITE("partition: changes over several groups", TEST(one_change_takes_a_group),
       TEST(a_second_take_of_the_same_request_is_let_go), TEST(a_question_gives_up_what_is_not_decided),
-      TEST(what_is_forgotten_is_never_decided), TEST(a_decision_stays_until_all_groups_have_it),
+      TEST(trap_19_what_is_forgotten_is_never_decided), TEST(a_decision_stays_until_all_groups_have_it),
       TEST(the_state_goes_to_disk_and_back), TEST(every_cut_and_every_tail_is_refused),
       TEST(groups_are_taken_from_the_highest_down), TEST(a_change_that_is_too_large_is_refused))

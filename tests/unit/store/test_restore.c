@@ -232,7 +232,7 @@ static void the_feature_level_stays(void)
 }
 
 /* Alone, a group lacks the keys of the others, and would give out their revisions again (trap 41 of partitions). */
-static void one_group_of_several_is_refused(void)
+static void trap_41_one_group_of_several_is_refused(void)
 {
     struct source s;
     struct fixture f;
@@ -593,7 +593,7 @@ static void a_store_of_another_cluster(void)
 }
 
 SUITE("store: restore", TEST(everything_carries_over), TEST(a_lease_has_its_whole_time_again), TEST(a_raised_revision),
-      TEST(the_feature_level_stays), TEST(one_group_of_several_is_refused), TEST(a_backup_of_format_1),
+      TEST(the_feature_level_stays), TEST(trap_41_one_group_of_several_is_refused), TEST(a_backup_of_format_1),
       TEST(wrong_files_have_words_of_their_own), TEST(a_key_without_a_value), TEST(killed_at_any_write),
       TEST(a_failing_disk_leaves_nothing), TEST(a_directory_that_is_not_empty), TEST(a_backup_put_there_by_hand),
       TEST(a_store_of_another_cluster))

@@ -215,7 +215,7 @@ static void each_request_goes_to_the_group_of_its_keys(void)
 
 /* A group that no longer has the key refuses the request. The request waits for a newer map, and goes to the group named
  * there. An older map is not taken (trap 33). */
-static void a_refused_request_follows_its_keys(void)
+static void trap_33_a_refused_request_follows_only_a_newer_map(void)
 {
     struct groups g;
     set_up(&g);
@@ -357,6 +357,7 @@ static void a_status_visits_every_group(void)
     tear_down(&g);
 }
 
-SUITE("node client routes", TEST(each_request_goes_to_the_group_of_its_keys), TEST(a_refused_request_follows_its_keys),
-      TEST(a_late_refusal_uses_the_newer_map), TEST(requests_wait_for_map_and_group),
-      TEST(a_barrier_concerns_one_group), TEST(a_status_visits_every_group), TEST(parts_come_from_where_the_first_came))
+SUITE("node client routes", TEST(each_request_goes_to_the_group_of_its_keys),
+      TEST(trap_33_a_refused_request_follows_only_a_newer_map), TEST(a_late_refusal_uses_the_newer_map),
+      TEST(requests_wait_for_map_and_group), TEST(a_barrier_concerns_one_group), TEST(a_status_visits_every_group),
+      TEST(parts_come_from_where_the_first_came))

@@ -441,7 +441,7 @@ static void run(struct fixture *f, int steps)
 /* One group confirms nothing while another one writes much. A watcher of both waits, and what waits for it stays below the
  * limit of a stream. A watcher of the busy group gets everything at once. Later nothing is missing (trap 15 of
  * partitions). */
-static void a_silent_group_delays_only_its_watchers(void)
+static void trap_15_a_silent_group_delays_only_its_watchers(void)
 {
     struct fixture *f = mem_zalloc(sizeof(*f));
     struct span_metrics metrics;
@@ -526,5 +526,5 @@ static void a_watcher_waits_for_groups_that_do_not_run_yet(void)
 }
 
 SUITE("node span watch", TEST(each_event_once_and_in_order), TEST(each_event_once_or_compacted),
-      TEST(a_silent_group_delays_only_its_watchers), TEST(progress_reaches_the_revision_of_the_cluster),
+      TEST(trap_15_a_silent_group_delays_only_its_watchers), TEST(progress_reaches_the_revision_of_the_cluster),
       TEST(a_watcher_waits_for_groups_that_do_not_run_yet))
