@@ -85,8 +85,8 @@ static enum err error(struct codec *c, enum err value)
 
 static const char *reason(struct codec *c, const char *value)
 {
-    static const char *const known[] = {WATCH_REASON_DUPLICATE, WATCH_REASON_EMPTY, WATCH_REASON_COMPACTED,
-                                        WATCH_REASON_TOO_MANY, WATCH_REASON_TOO_LARGE};
+    static const char *const known[] = {WATCH_REASON_DUPLICATE, WATCH_REASON_EMPTY,     WATCH_REASON_COMPACTED,
+                                        WATCH_REASON_TOO_MANY,  WATCH_REASON_TOO_LARGE, WATCH_REASON_MOVED};
     struct view text = view(c, view_of_text(value != NULL ? value : ""));
     if (c->out != NULL || text.size == 0) {
         return value;

@@ -67,7 +67,7 @@ static void measure(struct span_actor *a, struct upkeep *u)
     const struct partition_map *map = &a->groups->map;
     struct buffer body = {0};
     if (a->config.kv.split_bytes == 0 || map->transfer.phase != TRANSFER_NONE || map->count == PARTITIONS_MAX ||
-        a->state->low_space) {
+        map->next_group >= GROUP_NUMBERS || a->state->low_space) {
         rest(a, u, OK);
         return;
     }
