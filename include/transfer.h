@@ -57,7 +57,7 @@ enum transfer_role {
     TRANSFER_DROPS,
 };
 
-/* What a group remembers of its newest transfer. */
+/* The state of a group in its newest transfer. */
 struct transfer_state {
     uint64_t id;
     enum transfer_role role;

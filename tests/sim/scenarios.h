@@ -8,7 +8,8 @@
  *     scenarios_lead.c     leases, transfers, disks, snapshots, traps 34, 35, 44 to 50
  *     scenarios_groups.c   several Raft groups in each node
  *     scenarios_changes.c  changes over several groups
- *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
+ *   scenarios_whole.c     the traps of partitions that concern data
+*     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  */
 #ifndef HOLDFAST_SIM_SCENARIOS_H
 #define HOLDFAST_SIM_SCENARIOS_H

@@ -218,6 +218,16 @@ void stream_want_progress(struct span_actor *a, struct span_stream *s)
 
 /* ---- answers of groups --------------------------------------------------------------------------------- */
 
+static bool reaches_all_groups(const struct span_actor *a, const struct span_watcher *w)
+{
+    for (size_t i = 0; i < w->part_count; i++) {
+        if (span_group(a, w->parts[i]->group) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Use the answer for all watchers that wait. None is destroyed meanwhile: requests that could do that wait for the end of
  * the round. */
 static void use_closing(struct span_actor *a, uint32_t group, const struct closing *closing)
@@ -227,7 +237,7 @@ static void use_closing(struct span_actor *a, uint32_t group, const struct closi
         next = w->waits_next;
         if (!w->begun) {
             int64_t from = w->request->start_revision != 0 ? w->request->start_revision : closing->revision + 1;
-            if (w->parts[0]->group != group || closing->turn <= w->since) {
+            if (w->parts[0]->group != group || closing->turn <= w->since || !reaches_all_groups(a, w)) {
                 continue;
             }
             watcher_begin(a, w, from);
