@@ -301,6 +301,12 @@ bench-pages:
 	@$(MAKE) --no-print-directory -j2 all
 	@/usr/bin/python3 tests/bench/pages.py --write $(if $(ETCD),--etcd $(ETCD))
 
+.PHONY: bench-tls
+bench-tls:
+	@.ci/deps bench
+	@$(MAKE) --no-print-directory -j$(CORES) all
+	@/usr/bin/python3 tests/bench/tls.py --write $(if $(ETCD),--etcd $(ETCD))
+
 .PHONY: prove-five
 prove-five:
 	@.ci/deps test

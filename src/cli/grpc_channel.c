@@ -621,10 +621,20 @@ static void logged_in(void *context, const struct grpc_answer *answer)
     }
 }
 
+/* A log-in may need a leader, and operators need these calls most when there is none. */
+static bool may_need_no_user(const struct grpc_call *call)
+{
+    return strcmp(call->path, method_path(METHOD_STATUS)) == 0 ||
+           strcmp(call->path, method_path(METHOD_MEMBER_LIST)) == 0;
+}
+
 static void submit(struct grpc_call *call)
 {
     struct grpc_channel *channel = call->channel;
     const char *token = credentials_token();
+    if (token == NULL && call->logins == 0 && may_need_no_user(call)) {
+        token = "";
+    }
     if (token != NULL) {
         open_stream(call, token);
         return;

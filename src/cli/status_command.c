@@ -7,6 +7,7 @@
 #include "certificate_facts.h"
 #include "holdfast.pb-c.h"
 #include "listing.h"
+#include "net/grpc.h"
 
 #include <string.h>
 
@@ -73,7 +74,12 @@ static bool is_known(const struct member_status *of)
 static void read_version(struct member_status *of)
 {
     const struct cli_question *q = of->version_question;
-    if (!q->answered || q->answer.status != 0) {
+    if (!q->answered || (q->answer.status != GRPC_OK && q->answer.status != GRPC_UNIMPLEMENTED)) {
+        (void)snprintf(of->problem, sizeof(of->problem), "version and certificates are unknown: %.400s",
+                       q->answered ? q->answer.message : q->problem);
+        return;
+    }
+    if (q->answer.status != GRPC_OK) {
         (void)snprintf(of->version, sizeof(of->version), "etcd %s", of->status->version);
         return;
     }
@@ -181,7 +187,7 @@ static void print_problems(const struct status *s)
 {
     for (size_t i = 0; i < s->members->n_members; i++) {
         const struct member_status *of = &s->all[i];
-        if (of->status == NULL) {
+        if (of->problem[0] != '\0') {
             printf("%s: %s\n", of->member->name, of->problem);
         }
         if (of->certificate.expires_s != 0 && of->certificate.remaining_s <= CERTIFICATE_WARNING_S) {

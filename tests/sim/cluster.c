@@ -415,6 +415,7 @@ static void create_peers(struct cluster *c, size_t node, const struct peer_hello
             .hello = *hello,
             .configuration = *configuration,
             .starts = *starts,
+            .tls_mode = config->peer_tls.mode,
             .heartbeat_ms = config->raft.heartbeat_ms,
             .election_timeout_ms = config->raft.election_timeout_ms,
             .seed = random_next(&c->random),

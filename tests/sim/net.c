@@ -197,6 +197,24 @@ static void dial_stranger(struct sim_peer *p, const struct sim_listener *listene
     connection_up(p, &listener->own);
 }
 
+/* False: the other node does not take this kind of connection, and the next dial is planned. */
+static bool agree_on_tls(struct sim_peer *p)
+{
+    struct peer_refusal why;
+    enum tls_mode own = p->settings.tls_mode, other = p->net->tls_modes[p->peer];
+    p->tls = peer_handshake_dials_tls(own, p->tls_unanswered);
+    bool agreed = peer_handshake_check_mode(other, p->tls, p->settings.name, &why) == OK;
+    p->tls_unanswered = p->tls && !agreed;
+    if (agreed) {
+        enum tls_mode excluded = p->tls ? TLS_OFF : TLS_REQUIRE;
+        ASSERT(own != excluded);
+        ASSERT(other != excluded);
+    } else {
+        dial_later(p, own == TLS_ACCEPT ? NET_DIAL_RETRY_US / 2 : NET_REFUSED_RETRY_US);
+    }
+    return agreed;
+}
+
 static void dial(struct sim_peer *p)
 {
     struct net *n = p->net;
@@ -207,7 +225,11 @@ static void dial(struct sim_peer *p)
     const struct sim_listener *listener = n->listeners[p->peer];
     struct sim_peer *other = slot_named(n, p->peer, p->own.name);
     if ((other == NULL && listener == NULL) || n->links[p->node][p->peer].cut || n->links[p->peer][p->node].cut) {
+        p->tls_unanswered = false;
         dial_later(p, NET_DIAL_RETRY_US);
+        return;
+    }
+    if (!agree_on_tls(p)) {
         return;
     }
     struct peer_greeting hello = greeting_of(p);
@@ -542,6 +564,7 @@ struct actor *net_peer_create(struct net *n, size_t node, uint64_t boot, const s
     p->peer = machine_at(settings->address);
     p->boot = boot;
     p->settings = *settings;
+    n->tls_modes[node] = settings->tls_mode;
     p->own = settings->hello;
     p->configuration = settings->configuration;
     char name[MEMBER_NAME_MAX + 8];
@@ -676,6 +699,15 @@ void net_node_down(struct net *n, size_t node)
             }
         }
     }
+}
+
+enum net_connection net_connection(const struct net *n, size_t from, size_t to)
+{
+    const struct sim_peer *p = slot_of_machine(n, from, to);
+    if (p == NULL || !p->up) {
+        return NET_DOWN;
+    }
+    return p->tls ? NET_TLS : NET_PLAIN;
 }
 
 void net_figures(const struct net *n, struct net_figures *out)

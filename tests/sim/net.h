@@ -8,6 +8,8 @@
  * Where members change, each node also has a listener. It passes a connection from a node that no peer actor talks to
  * on to the raft actor, which assigns a spare peer actor.
  *
+ * The same file chooses between TLS and plain text, by the modes of both nodes. Nothing is encrypted here.
+ *
  * Messages travel encoded. A link may delay, lose, repeat and reorder them. A cut link loses them or holds them back
  * until it heals, and after a while its connection breaks. A connection may also be reset at any time. Then the
  * messages on it are lost, and the raft actor receives PEER_DOWN.
@@ -57,6 +59,10 @@ struct actor *net_listener_create(struct net *n, size_t node, uint64_t boot,
 void net_close(struct net *n);
 /* The process of the node has ended, and its actors are freed. */
 void net_node_down(struct net *n, size_t node);
+
+enum net_connection { NET_DOWN, NET_PLAIN, NET_TLS };
+/* The connection that `from` has dialed. */
+enum net_connection net_connection(const struct net *n, size_t from, size_t to);
 
 struct net_figures {
     uint64_t sent, delivered, lost, connections;

@@ -23,8 +23,9 @@ struct sim_peer {
     struct actor *actor, *raft;
     struct group_links groups;
     bool up, greeting;
-    uint64_t connection; /* the newest connection that it dialed */
-    uint64_t parting;    /* the connection before, which was closed in order: messages sent on it still arrive */
+    bool tls, tls_unanswered; /* of the newest dial */
+    uint64_t connection;      /* the newest connection that it dialed */
+    uint64_t parting;         /* the connection before, which was closed in order: messages sent on it still arrive */
 };
 
 /* The listener of a node whose members change. It judges connections as listener_actor.c in src/node/peer does. */
@@ -73,6 +74,7 @@ struct net {
     struct net_faults faults;
     struct sim_peer *slots[NET_NODES_MAX][PEER_SLOTS_MAX]; /* NULL: not started */
     struct sim_listener *listeners[NET_NODES_MAX];         /* NULL: down, or the members are fixed */
+    enum tls_mode tls_modes[NET_NODES_MAX];                /* of each node's newest start */
     bool closing;
     struct net_link links[NET_NODES_MAX][NET_NODES_MAX];
     uint64_t connection_last;

@@ -4,6 +4,7 @@
  * or split clusters elsewhere, each with its trap. The same checks run as with seeds, and every scenario ends as every
  * run does (ending.h).
  *
+ *     scenarios_tls.c      clusters that are half plain and half TLS
  *     scenarios_members.c  membership, traps 37 to 45
  *     scenarios_lead.c     leases, transfers, disks, snapshots, traps 34, 35, 44 to 50
  *     scenarios_groups.c   several Raft groups in each node
@@ -35,6 +36,11 @@ void scenario_play(struct cluster *c, size_t number);
 
 /* ---- for the stories ------------------------------------------------------------------------------------ */
 
+/* In one seed of four, the cluster is in the middle of a change to TLS. */
+void scenarios_tls_draw(struct cluster *c);
+
+extern const struct scenario scenarios_tls[];
+extern const size_t scenarios_tls_count;
 extern const struct scenario scenarios_members[];
 extern const size_t scenarios_members_count;
 extern const struct scenario scenarios_lead[];

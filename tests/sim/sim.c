@@ -196,6 +196,7 @@ static void run_seed(uint64_t seed, struct outcome *out)
     } else if (opt.whole) {
         whole_draw(c);
     } else {
+        scenarios_tls_draw(c);
         versions_draw(c);
     }
     versions_begin(c);
