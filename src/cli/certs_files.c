@@ -114,6 +114,21 @@ static struct view content_of(BIO *memory)
     return view_of(data, (size_t)size);
 }
 
+/* The file of the CA may list further CAs after it. They stay when the CA is extended. */
+static void append_other_cas(const char *path, BIO *out)
+{
+    char problem[TLS_PROBLEM_MAX];
+    struct tls_files old = {.paths = {path}};
+    STACK_OF(X509) *all =
+        tls_files_read(&old, problem) == OK ? x509_read_all(bytes_view(&old.contents[TLS_CERT_FILE])) : NULL;
+    for (int i = 1; i < sk_X509_num(all); i++) {
+        int written = PEM_write_bio_X509(out, sk_X509_value(all, i));
+        ASSERT(written == 1);
+    }
+    x509_free_all(all);
+    tls_files_free(&old);
+}
+
 bool certs_write(const struct certs_place *place, const struct certs_pair *pair, const char *ca_path)
 {
     struct tls_files ca = {.paths = {[TLS_CA_FILE] = ca_path}};
@@ -121,6 +136,9 @@ bool certs_write(const struct certs_place *place, const struct certs_pair *pair,
     bool encoded = key != NULL && certificate != NULL && PEM_write_bio_X509(certificate, pair->certificate) == 1 &&
                    PEM_write_bio_PrivateKey(key, pair->key, NULL, NULL, 0, NULL, NULL) == 1;
     ASSERT(encoded);
+    if (place->kind == CERTS_CA) {
+        append_other_cas(place->certificate, certificate);
+    }
     bool good = read_files(&ca) && make_folders(place->folder) &&
                 (ca_path == NULL || replace(place->ca, bytes_view(&ca.contents[TLS_CA_FILE]), CERTIFICATE_MODE)) &&
                 replace(place->key, content_of(key), KEY_MODE) &&

@@ -80,13 +80,16 @@ def handshakes(node: e2e.Node, context: ssl.SSLContext, kind: str, seconds: int)
 
 
 def calls(cluster: secured.Cluster, node: e2e.Node, kind: str, connections: int, seconds: int) -> Figures:
-    pids = [n.pid for n in cluster]
-    before = bench.processor_s(pids)
-    said = json.loads(secured.must(e2e.HOLDFASTCTL, "-e", node.client_address, *(node.tls.options if node.tls else []), "bench", kind,
-                                   f"--connections={connections}", "--streams=10", f"--duration={seconds}s", "--warm-up=500ms",
-                                   "--key-count=1000", "-o", "json"))
+    def run(*options: str) -> tuple[Figures, float]:
+        before = bench.processor_s(n.pid for n in cluster)
+        said = secured.must(e2e.HOLDFASTCTL, "-e", node.client_address, *(node.tls.options if node.tls else []), "bench", kind,
+                            f"--connections={connections}", "--streams=10", "--key-count=1000", "-o", "json", *options)
+        return json.loads(said), bench.processor_s(n.pid for n in cluster) - before
+
+    _, connecting_s = run("--requests=1")
+    said, spent_s = run(f"--duration={seconds}s", "--warm-up=500ms")
     return {f"{kind} {connections} x 10: per second": said["per_second"],
-            f"{kind} {connections} x 10: processor us": (bench.processor_s(pids) - before) / said["all"] * 1e6}
+            f"{kind} {connections} x 10: processor us": (spent_s - connecting_s) / said["all"] * 1e6}
 
 
 def measure(system: str, arguments: argparse.Namespace) -> Figures:

@@ -43,7 +43,10 @@ class Certs(WithFiles):
     def test_renewal_extends_the_ca_and_keeps_the_group_right(self):
         os.chmod(self.own.key, 0o644)
         key, root = pathlib.Path(self.own.key).read_bytes(), self.cluster.root.der()
+        other = self.cluster.openssl("/CN=other", None, is_ca=True).cert
+        pathlib.Path(self.cluster.ca.cert).write_text(must("cat", self.cluster.ca.cert, other))
         self.cluster.certs("renew", "n1", "--days", "5000")
+        self.assertIn(must("cat", other), must("cat", self.own.ca))
         self.assertNotEqual(pathlib.Path(self.own.key).read_bytes(), key)
         self.assertEqual((os.stat(self.own.key).st_mode & 0o777, self.cluster.root.der()), (0o640, root))
         must("openssl", "x509", "-in", self.own.ca, "-checkend", str(5000 * 86400))

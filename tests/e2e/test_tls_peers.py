@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """TLS between nodes: wrong certificates, a node that joins, and a cluster under load that changes to TLS and back."""
 import os
+import re
 import threading
 import unittest
 
@@ -23,13 +24,14 @@ class WrongNode(unittest.TestCase):
         cls.cluster.stop()
 
     def refused(self, others_say, it_says, **settings):
+        """it_says: about the connection that n3 dials."""
         good, wrong = self.cluster["n1"], self.cluster["n3"]
         marks = [len(node.log_text()) for node in (good, wrong)]
         self.cluster.configure(wrong, **settings)
         wrong.start()
         self.addCleanup(wrong.kill9)
         e2e.wait_until(lambda: others_say in good.log_text()[marks[0]:], f"n1 says {others_say}")
-        e2e.wait_until(lambda: it_says in wrong.log_text()[marks[1]:], f"n3 says {it_says}")
+        e2e.wait_until(lambda: re.search("peer=n1 .*" + it_says, wrong.log_text()[marks[1]:]), f"n3 says {it_says}")
         e2e.wait_until(lambda: good.client.put("a", "1"), "the others serve")
         self.assertNotRegex(wrong.log_text()[marks[1]:], "connected to peer|receiving from peer")
 
