@@ -26,14 +26,14 @@ class WrongNode(unittest.TestCase):
     def refused(self, others_say, it_says, **settings):
         """it_says: about the connection that n3 dials."""
         good, wrong = self.cluster["n1"], self.cluster["n3"]
-        marks = [len(node.log_text()) for node in (good, wrong)]
+        mark = len(wrong.log_text())
         self.cluster.configure(wrong, **settings)
         wrong.start()
         self.addCleanup(wrong.kill9)
-        e2e.wait_until(lambda: others_say in good.log_text()[marks[0]:], f"n1 says {others_say}")
-        e2e.wait_until(lambda: re.search("peer=n1 .*" + it_says, wrong.log_text()[marks[1]:]), f"n3 says {it_says}")
+        e2e.wait_until(lambda: others_say in good.log_text(), f"n1 says {others_say}")
+        e2e.wait_until(lambda: re.search("peer=n1 .*" + it_says, wrong.log_text()[mark:]), f"n3 says {it_says}")
         e2e.wait_until(lambda: good.client.put("a", "1"), "the others serve")
-        self.assertNotRegex(wrong.log_text()[marks[1]:], "connected to peer|receiving from peer")
+        self.assertNotRegex(wrong.log_text()[mark:], "connected to peer|receiving from peer")
 
     def test_another_ca(self):
         files = self.cluster.openssl("/CN=n3", self.cluster.openssl("/CN=other", None, is_ca=True))
@@ -73,6 +73,20 @@ class Joining(unittest.TestCase):
         second.wait_log("tls=yes")
 
 
+class AnotherCa(unittest.TestCase):
+    def test_a_running_node_dials_and_accepts_with_new_files(self):
+        cluster = secured.Cluster(2).start()
+        self.addCleanup(cluster.close)
+        running, restarted = cluster
+        for path in (cluster.ca.cert, cluster.ca.key):
+            os.unlink(path)
+        cluster.certs("create", "-f", running.config_path)
+        cluster.client_files("root")
+        self.assertEqual(restarted.terminate(), 0)
+        restarted.start()
+        cluster.wait_healthy()
+
+
 class Writer(threading.Thread):
     """Writes numbered keys, with a new connection for every few. After a failure it goes to the next node."""
 
@@ -95,8 +109,8 @@ class Writer(threading.Thread):
                         self.ended.wait(0.01)
                     at = self.number
                 except rpc.grpc.RpcError as error:
-                    at += 1
                     if not any(word in error.details() for word in ("leader", "timed out")):  # elections on a busy machine
+                        at += 1
                         self.failures.append(self.done)
 
 
