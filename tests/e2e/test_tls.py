@@ -55,6 +55,11 @@ class Served(Running):
         self.assertIn(f"https://{self.node.peer_address}, https://{self.address}", must(*etcdctl, *self.root.options, "member", "list"))
         self.assertIn(f"https://{self.address}", must(*etcdctl, *self.root.options, "endpoint", "status", "--cluster"))
 
+    def test_a_page_without_tls_cannot_use_the_certificate_of_its_browser(self):
+        url = f"https://{self.address}/version"
+        self.curl("-H", f"Origin: https://{self.address}", url)
+        self.assertRaisesRegex(AssertionError, "error: 403", self.curl, "-H", f"Origin: http://{self.address}", url)
+
     def test_holdfastctl_with_environment(self):
         env = dict(os.environ, HOLDFASTCTL_ENDPOINTS=f"https://localhost:{self.node.client_port}", HOLDFASTCTL_CACERT=self.root.ca,
                    HOLDFASTCTL_CERT=self.root.cert, HOLDFASTCTL_KEY=self.root.key)

@@ -27,7 +27,7 @@ struct view web_host_of(const struct client_connection *c, const struct http2_st
 bool web_is_from_console(const struct client_connection *c, const struct http2_stream *s, struct view origin)
 {
     const struct client_actor *a = client_actor_of(c);
-    return web_origin_is_console(&a->config, &a->state.configuration, origin, web_host_of(c, s), false);
+    return web_origin_is_console(&a->config, &a->state.configuration, origin, web_host_of(c, s), c->tls != NULL);
 }
 
 /* ---- answers -------------------------------------------------------------------------------------- */
