@@ -124,7 +124,8 @@ struct checks {
     uint64_t cluster_id;          /* of the first configuration on any disk; 0: there is none yet */
     struct configuration settled; /* the newest committed one; count 0: none */
     uint64_t settled_index;
-    struct map removed; /* (former member, 0) -> index of the configuration without it */
+    bool members_return; /* in groups other than 0 */
+    struct map removed;  /* (former member, 0) -> index of the configuration without it */
     checks_fail_fn *fail;
     void *context;
     /* Called when an entry is first seen committed. */

@@ -233,7 +233,7 @@ void checks_members_committed(struct checks *c, size_t node, const struct entry 
     }
     for (size_t i = 0; i < next->count; i++) {
         uint64_t id = next->members[i].id;
-        if (map_get(&c->removed, id, 0) != NULL) {
+        if (!c->members_return && map_get(&c->removed, id, 0) != NULL) {
             checks_fail(c, node, RULE_REMOVED_FOR_GOOD,
                         "removed member %016" PRIx64 " is back in configuration %" PRIu64, id, e->index);
         }

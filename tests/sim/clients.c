@@ -120,7 +120,7 @@ static void draw_request(struct sim_client *c, struct drawer *d, struct asking *
     const struct client_load *load = c->s.load;
     uint32_t kind = (uint32_t)random_below(&c->random, 100);
     uint32_t share = load->put_of_100;
-    if (load->finishing) {
+    if (load->finishing || load->only_reads_on == c->s.node) {
         draw_read(c, d, a);
         return;
     }

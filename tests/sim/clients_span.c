@@ -97,7 +97,7 @@ static void ask(struct span_client *c, uint64_t now_us)
     c->at_us = now_us + draw(c, load->timeout_us_min, load->timeout_us_max);
     c->value = 0;
     memcpy(c->floor, c->h->floor, sizeof(c->floor));
-    if (c->reads_next || load->finishing || draw(c, 0, 3) == 0) {
+    if (c->reads_next || load->finishing || load->spans_rest || draw(c, 0, 3) == 0) {
         send_read(c);
     } else {
         send_write(c);

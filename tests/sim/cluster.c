@@ -721,7 +721,7 @@ bool cluster_may_damage(const struct cluster *c, size_t node)
     for (size_t i = 0; i < c->node_count; i++) {
         doubtful += i != node && (c->machines[i].flipped || !votes(c, i));
     }
-    return whole && c->checks.model.count > 0 && (doubtful + 1) * 2 < c->node_count;
+    return whole && c->checks.model.count > 0 && (doubtful + 1) * 2 < c->node_count && placements_may_damage(c, node);
 }
 
 size_t cluster_leader(const struct cluster *c)

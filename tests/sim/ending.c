@@ -163,6 +163,7 @@ void ending_run(struct cluster *c)
     if (c->versions.on) {
         run_until(c, versions_settled, "the members have not agreed on the newest version");
     }
+    run_until(c, placements_reached, "a group lacks the members that its partition asks for");
     if (c->whole != NULL) {
         whole_end(c);
         return;

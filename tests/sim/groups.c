@@ -31,7 +31,9 @@ static void check_spans_failed(void *context, const char *text)
 static void on_committed(void *context, const struct entry *e)
 {
     struct sim_group *g = context;
-    history_committed(&g->history, e, runner_exact_us(g->cluster->runner));
+    if (!placements_committed(g->cluster, e)) {
+        history_committed(&g->history, e, runner_exact_us(g->cluster->runner));
+    }
 }
 
 /* The partitions divide the keys of span_history.h. Group 0 has all others, so it keeps its clients. */
@@ -67,6 +69,7 @@ void groups_use(struct cluster *c, size_t count)
         g->number = (uint32_t)i + 1;
         checks_start(&g->checks, c->node_count, check_failed, g);
         g->checks.committed = on_committed;
+        g->checks.members_return = true;
         history_start(&g->history, &g->checks, c->load.key_count);
         history_share_order(&g->history, &all->order);
         watch_history_start(&g->watches, &g->checks, 2, random_next(&random));
@@ -90,6 +93,7 @@ void groups_free(struct cluster *c)
         mem_free(c->machines[i].retired.actors);
     }
     span_history_free(&all->spans);
+    mem_free(all->placements.probes);
     partition_map_free(&all->map);
     mem_free(all);
     c->groups = NULL;
@@ -214,7 +218,13 @@ void groups_sent(struct cluster *c, size_t node, const struct msg *m)
 {
     if (m->kind == GROUPS_OPENED) {
         opened(c, node, (const struct group_open *)m);
+    } else if (m->kind == LOG_DROP_GROUP) {
+        struct checks *checks = &group_of(c, ((const struct group_find *)m)->group)->checks;
+        checks_node_down(checks, node);
+        checks_goes_back(checks, node);
+        c->groups->placements.dropped++;
     }
+    placements_sent(c, node, m);
 }
 
 static void check_hash(struct sim_group *g, size_t node, struct kv *kv)
@@ -310,7 +320,7 @@ bool groups_applied(const struct cluster *c)
         const struct checks *k = &c->groups->items[i].checks;
         for (size_t node = 0; node < c->node_count; node++) {
             const struct checks_node *n = &k->nodes[node];
-            if (!ending_is_out(c, node) &&
+            if (!ending_is_out(c, node) && placements_has(c, (uint32_t)i + 1, node) &&
                 (!n->running || !n->seen_any || n->seen.last_applied != k->model.count || n->seen.voting_suspended)) {
                 return false;
             }

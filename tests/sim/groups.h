@@ -16,6 +16,7 @@
 #include "clients_span.h"
 #include "node/group_links.h"
 #include "node/groups/retired.h"
+#include "placements.h"
 
 struct cluster;
 
@@ -34,6 +35,7 @@ struct sim_groups {
     struct sim_group items[GROUPS_MAX]; /* item i is group i + 1 */
     struct partition_map map;           /* as in the configuration of the nodes */
     struct span_history spans;
+    struct placements placements;
 };
 
 #define GROUPS_SPAN_CLIENTS 3 /* the last clients of a node: one of the span actor, the relay, and the span actor */

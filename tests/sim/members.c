@@ -190,7 +190,8 @@ bool members_may_destroy(const struct cluster *c, size_t node)
         return true;
     }
     return c->checks.model.count > 0 && c->checks.settled.count > 0 && is_whole(c, node) &&
-           runner_now_us(c->runner) >= c->plan.risk_until_us && (doubtful(c, node) + 1) * 2 < fewest_voters(c);
+           runner_now_us(c->runner) >= c->plan.risk_until_us && (doubtful(c, node) + 1) * 2 < fewest_voters(c) &&
+           placements_may_damage(c, node);
 }
 
 bool members_has(const struct cluster *c, size_t node)

@@ -37,7 +37,7 @@ struct options {
     uint64_t length_s;
     size_t node_count; /* 0: drawn */
     size_t jobs;
-    bool verbose, twice, no_fork, keep_going, fixed, users, whole;
+    bool verbose, twice, no_fork, keep_going, fixed, users, whole, groups;
     bool scenarios; /* run scenarios; the seeds are their numbers, from 1 */
 };
 
@@ -58,7 +58,7 @@ struct outcome {
     struct rights_figures rights;
     struct net_figures net;
     uint64_t injected, snapshots_installed;
-    uint64_t reshapes;
+    uint64_t reshapes, replicas_dropped, relayed;
 };
 
 static struct cluster *running; /* only for the handler of fatal signals */
@@ -83,9 +83,9 @@ static void print_failure(const struct cluster *c, const char *what)
                scenario_name(c->seed - 1), SIM_COMMIT, at_s, what, scenario_name(c->seed - 1));
     } else {
         printf("FAILED seed=%" PRIu64 " commit=%s at=%.6f s nodes=%zu: %s\n"
-               "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s%s\n",
+               "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s%s%s\n",
                c->seed, SIM_COMMIT, at_s, c->node_count, what, c->seed, opt.length_s,
-               opt.users   ? " USERS=1"
+               opt.groups ? " GROUPS=1" : "", opt.users   ? " USERS=1"
                : opt.whole ? " WHOLE=1"
                            : "",
                opt.node_count != 0 ? " NODES=... as given" : "");
@@ -142,6 +142,8 @@ static void note_outcome(const struct cluster *c, struct outcome *out)
         .rights = users_figures(c),
         .versions_mixed = c->versions.on,
         .versions = c->version_figures,
+        .replicas_dropped = c->groups != NULL ? c->groups->placements.dropped : 0,
+        .relayed = c->groups != NULL ? c->groups->placements.answered : 0,
     };
     if (c->whole != NULL) {
         out->operations = c->whole->op_count;
@@ -195,9 +197,14 @@ static void run_seed(uint64_t seed, struct outcome *out)
         users_begin(c);
     } else if (opt.whole) {
         whole_draw(c);
+    } else if (opt.groups) {
+        groups_use(c, 2);
     } else {
         scenarios_tls_draw(c);
         versions_draw(c);
+    }
+    if (opt.groups) {
+        placements_begin(c);
     }
     versions_begin(c);
     members_begin(c);
@@ -345,6 +352,8 @@ static void add(struct outcome *sum, const struct outcome *o)
     sum->undecided += o->undecided;
     sum->committed += o->committed;
     sum->terms += o->terms;
+    sum->replicas_dropped += o->replicas_dropped;
+    sum->relayed += o->relayed;
     sum->injected += o->injected;
     sum->reshapes += o->reshapes;
     sum->machines.crashes += o->machines.crashes;
@@ -435,7 +444,8 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
                sum->rights.changes, sum->rights.allowed, sum->rights.refused, sum->rights.refused_in_log,
                sum->rights.watchers_ended);
     }
-    printf("  messages %" PRIu64 ", lost %" PRIu64 ", connections %" PRIu64 ", events %" PRIu64 "\n", sum->net.sent,
+    printf("  replicas given up %" PRIu64 ", probes answered by other nodes %" PRIu64 "\n", sum->replicas_dropped, sum->relayed);
+printf("  messages %" PRIu64 ", lost %" PRIu64 ", connections %" PRIu64 ", events %" PRIu64 "\n", sum->net.sent,
            sum->net.lost, sum->net.connections, sum->events);
 }
 
@@ -529,8 +539,9 @@ static void usage(void)
 {
     fprintf(stderr, "sim --seeds N|FROM-TO|random | --scenario NAME|all [--length VIRTUAL_SECONDS] "
                     "[--nodes 3|5] [--jobs N]\n"
-                    "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--users] [-v]\n"
+                    "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--groups] [--users] [-v]\n"
                     "--whole: one store in groups that are split and merged\n"
+                    "--groups: several Raft groups, which move between the nodes\n"
                     "--fixed: members never change\n");
     exit(64);
 }
@@ -552,6 +563,8 @@ static void parse(int argc, char **argv)
             opt.whole = opt.fixed = true;
         } else if (strcmp(argv[i], "--fixed") == 0) {
             opt.fixed = true;
+        } else if (strcmp(argv[i], "--groups") == 0) {
+            opt.groups = true;
         } else if (strcmp(argv[i], "--keep-going") == 0) {
             opt.keep_going = true;
         } else if (value == NULL) {

@@ -61,15 +61,17 @@ sim: $(SIM)
 ifneq ($(SCENARIO),)
 	$(SIM) --scenario $(SCENARIO) --twice $(if $(V),-v)
 else ifneq ($(SEED),)
-	$(SIM) --seed $(SEED) $(if $(USERS),--users) $(if $(WHOLE),--whole) --length $(LENGTH) --twice $(if $(V),-v)
+	$(SIM) --seed $(SEED) $(if $(USERS),--users) $(if $(WHOLE),--whole) $(if $(GROUPS),--groups) --length $(LENGTH) --twice $(if $(V),-v)
 else ifneq ($(SEEDS),)
-	$(SIM) --seeds $(SEEDS) $(if $(USERS),--users) $(if $(WHOLE),--whole) --length $(LENGTH) --jobs $(JOBS) --keep-going
+	$(SIM) --seeds $(SEEDS) $(if $(USERS),--users) $(if $(WHOLE),--whole) $(if $(GROUPS),--groups) --length $(LENGTH) --jobs $(JOBS) --keep-going
 else
 	$(SIM) --scenario all --jobs $(JOBS)
 	$(SIM) --seeds 1-5 --length $(LENGTH) --jobs $(JOBS) --twice
 	$(SIM) --seeds 6-200 --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --seeds 1-30 --users --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --seeds 1-8 --whole --length $(LENGTH) --jobs $(JOBS)
+	$(SIM) --seeds 1-6 --groups --length $(LENGTH) --jobs $(JOBS)
+	$(SIM) --seeds 9-16 --whole --groups --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 
