@@ -4,11 +4,13 @@
 #include "kv_table.h"
 #include "vfs_file.h"
 
+#include <dirent.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
-/* Files that holdfast did not make stay, and so does their folder. */
-static void remove_link_and_folder(const char *data_dir, uint32_t group)
+/* The VFS sees neither the link nor empty files. Files that holdfast did not make stay, and so does their folder. */
+static void remove_folder(const char *data_dir, uint32_t group)
 {
     char *folder = NULL;
     char name[32];
@@ -16,12 +18,17 @@ static void remove_link_and_folder(const char *data_dir, uint32_t group)
     if (!vfs_is_host() || vfs_path(data_dir, name, &folder) != OK) {
         return;
     }
-    struct buffer link = {0};
-    buffer_append(&link, folder, view_of_text(folder).size);
-    buffer_append(&link, "/kv.db", sizeof("/kv.db"));
-    (void)unlink((const char *)link.data);
-    (void)rmdir(folder);
-    buffer_free(&link);
+    DIR *listing = opendir(folder);
+    if (listing != NULL) {
+        for (const struct dirent *file; (file = readdir(listing)) != NULL;) {
+            bool ours = strncmp(file->d_name, "kv", 2) == 0 || strncmp(file->d_name, "snapshot-", 9) == 0;
+            if (ours && strstr(file->d_name, ".db") != NULL) {
+                (void)unlinkat(dirfd(listing), file->d_name, 0);
+            }
+        }
+        (void)closedir(listing);
+        (void)rmdir(folder);
+    }
     mem_free(folder);
 }
 
@@ -39,7 +46,7 @@ enum err kv_group_remove(const char *data_dir, uint32_t group)
         error = kv_generation_remove(data_dir, group, order[i]);
     }
     if (error == OK) {
-        remove_link_and_folder(data_dir, group);
+        remove_folder(data_dir, group);
     }
     return error;
 }

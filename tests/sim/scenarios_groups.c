@@ -208,6 +208,9 @@ static void prepare_idle(struct cluster *c)
 {
     groups_use(c, SPAN_KEYS_MAX - 1);
     c->load.finishing = true; /* each client reads once */
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.compaction.keep_s = c->machines[i].config.compaction.keep_revisions = 0;
+    }
 }
 
 static void idle_groups_share_heartbeats(struct cluster *c)

@@ -84,8 +84,8 @@ static void print_failure(const struct cluster *c, const char *what)
     } else {
         printf("FAILED seed=%" PRIu64 " commit=%s at=%.6f s nodes=%zu: %s\n"
                "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s%s%s\n",
-               c->seed, SIM_COMMIT, at_s, c->node_count, what, c->seed, opt.length_s,
-               opt.groups ? " GROUPS=1" : "", opt.users   ? " USERS=1"
+               c->seed, SIM_COMMIT, at_s, c->node_count, what, c->seed, opt.length_s, opt.groups ? " GROUPS=1" : "",
+               opt.users   ? " USERS=1"
                : opt.whole ? " WHOLE=1"
                            : "",
                opt.node_count != 0 ? " NODES=... as given" : "");
@@ -444,8 +444,9 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
                sum->rights.changes, sum->rights.allowed, sum->rights.refused, sum->rights.refused_in_log,
                sum->rights.watchers_ended);
     }
-    printf("  replicas given up %" PRIu64 ", probes answered by other nodes %" PRIu64 "\n", sum->replicas_dropped, sum->relayed);
-printf("  messages %" PRIu64 ", lost %" PRIu64 ", connections %" PRIu64 ", events %" PRIu64 "\n", sum->net.sent,
+    printf("  replicas given up %" PRIu64 ", probes answered by other nodes %" PRIu64 "\n", sum->replicas_dropped,
+           sum->relayed);
+    printf("  messages %" PRIu64 ", lost %" PRIu64 ", connections %" PRIu64 ", events %" PRIu64 "\n", sum->net.sent,
            sum->net.lost, sum->net.connections, sum->events);
 }
 

@@ -36,6 +36,22 @@ void relay_write(const struct relay_actor *a, struct relay_stream *stream, struc
     buffer_free(&record);
 }
 
+struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream)
+{
+    struct view record;
+    if (!relay_stream_read(stream, &record)) {
+        return NULL;
+    }
+    struct msg *m = relay_wire_decode(record, !stream->hosts, a->now_us, a->pair_bytes);
+    CHECK_SLOW(m != NULL); /* the nodes of a test understand each other */
+    if (m == NULL) {
+        log_event(LOG_WARNING, "malformed peer message", "group=%" PRIu32 " member=%016" PRIx64, stream->group,
+                  stream->member);
+        relay_stream_end(stream);
+    }
+    return m;
+}
+
 void **relay_list(const struct pending *table)
 {
     void **list = mem_zalloc((table->count + 1) * sizeof(void *));

@@ -202,15 +202,9 @@ static struct relay_guest *guest_of(struct relay_actor *a, uint32_t group, const
 void guests_take_part(struct relay_actor *a, uint32_t group, const struct raft_message *part)
 {
     struct relay_guest *g = guest_of(a, group, part);
-    struct view record;
     relay_stream_take_part(&g->stream, part, a->now_us);
-    while (relay_stream_read(&g->stream, &record)) {
-        struct msg *m = relay_wire_decode(record, false, a->now_us, a->pair_bytes);
-        if (m == NULL) {
-            relay_stream_end(&g->stream);
-        } else {
-            take_request(a, g, m);
-        }
+    for (struct msg *m; (m = relay_read(a, &g->stream)) != NULL;) {
+        take_request(a, g, m);
     }
 }
 

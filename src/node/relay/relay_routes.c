@@ -77,7 +77,6 @@ static void session_leave(struct relay_actor *a, struct relay_route *route)
 void routes_take_part(struct relay_actor *a, const struct raft_message *part)
 {
     struct relay_session *s = a->sessions;
-    struct view record;
     while (s != NULL && (s->stream.id != part->read_id || s->stream.member != part->from)) {
         s = s->next;
     }
@@ -91,13 +90,8 @@ void routes_take_part(struct relay_actor *a, const struct raft_message *part)
         log_event(LOG_INFO, "requests go to another node", "group=%" PRIu32 " member=%016" PRIx64, s->route->group,
                   part->from);
     }
-    while (relay_stream_read(&s->stream, &record)) {
-        struct msg *m = relay_wire_decode(record, true, a->now_us, NULL);
-        if (m == NULL) {
-            relay_stream_end(&s->stream);
-        } else {
-            relay_calls_answer(a, s, m);
-        }
+    for (struct msg *m; (m = relay_read(a, &s->stream)) != NULL;) {
+        relay_calls_answer(a, s, m);
     }
 }
 

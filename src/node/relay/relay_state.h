@@ -91,6 +91,8 @@ uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m);
 uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, uint64_t deadline_us);
 /* Appends the message, which is borrowed, to the stream. */
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m);
+/* The next message of the stream; NULL: there is none. One that cannot be read ends the session. */
+struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream);
 /* A copy of the values in the table, to change it meanwhile. It ends with NULL; free it with mem_free. */
 void **relay_list(const struct pending *table);
 /* Sends what the stream has to say. */

@@ -368,8 +368,11 @@ static void code_watched(struct codec *c, struct msg *base)
         b->responses = mem_zalloc(b->response_count * sizeof(b->responses[0]));
     }
     for (size_t i = 0; i < b->events.count; i++) {
-        FIELD(c, b->previous_of[i]);
-        require(c, b->previous_of[i] == WATCH_PREVIOUS_NONE || b->previous_of[i] < b->previous.count);
+        /* The watch actor leaves another mark where no watcher wants the previous value. */
+        uint64_t previous = number(c, b->previous_of[i]);
+        if (c->out == NULL) {
+            b->previous_of[i] = previous < b->previous.count ? (uint32_t)previous : WATCH_PREVIOUS_NONE;
+        }
     }
     for (size_t i = 0; i < b->ref_count; i++) {
         FIELD(c, b->refs[i]);

@@ -45,7 +45,7 @@ static void reads_share_questions(void)
 
 /* The leader named entry 9 and was replaced before it committed it. Its successor does not have that entry, and no client
  * writes. The read asks the successor. */
-static void an_index_that_never_comes(void)
+static void trap_8_an_index_that_never_comes(void)
 {
     struct read_points r;
     struct read_point batch;
@@ -91,5 +91,5 @@ static void questions_are_limited(void)
     CU_ASSERT_EQUAL(ask(&r, 10), waiting);
 }
 
-SUITE("partition: reads", TEST(reads_share_questions), TEST(an_index_that_never_comes),
+SUITE("partition: reads", TEST(reads_share_questions), TEST(trap_8_an_index_that_never_comes),
       TEST(numbers_differ_after_a_restart), TEST(questions_are_limited))

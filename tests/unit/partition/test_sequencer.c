@@ -63,7 +63,7 @@ static void gives_writes_the_revisions_after_the_present_one(void)
 }
 
 /* The answer of an old sequencer comes after that of a new one. With both in use the log would get 17, then 9. */
-static void late_answer_of_an_old_sequencer(void)
+static void trap_1_late_answer_of_an_old_sequencer(void)
 {
     struct sequencer old = {0};
     struct sequencer new = {0};
@@ -109,7 +109,7 @@ static void revisions_never_fall(void)
 
 /* A sequencer that another one has replaced gives a later write an earlier revision. So it answers only after a
  * quorum has followed it since the question, even if the asker is on its own node. */
-static void unconfirmed_sequencer(void)
+static void trap_2_unconfirmed_sequencer(void)
 {
     struct sequencer s = {0};
     struct sequence_answer answer;
@@ -145,7 +145,7 @@ static void unconfirmed_sequencer(void)
 
 /* The leader of a group was replaced and does not know it. Its successor writes at 5. If the old leader then got
  * the present revision 5 for a read, the read would lack that write. */
-static void replaced_leader_of_a_group(void)
+static void trap_3_replaced_leader_of_a_group(void)
 {
     struct sequencer s = {0};
     struct sequence_answer answer;
@@ -170,7 +170,7 @@ static void replaced_leader_of_a_group(void)
 
 /* A node leads in terms 1 and 3, and gets in term 3 the answer to what it asked in term 1. In between, the
  * leader of term 2 has written at greater revisions. */
-static void answer_to_an_earlier_term(void)
+static void trap_5_answer_to_an_earlier_term(void)
 {
     struct asker a = {0};
     struct asker_grant grant;
@@ -196,7 +196,7 @@ static void answer_to_an_earlier_term(void)
 
 /* Two writes wait and one is given up after the question. A write that comes later may not take the surplus
  * revision: another group may have acknowledged a greater one before. */
-static void surplus_revision(void)
+static void trap_6_surplus_revision(void)
 {
     struct sequencer s = {0};
     struct asker a = {0};
@@ -219,7 +219,7 @@ static void surplus_revision(void)
 
 /* A bound that is not committed, a sequencer that has not applied its first entry, and group 0's own writes
  * would each let two sequencers give out the same revision. */
-static void bound(void)
+static void trap_7_bound(void)
 {
     struct sequencer s = {0};
     struct sequence_answer answer;
@@ -278,6 +278,6 @@ static void only_the_leader_answers(void)
 }
 
 SUITE("partition: revisions", TEST(gives_writes_the_revisions_after_the_present_one),
-      TEST(late_answer_of_an_old_sequencer), TEST(revisions_never_fall), TEST(unconfirmed_sequencer),
-      TEST(replaced_leader_of_a_group), TEST(answer_to_an_earlier_term), TEST(surplus_revision), TEST(bound),
-      TEST(counts_above_the_store), TEST(only_the_leader_answers))
+      TEST(trap_1_late_answer_of_an_old_sequencer), TEST(revisions_never_fall), TEST(trap_2_unconfirmed_sequencer),
+      TEST(trap_3_replaced_leader_of_a_group), TEST(trap_5_answer_to_an_earlier_term), TEST(trap_6_surplus_revision),
+      TEST(trap_7_bound), TEST(counts_above_the_store), TEST(only_the_leader_answers))

@@ -170,7 +170,7 @@ static void a_replaced_leader_gives_back_what_waits(void)
 }
 
 /* A read is told the last index of the log, not the last committed one: a write below its revision is on its way. */
-static void a_read_waits_for_writes_on_their_way(void)
+static void trap_4_a_read_waits_for_writes_on_their_way(void)
 {
     struct raft_hand h;
     struct raft_status status;
@@ -210,7 +210,7 @@ static struct read_request *passed_on(struct raft_hand *h)
 
 /* The leader's answer names an entry that is not committed yet. The read waits for it here, and asks again if another
  * node leads before it comes. */
-static void a_read_asks_the_next_leader(void)
+static void trap_8_a_read_asks_the_next_leader(void)
 {
     struct raft_hand h;
     raft_hand_start_group(&h, GROUP, 3, 3);
@@ -342,6 +342,6 @@ static void a_follower_passes_questions_on(void)
 
 SUITE("node: revisions", TEST(a_write_gets_a_revision_before_it_is_appended), TEST(the_end_of_a_lease_gets_a_revision),
       TEST(a_question_is_repeated), TEST(a_replaced_leader_gives_back_what_waits),
-      TEST(a_read_waits_for_writes_on_their_way), TEST(a_read_asks_the_next_leader),
+      TEST(trap_4_a_read_waits_for_writes_on_their_way), TEST(trap_8_a_read_asks_the_next_leader),
       TEST(the_leader_of_group_0_gives_out_revisions), TEST(an_unconfirmed_sequencer_does_not_answer),
       TEST(a_follower_passes_questions_on))
