@@ -2,17 +2,12 @@
 // The console starts here. This file shows the view that the address names, and the status bar. README.md has a map of the files.
 
 import {connection} from "./data/api.js";
-import {caller, cluster, currentMember, members as allMembers, onStatus, outage, setListening} from "./data/cluster.js";
+import {caller, cluster, currentMember, members, onStatus, outage, setListening} from "./data/cluster.js";
 import {originOf, readOnly} from "./data/reach.js";
-import {logInByCertificate, logOut, user} from "./data/session.js";
+import {logInByCertificate, logOut, tasks, user} from "./data/session.js";
 import {byId, h, update} from "./lib/dom.js";
-import {isApplying, stopApplying} from "./parts/planner.js";
 import {badge, button, empty, heading} from "./parts/widgets.js";
-import {key} from "./views/key.js";
-import {keys} from "./views/keys.js";
-import {leases} from "./views/leases.js";
 import {askForLogin} from "./views/login.js";
-import {members} from "./views/members.js";
 import {overview} from "./views/overview.js";
 
 /**
@@ -21,20 +16,35 @@ import {overview} from "./views/overview.js";
  *     starts what it needs, and returns a function that describes its content; that is called again after each `draw`
  */
 
-const VIEWS = new Map(Object.entries({overview, keys, key, leases, members}));
+const VIEWS = new Map(Object.entries({
+    overview: async () => overview,
+    keys: async () => (await import("./views/keys.js")).keys,
+    key: async () => (await import("./views/key.js")).key,
+    leases: async () => (await import("./views/leases.js")).leases,
+    members: async () => (await import("./views/members.js")).members,
+}));
 const DRAW_MS = 50; // the least time between two drawings
 
 /** @type {View} */
 const notFound = () => () => [heading("No such view"), empty(h("a", {href: "#/overview"}, "Go to the overview"))];
 
+/** @type {View} */
+const notLoaded = () => () => [heading("This view did not load"), empty("Load the page again.", linksToMembers())];
+
 let view = new AbortController();
 let loggingIn = false;
 
-function showView() {
+async function showView() {
     const [, name, query] = /^#?\/?([^?]*)(.*)$/.exec(location.hash) ?? [];
     const main = byId("view");
     view.abort();
     const {signal} = view = new AbortController();
+    document.querySelectorAll("dialog").forEach(dialog => dialog.classList.contains("login") || dialog.close());
+    main.replaceChildren();
+    const open = await VIEWS.get(name || "overview")?.().catch(() => notLoaded) ?? notFound;
+    if (signal.aborted) {
+        return;
+    }
     let timer = 0;
     let drawnAt = -Infinity;
 
@@ -56,9 +66,7 @@ function showView() {
         }, Math.max(0, drawnAt + DRAW_MS - performance.now()));
     }
 
-    const render = (VIEWS.get(name || "overview") ?? notFound)({parameters: new URLSearchParams(query), signal, draw});
-    document.querySelectorAll("dialog").forEach(dialog => dialog.classList.contains("login") || dialog.close());
-    main.replaceChildren();
+    const render = open({parameters: new URLSearchParams(query), signal, draw});
     drawNow();
     for (const link of byId("views").querySelectorAll("a")) {
         link.setAttribute("aria-current", link.hash === `#/${name === "key" ? "keys" : name || "overview"}` ? "page" : "false");
@@ -66,11 +74,14 @@ function showView() {
     showStatus();
 }
 
+function linksToMembers() {
+    return members().flatMap(({name, client}) =>
+        client ? [" ", h("a", {href: `${originOf(client)}/ui/${location.hash}`}, `Open at ${name}`)] : []);
+}
+
 function outageNote() {
     if (outage()) {
-        const links = allMembers().flatMap(({name, client}) =>
-            client ? [" ", h("a", {href: `${originOf(client)}/ui/${location.hash}`}, `Open at ${name}`)] : []);
-        return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`, links);
+        return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`, linksToMembers());
     }
     return cluster && !cluster.leader_id && h("p.note", {}, "The cluster has no leader. Reads and changes of keys wait for one.");
 }
@@ -83,12 +94,11 @@ function showStatus() {
     update(byId("account"), readOnly && badge("read-only", "warn"),
         user() && [h("span", {}, user()), connection.token && button("Log out", leave, {kind: "small"})]);
     update(byId("outage"), outageNote());
-    setListening(!loggingIn && (!document.hidden || isApplying())); // a hidden tab costs the nodes nothing
+    setListening(!loggingIn && (!document.hidden || tasks.size > 0)); // a hidden tab costs the nodes nothing
 }
 
 function leave() {
     logOut();
-    stopApplying();
     view.abort();
     byId("view").replaceChildren();
     needLogin();
@@ -117,10 +127,16 @@ onStatus(() => {
 });
 document.addEventListener("visibilitychange", showStatus);
 byId("skip").onclick = () => document.querySelector("h1")?.focus();
-addEventListener("hashchange", () => {
-    showView();
+addEventListener("hashchange", async () => {
+    await showView();
     scrollTo(0, 0);
     document.querySelector("h1")?.focus();
 });
+// The other views load right after the first one, because the node that has their files may be gone later.
+const starting = new AbortController();
+onStatus(() => {
+    starting.abort();
+    setTimeout(() => VIEWS.forEach(load => load().catch(() => {})), DRAW_MS);
+}, starting.signal);
 setListening(true);
 showView();

@@ -29,6 +29,7 @@ from selenium.webdriver.remote.file_detector import UselessFileDetector
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 
 from cluster import LIMIT_S, NOT_YET, free_port, http_get, start_process, wait_until  # noqa: E402
+from secured import Files, must  # noqa: E402
 
 WIDE = (1280, 900)
 PHONE = (390, 844)
@@ -61,8 +62,19 @@ def program(name: str) -> str:
     return path
 
 
+def install(identity: Files, home: str) -> None:
+    """Create Chromium's database of certificates in a home directory."""
+    os.makedirs(f"{home}/.pki/nssdb")
+    database, bundle = f"sql:{home}/.pki/nssdb", f"{home}/identity.p12"
+    must(program("certutil"), "-d", database, "-N", "--empty-password")
+    must(program("certutil"), "-d", database, "-A", "-n", "ca", "-t", "C,,", "-i", identity.ca)
+    must("openssl", "pkcs12", "-export", "-in", identity.cert, "-inkey", identity.key, "-out", bundle, "-passout", "pass:")
+    must(program("pk12util"), "-d", database, "-i", bundle, "-W", "")
+
+
 class Browser(webdriver.Remote):
-    def __init__(self, flags: Iterable[str] = ()) -> None:
+    def __init__(self, flags: Iterable[str] = (), identity: Files | None = None) -> None:
+        """identity: the browser trusts its CA, and shows its certificate to servers on 127.0.0.1."""
         options = webdriver.ChromeOptions()
         options.binary_location = program("chromium")
         self.directory = tempfile.mkdtemp(prefix="holdfast-web-")
@@ -71,9 +83,14 @@ class Browser(webdriver.Remote):
         if os.geteuid() == 0:
             options.add_argument("--no-sandbox")  # Chromium refuses to start as root otherwise
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        if identity:
+            install(identity, self.directory)
+            options.add_experimental_option("prefs", {"profile.content_settings.exceptions.auto_select_certificate": {
+                "https://127.0.0.1:*,*": {"setting": {"filters": [{}]}}}})
+        homes = dict.fromkeys(["HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"], self.directory)
         port = free_port()
         self.process = start_process([program("chromedriver"), f"--port={port}"], stdout=subprocess.DEVNULL,
-                                     stderr=subprocess.DEVNULL, env={**os.environ, "XDG_CONFIG_HOME": self.directory})
+                                     stderr=subprocess.DEVNULL, env={**os.environ, **homes})
         wait_until(lambda: http_get(f"127.0.0.1:{port}", "/status")[0] == 200, "chromedriver answers")
         super().__init__(ChromiumRemoteConnection(f"http://127.0.0.1:{port}", "goog", "chrome", ignore_proxy=True), options=options)
         self.file_detector = UselessFileDetector()  # the browser reads files itself: it runs on this machine

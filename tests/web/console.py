@@ -70,6 +70,7 @@ class ConsoleTest(unittest.TestCase):
         """Show a view from its start, without loading the page again."""
         self.browser.execute_script("history.pushState(null, '', arguments[0]); dispatchEvent(new Event('hashchange'))",
                                     f"#/{view}?{urllib.parse.urlencode(parameters)}")
+        self.browser.wait_text("", "h1")
 
     def wait_equal(self, look: Callable[[], Any], wanted: Any) -> None:
         def equal() -> bool:

@@ -177,6 +177,18 @@ class Console(ConsoleTest, e2e.ClusterTest):
         self.put("flood/after", "")
         self.wait_lines(NAMES, ["after"])
 
+    def test_a_hidden_page_closes_its_streams_and_misses_nothing(self):
+        self.go("keys", prefix="hidden/")
+        self.browser.wait_text("No key begins")
+        self.browser.minimize_window()
+        try:
+            e2e.wait_until(lambda: "\nholdfast_client_calls 1\n" in e2e.http_get(self.node.client_address, "/metrics")[1],
+                           "the request for metrics is the only call", every_s=0.2)
+            self.put("hidden/a", "")
+        finally:
+            self.browser.maximize_window()
+        self.wait_lines("#changes a", ["hidden/a"])
+
     def test_copied_commands_run(self):
         b = self.browser
         key = "-c/../it's $(echo x) ä?&"

@@ -5,9 +5,11 @@ import gzip
 import os
 import re
 
+from browser import Browser
 from console import ConsoleTest
 
 import cluster as e2e
+import secured
 import web
 from web import b64
 
@@ -22,6 +24,8 @@ class Changes(ConsoleTest):
         home = self.node = cluster.leader()
         self.load("http://localhost")  # the members have 127.0.0.1
         self.wait_lines(STATES, ["up"] * 3)
+        e2e.wait_until(lambda: b.execute_script(
+            "return performance.getEntries().some(entry => entry.name.endsWith('/views/key.js'))"), "the other views are loaded")
         b.press("Keys")
         b.wait_text("There are no keys.")
         self.put("before", "")
@@ -133,6 +137,34 @@ class Changes(ConsoleTest):
         b.wait_text("at rest", "#autopilot")
         self.check_looks("overview")
 
+    def test_splits(self):
+        cluster = self.new_cluster(1).start()
+
+        def split(at, name):
+            return e2e.start_process([e2e.HOLDFASTCTL, "-e", cluster.endpoints, "partition", "split", at, "--name", name])
+
+        self.load()
+        self.wait_lines("#partitions tbody th", ["all keys"])
+        self.assertEqual(split("m", "middle").wait(e2e.LIMIT_S), 0)
+        self.wait_lines("#partitions tbody th", ["main", "middle"])
+        self.assertEqual(self.browser.execute_script("return document.querySelectorAll('.bar rect').length"), 2)
+        self.browser.press("Keys")
+        self.browser.wait_text("There are no keys.")
+        written = ["z/first"]
+        self.put(written[0], "before the split")
+        splitting = split("t", "last")
+        for i in range(9):
+            if i == 8:
+                self.assertEqual(splitting.wait(e2e.LIMIT_S), 0)
+            for folder in "anz":
+                written.append(f"{folder}/{i}")
+                self.put(written[-1], "")
+            self.wait_lines("#changes a", written[::-1])
+        self.wait_lines("#list tbody th", ["a/ 9 keys", "n/ 9 keys", "z/ 10 keys"])
+        self.put(written[0], "after the split")
+        self.go("key", key=written[0])
+        self.wait_lines("ins", ["after the split", "before the split"])
+
 
 class Access(ConsoleTest):
     def ask(self, method, path, body=None, **headers):
@@ -197,6 +229,26 @@ class Access(ConsoleTest):
         self.log_in("root", "root-pw")
         b.press("Keys")
         self.wait_lines("#list tbody th", ["app/ 1 key", "docs/ 2 keys", "secret/ 1 key"])
+
+    def test_tls_with_a_client_certificate(self):
+        cluster = secured.Cluster(3, election_timeout_ms=2000, heartbeat_ms=200, extra="auth = { bcrypt_cost = 4; };")
+        self.addCleanup(cluster.close)
+        for node in cluster:
+            cluster.configure(node, client="accept")  # the test's own requests are plain
+        self.node = cluster.start().followers()[0]
+        self.add_users()
+        address = self.node.client_address
+        self.assertIn("403 requests from this web page", secured.must(
+            "curl", "-sS", "--noproxy", "*", *cluster.root.options, "-H", f"Origin: http://{address}", f"https://{address}/kv/app/a"))
+        b = self.browser = self.enterContext(Browser(identity=cluster.client_files("ann")))
+        self.load("https://127.0.0.1")
+        self.wait_lines(f"#account, {STATES}", ["ann", "up", "up", "up"])
+        b.press("Keys")
+        self.wait_lines("#list tbody th", ["app/ 1 key", "docs/ 1 key"])
+        self.node.kill9()
+        self.node = cluster.leader()
+        self.put("app/b", "")
+        self.wait_lines("#list tbody th", ["app/ 2 keys", "docs/ 1 key"])
 
     def test_read_only(self):
         b = self.browser

@@ -12,6 +12,12 @@ const EVERYTHING = {root: true, readable: [{from: "", to: END}], writable: [{fro
 /** @type {typeof EVERYTHING} */
 const NOTHING = {root: false, readable: [], writable: []};
 
+/**
+ * Work that goes on in other views and in a hidden tab, until the user logs out.
+ * @type {Set<AbortController>}
+ */
+export const tasks = new Set();
+
 // The token lasts as long as the tab. The password is not kept.
 connection.token = sessionStorage.getItem("token") ?? "";
 let certified = "";
@@ -87,6 +93,7 @@ export function logInByCertificate(name) {
 
 export function logOut() {
     certified = "";
+    tasks.forEach(task => task.abort());
     sessionStorage.clear();
     connection.token = "";
     rights = EVERYTHING;

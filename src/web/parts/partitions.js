@@ -12,7 +12,7 @@ import {address, badge, card, problem, row, table} from "./widgets.js";
 
 /**
  * @typedef {{name?: string, from?: string, to?: string, group?: number, leader?: string, leader_id?: string,
- *     progress?: string}} Partition
+ *     progress?: string, size_bytes?: string, writes_per_second?: string}} Partition
  */
 
 const COLOURS = 3;
@@ -20,7 +20,7 @@ const RELOAD_MS = 900;
 const EQUAL_SHARE = 0.3; // of the bar is shared equally, so that a small partition stays visible
 
 /**
- * The figures come from the group's leader, or else from any replica.
+ * The figures come from the group's leader, or else from any replica. If the page reaches none, the map has them.
  * @param {Partition} partition
  */
 function describe(partition) {
@@ -31,8 +31,8 @@ function describe(partition) {
         name: partition.name ?? "all keys",
         from: showKey(atob(partition.from ?? "")),
         to: showKey(atob(partition.to ?? "")),
-        bytes: feed ? Number(group(feed.recent[0])?.used_bytes ?? 0) : NaN,
-        writes: feed ? perSecond(feed, status => group(status)?.writes) : NaN,
+        bytes: feed ? Number(group(feed.recent[0])?.used_bytes ?? 0) : Number(partition.size_bytes),
+        writes: feed ? perSecond(feed, status => group(status)?.writes) : Number(partition.size_bytes && (partition.writes_per_second ?? 0)),
     };
 }
 

@@ -3,7 +3,7 @@
 
 import {cluster} from "../data/cluster.js";
 import {declaration, makePlan, takeStep} from "../data/plan.js";
-import {mayManage} from "../data/session.js";
+import {mayManage, tasks} from "../data/session.js";
 import {h, input} from "../lib/dom.js";
 import {count, message} from "../lib/format.js";
 import {confirmAction, notify} from "./dialog.js";
@@ -23,8 +23,8 @@ let text;
 let plan;
 let failure = "";
 
-export const isApplying = () => Boolean(plan?.run && !plan.run.signal.aborted);
-export const stopApplying = () => plan?.run?.abort();
+const isApplying = () => Boolean(plan?.run && !plan.run.signal.aborted);
+const stopApplying = () => plan?.run?.abort();
 
 function planAgain() {
     const given = input("declaration").value;
@@ -41,6 +41,7 @@ function planAgain() {
  */
 async function apply(chosen, draw) {
     const run = chosen.run = new AbortController();
+    tasks.add(run);
     addEventListener("beforeunload", event => event.preventDefault(), {signal: run.signal});
     try {
         for (const step of chosen.steps) {
@@ -55,6 +56,7 @@ async function apply(chosen, draw) {
         notify(failure);
     }
     run.abort();
+    tasks.delete(run);
     draw();
 }
 
