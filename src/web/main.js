@@ -2,7 +2,7 @@
 // The console starts here. This file shows the view that the address names, and the status bar. README.md has a map of the files.
 
 import {connection} from "./data/api.js";
-import {caller, cluster, currentMember, members, onStatus, outage, setListening} from "./data/cluster.js";
+import {caller, cluster, currentMember, isHomeRemoved, members, onStatus, outage, setListening} from "./data/cluster.js";
 import {originOf, readOnly} from "./data/reach.js";
 import {logInByCertificate, logOut, tasks, user} from "./data/session.js";
 import {byId, h, update} from "./lib/dom.js";
@@ -32,7 +32,6 @@ const notFound = () => () => [heading("No such view"), empty(h("a", {href: "#/ov
 const notLoaded = () => () => [heading("This view did not load"), empty("Load the page again.", linksToMembers())];
 
 let view = new AbortController();
-let loggingIn = false;
 
 async function showView() {
     const [, name, query] = /^#?\/?([^?]*)(.*)$/.exec(location.hash) ?? [];
@@ -80,6 +79,9 @@ function linksToMembers() {
 }
 
 function outageNote() {
+    if (isHomeRemoved()) {
+        return h("p.problem", {}, "The node that served this page is no longer a member, so the others refuse the page.", linksToMembers());
+    }
     if (outage()) {
         return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`, linksToMembers());
     }
@@ -94,7 +96,7 @@ function showStatus() {
     update(byId("account"), readOnly && badge("read-only", "warn"),
         user() && [h("span", {}, user()), connection.token && button("Log out", leave, {kind: "small"})]);
     update(byId("outage"), outageNote());
-    setListening(!loggingIn && (!document.hidden || tasks.size > 0)); // a hidden tab costs the nodes nothing
+    setListening(!connection.awaitsLogin && (!document.hidden || tasks.size > 0)); // a hidden tab costs the nodes nothing
 }
 
 function leave() {
@@ -105,14 +107,14 @@ function leave() {
 }
 
 async function needLogin() {
-    if (loggingIn) {
+    if (connection.awaitsLogin) {
         return;
     }
     const before = user();
-    loggingIn = true;
+    connection.awaitsLogin = true;
     showStatus();
     await askForLogin();
-    loggingIn = false;
+    connection.awaitsLogin = false;
     (before && before === user() && document.querySelector("dialog") ? showStatus : showView)();
 }
 

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The console in a browser, on one node: keys, leases, copied commands and the keyboard."""
 import os
+import pathlib
 import re
 import urllib.parse
 
@@ -79,6 +80,16 @@ class Console(ConsoleTest, e2e.ClusterTest):
         self.wait_equal(lambda: b.execute_script("return document.querySelector('img.value')?.naturalWidth"), 300)
         b.press("Hex")
         b.wait_text("000000  89 50 4e 47", "pre.value")
+
+    def test_a_large_value_is_cut_and_can_be_downloaded(self):
+        b = self.browser
+        value = '["' + "\\n" * 300_000 + '"]'
+        self.put("large", value)
+        self.go("key", key="large")
+        b.wait_text("This is only the beginning", "#value p")
+        b.devtools("Page.setDownloadBehavior", behavior="allow", downloadPath=b.directory)
+        b.press("Download")
+        e2e.wait_until(lambda: pathlib.Path(b.directory, "large").read_text("ascii") == value, "the file has the value")
 
     def test_stored_text_stays_text(self):
         b = self.browser

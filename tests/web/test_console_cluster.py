@@ -115,6 +115,9 @@ class Changes(ConsoleTest):
         b.wait_text("3 now, target 3")
         self.confirm("Remove: n5", "Remove")
         wait_roles(3, 1)
+        self.node = cluster["n2"]
+        e2e.wait_until(lambda: web.post(self.node.client_address, "/v3/cluster/replace", {"name": "n1"}).status in (200, 404), "n1 goes")
+        b.wait_text("no longer a member", "#outage")
 
     def test_figures_and_partitions(self):
         b = self.browser

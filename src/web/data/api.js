@@ -36,6 +36,8 @@ export const connection = {
     /** Ends when `origin` changes. */
     period: new AbortController(),
     token: "",
+    /** No request is sent meanwhile, because each refusal is a line in the audit log. */
+    awaitsLogin: false,
     onLoginNeeded: () => {},
 };
 
@@ -78,6 +80,9 @@ function refusal(text, current) {
  * @throws {ApiError}
  */
 export async function* stream(origin, path, requests, signal, credentials = "include") {
+    if (connection.awaitsLogin && path !== "auth/authenticate") {
+        throw new ApiError(Code.UNAUTHENTICATED, "Waiting for the log-in.");
+    }
     const request = within(signal);
     const token = path === "auth/authenticate" ? "" : connection.token;
     const isCurrent = () => token === connection.token && origin === connection.origin;

@@ -53,6 +53,11 @@ export const votes = member => member.role === "ROLE_VOTER" || member.role === "
 export const currentMember = () => members().find(member => member.id === feeds.get(connection.origin)?.id);
 /** The user for whom that member takes this page. */
 export const caller = () => feeds.get(connection.origin)?.recent[0]?.user;
+/** Has the page's own address left the cluster? */
+export function isHomeRemoved() {
+    const home = feeds.get(location.origin);
+    return Boolean(home?.problem && home.id && !members().some(m => m.id === home.id || originOf(m.client ?? "") === home.origin));
+}
 /** Why no node answers; empty if one does, or may still. */
 export const outage = () => [...feeds.values()].every(feed => feed.problem) ? feeds.get(location.origin)?.problem ?? "" : "";
 /**

@@ -11,6 +11,7 @@ const REST_MS = 250;
 const REST_MS_MAX = 5000;
 const REST_FACTOR = 4; // a view rests this much longer than it has read
 const RETRY_MS = 2000;
+const DENIALS_MAX = 3; // then the view stops asking, because each refusal is a line in the audit log
 
 /**
  * Read now, after each `reload`, and after a failure. Many calls of `reload` make few reads.
@@ -22,6 +23,7 @@ const RETRY_MS = 2000;
 export function loader(signal, draw, load) {
     let wanted = false;
     let running = false;
+    let denials = 0;
     let rightsKnown = false;
     const state = {value: /** @type {T | undefined} */ (undefined), problem: "", reload};
 
@@ -31,8 +33,10 @@ export function loader(signal, draw, load) {
             rightsKnown = true;
             state.value = await load();
             state.problem = "";
+            denials = 0;
         } catch (error) {
             state.problem = message(error);
+            denials += hasCode(error, Code.DENIED) ? 1 : 0;
             if (hasCode(error, Code.DENIED, Code.OUT_OF_RANGE)) {
                 state.value = undefined;
                 rightsKnown = false;
@@ -52,7 +56,7 @@ export function loader(signal, draw, load) {
         }
     }
 
-    onStatus(() => state.problem && reload(), signal);
+    onStatus(() => state.problem && denials < DENIALS_MAX && reload(), signal);
     reload();
     return state;
 }

@@ -12,6 +12,7 @@ import {readable} from "./session.js";
 
 export const PAGE_ENTRIES = 50;
 const RETRY_MS = 500;
+const DENIED_RETRY_MS = 30000;
 
 /**
  * @param {Record<string, string | undefined>} kv
@@ -163,6 +164,7 @@ export async function undoDelete(key, revision) {
 export async function watch({ranges, revision, filters}, signal, report) {
     const requests = ranges.map((range, i) => ({create_request: {...bounds(range), watch_id: i + 1, start_revision: revision, filters}}));
     while (!signal.aborted && requests.length) {
+        let retryMs = RETRY_MS;
         const attempt = within(signal, connection.period.signal);
         document.addEventListener("visibilitychange", () => attempt.abort(), {signal: attempt.signal});
         try {
@@ -172,6 +174,7 @@ export async function watch({ranges, revision, filters}, signal, report) {
                     request.start_revision = Number(answer.compact_revision);
                 }
                 if (answer.canceled) {
+                    retryMs = answer.cancel_reason?.includes("permission denied") ? DENIED_RETRY_MS : RETRY_MS;
                     report([]);
                     break;
                 }
@@ -185,6 +188,6 @@ export async function watch({ranges, revision, filters}, signal, report) {
             // The status bar shows an outage.
         }
         attempt.abort();
-        await pause(RETRY_MS, signal);
+        await pause(retryMs, signal);
     }
 }

@@ -32,7 +32,8 @@ function describe(partition) {
         from: showKey(atob(partition.from ?? "")),
         to: showKey(atob(partition.to ?? "")),
         bytes: feed ? Number(group(feed.recent[0])?.used_bytes ?? 0) : Number(partition.size_bytes),
-        writes: feed ? perSecond(feed, status => group(status)?.writes) : Number(partition.size_bytes && (partition.writes_per_second ?? 0)),
+        writes: feed ? perSecond(feed, status => group(status)?.writes) :
+            Number(partition.size_bytes && (partition.writes_per_second ?? 0)),
     };
 }
 
