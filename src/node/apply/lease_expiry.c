@@ -10,11 +10,15 @@ static void propose_due(struct lease_expiry *k, struct kv *kv, struct actor *raf
         k->progress_us = k->cluster_time_us;
     } else if (proposed > 0 && k->cluster_time_us - k->progress_us > LEASE_PROPOSE_AGAIN_US) {
         kv_leases_untake(kv); /* raft has refused them, because too much was uncommitted */
+        if (k->span != NULL) {
+            k->stuck = proposed < LEASE_STUCK_MAX ? proposed : LEASE_STUCK_MAX;
+        }
         proposed = 0;
     }
     size_t count = 0;
-    if (proposed < LEASE_EXPIRIES_MAX) {
-        count = kv_leases_take_due(kv, k->cluster_time_us, due, LEASE_EXPIRIES_MAX - proposed);
+    size_t moving = proposed > k->stuck ? proposed - k->stuck : 0;
+    if (moving < LEASE_EXPIRIES_MAX) {
+        count = kv_leases_take_due(kv, k->cluster_time_us, due, LEASE_EXPIRIES_MAX - moving);
     }
     for (size_t i = 0; i < count; i++) {
         const struct command expire = {
@@ -23,6 +27,7 @@ static void propose_due(struct lease_expiry *k, struct kv *kv, struct actor *raf
         k->progress_us = k->cluster_time_us;
     }
     k->proposed = proposed + count;
+    k->stuck = k->proposed == 0 ? 0 : k->stuck;
 }
 
 /* After a restart of all nodes, cluster time continues from the greatest stamp that was applied. */

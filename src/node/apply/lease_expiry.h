@@ -8,14 +8,15 @@
  *
  * Invariants
  *  1. Nothing is proposed while this node does not lead.
- *  2. At most LEASE_EXPIRIES_MAX proposals are in progress in a term.
+ *  2. At most LEASE_EXPIRIES_MAX proposals are in progress in a term, beside those that are stuck.
  */
 #ifndef HOLDFAST_NODE_LEASE_EXPIRY_H
 #define HOLDFAST_NODE_LEASE_EXPIRY_H
 
 #include "message.h"
 
-#define LEASE_EXPIRIES_MAX     512               /* proposed and not yet applied */
+#define LEASE_EXPIRIES_MAX     512 /* proposed and not yet applied */
+#define LEASE_STUCK_MAX        16384
 #define LEASE_PROPOSE_AGAIN_US UINT64_C(5000000) /* if none was applied in this cluster time */
 /* How much cluster time may pass without an entry in the log while there are leases. When all nodes restart at once,
  * leases live longer by up to this time. */
@@ -30,6 +31,7 @@ struct lease_expiry {
     uint64_t clock_proposed_us; /* cluster time of the last COMMAND_CLOCK */
     uint64_t progress_us;       /* cluster time when an expiry was last proposed or applied */
     size_t proposed;            /* expiries in progress */
+    size_t stuck;               /* of them: so many may wait for a group without a leader */
     struct actor *span;         /* ends the leases of a cluster with partitions; NULL: raft does */
 };
 

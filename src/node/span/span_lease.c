@@ -25,6 +25,7 @@ struct lease_end {
     struct span_job job;
     const struct raft_propose *request; /* the job owns it; an expiry has no client, and request_id 0 */
     struct change_lease lease;
+    bool due_again;         /* apply has sent another expiry since the last question */
     struct lease_end *next; /* in its batch */
 };
 
@@ -35,6 +36,7 @@ struct lease_batch {
     struct lease_end *first, **last;
     size_t proposed; /* the first so many are in the change that is under way */
     size_t most;     /* in one change */
+    size_t probed;   /* groups that have answered a read since the last change */
     size_t trimmed;  /* counts through the groups, for a lease with too many keys */
 };
 
@@ -61,7 +63,7 @@ static span_job_fn ask;
 static void conclude(struct span_actor *a, struct lease_end *e, enum err error)
 {
     bool expiry = e->request->request_id == 0;
-    if (expiry ? error != OK && span_leads(a) : error == ERR_MOVED) {
+    if (expiry ? (error != OK || e->due_again) && span_leads(a) : error == ERR_MOVED) {
         span_job_wait(a, &e->job, SPAN_JOB_PAUSE_US, ask);
     } else if (expiry) {
         (void)pending_take(&a->expiries, (uint64_t)e->lease.id);
@@ -86,6 +88,7 @@ static void ask(struct span_actor *a, void *job, enum err error)
     struct command command = span_command_of(e->request);
     UNUSED(error);
     command.deadline_us = e->lease.deadline_us;
+    e->due_again = false;
     span_job_propose(a, &e->job, GROUP_DEFAULT, &command,
                      e->request->request_id == 0 ? span_timeout_us(a) : e->request->deadline_us, asked);
 }
@@ -96,6 +99,7 @@ void span_lease_end(struct span_actor *a, struct raft_propose *request)
     struct lease_end *e = request->request_id == 0 ? pending_find(&a->expiries, (uint64_t)command.lease_id) : NULL;
     if (e != NULL) {
         e->lease.deadline_us = command.deadline_us;
+        e->due_again = true;
         MSG_FREE(request);
         return;
     }
@@ -147,7 +151,7 @@ static void batch_decided(struct span_actor *a, void *job, enum err error)
             ask(a, e, OK);
         }
     }
-    b->trimmed = 0;
+    b->trimmed = b->probed = 0;
     b->most = BATCH_LEASES_MAX;
     if (b->first != NULL) {
         batch_propose(a, b, OK);
@@ -171,12 +175,34 @@ static bool is_repeated(const struct lease_batch *b, const struct lease_end *e)
     return other != e;
 }
 
+static void batch_probed(struct span_actor *a, void *job, enum err error)
+{
+    struct lease_batch *b = job;
+    if (error == OK) {
+        b->probed++;
+        batch_propose(a, b, OK);
+        return;
+    }
+    b->proposed = 0;
+    for (const struct lease_end *e = b->first; e != NULL; e = e->next) {
+        b->proposed++;
+    }
+    batch_decided(a, b, error);
+}
+
 static void batch_propose(struct span_actor *a, void *job, enum err error)
 {
     struct lease_batch *b = job;
     struct buffer body = {0};
     struct buffer second = {0};
     UNUSED(error);
+    /* A change holds the higher groups while it waits for a lower one. Expiries would do that again and again if the lower
+     * one had no leader. So it has to answer a read first. */
+    if (b->probed + 1 < b->groups.count) {
+        span_job_read(a, &b->job, b->groups.items[b->probed], &(struct query){.kind = QUERY_REVISION},
+                      span_timeout_us(a), batch_probed);
+        return;
+    }
     b->proposed = 0;
     for (const struct lease_end *e = b->first; e != NULL && b->proposed < b->most && !is_repeated(b, e); e = e->next) {
         buffer_u64(&body, (uint64_t)e->lease.id);
