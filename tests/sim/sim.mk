@@ -71,7 +71,7 @@ else
 	$(SIM) --seeds 1-30 --users --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --seeds 1-8 --whole --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --seeds 1-6 --groups --length $(LENGTH) --jobs $(JOBS)
-	$(SIM) --seeds 9-16 --whole --groups --length $(LENGTH) --jobs $(JOBS)
+	$(SIM) --seeds 8-16 --whole --groups --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 

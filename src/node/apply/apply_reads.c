@@ -212,11 +212,13 @@ static void read_begin(struct apply_reads *r, struct kv *kv, struct read_request
     reads_push(&r->active, pending);
 }
 
-/* A read as of a revision also waits for the outcome of a change that holds this group, if it may come before that. */
+/* A read as of a revision also waits for the outcome of a change that holds this group, if it may come before that.
+ * QUERY_REVISION with count_only waits only for the log, so the revision of its answer is not closed. */
 static bool must_wait(const struct apply_reads *r, const struct kv *kv, const struct read_request *request)
 {
     int64_t taken = kv_taken(kv);
     bool undecided = taken != 0 && request->query != NULL && request->query->at_revision > taken;
+    undecided = undecided && !(request->query->kind == QUERY_REVISION && request->query->count_only);
     return r->held || request->read_index > kv_applied_index(kv) || undecided;
 }
 

@@ -15,9 +15,9 @@ uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m)
     return own != NULL ? *own : m->kind == RAFT_STATUS ? a->now_us + RELAY_STATUS_US : UINT64_MAX;
 }
 
-uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, uint64_t deadline_us)
+uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, bool closed, uint64_t deadline_us)
 {
-    const struct query query = {.kind = QUERY_REVISION};
+    const struct query query = {.kind = QUERY_REVISION, .count_only = !closed};
     struct read_request *m = MSG_NEW(struct read_request, RAFT_READ, release_read_request);
     uint64_t id = m->request_id = relay_next_id(a);
     m->group = group->group;

@@ -115,7 +115,7 @@ static int64_t revision_needed(const struct msg *m)
 static void take_first(struct relay_actor *a, struct relay_guest *g, struct msg *m)
 {
     if (revision_needed(m) > g->closed) { /* invariant 2 */
-        struct visit *v = visit_create(a, g, m, relay_ask_revision(a, &g->replica, relay_deadline_us(a, m)));
+        struct visit *v = visit_create(a, g, m, relay_ask_revision(a, &g->replica, true, relay_deadline_us(a, m)));
         v->held = m;
         v->closes = true;
         return;

@@ -204,7 +204,8 @@ static void turn_to_own(struct relay_actor *a, struct relay_route *route, const 
         use(a, route, own);
     } else if (route->writes == 0 && a->now_us >= route->proof_until_us) { /* invariants 2 and 3 */
         route->proof_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
-        route->proof_id = relay_ask_revision(a, own, route->proof_until_us);
+        /* A taken group closes no revision, and its outcome may be waiting for this route. */
+        route->proof_id = relay_ask_revision(a, own, false, route->proof_until_us);
         route->proving = own->raft;
     }
 }

@@ -87,8 +87,8 @@ struct relay_actor {
 uint64_t relay_next_id(struct relay_actor *a);
 /* Until when the client waits for an answer to this message; UINT64_MAX: until it cancels. */
 uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m);
-/* Makes a linearizable read of nothing. Returns its id. */
-uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, uint64_t deadline_us);
+/* Makes a linearizable read of nothing. closed: it also waits while the group is taken. Returns its id. */
+uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, bool closed, uint64_t deadline_us);
 /* Appends the message, which is borrowed, to the stream. */
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m);
 /* The next message of the stream; NULL: there is none. One that cannot be read ends the session. */
