@@ -71,10 +71,10 @@ bool ranges_have_txn(const struct kv *kv, const struct txn_body *body)
     return have;
 }
 
-static bool changes_keys(enum command_op op)
+static bool needs_revision(enum command_op op)
 {
     return op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_COMPACT ||
-           op == COMMAND_LEASE_REVOKE || op == COMMAND_LEASE_EXPIRE;
+           op == COMMAND_LEASE_GRANT || op == COMMAND_LEASE_REVOKE || op == COMMAND_LEASE_EXPIRE;
 }
 
 enum err ranges_refusal(const struct kv *kv, const struct command *c)
@@ -88,7 +88,7 @@ enum err ranges_refusal(const struct kv *kv, const struct command *c)
     } else if (c->op == COMMAND_DELETE_RANGE) {
         serves = ranges_have(kv, c->key, c->range_end);
     }
-    return serves && (kv->at || !changes_keys(c->op)) ? OK : ERR_MOVED;
+    return serves && (kv->at || !needs_revision(c->op)) ? OK : ERR_MOVED;
 }
 
 /* ---- changes -------------------------------------------------------------------------------------- */

@@ -34,6 +34,7 @@ struct span_change {
     struct raft_propose *request; /* NULL: it has no client, or the client has its answer */
     struct coordinator *coordinator;
     struct change_step *steps;
+    uint64_t settled_change, settled_take; /* of CLIENT_SETTLE */
 
     /* A transaction; a range delete is one with a single operation. Without a body: the DECIDE of an end of leases. */
     struct buffer encoded;
@@ -429,7 +430,14 @@ void span_settle(struct span_actor *a, const struct client_settle *m)
     if (a->change_count >= SPAN_CHANGES_MAX) {
         return; /* the group asks again */
     }
+    for (const struct span_change *other = a->changes; other != NULL; other = other->next) {
+        if (other->settled_change == m->change && other->settled_take == m->number) {
+            return; /* it waits for a group without a leader */
+        }
+    }
     struct span_change *c = change_create(a);
+    c->settled_change = m->change;
+    c->settled_take = m->number;
     c->coordinator = coordinator_settle(m->decider, m->change, m->group, m->number);
     propose_next(a, c);
 }

@@ -208,7 +208,9 @@ static void a_change_needs_a_revision_once_there_is_a_map(void)
         {.op = COMMAND_LEASE_REVOKE, .lease_id = 7},
         {.op = COMMAND_LEASE_EXPIRE, .lease_id = 7, .cluster_time_us = 5000000, .deadline_us = 5000000},
     };
-    CU_ASSERT_EQUAL(fixture_error(&f, &grant), OK);
+    CU_ASSERT_EQUAL(fixture_error(&f, &grant), ERR_MOVED); /* its answer needs the present revision */
+    struct result *granted = fixture_apply_at(&f, &grant, 2);
+    result_free(&granted);
     for (size_t i = 0; i < ARRAY_COUNT(refused); i++) {
         CU_ASSERT_EQUAL(fixture_error(&f, &refused[i]), ERR_MOVED);
     }
