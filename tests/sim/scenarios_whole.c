@@ -130,6 +130,20 @@ static void slow_links(struct cluster *c)
     no_faults(c);
 }
 
+/* Now and then a write to kv.db takes longer than several rounds of the log. */
+static void slow_disks(struct cluster *c)
+{
+    const struct disk_faults faults = {.sync_us_min = 50, .sync_us_max = 500, .stall = 30000, .stall_us = 150000};
+    for (size_t i = 0; i < NODES; i++) {
+        disk_set_faults(c->disk, i + 1, &faults);
+        c->machines[i].config.kv.flush_interval_ms = 1000;
+        c->machines[i].config.kv.flush_changes_max = 1000;
+        c->machines[i].config.watch.ring_bytes_max = 1 << 20;
+    }
+    begin(c);
+    go_on(c, ANSWERS, 4 * SWITCHES);
+}
+
 static void messages_repeat(struct cluster *c)
 {
     net_set_faults(
@@ -235,6 +249,7 @@ const struct scenario scenarios_whole[] = {
     {"trap_29_logs_are_trimmed", SETTING, everything, one_is_away},
     {"trap_30_all_lose_power", SETTING, everything, power_fails_in_each_phase},
     {"trap_31_a_replica_pauses_over_a_merge", SETTING, reshapes, nodes_pause},
+    {"trap_31_tables_lag_behind_their_logs", SETTING, leases, slow_disks},
     {"trap_32_deciders_are_merged_away", SETTING, reshapes, nodes_die},
     {"trap_34_puts_race_with_ends_of_leases", SETTING, leases, slow_parts},
     {"trap_36_renewals_race_with_expiries", SETTING, renewals, slow_links},

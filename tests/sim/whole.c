@@ -151,7 +151,7 @@ static struct checks *checks_of(struct cluster *c, uint32_t group)
     return group == GROUP_DEFAULT ? &c->checks : &c->groups->items[group - 1].checks;
 }
 
-static bool node_rests(const struct cluster *c, size_t node)
+static bool node_rests(const struct cluster *c, size_t node, bool says)
 {
     const struct machine *m = &c->machines[node];
     struct kv_change unfinished;
@@ -166,6 +166,12 @@ static bool node_rests(const struct cluster *c, size_t node)
         if (partition_map_has_ended(&c->whole->map, group) || kv_applied_index(kv) != entries ||
             kv_lease_count(kv) > 0 || kv_unfinished_change(kv, &unfinished) ||
             kv_committed_revision(kv) != kv_revision(kv)) {
+            if (says) {
+                log_event(LOG_WARNING, "replica does not rest",
+                          "node=n%zu group=%" PRIu32 " applied=%" PRIu64 " committed=%zu leases=%" PRIu64 " change=%d",
+                          node + 1, group, kv_applied_index(kv), entries, kv_lease_count(kv),
+                          kv_unfinished_change(kv, &unfinished));
+            }
             return false;
         }
     }
@@ -182,7 +188,7 @@ static bool all_rest(const struct cluster *c, size_t with_clients)
 {
     for (size_t i = 0; i < c->node_count; i++) {
         if (!ending_is_out(c, i) &&
-            (!node_rests(c, i) ||
+            (!node_rests(c, i, false) ||
              (with_clients != 0 && !whole_client_reached(c->whole->clients[i], c->whole->last_revision)))) {
             return false;
         }
@@ -210,6 +216,9 @@ void whole_end(struct cluster *c)
     stage_wait(c, transfer_is_over, 0, REST_MS_MAX, "the last split or merge is over");
     stage_wait(c, all_rest, 0, REST_MS_MAX, "all leases and changes have ended on all nodes");
     stage_wait(c, all_rest, 1, REST_MS_MAX, "each client has read and watched everything");
+    for (size_t i = 0; i < c->node_count && c->failed; i++) {
+        (void)node_rests(c, i, true);
+    }
     for (size_t i = 0; i < c->node_count && !c->failed; i++) {
         for (size_t k = 0; !ending_is_out(c, i) && k < c->machines[i].running.count; k++) {
             check_replica(c, i, &c->machines[i].running.items[k]);

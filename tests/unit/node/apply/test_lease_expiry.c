@@ -156,6 +156,23 @@ static void a_proposal_that_got_lost_is_made_again(void)
     tear_down(&x);
 }
 
+/* With partitions, the first leases may have keys in a group without a leader. */
+static void stuck_expiries_make_room_for_others(void)
+{
+    struct keeping x;
+    set_up(&x);
+    x.k.span = x.raft;
+    for (int64_t id = 1; id <= LEASE_EXPIRIES_MAX + 10; id++) {
+        grant(&x, id, 10, 0);
+    }
+    hear(&x, 2, 10 * SECOND_US, true);
+    CU_ASSERT_EQUAL(proposed(&x, COMMAND_LEASE_EXPIRE, false), LEASE_EXPIRIES_MAX);
+    hear(&x, 2, 11 * SECOND_US + LEASE_PROPOSE_AGAIN_US, true);
+    hear(&x, 2, 12 * SECOND_US + LEASE_PROPOSE_AGAIN_US, true);
+    CU_ASSERT_EQUAL(proposed(&x, COMMAND_LEASE_EXPIRE, false), LEASE_EXPIRIES_MAX + 10);
+    tear_down(&x);
+}
+
 /* So that a restart of all loses little: a stamp enters the log while there are leases and nothing else
  * brings one. */
 static void the_time_enters_the_log(void)
@@ -180,4 +197,4 @@ static void the_time_enters_the_log(void)
 
 SUITE("node: expiry of leases", TEST(a_due_lease_is_proposed_once), TEST(it_is_a_leaders_work_and_a_terms),
       TEST(a_renewal_in_between_wins), TEST(what_is_under_way_is_bounded), TEST(a_proposal_that_got_lost_is_made_again),
-      TEST(the_time_enters_the_log))
+      TEST(the_time_enters_the_log), TEST(stuck_expiries_make_room_for_others))
