@@ -430,6 +430,7 @@ void db_close(struct db *db)
         int rc = sqlite3_close(db->handle);
         ASSERT(rc != SQLITE_BUSY); /* a statement was not finalized */
     }
+    wal_gather_free(&db->gather);
     mem_free(db->path);
     memset(db, 0, sizeof(*db));
 }
@@ -474,7 +475,9 @@ enum err db_commit(struct db *db)
         return ERR_IO;
     }
     uint64_t start_us = stopwatch_us();
+    wal_gather_begin(&db->gather, db->handle);
     enum err error = db_run(db, db->commit);
+    wal_gather_end(&db->gather, error == OK);
     if (error != OK) {
         /* SQLITE_BUSY is impossible here because the write lock is held. Every other error but a full disk is final. */
         db->failed = db->failed || error != ERR_DISK_FULL;
