@@ -16,6 +16,8 @@
 #include <unistd.h>
 
 #define EXHAUSTED_LINE_MAX 96
+/* Up to this size glibc's malloc takes blocks from a cache of the thread, without a lock. Its calloc does not. */
+#define THREAD_CACHE_BYTES_MAX 1024
 
 /* Allocates nothing and does not abort: a core dump of a machine without memory would not help. */
 NO_RETURN static void exhausted(size_t size)
@@ -37,7 +39,12 @@ void *mem_alloc(size_t size)
 
 void *mem_zalloc(size_t size)
 {
-    void *pointer = calloc(1, size == 0 ? 1 : size);
+    if (size <= THREAD_CACHE_BYTES_MAX) {
+        void *small = mem_alloc(size);
+        explicit_bzero(small, size); /* the compiler would turn malloc and memset into calloc */
+        return small;
+    }
+    void *pointer = calloc(1, size);
     if (pointer == NULL) {
         exhausted(size);
     }

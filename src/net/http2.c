@@ -4,6 +4,7 @@
  */
 #include "http2.h"
 
+#include "block_pool.h"
 #include "http2_header.h"
 
 #include <nghttp2/nghttp2.h>
@@ -20,6 +21,7 @@ struct http2_shared {
     nghttp2_option *option;
     struct http2_stream *pool;
     size_t pool_count;
+    struct block_pool blocks; /* for nghttp2 */
 };
 
 struct http2 {
@@ -45,14 +47,12 @@ struct http2 {
 
 static void *memory_malloc(size_t size, void *user)
 {
-    UNUSED(user);
-    return mem_alloc(size);
+    return block_pool_take(user, size);
 }
 
 static void memory_free(void *pointer, void *user)
 {
-    UNUSED(user);
-    mem_free(pointer);
+    block_pool_give(user, pointer);
 }
 
 static void *memory_calloc(size_t count, size_t size, void *user)
@@ -673,6 +673,7 @@ void http2_shared_destroy(struct http2_shared **shared)
         (*shared)->pool = s->next;
         mem_free(s);
     }
+    block_pool_free(&(*shared)->blocks);
     nghttp2_session_callbacks_del((*shared)->table);
     nghttp2_option_del((*shared)->option);
     mem_free(*shared);
@@ -684,7 +685,7 @@ struct http2 *http2_create(struct http2_shared *shared, void *context)
     struct http2 *h = mem_zalloc(sizeof *h);
     h->shared = shared;
     h->context = context;
-    nghttp2_mem memory = {.mem_user_data = NULL,
+    nghttp2_mem memory = {.mem_user_data = &shared->blocks,
                           .malloc = memory_malloc,
                           .free = memory_free,
                           .calloc = memory_calloc,
