@@ -30,6 +30,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -683,5 +684,6 @@ int main(int argc, char **argv)
     daemon.accept_damaged_log = arguments.accept_damaged_log;
     daemon.config_path = arguments.config_path;
     actor_set_program(argv);
+    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */
     return (int)run(&daemon);
 }

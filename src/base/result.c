@@ -13,7 +13,7 @@
 #include <string.h>
 
 #define RESULT_CHUNKS_MIN        4
-#define RESULT_CHUNK_BYTES_FIRST 1024
+#define RESULT_CHUNK_BYTES_FIRST 128
 #define RESULT_CHUNK_BYTES_MAX   (1024 * 1024)
 
 _Static_assert((RESULT_CHUNKS_MIN & (RESULT_CHUNKS_MIN - 1)) == 0, "a power of two");
@@ -66,6 +66,10 @@ void result_add(struct result *r, const struct key_value *kv, bool keys_only)
     struct view value = keys_only ? view_of(NULL, 0) : kv->value;
     ASSERT(kv->key.size <= SIZE_MAX / 4);
     ASSERT(value.size <= SIZE_MAX / 4);
+    if (r->kv_capacity == 0) { /* most results have one pair */
+        r->kvs = mem_alloc(sizeof(r->kvs[0]));
+        r->kv_capacity = 1;
+    }
     ARRAY_RESERVE(r->kvs, r->kv_capacity, r->kv_count + 1);
     uint8_t *to = reserve(r, kv->key.size + value.size);
     struct key_value *added = &r->kvs[r->kv_count++];

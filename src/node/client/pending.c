@@ -5,10 +5,11 @@
 #include "pending.h"
 
 #define PENDING_SLOTS_MIN 256
+#define PENDING_SPREAD    UINT64_C(0x9e3779b97f4a7c15) /* 2^64 divided by the golden ratio */
 
 static size_t home(const struct pending *p, uint64_t id)
 {
-    return (size_t)id & (p->capacity - 1);
+    return (size_t)((id * PENDING_SPREAD) >> 32) & (p->capacity - 1);
 }
 
 static void insert(struct pending *p, uint64_t id, void *call)

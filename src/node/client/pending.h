@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * pending.h: finds the call that waits under a number. A hash table with open addressing and linear probing. The
- * numbers come from a counter, so consecutive ones are neighbours, and a number collides only with those that are older
- * by the table's length.
+ * numbers come from a counter. The hash spreads them, because taking a call visits all slots up to the next empty one.
  *
  * Invariants
  *  1. At most half of the slots are used.
