@@ -69,6 +69,9 @@ struct actor_ops {
     /* Frees the private struct. actor_destroy calls it after the last handler has returned; in the simulator, so does
      * the crash of a node. */
     void (*destroy)(void *self);
+    /* Threads that this actor sends to are woken when it has handled its batch, and again after its flush. Then they
+     * get many messages at once. Not for an actor whose handlers send and then wait for a sync. */
+    bool wakes_late;
 };
 
 /* Messages that an actor handles between two flushes, and between two checks of its descriptors. Then the other actors of

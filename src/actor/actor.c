@@ -170,10 +170,39 @@ static bool stop_was_asked(struct actor *a)
     return atomic_exchange_explicit(&a->stop_asked, true, memory_order_relaxed);
 }
 
+/* The kernel often runs a woken thread in place of its waker. It would handle one message, sleep, and be woken again. */
+void actor_wake_thread(struct poller *poller)
+{
+    struct actor *a = current_actor;
+    if (a == NULL || !a->ops->wakes_late || a->to_wake_count == ACTOR_LATE_WAKES_MAX) {
+        poller_wake(poller);
+        return;
+    }
+    if (a->to_wake_count == 0) {
+        a->wake_by_us = stopwatch_us() + ACTOR_LATE_WAKE_US;
+    }
+    a->to_wake[a->to_wake_count++] = poller;
+}
+
+static void wake_receivers(struct actor *a)
+{
+    for (size_t i = 0; i < a->to_wake_count; i++) {
+        poller_wake(a->to_wake[i]);
+    }
+    a->to_wake_count = 0;
+}
+
+static void wake_receivers_if_due(struct actor *a)
+{
+    if (a->to_wake_count > 0 && stopwatch_us() >= a->wake_by_us) {
+        wake_receivers(a);
+    }
+}
+
 static void wake(struct actor *a)
 {
     if (a->thread == NULL) {
-        poller_wake(a->poller);
+        actor_wake_thread(a->poller);
     } else {
         actor_thread_wake(a);
     }
@@ -337,6 +366,7 @@ bool actor_call_messages(struct actor *a, uint64_t now_us)
             return false;
         }
         handle_one(a, m, now_us);
+        wake_receivers_if_due(a);
     }
     return true;
 }
@@ -348,6 +378,7 @@ void actor_call_ready(struct actor *a, int event, uint64_t now_us)
     if (watch != NULL && !a->stopped) {
         a->called = true;
         a->ops->ready(a->self, fd, watch->tag, a->poller->events[event].events, now_us);
+        wake_receivers_if_due(a);
     }
 }
 
@@ -365,8 +396,10 @@ void actor_call_flush(struct actor *a, uint64_t now_us)
     if (!a->called) {
         return;
     }
+    wake_receivers(a);
     if (a->ops->flush != NULL) {
         a->ops->flush(a->self, stopwatch_us());
+        wake_receivers(a);
     }
     a->figures.rounds++;
     a->figures.busy_us += stopwatch_us() - now_us;

@@ -17,6 +17,9 @@
 
 #include <pthread.h>
 
+#define ACTOR_LATE_WAKES_MAX 8   /* further threads are woken at once */
+#define ACTOR_LATE_WAKE_US   200 /* in a longer round, threads are woken when the handler returns */
+
 struct actor {
     struct inbox inbox;
     _Atomic(bool) stop_asked;
@@ -37,6 +40,11 @@ struct actor {
     uint64_t known_us;            /* the latest time that the thread has read; messages are stamped with it */
     struct actor_figures figures; /* all but `queued`; the actor's name is here */
 
+    /* Sleeping threads that have got a message in this round (wakes_late). None between rounds. */
+    struct poller *to_wake[ACTOR_LATE_WAKES_MAX];
+    size_t to_wake_count;
+    uint64_t wake_by_us;
+
     /* Used only by actor_thread.c. */
     struct msg wake_up;              /* in the thread's inbox: this actor has something to do */
     struct actor *next_to_run;       /* if listed */
@@ -56,6 +64,9 @@ NO_RETURN void actor_fatal_errno(const char *event);
 
 /* Starts run(argument) on a new thread that takes no signals. */
 void actor_start_thread(pthread_t *thread, void *(*run)(void *argument), void *argument);
+
+/* Wakes the thread of this poller: at once, or within this round if the calling actor has `wakes_late`. */
+void actor_wake_thread(struct poller *poller);
 
 /* ---- calls of handlers, for the thread that runs the actor -------------------------------------- */
 

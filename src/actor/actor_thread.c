@@ -301,7 +301,7 @@ void actor_thread_add(struct actor *a, struct actor_thread *t)
 void actor_thread_wake(struct actor *a)
 {
     if (inbox_push(&a->thread->inbox, &a->wake_up)) {
-        poller_wake(a->thread->poller);
+        actor_wake_thread(a->thread->poller);
     }
 }
 

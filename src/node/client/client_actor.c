@@ -316,6 +316,7 @@ static const struct actor_ops client_ops = {
     .expired = expired,
     .stop = stop,
     .destroy = destroy,
+    .wakes_late = true,
 };
 
 struct actor *client_actor_create(const struct client_actor_settings *settings)

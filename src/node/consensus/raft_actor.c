@@ -475,6 +475,7 @@ static const struct actor_ops raft_actor_ops = {
     .expired = expired,
     .stop = stop,
     .destroy = destroy,
+    .wakes_late = true,
 };
 
 struct actor *raft_actor_create(struct raft_actor_settings *settings)
