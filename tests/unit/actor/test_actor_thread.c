@@ -329,5 +329,71 @@ static void an_actor_replaces_another(void)
     CU_ASSERT_EQUAL(parent.handled, CHILDREN + 1);
 }
 
-SUITE("actor thread", TEST(busy_actors_take_turns), TEST(idle_actors_and_messages_are_cheap),
-      TEST(each_actor_has_its_deadline), TEST(stopped_actors_watch_nothing), TEST(an_actor_replaces_another))
+#define RECEIVERS 12 /* more threads than one round remembers */
+#define EXCHANGES 50
+
+static void answer_sender(struct member *m, uint64_t now_us)
+{
+    UNUSED(now_us);
+    if (m->handled == EXCHANGES) {
+        actor_stopped(m->actor);
+    } else {
+        send_to(m->others->actor);
+    }
+}
+
+/* When all receivers have answered, each gets the next message. The last ones are sent by an actor that stops. */
+static void send_to_all(void *self, uint64_t now_us)
+{
+    UNUSED(now_us);
+    struct member *m = self;
+    if (m->handled != 1 + m->flushes * RECEIVERS) {
+        return;
+    }
+    for (size_t i = 0; i < RECEIVERS; i++) {
+        send_to(m->others[i].actor);
+    }
+    if (++m->flushes == EXCHANGES) {
+        actor_stopped(m->actor);
+    }
+}
+
+static void handle_and_send(void *self, struct msg *message, uint64_t now_us)
+{
+    member_handle(self, message, now_us);
+    send_to_all(self, now_us);
+}
+
+/* An actor with wakes_late wakes all receivers, whether it sends from a handler or from its flush. */
+static void late_wake_ups_arrive(void)
+{
+    static const struct actor_ops senders[] = {
+        {.handle = handle_and_send, .stop = member_stop, .wakes_late = true},
+        {.handle = member_handle, .flush = send_to_all, .stop = member_stop, .wakes_late = true},
+    };
+    for (size_t k = 0; k < ARRAY_COUNT(senders); k++) {
+        struct actor_thread *thread = actor_thread_create("shared");
+        struct member receivers[RECEIVERS];
+        struct member sender = {.others = receivers};
+        sender.actor = actor_create(&senders[k], &sender, "sender");
+        for (size_t i = 0; i < RECEIVERS; i++) {
+            struct member *m = &receivers[i];
+            *m = (struct member){.act = answer_sender, .others = &sender};
+            m->actor = i < 2 ? actor_create_on(thread, &member_ops, m, "r") : actor_create(&member_ops, m, "r");
+            actor_start(m->actor);
+        }
+        send_to(sender.actor);
+        actor_start(sender.actor);
+        actor_join(sender.actor);
+        for (size_t i = 0; i < RECEIVERS; i++) {
+            join_and_destroy(&receivers[i]);
+            CU_ASSERT_EQUAL(receivers[i].handled, EXCHANGES);
+        }
+        actor_destroy(sender.actor);
+        actor_thread_destroy(thread);
+    }
+}
+
+SUITE("actor thread", TEST(late_wake_ups_arrive), TEST(busy_actors_take_turns),
+      TEST(idle_actors_and_messages_are_cheap), TEST(each_actor_has_its_deadline), TEST(stopped_actors_watch_nothing),
+      TEST(an_actor_replaces_another))
