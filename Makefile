@@ -179,7 +179,7 @@ stress-programs: $(addprefix $(OUT)/,$(addsuffix /all,$(TSAN_FOLDERS)) $(TSAN_SI
 both-programs: $(OUT)/holdfastd $(OUT)/holdfastctl # tests/e2e/test_partition*.py need them with MODE=asan
 
 deps:
-	@.ci/deps build demo test lint bench
+	@.ci/deps build demo test lint bench count
 
 # The two commands of the README: they install what is missing and say so.
 demo:
@@ -273,10 +273,7 @@ lint:
 format:
 	clang-format -i $$(git ls-files 'src/*.[ch]' 'include/*.h' 'tests/*.[ch]')
 
-bench:
-	@.ci/deps bench
-	@$(MAKE) --no-print-directory -j$(CORES) all
-	@/usr/bin/python3 tests/bench/bench.py
+-include tests/bench/bench.mk
 
 .PHONY: bench-scale
 bench-scale:

@@ -3,7 +3,7 @@
 """
 bench.py: three nodes of holdfast and three of Debian's etcd, in turn on one machine, under the same load.
 
-    tests/bench/bench.py [--rounds N] [--seconds S] [--quick] [--only WORDS]... [--no-doc]
+    tests/bench/bench.py [--etcd PROGRAM] [--rounds N] [--seconds S] [--quick] [--only WORDS]... [--no-doc]
 
 Each round starts a fresh cluster of one system, measures everything, stops it, and does the same with the
 other; the order alternates, so that a machine that slows down or has other work to do hurts both. Printed
@@ -65,6 +65,12 @@ class System:
     def stop(self) -> None:
         raise NotImplementedError
 
+    def end_node(self, index: int) -> None:
+        raise NotImplementedError
+
+    def start_node(self, index: int) -> None:
+        raise NotImplementedError
+
 
 class Holdfast(System):
     name = "holdfast"
@@ -79,40 +85,66 @@ class Holdfast(System):
     def stop(self) -> None:
         self.cluster.stop()
 
+    def end_node(self, index: int) -> None:
+        list(self.cluster)[index].terminate()
+
+    def start_node(self, index: int) -> None:
+        node = list(self.cluster)[index]
+        node.start()
+        self.pids[index] = node.pid
+
 
 class Etcd(System):
     name = "etcd"
+    program = "etcd"
 
     def __init__(self) -> None:
         self.directory = tempfile.mkdtemp(prefix="holdfast-bench-etcd-")
         ports = [(e2e.free_port(), e2e.free_port()) for _ in range(3)]
         cluster = ",".join(f"n{i + 1}=http://127.0.0.1:{peer}" for i, (_, peer) in enumerate(ports))
-        self.processes = []
-        for i, (client, peer) in enumerate(ports):
-            with open(os.path.join(self.directory, f"n{i + 1}.log"), "wb") as log:
-                self.processes.append(e2e.start_process(
-                    [shutil.which("etcd"), "--name", f"n{i + 1}", "--logger", "zap", "--log-level", "error",
-                     "--data-dir", os.path.join(self.directory, f"n{i + 1}.data"),
-                     "--listen-client-urls", f"http://127.0.0.1:{client}",
-                     "--advertise-client-urls", f"http://127.0.0.1:{client}",
-                     "--listen-peer-urls", f"http://127.0.0.1:{peer}",
-                     "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
-                     "--initial-cluster", cluster, "--initial-cluster-state", "new"],
-                    stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT))
+        self.commands = [[self.program, "--name", f"n{i + 1}", "--logger", "zap", "--log-level", "error",
+                          "--data-dir", os.path.join(self.directory, f"n{i + 1}.data"),
+                          "--listen-client-urls", f"http://127.0.0.1:{client}",
+                          "--advertise-client-urls", f"http://127.0.0.1:{client}",
+                          "--listen-peer-urls", f"http://127.0.0.1:{peer}",
+                          "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
+                          "--initial-cluster", cluster, "--initial-cluster-state", "new"] for i, (client, peer) in enumerate(ports)]
+        self.processes = [self._start(i) for i in range(3)]
         self.addresses = [f"127.0.0.1:{client}" for client, _ in ports]
         self.pids = [p.pid for p in self.processes]
         for address in self.addresses:
             e2e.wait_until(lambda: '"true"' in e2e.http_get(address, "/health")[1], f"etcd at {address} is healthy")
 
+    @classmethod
+    def use(cls, program: str) -> None:
+        cls.program = shutil.which(program)
+        if cls.program is None:
+            raise SystemExit(f"bench: {program} is no program; install Debian's etcd-server, or name an etcd with ETCD=PROGRAM")
+        cls.version()
+
+    @classmethod
+    def version(cls) -> str:
+        found = re.search(r"etcd Version: (\S+)", e2e.run([cls.program, "--version"])[1])
+        if found is None:
+            raise SystemExit(f"bench: {cls.program} is not etcd: --version prints no version of etcd")
+        return found[1]
+
+    def _start(self, index: int) -> subprocess.Popen[bytes]:
+        with open(os.path.join(self.directory, f"n{index + 1}.log"), "ab") as log:
+            return e2e.start_process(self.commands[index], stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
+
+    def end_node(self, index: int) -> None:
+        self.processes[index].terminate()
+        self.processes[index].wait(e2e.LIMIT_S)
+
+    def start_node(self, index: int) -> None:
+        self.processes[index] = self._start(index)
+        self.pids[index] = self.processes[index].pid
+
     def stop(self) -> None:
         for process in self.processes:
-            process.terminate()
-        for process in self.processes:
-            try:
-                process.wait(e2e.LIMIT_S)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                process.wait()
+            process.kill()  # after SIGTERM its leader would wait for a successor
+            process.wait()
         shutil.rmtree(self.directory, ignore_errors=True)
 
 
@@ -135,12 +167,8 @@ def leader_first(system: System) -> list[str]:
 
 
 def processor_s(pids: Iterable[int]) -> float:
-    total = 0
-    for pid in pids:
-        with open(f"/proc/{pid}/stat", encoding="ascii") as file:
-            fields = file.read().rpartition(")")[2].split()
-        total += int(fields[11]) + int(fields[12])
-    return total / CLOCK_TICK
+    """By the clock of each process, whose number clock_getcpuclockid(3) would return. /proc counts only hundredths."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
 def resident_mib(pids: Iterable[int]) -> float:
@@ -418,9 +446,9 @@ def as_text(arguments: argparse.Namespace, ours: Rounds, theirs: Rounds, our_siz
         return size(sizes, "disk") * 2**20 / size(sizes, "revisions")
 
     return "\n".join([
-        "Written by `make bench` (tests/bench/bench.py); run it on your own machine, the ratio is what carries over.",
+        "Written by `make bench-requests` (tests/bench/bench.py); run it on your own machine, the ratio is what carries over.",
         "",
-        f"Three nodes of holdfast {our_version()} and three of etcd {package('etcd-server')} (Debian), in turn on one virtual",
+        f"Three nodes of holdfast {our_version()} and three of etcd {Etcd.version()}, in turn on one virtual",
         f"machine with {os.cpu_count()} processors that nodes and load generator share, {datetime.date.today().isoformat()}. "
         f"File system {file_system(os.path.realpath(directory))}, fdatasync of",
         f"4 KiB: median {sync_us:,.0f} us. Values of 256 bytes. Each figure is the median of {arguments.rounds} rounds of "
@@ -457,7 +485,7 @@ def as_text(arguments: argparse.Namespace, ours: Rounds, theirs: Rounds, our_siz
         "* Before timing, the request's very bytes are sent once and the answer is compared; after each run of puts the",
         "  store's revision must have grown by at least as many as were counted.",
         "* etcd runs with its defaults; holdfast too (election 1000 ms, heartbeat 100 ms, as etcd).",
-        "* What this does not show: a newer etcd than Debian's, a network between the nodes, several machines, large",
+        "* What this does not show: a network between the nodes, several machines, large",
         "  values, and what happens when a node is down. scale.md has transactions, watches, leases and compaction.",
         "",
     ])
@@ -472,6 +500,7 @@ def write(page: str, begin: str, end: str, text: str) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Compare three nodes of holdfast with three of etcd.")
+    parser.add_argument("--etcd", default="etcd", metavar="PROGRAM")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=4)
     parser.add_argument("--quick", action="store_true", help="one round of one second each; writes no document")
@@ -481,9 +510,9 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.quick:
         arguments.rounds, arguments.seconds = 1, 1
-    for program in ("h2load", "etcd"):
-        if shutil.which(program) is None:
-            raise SystemExit(f"bench: {program} is missing; install the Debian packages etcd-server and nghttp2-client")
+    Etcd.use(arguments.etcd)
+    if shutil.which("h2load") is None:
+        raise SystemExit("bench: h2load is missing; install the Debian package nghttp2-client")
     only = arguments.only
     scratch = tempfile.mkdtemp(prefix="holdfast-bench-")
     sync_us = sync_p50_us(scratch)

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""comparison.py: what the benchmarks with targets share: options, rounds in turn, medians, and the table of targets."""
+from __future__ import annotations
+
+import argparse
+import collections
+import datetime
+import math
+import os
+import resource
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import textwrap
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+import bench
+import load
+
+Figures = Iterator[tuple[str, float]]
+SYSTEMS = (bench.Holdfast, bench.Etcd)
+TARGET_COLUMNS = ("holdfast", "beside", "ratio", "target", "")
+
+
+def positive(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"{text!r} is no whole number above 0")
+    return int(text)
+
+
+def number(value: float) -> str:
+    return "none" if math.isnan(value) else f"{value:,.{2 if value < 10 else 1 if value < 100 else 0}f}"
+
+
+def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    cells = [list(head), *rows]
+    widths = [max(3, *(len(row[i]) for row in cells)) for i in range(len(head))]
+    cells.insert(1, ["-" * widths[0]] + ["-" * (width - 1) + ":" for width in widths[1:]])
+    return "\n".join("| " + " | ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])]) + " |" for row in cells)
+
+
+def target(what: str, ours: float, beside: float, least: float = 0, most: float = math.inf) -> list[str]:
+    """A row for TARGET_COLUMNS. The target is a bound for ours / beside."""
+    ratio = ours / beside if beside else math.nan
+    verdict = "not measured" if math.isnan(ratio) else "met" if least <= ratio <= most else "missed"
+    return [what, number(ours), number(beside), number(ratio), f"{least:g} or more" if least else f"{most:.2g} or less", verdict]
+
+
+class Comparison:
+    def __init__(self, name: str, description: str, parts: Sequence[str], **sizes: tuple[int, int, str]) -> None:
+        """Reads the command line. sizes: options, each with its default, its value for --quick, and its text."""
+        parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+        parser.add_argument("--etcd", default="etcd", metavar="PROGRAM")
+        parser.add_argument("--quick", action="store_true", help="small sizes and one round")
+        parser.add_argument("--only", action="append", choices=parts)
+        parser.add_argument("--write", action="store_true", help=f"into docs/measurements/{name}.md")
+        sizes = {"rounds": (3, 1, "figures are medians over the rounds"), **sizes}
+        for option, (usual, quick, text) in sizes.items():
+            parser.add_argument(f"--{option}", type=positive, metavar="N", help=f"{text} ({usual:,}; quick {quick:,})")
+        self.options = parser.parse_args()
+        if self.options.write and self.options.only:
+            parser.error("--write replaces the whole page, so it cannot be used with --only")
+        for option, (usual, quick, _) in sizes.items():
+            setattr(self.options, option, getattr(self.options, option) or (quick if self.options.quick else usual))
+        self.name, self.parts = name, self.options.only or parts
+        self.sizes = " ".join(f"--{option} {getattr(self.options, option)}" for option in sizes)
+        self.values: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
+        self.failures: list[str] = []
+        bench.Etcd.use(self.options.etcd)
+        os.environ["ETCD_QUOTA_BACKEND_BYTES"] = str(32 << 30)
+        _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
+        self.foreign, self.began, self.version = bench.ForeignWork(), time.monotonic(), bench.our_version()
+
+    def run(self, part: str, measure: Callable[[bench.System, argparse.Namespace], Figures],
+            kinds: Sequence[type[bench.System]] = SYSTEMS) -> None:
+        """Each round has fresh data, and the systems take turns. The figures before a failure are kept."""
+        for turn in range(self.options.rounds if part in self.parts else 0):
+            for kind in kinds if turn % 2 == 0 else reversed(kinds):
+                system = kind()
+                try:
+                    for what, value in measure(system, self.options):
+                        self.values[kind.name, what].append(value)
+                        print(f"  round {turn + 1}  {kind.name:9}{what:56}{number(value):>12}", flush=True)
+                except (load.Failed, subprocess.TimeoutExpired, bench.rpc.grpc.RpcError) as why:
+                    text = (why.details() if isinstance(why, bench.rpc.grpc.RpcError) else
+                            str(why) if isinstance(why, load.Failed) else "the load did not end")
+                    self.failures.append(f"* {kind.name}, {part}, round {turn + 1}: {' '.join(text.split())}")
+                    print(self.failures[-1], flush=True)
+                finally:
+                    system.stop()
+
+    def median(self, system: str, what: str) -> float:
+        return statistics.median(self.values[system, what] or [math.nan])
+
+    def both(self, what: str) -> tuple[float, float]:
+        return self.median("holdfast", what), self.median("etcd", what)
+
+    def report(self, *sections: str) -> None:
+        foreign, folder = self.foreign.share(), os.path.realpath(tempfile.gettempdir())
+        head = (f"Three nodes of holdfast {self.version} and three of etcd {bench.Etcd.version()} in turn, {datetime.date.today()}. "
+                f"Nodes and load share {os.cpu_count()} processors ({bench.file_system(folder)}, fdatasync of 4 KiB: median "
+                f"{bench.sync_p50_us(folder):,.0f} us). The run took {time.monotonic() - self.began:,.0f} s. "
+                f"Other work took {foreign * 100:.0f} % of the processors" +
+                ("." if foreign <= bench.FOREIGN_SHARE_MAX else ": **the machine was busy, so rates, times and verdicts are rough**."))
+        failures = ["## Parts that ended early", "\n".join(self.failures)] if self.failures else []
+        text = "\n\n".join([textwrap.fill(head, 140), f"Options: `{self.sizes}`", *sections, *failures])
+        print("\n" + text, flush=True)
+        if self.options.write:
+            bench.write(f"{self.name}.md", f"<!-- {self.name}.py begins -->", f"<!-- {self.name}.py ends -->", text)

@@ -1,0 +1,104 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""growth.py: rates as keys, values, connections, versions and watchers grow, as tables and as SVG plots."""
+from __future__ import annotations
+
+import argparse
+import os
+
+import bench
+import load
+import plot
+from comparison import SYSTEMS, TARGET_COLUMNS, Comparison, Figures, number, table, target
+
+MILLION_KEYS_LEAST = 0.8
+VALUE_KEYS = 100
+VALUE_BYTES_AT_ONCE = 10 << 20
+
+
+def points(curve: str, options: argparse.Namespace) -> list[int]:
+    largest = getattr(options, curve)
+    return [point for point in CURVES[curve][2] if point < largest] + [largest]
+
+
+def timed(address: str, options: argparse.Namespace, *words: object, connections: int = 10, streams: int = 10) -> dict[str, float]:
+    return load.ctl(address, *words, "--connections", connections, "--streams", streams, "--duration", f"{options.seconds}s",
+                    "--warm-up", f"{options.seconds * 250}ms")
+
+
+def puts_and_reads(system: bench.System, options: argparse.Namespace, point: str, *words: object, **shape: int) -> Figures:
+    for what, kind in (("puts", "put"), ("reads", "get")):
+        load.settle(system)
+        yield f"{point}, {what}", timed(bench.leader_first(system)[0], options, kind, *words, **shape)["per_second"]
+
+
+def keys(system: bench.System, options: argparse.Namespace) -> Figures:
+    counts = points("keys", options)
+    for present, count in zip([0, *counts], counts):
+        load.fill(bench.leader_first(system)[0], present, count)
+        yield from puts_and_reads(system, options, f"keys {count}", "--key-count", count)
+
+
+def values(system: bench.System, options: argparse.Namespace) -> Figures:
+    for size in points("values", options):
+        puts = (bench.rpc.proto("rpc").PutRequest(key=load.key(n), value=b"v" * size).SerializeToString() for n in range(VALUE_KEYS))
+        list(load.call_all(bench.leader_first(system)[0], bench.PUT, puts, 4))
+        yield from puts_and_reads(system, options, f"values {size}", "--key-count", VALUE_KEYS, "--value-size", size,
+                                  streams=max(1, min(10, VALUE_BYTES_AT_ONCE // (10 * size))))
+
+
+def connections(system: bench.System, options: argparse.Namespace) -> Figures:
+    load.fill(bench.leader_first(system)[0], 0, 10000)
+    for count in points("connections", options):
+        yield from puts_and_reads(system, options, f"connections {count}", "--key-count", 10000, connections=count, streams=1)
+
+
+def versions(system: bench.System, options: argparse.Namespace) -> Figures:
+    address, counts = bench.leader_first(system)[0], points("versions", options)
+    oldest = bench.revision(address) + 1
+    for present, count in zip([0, *counts], counts):
+        load.ctl(address, "put", "--key-count", 1, "--requests", count - present, "--connections", 10, "--streams", 50)
+        load.settle(system)
+        for what, revision in (("newest", 0), ("oldest", oldest)):
+            body = bench.rpc.proto("rpc").RangeRequest(key=load.key(0), revision=revision).SerializeToString()
+            rate, _ = load.repeat(system, address, bench.RANGE, body, (10, 10), options.seconds, len(bench.VALUE))
+            yield f"versions {count}, {what}", rate
+
+
+def watchers(system: bench.System, options: argparse.Namespace) -> Figures:
+    for count in points("watchers", options):
+        load.settle(system)
+        said = timed(bench.leader_first(system)[0], options, "watch", "--watchers", count, "--key-count", count)
+        yield f"watchers {count}, events", said["events_per_second"]
+
+
+# how it is measured, the label of the axis, the points, the largest point with --quick, the series
+CURVES = {"keys": (keys, "keys in the store", (10**4, 10**5, 10**6, 10**7), 10**5, ("puts", "reads")),
+          "values": (values, "bytes of a value", (16, 256, 4096, 65536, 1 << 20), 4096, ("puts", "reads")),
+          "connections": (connections, "connections", (1, 10, 100, 1000, 5000), 100, ("puts", "reads")),
+          "versions": (versions, "versions of the key that is read", (1, 100, 10**4, 10**5), 10**4, ("newest", "oldest")),
+          "watchers": (watchers, "watchers", (10, 1000, 10**4, 50000), 1000, ("events",))}
+
+
+def main() -> None:
+    largest = {name: (all_points[-1], quick, f"most {label}") for name, (_, label, all_points, quick, _) in CURVES.items()}
+    run = Comparison("growth", __doc__, list(CURVES), rounds=(1, 1, "figures are medians over the rounds"),
+                     seconds=(4, 1, "of each load"), **largest)
+    folder = bench.MEASUREMENTS if run.options.write else bench.e2e.BIN
+    sections = []
+    for name in run.parts:
+        measure, label, _, _, whats = CURVES[name]
+        run.run(name, measure)
+        xs = points(name, run.options)
+        series = {f"{kind.name}, {what}": [run.median(kind.name, f"{name} {x}, {what}") for x in xs] for what in whats for kind in SYSTEMS}
+        with open(os.path.join(folder, f"growth-{name}.svg"), "w", encoding="utf-8") as file:
+            file.write(plot.lines(label, "per second", xs, series))
+        print(f"written: {os.path.relpath(file.name)}", flush=True)
+        sections.append(table((label, *series), [[f"{x:,}", *map(number, row)] for x, *row in zip(xs, *series.values())]))
+    rates = [run.median("holdfast", f"keys {count}, puts") for count in (10**6, 10**4)]
+    flat = target("a million keys, beside 10,000", rates[0], rates[1], MILLION_KEYS_LEAST)
+    run.report(table(("puts per second", *TARGET_COLUMNS), [flat]), *sections)
+
+
+if __name__ == "__main__":
+    main()

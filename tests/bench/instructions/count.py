@@ -1,0 +1,88 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""
+count.py: counts the instructions that one node needs for a request, and compares them with baseline.json.
+
+    make instructions          exit code 1 if a count differs by more than 5 %
+    make instructions-renew    writes the baseline
+
+The program runs under callgrind and repeats exactly (lockstep.c). glibc chooses memcpy and its relatives by the model of
+the processor, so they are left out. Counts depend on the architecture and the compiler; each pair has its own baseline.
+"""
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import platform
+import re
+import subprocess
+import tempfile
+
+BASELINE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "baseline.json")
+TOLERANCE = 0.05
+LEFT_OUT = re.compile(r"/multiarch/|/sysdeps/.*/(mem|str)\w+\.S|tests/bench/instructions/")  # source files
+CONFIG = """cluster = "count"; node = "n1"; data_dir = "data";
+listen_client = "127.0.0.1:1"; listen_peer = "127.0.0.1:2";
+members = ({ name = "n1"; peer = "127.0.0.1:2"; client = "127.0.0.1:1"; });
+"""  # lockstep.c replaces both addresses
+
+
+def instructions_in(path: str) -> int:
+    """The sum of one file of callgrind. The line after `calls=` repeats the cost of the called function."""
+    total, counted, of_call = 0, True, False
+    with open(path, encoding="utf-8") as file:
+        for line in file:
+            if line.startswith("fl="):
+                counted = LEFT_OUT.search(line) is None
+            elif line[0].isdigit() and counted and not of_call:
+                total += sum(int(word) for word in line.split()[1:])
+            of_call = line.startswith("calls=")
+    return total
+
+
+def count(program: str, folder: str) -> dict[str, int]:
+    with tempfile.TemporaryDirectory(prefix="holdfast-count-") as node:
+        with open(os.path.join(node, "node.conf"), "w", encoding="ascii") as file:
+            file.write(CONFIG)
+        done = subprocess.run(["valgrind", "--quiet", "--tool=callgrind", "--compress-strings=no", "--compress-pos=no",
+                               "--dump-before=workload_phase_ended", f"--callgrind-out-file={folder}/callgrind", program,
+                               "-c", "node.conf"], cwd=node, capture_output=True, text=True, check=False)
+    phases = [line.split(" ", 1) for line in done.stdout.splitlines()]
+    if done.returncode != 0 or not phases:
+        raise SystemExit(f"instructions: {program} ended with code {done.returncode}:\n{done.stdout}{done.stderr}")
+    return {name: instructions_in(f"{folder}/callgrind.{number}") // int(requests)
+            for number, (requests, name) in enumerate(phases, 1) if name != "start"}
+
+
+def build_name(program: str) -> str:
+    comment = subprocess.run(["readelf", "-p", ".comment", program], capture_output=True, text=True, check=True).stdout
+    compiler = re.search(r"(clang) version (\d+)", comment) or re.search(r"(GCC): \(.*?\) (\d+)", comment)
+    return f"{platform.machine()} {compiler[1].lower()} {compiler[2]}"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Instructions for each request, beside the baseline.")
+    parser.add_argument("program", type=os.path.abspath)
+    parser.add_argument("--renew", action="store_true", help="write the counts into baseline.json")
+    arguments = parser.parse_args()
+    folder, build = os.path.dirname(arguments.program), build_name(arguments.program)
+    with open(BASELINE, encoding="ascii") as file:
+        baselines = json.load(file)
+    counts, baseline = count(arguments.program, folder), baselines.get(build, {})
+    changes = {name: now / baseline[name] - 1 if name in baseline else float("inf") for name, now in counts.items()}
+    print(f"{build:32}{'now':>10}{'baseline':>10}{'change':>9}")
+    for name, now in counts.items():
+        print(f"{name:32}{now:10,}" + (f"{baseline[name]:10,}{changes[name]:+9.1%}" if name in baseline else ""))
+    if arguments.renew:
+        with open(BASELINE, "w", encoding="ascii") as file:
+            print(json.dumps({**baselines, build: counts}, indent=2), file=file)
+    elif not baseline:
+        print(f"instructions: nothing was compared, because {build} has no baseline; make instructions-renew adds one")
+    elif any(abs(change) > TOLERANCE for change in changes.values()):
+        raise SystemExit(f"instructions: a count differs by more than {TOLERANCE:.0%}. callgrind_annotate {os.path.relpath(folder)}/"
+                         "callgrind.2 shows the first row, .3 the second. If the change is intended: make instructions-renew")
+
+
+if __name__ == "__main__":
+    main()

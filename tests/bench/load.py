@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""load.py: load for any server with etcd's API: by h2load, by `holdfastctl bench`, and as a list of requests."""
+from __future__ import annotations
+
+import collections
+import json
+import re
+import tempfile
+import time
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import bench
+
+TXN = "/etcdserverpb.KV/Txn"
+TXN_PUTS = 125  # etcd allows 128
+LIMIT_S = 600
+QUIET_SHARE = 0.1  # of a processor, for all nodes together
+QUIET_LOOKS_MAX = 60
+
+
+class Failed(Exception):
+    """Calls failed or had wrong answers, so the measurement does not count."""
+
+
+def expect(holds: bool, problem: str) -> None:
+    if not holds:
+        raise Failed(problem)
+
+
+def repeat(system: bench.System, address: str, path: str, body: bytes, shape: tuple[int, int], seconds: int,
+           answer_bytes: int) -> tuple[float, float]:
+    """One request in a closed loop: requests per second, and microseconds of the servers' processor time for each."""
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(b"\0" + len(body).to_bytes(4, "big") + body)
+        file.flush()
+        before = bench.processor_s(system.pids)
+        _, out, err = bench.e2e.run(["h2load", "-D", str(seconds), "-c", str(shape[0]), "-m", str(shape[1]), "-d", file.name,
+                                     "-H", "content-type: application/grpc", "-H", "te: trailers", f"http://{address}{path}"],
+                                    timeout_s=seconds + 60)
+    spent = bench.processor_s(system.pids) - before
+    found = re.search(r" ([1-9]\d*) succeeded, 0 failed, 0 errored.*\((\d+)\) data", out, re.S)
+    expect(found is not None, f"h2load {path}: {err or 'calls failed, or none was answered'}")
+    count = int(found[1])
+    expect(int(found[2]) >= count * answer_bytes, f"h2load {path}: errors in place of answers")  # those have status 200, too
+    return count / seconds, spent / count * 1e6
+
+
+def ctl_words(address: str, *words: object) -> list[str]:
+    return [bench.e2e.HOLDFASTCTL, "--endpoints", address, "--timeout", "60s", "bench", *map(str, words), "-o", "json"]
+
+
+def ctl(address: str, *words: object) -> dict[str, float]:
+    code, out, err = bench.e2e.run(ctl_words(address, *words), timeout_s=LIMIT_S)
+    expect(code == 0, f"bench {words[0]}: {err or out}")
+    return json.loads(out.splitlines()[-1])
+
+
+def call_all(address: str, path: str, requests: Iterable[bytes], at_once: int) -> Iterator[bytes]:
+    """The answers, in the order of the requests."""
+    waiting: collections.deque[Any] = collections.deque()
+    with bench.rpc.Client(address) as client:
+        method = client.channel.unary_unary(path)
+        for request in requests:
+            waiting.append(method.future(request, timeout=LIMIT_S))
+            if len(waiting) == at_once:
+                yield waiting.popleft().result()
+        yield from (call.result() for call in waiting)
+
+
+def key(number: int, prefix: bytes = b"bench/") -> bytes:
+    """As `holdfastctl bench` names its keys."""
+    return b"%s%010d" % (prefix, number)
+
+
+def fill(address: str, first: int, end: int, prefix: bytes = b"bench/") -> None:
+    """Puts each of these keys once. Encoded transactions merge when they are joined, which is faster than building them."""
+    types, sample = bench.rpc.proto("rpc"), key(0, prefix)
+    one = types.TxnRequest(success=[{"request_put": {"key": sample, "value": bench.VALUE}}]).SerializeToString()
+    requests = (b"".join(one.replace(sample, key(n, prefix)) for n in range(at, min(at + TXN_PUTS, end)))
+                for at in range(first, end, TXN_PUTS))
+    collections.deque(call_all(address, TXN, requests, 16), maxlen=0)
+
+
+def settle(system: bench.System) -> None:
+    """Waits until the nodes have finished what they write behind."""
+    for _ in range(QUIET_LOOKS_MAX):
+        before = bench.processor_s(system.pids)
+        time.sleep(0.6)
+        if bench.processor_s(system.pids) - before < 0.6 * QUIET_SHARE:
+            return

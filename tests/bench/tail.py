@@ -1,0 +1,99 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""tail.py: the slowest puts at a fixed rate, alone and during a snapshot, a large deletion and a compaction."""
+from __future__ import annotations
+
+import argparse
+import functools
+import os
+import subprocess
+import time
+from collections.abc import Callable
+
+import bench
+import load
+import scale
+from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
+
+RATES = (2000, 4000)
+EVENTS = ("checkpoints only", "snapshot", "deletion", "compaction")
+QUANTILES = {"p50": 0.5, "p99": 0.99, "p99.9": 0.999}
+RATIO_MOST = 0.5
+PREFIX = b"deleted/"
+
+
+def latencies_ms(system: bench.System, address: str, rate: int, seconds: int, event: Callable[[], object]) -> list[float]:
+    """Of the puts that are due while the event lasts, and at least for `seconds` from its start."""
+    log = os.path.join(system.directory, "calls")
+    words = load.ctl_words(address, "put", "--rate", rate, "--key-count", 10000, "--connections", 10, "--streams", 100,
+                           "--duration", f"{load.LIMIT_S}s", "--file", log)
+    with open(log, "w+", encoding="ascii") as file:
+        puts = bench.e2e.start_process(words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+
+        def has_reached(moment: float) -> bool:
+            """An overloaded server is behind the plan. Its slowest puts have not even been sent when the event ends."""
+            lines = os.pread(file.fileno(), 200, max(0, os.path.getsize(log) - 200)).splitlines()
+            return puts.poll() is not None or (len(lines) > 2 and int(lines[-2].split()[0]) / 1e6 >= moment)
+
+        try:
+            bench.e2e.wait_until(functools.partial(has_reached, time.monotonic() + 1), "the warm-up ends", load.LIMIT_S, 0.1)
+            begin = time.monotonic()
+            event()
+            end = max(time.monotonic(), begin + seconds)
+            bench.e2e.wait_until(lambda: has_reached(end), "all puts are answered", load.LIMIT_S, 0.1)
+        finally:
+            puts.terminate()
+            _, problem = puts.communicate(timeout=load.LIMIT_S)
+        load.expect(puts.returncode == 0, f"puts: {problem}")
+        return sorted(int(took) / 1000 for due, took in map(str.split, file) if begin <= int(due) / 1e6 < end)
+
+
+def times_out(call: Callable[[], object]) -> bool:
+    """Both systems answer a long request with an error after 7 s, and go on with it."""
+    try:
+        call()
+    except bench.rpc.grpc.RpcError as why:
+        if "timed out" not in why.details():
+            raise
+        return True
+    return False
+
+
+def measure(rate: int, system: bench.System, options: argparse.Namespace) -> Figures:
+    address = bench.leader_first(system)[0]
+    load.fill(address, 0, options.keys, PREFIX)
+    with bench.rpc.Client(address, timeout_s=load.LIMIT_S) as client:
+        def snapshot() -> None:
+            parts = client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=load.LIMIT_S)
+            load.expect(sum(map(len, parts)) > options.keys * len(bench.VALUE), "the snapshot is too small")
+
+        def deletion() -> None:
+            times_out(lambda: client.delete(PREFIX, bench.rpc.prefix_end(PREFIX)))
+            bench.e2e.wait_until(lambda: client.range(load.key(options.keys - 1, PREFIX)).count == 0, "the keys are gone", load.LIMIT_S)
+
+        def compaction() -> None:
+            request = client.rpc.CompactionRequest(revision=bench.revision(address), physical=True)
+            size = client.status().dbSizeInUse
+            if times_out(lambda: client.call("/etcdserverpb.KV/Compact", request, client.rpc.CompactionResponse)):
+                scale.settled(client, size, time.monotonic())
+
+        for name, event in zip(EVENTS, (lambda: None, snapshot, deletion, compaction)):
+            load.settle(system)
+            took = latencies_ms(system, address, rate, options.seconds, event)
+            for label, share in QUANTILES.items():
+                yield f"{rate:,}/s, {name}, {label}", bench.percentile(took, share)
+
+
+def main() -> None:
+    run = Comparison("tail", __doc__, [str(rate) for rate in RATES], seconds=(10, 2, "least time that is counted"),
+                     keys=(500000, 20000, "to copy and to delete; the compaction removes two rows for each"))
+    for rate in RATES:
+        run.run(str(rate), functools.partial(measure, rate))
+    names = [f"{rate:,}/s, {event}" for rate in RATES for event in EVENTS]
+    run.report(table(("p99.9 in ms, beside etcd", *TARGET_COLUMNS), [target(n, *run.both(f"{n}, p99.9"), most=RATIO_MOST) for n in names]),
+               table(("ms", "p50", "etcd", "p99", "etcd"),
+                     [[n, *map(number, run.both(f"{n}, p50") + run.both(f"{n}, p99"))] for n in names]))
+
+
+if __name__ == "__main__":
+    main()
