@@ -68,7 +68,9 @@ void node_metrics_count_version(struct metrics_version all[METRICS_VERSIONS], co
     while (at < METRICS_VERSIONS - 1 && all[at].name[0] != 0 && strcmp(all[at].name, name) != 0) {
         at++;
     }
-    (void)snprintf(all[at].name, sizeof(all[at].name), "%s", at == METRICS_VERSIONS - 1 ? "other" : name);
+    if (all[at].name[0] == 0) {
+        (void)snprintf(all[at].name, sizeof(all[at].name), "%s", at == METRICS_VERSIONS - 1 ? "other" : name);
+    }
     all[at].unary += unary;
     all[at].streams += streams;
 }
