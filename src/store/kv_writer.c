@@ -6,7 +6,7 @@
  * With synchronous=FULL a committed batch is durable. So its applied_index may be reported, and the log may be trimmed
  * up to it (traps 18 and 59).
  */
-#include "db.h"
+#include "db_insert.h"
 
 #include "host_files.h"
 #include "kv_batch.h"
@@ -35,7 +35,8 @@ _Static_assert(KV_WAL_HARD_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_W
 struct kv_writer {
     struct db db;
     struct kv_compact compact;
-    sqlite3_stmt *history_insert, *current_write, *members_clear, *member_insert;
+    struct db_insert history_insert;
+    sqlite3_stmt *current_write, *members_clear, *member_insert;
     sqlite3_stmt *member_drain; /* prepared when it is needed: the column exists since format 3 */
     sqlite3_stmt *removed_clear, *removed_insert;
     sqlite3_stmt *policy_write, *declared_clear, *declared_insert;
@@ -79,9 +80,6 @@ static enum err prepare_all(struct kv_writer *w)
         sqlite3_stmt **out;
         const char *sql;
     } list[] = {
-        {&w->history_insert, "INSERT INTO history(change, key, create_revision, version, lease, "
-                             "deleted, previous_change, jump_change, value) "
-                             "VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)"},
         {&w->current_write, "REPLACE INTO current(key, change, create_revision, version, lease, "
                             "depth, deleted) VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)"},
         {&w->members_clear, "DELETE FROM members"},
@@ -107,7 +105,9 @@ static enum err prepare_all(struct kv_writer *w)
             return error;
         }
     }
-    return OK;
+    return db_insert_prepare(
+        &w->db, "history(change, key, create_revision, version, lease, deleted, previous_change, jump_change, value)",
+        9, &w->history_insert);
 }
 
 /* ---- opening ----------------------------------------------------------------------------------- */
@@ -191,19 +191,20 @@ void kv_writer_close(struct kv_writer **w)
 
 /* ---- writing ----------------------------------------------------------------------------------- */
 
-static enum err write_history_row(struct kv_writer *w, const struct kv_history *row)
+static enum err write_history_row(struct kv_writer *w, const struct kv_history *row, size_t left)
 {
-    sqlite3_stmt *s = w->history_insert;
-    db_bind_u64(s, 1, row->change);
-    db_bind_blob(s, 2, row->key);
-    db_bind_i64(s, 3, row->create_revision);
-    db_bind_i64(s, 4, row->version);
-    db_bind_i64(s, 5, row->lease);
-    db_bind_u64(s, 6, row->deleted ? 1 : 0);
-    db_bind_u64(s, 7, row->previous_change);
-    db_bind_u64(s, 8, row->jump_change);
-    db_bind_blob(s, 9, row->value);
-    return db_run(&w->db, s);
+    int at = 0;
+    sqlite3_stmt *s = db_insert_next(&w->history_insert, left, &at);
+    db_bind_u64(s, at + 1, row->change);
+    db_bind_blob(s, at + 2, row->key);
+    db_bind_i64(s, at + 3, row->create_revision);
+    db_bind_i64(s, at + 4, row->version);
+    db_bind_i64(s, at + 5, row->lease);
+    db_bind_u64(s, at + 6, row->deleted ? 1 : 0);
+    db_bind_u64(s, at + 7, row->previous_change);
+    db_bind_u64(s, at + 8, row->jump_change);
+    db_bind_blob(s, at + 9, row->value);
+    return db_insert_bound(&w->db, &w->history_insert);
 }
 
 static enum err write_current_row(struct kv_writer *w, const struct kv_current *row)
@@ -226,7 +227,7 @@ static enum err write_history(struct kv_writer *w, const struct kv_batch *batch)
     enum err error = OK;
     kv_batch_history_start(batch, &at);
     while (error == OK && kv_batch_history_next(&at, &row)) {
-        error = write_history_row(w, &row);
+        error = write_history_row(w, &row, at.left + 1);
     }
     return error;
 }
@@ -240,7 +241,7 @@ static enum err write_deleted(struct kv_writer *w, const struct kv_batch *batch)
         kv_deleted_keys_start(d, &at);
         for (; kv_deleted_keys_next(&at, &row.key, &row.previous_change); row.change++) {
             const struct kv_current newest = {.key = row.key, .change = row.change, .depth = 1, .deleted = true};
-            enum err error = write_history_row(w, &row);
+            enum err error = write_history_row(w, &row, 1);
             if (error == OK) {
                 error = write_current_row(w, &newest);
             }

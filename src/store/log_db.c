@@ -14,6 +14,7 @@
 #include "command.h"
 #include "log_schema.h"
 
+#include <endian.h>
 #include <string.h>
 
 /* ---- shared with opening and recovery ---------------------------------------------------------- */
@@ -110,9 +111,8 @@ enum err log_entries_delete(struct log_db *db, uint32_t group, uint64_t first, u
 
 static void word_put(uint8_t *at, uint64_t value)
 {
-    for (size_t i = 0; i < 8; i++) {
-        at[i] = (uint8_t)(value >> (8 * i));
-    }
+    uint64_t little = htole64(value);
+    memcpy(at, &little, sizeof(little));
 }
 
 uint32_t log_row_checksum(uint32_t group, const struct entry *e)
@@ -208,7 +208,7 @@ static enum err raise_format(struct log_db *db, const struct entry *e)
     return error;
 }
 
-static enum err append(struct log_db *db, struct log_group *g, const struct entry *e)
+static enum err append(struct log_db *db, struct log_group *g, const struct entry *e, size_t left)
 {
     ASSERT(e->index == g->last_log_index + 1);
     ASSERT(e->term >= g->last_log_term);
@@ -218,20 +218,18 @@ static enum err append(struct log_db *db, struct log_group *g, const struct entr
     if (e->type == ENTRY_COMMAND) {
         command_peek(e->data, &op, &key_size);
     }
-    sqlite3_stmt *s = db->entry_insert;
-    db_bind_u64(s, 1, log_row_id(g->group, e->index));
-    db_bind_u64(s, 2, e->term);
-    db_bind_u64(s, 3, (uint64_t)e->type);
-    db_bind_u64(s, 4, e->origin);
-    db_bind_u64(s, 5, e->request_id);
-    db_bind_u64(s, 6, op);
-    db_bind_u64(s, 7, key_size);
-    db_bind_u64(s, 8, log_row_checksum(g->group, e));
-    db_bind_blob(s, 9, e->data);
-    enum err error = db_run(&db->db, s);
-    if (error == OK && e->type == ENTRY_CONFIG) {
-        error = raise_format(db, e);
-    }
+    int at = 0;
+    sqlite3_stmt *s = db_insert_next(&db->entry_insert, left, &at);
+    db_bind_u64(s, at + 1, log_row_id(g->group, e->index));
+    db_bind_u64(s, at + 2, e->term);
+    db_bind_u64(s, at + 3, (uint64_t)e->type);
+    db_bind_u64(s, at + 4, e->origin);
+    db_bind_u64(s, at + 5, e->request_id);
+    db_bind_u64(s, at + 6, op);
+    db_bind_u64(s, at + 7, key_size);
+    db_bind_u64(s, at + 8, log_row_checksum(g->group, e));
+    db_bind_blob(s, at + 9, e->data);
+    enum err error = db_insert_bound(&db->db, &db->entry_insert);
     if (error == OK) {
         g->last_log_index = e->index;
         g->last_log_term = e->term;
@@ -280,8 +278,14 @@ enum err log_db_persist(struct log_db *db, uint32_t group, const struct raft_per
     if (error == OK && persist->reset_index != 0) {
         error = begin_again(db, g, persist->reset_index, persist->reset_term);
     }
-    for (size_t i = 0; error == OK && persist->entries != NULL && i < persist->entries->count; i++) {
-        error = append(db, g, &persist->entries->items[i]);
+    size_t count = persist->entries != NULL ? persist->entries->count : 0;
+    for (size_t i = 0; error == OK && i < count; i++) {
+        error = append(db, g, &persist->entries->items[i], count - i);
+    }
+    for (size_t i = 0; error == OK && i < count; i++) {
+        if (persist->entries->items[i].type == ENTRY_CONFIG) {
+            error = raise_format(db, &persist->entries->items[i]);
+        }
     }
     g->persist_sequence = persist->sequence;
     g->current_term = persist->current_term;

@@ -43,8 +43,6 @@ static enum err prepare_all(struct log_db *db)
         sqlite3_stmt **out;
         const char *sql;
     } list[] = {
-        {&db->entry_insert, "INSERT INTO log(id, term, type, origin, request_id, op, key_size, crc, "
-                            "data) VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)"},
         {&db->entry_delete, "DELETE FROM log WHERE id BETWEEN ?1 AND ?2"},
         {&db->entry_read, "SELECT id, term, type, origin, request_id, crc, data FROM log "
                           "WHERE id BETWEEN ?1 AND ?2 ORDER BY id"},
@@ -68,7 +66,8 @@ static enum err prepare_all(struct log_db *db)
             return error;
         }
     }
-    return OK;
+    return db_insert_prepare(&db->db, "log(id, term, type, origin, request_id, op, key_size, crc, data)", 9,
+                             &db->entry_insert);
 }
 
 /* ---- identity ---------------------------------------------------------------------------------- */

@@ -12,7 +12,7 @@
 #ifndef HOLDFAST_STORE_LOG_STATE_H
 #define HOLDFAST_STORE_LOG_STATE_H
 
-#include "db.h"
+#include "db_insert.h"
 #include "raft_mark.h"
 #include "log_db.h"
 
@@ -45,7 +45,8 @@ struct log_db {
     bool lost_commits;                     /* ... and committed transactions were lost */
     bool has_others;                       /* there are other members that can supply what this disk lacks */
 
-    sqlite3_stmt *entry_insert, *entry_delete, *entry_read, *entry_term;
+    struct db_insert entry_insert;
+    sqlite3_stmt *entry_delete, *entry_read, *entry_term;
     sqlite3_stmt *generation_read, *generation_write;
     sqlite3_stmt *state_read, *state_write, *cluster_write;
 };

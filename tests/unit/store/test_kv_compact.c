@@ -141,7 +141,7 @@ static void killed_between_any_two_writes(void)
         check_after(folder, !struck);
         test_folder_remove(folder);
     }
-    CU_ASSERT_TRUE(nth > 300);
+    CU_ASSERT_TRUE(nth > 100);
     fault_vfs_remove();
 }
 

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* db_insert.c: see db_insert.h. */
+#include "db_insert.h"
+
+#include <string.h>
+
+static void add(struct buffer *sql, const char *text)
+{
+    buffer_append(sql, text, strlen(text));
+}
+
+static enum err prepare(struct db *db, const char *table, int columns, int rows, sqlite3_stmt **out)
+{
+    struct buffer sql = {0};
+    add(&sql, "INSERT OR FAIL INTO "); /* without FAIL, SQLite would copy pages so that it could undo the statement */
+    add(&sql, table);
+    for (int i = 0; i < rows * columns; i++) {
+        add(&sql, i == 0 ? " VALUES(?" : i % columns == 0 ? "),(?" : ",?");
+    }
+    add(&sql, ")");
+    buffer_u8(&sql, 0);
+    enum err error = db_prepare(db, (const char *)sql.data, out);
+    buffer_free(&sql);
+    return error;
+}
+
+enum err db_insert_prepare(struct db *db, const char *table, int columns, struct db_insert *out)
+{
+    *out = (struct db_insert){.columns = columns};
+    enum err error = prepare(db, table, columns, 1, &out->one);
+    return error == OK ? prepare(db, table, columns, DB_INSERT_ROWS, &out->many) : error;
+}
+
+sqlite3_stmt *db_insert_next(struct db_insert *insert, size_t rows_left, int *before)
+{
+    if (insert->bound == 0) {
+        insert->chosen = rows_left >= DB_INSERT_ROWS ? insert->many : insert->one;
+    }
+    ASSERT(insert->chosen == insert->one || (size_t)insert->bound + rows_left >= DB_INSERT_ROWS);
+    *before = insert->bound * insert->columns;
+    return insert->chosen;
+}
+
+enum err db_insert_bound(struct db *db, struct db_insert *insert)
+{
+    if (insert->chosen == insert->many && ++insert->bound < DB_INSERT_ROWS) {
+        return OK;
+    }
+    insert->bound = 0;
+    return db_run(db, insert->chosen);
+}

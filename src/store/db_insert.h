@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * db_insert.h: inserts a known number of rows, several with each statement. SQLite then opens the table and searches
+ * its end once for all of them.
+ *
+ * For each row: call db_insert_next, bind the columns, and call db_insert_bound. Do not stop before the last row, unless
+ * db_insert_bound fails. Bound bytes must stay valid until the last row.
+ */
+#ifndef HOLDFAST_STORE_DB_INSERT_H
+#define HOLDFAST_STORE_DB_INSERT_H
+
+#include "db.h"
+
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define DB_INSERT_ROWS 8
+#else /* the simulator: small batches */
+#define DB_INSERT_ROWS 3
+#endif
+
+struct db_insert {
+    sqlite3_stmt *one, *many;
+    sqlite3_stmt *chosen; /* one of the two */
+    int columns;
+    int bound; /* rows in `chosen` that are not yet inserted */
+};
+
+/* table  with the names of its columns, as in "log(id, term)" */
+MUST_USE enum err db_insert_prepare(struct db *db, const char *table, int columns, struct db_insert *out);
+
+/* The statement for the next row, whose columns are its parameters from *before + 1 on. rows_left includes this row. */
+sqlite3_stmt *db_insert_next(struct db_insert *insert, size_t rows_left, int *before);
+
+/* Errors are those of db_run. Some rows may be inserted then, so the transaction must not be committed. */
+MUST_USE enum err db_insert_bound(struct db *db, struct db_insert *insert);
+
+#endif
