@@ -201,7 +201,7 @@ static void each_error_is_final(void)
             test_folder_remove(folder);
         }
         CU_ASSERT_TRUE(told > 2);
-        CU_ASSERT_EQUAL(stalls > 10, cases[c].code == SQLITE_FULL);
+        CU_ASSERT_TRUE(cases[c].code == SQLITE_FULL ? stalls >= STATE_COUNT : stalls == 0);
     }
     fault_vfs_remove();
 }

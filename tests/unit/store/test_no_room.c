@@ -121,7 +121,7 @@ static void large_transaction(void)
     fault_vfs_install();
     struct log_db *db = open_ready(folder);
     CU_ASSERT_EQUAL(test_persist(db, 1, 1, 0, 0, test_entries(1, 1, 1, 100)), OK);
-    for (uint64_t nth = 1; nth < 2000; nth += 400) {
+    for (uint64_t nth = 1; nth < 60; nth += 14) { /* of about 64 writes */
         fault_vfs_arm(FAULT_WRITE, "raft.db-wal", nth, SQLITE_FULL, FAULT_STAY);
         for (int i = 0; i < 3; i++) {
             CU_ASSERT_EQUAL(test_persist(db, 2, 1, 0, 0, test_entries(2, 1 + LARGE_ENTRIES, 1, LARGE_BYTES)),
