@@ -70,7 +70,7 @@ struct actor_ops {
      * the crash of a node. */
     void (*destroy)(void *self);
     /* Threads that this actor sends to are woken when it has handled its batch, and again after its flush. Then they
-     * get many messages at once. Not for an actor whose handlers send and then wait for a sync. */
+     * get many messages at once. No other sender wakes them meanwhile, so the actor must never wait for a disk. */
     bool wakes_late;
 };
 

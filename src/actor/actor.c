@@ -56,8 +56,13 @@ void actor_figures(struct actor *a, struct actor_figures *out)
 
 static char *const *program; /* written before any thread is started */
 
+static void wake_receivers(struct actor *a);
+
 static void say_last_words(const char *consequence, const char *event, const char *detail)
 {
+    if (current_actor != NULL) {
+        wake_receivers(current_actor); /* the logger may have lines to write */
+    }
     /* Write directly to stderr, because a line for the logger actor would be lost with it. The reader of stderr may be
      * stuck, and ending the process matters more than the message. So wait only a moment. */
     struct pollfd stderr_room = {.fd = STDERR_FILENO, .events = POLLOUT};

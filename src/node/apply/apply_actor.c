@@ -815,7 +815,6 @@ static const struct actor_ops apply_actor_ops = {
     .expired = expired,
     .stop = stop,
     .destroy = destroy,
-    .wakes_late = true,
 };
 
 struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct config *config,
