@@ -63,13 +63,14 @@ def build_name(program: str) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Instructions for each request, beside the baseline.")
-    parser.add_argument("program", type=os.path.abspath)
+    parser.add_argument("program")
     parser.add_argument("--renew", action="store_true", help="write the counts into baseline.json")
     arguments = parser.parse_args()
-    folder, build = os.path.dirname(arguments.program), build_name(arguments.program)
+    program = os.path.abspath(arguments.program)
+    folder, build = os.path.dirname(program), build_name(program)
     with open(BASELINE, encoding="ascii") as file:
         baselines = json.load(file)
-    counts, baseline = count(arguments.program, folder), baselines.get(build, {})
+    counts, baseline = count(program, folder), baselines.get(build, {})
     changes = {name: now / baseline[name] - 1 if name in baseline else float("inf") for name, now in counts.items()}
     print(f"{build:32}{'now':>10}{'baseline':>10}{'change':>9}")
     for name, now in counts.items():
@@ -80,8 +81,8 @@ def main() -> None:
     elif not baseline:
         print(f"instructions: nothing was compared, because {build} has no baseline; make instructions-renew adds one")
     elif any(abs(change) > TOLERANCE for change in changes.values()):
-        raise SystemExit(f"instructions: a count differs by more than {TOLERANCE:.0%}. callgrind_annotate {os.path.relpath(folder)}/"
-                         "callgrind.2 shows the first row, .3 the second. If the change is intended: make instructions-renew")
+        raise SystemExit(f"instructions: a count differs by more than {TOLERANCE:.0%}. {os.path.relpath(folder)}/callgrind.2 has "
+                         "the profile of the first row, .3 of the second. If the change is intended: make instructions-renew")
 
 
 if __name__ == "__main__":
