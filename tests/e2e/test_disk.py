@@ -167,7 +167,9 @@ class FullDisk(unittest.TestCase):
         self.assertTrue(self.small.alive())
         self.assertEqual(self.small.client.range("a", serializable=True).kvs[0].value, b"1")
         self.empty()
-        self.small.wait_log("flush continues")
+        for writer in ("log", "flush"):  # either may be the first to find the disk full
+            if f"{writer} stalled" in self.small.log_text():
+                self.small.wait_log(f"{writer} continues")
         self.wait_taken()
         self.cluster.wait_equal_revision()
         self.cluster.check_logs()
