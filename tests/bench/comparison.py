@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import bench
-import load
+import drive
 
 Figures = Iterator[tuple[str, float]]
 SYSTEMS = (bench.Holdfast, bench.Etcd)
@@ -86,9 +86,9 @@ class Comparison:
                     for what, value in measure(system, self.options):
                         self.values[kind.name, what].append(value)
                         print(f"  round {turn + 1}  {kind.name:9}{what:56}{number(value):>12}", flush=True)
-                except (load.Failed, subprocess.TimeoutExpired, bench.rpc.grpc.RpcError) as why:
+                except (drive.Failed, subprocess.TimeoutExpired, bench.rpc.grpc.RpcError) as why:
                     text = (why.details() if isinstance(why, bench.rpc.grpc.RpcError) else
-                            str(why) if isinstance(why, load.Failed) else "the load did not end")
+                            str(why) if isinstance(why, drive.Failed) else "the load did not end")
                     self.failures.append(f"* {kind.name}, {part}, round {turn + 1}: {' '.join(text.split())}")
                     print(self.failures[-1], flush=True)
                 finally:

@@ -7,7 +7,7 @@ import argparse
 import os
 
 import bench
-import load
+import drive
 import plot
 from comparison import SYSTEMS, TARGET_COLUMNS, Comparison, Figures, number, table, target
 
@@ -22,33 +22,33 @@ def points(curve: str, options: argparse.Namespace) -> list[int]:
 
 
 def timed(address: str, options: argparse.Namespace, *words: object, connections: int = 10, streams: int = 10) -> dict[str, float]:
-    return load.ctl(address, *words, "--connections", connections, "--streams", streams, "--duration", f"{options.seconds}s",
-                    "--warm-up", f"{options.seconds * 250}ms")
+    return drive.ctl(address, *words, "--connections", connections, "--streams", streams, "--duration", f"{options.seconds}s",
+                     "--warm-up", f"{options.seconds * 250}ms")
 
 
 def puts_and_reads(system: bench.System, options: argparse.Namespace, point: str, *words: object, **shape: int) -> Figures:
     for what, kind in (("puts", "put"), ("reads", "get")):
-        load.settle(system)
+        drive.settle(system)
         yield f"{point}, {what}", timed(bench.leader_first(system)[0], options, kind, *words, **shape)["per_second"]
 
 
 def keys(system: bench.System, options: argparse.Namespace) -> Figures:
     counts = points("keys", options)
     for present, count in zip([0, *counts], counts):
-        load.fill(bench.leader_first(system)[0], present, count)
+        drive.fill(bench.leader_first(system)[0], present, count)
         yield from puts_and_reads(system, options, f"keys {count}", "--key-count", count)
 
 
 def values(system: bench.System, options: argparse.Namespace) -> Figures:
     for size in points("values", options):
-        puts = (bench.rpc.proto("rpc").PutRequest(key=load.key(n), value=b"v" * size).SerializeToString() for n in range(VALUE_KEYS))
-        list(load.call_all(bench.leader_first(system)[0], bench.PUT, puts, 4))
+        puts = (bench.rpc.proto("rpc").PutRequest(key=drive.key(n), value=b"v" * size).SerializeToString() for n in range(VALUE_KEYS))
+        list(drive.call_all(bench.leader_first(system)[0], bench.PUT, puts, 4))
         yield from puts_and_reads(system, options, f"values {size}", "--key-count", VALUE_KEYS, "--value-size", size,
                                   streams=max(1, min(10, VALUE_BYTES_AT_ONCE // (10 * size))))
 
 
 def connections(system: bench.System, options: argparse.Namespace) -> Figures:
-    load.fill(bench.leader_first(system)[0], 0, 10000)
+    drive.fill(bench.leader_first(system)[0], 0, 10000)
     for count in points("connections", options):
         yield from puts_and_reads(system, options, f"connections {count}", "--key-count", 10000, connections=count, streams=1)
 
@@ -57,17 +57,17 @@ def versions(system: bench.System, options: argparse.Namespace) -> Figures:
     address, counts = bench.leader_first(system)[0], points("versions", options)
     oldest = bench.revision(address) + 1
     for present, count in zip([0, *counts], counts):
-        load.ctl(address, "put", "--key-count", 1, "--requests", count - present, "--connections", 10, "--streams", 50)
-        load.settle(system)
+        drive.ctl(address, "put", "--key-count", 1, "--requests", count - present, "--connections", 10, "--streams", 50)
+        drive.settle(system)
         for what, revision in (("newest", 0), ("oldest", oldest)):
-            body = bench.rpc.proto("rpc").RangeRequest(key=load.key(0), revision=revision).SerializeToString()
-            rate, _ = load.repeat(system, address, bench.RANGE, body, (10, 10), options.seconds, len(bench.VALUE))
+            body = bench.rpc.proto("rpc").RangeRequest(key=drive.key(0), revision=revision).SerializeToString()
+            rate, _ = drive.repeat(system, address, bench.RANGE, body, (10, 10), options.seconds, len(bench.VALUE))
             yield f"versions {count}, {what}", rate
 
 
 def watchers(system: bench.System, options: argparse.Namespace) -> Figures:
     for count in points("watchers", options):
-        load.settle(system)
+        drive.settle(system)
         said = timed(bench.leader_first(system)[0], options, "watch", "--watchers", count, "--key-count", count)
         yield f"watchers {count}, events", said["events_per_second"]
 

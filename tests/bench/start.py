@@ -10,7 +10,7 @@ import json
 import time
 
 import bench
-import load
+import drive
 from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
 
 START_MOST = 1 / 3
@@ -29,7 +29,7 @@ def idle(state: str, pids: list[int], seconds: int) -> Figures:
 
 def serves(address: str, key: bytes) -> bool:
     """A linearizable read by the JSON gateway. A gRPC client would add its own pauses between attempts to connect."""
-    connection = http.client.HTTPConnection(address, timeout=load.LIMIT_S)
+    connection = http.client.HTTPConnection(address, timeout=drive.LIMIT_S)
     try:
         connection.request("POST", "/v3/kv/range", json.dumps({"key": base64.b64encode(key).decode()}))
         return base64.b64encode(bench.VALUE) in connection.getresponse().read()
@@ -38,23 +38,23 @@ def serves(address: str, key: bytes) -> bool:
 
 
 def empty(system: bench.System, options: argparse.Namespace) -> Figures:
-    load.settle(system)
+    drive.settle(system)
     yield from idle(IDLE_STATES[0], system.pids, options.seconds)
 
 
 def filled(system: bench.System, options: argparse.Namespace) -> Figures:
-    load.fill(bench.leader_first(system)[0], 0, options.keys)
-    load.settle(system)
+    drive.fill(bench.leader_first(system)[0], 0, options.keys)
+    drive.settle(system)
     yield from idle(IDLE_STATES[1], system.pids, options.seconds)
     follower = bench.leader_first(system)[1]
     index = system.addresses.index(follower)
     system.end_node(index)
     began = time.monotonic()
     system.start_node(index)
-    bench.e2e.wait_until(lambda: serves(follower, load.key(options.keys - 1)), "the node serves again", load.LIMIT_S, 0.005)
+    bench.e2e.wait_until(lambda: serves(follower, drive.key(options.keys - 1)), "the node serves again", drive.LIMIT_S, 0.005)
     yield "start, ms", (time.monotonic() - began) * 1000
     yield "start, processor ms", bench.processor_s([system.pids[index]]) * 1000
-    load.settle(system)
+    drive.settle(system)
     yield from idle(IDLE_STATES[2], [system.pids[index]], options.seconds)
 
 

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 
 import bench
-import load
+import drive
 import scale
 from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
 
@@ -25,8 +25,8 @@ PREFIX = b"deleted/"
 def latencies_ms(system: bench.System, address: str, rate: int, seconds: int, event: Callable[[], object]) -> list[float]:
     """Of the puts that are due while the event lasts, and at least for `seconds` from its start."""
     log = os.path.join(system.directory, "calls")
-    words = load.ctl_words(address, "put", "--rate", rate, "--key-count", 10000, "--connections", 10, "--streams", 100,
-                           "--duration", f"{load.LIMIT_S}s", "--file", log)
+    words = drive.ctl_words(address, "put", "--rate", rate, "--key-count", 10000, "--connections", 10, "--streams", 100,
+                            "--duration", f"{drive.LIMIT_S}s", "--file", log)
     with open(log, "w+", encoding="ascii") as file:
         puts = bench.e2e.start_process(words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
@@ -36,15 +36,15 @@ def latencies_ms(system: bench.System, address: str, rate: int, seconds: int, ev
             return puts.poll() is not None or (len(lines) > 2 and int(lines[-2].split()[0]) / 1e6 >= moment)
 
         try:
-            bench.e2e.wait_until(functools.partial(has_reached, time.monotonic() + 1), "the warm-up ends", load.LIMIT_S, 0.1)
+            bench.e2e.wait_until(functools.partial(has_reached, time.monotonic() + 1), "the warm-up ends", drive.LIMIT_S, 0.1)
             begin = time.monotonic()
             event()
             end = max(time.monotonic(), begin + seconds)
-            bench.e2e.wait_until(lambda: has_reached(end), "all puts are answered", load.LIMIT_S, 0.1)
+            bench.e2e.wait_until(lambda: has_reached(end), "all puts are answered", drive.LIMIT_S, 0.1)
         finally:
             puts.terminate()
-            _, problem = puts.communicate(timeout=load.LIMIT_S)
-        load.expect(puts.returncode == 0, f"puts: {problem}")
+            _, problem = puts.communicate(timeout=drive.LIMIT_S)
+        drive.expect(puts.returncode == 0, f"puts: {problem}")
         return sorted(int(took) / 1000 for due, took in map(str.split, file) if begin <= int(due) / 1e6 < end)
 
 
@@ -61,15 +61,15 @@ def times_out(call: Callable[[], object]) -> bool:
 
 def measure(rate: int, system: bench.System, options: argparse.Namespace) -> Figures:
     address = bench.leader_first(system)[0]
-    load.fill(address, 0, options.keys, PREFIX)
-    with bench.rpc.Client(address, timeout_s=load.LIMIT_S) as client:
+    drive.fill(address, 0, options.keys, PREFIX)
+    with bench.rpc.Client(address, timeout_s=drive.LIMIT_S) as client:
         def snapshot() -> None:
-            parts = client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=load.LIMIT_S)
-            load.expect(sum(map(len, parts)) > options.keys * len(bench.VALUE), "the snapshot is too small")
+            parts = client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=drive.LIMIT_S)
+            drive.expect(sum(map(len, parts)) > options.keys * len(bench.VALUE), "the snapshot is too small")
 
         def deletion() -> None:
             times_out(lambda: client.delete(PREFIX, bench.rpc.prefix_end(PREFIX)))
-            bench.e2e.wait_until(lambda: client.range(load.key(options.keys - 1, PREFIX)).count == 0, "the keys are gone", load.LIMIT_S)
+            bench.e2e.wait_until(lambda: client.range(drive.key(options.keys - 1, PREFIX)).count == 0, "the keys are gone", drive.LIMIT_S)
 
         def compaction() -> None:
             request = client.rpc.CompactionRequest(revision=bench.revision(address), physical=True)
@@ -78,7 +78,7 @@ def measure(rate: int, system: bench.System, options: argparse.Namespace) -> Fig
                 scale.settled(client, size, time.monotonic())
 
         for name, event in zip(EVENTS, (lambda: None, snapshot, deletion, compaction)):
-            load.settle(system)
+            drive.settle(system)
             took = latencies_ms(system, address, rate, options.seconds, event)
             for label, share in QUANTILES.items():
                 yield f"{rate:,}/s, {name}, {label}", bench.percentile(took, share)

@@ -13,7 +13,7 @@ import time
 from collections.abc import Generator
 
 import bench
-import load
+import drive
 from comparison import SYSTEMS, TARGET_COLUMNS, Comparison, Figures, number, table, target
 
 # request, (connections, streams on each), the system to compare with, least ratio of the rates
@@ -64,8 +64,8 @@ def one_key(system: bench.System, options: argparse.Namespace) -> Figures:
         if is_store or beside == system.name:
             path, size = bench.PUT if request == "put" else bench.RANGE, 1
             if is_store:  # later answers are no shorter than this one with gRPC's prefix
-                size = 5 + sum(map(len, load.call_all(addresses[0], path, [bodies[request]], 1)))
-            rate, processor_us = load.repeat(system, addresses[0], path, bodies[request], shape, options.seconds, size)
+                size = 5 + sum(map(len, drive.call_all(addresses[0], path, [bodies[request]], 1)))
+            rate, processor_us = drive.repeat(system, addresses[0], path, bodies[request], shape, options.seconds, size)
             yield name_of(request, shape), rate
             yield name_of(request, shape) + ", processor us", processor_us
 
@@ -73,14 +73,14 @@ def one_key(system: bench.System, options: argparse.Namespace) -> Figures:
 def objects(system: bench.System, options: argparse.Namespace) -> Figures:
     """Each write is a transaction that compares the revision of its key. Encoding and decoding are not timed."""
     types, address, draw = bench.rpc.proto("rpc"), bench.leader_first(system)[0], random.Random(1)
-    keys = [load.key(n, PREFIX) for n in draw.sample(range(options.objects), options.objects)]
+    keys = [drive.key(n, PREFIX) for n in draw.sample(range(options.objects), options.objects)]
 
     def timed(step: str, path: str, requests: list[bytes], at_once: int) -> Generator[tuple[str, float], None, list[bytes]]:
         before, began = bench.processor_s(system.pids), time.monotonic()
-        answers = list(load.call_all(address, path, requests, at_once))
+        answers = list(drive.call_all(address, path, requests, at_once))
         yield f"{step}, ms", (time.monotonic() - began) * 1000
         if step != "list":
-            load.settle(system)
+            drive.settle(system)
         yield f"{step}, processor ms", (bench.processor_s(system.pids) - before) * 1000
         return answers
 
@@ -89,16 +89,16 @@ def objects(system: bench.System, options: argparse.Namespace) -> Figures:
         if step == "list":
             everything = types.RangeRequest(key=PREFIX, range_end=bench.rpc.prefix_end(PREFIX)).SerializeToString()
             answers = yield from timed(step, bench.RANGE, [everything] * LISTS, 1)
-            load.expect(len(types.RangeResponse.FromString(answers[-1]).kvs) == len(keys), "the list lacks objects")
+            drive.expect(len(types.RangeResponse.FromString(answers[-1]).kvs) == len(keys), "the list lacks objects")
             continue
         value = draw.randbytes(1024)
         requests = [types.TxnRequest(
             compare=[{"key": key, "target": "MOD", "mod_revision": revision}],
             success=[{"request_delete_range": {"key": key}} if step == "delete" else {"request_put": {"key": key, "value": value}}],
             failure=[{"request_range": {"key": key}}]).SerializeToString() for key, revision in zip(keys, revisions)]
-        answers = yield from timed(step, load.TXN, requests, OBJECTS_AT_ONCE)
+        answers = yield from timed(step, drive.TXN, requests, OBJECTS_AT_ONCE)
         decoded = [types.TxnResponse.FromString(answer) for answer in answers]
-        load.expect(all(answer.succeeded for answer in decoded), f"{step}: a comparison failed")
+        drive.expect(all(answer.succeeded for answer in decoded), f"{step}: a comparison failed")
         revisions = [answer.header.revision for answer in decoded]
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""load.py: load for any server with etcd's API: by h2load, by `holdfastctl bench`, and as a list of requests."""
+"""drive.py: load for any server with etcd's API: by h2load, by `holdfastctl bench`, and as a list of requests."""
 from __future__ import annotations
 
 import collections
