@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 Five nodes and four partitions. Partitions are split, moved and merged under load, and a node is killed as soon as each step
-shows. The change completes, and nothing that was acknowledged is lost or happens twice. tests/bench/groups.py measures the pauses.
+shows. The change completes, and nothing that was acknowledged is lost or happens twice. tests/bench/partitions.py measures the pauses.
 """
 import unittest
 

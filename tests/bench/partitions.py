@@ -1,0 +1,186 @@
+# SPDX-License-Identifier: Apache-2.0
+"""
+partitions.py: what Raft groups cost, on three nodes on loopback. It prints the tables of docs/scaling.md.
+
+usage: partitions.py [idle] [rates] [calls] [pauses]     (default: all)
+
+Clusters that are compared run at the same time and take turns. Processor time is that of all three nodes.
+"""
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import statistics
+import sys
+import time
+from collections.abc import Iterable, Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
+
+import cluster as e2e  # noqa: E402
+import ctl  # noqa: E402
+import groups  # noqa: E402
+import rpc  # noqa: E402
+
+KEYS = 6400
+TURNS = 3
+IDLE_S = 10
+
+
+def key(number: int) -> str:
+    """As holdfastctl bench names them."""
+    return f"bench/{number:010}"
+
+
+@contextlib.contextmanager
+def running(bounds: list[str]) -> Iterator[e2e.Cluster]:
+    ends = zip([""] + [f'from = "{b}";' for b in bounds], [f'to = "{b}";' for b in bounds] + [""])
+    listed = ", ".join(f'{{ name = "p{i}"; {first} {last} }}' for i, (first, last) in enumerate(ends))
+    cluster = e2e.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100, extra=f"partitions = ( {listed} );" if bounds else "")
+    try:
+        for node in cluster.start():
+            groups.at_rest(node)
+
+        def are_spread() -> bool:
+            leaders = [p.leader for p in groups.at_rest(cluster["n1"]).partitions]
+            counts = [leaders.count(node.name) for node in cluster]
+            return max(counts) - min(counts) <= 1
+        e2e.wait_until(are_spread, "the leaders are spread", every_s=0.5)
+        yield cluster
+    finally:
+        cluster.close()
+
+
+def even_bounds(count: int) -> list[str]:
+    return [key(KEYS * i // count) for i in range(1, count)]
+
+
+def processor_us(nodes: Iterable[e2e.Node], thread: str | None = None) -> float:
+    tasks = [task for node in nodes for task in pathlib.Path(f"/proc/{node.pid}/task").iterdir()]
+    return sum(int((task / "schedstat").read_text().split()[0]) / 1000 for task in tasks
+               if thread in (None, (task / "comm").read_text().strip()))
+
+
+def metric(cluster: e2e.Cluster, start: str) -> float:
+    lines = [line for node in cluster for line in e2e.http_get(node.client_address, "/metrics")[1].splitlines()]
+    return sum(float(line.split()[-1]) for line in lines if line.startswith(start))
+
+
+def command(endpoints: str, *words: object) -> str:
+    code, out, err = ctl.ctl(endpoints, *map(str, words))
+    assert code == 0, out + err
+    return out
+
+
+def load(cluster: e2e.Cluster, endpoints: str, kind: str, requests: int, *more: object) -> dict[str, float]:
+    sequencer = [cluster.leader()]
+    before = processor_us(cluster), processor_us(sequencer, "raft")
+    seen: dict[str, float] = json.loads(command(endpoints, "-o", "json", "bench", kind, "--requests", requests, *more))
+    seen["us"] = (processor_us(cluster) - before[0]) / requests
+    seen["sequencer_us"] = (processor_us(sequencer, "raft") - before[1]) / requests
+    return seen
+
+
+def median(runs: list[dict[str, float]], field: str) -> float:
+    return statistics.median(run[field] for run in runs)
+
+
+def row(*cells: object) -> None:
+    e2e.say("| " + " | ".join(f"{cell:,.0f}" if isinstance(cell, float) else str(cell) for cell in cells) + " |")
+
+
+def head(*titles: str) -> None:
+    e2e.say("\n| " + " | ".join(titles) + " |\n|---" + "|--:" * (len(titles) - 1) + "|")
+
+
+def idle() -> None:
+    head("groups", "MiB of a node", "threads", "open files", "messages/s, all nodes", "KiB/s, all nodes", "processor ms/s of a node")
+    for count in (1, 10, 64):
+        with running(even_bounds(count)) as cluster:
+            def counters(of: e2e.Cluster = cluster) -> tuple[float, ...]:
+                return (metric(of, 'holdfast_actor_messages_total{actor="peer-'), metric(of, "etcd_network_peer_sent_bytes_total") / 1024,
+                        processor_us(of) / 3000, time.monotonic())
+            before = counters()
+            time.sleep(IDLE_S)
+            *grown, seconds = (after - first for first, after in zip(before, counters()))
+            process = pathlib.Path(f"/proc/{cluster['n1'].pid}")
+            status = dict(re.findall(r"(\w+):\s+(\d+)", (process / "status").read_text()))
+            row(count, int(status["VmRSS"]) / 1024, status["Threads"], len(os.listdir(process / "fd")), *(n / seconds for n in grown))
+
+
+def rates() -> None:
+    head("groups", "puts/s", "processor µs per put", "reads/s", "processor µs per read")
+    with contextlib.ExitStack() as stack:
+        clusters = {count: stack.enter_context(running(even_bounds(count))) for count in (1, 2, 4, 8)}
+        runs: dict[tuple[int, str], list[dict[str, float]]] = {}
+        for kind in ("put", "get") * TURNS:
+            for count, cluster in clusters.items():
+                runs.setdefault((count, kind), []).append(
+                    load(cluster, cluster.endpoints, kind, 15000, "--key-count", KEYS, "--connections", 6, "--streams", 50))
+        for count in clusters:
+            row(count, *(median(runs[count, kind], field) for kind in ("put", "get") for field in ("per_second", "us")))
+
+
+def lead_group_0(cluster: e2e.Cluster, node: e2e.Node) -> None:
+    messages = rpc.proto("rpc")
+    request = messages.MoveLeaderRequest(targetID=node.client.status().header.member_id)
+    cluster.leader().client.call("/etcdserverpb.Maintenance/MoveLeader", request, messages.MoveLeaderResponse)
+
+
+def calls() -> None:
+    head("one call at a time", "median µs", "processor µs", "of which the sequencer")
+    with running(["b", key(KEYS // 2)]) as cluster, running([]) as plain:
+        command(cluster.endpoints, "cluster", "pause")  # leaders stay where they are
+        leader = cluster[groups.partitions(cluster["n1"])["p1"].leader]
+        other = next(node for node in cluster if node is not leader)
+        runs: dict[str, list[dict[str, float]]] = {}
+
+        def measure(name: str, node: e2e.Node, kind: str, keys: int = 2) -> None:
+            runs.setdefault(name, []).append(load(node.cluster, node.client_address, kind, 200, "--key-count", keys, "--operations", 2,
+                                                  "--connections", 1, "--streams", 1))
+        for _ in range(TURNS):
+            measure("put without partitions", plain.leader(), "put")
+            lead_group_0(cluster, leader)
+            measure("put, sequencer on the leader's node", leader, "put")
+            lead_group_0(cluster, other)
+            measure("put, sequencer on another node", leader, "put")
+            measure("transaction in one partition", leader, "txn")
+            measure("transaction in two partitions", leader, "txn", KEYS)
+        command(cluster.endpoints, "partition", "move", "p1", "--to", leader.name)
+        for _ in range(TURNS):
+            measure("read at the only replica", leader, "get")
+            measure("read at a node without a replica", other, "get")
+        for name, seen in runs.items():
+            row(name, float(median(seen, "p50_us")), median(seen, "us"), median(seen, "sequencer_us"))
+
+
+def pauses() -> None:
+    head(f"change of {KEYS // 2:,} keys", "takes ms", "longest pause of a writer, ms", "failed writes")
+    with running(["b"]) as cluster:
+        load(cluster, cluster.endpoints, "put", 3 * KEYS, "--key-count", KEYS, "--connections", 6, "--streams", 50)
+        for words in (("split", key(KEYS // 2), "--name", "new"), ("move", "new", "--to", "n1"), ("move", "new", "--to", "n2,n3"),
+                      ("merge", "new", "p1")):
+            writers = [groups.Writer(list(cluster), i, ["z/"], 0.005) for i in range(3)]
+            for writer in writers:
+                writer.start()
+                writer.wait_for_more()
+            began = time.monotonic()
+            command(cluster.endpoints, "partition", *words)
+            took_s = time.monotonic() - began
+            for writer in writers:
+                writer.wait_for_more()
+                writer.end()
+            row(" ".join(words[:1] + words[2:]) if words[0] == "move" else words[0], 1000 * took_s, 1000 * max(w.longest_s for w in writers),
+                sum(w.tried - len(w.acknowledged) for w in writers))
+
+
+if __name__ == "__main__":
+    PARTS = {part.__name__: part for part in (idle, rates, calls, pauses)}
+    if not set(sys.argv[1:]) <= set(PARTS):
+        sys.exit(__doc__)
+    for chosen in sys.argv[1:] or PARTS:
+        PARTS[chosen]()
+        e2e.say(f"load average {os.getloadavg()[0]:.1f} on {os.cpu_count()} processors")

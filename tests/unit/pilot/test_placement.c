@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rules of placement.h, in a cluster of the five members n1 to n5, whose ids are their numbers. */
+#include "suite.h"
+
+#include "placement.h"
+
+static struct configuration cluster, group;
+static struct pilot_view view;
+static struct partition partition;
+static struct placement_decision decision;
+
+/* One letter for each member: v votes, l learns, - is not there. Capitals are silent for a minute. */
+static void fill(struct configuration *c, const char *roles)
+{
+    *c = (struct configuration){.policy = {.heal_after_s = 30}};
+    view = (struct pilot_view){.configuration = &group, .leader_id = 1};
+    for (uint64_t id = 1; roles[id - 1] != '\0'; id++) {
+        char role = roles[id - 1];
+        bool votes = role == 'v' || role == 'V', alive = role >= 'a';
+        if (role != '-') {
+            c->members[c->count++] = (struct member){
+                .id = id, .name = {'n', (char)('0' + id)}, .voter_incoming = votes, .voter_outgoing = votes};
+            view.members[view.member_count++] =
+                (struct pilot_member){.id = id, .alive = alive, .caught_up = alive, .silent_us = alive ? 0 : 60000000};
+        }
+    }
+}
+
+static void place(const char *members, uint32_t voters, const char *nodes)
+{
+    fill(&cluster, members);
+    partition = (struct partition){.group = 5, .voters = voters};
+    for (; nodes[partition.node_count] != '\0'; partition.node_count++) {
+        (void)snprintf(partition.nodes[partition.node_count], sizeof(partition.nodes[0]), "n%c",
+                       nodes[partition.node_count]);
+    }
+}
+
+/* The decision of the leader n1. */
+static const char *next(const char *roles)
+{
+    static char text[6];
+    fill(&group, roles);
+    placement_decide(&view, &partition, &cluster, &decision);
+    for (uint64_t id = 1; id <= 5; id++) {
+        int at = configuration_find(&decision.target, id);
+        text[id - 1] = "-lv"[at < 0 ? 0 : 1 + decision.target.members[at].voter_incoming];
+    }
+    return text;
+}
+
+static void a_move_adds_then_exchanges_then_removes(void)
+{
+    char reason[PILOT_REASON_MAX];
+    place("vvvvv", 3, "145");
+    CU_ASSERT_STRING_EQUAL(next("vvv--"), "vvvll");
+    CU_ASSERT_STRING_EQUAL(next("vvvLL"), "vvvll");
+    CU_ASSERT_FALSE(placement_is_reached(&partition, &cluster, &group, reason));
+    CU_ASSERT_STRING_EQUAL(reason, "n5 has to catch up before it votes");
+    CU_ASSERT_STRING_EQUAL(next("vvvll"), "vllvv");
+    CU_ASSERT_STRING_EQUAL(next("vllvv"), "v--vv");
+    CU_ASSERT_STRING_EQUAL(next("v--vv"), "v--vv");
+    CU_ASSERT_TRUE(placement_is_reached(&partition, &cluster, &group, reason));
+}
+
+static void the_leader_hands_over_before_it_loses_its_vote(void)
+{
+    place("vvvvv", 1, "4");
+    CU_ASSERT_STRING_EQUAL(next("vvvL-"), "vvvl-");
+    CU_ASSERT_STRING_EQUAL(next("vvvl-"), "vllv-");
+    CU_ASSERT_EQUAL(decision.successor, 0);
+    CU_ASSERT_STRING_EQUAL(next("vllv-"), "vllv-");
+    CU_ASSERT_EQUAL(decision.successor, 4);
+}
+
+static void silence_never_shrinks_the_quorum(void)
+{
+    place("vvvvv", 3, "");
+    CU_ASSERT_STRING_EQUAL(next("vvVLL"), "vvvll");
+    CU_ASSERT_STRING_EQUAL(next("vvVLl"), "vvllv");
+    cluster.policy.paused = true;
+    CU_ASSERT_STRING_EQUAL(next("vvVLl"), "vvvll");
+}
+
+static void a_change_needs_a_sound_majority(void)
+{
+    place("vvvvv", 3, "123");
+    CU_ASSERT_STRING_EQUAL(next("vVVvv"), "vvvvv");
+}
+
+static void a_group_follows_the_cluster(void)
+{
+    place("v-lvv", 0, "");
+    CU_ASSERT_STRING_EQUAL(next("vVvll"), "v-lvv");
+    place("vv---", 0, "");
+    cluster.members[1].draining = true; /* so that it can be removed */
+    CU_ASSERT_STRING_EQUAL(next("vv---"), "vl---");
+    place("vvv--", 1, "5");
+    CU_ASSERT_STRING_EQUAL(next("vvv--"), "vvv--");
+}
+
+static void leaders_spread_and_then_stay(void)
+{
+    struct group_report reports[7];
+    uint64_t leaders[7];
+    size_t led[4] = {0};
+    for (uint32_t i = 0; i < 7; i++) {
+        reports[i] = (struct group_report){.group = i,
+                                           .count = 3,
+                                           .leader = 1,
+                                           .ids = {1, 2, 3},
+                                           .flags = {REPLICA_MAY_LEAD, REPLICA_MAY_LEAD, REPLICA_MAY_LEAD}};
+    }
+    placement_spread(reports, 7, leaders);
+    for (size_t i = 0; i < 7; i++) {
+        reports[i].leader = leaders[i];
+        led[leaders[i]]++;
+    }
+    CU_ASSERT(leaders[0] == 1 && led[1] == 3 && led[2] == 2 && led[3] == 2);
+    placement_spread(reports, 7, leaders);
+    for (size_t i = 0; i < 7; i++) {
+        CU_ASSERT_EQUAL(leaders[i], reports[i].leader);
+    }
+}
+
+SUITE("placement", TEST(a_move_adds_then_exchanges_then_removes), TEST(the_leader_hands_over_before_it_loses_its_vote),
+      TEST(silence_never_shrinks_the_quorum), TEST(a_change_needs_a_sound_majority), TEST(a_group_follows_the_cluster),
+      TEST(leaders_spread_and_then_stay))
