@@ -170,7 +170,8 @@ async def sign_out(request: web.Request) -> web.Response:
 
 
 async def connect(app: web.Application) -> AsyncIterator[None]:
-    async with aiohttp.ClientSession() as http:
+    user, _, password = os.environ.get("GOLINKS_STORE_USER", "").partition(":")
+    async with aiohttp.ClientSession(auth=aiohttp.BasicAuth(user, password, "utf-8") if user else None) as http:
         store = Store(http, app["options"].nodes)
         app.update(store=store, clicks=Clicks(store), board=Board())
         watching = asyncio.create_task(app["board"].run(store))
@@ -185,7 +186,8 @@ def node_url(text: str) -> str:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, epilog="GOLINKS_PASSWORD in the environment sets a password for signing in.")
+    parser = argparse.ArgumentParser(description=__doc__, epilog="Environment: GOLINKS_PASSWORD is the password for signing in. "
+                                     "GOLINKS_STORE_USER is NAME:PASSWORD of a user of the store.")
     parser.add_argument("nodes", nargs="+", type=node_url, metavar="NODE", help="client URL of a node; list all nodes")
     parser.add_argument("--host", default="127.0.0.1", help="address to listen on (%(default)s)")
     parser.add_argument("--port", type=int, default=8080, help="port to listen on (%(default)s)")

@@ -35,7 +35,7 @@ class Place:
 
     def words(self, words):
         address = self.addresses[self.turn % len(self.addresses)]
-        return [ETCDCTL, "--endpoints", address, "--command-timeout", "30s",
+        return [ETCDCTL, "--endpoints", address, "--command-timeout", "30s", "--dial-timeout", "30s",
                 *[word.format(**self.names) if "{" in word else word for word in words]]
 
     def revision(self, rank):

@@ -107,11 +107,11 @@ class Deployment:
         self.servers.append(Server(port, [HAPROXY, "-db", "-f", os.path.join(GOLINKS, "haproxy.cfg")], env, self.cluster.directory))
         self.address = self.servers[-1].address
 
-    def start_backend(self, *options: str, password: str = "", nodes: list[str] | None = None) -> Server:
+    def start_backend(self, *options: str, nodes: list[str] | None = None, **env: str) -> Server:
         port = e2e.free_port()
         urls = [f"http://{address}" for address in nodes or self.cluster.endpoints.split(",")]
         words = [sys.executable, os.path.join(GOLINKS, "app.py"), "--port", str(port), *options, *urls]
-        self.servers.append(Server(port, words, {"GOLINKS_PASSWORD": password}, self.cluster.directory))
+        self.servers.append(Server(port, words, {"GOLINKS_PASSWORD": "", **env}, self.cluster.directory))
         return self.servers[-1]
 
     def check_logs(self) -> None:

@@ -104,7 +104,7 @@ class Golinks(unittest.TestCase):
         self.assertEqual(save(copy, "out").status, 403)
 
     def test_a_session_needs_the_password_and_ends_without_its_backend(self):
-        backend = self.site.start_backend(*PATIENT, "--session", "3", password="sesame")
+        backend = self.site.start_backend(*PATIENT, "--session", "3", GOLINKS_PASSWORD="sesame")
         visitor = Visitor(backend.address)
         self.assertEqual(visitor.send("POST", "/-/sign-in", user="Jonas", password="other").status, 403)
         # On a stalled machine the short lease may end before the session is written.
@@ -128,6 +128,20 @@ class Golinks(unittest.TestCase):
         reply = Visitor(backend.address).send("GET", "/wiki")
         self.assertEqual(reply.status, 503)
         self.assertIn("The store is not available", reply.text)
+
+    def test_a_store_with_users_needs_only_the_prefix(self):
+        store = e2e.Cluster(1, extra="auth = { bcrypt_cost = 4; };").start()
+        self.addCleanup(store.close)
+        for command in ("user add root:top", "user add go:secret", "role add go", "role grant-permission go readwrite go/ --prefix",
+                        "user grant-role go go", "auth enable"):
+            code, _, err = e2e.run(["etcdctl", "--endpoints", store.endpoints, "--command-timeout=60s", *command.split()])
+            self.assertEqual(code, 0, err)
+        backend = self.site.start_backend(*PATIENT, nodes=[store.endpoints], GOLINKS_STORE_USER="go:secret")
+        self.addCleanup(backend.kill9)
+        visitor = Visitor(backend.address)
+        visitor.send("POST", "/-/sign-in", user="Mei")
+        self.assertEqual([save(visitor, "wiki").status, visitor.send("GET", "/wiki").status], [303, 303])
+        e2e.wait_until(lambda: [row["total"] for row in visitor.board().values()] == [1], "the board shows the click")
 
 
 if __name__ == "__main__":

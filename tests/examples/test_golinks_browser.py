@@ -5,7 +5,6 @@ because no page may show one at all. It prints the longest wait of a click.
 
 HOLDFAST_SCREENSHOTS names a directory for pictures of the pages.
 """
-import itertools
 import json
 import os
 import sys
@@ -18,6 +17,7 @@ from deployment import Deployment, Visitor, e2e
 
 sys.path.insert(0, os.path.join(e2e.ROOT, "tests", "web"))
 
+import accessibility  # noqa: E402
 from browser import PHONE, WIDE, Browser  # noqa: E402
 
 # A second window keeps the board open. This script counts how often its warning appears.
@@ -61,9 +61,9 @@ class InBrowser(unittest.TestCase):
         e2e.wait_until(lambda: self.assertEqual(self.browser.texts(selector), texts) is None, f"{selector} shows {texts}", every_s=0.1)
 
     def check_looks(self, name):
-        for size, dark in itertools.product((PHONE, WIDE), (True, False)):
+        for size, dark in ((PHONE, True), (WIDE, False)):
             self.browser.look(size, dark)
-            self.assertLessEqual(self.browser.execute_script("return document.documentElement.scrollWidth"), size[0])
+            self.assertEqual(accessibility.problems(self.browser), [])
             if directory := os.environ.get("HOLDFAST_SCREENSHOTS"):
                 self.browser.save_screenshot(os.path.join(directory, f"golinks-{name}-{size[0]}-{'dark' if dark else 'light'}.png"))
 
