@@ -150,6 +150,13 @@ def _root_role(op: Op, left: Answer, right: Answer) -> bool:
     return [(p.permType, p.key, p.range_end) for p in right.message.perm] == [(2, b"", b"\0")]
 
 
+def may_have_older_header(op: Op, left: Answer) -> bool:
+    """With partitions. A watcher that starts now, and a progress notification, must have the newest revision."""
+    if op.kind == "watch.create":
+        return op.request.create_request.start_revision != 0 or left.message.canceled
+    return op.local and op.kind in ("Range", "Txn", "LeaseKeepAlive", "Alarm", "watch.cancel")
+
+
 TABLE = [
     Allowed("versions", "`Status` and `/version` contain version 3.6, and `Status` has the fields that 3.6 added.",
             "Version 3.4.23. Clients choose what they use by this version."),
@@ -202,8 +209,11 @@ TABLE = [
             "Accepts the transaction, and then fails with an internal error. Not tested."),
     Allowed("busy", "`etcdserver: too many requests` has the code RESOURCE_EXHAUSTED (8), as etcd defines it.",
             "Sends UNKNOWN (2). Not tested."),
-    Allowed("partition-header", "With [partitions](partitions.md#what-clients-notice), revisions have gaps. The header of a serializable "
-            "read may be older than a write to another partition.", "Has no partitions."),
+    Allowed("partition-header", "With [partitions](partitions.md#what-clients-notice), revisions have gaps. The header may have an "
+            "older revision for serializable reads, `LeaseKeepAlive` and `Alarm`, and when a watcher is cancelled or created "
+            "with a `start_revision`.", "The newest revision of the node."),
+    Allowed("partition-events", "With partitions, the events of one revision come partition by partition.",
+            "In the order of the transaction's operations. holdfast keeps that order within a partition."),
     Allowed("auth-txn", "Permissions also apply to nested transactions, and to `prev_kv` and the lease of a put in a transaction.",
             "Does not check these, so every user can read and write all keys."),
     Allowed("auth-anonymous", "With authentication, calls about leases and empty transactions need a valid user.",

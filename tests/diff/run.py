@@ -20,7 +20,7 @@ from google.protobuf import json_format
 import compare
 import ops as operations
 from compare import Difference
-from differences import Known
+from differences import Known, may_have_older_header
 from ops import METHODS, Op, pb
 from ranks import raise_headers
 from sides import Answer, BadHeader
@@ -144,8 +144,8 @@ class Run:
             if left.revision > self.right.ranks.newest:
                 self.right.ranks.add(right.revision)
             self.right.ranks.to_ranks(right.message)
-            if op.local and raise_headers(right.message, self.revision):
-                self.known.count("partition-header")
+        if self.right.ranks and may_have_older_header(op, left) and raise_headers(right.message, self.revision):
+            self.known.count("partition-header")
         if op.user not in (None, "root"):
             self.of_users[left.error[0]] += 1
         if left.code not in (0, 200):

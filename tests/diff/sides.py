@@ -79,6 +79,7 @@ class Side:
         self._http: dict[int, http.client.HTTPConnection] = {}
         self.cluster: e2e.Cluster | None = None  # None: an etcd
         self.ranks: Ranks | None = None  # None: revisions have no gaps
+        self.bounds: Sequence[bytes] = ()  # between its partitions
         self.tokens: dict[str, str] = {}
         self.cluster_id = 0
         self.member_ids = [0] * len(addresses)
@@ -232,5 +233,6 @@ def start_holdfast(bounds: Sequence[bytes] = ()) -> Side:
 
     side = Side("holdfast", [node.client_address for node in nodes], stop)
     side.cluster = nodes
+    side.bounds = bounds
     side.ranks = Ranks() if bounds else None
     return side

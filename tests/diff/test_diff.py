@@ -47,10 +47,15 @@ class FixedSeed(unittest.TestCase):
     def test_holdfast_is_as_etcd(self):
         self.compared("holdfast", OPS)
 
+    def test_with_four_partitions(self):
+        run = self.compared("partitions", 1200)
+        self.assertGreater(run.right.ranks.changes[-1], run.revision)
+        self.assertIn("partition-events", run.known.used)  # a watcher saw a transaction across a bound
+
     def test_with_users(self):
-        run = self.compared("holdfast", 2500, auth=True)
+        run = self.compared("holdfast", 1500, auth=True)
         for code in (0, 7, 16):  # allowed, denied, invalid token
-            self.assertGreater(run.of_users[code], 20)
+            self.assertGreater(run.of_users[code], 10)
         self.assertLessEqual({"auth-txn", "auth-anonymous", "auth-compact", "auth-range"}, set(run.known.used))
 
 

@@ -265,11 +265,17 @@ class Watching:
             left, right = self._take_edge(watcher.floor, left), self._take_edge(watcher.floor, right)
         if len(left) == len(right) and all(a[2] == b[2] for a, b in zip(left, right)):
             return
+        if self.right.bounds and self._by_partition(left) == [event for _, _, event in right]:
+            self.known.count("partition-events")
+            return
         if not self.known.watch_events(watcher, [e for _, _, e in left], [e for _, _, e in right]):
             first = next((i for i, (a, b) in enumerate(zip(left, right)) if a[2] != b[2]), min(len(left), len(right)))
             raise Difference(f"watcher {watch_id} in slot {slot} ({watcher}) got other events, the first of them number "
                              f"{first} of {len(left)} and {len(right)} since the last check:\n"
                              f"{self.left.name}: {_shown(left, first)}\n{self.right.name}: {_shown(right, first)}")
+
+    def _by_partition(self, row: Row) -> list[Any]:
+        return sorted((event for _, _, event in row), key=lambda e: (e.kv.mod_revision, bisect.bisect_right(self.right.bounds, e.kv.key)))
 
     def _due_at(self, watcher: Watcher) -> int:
         """Puts at the compacted revision that were not undone in it; deletions there are not counted on."""

@@ -204,6 +204,7 @@ class SameAsEtcd(Comparison):
                              "sh", "-c", "echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE")
         self.same_lines(history, 5)
         self.same_lines(command, 4)
+        self.same_lines(span, 1)  # it prints the header, which depends on when it starts
         self.both("put", "watch/c", "3")
         self.both("put", "watch/c", "4")
         self.both("put", "watch/b", "5")
@@ -266,6 +267,8 @@ class SameAsEtcd(Comparison):
         first = self.start("elect", "vote", "one")
         for running in first:
             self.assertRegex(running.wait_lines(2), r"^vote/[0-9a-f]+\none\n$")
+        for running in listen:
+            running.wait_lines(2)
         second = self.start("elect", "vote", "two")
         for place in self.places:
             e2e.wait_until(lambda place=place: len(self.keys(place, "vote/")) == 2, "two stand for election")

@@ -93,7 +93,6 @@ class Deployment:
             text = file.read()
         election_ms, heartbeat_ms = re.findall(r"election_timeout_ms = (\d+); heartbeat_ms = (\d+)", text)[0]
         partitions = re.findall(r"^partitions = .*?\);$", text, re.S | re.M)[0]
-        partitions = ""  # release builds do not serve partitions yet
         self.cluster = e2e.Cluster(5, "golinks", int(election_ms), int(heartbeat_ms), partitions)
         self.servers: list[Server] = []
 

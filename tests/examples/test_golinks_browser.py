@@ -93,7 +93,7 @@ class InBrowser(unittest.TestCase):
             asked = self.site.cluster.running()[0].client_address
             code, out, err = e2e.run([e2e.HOLDFASTCTL, "-e", asked, "-o", "json", "partition", "list"])
             assert code == 0, err
-            names = [row.get("leader") for row in json.loads(out)["partitions"]]
+            names = [row.get("leader") for row in json.loads(out)["partitions"] if row["name"] == partition]
             return next((node for node in self.site.cluster.running() if node.name in names), None)
         return e2e.wait_until(look, f"{partition} has a leader")
 
