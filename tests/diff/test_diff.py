@@ -17,7 +17,7 @@ from generate import FAMILIES, Generator  # noqa: E402
 from generate_auth import AuthGenerator  # noqa: E402
 from ops import Op, pb  # noqa: E402
 from ranks import Ranks  # noqa: E402
-from run import Failure, Run, shrink  # noqa: E402
+from run import Failure, Run, replay, shrink  # noqa: E402
 
 SEED = 20
 OPS = 4000
@@ -51,6 +51,13 @@ class FixedSeed(unittest.TestCase):
         run = self.compared("partitions", 1200)
         self.assertGreater(run.right.ranks.changes[-1], run.revision)
         self.assertIn("partition-events", run.known.used)  # a watcher saw a transaction across a bound
+
+    def test_a_first_watcher_that_is_refused_gets_a_revision_with_partitions(self):
+        pair = diff.start_pair("partitions")
+        for side in pair:
+            self.addCleanup(side.stop)
+        empty = pb.WatchRequest(create_request={"key": b"b", "range_end": b"a"})
+        replay(*pair, [Op("watch.open", 0, detail={"slot": 0}), Op("watch.create", 0, empty, detail={"slot": 0})])
 
     def test_with_users(self):
         run = self.compared("holdfast", 1500, auth=True)

@@ -52,7 +52,7 @@ struct watch_response *span_respond(struct span_actor *a, const struct span_stre
 
 static void refuse(struct span_actor *a, const struct span_stream *s, const char *reason)
 {
-    span_respond(a, s, WATCH_RESPONSE_REFUSED, -1, a->known)->cancel_reason = reason;
+    span_respond(a, s, WATCH_RESPONSE_REFUSED, -1, a->known > 1 ? a->known : 1)->cancel_reason = reason;
 }
 
 static void taken(struct span_actor *a, const struct span_stream *s)
