@@ -223,7 +223,6 @@ static void build(struct daemon *d)
     d->bytes = credits_create(d->config.client_bytes_in_flight_max);
 
     d->actors.answer_bytes = d->bytes;
-    d->actors.raft_thread = actor_thread_create("raft");
     node_create_core(&d->config, &d->stores, random_id(), d->boot_id, &d->actors);
     create_peers(d);
     create_clients(d);
@@ -404,7 +403,6 @@ static void destroy(struct daemon *d)
     for (size_t i = 0; i < GROUP_ROLES; i++) {
         actor_thread_destroy(a->threads[i]);
     }
-    actor_thread_destroy(a->raft_thread);
     credits_destroy(d->connections);
     credits_destroy(d->requests);
     credits_destroy(d->streams);

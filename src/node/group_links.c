@@ -49,8 +49,7 @@ struct actor *group_actor_create(const struct node_actors *actors, enum group_ro
 {
     char numbered[ACTOR_NAME_MAX + 1];
     if (actors->group == GROUP_DEFAULT) {
-        bool shares = role == GROUP_RAFT && actors->raft_thread != NULL;
-        return shares ? actor_create_on(actors->raft_thread, ops, self, name) : actor_create(ops, self, name);
+        return actor_create(ops, self, name);
     }
     (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, name, actors->group);
     struct actor_thread *thread = actors->threads[role];

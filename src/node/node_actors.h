@@ -24,10 +24,8 @@ struct node_actors {
     /* Serves requests that concern several groups. For the groups it is one more client, so it is
      * also the last one in `clients`. It rests until the cluster has partitions. NULL in some tests. */
     struct actor *span;
-    struct actor *relay;   /* in `clients` before span; NULL without `groups` */
-    struct actor *courier; /* NULL without `groups` */
-    /* Runs the peers and the raft actor of group 0, so their messages wake no thread. NULL: each has its own. */
-    struct actor_thread *raft_thread;
+    struct actor *relay;          /* in `clients` before span; NULL without `groups` */
+    struct actor *courier;        /* NULL without `groups` */
     struct actor *listener;       /* NULL in the simulator */
     struct actor *supervisor;     /* NULL in the simulator */
     struct actor *space;          /* NULL in the simulator */

@@ -270,6 +270,5 @@ struct actor *peer_actor_create(const struct peer_actor_settings *settings)
     } else { /* no member can have this name; two threads with one name would be one series in /metrics */
         (void)snprintf(name, sizeof(name), "peer#%zu", settings->peer_index);
     }
-    struct actor_thread *thread = settings->actors->raft_thread;
-    return thread != NULL ? actor_create_on(thread, &ops, p, name) : actor_create(&ops, p, name);
+    return actor_create(&ops, p, name);
 }
