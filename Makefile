@@ -157,15 +157,16 @@ endef
 $(foreach folder,$(TEST_FOLDERS),$(eval $(call test_folder_rule,$(folder))))
 
 # Items of tests/run in a build mode, $(1): every test file of the folders $(2), and the programs $(3)
-folder_items = $(foreach t,$(call tests_in,$(2)),"$(1)/$(patsubst tests/%,%,$(t))=$(BUILD)/$(1)/$(2)/all $(notdir $(t))")
+folder_items = $(foreach t,$(filter-out $(LEFT_OUT),$(call tests_in,$(2))),"$(1)/$(patsubst tests/%,%,$(t))=$(BUILD)/$(1)/$(2)/all $(notdir $(t))")
 test_items = $(foreach folder,$(2),$(call folder_items,$(1),$(folder))) \
-    $(foreach t,$(3),"$(1)/$(patsubst tests/%,%,$(t))=$(BUILD)/$(1)/$(t)")
+    $(foreach t,$(filter-out $(LEFT_OUT),$(3)),"$(1)/$(patsubst tests/%,%,$(t))=$(BUILD)/$(1)/$(t)")
 
 UNIT_FOLDERS := $(filter-out tests/stress,$(TEST_FOLDERS))
 ASAN_ITEMS    = $(call test_items,asan,$(UNIT_FOLDERS),$(SINGLE_TESTS))
-# ThreadSanitizer runs the tests of code with threads.
+# ThreadSanitizer runs the tests of code with threads. A test that includes a "hand" header replaces src/actor, and has one thread.
+ONE_THREAD   := $(basename $(shell grep -rlE 'include ".*(hand_runner|_hand)\.h"' tests/unit/node 2>/dev/null))
 TSAN_FOLDERS := tests/stress
-TSAN_SINGLE  := $(filter tests/unit/actor/% tests/unit/node/%,$(SINGLE_TESTS))
+TSAN_SINGLE  := $(filter-out $(ONE_THREAD),$(filter tests/unit/actor/% tests/unit/node/%,$(SINGLE_TESTS)))
 TSAN_ITEMS    = $(call test_items,tsan,$(TSAN_FOLDERS),$(TSAN_SINGLE))
 # The longest scripts first, so that none of them runs alone at the end.
 E2E_LONGEST  := $(patsubst %,tests/e2e/test_%.py,lost_files members first_start lease restore names disk)
@@ -211,10 +212,15 @@ check:
 
 .PHONY: quick
 
-# The edit loop: unit tests and tests by paper section, under AddressSanitizer.
+# The edit loop: unit tests and tests by paper section, under AddressSanitizer. `make quick` leaves out the long files, which try
+# every crash point, every interleaving or many random histories. `make asan` and `make test` run them.
+quick: LEFT_OUT := $(addprefix tests/unit/,actor/test_%_interleavings raft/test_links raft/test_random_cluster \
+    $(addprefix kv/test_,lease model) $(addprefix store/test_,kv_compact kv_db log_crash log_damage restore) \
+    $(addprefix node/span/test_span_,change hash watch) node/watch/test_watch_actor)
 quick asan:
 	$(MAKE) --no-print-directory -j$(CORES) MODE=asan unit-programs
-	@tests/run $(ASAN_ITEMS)
+	@tests/run --jobs $(E2E_JOBS) $(ASAN_ITEMS)
+	@$(if $(LEFT_OUT),echo "make asan also runs the long test files")
 
 tsan:
 	$(MAKE) --no-print-directory -j$(CORES) MODE=tsan stress-programs
