@@ -274,8 +274,8 @@ enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
 static int fill_begin(struct kv_snapshot *s, int64_t revision)
 {
     static const char *const inserts[] = {
-        "INSERT INTO history SELECT coalesce(max(change) + 1, ?1), ?2, ?3, ?4, ?5, 0, 0, 0, ?6 "
-        "FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575",
+        ("INSERT INTO history SELECT coalesce(max(change) + 1, ?1), ?2, ?3, ?4, ?5, 0, 0, 0, ?6 "
+         "FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575"),
         "INSERT INTO current VALUES(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0)",
         /* a lease that has ended since the revision ends again, a second after the restore */
         "INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0 WHERE ?5 <> 0",
