@@ -19,7 +19,7 @@ import bench  # puts tests/e2e on the path
 import cluster as e2e
 import users
 
-REQUESTS = 30000
+REQUESTS = 10000
 PARTITIONS = 'partitions = ({ name = "low"; to = "b"; }, { name = "high"; from = "b"; });'
 LOADS = ("put", "linearizable read", "serializable read")
 
