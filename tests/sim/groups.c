@@ -76,7 +76,6 @@ void groups_use(struct cluster *c, size_t count)
     }
     for (size_t i = 0; i < c->node_count; i++) {
         c->machines[i].config.partitions = &all->map;
-        c->machines[i].config.request_timeout_ms = 5000; /* also of the span actor's own steps */
     }
 }
 

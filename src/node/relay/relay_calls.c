@@ -40,7 +40,8 @@ static void call_detach(struct relay_actor *a, struct relay_call *call)
     if (session != NULL) {
         session->calls--;
         session->route->writes -= call->request->kind == RAFT_PROPOSE;
-        a->reconsider = a->reconsider || session->route->session != session;
+        a->reconsider =
+            a->reconsider || session->route->session != session || a->now_us < session->route->drains_until_us;
     }
     call->session = NULL;
 }
@@ -160,7 +161,7 @@ void relay_calls_resume(struct relay_actor *a, struct relay_route *route)
             retired_refuse(a->links, call_take(a, call), ERR_MOVED);
         } else if (route_is_local(a, route)) {
             give_to_replica(a, route, call_take(a, call));
-        } else if (session == NULL) {
+        } else if (session == NULL || a->now_us < route->drains_until_us) {
             route->waiting[left++] = call->id;
         } else if (relay_stream_backlog(&session->stream) > RELAY_BACKLOG_MAX) {
             retired_refuse(a->links, call_take(a, call), ERR_OVERLOAD);

@@ -197,8 +197,15 @@ static bool own_replica_serves(const struct relay_actor *a, const struct relay_r
     return stays && filled;
 }
 
+/* A write at the host may wait for the outcome of a change, which is a later call. So calls wait only for a moment at a time. */
 static void turn_to_own(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
 {
+    if (route->writes > 0 && route->session != NULL) {
+        if (a->now_us >= route->drains_until_us + a->beat_us) {
+            route->drains_until_us = route->retry_at_us = a->now_us + a->beat_us;
+        }
+        return;
+    }
     session_leave(a, route);
     if (!route->served) {
         use(a, route, own);

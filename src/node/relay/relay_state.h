@@ -50,7 +50,8 @@ struct relay_route {
     struct relay_session *session; /* for new requests; NULL: none. Earlier ones stay until their calls are finished */
     uint64_t failed_host;          /* of the last session that ended unasked */
     uint64_t retry_at_us;
-    uint64_t proof_id; /* of the linearizable read before this node's replica is used; 0: none is under way */
+    uint64_t drains_until_us; /* new calls wait until then, so that the writes at the host end */
+    uint64_t proof_id;        /* of the linearizable read before this node's replica is used; 0: none is under way */
     uint64_t proof_until_us;
     const struct actor *proving; /* the raft actor that was asked */
     size_t writes;               /* at hosts */
