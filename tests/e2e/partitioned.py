@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-partitioned.py: chooses programs that serve partitions, because release builds refuse them. Import it before cluster.
+partitioned.py: chooses the programs with AddressSanitizer. Import it before cluster.
 
 HOLDFAST_PARTITIONS_BIN names their directory (default: build/asan in the source tree, by `make MODE=asan both-programs`).
 """

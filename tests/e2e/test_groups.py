@@ -5,6 +5,7 @@ import os
 import unittest
 import urllib.request
 
+import partitioned  # noqa: F401  pylint: disable=unused-import
 import cluster as e2e
 import ctl
 import groups

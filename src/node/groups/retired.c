@@ -49,7 +49,7 @@ void retired_refuse(const struct node_actors *links, struct msg *m, enum err err
         node_metrics_skip(&metrics);
         return;
     }
-    default: /* the messages of five actors; no client waits for the others */
+    default: /* no client waits for the others; lint-allow: these are the messages of five enums */
         break;
     }
     msg_free_base(&m);
