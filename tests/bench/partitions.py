@@ -173,8 +173,8 @@ def pauses() -> None:
             for writer in writers:
                 writer.wait_for_more()
                 writer.end()
-            row(" ".join(words[:1] + words[2:]) if words[0] == "move" else words[0], 1000 * took_s, 1000 * max(w.longest_s for w in writers),
-                sum(w.tried - len(w.acknowledged) for w in writers))
+            row(" ".join(words[:1] + words[2:]) if words[0] == "move" else words[0], 1000 * took_s,
+                1000 * max(w.longest_s for w in writers), sum(w.tried - len(w.acknowledged) for w in writers))
 
 
 if __name__ == "__main__":

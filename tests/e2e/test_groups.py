@@ -5,7 +5,6 @@ import os
 import unittest
 import urllib.request
 
-import partitioned  # noqa: F401  pylint: disable=unused-import
 import cluster as e2e
 import ctl
 import groups
@@ -124,7 +123,8 @@ class Commands(GroupsTest):
         self.assertIn("nothing to do", self.ok("partition", "plan", "-f", one.config_path))
         self.ok("partition", "split", "f", "--lower", "--name", "low")
         listed = json.loads(self.ok("-o", "json", "partition", "list"))["partitions"]
-        self.assertEqual([(p["name"], p["group"], p["voting"]) for p in listed], [("low", 2, ["n1"]), ("near", 0, ["n1"]), ("far", 1, ["n1"])])
+        self.assertEqual([(p["name"], p["group"], p["voting"]) for p in listed],
+                         [("low", 2, ["n1"]), ("near", 0, ["n1"]), ("far", 1, ["n1"])])
         self.assertEqual(list(one.client.range("a", b"\0").kvs), before)
         self.ok("partition", "merge", "low", "near")
         request = urllib.request.Request(f"http://{one.client_address}/holdfast/v1/cluster/partitions/change",
