@@ -29,8 +29,9 @@ def expect(holds: bool, problem: str) -> None:
 
 
 def repeat(system: bench.System, address: str, path: str, body: bytes, shape: tuple[int, int], seconds: int,
-           answer_bytes: int) -> tuple[float, float]:
+           answer_bytes: int = 0) -> tuple[float, float]:
     """One request in a closed loop: requests per second, and microseconds of the servers' processor time for each."""
+    answer_bytes = answer_bytes or 5 + sum(map(len, call_all(address, path, [body], 1)))  # with gRPC's prefix; later ones are no shorter
     with tempfile.NamedTemporaryFile() as file:
         file.write(b"\0" + len(body).to_bytes(4, "big") + body)
         file.flush()

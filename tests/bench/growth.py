@@ -21,8 +21,8 @@ def points(curve: str, options: argparse.Namespace) -> list[int]:
     return [point for point in CURVES[curve][2] if point < largest] + [largest]
 
 
-def timed(address: str, options: argparse.Namespace, *words: object, connections: int = 10, streams: int = 10) -> dict[str, float]:
-    return drive.ctl(address, *words, "--connections", connections, "--streams", streams, "--duration", f"{options.seconds}s",
+def timed(address: str, options: argparse.Namespace, *words: object, streams: int = 10) -> dict[str, float]:
+    return drive.ctl(address, *words, "--connections", 10, "--streams", streams, "--duration", f"{options.seconds}s",
                      "--warm-up", f"{options.seconds * 250}ms")
 
 
@@ -48,9 +48,14 @@ def values(system: bench.System, options: argparse.Namespace) -> Figures:
 
 
 def connections(system: bench.System, options: argparse.Namespace) -> Figures:
-    drive.fill(bench.leader_first(system)[0], 0, 10000)
+    """By h2load, because `holdfastctl bench` opens at most 1,000 connections."""
+    types, address = bench.rpc.proto("rpc"), bench.leader_first(system)[0]
     for count in points("connections", options):
-        yield from puts_and_reads(system, options, f"connections {count}", "--key-count", 10000, connections=count, streams=1)
+        for what, path, request in (("puts", bench.PUT, types.PutRequest(key=bench.KEY, value=bench.VALUE)),
+                                    ("reads", bench.RANGE, types.RangeRequest(key=bench.KEY))):
+            drive.settle(system)
+            rate, _ = drive.repeat(system, address, path, request.SerializeToString(), (count, 1), options.seconds + count // 1000)
+            yield f"connections {count}, {what}", rate
 
 
 def versions(system: bench.System, options: argparse.Namespace) -> Figures:
@@ -61,7 +66,7 @@ def versions(system: bench.System, options: argparse.Namespace) -> Figures:
         drive.settle(system)
         for what, revision in (("newest", 0), ("oldest", oldest)):
             body = bench.rpc.proto("rpc").RangeRequest(key=drive.key(0), revision=revision).SerializeToString()
-            rate, _ = drive.repeat(system, address, bench.RANGE, body, (10, 10), options.seconds, len(bench.VALUE))
+            rate, _ = drive.repeat(system, address, bench.RANGE, body, (10, 10), options.seconds)
             yield f"versions {count}, {what}", rate
 
 
@@ -98,6 +103,9 @@ def main() -> None:
     rates = [run.median("holdfast", f"keys {count}, puts") for count in (10**6, 10**4)]
     flat = target("a million keys, beside 10,000", rates[0], rates[1], MILLION_KEYS_LEAST)
     run.report(table(("puts per second", *TARGET_COLUMNS), [flat]), *sections)
+    if run.options.write:
+        bench.write("../benchmarks.md", "<!-- growth.py begins -->", "<!-- growth.py ends -->",
+                    "\n".join(f"![Rates by {curve[1]}](measurements/growth-{name}.svg)" for name, curve in CURVES.items()))
 
 
 if __name__ == "__main__":

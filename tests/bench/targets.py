@@ -62,9 +62,7 @@ def one_key(system: bench.System, options: argparse.Namespace) -> Figures:
         bench.check_real_answers(addresses, *bodies.values())
     for request, shape, beside, _ in TARGETS:
         if is_store or beside == system.name:
-            path, size = bench.PUT if request == "put" else bench.RANGE, 1
-            if is_store:  # later answers are no shorter than this one with gRPC's prefix
-                size = 5 + sum(map(len, drive.call_all(addresses[0], path, [bodies[request]], 1)))
+            path, size = bench.PUT if request == "put" else bench.RANGE, 0 if is_store else 1
             rate, processor_us = drive.repeat(system, addresses[0], path, bodies[request], shape, options.seconds, size)
             yield name_of(request, shape), rate
             yield name_of(request, shape) + ", processor us", processor_us
