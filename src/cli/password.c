@@ -27,7 +27,7 @@ char *password_take(const char *argument)
 /* Byte by byte, because the command may read the rest of the input. `cancel` ends it without a line. NULL: *why says why. */
 static char *read_line(int fd, char cancel, const char **why)
 {
-    char line[PASSWORD_BYTES_MAX + 1];
+    char line[PASSWORD_BYTES_MAX + 1] = "";
     size_t size = 0;
     ssize_t got = 0;
     char byte = '\n';

@@ -74,11 +74,11 @@ struct outbound {
     enum outbound_state state;
     int fd;
     struct tls *tls;      /* NULL: plain text */
-    bool tls_unanswered;  /* the last connection began with TLS, and the peer did not answer with TLS */
     uint64_t deadline_us; /* WAITING: dial then; UP: not used; else: give the attempt up then */
     uint64_t backoff_us;
     uint64_t up_since_us;
     struct resolver *resolver;
+    bool tls_unanswered; /* the last connection began with TLS, and the peer did not answer with TLS */
     bool alternate_turn; /* the next dial is to settings.alternate */
     struct resolve_answer found;
     size_t found_next;                             /* the first address not yet tried */
