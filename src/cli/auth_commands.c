@@ -289,6 +289,10 @@ int command_user_add(const struct cli_arguments *a)
     enum cli_exit code = request.password == NULL
                              ? CLI_USAGE
                              : change(a, METHOD_AUTH_USER_ADD, &request.base, "User %s created", request.name);
+    if (code == CLI_OK && a->no_password && a->cert_file == NULL) {
+        fprintf(stderr, "holdfastctl: %s cannot get a password later, and needs a client certificate%s\n", request.name,
+                strcmp(request.name, "root") == 0 ? "; without one, auth enable locks you out" : "");
+    }
     password_free(&request.password);
     mem_free(request.name);
     return code;

@@ -166,7 +166,22 @@ static bool add_address(GENERAL_NAMES *hosts, const char *address)
     return address_split(address, host, sizeof(host), &port) == OK && add_hosts(hosts, host);
 }
 
-static bool create_node(struct authority *ca, const struct config_member *member)
+/* At the peer port a DNS name counts as a member's name. So a certificate must not have that of another member. */
+static bool names_no_other(const struct config *config, const struct config_member *member, const GENERAL_NAMES *hosts)
+{
+    for (const struct config_member *other = config->members; other < config->members + config->member_count; other++) {
+        if (other != member && x509_hosts_name_node(hosts, other->name)) {
+            fprintf(stderr,
+                    "holdfastctl: with the host \"%s\" in its certificate, %s could act as that member; "
+                    "expected a longer name or an IP address\n",
+                    other->name, member->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool create_node(struct authority *ca, const struct config *config, const struct config_member *member)
 {
     struct certs_place place;
     struct certs_pair old = {0};
@@ -176,7 +191,8 @@ static bool create_node(struct authority *ca, const struct config_member *member
     hosts = hosts != NULL ? hosts : GENERAL_NAMES_new();
     int before = sk_GENERAL_NAME_num(hosts);
     good = good && add_address(hosts, member->client) && add_address(hosts, member->peer) &&
-           add_hosts(hosts, ca->arguments->hosts) && add_hosts(hosts, "localhost,127.0.0.1,::1");
+           add_hosts(hosts, ca->arguments->hosts) && add_hosts(hosts, "localhost,127.0.0.1,::1") &&
+           names_no_other(config, member, hosts);
     if (good && sk_GENERAL_NAME_num(hosts) == before && is_current(ca, &place, old.certificate)) {
         report("kept", &place, old.certificate);
     } else if (good) {
@@ -217,7 +233,7 @@ int command_certs_create(const struct cli_arguments *arguments)
     }
     good = open_ca(&ca, config.cluster, true);
     for (size_t i = 0; good && i < config.member_count; i++) {
-        good = create_node(&ca, &config.members[i]);
+        good = create_node(&ca, &config, &config.members[i]);
     }
     if (good) {
         fprintf(stderr,

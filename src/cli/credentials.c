@@ -19,6 +19,12 @@ static enum cli_exit load_tls(const struct cli_arguments *a)
     bool used = false;
     for (size_t i = 0; i < a->endpoint_count; i++) {
         used = used || a->schemes[i] == SCHEME_HTTPS || (wanted && a->schemes[i] == SCHEME_NONE);
+        if (wanted && a->schemes[i] == SCHEME_HTTP) {
+            fprintf(
+                stderr,
+                "holdfastctl: http://%s is not encrypted, and uses neither --cacert nor --cert; write https:// for TLS\n",
+                a->endpoints[i]);
+        }
     }
     if ((a->cert_file == NULL) != (a->key_file == NULL)) {
         return cli_misuse(a, "--cert and --key go together, as do HOLDFASTCTL_CERT and HOLDFASTCTL_KEY");

@@ -166,6 +166,14 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
                       "correct 'node' in its configuration, or let it join a cluster ('join')",
                       other->name, own->name);
     }
+    /* A certificate proves the name, but Raft counts ids. */
+    int owner = configuration_find(facts->configuration, other->member_id);
+    if (owner >= 0 && strcmp(facts->configuration->members[owner].name, other->name) != 0) {
+        return refuse(why, ERR_IDENTITY,
+                      "node '%s' has the id of member '%s' (%016" PRIx64
+                      "); start it with the data directory that belongs to it",
+                      other->name, facts->configuration->members[owner].name, other->member_id);
+    }
     int bound = configuration_find_name(facts->configuration, other->name);
     uint64_t bound_id = bound >= 0 ? facts->configuration->members[bound].id : other->member_id;
     if (bound_id != other->member_id && bound_id == facts->connected_id) {

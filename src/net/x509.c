@@ -85,21 +85,25 @@ char *x509_common_name(const X509 *certificate)
     return name;
 }
 
+bool x509_hosts_name_node(const GENERAL_NAMES *hosts, const char *node)
+{
+    for (int i = 0; i < sk_GENERAL_NAME_num(hosts); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(hosts, i);
+        if (name->type == GEN_DNS &&
+            view_equal(view_of(name->d.dNSName->data, (size_t)name->d.dNSName->length), view_of_text(node))) {
+            return strcmp(node, "localhost") != 0;
+        }
+    }
+    return false;
+}
+
 bool x509_names_node(const X509 *certificate, const char *node)
 {
     char *common_name = x509_common_name(certificate);
-    bool found = common_name != NULL && strcmp(common_name, node) == 0;
+    GENERAL_NAMES *hosts = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    bool found = (common_name != NULL && strcmp(common_name, node) == 0) || x509_hosts_name_node(hosts, node);
+    GENERAL_NAMES_free(hosts);
     mem_free(common_name);
-    if (found || strcmp(node, "localhost") == 0) {
-        return found;
-    }
-    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
-    for (int i = 0; !found && i < sk_GENERAL_NAME_num(names); i++) {
-        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
-        found = name->type == GEN_DNS &&
-                view_equal(view_of(name->d.dNSName->data, (size_t)name->d.dNSName->length), view_of_text(node));
-    }
-    GENERAL_NAMES_free(names);
     return found;
 }
 

@@ -23,6 +23,8 @@ const char *x509_date(int64_t seconds, char out[X509_DATE_SIZE]);
 char *x509_common_name(const X509 *certificate);
 /* Is `node` the common name or one of the DNS names? Wildcards and "localhost" as a DNS name do not count. */
 bool x509_names_node(const X509 *certificate, const char *node);
+/* The same for only the alternative names, which may be NULL. */
+bool x509_hosts_name_node(const GENERAL_NAMES *hosts, const char *node);
 /* The subject, for messages: "/CN=n1". It has no double quotes and no control characters. */
 void x509_subject(const X509 *certificate, char *out, size_t out_size);
 /* Say why OpenSSL did not accept a certificate. error: X509_V_ERR_... */

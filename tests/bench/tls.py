@@ -28,7 +28,7 @@ import document  # noqa: E402
 import secured  # noqa: E402
 
 OURS, ETCD, PLAIN = SYSTEMS = ("holdfast", "etcd", "holdfast without TLS")
-IDLE_CONNECTIONS = 1000
+IDLE_CONNECTIONS = 400
 HTTP2_GREETING = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 HTTP2_SETTINGS_ACK = bytes([0, 0, 0, 4, 1, 0, 0, 0, 0])
 Figures = dict[str, float]

@@ -73,6 +73,7 @@ class Certs(WithFiles):
             refused("cannot name a certificate", "client", name)
         refused("no such node or client", "renew", "n9")
         refused("there is no CA", "client", "a", "--dir", self.cluster.directory)
+        refused("n1 could act as that member", "create", "-f", self.node.config_path, "--hosts", "n2")
         refused("is no host", "create", "-f", self.node.config_path, "--hosts", "a:2379")
         shutil.copy(self.own.key, self.cluster.ca.key)
         refused("is not the key", "renew")

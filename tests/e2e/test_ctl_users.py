@@ -61,6 +61,11 @@ class AsEtcdctl(unittest.TestCase):
         expected = [re.sub("Permission of .* is revoked from role r", "Role r updated", text) for text in expected]
         self.assertEqual(self.transcript([e2e.HOLDFASTCTL, "--timeout=50s"], self.node()), expected)
 
+    def test_warnings_without_tls(self):
+        _, _, err = e2e.run([e2e.HOLDFASTCTL, "--timeout=50s", "-e", "http://" + self.node(), "--cacert", "unused",
+                             "user", "add", "root", "--no-password"])
+        self.assertRegex(err, "(?s)is not encrypted.*locks you out")
+
 
 class Enabled(unittest.TestCase):
     """root has a certificate. ann has a password, and may use the keys below a/."""

@@ -149,6 +149,13 @@ static void joins_before_the_founding(void)
     assert_refused(ERR_UNKNOWN_MEMBER, "node 'n9' is not in the members list of node 'n1'; add it");
 }
 
+static void id_of_another_member(void)
+{
+    set_up();
+    strcpy(greeting.hello.name, "n3");
+    assert_refused(ERR_IDENTITY, "node 'n3' has the id of member 'n2'");
+}
+
 static void own_name_twice(void)
 {
     set_up();
@@ -355,8 +362,8 @@ static void knowledge_only_grows(void)
 
 SUITE("peer handshake", TEST(welcome), TEST(a_version_that_is_too_old_stays_out), TEST(highest_common_version),
       TEST(no_common_version), TEST(other_cluster_name), TEST(other_cluster_id), TEST(wrong_target),
-      TEST(wrong_answerer), TEST(unknown_name), TEST(joins_before_the_founding), TEST(own_name_twice),
-      TEST(other_incarnation), TEST(who_took_a_place_meanwhile_may_come), TEST(sentence_is_bounded),
-      TEST(a_wiped_member_may_come), TEST(removed_members_stay_out), TEST(strangers_join), TEST(newer_boot_is_news),
-      TEST(older_boot_is_refused), TEST(remembered_starts_count), TEST(copied_data_directory_is_refused),
-      TEST(knowledge_only_grows))
+      TEST(wrong_answerer), TEST(unknown_name), TEST(joins_before_the_founding), TEST(id_of_another_member),
+      TEST(own_name_twice), TEST(other_incarnation), TEST(who_took_a_place_meanwhile_may_come),
+      TEST(sentence_is_bounded), TEST(a_wiped_member_may_come), TEST(removed_members_stay_out), TEST(strangers_join),
+      TEST(newer_boot_is_news), TEST(older_boot_is_refused), TEST(remembered_starts_count),
+      TEST(copied_data_directory_is_refused), TEST(knowledge_only_grows))
