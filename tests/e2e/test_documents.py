@@ -58,6 +58,17 @@ class Readme(Shell):
         self.assertEqual(out.count("hello"), 3, out)
 
 
+class Recipes(unittest.TestCase):
+    def test_make_knows_each_target(self):
+        """The programs that docs/changing.md builds still have sources."""
+        blocks = document.shell_blocks(os.path.join(e2e.ROOT, "docs", "changing.md"))
+        commands = {line for _, lines in blocks for line in lines if line.startswith("make MODE=")}
+        self.assertTrue(commands)
+        for command in commands:
+            code, _, err = e2e.run([*command.split(), "--dry-run", "-C", e2e.ROOT], env={"PATH": os.environ["PATH"]})
+            self.assertEqual(code, 0, f"{command}: {err}")
+
+
 class OneNode(Shell):
     def setUp(self):
         super().setUp()
