@@ -12,7 +12,8 @@ import aiohttp
 
 Json = dict[str, Any]
 
-FIRST_ATTEMPT_S = 0.5  # each further attempt may take that much longer
+FIRST_ATTEMPT_S = 0.5  # each further attempt may take twice as long, up to ATTEMPT_MAX_S
+ATTEMPT_MAX_S = 16
 PAUSE_S = 0.05  # between attempts
 SILENCE_S = 10  # a watch leaves a node that is silent for so long, because the node may be frozen
 NODE_FAILED = (aiohttp.ClientError, TimeoutError)
@@ -81,7 +82,7 @@ class Store:
             except NODE_FAILED as problem:
                 logging.info("%s failed at %s: %s", path, self.nodes[asked], str(problem) or "no answer")
             self.current = (asked + 1) % len(self.nodes)
-            limit_s += FIRST_ATTEMPT_S
+            limit_s = min(2 * limit_s, ATTEMPT_MAX_S)
             await asyncio.sleep(PAUSE_S)
 
     async def get(self, key: str) -> Pair:

@@ -35,6 +35,7 @@ async def visit(url: str) -> None:
         for user, name, address, note in LINKS:
             await send("POST", "/-/sign-in", user=user, password=os.environ.get("GOLINKS_PASSWORD", ""))
             await send("POST", "/-/links", name=name, url=address, note=note, seen="0")
+            await send("GET", "/" + name)
         while True:
             await send("GET", "/" + random.choices(LINKS, [1 / (rank + 1) for rank in range(len(LINKS))])[0][1])
             await asyncio.sleep(random.expovariate(CLICKS_PER_S))

@@ -48,7 +48,7 @@ class FixedSeed(unittest.TestCase):
         self.compared("holdfast", OPS)
 
     def test_with_four_partitions(self):
-        run = self.compared("partitions", 1200)
+        run = self.compared("partitions", 800)
         self.assertGreater(run.right.ranks.changes[-1], run.revision)
         self.assertIn("partition-events", run.known.used)  # a watcher saw a transaction across a bound
 

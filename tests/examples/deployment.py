@@ -87,13 +87,13 @@ class Server:
 
 
 class Deployment:
-    def __init__(self) -> None:
-        """Takes partitions and timing from the configuration of the containers. Starts nothing."""
+    def __init__(self, slower: int = 1) -> None:
+        """Takes partitions and timing from the configuration of the containers. Tests stretch the timing, for busy machines."""
         with open(os.path.join(GOLINKS, "holdfast.conf"), encoding="utf-8") as file:
             text = file.read()
         election_ms, heartbeat_ms = re.findall(r"election_timeout_ms = (\d+); heartbeat_ms = (\d+)", text)[0]
         partitions = re.findall(r"^partitions = .*?\);$", text, re.S | re.M)[0]
-        self.cluster = e2e.Cluster(5, "golinks", int(election_ms), int(heartbeat_ms), partitions)
+        self.cluster = e2e.Cluster(5, "golinks", slower * int(election_ms), slower * int(heartbeat_ms), partitions)
         self.servers: list[Server] = []
 
     def start(self, *options: str) -> None:

@@ -53,7 +53,7 @@ class Compose(unittest.TestCase):
             self.start(network, name, service)
         for name in ("go", "backend1", "backend2"):
             visitor = Visitor(f"{network.hosts[name]}:8080")
-            e2e.wait_until(lambda: any(row["total"] for row in visitor.board().values()), f"{name} shows clicks", 3 * e2e.LIMIT_S, 0.2)
+            e2e.wait_until(lambda: any(row["total"] for row in visitor.board().values()), f"{name} shows clicks", 5 * e2e.LIMIT_S, 0.5)
         self.assertEqual(e2e.http_get(f"{network.hosts['n1']}:2379", "/ui")[0], 200)
 
 

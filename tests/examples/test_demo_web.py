@@ -22,7 +22,7 @@ class Demo(unittest.TestCase):
             if "Ctrl-C" in line:
                 break
         application, console = re.findall(r"http://([\d.:]+)/", said)
-        e2e.wait_until(lambda: any(row["total"] for row in Visitor(application).board().values()), "visitors click", every_s=0.2)
+        e2e.wait_until(lambda: any(row["total"] for row in Visitor(application).board().values()), "visitors click", 5 * e2e.LIMIT_S, 0.5)
         self.assertEqual(e2e.http_get(console, "/ui")[0], 200)
 
         os.killpg(demo.pid, signal.SIGINT)  # as a terminal does

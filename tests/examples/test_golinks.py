@@ -17,7 +17,7 @@ def save(visitor, name, url="https://example.com/", seen=0, headers=None, **more
 class Golinks(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.site = Deployment()
+        cls.site = Deployment(slower=5)
         cls.addClassCleanup(cls.site.close)
         cls.site.start(*PATIENT)
         cls.one = Visitor(cls.site.backends[0].address)

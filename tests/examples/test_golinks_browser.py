@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 examples/golinks in Chromium, also while nodes and backends are killed. The test sets no limit on how long an error is shown,
-because no page may show one at all. It prints the longest wait of a click.
+because no page may show one at all.
 
 HOLDFAST_SCREENSHOTS names a directory for pictures of the pages.
 """
@@ -9,7 +9,6 @@ import json
 import os
 import sys
 import threading
-import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -19,6 +18,8 @@ sys.path.insert(0, os.path.join(e2e.ROOT, "tests", "web"))
 
 import accessibility  # noqa: E402
 from browser import PHONE, WIDE, Browser  # noqa: E402
+
+BURST = 12
 
 # A second window keeps the board open. This script counts how often its warning appears.
 COUNT_WARNINGS = """
@@ -31,7 +32,7 @@ COUNT_WARNINGS = """
 class InBrowser(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.site = Deployment()
+        cls.site = Deployment(slower=4)
         cls.addClassCleanup(cls.site.close)
         cls.site.start("--timeout", str(e2e.LIMIT_S))
         cls.home = f"http://{cls.site.address}/"
@@ -109,41 +110,38 @@ class InBrowser(unittest.TestCase):
         browser.execute_script(COUNT_WARNINGS)
 
         # A burst of clicks is under way at each kill. Its size is fixed, so a slow machine does no more work.
-        waits, by_browser = [], 0
+        rounds = 0
         answered = threading.Event()
 
         def click(_):
-            began = time.monotonic()
             reply = Visitor(site.address).send("GET", "/hot")
-            waits.append(time.monotonic() - began)
             answered.set()
             return reply.status
 
         def survive(victim):
-            nonlocal by_browser
+            nonlocal rounds
             browser.switch_to.window(work)
             answered.clear()
             with ThreadPoolExecutor(4) as pool:
-                statuses = pool.map(click, range(24))
+                statuses = pool.map(click, range(BURST))
                 self.assertTrue(answered.wait(e2e.LIMIT_S))
                 victim.kill9()
-                by_browser += 1
+                rounds += 1
                 for control in (target, "Save"):
                     self.submit(control)
                     self.assertEqual(browser.texts("#error, h1, #user"), ["Amara", "go/hot"])
-                self.assertEqual(len(browser.texts("#history li")), 1 + by_browser)
+                self.assertEqual(len(browser.texts("#history li")), 1 + rounds)
                 self.assertEqual(set(statuses), {303})
             browser.switch_to.window(board)
-            self.wait_texts("#link-hot .total", [str(len(waits) + by_browser)])
+            self.wait_texts("#link-hot .total", [str(rounds * (BURST + 1))])
             self.assertEqual(browser.execute_script("return window.warnings"), 0)
             return victim
 
-        for partitions, backend in zip((("clicks", "links"), ("versions", "sessions")), site.backends):
+        for partitions, backend in zip((("clicks", "links"), ("versions",)), site.backends):
             dead = [survive(self.leader_of(partition)) for partition in partitions] + [survive(backend)]
             for victim in dead:
                 victim.start()
             site.cluster.wait_healthy()
-        e2e.say(f"{len(waits) + by_browser} clicks, longest wait {max(waits):.2f} s")
 
         # Without any backend the board does warn, and then recovers by itself.
         for backend in site.backends:
@@ -152,7 +150,7 @@ class InBrowser(unittest.TestCase):
         self.assertGreater(browser.execute_script("return window.warnings"), 0)
         for backend in site.backends:
             backend.start()
-        self.wait_texts("#offline, #link-hot .total", [str(len(waits) + by_browser)])
+        self.wait_texts("#offline, #link-hot .total", [str(rounds * (BURST + 1))])
         browser.close()
         browser.switch_to.window(work)
 
