@@ -41,6 +41,11 @@ def measure(name: str, node: e2e.Node, work: Callable[[], object]) -> None:
     print(f"| {name} | {sum(times):.1f} s | {statistics.median(times) * 1000:.1f} ms | {max(times) * 1000:.0f} ms |", flush=True)
 
 
+def reshape(node: e2e.Node, **fields: Any) -> None:
+    version = groups.change(node, **fields)
+    e2e.wait_until(lambda: groups.at_rest(node, version), "the keys have arrived", limit_s=1800)
+
+
 def expire_together(node: e2e.Node, count: int) -> None:
     end = time.monotonic() + count / LEASES_PER_SECOND
 
@@ -63,9 +68,9 @@ def main(keys: int = 200000, leases: int = 10000) -> None:
             call(node, "KV", "Txn", success=puts)
         print("| while | takes | median put | longest put |\n|---|--:|--:|--:|")
         measure("nothing happens", node, lambda: time.sleep(5))
-        measure(f"split of {keys:,} keys", node, lambda: groups.at_rest(node, groups.change(node, action="SPLIT", at=b"m", name="high")))
+        measure(f"split of {keys:,} keys", node, lambda: reshape(node, action="SPLIT", at=b"m", name="high"))
         expire_together(node, leases)
-        measure("merge", node, lambda: groups.at_rest(node, groups.change(node, action="MERGE", name="high", other="low")))
+        measure("merge", node, lambda: reshape(node, action="MERGE", name="high", other="low"))
         assert node.client.prefix("n/", count_only=True).count == math.ceil(keys / 100) * 100
         cluster.stop()
     finally:

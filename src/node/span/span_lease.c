@@ -119,6 +119,7 @@ static span_job_fn batch_propose;
 /* One revision cannot delete so many keys. The batch gets smaller. A single lease loses its keys group by group. */
 static void batch_shrink(struct span_actor *a, struct lease_batch *b)
 {
+    ASSERT(b->first != NULL);
     const struct command revoke = {.op = COMMAND_LEASE_REVOKE, .lease_id = b->first->lease.id};
     if (b->proposed > 1) {
         b->most = b->proposed / 2;

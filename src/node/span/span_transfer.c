@@ -11,9 +11,10 @@
 
 #include <inttypes.h>
 
-#define TRANSFER_POLL_US     UINT64_C(5000)    /* the group is writing kv.db */
-#define TRANSFER_STEP_US     UINT64_C(2000000) /* a step without an answer is repeated */
-#define TRANSFER_PROGRESS_US UINT64_C(2000000) /* between two reports in the map */
+#define TRANSFER_POLL_US       UINT64_C(5000)    /* the group is writing kv.db */
+#define TRANSFER_STEP_US       UINT64_C(2000000) /* a step without an answer is repeated */
+#define TRANSFER_PROGRESS_US   UINT64_C(2000000) /* between two reports in the map */
+#define TRANSFER_WARN_TIMEOUTS 4                 /* fewer are usual while a new group elects its first leader */
 /* The source keeps its rows so long after the switch, for reads and watchers that have begun there. Slower ones begin again. */
 #define TRANSFER_LINGER_US UINT64_C(1000000)
 
@@ -25,7 +26,7 @@ struct span_transfer {
     uint64_t proposed_version;            /* the map is about to have this version */
     struct transfer_state source, target; /* id 0: not known. Without views */
     bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
-    bool stall_logged;
+    uint64_t timeouts;                    /* in this phase */
 };
 
 static span_job_fn work;
@@ -36,8 +37,7 @@ static void failed(struct span_actor *a, struct span_transfer *t, enum err error
         span_job_wait(a, &t->job, TRANSFER_POLL_US, work);
         return;
     }
-    if (!t->stall_logged && error == ERR_TIMEOUT) {
-        t->stall_logged = true;
+    if (error == ERR_TIMEOUT && ++t->timeouts == TRANSFER_WARN_TIMEOUTS) {
         log_event(LOG_WARNING, "split or merge waits",
                   "group=%" PRIu32 " next=\"see that a majority of the group's voters runs\"", t->job.group);
     }
@@ -209,7 +209,7 @@ static void enter_phase(struct span_actor *a, struct span_transfer *t, const str
     }
     t->phase = plan->phase;
     t->since_us = a->now_us;
-    t->stall_logged = false;
+    t->timeouts = 0;
     log_event(LOG_NOTICE, "keys go to another group", "phase=%s source=%" PRIu32 " target=%" PRIu32 " rows=%" PRIu64,
               transfer_phase_text(plan->phase), plan->source, plan->target, plan->copied_rows);
 }

@@ -152,16 +152,16 @@ enum watch_source { SOURCE_OFF, SOURCE_ASKED, SOURCE_ON };
 struct watch_actor {
     struct kv_reader *reader;
     const struct node_actors *links;
-    uint32_t group;
     struct actor *apply;
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
     bool spanned; /* the cluster has partitions: the span actor has the streams of clients */
     /* The keys of the group, as in struct kv_served. */
-    uint64_t map_version;
     bool serves_none;
+    uint64_t map_version;
     struct bytes from, to;
 
+    uint32_t group;
     uint32_t watchers_max;
     uint64_t progress_interval_us;
     uint64_t stream_bytes_max, bytes_max, response_bytes_max;
