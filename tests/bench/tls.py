@@ -28,6 +28,7 @@ import document  # noqa: E402
 import secured  # noqa: E402
 
 OURS, ETCD, PLAIN = SYSTEMS = ("holdfast", "etcd", "holdfast without TLS")
+ELECTION_MS = 5000  # so that the leader stays on a busy machine
 IDLE_CONNECTIONS = 400
 HTTP2_GREETING = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 HTTP2_SETTINGS_ACK = bytes([0, 0, 0, 4, 1, 0, 0, 0, 0])
@@ -37,7 +38,7 @@ Figures = dict[str, float]
 def start_etcd(cluster: secured.Cluster, node: e2e.Node, program: str) -> None:
     files = cluster.files(node)
     words = [program, "--name", node.name, "--data-dir", node.data_dir, "--logger=zap", "--log-level=error",
-             "--initial-cluster", ",".join(f"{n.name}=https://{n.peer_address}" for n in cluster)]
+             f"--election-timeout={ELECTION_MS}", "--initial-cluster", ",".join(f"{n.name}=https://{n.peer_address}" for n in cluster)]
     words += [f"--{name}-client-urls=https://{node.client_address}" for name in ("listen", "advertise")]
     words += [f"--{name}-peer-urls=https://{node.peer_address}" for name in ("listen", "initial-advertise")]
     for port in ("--", "--peer-"):
@@ -93,7 +94,7 @@ def calls(cluster: secured.Cluster, node: e2e.Node, kind: str, connections: int,
 
 
 def measure(system: str, arguments: argparse.Namespace) -> Figures:
-    with contextlib.closing(secured.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100)) as cluster:
+    with contextlib.closing(secured.Cluster(3, election_timeout_ms=ELECTION_MS, heartbeat_ms=100, raft="disk_stall_ms = 0;")) as cluster:
         for node in cluster:
             if system == PLAIN:
                 cluster.configure(node, "off", "off")
@@ -125,6 +126,7 @@ def main() -> None:
     rounds: dict[str, list[Figures]] = {system: [] for system in SYSTEMS}
     for turn in range(arguments.rounds):
         for system in SYSTEMS[turn % 3:] + SYSTEMS[:turn % 3]:
+            e2e.say(f"round {turn + 1}: {system}")
             rounds[system].append(measure(system, arguments))
     text = (f"\n{datetime.date.today()}, etcd {secured.must(arguments.etcd, '--version').split()[2]}, {ssl.OPENSSL_VERSION}. "
             f"Medians of {arguments.rounds} rounds of {arguments.seconds} s.\nNodes and load share {os.cpu_count()} processors. "
