@@ -8,7 +8,6 @@ consoles cost the node that serves them. It starts three nodes on loopback, and 
 """
 from __future__ import annotations
 
-import contextlib
 import glob
 import os
 import statistics
@@ -77,21 +76,24 @@ def measure_window(what: str, nodes: list[e2e.Node]) -> None:
         share = (processor_s(node) - earlier) / (time.monotonic() - began)
         metrics = dict(line.rsplit(" ", 1) for line in e2e.http_get(node.client_address, "/metrics")[1].splitlines())
         e2e.say(f"{what}, {node.name}: {share:.2%} of a core, {metrics['holdfast_client_connections']} connections, "
+                f"{int(metrics['holdfast_client_calls']) - 1} open calls, "
                 f"{int(metrics['process_resident_memory_bytes']) / 2**20:.1f} MiB")
 
 
-def consoles(browser: Browser, node: e2e.Node) -> None:
+def consoles(first: Browser, node: e2e.Node) -> None:
     for i in range(20):
         lease = web.post(node.client_address, "/v3/lease/grant", {"TTL": 3600}).json["ID"]
         node.client.put(f"sessions/{i}", "", lease=int(lease))
-    browser.get("about:blank")
     measure_window("no console", list(node.cluster))
-    with contextlib.ExitStack() as stack:
-        browsers = [browser] + [stack.enter_context(Browser()) for _ in range(CONSOLES - 1)]
+    with Browser() as second:
+        for one in [first, second] * (CONSOLES // 2 - 1):
+            one.switch_to.new_window("window")
         for view in "overview", "keys?prefix=app/", "leases":
-            for one in browsers:
-                one.get(f"http://{node.client_address}/ui/#/{view}")
-                one.wait_text("connected to")
+            for one in first, second:
+                for window in one.window_handles:
+                    one.switch_to.window(window)
+                    one.get(f"http://{node.client_address}/ui/#/{view}")
+                    one.wait_text("", "tbody")
             measure_window(view, list(node.cluster))
 
 
@@ -114,8 +116,8 @@ def main() -> None:
     try:
         node = cluster.start().leader()
         e2e.say(f"{node.name} leads and serves the page")
-        with Browser() as browser:
-            for name in sys.argv[1:] or parts:
+        for name in sys.argv[1:] or parts:
+            with Browser() as browser:
                 parts[name](browser, node)
     finally:
         cluster.close()
