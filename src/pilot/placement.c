@@ -52,6 +52,7 @@ size_t placement_voters(const struct partition *p, const struct configuration *c
 /* Each group begins at another member, so that groups with few voters use all members. */
 static size_t turn(const struct partition *p, const struct configuration *cluster, size_t step)
 {
+    ASSERT(cluster->count > 0);
     return (p->group + step) % cluster->count;
 }
 
