@@ -5,9 +5,12 @@
 #include "vfs_file.h"
 
 #include <dirent.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+#define OWN_FILES "@(kv|kv-+([0-9])|snapshot-+([0-9])).db?(-wal|-shm|-journal|.next)"
 
 /* The VFS sees neither the link nor empty files. Files that holdfast did not make stay, and so does their folder. */
 static void remove_folder(const char *data_dir, uint32_t group)
@@ -21,8 +24,7 @@ static void remove_folder(const char *data_dir, uint32_t group)
     DIR *listing = opendir(folder);
     if (listing != NULL) {
         for (const struct dirent *file; (file = readdir(listing)) != NULL;) {
-            bool ours = strncmp(file->d_name, "kv", 2) == 0 || strncmp(file->d_name, "snapshot-", 9) == 0;
-            if (ours && strstr(file->d_name, ".db") != NULL) {
+            if (fnmatch(OWN_FILES, file->d_name, FNM_EXTMATCH) == 0) {
                 (void)unlinkat(dirfd(listing), file->d_name, 0);
             }
         }

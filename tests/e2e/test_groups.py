@@ -44,6 +44,15 @@ class GroupsTest(unittest.TestCase):
 
 
 class WithoutReplica(GroupsTest):
+    def test_copies_of_an_operator_outlive_their_replica(self):
+        folder = os.path.join(self.start(3, FAR)[0].data_dir, "group-1")
+        self.wait_files(1, ["n1"])
+        copies = ["kv-copy.db", "kv.db.bak", "snapshot-monday.db"]
+        for name in copies:
+            open(os.path.join(folder, name), "w").close()
+        self.ok("partition", "move", "far", "--to", "n2")
+        e2e.wait_until(lambda: sorted(os.listdir(folder)) == copies, "only the copies are left")
+
     def test_a_node_serves_keys_that_it_does_not_have(self):
         one, _, three = self.start(3, FAR)
         self.wait_files(1, ["n1"])
