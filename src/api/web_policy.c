@@ -138,19 +138,21 @@ static struct view usual_form(struct view origin)
     return origin;
 }
 
-bool web_origin_allowed(const struct config *config, struct view origin)
+bool web_origin_is_listed(const struct config *config, struct view origin)
 {
-    if (origin.size == 0) {
-        return true;
-    }
     const char *list = config->web_origins;
     struct view word;
     while (next_word(&list, &word)) {
-        if ((word.size == 1 && word.data[0] == '*') || same_name(usual_form(word), usual_form(origin))) {
+        if (same_name(usual_form(word), usual_form(origin))) {
             return true;
         }
     }
     return false;
+}
+
+bool web_origin_allowed(const struct config *config, struct view origin)
+{
+    return origin.size == 0 || web_origin_is_listed(config, origin) || web_origin_is_listed(config, view_of_text("*"));
 }
 
 /* The port of host[:port], or `usual` if there is none. */

@@ -22,6 +22,8 @@ bool web_host_allowed(const struct config *config, struct view host);
 
 /* origin: the field Origin; empty: absent. */
 bool web_origin_allowed(const struct config *config, struct view origin);
+/* web.origins names this page itself; "*" is not enough. */
+bool web_origin_is_listed(const struct config *config, struct view origin);
 
 /*
  * Is the origin the web console of this cluster? That is a page from the address that the request goes to, or from the

@@ -37,6 +37,7 @@ static bool is_wanted(const uint8_t *name, size_t size)
                                          "last-event-id",
                                          "cache-control",
                                          "accept-language",
+                                         "x-forwarded-proto",
                                          "access-control-request-method",
                                          "access-control-request-headers"};
     for (size_t i = 0; i < ARRAY_COUNT(wanted); i++) {
@@ -79,6 +80,7 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
     case 6:
     case 8:
     case 15:
+    case 17:
     case 29:
     case 30:
         if (is_wanted(name.data, name.size)) {

@@ -341,6 +341,13 @@ class PlainHttp(HttpTest):
         answer = ask(address, "PUT", "/kv/a", "x", good)
         self.assertEqual((answer.status, answer.headers["access-control-allow-origin"]), (200, "https://good.example"))
         self.assertIn("etag", answer.headers["access-control-expose-headers"])
+        self.assertEqual(answer.headers["access-control-allow-credentials"], "true")
+
+    def test_behind_a_proxy_with_tls_a_plain_page_is_not_the_console(self):
+        address = self.addresses()[0]
+        for scheme, status in (("http", 200), ("https", 403)):
+            headers = {"Origin": f"http://{address}", "X-Forwarded-Proto": scheme}
+            self.assertEqual(ask(address, "GET", "/version", None, headers).status, status)
 
     def test_names_are_checked(self):
         address = self.addresses()[2]

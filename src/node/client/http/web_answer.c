@@ -27,7 +27,9 @@ struct view web_host_of(const struct client_connection *c, const struct http2_st
 bool web_is_from_console(const struct client_connection *c, const struct http2_stream *s, struct view origin)
 {
     const struct client_actor *a = client_actor_of(c);
-    return web_origin_is_console(&a->config, &a->state.configuration, origin, web_host_of(c, s), c->tls != NULL);
+    bool secure =
+        c->tls != NULL || view_equal(http_fields_get(fields_of(c, s), "x-forwarded-proto"), view_of_text("https"));
+    return web_origin_is_console(&a->config, &a->state.configuration, origin, web_host_of(c, s), secure);
 }
 
 /* ---- answers -------------------------------------------------------------------------------------- */
@@ -47,7 +49,8 @@ static void add_common(const struct client_connection *c, const struct http2_str
         return;
     }
     bool console = web_is_from_console(c, s, origin);
-    if (console) { /* otherwise the browser does not show its client certificate to other members */
+    /* Without this a browser drops the answer to a request that may show its client certificate. */
+    if (console || web_origin_is_listed(&client_actor_of(c)->config, origin)) {
         web_add_header(answer, "access-control-allow-credentials", view_of_text("true"));
     }
     if (console || web_origin_allowed(&client_actor_of(c)->config, origin)) {
