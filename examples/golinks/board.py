@@ -24,7 +24,7 @@ class Board:
                 async for self.values in store.follow(KEYS):
                     self.changed.set()
                     self.changed = asyncio.Event()
-            except Exception:  # for example a value that an operator wrote and that is not JSON
+            except Exception:  # for example a user of the store who has lost the right
                 logging.exception("the board cannot follow the store")
             await asyncio.sleep(1)
 
@@ -32,8 +32,9 @@ class Board:
         """The links that contain the text, with those first that are in use now."""
         values = self.values or {}
         recent = Counter(name for key, name in values.items() if key.startswith(RECENT))
-        links = {key.removeprefix(LINKS): link for key, link in values.items() if key.startswith(LINKS)}
-        rows = [{**link, "name": name, "recent": recent[name], "total": values.get(TOTAL + name, 0)}
+        links = {key.removeprefix(LINKS): link for key, link in values.items()
+                 if key.startswith(LINKS) and isinstance(link, dict) and {"url", "note"} <= link.keys()}
+        rows = [{**link, "name": name, "recent": recent[name], "total": values.get(TOTAL + name) or 0}
                 for name, link in links.items() if search.lower() in f"{name} {link['url']} {link['note']}".lower()]
         rows.sort(key=lambda row: (-row["recent"], -row["total"], row["name"]))
         return {"found": len(rows), "rows": rows[:ROWS_MAX]}

@@ -9,7 +9,7 @@ import asyncio
 import time
 from weakref import WeakValueDictionary
 
-from store import Store, put, unchanged
+from store import Refused, Store, put, unchanged
 
 TOTAL, RECENT = "go/clicks/total/", "go/clicks/recent/"
 RECENT_S = 300  # longer than all attempts of one request
@@ -24,6 +24,13 @@ class Clicks:
         self.turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def count(self, request_id: str, name: str) -> None:
+        try:
+            await self.add_one(request_id, name)
+        except Refused:  # an operator may have revoked the shared lease
+            self.lease_until = 0.0
+            await self.add_one(request_id, name)
+
+    async def add_one(self, request_id: str, name: str) -> None:
         receipt = f"{RECENT}{name}/{request_id}"
         async with self.turns.setdefault(name, asyncio.Lock()):
             if time.monotonic() > self.lease_until:

@@ -35,7 +35,10 @@ def encode(text: str) -> str:
 
 
 def decode(kv: Json) -> Pair:
-    value = json.loads(base64.b64decode(kv["value"])) if "value" in kv else None
+    try:
+        value = json.loads(base64.b64decode(kv.get("value", "")))
+    except ValueError:  # a deleted key, or a value that golinks did not write
+        value = None
     return Pair(base64.b64decode(kv["key"]).decode(), value, int(kv["mod_revision"]), int(kv.get("lease", 0)))
 
 
@@ -81,8 +84,9 @@ class Store:
                         return answer
             except NODE_FAILED as problem:
                 logging.info("%s failed at %s: %s", path, self.nodes[asked], str(problem) or "no answer")
+                if isinstance(problem, TimeoutError):
+                    limit_s = min(2 * limit_s, ATTEMPT_MAX_S)
             self.current = (asked + 1) % len(self.nodes)
-            limit_s = min(2 * limit_s, ATTEMPT_MAX_S)
             await asyncio.sleep(PAUSE_S)
 
     async def get(self, key: str) -> Pair:

@@ -57,6 +57,16 @@ class Golinks(unittest.TestCase):
         for visitor in (self.one, self.two):
             e2e.wait_until(lambda: [(row["recent"], row["total"]) for row in visitor.board("popular").values()] == [(40, 40)], "40 clicks")
 
+    def test_a_stray_value_and_a_revoked_lease_break_nothing(self):
+        store = self.site["n1"].client
+        store.put("go/links/stray", "no JSON")
+        save(self.one, "tough")
+        self.one.send("GET", "/tough")
+        revoke = store.rpc.LeaseRevokeRequest(ID=store.prefix("go/clicks/recent/tough/").kvs[0].lease)
+        store.call("/etcdserverpb.Lease/LeaseRevoke", revoke, store.rpc.LeaseRevokeResponse)
+        self.assertEqual((self.one.send("GET", "/tough").status, self.total("tough")), (303, 2))
+        e2e.wait_until(lambda: "tough" in self.one.board(), "the link is on the board")
+
     def test_a_repeated_request_counts_once(self):
         same = {"X-Request-Id": "again"}
         self.assertEqual(self.at_both(4, lambda visitor, _: save(visitor, "once", headers=same)), [303] * 4)
