@@ -129,6 +129,7 @@ enum raft_kind {
     RAFT_IDENTITY,
     RAFT_MAP,
     RAFT_PLACEMENT,
+    RAFT_ENDS,
     RAFT_REPORT,
     RAFT_BOARD,
 };
@@ -227,6 +228,8 @@ struct raft_peer_down {
     size_t peer_index;
     uint64_t member_id;
 };
+
+/* RAFT_ENDS carries nothing, groups -> raft: this replica is about to end, and applies no more entries. */
 
 /* RAFT_REMOVED carries nothing, peer -> raft: a member refused the connection because this node was removed. */
 

@@ -58,7 +58,7 @@ class Golinks(unittest.TestCase):
             e2e.wait_until(lambda: [(row["recent"], row["total"]) for row in visitor.board("popular").values()] == [(40, 40)], "40 clicks")
 
     def test_a_stray_value_and_a_revoked_lease_break_nothing(self):
-        store = self.site["n1"].client
+        store = self.site.cluster["n1"].client
         store.put("go/links/stray", "no JSON")
         save(self.one, "tough")
         self.one.send("GET", "/tough")

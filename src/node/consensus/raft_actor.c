@@ -151,7 +151,7 @@ static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *do
     raft_actor_step(a, &event);
 }
 
-/* An installed snapshot replaces entries that this node will not see. Some of them may be requests of this node, so
+/* This replica will not see some entries, because a snapshot replaces them or because it ends. They may be requests of this node, so
  * their outcome is unknown. */
 static void tell_unknown(struct raft_actor *a)
 {
@@ -163,6 +163,14 @@ static void tell_unknown(struct raft_actor *a)
             ACTOR_SEND(a->to.clients[i], unknown);
         }
     }
+}
+
+static void refuse_waiting(struct raft_actor *a, enum err error)
+{
+    for (size_t i = 0; i < a->proposals.count; i++) {
+        raft_actor_refuse(a, proposal_queue_at(&a->proposals, i)->request_id, error);
+    }
+    proposal_queue_remove(&a->proposals, a->proposals.count);
 }
 
 /* A leader's deadlines are at most a heartbeat interval apart. If a tick comes later than that, heartbeats were
@@ -242,6 +250,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     a->now_us = now_us;
     switch ((enum raft_kind)m->kind) {
     case RAFT_PROPOSE:
+        if (a->ends) {
+            raft_actor_refuse(a, ((const struct raft_propose *)m)->request_id, ERR_LEADER_CHANGED);
+            break;
+        }
         raft_proposals_hold(a, (struct raft_propose *)m);
         m = NULL;
         break;
@@ -288,6 +300,11 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case RAFT_IDENTITY:
         raft_groups_follow(a, (const struct peer_identity *)m);
+        break;
+    case RAFT_ENDS: /* otherwise a later replica's barrier could have a committed write proposed again */
+        tell_unknown(a);
+        refuse_waiting(a, ERR_LEADER_CHANGED);
+        a->ends = true;
         break;
     case RAFT_PLACEMENT:
         raft_placement_take(a, (const struct raft_placement *)m);
@@ -402,10 +419,7 @@ static void finish(struct raft_actor *a)
 {
     a->stopping = false;
     raft_members_stop(a);
-    for (size_t i = 0; i < a->proposals.count; i++) {
-        raft_actor_refuse(a, proposal_queue_at(&a->proposals, i)->request_id, ERR_STOPPED);
-    }
-    proposal_queue_remove(&a->proposals, a->proposals.count);
+    refuse_waiting(a, ERR_STOPPED);
     actor_stopped(actor_self());
 }
 

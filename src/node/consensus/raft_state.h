@@ -80,6 +80,7 @@ struct raft_actor {
     struct member_starts starts; /* the newest starts of other members that this node knows of */
     bool renewing;               /* this process is about to restart as another member */
     bool stopping;
+    bool ends;           /* RAFT_ENDS has come */
     uint64_t stop_at_us; /* the latest time to stop at */
     struct raft_snapshots snapshots;
     bool bootstrap_dirty, quiet_seen;

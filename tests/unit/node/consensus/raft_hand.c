@@ -275,6 +275,9 @@ void hand_play_clients(struct raft_hand *h)
 {
     struct msg *m = NULL;
     while ((m = hand_take(h->actors.clients[0])) != NULL) {
+        if (m->kind == CLIENT_UNKNOWN) {
+            h->unknown_through = ((struct client_barrier *)m)->request_id;
+        }
         if (m->kind == CLIENT_REPLY || m->kind == CLIENT_STATUS) {
             bool refused = m->kind == CLIENT_REPLY;
             ASSERT(h->told_count < HAND_TOLD_MAX);

@@ -88,6 +88,7 @@ struct raft_hand {
     struct hand_other others[HAND_OTHERS]; /* n2, n3, n4, n5 */
     struct hand_told told[HAND_TOLD_MAX];
     size_t told_count;
+    uint64_t unknown_through; /* as in the last CLIENT_UNKNOWN */
     struct hand_travel travels[HAND_TRAVEL_MAX];
     size_t travel_count;
     struct hand_forward forwards[HAND_TRAVEL_MAX];

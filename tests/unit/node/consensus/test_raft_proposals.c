@@ -42,6 +42,25 @@ static uint64_t term_of(const struct raft_hand *h)
 
 /* ---- this node's ----------------------------------------------------------------------------------------------- */
 
+/* Request 1 may be committed, so it must never be proposed again. The others may. */
+static void a_replica_that_ends_answers_all_writes(void)
+{
+    struct raft_hand h;
+    raft_hand_follow(&h, 3, 3);
+    propose(&h, 1, 60 * HAND_SECOND);
+    raft_hand_round(&h);
+    propose(&h, 2, 60 * HAND_SECOND);
+    struct msg *ends = MSG_NEW(struct msg, RAFT_ENDS, NULL);
+    actor_send_base(h.actor, &ends);
+    propose(&h, 3, 60 * HAND_SECOND);
+    raft_hand_round(&h);
+    CU_ASSERT_EQUAL(h.unknown_through, REQUEST_ID(0, 1));
+    CU_ASSERT_EQUAL(h.forward_count, 1);
+    CU_ASSERT_EQUAL(raft_hand_told(&h, 2), ERR_LEADER_CHANGED);
+    CU_ASSERT_EQUAL(raft_hand_told(&h, 3), ERR_LEADER_CHANGED);
+    raft_hand_destroy(&h);
+}
+
 static void a_leader_appends_in_order(void)
 {
     struct raft_hand h;
@@ -248,7 +267,8 @@ static void what_is_given_back_is_told_to_whom_it_belongs(void)
     raft_hand_destroy(&h);
 }
 
-SUITE("node: proposals", TEST(a_leader_appends_in_order), TEST(a_follower_hands_on_once_and_in_order),
-      TEST(what_is_due_is_not_begun), TEST(during_a_transfer_all_is_held), TEST(what_is_too_much_is_refused),
-      TEST(a_forward_of_another_term_is_given_back), TEST(a_forward_is_appended_once),
-      TEST(what_cannot_be_read_is_dropped), TEST(what_is_given_back_is_told_to_whom_it_belongs))
+SUITE("node: proposals", TEST(a_replica_that_ends_answers_all_writes), TEST(a_leader_appends_in_order),
+      TEST(a_follower_hands_on_once_and_in_order), TEST(what_is_due_is_not_begun), TEST(during_a_transfer_all_is_held),
+      TEST(what_is_too_much_is_refused), TEST(a_forward_of_another_term_is_given_back),
+      TEST(a_forward_is_appended_once), TEST(what_cannot_be_read_is_dropped),
+      TEST(what_is_given_back_is_told_to_whom_it_belongs))
