@@ -186,7 +186,8 @@ bool versions_settled(const struct cluster *c)
     size_t running = 0;
     for (size_t i = 0; i < c->node_count; i++) {
         int at = configuration_find(settled, c->checks.nodes[i].member_id);
-        if ((c->machines[i].has_old || c->machines[i].runs_old) && !c->machines[i].gone) {
+        bool stays_off = c->machines[i].gone || c->checks.nodes[i].start_refused; /* its files are corrupt */
+        if ((c->machines[i].has_old || c->machines[i].runs_old) && !stays_off) {
             return false;
         }
         running += at >= 0 && c->machines[i].state == MACHINE_RUNNING;
