@@ -14,7 +14,6 @@ import grpc
 import cluster as e2e
 
 DOCUMENT = os.path.join(e2e.ROOT, "docs", "inspect.md")
-PARTITION_TABLES = {"partitions", "system"}
 PARTITION_VIEWS = {"partitions_readable", "ranges_readable", "system_readable"}
 
 
@@ -161,8 +160,7 @@ class Inspect(e2e.ClusterTest):
     def test_schema_is_as_documented(self):
         """Each table and column of the document is there, and no other."""
         self.maxDiff = None
-        self.assertEqual(tables(self.cluster["n1"]),
-                         {name: columns for name, columns in documented_tables().items() if name not in PARTITION_TABLES})
+        self.assertEqual(tables(self.cluster["n1"]), documented_tables())
 
 
 class WithPartitions(e2e.ClusterTest):

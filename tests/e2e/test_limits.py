@@ -499,9 +499,17 @@ class FewConnections(e2e.ClusterTest):
             channel.close()
             return False
 
+        def refused():
+            try:
+                connect(node.client_port).close()
+            except ConnectionRefusedError:
+                return True
+            return False
+
         # The connection that asked for the node's health may still be counted.
         while len(channels) < 40:
             e2e.wait_until(another, f"a place after {len(channels)}")
+        e2e.wait_until(refused, "the port closes")  # the last client may get its answer a moment earlier
         for _ in range(5):
             with self.assertRaises(ConnectionRefusedError):
                 connect(node.client_port)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_web_routes.c: the 51 paths of etcd's JSON gateway and the 4 of holdfast's own service, each with its RPC; and
+ * test_web_routes.c: the 51 paths of etcd's JSON gateway and the 7 of holdfast's own service, each with its RPC; and
  * the form of errors.
  */
 #include "base.h"
@@ -10,17 +10,12 @@
 
 static void every_path_has_its_rpc(void)
 {
-    CU_ASSERT_EQUAL(web_route_count, 51 + 6);
+    CU_ASSERT_EQUAL(web_route_count, 51 + 7);
     for (size_t i = 0; i < web_route_count; i++) {
         CU_ASSERT_PTR_NOT_NULL_FATAL(method_of_kind(web_routes[i].method));
-        CU_ASSERT_EQUAL(web_routes[i].request == NULL, web_routes[i].response == NULL);
         CU_ASSERT_PTR_EQUAL(web_route_find(view_of_text(web_routes[i].path)), &web_routes[i]);
-        if (web_routes[i].request != NULL) {
-            CU_ASSERT_TRUE(json_knows(web_routes[i].request));
-            CU_ASSERT_TRUE(json_knows(web_routes[i].response));
-        } else {
-            CU_ASSERT_TRUE(strncmp(web_routes[i].path, "auth/", 5) == 0);
-        }
+        CU_ASSERT_TRUE(json_knows(web_routes[i].request));
+        CU_ASSERT_TRUE(json_knows(web_routes[i].response));
     }
     CU_ASSERT_PTR_NULL(web_route_find(view_of_text("kv/ranges")));
     CU_ASSERT_PTR_NULL(web_route_find(view_of_text("")));
