@@ -34,7 +34,8 @@ class Board:
         recent = Counter(name for key, name in values.items() if key.startswith(RECENT))
         links = {key.removeprefix(LINKS): link for key, link in values.items()
                  if key.startswith(LINKS) and isinstance(link, dict) and {"url", "note"} <= link.keys()}
-        rows = [{**link, "name": name, "recent": recent[name], "total": values.get(TOTAL + name) or 0}
-                for name, link in links.items() if search.lower() in f"{name} {link['url']} {link['note']}".lower()]
+        rows: list[Json] = [
+            {**link, "name": name, "recent": recent[name], "total": values.get(TOTAL + name) or 0}
+            for name, link in links.items() if search.lower() in f"{name} {link['url']} {link['note']}".lower()]
         rows.sort(key=lambda row: (-row["recent"], -row["total"], row["name"]))
         return {"found": len(rows), "rows": rows[:ROWS_MAX]}

@@ -215,12 +215,10 @@ enum span_kind {
 static void take_proposal(struct span_actor *a, struct raft_propose *request)
 {
     const struct command command = span_command_of(request);
-    if (command.op == COMMAND_LEASE_EXPIRE) {
-        span_lease_end(a, request); /* apply limits their number */
-    } else if (span_job_refusal(a) != OK) {
+    if (command.op != COMMAND_LEASE_EXPIRE && span_job_refusal(a) != OK) { /* apply limits the expiries */
         span_refuse(a, request->request_id, span_job_refusal(a));
         MSG_FREE(request);
-    } else if (command.op == COMMAND_LEASE_REVOKE) {
+    } else if (command.op == COMMAND_LEASE_REVOKE || command.op == COMMAND_LEASE_EXPIRE) {
         span_lease_end(a, request);
     } else if (command.op == COMMAND_COMPACT) {
         span_compact_take(a, request);

@@ -318,8 +318,12 @@ static void answer_fill(struct snapshot_actor *a, uint64_t request_id, enum err 
 static void take_fill(struct snapshot_actor *a, const struct snapshot_fill *m)
 {
     const struct receiver *r = receiver_find(a, m->number, 0);
-    struct slot *s = r != NULL && r->slot != NO_SLOT ? &a->slots[r->slot] : NULL;
-    enum err error = s != NULL && s->filling ? kv_snapshot_fill(s->snapshot, m->part) : ERR_STOPPED;
+    if (r == NULL || r->slot == NO_SLOT) {
+        answer_fill(a, m->request_id, ERR_STOPPED);
+        return;
+    }
+    struct slot *s = &a->slots[r->slot];
+    enum err error = s->filling ? kv_snapshot_fill(s->snapshot, m->part) : ERR_STOPPED;
     if (error == OK && !m->part->partial) {
         s->filling = false;
         s->complete = true;
