@@ -322,12 +322,10 @@ static void answer_deletions(struct apply_actor *a)
     }
 }
 
-/* Continue with large deletions. keys_max: about how many keys to look at; UINT64_MAX: complete them all. */
+/* Continue with large deletions. keys_max: about how many keys to look at; UINT64_MAX: complete them all.
+ * Then answer all that are complete: a later entry may have completed one, too. */
 static void work_on_deletions(struct apply_actor *a, uint64_t keys_max)
 {
-    if (!kv_has_work(a->kv)) {
-        return;
-    }
     enum err error = keys_max == UINT64_MAX ? kv_work_all(a->kv) : kv_work(a->kv, keys_max);
     if (error != OK) {
         apply_fail(error, "delete");
