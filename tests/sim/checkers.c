@@ -284,7 +284,7 @@ void checks_node_started(struct checks *c, size_t node, const struct node_stores
     n->durable_sequence = found->persist_sequence;
     persists_clear(n);
     n->handed_index = stores->meta.applied_index;
-    n->has_table = stores->meta.applied_index > 0;
+    n->in_table = configuration_find(&stores->meta.configuration, n->member_id) >= 0;
     n->configs.count = 0;
     n->configs.base = stores->meta.applied_index;
     for (size_t i = 0; stores->tail != NULL && i < stores->tail->count; i++) {
@@ -570,9 +570,6 @@ void checks_sent(struct checks *c, size_t node, const struct msg *m)
         break;
     case RAFT_DURABLE:
         on_durable(c, node, ((const struct raft_durable *)m)->sequence);
-        break;
-    case RAFT_KV_DURABLE:
-        c->nodes[node].has_table = c->nodes[node].has_table || ((const struct raft_index *)m)->group == GROUP_DEFAULT;
         break;
     case APPLY_ENTRIES:
         on_apply(c, node, ((const struct apply_entries *)m)->entries);

@@ -89,7 +89,7 @@ struct checks_node {
     struct checks_persist *persists;
     size_t persist_first, persist_count, persist_capacity;
     uint64_t handed_index;   /* last entry handed out for apply */
-    bool has_table;          /* kv.db of group 0 has an applied entry */
+    bool in_table;           /* at its last start, its kv.db had it among the members */
     uint64_t fresh_last;     /* the last entry of this batch that no node had handed out before */
     uint64_t fresh_count;    /* number of such entries */
     struct raft_status seen; /* after its raft actor's last run */

@@ -95,9 +95,10 @@ void loss_perhaps(struct cluster *c, size_t node)
     }
     uint64_t drawn = random_below(&c->loss_random, 100);
     enum loss loss = (enum loss)random_below(&c->loss_random, LOSS_KINDS);
-    /* Without raft.db a node finds its id among the members in kv.db. If that is still empty, it becomes a new member. */
+    /* Without raft.db a node finds its id among the members in kv.db. If it is not there, it becomes a new member. */
     const struct checks_node *n = &c->checks.nodes[node];
-    if (loss == LOSS_LOG && !n->has_table && n->durable_sequence > 0) {
+    bool listed = n->in_table && configuration_find(&c->checks.settled, n->member_id) >= 0;
+    if (loss == LOSS_LOG && !listed && n->durable_sequence > 0) {
         loss = LOSS_LOG_AND_MARK;
     }
     if (!has_copy(c, node)) {
