@@ -9,8 +9,9 @@
  *     scenarios_lead.c     leases, transfers, disks, snapshots, traps 34, 35, 44 to 50
  *     scenarios_groups.c   several Raft groups in each node
  *     scenarios_changes.c  changes over several groups
- *   scenarios_whole.c     the traps of partitions that concern data
-*     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
+ *     scenarios_whole.c    the traps of partitions that concern data
+ *     scenarios_time.c     cluster time, trap 53
+ *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  */
 #ifndef HOLDFAST_SIM_SCENARIOS_H
 #define HOLDFAST_SIM_SCENARIOS_H
@@ -41,6 +42,8 @@ void scenarios_tls_draw(struct cluster *c);
 
 extern const struct scenario scenarios_tls[];
 extern const size_t scenarios_tls_count;
+extern const struct scenario scenarios_time[];
+extern const size_t scenarios_time_count;
 extern const struct scenario scenarios_members[];
 extern const size_t scenarios_members_count;
 extern const struct scenario scenarios_lead[];
