@@ -28,7 +28,7 @@
 #include "base.h"
 #include "txn_body.h"
 
-#define CHANGE_GROUPS_MAX  64
+#define CHANGE_GROUPS_MAX  512                       /* PARTITIONS_MAX */
 #define CHANGE_CHANGES_MAX ((UINT64_C(1) << 20) - 1) /* keys that one revision can change, in all groups together */
 
 /* ---- commands -------------------------------------------------------------------------------------- */

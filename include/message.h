@@ -36,9 +36,9 @@
 /* Raft groups are numbered. Group 0 always exists, and also has the duties that concern the whole node: the first start,
  * the members, the connections to other nodes. */
 #define GROUP_DEFAULT 0
-#define GROUPS_MAX    64 /* on one node, with group 0 */
+#define GROUPS_MAX    PARTITIONS_MAX /* on one node, with group 0 */
 
-#define GROUP_NUMBERS 1024       /* groups have numbers below it, because each has a place in raft.mark */
+#define GROUP_NUMBERS 65536      /* groups have numbers below it, because each has a place in raft.mark */
 #define GROUP_COURIER UINT32_MAX /* in place of a group: the courier actor (node/groups/courier_actor.h) */
 
 /* The actors of one group on this node. */
@@ -853,8 +853,10 @@ struct client_groups {
     struct msg base;
     struct partition_map map; /* owned */
     size_t count;
-    struct group_actors items[GROUPS_MAX];
+    struct group_actors items[];
 };
+/* A message without a map and without groups, with room for so many. */
+struct client_groups *client_groups_new(size_t capacity);
 
 /* apply -> span: a change over several groups was begun, and its coordinator is silent (partition/coordinator.h). Only the
  * leader of a group sends it. */

@@ -19,7 +19,7 @@
 #include "space.h"
 #include "store.h"
 
-#define METRICS_GROUPS_MAX 64                             /* GROUPS_MAX */
+#define METRICS_GROUPS_MAX 512                            /* GROUPS_MAX */
 #define METRICS_STOPS_MAX  (112 + 2 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
 #define METRICS_METHODS    64                             /* at least the number of gRPC methods */
 #define METRICS_CODES      17                             /* gRPC's */
@@ -83,8 +83,8 @@ struct node_metrics {
     uint64_t request_id;
     size_t stop_at, stop_count;
     struct metrics_stop stops[METRICS_STOPS_MAX];
-    size_t actor_count;
-    struct actor_figures actors[METRICS_STOPS_MAX];
+    size_t actor_count, actor_capacity;
+    struct actor_figures *actors; /* owned, from the first node_metrics_pass_on */
 
     struct raft_status raft;
     struct configuration configuration;

@@ -17,7 +17,7 @@
 #include "base.h"
 #include "membership.h"
 
-#define PARTITIONS_MAX       64
+#define PARTITIONS_MAX       512
 #define PARTITION_NAME_MAX   MEMBER_NAME_MAX
 #define PARTITION_BOUND_MAX  1024 /* bytes of a bound; the keys themselves may be longer */
 #define PARTITION_MAP_FORMAT 1

@@ -403,6 +403,7 @@ static void destroy(struct daemon *d)
     for (size_t i = 0; i < GROUP_ROLES; i++) {
         actor_thread_destroy(a->threads[i]);
     }
+    group_links_free(&d->groups);
     credits_destroy(d->connections);
     credits_destroy(d->requests);
     credits_destroy(d->streams);

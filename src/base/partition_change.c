@@ -172,6 +172,11 @@ enum err partition_map_split(struct partition_map *m, struct view at, bool lower
         (void)snprintf(problem, PARTITION_PROBLEM_MAX, "no key comes before 0x00; expected a key inside a partition");
         return ERR_INVALID;
     }
+    if (m->count == PARTITIONS_MAX) {
+        (void)snprintf(problem, PARTITION_PROBLEM_MAX,
+                       "the cluster has %d partitions, which is the limit; merge two of them first", PARTITIONS_MAX);
+        return ERR_INVALID;
+    }
     struct bytes bound = bytes_copy(at);
     struct partition_transfer t = {.source = p->group,
                                    .target = m->next_group,

@@ -19,15 +19,22 @@ struct group_actors group_actors_of(const struct node_actors *actors)
 void group_links_init(struct group_links *links, const struct node_actors *actors)
 {
     ASSERT(actors->group == GROUP_DEFAULT);
-    links->items[0] = group_actors_of(actors);
-    links->count = 1;
+    const struct group_actors first = group_actors_of(actors);
+    *links = (struct group_links){.count = 1, .capacity = 1, .items = mem_dup(&first, sizeof(first))};
+}
+
+void group_links_free(struct group_links *links)
+{
+    mem_free(links->items);
+    *links = (struct group_links){0};
 }
 
 size_t group_links_add(struct group_links *links, const struct group_actors *actors)
 {
     size_t at = group_links_find(links, actors->group);
     if (at == SIZE_MAX) {
-        ASSERT(links->count < ARRAY_COUNT(links->items));
+        ASSERT(links->count <= GROUPS_MAX);
+        ARRAY_RESERVE(links->items, links->capacity, links->count + 1);
         at = links->count++;
     }
     links->items[at] = actors->raft != NULL ? *actors : links->items[--links->count];

@@ -9,14 +9,16 @@
 #include "node_actors.h"
 
 struct group_links {
-    size_t count;
-    struct group_actors items[GROUPS_MAX + 1]; /* group 0 is the first; one may be GROUP_COURIER */
+    size_t count, capacity;
+    struct group_actors *items; /* group 0 is the first; one may be GROUP_COURIER */
 };
 
 /* The actors of the group that `actors` belongs to. */
 struct group_actors group_actors_of(const struct node_actors *actors);
 /* Begin the table with this group, which is group 0. */
 void group_links_init(struct group_links *links, const struct node_actors *actors);
+/* Leaves an empty table. */
+void group_links_free(struct group_links *links);
 /* Add a group, or replace its actors. Without actors: remove it, and the last group takes its place. Returns the place. */
 size_t group_links_add(struct group_links *links, const struct group_actors *actors);
 /* SIZE_MAX: this node does not run the group, or the shared actor has not heard of it yet. */

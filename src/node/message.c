@@ -169,6 +169,12 @@ void release_client_snapshot(struct msg *m)
     bytes_free(&copy->content);
 }
 
+struct client_groups *client_groups_new(size_t capacity)
+{
+    return msg_new(sizeof(struct client_groups) + capacity * sizeof(struct group_actors), CLIENT_GROUPS,
+                   release_client_groups);
+}
+
 void release_client_groups(struct msg *m)
 {
     struct client_groups *groups = (struct client_groups *)m;

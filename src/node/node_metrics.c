@@ -75,9 +75,16 @@ void node_metrics_count_version(struct metrics_version all[METRICS_VERSIONS], co
     all[at].streams += streams;
 }
 
+static void release(struct msg *m)
+{
+    mem_free(((struct node_metrics *)m)->actors);
+}
+
 void node_metrics_pass_on(struct node_metrics **m)
 {
     ASSERT((*m)->actor_count < METRICS_STOPS_MAX);
+    (*m)->base.release = release;
+    ARRAY_RESERVE((*m)->actors, (*m)->actor_capacity, (*m)->actor_count + 1);
     actor_figures(actor_self(), &(*m)->actors[(*m)->actor_count++]);
     node_metrics_skip(m);
 }

@@ -21,7 +21,7 @@
 struct raft_mark {
     struct vfs_file *file;
     bool dirty;
-    uint8_t next_slot[RAFT_MARK_GROUPS_MAX]; /* 0 or 1: the slot to overwrite next */
+    uint8_t next_slots[RAFT_MARK_GROUPS_MAX / 8]; /* a bit for each group: the slot to overwrite next */
 };
 
 _Static_assert(MARK_SLOT_WORDS * 8 <= RAFT_MARK_SECTOR_BYTES, "a slot is one sector");
@@ -133,6 +133,16 @@ void raft_mark_close(struct raft_mark **mark)
     }
 }
 
+static unsigned next_slot(const struct raft_mark *mark, uint32_t group)
+{
+    return (unsigned)mark->next_slots[group / 8] >> group % 8 & 1U;
+}
+
+static void set_next_slot(struct raft_mark *mark, uint32_t group, unsigned slot)
+{
+    mark->next_slots[group / 8] ^= (uint8_t)((next_slot(mark, group) ^ slot) << group % 8);
+}
+
 enum err raft_mark_load(struct raft_mark *mark, uint64_t member_id, uint32_t group, enum raft_mark_state *state,
                         struct raft_mark_slot *out)
 {
@@ -161,7 +171,7 @@ enum err raft_mark_load(struct raft_mark *mark, uint64_t member_id, uint32_t gro
                 .last_log_index = word_get(sector, 6),
                 .last_log_term = word_get(sector, 7),
             };
-            mark->next_slot[group] = i ^ 1;
+            set_next_slot(mark, group, i ^ 1U);
         }
         found = true;
     }
@@ -185,9 +195,9 @@ enum err raft_mark_store(struct raft_mark *mark, uint64_t member_id, uint32_t gr
     word_put(sector, 6, slot->last_log_index);
     word_put(sector, 7, slot->last_log_term);
     sector_seal(sector, MARK_SLOT_WORDS);
-    enum err error = sector_write(mark, MARK_FIRST_GROUP + 2 * (uint64_t)group + mark->next_slot[group], sector);
+    enum err error = sector_write(mark, MARK_FIRST_GROUP + 2 * (uint64_t)group + next_slot(mark, group), sector);
     if (error == OK) {
-        mark->next_slot[group] ^= 1;
+        set_next_slot(mark, group, next_slot(mark, group) ^ 1U);
     }
     return error;
 }

@@ -26,7 +26,7 @@
 
 #define RAFT_MARK_FORMAT       1
 #define RAFT_MARK_SECTOR_BYTES 512
-#define RAFT_MARK_GROUPS_MAX   1024
+#define RAFT_MARK_GROUPS_MAX   65536
 
 /* The state that the newest commit of a group left. */
 struct raft_mark_slot {

@@ -56,7 +56,7 @@ static void make_map(struct partition_map *map, size_t count)
 void groups_use(struct cluster *c, size_t count)
 {
     ASSERT(c->groups == NULL);
-    ASSERT(count >= 1 && count < GROUPS_MAX);
+    ASSERT(count >= 1 && count < SIM_GROUPS_MAX);
     struct sim_groups *all = c->groups = mem_zalloc(sizeof(*all));
     uint64_t random = c->seed ^ UINT64_C(0x67726f757073);
     all->count = count;
@@ -91,6 +91,7 @@ void groups_free(struct cluster *c)
     }
     for (size_t i = 0; i < c->node_count; i++) {
         mem_free(c->machines[i].retired.actors);
+        group_links_free(&c->machines[i].running);
     }
     span_history_free(&all->spans);
     mem_free(all->placements.probes);
@@ -264,7 +265,7 @@ void groups_down(struct cluster *c, size_t node)
     }
     mem_free(c->machines[node].retired.actors);
     c->machines[node].retired = (struct retired){0};
-    memset(&c->machines[node].running, 0, sizeof(c->machines[node].running));
+    group_links_free(&c->machines[node].running);
 }
 
 void groups_excuse(struct cluster *c, size_t node)

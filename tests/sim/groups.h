@@ -18,6 +18,8 @@
 #include "node/groups/retired.h"
 #include "placements.h"
 
+#define SIM_GROUPS_MAX 64
+
 struct cluster;
 
 /* A further group. */
@@ -30,10 +32,10 @@ struct sim_group {
 };
 
 struct sim_groups {
-    size_t count;                       /* of further groups */
-    struct revision_order order;        /* of group 0, too */
-    struct sim_group items[GROUPS_MAX]; /* item i is group i + 1 */
-    struct partition_map map;           /* as in the configuration of the nodes */
+    size_t count;                           /* of further groups */
+    struct revision_order order;            /* of group 0, too */
+    struct sim_group items[SIM_GROUPS_MAX]; /* item i is group i + 1 */
+    struct partition_map map;               /* as in the configuration of the nodes */
     struct span_history spans;
     struct placements placements;
 };

@@ -550,6 +550,7 @@ static void peer_destroy(void *self)
     if (p->net->slots[p->node][p->slot] == p) {
         p->net->slots[p->node][p->slot] = NULL;
     }
+    group_links_free(&p->groups);
     mem_free(p);
 }
 

@@ -479,6 +479,7 @@ static void destroy(void *self)
     }
     entries_free(&a->boot.tail);
     mem_free(a->boot_term_runs);
+    group_links_free(&a->groups);
     mem_free(a);
 }
 

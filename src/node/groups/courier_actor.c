@@ -27,7 +27,7 @@ struct courier {
     struct destination destinations[PEER_SLOTS_MAX]; /* by the place of their peer actors */
     struct buffer body;                              /* of the line that is being made */
     struct client_groups *groups;                    /* NULL: there is no map yet */
-    struct group_report board[GROUPS_MAX];           /* one for each group of the map */
+    struct group_report *board;                      /* one for each group of the map */
     size_t board_count;
     bool board_changed;
     uint64_t spread_at_us;
@@ -103,17 +103,18 @@ static void board_note(struct courier *a, const struct group_report *report)
 static void take_groups(struct courier *a, struct client_groups *groups)
 {
     size_t count = partition_map_group_count(&groups->map);
-    struct group_report *next = mem_zalloc(sizeof(a->board));
+    struct group_report *next = mem_zalloc(count * sizeof(*next));
     ASSERT(count <= GROUPS_MAX);
     for (size_t i = 0; i < count; i++) {
         uint32_t group = partition_map_group_at(&groups->map, i)->group;
         const struct group_report *known = board_find(a, group);
         next[i] = known != NULL ? *known : (struct group_report){.group = group};
     }
-    a->board_changed = a->board_changed || memcmp(a->board, next, sizeof(a->board)) != 0;
-    memcpy(a->board, next, sizeof(a->board));
+    a->board_changed =
+        a->board_changed || count != a->board_count || memcmp(a->board, next, count * sizeof(*next)) != 0;
+    mem_free(a->board);
+    a->board = next;
     a->board_count = count;
-    mem_free(next);
     MSG_FREE(a->groups);
     a->groups = groups;
 }
@@ -300,6 +301,7 @@ static void destroy(void *self)
     }
     buffer_free(&a->body);
     MSG_FREE(a->groups);
+    mem_free(a->board);
     mem_free(a);
 }
 

@@ -55,7 +55,9 @@ struct groups_actor {
     struct replica replicas[GROUPS_MAX]; /* by the places in `running` */
     struct retired *retired;
     struct partition_map map;
-    bool absent[GROUP_NUMBERS]; /* the disk is known to have no replica */
+    bool *absent; /* by group number: the disk is known to have no replica */
+    size_t number_count;
+    uint32_t swept; /* no group up to this number has left files behind */
 
     uint32_t opening;             /* the group that is being opened or ended; GROUP_DEFAULT: none */
     uint32_t dropping;            /* its replica has ended, and its log is not deleted yet; GROUP_DEFAULT: none */
@@ -108,7 +110,7 @@ static void tell_replicas(const struct groups_actor *a)
 {
     struct actor *const receivers[] = {a->links->courier, a->links->relay};
     for (size_t i = 0; i < ARRAY_COUNT(receivers); i++) {
-        struct client_groups *m = MSG_NEW(struct client_groups, CLIENT_GROUPS, release_client_groups);
+        struct client_groups *m = client_groups_new(a->running->count);
         partition_map_copy(&a->map, &m->map);
         m->count = a->running->count;
         memcpy(m->items, a->running->items, m->count * sizeof(m->items[0]));
@@ -333,6 +335,16 @@ static void take_log_ready(struct groups_actor *a, const struct group_actors *gr
 
 /* ---- handlers ---------------------------------------------------------------------------------------- */
 
+static void add_numbers(struct groups_actor *a)
+{
+    size_t count = a->map.next_group < GROUP_NUMBERS ? a->map.next_group : GROUP_NUMBERS;
+    if (count > a->number_count) {
+        a->absent = mem_realloc(a->absent, count * sizeof(a->absent[0]));
+        memset(a->absent + a->number_count, 0, (count - a->number_count) * sizeof(a->absent[0]));
+        a->number_count = count;
+    }
+}
+
 static void take_map(struct groups_actor *a, struct partition_map *map, uint64_t now_us)
 {
     if (map->version <= a->map.version) {
@@ -345,6 +357,8 @@ static void take_map(struct groups_actor *a, struct partition_map *map, uint64_t
     partition_map_free(&a->map);
     a->map = *map;
     memset(map, 0, sizeof(*map));
+    add_numbers(a);
+    a->swept = 0;
     for (size_t i = 1; i < a->running->count; i++) {
         follow_map(a, i, now_us);
     }
@@ -381,16 +395,17 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
 }
 
 /* The next group that may have to be opened or removed; GROUP_DEFAULT: none. Those of the map come first. */
-static uint32_t next_to_find(const struct groups_actor *a)
+static uint32_t next_to_find(struct groups_actor *a)
 {
     for (size_t i = 0; i < partition_map_group_count(&a->map) && a->running->count < GROUPS_MAX; i++) {
         const struct partition *p = partition_map_group_at(&a->map, i);
-        if (p->group < GROUP_NUMBERS && group_links_find(a->running, p->group) == SIZE_MAX &&
+        if (p->group < a->number_count && group_links_find(a->running, p->group) == SIZE_MAX &&
             (!a->absent[p->group] || placement_is_host(p, a->own.name))) {
             return p->group;
         }
     }
-    for (uint32_t group = 1; group < a->map.next_group && group < GROUP_NUMBERS; group++) {
+    for (; a->swept + 1 < a->number_count; a->swept++) {
+        uint32_t group = a->swept + 1;
         if (!a->absent[group] && partition_map_has_ended(&a->map, group) &&
             group_links_find(a->running, group) == SIZE_MAX) {
             return group;
@@ -455,6 +470,7 @@ static void destroy(void *self)
     mem_free(a->retiring);
     node_stores_close(&a->stores);
     partition_map_free(&a->map);
+    mem_free(a->absent);
     mem_free(a);
 }
 

@@ -310,7 +310,8 @@ static enum err write_waiting(struct log_actor *a, bool trim_more[GROUPS_MAX], c
 /* False: another process holds the write lock or the disk is full; try again later. */
 static bool commit_waiting(struct log_actor *a, uint64_t now_us)
 {
-    bool trim_more[GROUPS_MAX] = {false};
+    bool trim_more[GROUPS_MAX];
+    memset(trim_more, 0, a->groups.count * sizeof(trim_more[0]));
     const char *what = NULL;
     uint64_t begun_us = actor_stopwatch_us();
     enum err error = write_waiting(a, trim_more, &what);
@@ -508,6 +509,7 @@ static void destroy(void *self)
     mem_free(a->persists);
     mem_free(a->reads);
     log_db_close(&a->db);
+    group_links_free(&a->groups);
     mem_free(a);
 }
 

@@ -233,6 +233,7 @@ static void peer_destroy(void *self)
     struct peer *p = self;
     resolve_destroy(&p->out.resolver);
     tls_context_free(&p->tls);
+    group_links_free(&p->groups);
     mem_free(p);
 }
 

@@ -41,7 +41,7 @@ static void publish(struct relay_actor *a)
         if (i == a->index) {
             continue;
         }
-        struct client_groups *m = MSG_NEW(struct client_groups, CLIENT_GROUPS, release_client_groups);
+        struct client_groups *m = client_groups_new(partition_map_group_count(map));
         partition_map_copy(map, &m->map);
         for (const struct relay_route *route = a->routes; route != NULL; route = route->next) {
             if (partition_map_running(map, route->group) != NULL) {

@@ -110,6 +110,7 @@ static void destroy(void *self)
 {
     struct space_actor *a = self;
     space_close(&a->space);
+    group_links_free(&a->groups);
     mem_free(a);
 }
 

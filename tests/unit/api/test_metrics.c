@@ -18,6 +18,8 @@ static struct node_metrics *some_metrics(void)
     f->configuration.count = 1;
     f->configuration.members[0].id = 7;
     f->configuration.members[0].voter_incoming = true;
+    static struct actor_figures actors[2];
+    f->actors = memset(actors, 0, sizeof actors);
     f->actor_count = 1;
     memcpy(f->actors[0].name, "raft", 5);
     histogram_add(&f->log_commit_us, 1, HISTOGRAM_TIMES);

@@ -156,7 +156,7 @@ static void expect_problem(struct partition_map *m, const char *expected)
 static void names_groups_and_voters_are_checked(void)
 {
     struct partition_map m = {.count = 0}, empty = {.count = 0};
-    expect_problem(&m, "the map has 0 partitions; expected 1 to 64");
+    expect_problem(&m, "the map has 0 partitions; expected 1 to 512");
     (void)strcpy(m.items[2].name, "p 1");
     expect_problem(&m, "partition name \"p 1\" is malformed; expected letters, digits, '.', '_' and '-' only");
     (void)strcpy(m.items[2].name, "p1");

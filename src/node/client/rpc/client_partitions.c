@@ -14,7 +14,7 @@
 struct look {
     struct partition_map map; /* as it was when the call came */
     size_t at;                /* the partition whose group is asked */
-    struct partition_facts facts[PARTITIONS_MAX];
+    struct partition_facts facts[];
 };
 
 static void describe_transfer(const struct partition_map *map, char out[PARTITION_PROBLEM_MAX])
@@ -68,7 +68,8 @@ static void get_partitions_message(struct client_actor *a, struct client_call *c
         call_fail_with(a, call, error);
         return;
     }
-    struct look *look = mem_zalloc(sizeof(*look));
+    size_t count = a->groups != NULL && a->groups->map.count > 0 ? a->groups->map.count : 1;
+    struct look *look = mem_zalloc(sizeof(*look) + count * sizeof(look->facts[0]));
     if (a->groups != NULL) {
         partition_map_copy(&a->groups->map, &look->map);
     }

@@ -84,7 +84,7 @@ static void add_partition(struct partition_map *map, const char *from, const cha
 /* bound: where group 1 ends and group 2 begins. count: the groups that run on this node. */
 static void send_map(struct groups *g, uint64_t version, const char *bound, size_t count)
 {
-    struct client_groups *m = MSG_NEW(struct client_groups, CLIENT_GROUPS, release_client_groups);
+    struct client_groups *m = client_groups_new(GROUPS_MAX);
     m->map.version = version;
     m->map.next_group = GROUPS;
     add_partition(&m->map, "", "h", 0);

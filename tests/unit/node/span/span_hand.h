@@ -88,7 +88,7 @@ static inline void hand_store_open(struct hand_group *g, struct kv_reader **watc
 
 static inline void hand_send_map(struct span_hand *h)
 {
-    struct client_groups *m = MSG_NEW(struct client_groups, CLIENT_GROUPS, release_client_groups);
+    struct client_groups *m = client_groups_new(SPAN_GROUPS);
     m->map.version = ++h->map_version;
     m->map.next_group = SPAN_GROUPS;
     for (size_t i = 0; i < SPAN_GROUPS; i++) {
