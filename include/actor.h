@@ -90,7 +90,7 @@ struct actor *actor_create(const struct actor_ops *ops, void *self, const char *
 /*
  * A thread that runs any number of actors in turn, each for up to ACTOR_BATCH_MAX messages. It needs three descriptors,
  * its actors need none. An actor that has nothing to do costs only memory. A handler that takes long (a write to a disk)
- * delays all actors of its thread.
+ * delays all actors of its thread. The thread begins when the first of them starts.
  *
  * name   copied; shown by the system's tools, which cut it off after 15 bytes
  */
@@ -105,6 +105,9 @@ void actor_thread_destroy(struct actor_thread *thread);
 
 /* Lets the actor run. Call it once. */
 void actor_start(struct actor *a);
+/* In place of actor_start, and before any thread can send to the actor: it starts with its first message, or when it is asked
+ * to stop. Until then it needs no thread. Not in the simulator. */
+void actor_start_on_demand(struct actor *a);
 
 /* Moves *m to the inbox of `to` and sets *m to NULL. Any thread may call it, also one that runs no actor. */
 void actor_send_base(struct actor *to, struct msg **m);

@@ -27,6 +27,7 @@
 #include "recover.h"
 #include "usage/holdfastd.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -45,7 +46,7 @@
 #define WALL_CLOCK_S          10 /* a step of the system's clock reaches the actors after this time */
 #define LISTEN_RETRY_S        1
 #define DATABASES_DESCRIPTORS 36 /* seven connections at most, their -wal and -shm, the mark, the lock */
-#define GROUP_DESCRIPTORS     18 /* six connections to the table of each further group */
+#define GROUP_DESCRIPTORS     14 /* of each further group: six connections with their -wal, and two -shm */
 
 /* ---- limits ------------------------------------------------------------------------------------------ */
 
@@ -65,10 +66,9 @@ static uint64_t allow_descriptors(uint64_t needed)
 }
 
 /* Limit the number of clients by the number of files that the process may open, so that other nodes and the databases
- * have descriptors too. */
-static void apply_limits(struct config *config)
+ * have descriptors too. Returns how many are left for further groups. */
+static uint64_t apply_limits(struct config *config, struct limits *limits)
 {
-    uint64_t groups = config->partitions != NULL ? GROUPS_MAX - 1 : 0; /* partitions may be added while the node runs */
     const struct limits_fixed fixed = {
         .logger_lines = LOGGER_LINES_MAX,
         .logger_line_bytes = LOG_LINE_MAX,
@@ -77,18 +77,34 @@ static void apply_limits(struct config *config)
         .peer_frame_bytes = PEER_FRAME_BYTES_MAX,
         .connection_bytes = CONNECTION_BYTES + (config->client_tls.mode != TLS_OFF ? TLS_CONNECTION_BYTES : 0),
         .waiting_output_bytes = CONNECTIONS_WAITING_BYTES,
-        .databases_descriptors = DATABASES_DESCRIPTORS + groups * GROUP_DESCRIPTORS,
+        .databases_descriptors = DATABASES_DESCRIPTORS,
+        .replica_descriptors = GROUP_DESCRIPTORS,
         .shared_threads = GROUP_ROLES + 6, /* and those of groups, relay, span, password, audit and certificates */
         .watch_changes_bytes = WATCH_CHANGES_BYTES_MAX,
         .keepalive_bytes = KEEPALIVES_WAITING_MAX * KEEPALIVE_WAITING_BYTES,
         .access_bytes = (uint64_t)config->client_threads * SESSIONS_MAX * sizeof(struct client_session) +
                         PASSWORD_JOBS_MAX * sizeof(struct password_job) + AUDIT_BYTES_MAX,
     };
-    struct limits limits;
-    limits_compute(config, &fixed, &limits);
-    uint64_t allowed = allow_descriptors(limits.descriptors);
-    limits_log(&limits, allowed);
-    config->client_connections_max = (uint32_t)limits_connections(&limits, allowed);
+    limits_compute(config, &fixed, limits);
+    uint64_t allowed = allow_descriptors(limits->descriptors + (uint64_t)(GROUPS_MAX - 1) * GROUP_DESCRIPTORS);
+    limits_log(limits, allowed);
+    config->client_connections_max = (uint32_t)limits_connections(limits, allowed);
+    return allowed > limits->descriptors ? allowed - limits->descriptors : 0;
+}
+
+/* The replicas beside that of group 0 that the node had when it ended. */
+static size_t count_replicas(const char *data_dir)
+{
+    size_t count = 0;
+    DIR *folder = opendir(data_dir);
+    if (folder == NULL) {
+        return 0;
+    }
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+        count += strncmp(entry->d_name, "group-", strlen("group-")) == 0 && strcmp(entry->d_name, "group-0") != 0;
+    }
+    (void)closedir(folder);
+    return count;
 }
 
 /* ---- actors ------------------------------------------------------------------------------------------ */
@@ -101,6 +117,8 @@ struct daemon {
     struct node_actors actors;
     struct group_links groups; /* of this node; the groups actor adds to it */
     struct retired retired;
+    struct limits limits;
+    uint64_t spare_descriptors;
     struct actor *logger;
     struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
@@ -195,7 +213,14 @@ static void create_groups(struct daemon *d)
     for (size_t i = 0; i < GROUP_ROLES; i++) {
         d->actors.threads[i] = actor_thread_create(names[i]);
     }
+    struct file_budget files = {.connections = d->connections,
+                                .connections_max = d->config.client_connections_max,
+                                .spare = d->spare_descriptors,
+                                .per_replica = GROUP_DESCRIPTORS};
+    (void)file_budget_grow(&files, count_replicas(d->config.data_dir)); /* before clients connect */
     const struct groups_actor_settings settings = {.config = &d->config,
+                                                   .files = files,
+                                                   .limits = d->limits,
                                                    .seed = random_id(),
                                                    .hello = d->hello,
                                                    .actors = &d->actors,
@@ -266,6 +291,11 @@ static void tell_wall_clock(const struct node_actors *a)
 static void start(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
+    /* They get no message while the cluster has no partitions. */
+    actor_start_on_demand(a->groups);
+    actor_start_on_demand(a->courier);
+    actor_start_on_demand(a->relay);
+    actor_start_on_demand(a->span);
     actor_start(a->timer);
     actor_start(a->flush);
     actor_start(a->snapshot);
@@ -283,17 +313,13 @@ static void start(struct daemon *d)
     if (a->discovery != NULL) {
         actor_start(a->discovery);
     }
-    if (a->groups != NULL) {
-        actor_start(a->courier);
-        actor_start(a->groups);
-    }
     actor_start(a->raft);
     actor_start(a->password);
     if (a->audit != NULL) {
         actor_start(a->audit->actor);
     }
     tell_wall_clock(a);
-    for (size_t i = 0; i < a->client_count; i++) {
+    for (size_t i = 0; i < a->checking_count; i++) {
         actor_start(a->clients[i]);
     }
     actor_start(a->listener);
@@ -619,7 +645,7 @@ static enum exit_code run(struct daemon *d)
         log_event(LOG_WARNING, "nodes without a certificate are accepted",
                   "peer=%s next=\"set peer_tls.mode to require when no member has off\"", d->config.listen_peer);
     }
-    apply_limits(&d->config);
+    d->spare_descriptors = apply_limits(&d->config, &d->limits);
     build(d);
     start(d);
     (void)sd_notify(0, "READY=1");

@@ -136,7 +136,7 @@ struct actor *actor_create_on(struct actor_thread *thread, const struct actor_op
     return a;
 }
 
-void actor_start_thread(pthread_t *thread, void *(*run)(void *argument), void *argument)
+static void start_thread(pthread_t *thread, void *(*run)(void *argument), void *argument)
 {
     /* The new thread inherits the signal mask, so it can never take a signal that main waits for. Signals that the
      * thread's own errors raise must stay unblocked. */
@@ -155,15 +155,43 @@ void actor_start_thread(pthread_t *thread, void *(*run)(void *argument), void *a
     }
 }
 
+void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *argument), void *argument)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&lock);
+    if (!*launched) {
+        *launched = true;
+        start_thread(thread, run, argument);
+    }
+    pthread_mutex_unlock(&lock);
+}
+
 static void *actor_run(void *argument);
+
+static void launch(struct actor *a)
+{
+    if (a->thread == NULL) {
+        actor_launch_thread(&a->launched, &a->own_thread, actor_run, a);
+    } else {
+        actor_thread_launch(a->thread);
+    }
+}
+
+/* The actor counts as asleep, so the first sender wakes it. */
+void actor_start_on_demand(struct actor *a)
+{
+    ASSERT(!a->started);
+    a->started = a->on_demand = true;
+    const struct msg *early = inbox_park(&a->inbox);
+    ASSERT(early == NULL);
+}
 
 void actor_start(struct actor *a)
 {
     ASSERT(!a->started);
     a->started = true;
-    if (a->thread == NULL) {
-        actor_start_thread(&a->own_thread, actor_run, a);
-    } else {
+    launch(a);
+    if (a->thread != NULL) {
         actor_thread_wake(a); /* until here it counted as awake, so no message has woken it */
     }
 }
@@ -206,6 +234,9 @@ static void wake_receivers_if_due(struct actor *a)
 
 static void wake(struct actor *a)
 {
+    if (a->on_demand) {
+        launch(a);
+    }
     if (a->thread == NULL) {
         actor_wake_thread(a->poller);
     } else {
@@ -231,6 +262,7 @@ void actor_join(struct actor *a)
         return;
     }
     if (a->thread == NULL) {
+        launch(a); /* the first sender may not have got that far */
         int failed = pthread_join(a->own_thread, NULL);
         ASSERT(failed == 0);
     } else {

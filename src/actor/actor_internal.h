@@ -30,6 +30,8 @@ struct actor {
     struct msg stop_request;     /* queued by actor_stop; part of the actor, so stopping needs no memory */
 
     bool started, joined; /* written by the thread that starts and joins the actor */
+    bool on_demand;       /* set before any thread sends to the actor */
+    bool launched;        /* own_thread exists; see actor_launch_thread */
     pthread_t own_thread; /* if `thread` is NULL */
     struct msg *parked;   /* found by the last check before sleeping; the first message of the next round */
     const struct actor_ops *ops;
@@ -62,8 +64,9 @@ struct actor {
 /* For a system call that fails only when the machine lacks a resource that the process needs. */
 NO_RETURN void actor_fatal_errno(const char *event);
 
-/* Starts run(argument) on a new thread that takes no signals. */
-void actor_start_thread(pthread_t *thread, void *(*run)(void *argument), void *argument);
+/* Starts run(argument) on a new thread that takes no signals, unless *launched says that this was done. Several threads may
+ * call it at a time. */
+void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *argument), void *argument);
 
 /* Wakes the thread of this poller: at once, or within this round if the calling actor has `wakes_late`. */
 void actor_wake_thread(struct poller *poller);
@@ -94,6 +97,9 @@ void actor_thread_add(struct actor *a, struct actor_thread *t);
 /* Tells the thread that the actor has something to do. Only for the caller that found the actor asleep (inbox_push), and
  * for its start. Any thread may call it. */
 void actor_thread_wake(struct actor *a);
+
+/* Starts the thread unless it runs. Any thread may call it. */
+void actor_thread_launch(struct actor_thread *t);
 
 void actor_thread_join(struct actor *a);
 

@@ -49,6 +49,7 @@ struct actor_thread {
     uint64_t checked_us;                   /* when the descriptors were looked at */
     bool ending;
 
+    bool launched; /* see actor_launch_thread */
     pthread_t thread;
     char name[ACTOR_THREAD_NAME_MAX + 1];
     pthread_mutex_t lock;
@@ -263,8 +264,12 @@ struct actor_thread *actor_thread_create(const char *name)
     ASSERT(failed == 0);
     failed = pthread_cond_init(&t->actor_ended, NULL);
     ASSERT(failed == 0);
-    actor_start_thread(&t->thread, run_thread, t);
     return t;
+}
+
+void actor_thread_launch(struct actor_thread *t)
+{
+    actor_launch_thread(&t->launched, &t->thread, run_thread, t);
 }
 
 void actor_thread_destroy(struct actor_thread *t)
@@ -278,7 +283,7 @@ void actor_thread_destroy(struct actor_thread *t)
     if (inbox_push(&t->inbox, &t->end_request)) {
         poller_wake(t->poller);
     }
-    int failed = pthread_join(t->thread, NULL);
+    int failed = t->launched ? pthread_join(t->thread, NULL) : 0;
     ASSERT(failed == 0);
     pthread_cond_destroy(&t->actor_ended);
     pthread_mutex_destroy(&t->lock);

@@ -33,11 +33,20 @@ static void add(struct limits *l, const char *holder, const char *what, const ch
     l->bytes += bytes;
 }
 
+/* A limit that holds for each Raft group by itself. */
+static void add_for_replica(struct limits *l, const char *holder, const char *what, const char *through,
+                            uint64_t messages, uint64_t bytes)
+{
+    add(l, holder, what, through, messages, bytes);
+    l->replica_messages += messages;
+    l->replica_bytes += bytes;
+}
+
 void limits_compute(const struct config *c, const struct limits_fixed *fixed, struct limits *out)
 {
     uint64_t peers = c->member_count > 0 ? (uint64_t)c->member_count - 1 : 0;
     uint64_t connections = c->client_connections_max;
-    *out = (struct limits){.count = 0};
+    *out = (struct limits){.replica_descriptors = fixed->replica_descriptors};
 
     /* A request is one message at a time: it moves from client to raft to apply and back. A large answer to a read
      * holds two parts of itself. */
@@ -58,40 +67,43 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
     add(out, "client", "sessions, passwords that wait, lines for the audit log",
         "a bound for each, then some are dropped", 0, fixed->access_bytes);
 
-    add(out, "raft", "entries not yet committed", "raft.uncommitted_bytes_max, then refusal", 0,
-        c->raft.uncommitted_bytes_max);
-    add(out, "raft", "applied entries kept for followers", "raft.cache_bytes_max", 0, c->raft.cache_bytes_max);
+    add_for_replica(out, "raft", "entries not yet committed", "raft.uncommitted_bytes_max, then refusal", 0,
+                    c->raft.uncommitted_bytes_max);
+    add_for_replica(out, "raft", "applied entries kept for followers", "raft.cache_bytes_max", 0,
+                    c->raft.cache_bytes_max);
 
     /* The log actor holds copies of uncommitted entries that are not on the disk yet, and one answer to a read for a
      * lagging follower. */
-    add(out, "log", "entries to be written", "raft.uncommitted_bytes_max", 0, c->raft.uncommitted_bytes_max);
-    add(out, "log", "entries read for a lagging follower", "one read outstanding", 1,
-        c->raft.append_bytes_max + c->request_bytes_max + ENTRY_OVERHEAD);
+    add_for_replica(out, "log", "entries to be written", "raft.uncommitted_bytes_max", 0,
+                    c->raft.uncommitted_bytes_max);
+    add_for_replica(out, "log", "entries read for a lagging follower", "one read outstanding", 1,
+                    c->raft.append_bytes_max + c->request_bytes_max + ENTRY_OVERHEAD);
 
-    add(out, "peers", "appends in flight", "raft.window_bytes for each of the others", 0,
-        peers * (c->raft.window_bytes + c->raft.append_bytes_max));
+    add_for_replica(out, "peers", "appends in flight", "raft.window_bytes for each of the others", 0,
+                    peers * (c->raft.window_bytes + c->raft.append_bytes_max));
     add(out, "peers", "encoded and not yet taken by the socket", "beyond the bound messages are dropped", 0,
         peers * (fixed->peer_unsent_bytes + fixed->peer_frame_bytes));
     add(out, "peers", "a frame being read, and its message", "largest frame", peers,
         peers * 2 * fixed->peer_frame_bytes);
 
-    add(out, "apply", "committed entries to be applied", "raft.apply_bytes_max", 0, c->raft.apply_bytes_max);
-    add(out, "apply", "changes that kv.db does not have yet", "kv.overlay_bytes_max, then waiting", 0,
-        c->kv.overlay_bytes_max);
-    add(out, "apply", "newest rows kept for reads", "kv.cache_bytes_max", 0, c->kv.cache_bytes_max);
-    add(out, "apply", "counts of parts of the key space", "then parts are joined", 0, KV_COUNTS_BYTES_MAX);
+    add_for_replica(out, "apply", "committed entries to be applied", "raft.apply_bytes_max", 0,
+                    c->raft.apply_bytes_max);
+    add_for_replica(out, "apply", "changes that kv.db does not have yet", "kv.overlay_bytes_max, then waiting", 0,
+                    c->kv.overlay_bytes_max);
+    add_for_replica(out, "apply", "newest rows kept for reads", "kv.cache_bytes_max", 0, c->kv.cache_bytes_max);
+    add_for_replica(out, "apply", "counts of parts of the key space", "then parts are joined", 0, KV_COUNTS_BYTES_MAX);
     /* The entry that fills a batch is part of it, so a batch may be larger by one request. */
-    add(out, "flush", "batches, open and being written", "kv.flush_bytes_max each", BATCHES_OF_KV,
-        BATCHES_OF_KV * (c->kv.flush_bytes_max + c->request_bytes_max));
+    add_for_replica(out, "flush", "batches, open and being written", "kv.flush_bytes_max each", BATCHES_OF_KV,
+                    BATCHES_OF_KV * (c->kv.flush_bytes_max + c->request_bytes_max));
 
     /* The ring keeps at least the changes that kv.db lacks, which the lines for apply count. This is the rest. */
-    add(out, "watch", "newest changes", "watch.ring_bytes_max, and what kv.db lacks", 0,
-        c->watch.ring_bytes_max + c->kv.overlay_bytes_max);
-    add(out, "watch", "changes on their way from apply", "then apply stops recording", 0,
-        fixed->watch_changes_bytes + c->raft.apply_bytes_max);
-    add(out, "watch", "responses on their way to sockets",
-        "watch.bytes_max; a stream without credit lags and is served from history", 0,
-        c->watch.bytes_max + c->watch.response_bytes_max);
+    add_for_replica(out, "watch", "newest changes", "watch.ring_bytes_max, and what kv.db lacks", 0,
+                    c->watch.ring_bytes_max + c->kv.overlay_bytes_max);
+    add_for_replica(out, "watch", "changes on their way from apply", "then apply stops recording", 0,
+                    fixed->watch_changes_bytes + c->raft.apply_bytes_max);
+    add_for_replica(out, "watch", "responses on their way to sockets",
+                    "watch.bytes_max; a stream without credit lags and is served from history", 0,
+                    c->watch.bytes_max + c->watch.response_bytes_max);
 
     add(out, "logger", "lines to be written", "credits; further lines are dropped and counted", fixed->logger_lines,
         fixed->logger_lines * fixed->logger_line_bytes);
@@ -113,6 +125,15 @@ uint64_t limits_connections(const struct limits *limits, uint64_t allowed)
     return left < limits->connections ? left : limits->connections;
 }
 
+void limits_log_sum(const struct limits *limits, uint64_t replicas)
+{
+    uint64_t further = replicas - 1;
+    log_event(LOG_NOTICE, "sum of all limits",
+              "bytes=%" PRIu64 " messages=%" PRIu64 " descriptors=%" PRIu64 " groups=%" PRIu64,
+              limits->bytes + further * limits->replica_bytes, limits->messages + further * limits->replica_messages,
+              limits->descriptors + further * limits->replica_descriptors, replicas);
+}
+
 void limits_log(const struct limits *limits, uint64_t allowed)
 {
     for (size_t i = 0; i < limits->count; i++) {
@@ -120,8 +141,7 @@ void limits_log(const struct limits *limits, uint64_t allowed)
         log_event(LOG_INFO, "limit", "holder=%s bytes=%" PRIu64 " messages=%" PRIu64 " what=\"%s\" through=\"%s\"",
                   line->holder, line->bytes, line->messages, line->what, line->through);
     }
-    log_event(LOG_NOTICE, "sum of all limits", "bytes=%" PRIu64 " messages=%" PRIu64 " descriptors=%" PRIu64,
-              limits->bytes, limits->messages, limits->descriptors);
+    limits_log_sum(limits, 1);
     uint64_t connections = limits_connections(limits, allowed);
     if (connections < limits->connections) {
         log_event(LOG_NOTICE, "fewer clients can connect than client.connections_max",

@@ -32,7 +32,8 @@ struct limits_fixed {
     uint64_t watch_changes_bytes;   /* changes that apply has sent and watch has not handled */
     uint64_t keepalive_bytes;       /* keepalives that wait in one client actor */
     uint64_t access_bytes;          /* for users and the audit log */
-    uint64_t databases_descriptors; /* files of all SQLite connections */
+    uint64_t databases_descriptors; /* files of all SQLite connections, with one group */
+    uint64_t replica_descriptors;   /* those of each further group */
 };
 
 struct limit_line {
@@ -46,9 +47,10 @@ struct limit_line {
 struct limits {
     size_t count;
     struct limit_line lines[LIMITS_LINES_MAX];
-    uint64_t messages, bytes; /* sums over the lines */
-    uint64_t descriptors;     /* that the process may need at once ... */
-    uint64_t connections;     /* ... including one for each of this many clients */
+    uint64_t messages, bytes;                                      /* sums over the lines */
+    uint64_t descriptors;                                          /* that the process may need at once ... */
+    uint64_t connections;                                          /* ... including one for each of this many clients */
+    uint64_t replica_messages, replica_bytes, replica_descriptors; /* to add for each replica beside that of group 0 */
 };
 
 /* Computes all lines. config and fixed are borrowed for the call. Sums stay below UINT64_MAX for every configuration
@@ -62,5 +64,8 @@ uint64_t limits_connections(const struct limits *limits, uint64_t allowed);
 /* Logs a line per holder (info) and the sum (notice). Logs a notice if `allowed` descriptors limit the number of
  * clients. */
 void limits_log(const struct limits *limits, uint64_t allowed);
+
+/* Logs the sum for a node with so many replicas, including that of group 0. */
+void limits_log_sum(const struct limits *limits, uint64_t replicas);
 
 #endif

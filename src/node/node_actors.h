@@ -45,6 +45,12 @@ struct node_actors {
     char peer_names[MEMBERS_MAX][MEMBER_NAME_MAX + 1]; /* of the listed members */
 };
 
+/* Whether the client at this place is relay or span. A message would start its thread, so send none without partitions. */
+static inline bool node_client_is_for_partitions(const struct node_actors *actors, size_t at)
+{
+    return actors->clients[at] == actors->relay || actors->clients[at] == actors->span;
+}
+
 /* Create an actor of this group, on the thread of its role. `actors` needs its group and threads. `name` without the
  * group's number. */
 struct actor *group_actor_create(const struct node_actors *actors, enum group_role role, const struct actor_ops *ops,

@@ -31,7 +31,7 @@ struct node_metrics *node_metrics_create(const struct node_actors *actors, struc
     add_stop(m, actors->watch, WATCH_METRICS);
     add_stop(m, actors->snapshot, SNAPSHOT_METRICS);
     for (size_t i = 0; i < actors->client_count; i++) {
-        if (actors->clients[i] != asker) {
+        if (actors->clients[i] != asker && !node_client_is_for_partitions(actors, i)) {
             add_stop(m, actors->clients[i], CLIENT_METRICS);
         }
     }

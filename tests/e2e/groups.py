@@ -13,6 +13,12 @@ import rpc
 import grpc
 
 
+def listed(bounds: Sequence[str]) -> str:
+    """The setting for partitions p0, p1, ... with these bounds between them."""
+    ends = zip([""] + [f'from = "{b}";' for b in bounds], [f'to = "{b}";' for b in bounds] + [""])
+    return "partitions = ( " + ", ".join(f'{{ name = "p{i}"; {first} {last} }}' for i, (first, last) in enumerate(ends)) + " );"
+
+
 def ask(node: e2e.Node) -> Any:
     messages = rpc.proto("holdfast")
     return node.client.call("/holdfast.v1.Cluster/GetPartitions", messages.GetPartitionsRequest(), messages.GetPartitionsResponse)

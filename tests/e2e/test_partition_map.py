@@ -102,7 +102,7 @@ class Partitions(unittest.TestCase):
         cluster.stop()
 
     def test_keys_that_exist_stay_where_they_are(self):
-        """A cluster that was created without partitions gets a map with one."""
+        """A cluster that was created without partitions ignores the list."""
         cluster = self.make(1)
         (one,) = cluster
         one.write_config()
@@ -113,7 +113,7 @@ class Partitions(unittest.TestCase):
         one.write_config(extra=TWO)
         one.start()
         (only,) = self.wait_leaders(one)["partitions"]
-        self.assertEqual((only["name"], only["group"], only["from"], only["to"]), ("users", 0, "", ""))
+        self.assertEqual((only["name"], only["group"], only["from"], only["to"]), ("", 0, "", ""))
         cluster.stop()
 
 

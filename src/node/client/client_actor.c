@@ -70,6 +70,9 @@ static void take_state(struct client_actor *a, const struct client_state *state)
 {
     bool served = a->state.port == PORT_SERVES;
     calls_take_state(a, state);
+    if (state->list_ignored) {
+        calls_ignore_list(a);
+    }
     a->shared.probes_only = state->port != PORT_SERVES;
     if (served && a->shared.probes_only) {
         end_connections(a);

@@ -409,6 +409,8 @@ void calls_take_status(struct client_actor *a, struct node_status *status);
 void calls_take_metrics(struct client_actor *a, struct node_metrics **metrics);
 /* The message CLIENT_GROUPS; it moves. */
 void calls_take_groups(struct client_actor *a, struct client_groups *groups);
+/* The cluster does not have the partitions of the configuration, so calls stop waiting for a map. */
+void calls_ignore_list(struct client_actor *a);
 void calls_take_unknown(struct client_actor *a, const struct client_barrier *unknown);
 void calls_take_barrier(struct client_actor *a, const struct client_barrier *barrier);
 void calls_take_state(struct client_actor *a, const struct client_state *state);

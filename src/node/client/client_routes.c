@@ -71,15 +71,8 @@ struct waiting {
     size_t count, capacity;
 };
 
-void calls_take_groups(struct client_actor *a, struct client_groups *groups)
+static void send_waiting(struct client_actor *a)
 {
-    if (a->groups != NULL && groups->map.version < a->groups->map.version) {
-        MSG_FREE(groups); /* a map never goes back */
-        return;
-    }
-    MSG_FREE(a->groups);
-    a->groups = groups;
-    a->span = groups->map.count > 0 ? a->links->span : a->span;
     struct waiting waiting = {0};
     for (size_t i = 0; i < a->pending.capacity; i++) {
         const struct pending_slot *slot = &a->pending.slots[i];
@@ -93,4 +86,25 @@ void calls_take_groups(struct client_actor *a, struct client_groups *groups)
         call_send_again(a, waiting.calls[i]);
     }
     mem_free(waiting.calls);
+}
+
+void calls_take_groups(struct client_actor *a, struct client_groups *groups)
+{
+    if (a->groups != NULL && groups->map.version < a->groups->map.version) {
+        MSG_FREE(groups); /* a map never goes back */
+        return;
+    }
+    MSG_FREE(a->groups);
+    a->groups = groups;
+    a->span = groups->map.count > 0 ? a->links->span : a->span;
+    send_waiting(a);
+}
+
+void calls_ignore_list(struct client_actor *a)
+{
+    if (a->groups == NULL && a->span != NULL) { /* only health checks have come so far */
+        a->span = NULL;
+        a->watch = a->links->watch;
+        send_waiting(a);
+    }
 }

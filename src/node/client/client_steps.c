@@ -361,6 +361,11 @@ void call_members(struct client_actor *a, struct client_call *call)
 void call_metrics(struct client_actor *a, struct client_call *call)
 {
     struct node_metrics *m = node_metrics_create(a->links, a->actor, CLIENT_METRICS, step_number(a, call));
+    for (size_t i = 0; a->groups != NULL && i < a->links->client_count; i++) {
+        if (node_client_is_for_partitions(a->links, i)) {
+            node_metrics_visit(m, a->links->clients[i], CLIENT_METRICS);
+        }
+    }
     for (size_t i = 0; a->groups != NULL && i < a->groups->count; i++) {
         const struct group_actors *group = &a->groups->items[i];
         if (group->group != GROUP_DEFAULT) {

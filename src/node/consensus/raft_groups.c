@@ -39,6 +39,11 @@ void raft_groups_add(struct raft_actor *a, const struct group_actors *actors)
     if (actors->raft == NULL) {
         return;
     }
+    if (actors->group ==
+        GROUP_COURIER) { /* the first map has come; the actors for partitions have heard nothing so far */
+        tell_members(a, a->to.groups, GROUPS_IDENTITY);
+        a->effects.state_changed = true;
+    }
     tell_members(a, actors->raft, RAFT_IDENTITY);
     for (size_t i = 0; i < a->peers.slots.count; i++) {
         if (a->peers.heard[i].heard) {
@@ -50,7 +55,7 @@ void raft_groups_add(struct raft_actor *a, const struct group_actors *actors)
 /* The first group of the table is group 0 itself. */
 void raft_groups_identity(const struct raft_actor *a)
 {
-    if (a->to.groups != NULL) {
+    if (a->to.groups != NULL && a->groups.count > 1) {
         tell_members(a, a->to.groups, GROUPS_IDENTITY);
     }
     for (size_t i = 1; i < a->groups.count; i++) {

@@ -9,34 +9,18 @@
  *   3. The state machine takes a first map only if there is none. So a second proposal, by the same or by another leader,
  *      has no effect.
  *
- * A store may have keys before it has a map: the cluster was created without partitions, or from a backup. Then the first
- * map has one partition with all keys, in group 0.
+ * A cluster that was created without partitions, or from a backup, gets no map this way. A node sees that when the store has
+ * keys, or when a leader with another configuration proposes no map. Then it ignores its list and serves.
  */
 #include "raft_state.h"
 
-#include <string.h>
-
 #define PROPOSE_AGAIN_US UINT64_C(1000000) /* the proposal may have been refused or lost */
-
-/* The partition of group 0 gets all keys, and the others are left out. */
-static void keep_one(struct partition_map *map)
-{
-    struct partition_map one = {.next_group = 1};
-    struct partition p = {.group = GROUP_DEFAULT};
-    memcpy(p.name, partition_map_of_group(map, GROUP_DEFAULT)->name, sizeof(p.name));
-    partition_map_add(&one, &p);
-    partition_map_free(map);
-    *map = one;
-}
 
 static void propose(struct raft_actor *a)
 {
     struct partition_map map;
     struct buffer encoded = {0};
     partition_map_copy(a->config.partitions, &map);
-    if (a->map_keeps_keys) {
-        keep_one(&map);
-    }
     map.version = 1;
     for (size_t i = 0; i < map.count; i++) {
         if (map.items[i].group != GROUP_DEFAULT) {
@@ -61,6 +45,26 @@ static void log_delay(struct raft_actor *a)
     }
 }
 
+static void ignore_list(struct raft_actor *a)
+{
+    a->map_waits = false;
+    a->list_ignored = true;
+    log_event(LOG_WARNING, "the cluster began without the partitions of the configuration file",
+              "node=%s next=\"holdfastctl partition apply -f FILE creates those that are missing\"", a->own.name);
+}
+
+/* This follower has applied the entries of a leader that may have no list, and a map had time to come. */
+static bool waits_in_vain(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+{
+    size_t peer = status->leader != 0 ? raft_peers_of_member(&a->peers, status->leader) : SIZE_MAX;
+    bool differs =
+        peer != SIZE_MAX && a->peers.heard[peer].heard && a->peers.heard[peer].hello.list_digest != a->own.list_digest;
+    if (!differs || status->last_applied == 0 || a->map_missed_us == 0) {
+        a->map_missed_us = now_us;
+    }
+    return now_us - a->map_missed_us >= PROPOSE_AGAIN_US && status->last_applied >= status->commit_index;
+}
+
 void raft_map_flush(struct raft_actor *a, uint64_t now_us)
 {
     if (!a->map_waits || (a->map_proposed_us != 0 && now_us - a->map_proposed_us < PROPOSE_AGAIN_US)) {
@@ -68,6 +72,10 @@ void raft_map_flush(struct raft_actor *a, uint64_t now_us)
     }
     struct raft_status status;
     raft_status(a->core, &status);
+    if (waits_in_vain(a, &status, now_us)) {
+        ignore_list(a);
+        return;
+    }
     if (status.role != RAFT_LEADER || !raft_pilot_settled(a, &status)) {
         return;
     }
@@ -84,8 +92,7 @@ void raft_map_take(struct raft_actor *a, const struct raft_map *m)
     if (m->version > 0) {
         a->map_waits = false;
         a->revisions.wanted = a->to.groups != NULL;
-    } else if (!a->map_keeps_keys) {
-        a->map_keeps_keys = true;
-        a->map_proposed_us = 0;
+    } else if (a->map_waits) {
+        ignore_list(a);
     }
 }

@@ -24,7 +24,7 @@
 void raft_revisions_init(struct raft_actor *a)
 {
     struct raft_revisions *r = &a->revisions;
-    r->on = r->on || a->to.group != GROUP_DEFAULT || (a->to.groups != NULL && a->config.partitions != NULL);
+    r->on = r->on || a->to.group != GROUP_DEFAULT;
     read_points_init(&r->points, random_next(&a->random_state));
 }
 

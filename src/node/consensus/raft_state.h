@@ -126,9 +126,10 @@ struct raft_actor {
         uint64_t per_second;
     } rate; /* of committed entries */
 
-    bool map_waits;      /* the cluster shall have partitions, and this node does not know a map yet */
-    bool map_keeps_keys; /* the store has keys, so they all stay in group 0 */
+    bool map_waits;    /* the cluster shall have partitions, and this node does not know a map yet */
+    bool list_ignored; /* the cluster began without the partitions of the configuration */
     bool map_delay_logged;
+    uint64_t map_missed_us;   /* since then this follower has had a leader and no map */
     uint64_t map_proposed_us; /* when this node last tried to propose the first map; 0: it has not */
     struct space_facts space; /* of this node, as last reported */
     uint64_t lease_count;     /* as apply last reported */

@@ -27,6 +27,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->voting_suspended = a->seen.voting_suspended;
     state->low_space = a->seen.cluster_low_space;
     state->port = a->port;
+    state->list_ignored = a->list_ignored;
     state->feature_level = a->seen.feature_level;
     state->configuration = *raft_configuration(a->core);
     ACTOR_SEND(to, state);
@@ -35,7 +36,9 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
 static void tell_state(const struct raft_actor *a)
 {
     for (size_t i = 0; i < a->to.client_count; i++) {
-        tell_state_to(a, a->to.clients[i], CLIENT_STATE);
+        if (a->groups.count > 1 || !node_client_is_for_partitions(&a->to, i)) {
+            tell_state_to(a, a->to.clients[i], CLIENT_STATE);
+        }
     }
     tell_state_to(a, a->to.supervisor, SUPERVISOR_STATE);
     tell_state_to(a, a->to.listener, LISTENER_STATE);

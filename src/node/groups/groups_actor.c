@@ -28,6 +28,7 @@
  */
 #include "groups_actor.h"
 
+#include "change.h"
 #include "node/node.h"
 
 #include <stdio.h>
@@ -39,6 +40,11 @@
 /* A group that has left the map runs for so many more election timeouts. It tells the requests under way that their keys have
  * moved, also those of nodes with an older map. */
 #define LINGER_TIMEOUTS 5
+
+/* Each CLIENT_GROUPS copies the map. So a node that opens many replicas tells of them when they are this fraction of all. */
+#define UNTOLD_SHARE 16
+
+_Static_assert(CHANGE_GROUPS_MAX >= GROUPS_MAX, "a change can touch all groups");
 
 struct replica {
     struct node_actors *actors; /* NULL for group 0 */
@@ -65,6 +71,12 @@ struct groups_actor {
     size_t retiring_count;        /* its actors that still have their files open */
     struct node_stores stores;
     uint64_t retry_at_us;
+
+    struct file_budget files;
+    bool files_lack; /* the last attempt to open a replica found no descriptors */
+    struct limits limits;
+    size_t logged_count; /* of replicas, in the last sum of the limits */
+    size_t untold_count; /* replicas of which courier and relay have not heard */
 };
 
 static void fail(struct groups_actor *a, enum err error, const char *problem)
@@ -106,8 +118,9 @@ static void tell_senders(const struct groups_actor *a, const struct group_actors
     tell(a->links->raft, RAFT_GROUP, group);
 }
 
-static void tell_replicas(const struct groups_actor *a)
+static void tell_replicas(struct groups_actor *a)
 {
+    a->untold_count = 0;
     struct actor *const receivers[] = {a->links->courier, a->links->relay};
     for (size_t i = 0; i < ARRAY_COUNT(receivers); i++) {
         struct client_groups *m = client_groups_new(a->running->count);
@@ -119,11 +132,13 @@ static void tell_replicas(const struct groups_actor *a)
 }
 
 /* The replica has begun or ended. */
-static void tell_all(const struct groups_actor *a, const struct group_actors *group)
+static void tell_all(struct groups_actor *a, const struct group_actors *group)
 {
     tell_senders(a, group);
     tell(a->links->space, SPACE_GROUP, group);
-    tell_replicas(a);
+    if (group->raft == NULL || ++a->untold_count > a->running->count / UNTOLD_SHARE) {
+        tell_replicas(a);
+    }
 }
 
 /* Lets the replica at this place follow the map. */
@@ -229,6 +244,19 @@ static enum err begin_table(struct groups_actor *a, const struct partition *p)
     return error;
 }
 
+static bool has_files(struct groups_actor *a)
+{
+    bool lacked = a->files_lack;
+    a->files_lack = !file_budget_grow(&a->files, a->running->count);
+    if (a->files_lack && !lacked) {
+        log_event(LOG_ERROR, "a replica waits because the process may open no more files",
+                  "group=%" PRIu32 " groups=%zu next=\"raise LimitNOFILE= or ulimit -n by %" PRIu64
+                  " for each further group, or move partitions to other nodes\"",
+                  a->opening, a->running->count, a->files.per_replica);
+    }
+    return !a->files_lack;
+}
+
 static void open_table(struct groups_actor *a, const struct partition *p, const struct group_find *m, uint64_t now_us)
 {
     char problem[GROUP_PROBLEM_MAX] = "";
@@ -266,7 +294,9 @@ static void take_found(struct groups_actor *a, const struct group_find *m, uint6
     bool runs = p != NULL && (held || placement_is_host(p, a->own.name) || (!m->known && is_founder(a, p)));
     a->dropping = p == NULL && held ? m->group : GROUP_DEFAULT;
     a->absent[m->group] = !runs;
-    if (runs) {
+    if (runs && !has_files(a)) {
+        open_failed(a, ERR_BUSY_FILE, "", now_us);
+    } else if (runs) {
         open_table(a, p, m, now_us);
     } else {
         a->opening = GROUP_DEFAULT;
@@ -414,6 +444,25 @@ static uint32_t next_to_find(struct groups_actor *a)
     return GROUP_DEFAULT;
 }
 
+/* The node has the replicas that the map asks for. */
+static void settle_limits(struct groups_actor *a)
+{
+    file_budget_shrink(&a->files, a->running->count - 1);
+    a->files_lack = false;
+    if (a->limits.count == 0 || a->logged_count == a->running->count) {
+        return;
+    }
+    a->logged_count = a->running->count;
+    limits_log_sum(&a->limits, a->logged_count);
+    if (a->files.taken > 0) {
+        log_event(
+            LOG_NOTICE, "fewer clients can connect than client.connections_max",
+            "connections=%" PRIu64
+            " reason=\"the groups need open files\" next=\"raise LimitNOFILE= or ulimit -n, if more clients will come\"",
+            a->files.connections_max - a->files.taken);
+    }
+}
+
 /* Begins the next piece of work. Returns when to look again; UINT64_MAX: after the next message. */
 static uint64_t work(struct groups_actor *a, uint64_t now_us)
 {
@@ -438,13 +487,19 @@ static uint64_t work(struct groups_actor *a, uint64_t now_us)
     uint32_t group = next_to_find(a);
     if (group != GROUP_DEFAULT) {
         ask_log(a, LOG_FIND_GROUP, group);
+    } else if (a->map.version > 0) {
+        settle_limits(a);
     }
     return at_us;
 }
 
 static void flush(void *self, uint64_t now_us)
 {
-    actor_set_deadline(actor_self(), work(self, now_us));
+    struct groups_actor *a = self;
+    actor_set_deadline(actor_self(), work(a, now_us));
+    if (a->untold_count > 0 && (a->opening == GROUP_DEFAULT || partition_map_has_ended(&a->map, a->opening))) {
+        tell_replicas(a);
+    }
 }
 
 /* The runner calls flush next, which tries again. */
@@ -491,6 +546,9 @@ struct actor *groups_actor_create(const struct groups_actor_settings *settings)
     a->links = settings->actors;
     a->running = settings->running;
     a->retired = settings->retired;
+    a->files = settings->files;
+    a->limits = settings->limits;
+    a->logged_count = 1;
     a->unbounded = settings->unbounded;
     a->accept_damaged_log = settings->accept_damaged_log;
     ASSERT(a->running->count == 1);

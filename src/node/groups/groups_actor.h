@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * groups_actor.h: the groups actor opens and starts the replicas that this node has beside that of group 0, and ends and
- * deletes those that it no longer needs. It tells the shared actors about them. Without partitions it rests.
+ * deletes those that it no longer needs. It tells the shared actors about them. Without partitions it gets no message.
  *
  * In    from apply of group 0: GROUPS_MAP, the partitions of the cluster and their groups
  *       from raft of group 0: GROUPS_IDENTITY, the identity of this node
@@ -18,7 +18,9 @@
 #ifndef HOLDFAST_GROUPS_ACTOR_H
 #define HOLDFAST_GROUPS_ACTOR_H
 
+#include "actor/limits.h"
 #include "config.h"
+#include "file_budget.h"
 #include "node/group_links.h"
 #include "retired.h"
 
@@ -35,6 +37,8 @@ struct groups_actor_settings {
      */
     struct group_links *running;
     struct retired *retired; /* in the same way */
+    struct file_budget files;
+    struct limits limits;    /* to log their sum; without lines: nothing is logged */
     bool unbounded;          /* for the simulator: a new group serves any key */
     bool accept_damaged_log; /* the only voter of a group goes on although it has lost entries */
 };

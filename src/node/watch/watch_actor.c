@@ -288,7 +288,7 @@ static void started(void *self, uint64_t now_us)
 {
     struct watch_actor *a = self;
     a->group = a->links->group;
-    a->spanned = a->links->span != NULL && (a->spanned || a->group != GROUP_DEFAULT);
+    a->spanned = a->links->span != NULL && a->group != GROUP_DEFAULT;
     a->apply = a->links->apply;
     a->client_count = a->links->client_count;
     for (size_t i = 0; i < a->client_count; i++) {
@@ -402,7 +402,6 @@ struct actor *watch_actor_create(struct kv_reader **reader, const struct config 
     a->reader = *reader;
     *reader = NULL;
     a->links = actors;
-    a->spanned = config->partitions != NULL;
     a->watchers_max = config->watchers_max;
     a->progress_interval_us = (uint64_t)config->watch.progress_interval_ms * 1000;
     a->stream_bytes_max = config->watch.stream_bytes_max;

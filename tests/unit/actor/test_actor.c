@@ -362,6 +362,18 @@ static void asking_twice_stops_once(void)
     probe_end(p, &destroyed);
 }
 
+static void an_actor_on_demand_starts_to_stop(void)
+{
+    bool destroyed;
+    struct probe *p = probe_create(&destroyed, "probe");
+    actor_start_on_demand(p->actor);
+    CU_ASSERT_STRING_EQUAL(p->notes, "");
+    actor_stop(p->actor);
+    actor_join(p->actor);
+    CU_ASSERT_STRING_EQUAL(p->notes, "sSf");
+    probe_end(p, &destroyed);
+}
+
 static void queued_messages_are_released_at_the_end(void)
 {
     bool destroyed;
@@ -1011,16 +1023,16 @@ static void strangers_are_refused(void)
     close(nowhere);
 }
 
-#define TESTS                                                                                                          \
-    TEST(started_comes_first_then_messages_in_order), TEST(batches_are_bounded_and_flushed), TEST(sender_is_named),    \
-        TEST(figures_are_counted), TEST(asking_twice_stops_once), TEST(queued_messages_are_released_at_the_end),       \
-        TEST(never_started_actor_releases_too), TEST(stopping_may_take_its_time),                                      \
-        TEST(deadline_expires_once_and_not_before), TEST(deadline_moves_both_ways), TEST(deadline_moves_while_asleep), \
-        TEST(deadlines_run_on_the_clock_that_counts_suspend), TEST(cleared_deadline_does_not_expire),                  \
-        TEST(past_deadline_is_met_at_once), TEST(deadline_is_met_under_load),                                          \
-        TEST(readable_descriptor_is_reported_to_a_sleeper), TEST(readable_descriptor_is_reported_under_load),          \
-        TEST(stale_report_is_not_believed), TEST(rewatch_changes_events_and_tag),                                      \
-        TEST(thread_has_name_speaker_and_no_signals), TEST(fatal_logs_and_ends_with_the_code),                         \
+#define TESTS                                                                                                         \
+    TEST(started_comes_first_then_messages_in_order), TEST(batches_are_bounded_and_flushed), TEST(sender_is_named),   \
+        TEST(figures_are_counted), TEST(asking_twice_stops_once), TEST(an_actor_on_demand_starts_to_stop),            \
+        TEST(queued_messages_are_released_at_the_end), TEST(never_started_actor_releases_too),                        \
+        TEST(stopping_may_take_its_time), TEST(deadline_expires_once_and_not_before), TEST(deadline_moves_both_ways), \
+        TEST(deadline_moves_while_asleep), TEST(deadlines_run_on_the_clock_that_counts_suspend),                      \
+        TEST(cleared_deadline_does_not_expire), TEST(past_deadline_is_met_at_once), TEST(deadline_is_met_under_load), \
+        TEST(readable_descriptor_is_reported_to_a_sleeper), TEST(readable_descriptor_is_reported_under_load),         \
+        TEST(stale_report_is_not_believed), TEST(rewatch_changes_events_and_tag),                                     \
+        TEST(thread_has_name_speaker_and_no_signals), TEST(fatal_logs_and_ends_with_the_code),                        \
         TEST(a_process_starts_again), TEST(fatal_ends_with_a_stuck_stderr), TEST(strangers_are_refused)
 
 /* Actors that share a thread keep the same promises. */

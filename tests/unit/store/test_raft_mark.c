@@ -43,14 +43,14 @@ static void slots_in_turn(void)
         struct raft_mark_slot slot = slot_of(i);
         CU_ASSERT_EQUAL(raft_mark_store(mark, 5, 0, &slot), OK);
         slot = slot_of(i + 100);
-        CU_ASSERT_EQUAL(raft_mark_store(mark, 5, RAFT_MARK_GROUPS_MAX - 1, &slot), OK);
+        CU_ASSERT_EQUAL(raft_mark_store(mark, 5, 2000, &slot), OK);
     }
     CU_ASSERT_EQUAL(raft_mark_sync(mark), OK);
     raft_mark_close(&mark);
 
     struct bytes file;
     CU_ASSERT_TRUE_FATAL(test_file_read(folder, "raft.mark", &file));
-    CU_ASSERT_EQUAL(file.size, (2 + 2 * RAFT_MARK_GROUPS_MAX) * RAFT_MARK_SECTOR_BYTES);
+    CU_ASSERT_EQUAL(file.size, (2 + 2 * 2001) * RAFT_MARK_SECTOR_BYTES);
     for (size_t spoiled = 0; spoiled <= 2; spoiled++) {
         if (spoiled > 0) {
             file.data[(1 + spoiled) * 512 + 40] ^= 0x80;
@@ -66,7 +66,7 @@ static void slots_in_turn(void)
         /* Seven stores: the first slot holds the newest. */
         struct raft_mark_slot want = slot_of(spoiled == 1 ? 6 : 7);
         CU_ASSERT_EQUAL(memcmp(&found, &want, sizeof(want)), 0);
-        CU_ASSERT_EQUAL(raft_mark_load(mark, 5, RAFT_MARK_GROUPS_MAX - 1, &state, &found), OK);
+        CU_ASSERT_EQUAL(raft_mark_load(mark, 5, 2000, &state, &found), OK);
         CU_ASSERT_EQUAL(found.persist_sequence, 107);
         CU_ASSERT_EQUAL(raft_mark_load(mark, 6, 0, &state, &found), OK);
         CU_ASSERT_NOT_EQUAL(state, RAFT_MARK_FOUND);

@@ -115,20 +115,12 @@ static void the_proposal_is_repeated(void)
 static void keys_stay_in_group_0(void)
 {
     struct raft_hand h;
-    struct command command;
-    struct partition_map map;
     start(&h, 3, 3);
     tell(&h, 0);
+    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
     lead(&h);
-    raft_hand_run(&h, HAND_STEP);
-    CU_ASSERT_EQUAL_FATAL(h.command_count, 1);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_PROBES);
-    CU_ASSERT_EQUAL_FATAL(command_decode(bytes_view(&h.last_command), &command), OK);
-    CU_ASSERT_EQUAL_FATAL(partition_map_decode(command.map, &map), OK);
-    CU_ASSERT_EQUAL(map.count, 1);
-    CU_ASSERT_EQUAL(map.items[0].group, GROUP_DEFAULT);
-    CU_ASSERT_STRING_EQUAL(map.items[0].name, "a");
-    partition_map_free(&map);
+    raft_hand_run(&h, 2 * HAND_SECOND);
+    CU_ASSERT_EQUAL(h.command_count, 0);
     finish(&h);
 }
 

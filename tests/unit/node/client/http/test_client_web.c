@@ -299,6 +299,7 @@ static void checks_are_made(void)
     metrics->stop_at = metrics->stop_count;
     metrics->raft.leader = 7;
     struct node_metrics *again = mem_dup(metrics, sizeof *metrics);
+    again->actors = mem_dup(metrics->actors, metrics->actor_capacity * sizeof *metrics->actors);
     ACTOR_SEND(f.client, metrics);
     char text[65536];
     read_answer(fd, text, sizeof text);
