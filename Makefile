@@ -296,7 +296,7 @@ bench-snapshot:
 .PHONY: bench-partitions
 bench-partitions:
 	@.ci/deps test bench
-	@$(MAKE) --no-print-directory -j$(CORES) all
+	@$(MAKE) --no-print-directory -j$(CORES) all $(OUT)/tests/bench/sequencer
 	@/usr/bin/python3 tests/bench/partitions.py
 
 bench-reads:

@@ -10,6 +10,10 @@ bench bench-requests bench-tail bench-growth bench-start:
 	@$(MAKE) --no-print-directory -j$(CORES) all
 	@/usr/bin/python3 tests/bench/$(or $(BENCH_SCRIPT),$(@:bench-%=%)).py $(if $(ETCD),--etcd "$(ETCD)") $(BENCH)
 
+$(OUT)/tests/bench/sequencer: $(OUT)/tests/bench/sequencer.o $(LIBRARY_FILES)
+	$(call say,LD,$@)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $< -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS)
+
 LOCKSTEP := $(OUT)/tests/bench/instructions/lockstep
 LOCKSTEP_CALLS := actor_create actor_thread_create pthread_create sigtimedwait epoll_wait poller_set_timer stopwatch_us \
 	random_id socket_listen

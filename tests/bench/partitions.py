@@ -2,7 +2,7 @@
 """
 partitions.py: what Raft groups cost, on three nodes on loopback. It prints the tables of docs/scaling.md.
 
-usage: partitions.py [idle] [rates] [calls] [pauses]     (default: all)
+usage: partitions.py [--quick] [idle] [rates] [calls] [sequencer] [pauses]     (default: all; --quick only tries the script)
 
 Clusters that are compared run at the same time and take turns. Processor time is that of all three nodes.
 """
@@ -19,15 +19,17 @@ import time
 from collections.abc import Iterable, Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "upgrade"))
 
 import cluster as e2e  # noqa: E402
 import ctl  # noqa: E402
 import groups  # noqa: E402
+import released  # noqa: E402
 import rpc  # noqa: E402
 
 KEYS = 6400
-TURNS = 3
-IDLE_S = 10
+QUICK = "--quick" in sys.argv
+TURNS, IDLE_S, REQUESTS, SINGLE_REQUESTS = (1, 1, 2000, 20) if QUICK else (3, 5, 40000, 300)
 
 
 def key(number: int) -> str:
@@ -36,11 +38,14 @@ def key(number: int) -> str:
 
 
 @contextlib.contextmanager
-def running(bounds: list[str]) -> Iterator[e2e.Cluster]:
-    ends = zip([""] + [f'from = "{b}";' for b in bounds], [f'to = "{b}";' for b in bounds] + [""])
-    listed = ", ".join(f'{{ name = "p{i}"; {first} {last} }}' for i, (first, last) in enumerate(ends))
-    cluster = e2e.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100, extra=f"partitions = ( {listed} );" if bounds else "")
+def running(bounds: list[str], program: str = e2e.HOLDFASTD) -> Iterator[e2e.Cluster]:
+    cluster = e2e.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100, extra=groups.listed(bounds) if bounds else "")
     try:
+        for node in cluster:
+            node.program = program
+        if not bounds:
+            yield cluster.start()
+            return
         for node in cluster.start():
             groups.at_rest(node)
 
@@ -76,11 +81,11 @@ def command(endpoints: str, *words: object) -> str:
 
 
 def load(cluster: e2e.Cluster, endpoints: str, kind: str, requests: int, *more: object) -> dict[str, float]:
-    sequencer = [cluster.leader()]
-    before = processor_us(cluster), processor_us(sequencer, "raft")
+    first = [cluster.leader()]
+    before = processor_us(cluster), processor_us(first, "raft")
     seen: dict[str, float] = json.loads(command(endpoints, "-o", "json", "bench", kind, "--requests", requests, *more))
     seen["us"] = (processor_us(cluster) - before[0]) / requests
-    seen["sequencer_us"] = (processor_us(sequencer, "raft") - before[1]) / requests
+    seen["sequencer_us"] = (processor_us(first, "raft") - before[1]) / requests
     return seen
 
 
@@ -98,11 +103,12 @@ def head(*titles: str) -> None:
 
 def idle() -> None:
     head("groups", "MiB of a node", "threads", "open files", "messages/s, all nodes", "KiB/s, all nodes", "processor ms/s of a node")
-    for count in (1, 10, 64):
+    for count in (1, 10) if QUICK else (1, 10, 100, 512):
         with running(even_bounds(count)) as cluster:
             def counters(of: e2e.Cluster = cluster) -> tuple[float, ...]:
                 return (metric(of, 'holdfast_actor_messages_total{actor="peer-'), metric(of, "etcd_network_peer_sent_bytes_total") / 1024,
                         processor_us(of) / 3000, time.monotonic())
+            time.sleep(1)  # the last changes of leaders reach the disk
             before = counters()
             time.sleep(IDLE_S)
             *grown, seconds = (after - first for first, after in zip(before, counters()))
@@ -112,16 +118,29 @@ def idle() -> None:
 
 
 def rates() -> None:
-    head("groups", "puts/s", "processor µs per put", "reads/s", "processor µs per read")
+    head("groups", "puts/s", "processor µs per put", "reads/s", "processor µs per read", "largest difference of turns, %")
     with contextlib.ExitStack() as stack:
-        clusters = {count: stack.enter_context(running(even_bounds(count))) for count in (1, 2, 4, 8)}
-        runs: dict[tuple[int, str], list[dict[str, float]]] = {}
+        clusters = {"1, holdfast 0.1": stack.enter_context(running([], str(released.programs() / "holdfastd")))}
+        clusters.update({str(count): stack.enter_context(running(even_bounds(count))) for count in (1, 2, 4, 8)})
+        runs: dict[tuple[str, str], list[dict[str, float]]] = {}
         for kind in ("put", "get") * TURNS:
-            for count, cluster in clusters.items():
-                runs.setdefault((count, kind), []).append(
-                    load(cluster, cluster.endpoints, kind, 15000, "--key-count", KEYS, "--connections", 6, "--streams", 50))
-        for count in clusters:
-            row(count, *(median(runs[count, kind], field) for kind in ("put", "get") for field in ("per_second", "us")))
+            for name, cluster in clusters.items():
+                runs.setdefault((name, kind), []).append(
+                    load(cluster, cluster.endpoints, kind, REQUESTS, "--key-count", KEYS, "--connections", 6, "--streams", 50))
+        for name in clusters:
+            both = runs[name, "put"], runs[name, "get"]
+            row(name, *(median(seen, field) for seen in both for field in ("per_second", "us")),
+                max(100 * abs(run["per_second"] / median(seen, "per_second") - 1) for seen in both for run in seen))
+
+
+def sequencer() -> None:
+    head("groups that ask", "answers/s", "µs from question to answer")
+    for count in (1, 10, 100, 511):
+        with contextlib.closing(e2e.Cluster(1, extra=groups.listed(even_bounds(count + 1)))) as cluster:
+            os.mkdir(cluster["n1"].data_dir)
+            code, out, err = e2e.run([os.path.join(e2e.BIN, "tests", "bench", "sequencer"), cluster["n1"].config_path])
+            assert code == 0, err
+            row(count, float(out), 1e6 * count / float(out))
 
 
 def lead_group_0(cluster: e2e.Cluster, node: e2e.Node) -> None:
@@ -139,8 +158,8 @@ def calls() -> None:
         runs: dict[str, list[dict[str, float]]] = {}
 
         def measure(name: str, node: e2e.Node, kind: str, keys: int = 2) -> None:
-            runs.setdefault(name, []).append(load(node.cluster, node.client_address, kind, 200, "--key-count", keys, "--operations", 2,
-                                                  "--connections", 1, "--streams", 1))
+            runs.setdefault(name, []).append(load(node.cluster, node.client_address, kind, SINGLE_REQUESTS, "--key-count", keys,
+                                                  "--operations", 2, "--connections", 1, "--streams", 1))
         for _ in range(TURNS):
             measure("put without partitions", plain.leader(), "put")
             lead_group_0(cluster, leader)
@@ -178,9 +197,10 @@ def pauses() -> None:
 
 
 if __name__ == "__main__":
-    PARTS = {part.__name__: part for part in (idle, rates, calls, pauses)}
-    if not set(sys.argv[1:]) <= set(PARTS):
+    PARTS = {part.__name__: part for part in (idle, rates, calls, sequencer, pauses)}
+    CHOSEN = [word for word in sys.argv[1:] if word != "--quick"]
+    if not set(CHOSEN) <= set(PARTS):
         sys.exit(__doc__)
-    for chosen in sys.argv[1:] or PARTS:
+    for chosen in CHOSEN or PARTS:
         PARTS[chosen]()
         e2e.say(f"load average {os.getloadavg()[0]:.1f} on {os.cpu_count()} processors")
