@@ -29,7 +29,7 @@ import rpc  # noqa: E402
 
 KEYS = 6400
 QUICK = "--quick" in sys.argv
-TURNS, IDLE_S, REQUESTS, SINGLE_REQUESTS = (1, 1, 2000, 20) if QUICK else (3, 5, 40000, 300)
+TURNS, IDLE_S, REQUESTS, SINGLE_REQUESTS = (1, 1, 2000, 20) if QUICK else (5, 4, 25000, 200)
 
 
 def key(number: int) -> str:
@@ -69,8 +69,8 @@ def processor_us(nodes: Iterable[e2e.Node], thread: str | None = None) -> float:
                if thread in (None, (task / "comm").read_text().strip()))
 
 
-def metric(cluster: e2e.Cluster, start: str) -> float:
-    lines = [line for node in cluster for line in e2e.http_get(node.client_address, "/metrics")[1].splitlines()]
+def metric(nodes: Iterable[e2e.Node], start: str) -> float:
+    lines = [line for node in nodes for line in e2e.http_get(node.client_address, "/metrics")[1].splitlines()]
     return sum(float(line.split()[-1]) for line in lines if line.startswith(start))
 
 
@@ -150,7 +150,7 @@ def lead_group_0(cluster: e2e.Cluster, node: e2e.Node) -> None:
 
 
 def calls() -> None:
-    head("one call at a time", "median µs", "processor µs", "of which the sequencer")
+    head("one call at a time", "median µs", "µs of one sync", "processor µs", "of which the sequencer")
     with running(["b", key(KEYS // 2)]) as cluster, running([]) as plain:
         command(cluster.endpoints, "cluster", "pause")  # leaders stay where they are
         leader = cluster[groups.partitions(cluster["n1"])["p1"].leader]
@@ -158,8 +158,13 @@ def calls() -> None:
         runs: dict[str, list[dict[str, float]]] = {}
 
         def measure(name: str, node: e2e.Node, kind: str, keys: int = 2) -> None:
-            runs.setdefault(name, []).append(load(node.cluster, node.client_address, kind, SINGLE_REQUESTS, "--key-count", keys,
-                                                  "--operations", 2, "--connections", 1, "--streams", 1))
+            def syncs() -> list[float]:
+                return [metric([node], "etcd_disk_wal_fsync_duration_seconds_" + part) for part in ("sum", "count")]
+            before = syncs()
+            run = load(node.cluster, node.client_address, kind, SINGLE_REQUESTS, "--key-count", keys, "--operations", 2,
+                       "--connections", 1, "--streams", 1)
+            seconds, count = (after - first for first, after in zip(before, syncs()))
+            runs.setdefault(name, []).append(run | {"sync_us": 1e6 * seconds / max(count, 1)})
         for _ in range(TURNS):
             measure("put without partitions", plain.leader(), "put")
             lead_group_0(cluster, leader)
@@ -173,7 +178,7 @@ def calls() -> None:
             measure("read at the only replica", leader, "get")
             measure("read at a node without a replica", other, "get")
         for name, seen in runs.items():
-            row(name, float(median(seen, "p50_us")), median(seen, "us"), median(seen, "sequencer_us"))
+            row(name, float(median(seen, "p50_us")), median(seen, "sync_us"), median(seen, "us"), median(seen, "sequencer_us"))
 
 
 def pauses() -> None:
