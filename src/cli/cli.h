@@ -178,6 +178,7 @@ int command_partition_merge(const struct cli_arguments *arguments);
 int command_partition_move(const struct cli_arguments *arguments);
 int command_partition_cancel(const struct cli_arguments *arguments);
 int command_recover(const struct cli_arguments *arguments); /* offline */
+int command_snapshot_salvage(const struct cli_arguments *arguments);
 int command_snapshot_save(const struct cli_arguments *arguments);
 int command_snapshot_status(const struct cli_arguments *arguments);  /* offline */
 int command_snapshot_restore(const struct cli_arguments *arguments); /* offline, except with --prefix */

@@ -99,7 +99,7 @@ static enum err refuse_partitions(struct recover *r, const char *data_dir, char 
     } else if (found) {
         (void)snprintf(
             problem, problem_size,
-            "%s belongs to a cluster with several partitions, which cannot be recovered from one node; start a majority of the voters again, or restore a backup with holdfastctl snapshot restore",
+            "%s belongs to a cluster with several partitions, which cannot be recovered in place; start a majority of the voters again, or make a backup with holdfastctl snapshot salvage and restore it with holdfastctl snapshot restore",
             data_dir);
         error = ERR_UNIMPLEMENTED;
     }

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * salvage.h: a backup from the tables of one node of a cluster with partitions, after a majority was lost for good. It works
+ * offline: the caller has locked the data directory. It does not read raft.db, so a folder group-N may come from another node.
+ *
+ * Each table has what its replica had applied. The replicas have stopped at different moments, so the backup may have only a
+ * part of a transaction of those last moments. For the same reason each table says which keys it has, and not the map.
+ */
+#ifndef HOLDFAST_SALVAGE_H
+#define HOLDFAST_SALVAGE_H
+
+#include "kv_snapshot.h"
+#include "partition.h"
+
+/* The keys [from, to), as in partition.h, and the table that has them. */
+struct salvage_range {
+    struct bytes from, to;
+    uint32_t group;
+    bool missing; /* no table here has them; the map gives them to `group` */
+    uint64_t generation;
+    int64_t revision; /* the newest one in the table */
+};
+
+struct salvage {
+    const char *data_dir; /* borrowed */
+    uint64_t generation;  /* of group 0 */
+    int64_t revision;     /* the newest one of all tables */
+    size_t count, capacity;
+    struct salvage_range *ranges; /* all keys, in order */
+};
+
+/* Finds the table for each key. Call salvage_free also after an error, which `problem` explains. ERR_NOT_FOUND: the directory
+ * has no map. ERR_CLUSTER_MISMATCH: a table is from another cluster. Other errors are those of kv_writer_open. */
+MUST_USE enum err salvage_look(const char *data_dir, struct salvage *out, char *problem, size_t problem_size);
+/* Makes the backup in snapshot slot 0 of group 0, without the missing ranges. The caller closes *out and removes the slot, also
+ * after an error. Errors are those of kv_snapshot_begin. */
+MUST_USE enum err salvage_copy(const struct salvage *s, struct kv_snapshot **out, char *problem, size_t problem_size);
+void salvage_free(struct salvage *s);
+
+#endif
