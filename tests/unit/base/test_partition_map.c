@@ -281,7 +281,23 @@ static void a_file_that_differs_from_the_cluster_is_explained(void)
     differ(&listed, "partition p1 has other nodes in the file than in the cluster");
 }
 
-SUITE("partition map", TEST(finds_the_partition_of_a_key), TEST(one_partition_has_all_keys),
-      TEST(ranges_span_partitions), TEST(mistakes_are_named), TEST(names_groups_and_voters_are_checked),
-      TEST(long_bounds_are_cut), TEST(copies_and_encodings_are_equal), TEST(damaged_encodings_are_refused),
-      TEST(a_file_that_differs_from_the_cluster_is_explained))
+static void a_full_map_refuses_a_split(void)
+{
+    struct partition_map m = {.version = 1, .next_group = PARTITIONS_MAX};
+    char problem[PARTITION_PROBLEM_MAX];
+    for (uint32_t i = 0; i < PARTITIONS_MAX; i++) {
+        uint8_t from[] = {(uint8_t)(i >> 8), (uint8_t)i}, to[] = {(uint8_t)((i + 1) >> 8), (uint8_t)(i + 1)};
+        const struct partition p = {.group = i,
+                                    .from = {.data = from, .size = i > 0 ? 2 : 0},
+                                    .to = {.data = to, .size = i + 1 < PARTITIONS_MAX ? 2 : 0}};
+        partition_map_add(&m, &p);
+    }
+    CU_ASSERT_EQUAL(partition_map_split(&m, view_of_text("z"), false, &(struct partition){0}, problem), ERR_INVALID);
+    CU_ASSERT_STRING_EQUAL(problem, "the cluster has 512 partitions, which is the limit; merge two of them first");
+    partition_map_free(&m);
+}
+
+SUITE("partition map", TEST(a_full_map_refuses_a_split), TEST(finds_the_partition_of_a_key),
+      TEST(one_partition_has_all_keys), TEST(ranges_span_partitions), TEST(mistakes_are_named),
+      TEST(names_groups_and_voters_are_checked), TEST(long_bounds_are_cut), TEST(copies_and_encodings_are_equal),
+      TEST(damaged_encodings_are_refused), TEST(a_file_that_differs_from_the_cluster_is_explained))
