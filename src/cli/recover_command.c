@@ -176,6 +176,7 @@ int command_recover(const struct cli_arguments *arguments)
     }
 out:
     recover_close(&r);
+    config_free(config);
     mem_free(config);
     return code;
 }

@@ -154,6 +154,7 @@ static enum cli_exit restore_node(const struct cli_arguments *arguments, const c
     }
     backup_close(&b);
     mem_free(done);
+    config_free(config);
     mem_free(config);
     return error == OK ? CLI_OK : CLI_FAILED;
 }

@@ -53,7 +53,7 @@ class Groups(unittest.TestCase):
         cluster, one = self.make(1)
         cluster.start()
         stream = self.watch(one)
-        one.client.put("z", "1", lease=grant(one.client, 1))
+        e2e.wait_until(lambda: one.client.put("z", "1", lease=grant(one.client, 1)), "a put comes before the end of its lease")
         stream.take_events(2)
         self.assertEqual(e2e.http_get(one.client_address, "/metrics")[0], 200)
         self.command(one, "cluster", "status")
