@@ -97,7 +97,7 @@ struct config {
 
     struct {
         uint32_t election_timeout_ms;
-        uint32_t heartbeat_ms;
+        uint32_t heartbeat_ms, pace_ms;
         uint64_t window_bytes;
         uint64_t append_bytes_max;
         uint64_t cache_bytes_max;

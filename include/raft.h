@@ -175,6 +175,7 @@ struct raft_boot {
     /* This is not group 0. A member that has left may return under its id, because it keeps its term and vote. Heartbeats are
  * due at multiples of their interval, so that those of all groups of a node travel together. */
     bool further_group;
+    uint64_t pace_us; /* a busy leader may hold back messages for this long, to send them together (pace.c); 0: never */
     uint64_t window_bytes;          /* appends in flight per follower */
     uint64_t append_bytes_max;      /* data bytes in one append_entries */
     uint64_t cache_bytes_max;       /* applied entries that are kept in memory for followers */
@@ -204,6 +205,7 @@ enum raft_event_type {
     RAFT_EVENT_LOG_ENTRIES,          /* the log's answer to effects.log_read */
     RAFT_EVENT_PEER_UP,              /* there is a new connection to the member */
     RAFT_EVENT_PEER_DOWN,            /* the connection broke, and messages on their way are lost */
+    RAFT_EVENT_PEER_SERVES,          /* the member has passed on requests of its clients */
     RAFT_EVENT_REMOVED,              /* a member refused to connect: this node was removed from the cluster */
     RAFT_EVENT_BOOTSTRAP,            /* write the first configuration as entry 1; only on an empty log */
     RAFT_EVENT_CHANGE_CONFIGURATION, /* change the members, if this node leads */
@@ -243,7 +245,7 @@ struct raft_event {
             uint64_t from_index;
             struct entries *entries; /* moved in; NULL: no longer on disk */
         } log_entries;
-        uint64_t peer;                             /* PEER_UP, PEER_DOWN: member id */
+        uint64_t peer;                             /* PEER_UP, PEER_DOWN, PEER_SERVES: member id */
         const struct configuration *configuration; /* BOOTSTRAP */
         struct {
             /* SNAPSHOT_READY answers effects.snapshots_wanted: the snapshot has been made, or an earlier one is still

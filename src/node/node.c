@@ -215,6 +215,7 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
         .leader_lease = config->raft.leader_lease,
         .vote_guard = true,
         .further_group = actors->group != GROUP_DEFAULT,
+        .pace_us = (uint64_t)config->raft.pace_ms * 1000,
         .window_bytes = config->raft.window_bytes,
         .append_bytes_max = config->raft.append_bytes_max,
         .cache_bytes_max = config->raft.cache_bytes_max,

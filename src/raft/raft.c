@@ -168,6 +168,7 @@ static void heal_flush(struct raft *r)
 
 static void flush(struct raft *r, struct raft_effects *out)
 {
+    r->pace_deadline_us = UINT64_MAX;
     election_promise_flush(r);
     election_flush(r);
     if (r->role == RAFT_LEADER) {
@@ -361,6 +362,7 @@ static uint64_t next_deadline(const struct raft *r)
     if (r->role == RAFT_LEADER) {
         at = raft_min(at, replication_deadline_us(r));
         at = raft_min(at, cluster_time_deadline_us(r));
+        at = raft_min(at, r->pace_deadline_us);
         at = raft_min(at, transfer_deadline_us(r));
     } else if (election_may_campaign(r)) {
         at = raft_min(at, r->election_deadline_us);
@@ -413,6 +415,9 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
         break;
     case RAFT_EVENT_PEER_DOWN:
         replication_peer_down(r, event->peer);
+        break;
+    case RAFT_EVENT_PEER_SERVES:
+        pace_member_serves(r, event->peer);
         break;
     case RAFT_EVENT_REMOVED:
         election_turned_away(r);
@@ -473,6 +478,8 @@ struct raft *raft_create(const struct raft_boot *boot)
     r->id = boot->id;
     r->election_timeout_us = (uint64_t)boot->election_timeout_ms * 1000;
     r->heartbeat_us = (uint64_t)boot->heartbeat_ms * 1000;
+    r->pace_us = boot->pace_us;
+    r->pace_deadline_us = UINT64_MAX;
     r->further_group = boot->further_group;
     r->disk.stall_us = (uint64_t)boot->disk_stall_ms * 1000;
     r->disk.expected_us = boot->now_us;

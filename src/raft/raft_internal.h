@@ -210,6 +210,12 @@ struct progress {
     bool low_space;
     bool wants_disk; /* its next entries must be read from disk */
 
+    /* pace.c */
+    bool spare_for_entries;   /* the last commit did not need it */
+    bool spare_for_rounds;    /* nor the last read round; a slow disk delays only entries */
+    uint64_t serves_until_us; /* until then it counts as having clients */
+    uint64_t tokens_full_at;  /* number of the interval in which it has all tokens again */
+
     bool snapshot_requested; /* the node has been asked to send a snapshot */
     bool snapshot_ready;     /* the snapshot has been made, and snapshot_index is its index */
     uint64_t snapshot_index;
@@ -341,6 +347,10 @@ struct raft {
     size_t log_read_turn;
     bool commit_stale; /* commit_index must be computed again */
 
+    /* pace.c */
+    uint64_t pace_us;          /* setting */
+    uint64_t pace_deadline_us; /* UINT64_MAX: the last flush held nothing back */
+
     /* transfer.c */
     bool timeout_now_sent;
     uint64_t transfer_target; /* 0: no transfer under way */
@@ -439,6 +449,9 @@ void replication_configuration_changed(struct raft *r);
 bool replication_has_quorum_contact(struct raft *r);
 void replication_advance_commit(struct raft *r);
 void replication_flush(struct raft *r, struct raft_effects *out);
+/* The member has not been sent the newest read round, or the newest commit index. */
+bool replication_owes_round(const struct raft *r, const struct progress *p);
+bool replication_owes_commit(const struct raft *r, const struct progress *p);
 uint64_t replication_deadline_us(const struct raft *r);
 struct progress *replication_find(const struct raft *r, uint64_t id);
 
@@ -502,6 +515,16 @@ void cluster_time_start(struct raft *r); /* this node becomes leader; call it be
 /* FLUSH of a leader: advance cluster time by what a quorum has confirmed. */
 void cluster_time_flush(struct raft *r);
 uint64_t cluster_time_deadline_us(const struct raft *r);
+
+/* ---- pace.c ---------------------------------------------------------------------------------------------- */
+
+/* Asked during FLUSH. False: ask again at the next one, which comes at pace_deadline_us at the latest. */
+bool pace_lets_send(struct raft *r, struct progress *p);
+/* A quorum has just moved commit_index, or confirmed_round. */
+void pace_committed(struct raft *r);
+void pace_confirmed(struct raft *r);
+/* Clients of this member wait until it has applied something. */
+void pace_member_serves(struct raft *r, uint64_t member);
 
 /* ---- leader_lease.c ------------------------------------------------------------------------------------ */
 

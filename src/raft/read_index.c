@@ -165,7 +165,10 @@ static void answer_confirmed(struct raft *r, struct raft_effects *out)
 {
     uint64_t confirmed = configuration_quorum_value(membership_current(r), round_of, r);
     confirmed = raft_min(confirmed, r->read_round);
-    r->confirmed_round = raft_max(r->confirmed_round, confirmed);
+    if (confirmed > r->confirmed_round) {
+        r->confirmed_round = confirmed;
+        pace_confirmed(r);
+    }
     if (r->commit_index < r->term_first_index) {
         return; /* no round can have begun */
     }
@@ -203,6 +206,7 @@ void read_index_on_request(struct raft *r, const struct raft_message *m)
         raft_outbox_push(r, &refusal);
         return;
     }
+    pace_member_serves(r, m->from);
     if (m->voting_suspended) {
         replication_member_damaged(r, m->from);
     }

@@ -233,6 +233,7 @@ void replication_advance_commit(struct raft *r)
     /* Raft Fig. 8: an entry of an earlier term is committed only together with a later one of this term. */
     if (held > r->commit_index && raft_log_term_at(&r->log, held) == r->current_term) {
         r->commit_index = held;
+        pace_committed(r);
         membership_commit(r);
     }
 }
@@ -545,20 +546,22 @@ static bool send_entries(struct raft *r, struct progress *p, struct raft_effects
     return sent;
 }
 
+bool replication_owes_round(const struct raft *r, const struct progress *p)
+{
+    return p->sent_round < r->read_round && r->read_round > r->confirmed_round &&
+           configuration_is_voter(membership_current(r), p->id);
+}
+
+bool replication_owes_commit(const struct raft *r, const struct progress *p)
+{
+    return p->state == PROGRESS_REPLICATE && p->sent_commit < raft_min(r->commit_index, p->next_index - 1);
+}
+
+/* A follower answers its own clients, so a commit does not wait for the heartbeat. */
 static bool must_speak(const struct raft *r, const struct progress *p)
 {
-    if (r->now_us >= p->heartbeat_due_us) {
-        return true;
-    }
-    if (p->sent_round < r->read_round && r->read_round > r->confirmed_round &&
-        configuration_is_voter(membership_current(r), p->id)) {
-        return true;
-    }
-    if (read_index_round_lost(r, p)) {
-        return true;
-    }
-    /* A follower answers its own clients, so it must hear of a commit at once. */
-    return p->state == PROGRESS_REPLICATE && p->sent_commit < raft_min(r->commit_index, p->next_index - 1);
+    return r->now_us >= p->heartbeat_due_us || replication_owes_round(r, p) || read_index_round_lost(r, p) ||
+           replication_owes_commit(r, p);
 }
 
 static void read_from_disk(struct raft *r, struct raft_effects *out)
@@ -602,6 +605,9 @@ void replication_flush(struct raft *r, struct raft_effects *out)
     update_trim_index(r);
     for (size_t i = 0; i < r->progress_count; i++) {
         struct progress *p = &r->progress[i];
+        if (!pace_lets_send(r, p)) {
+            continue;
+        }
         bool sent = send_entries(r, p, out);
         if (!sent && must_speak(r, p)) {
             send_append(r, p, NULL, out);

@@ -243,6 +243,7 @@ void cluster_start(struct cluster *c, uint64_t id)
         .uncommitted_bytes_max = c->uncommitted_bytes_max,
         .apply_bytes_max = c->apply_bytes_max,
         .log_keep_bytes = c->log_keep_bytes,
+        .pace_us = c->pace_us,
         .disk_stall_ms = c->disk_stall_ms,
     };
     n->raft = raft_create(&boot);

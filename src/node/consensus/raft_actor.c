@@ -84,6 +84,10 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     if (raft_actor_is_blank(a)) {
         return;
     }
+    if (message->type == RAFT_FORWARD || message->type == RAFT_READ_REVISION) {
+        raft_actor_step(a,
+                        &(struct raft_event){.type = RAFT_EVENT_PEER_SERVES, .now_us = now_us, .peer = message->from});
+    }
     switch (message->type) {
     case RAFT_FORWARD:
         raft_proposals_forward(a, message, now_us);

@@ -327,6 +327,7 @@ static void run_seed(uint64_t seed)
         c->log_keep_bytes = 0; /* the limit is reached before the step */
     }
     c->disk_stall_ms = below(c, 2) == 0 ? 0 : 200 + (uint32_t)below(c, 2000);
+    c->pace_us = below(c, 3) * 20000;
     c->delay_us_max = 5000;
     c->disk_us_max = 5000;
     c->apply_us_max = 5000;

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_pace.c: a busy leader gathers the messages that no client waits for, and never for longer than one interval. */
+#include "cluster.h"
+#include "suite.h"
+
+#define PACE_US  4000
+#define REQUESTS 20 /* more than a member has tokens */
+
+static bool put(struct cluster *c)
+{
+    CU_ASSERT_EQUAL(cluster_propose(c, 1, "x"), OK);
+    cluster_settle(c);
+    return cluster_status(c, 1).last_applied == cluster_status(c, 1).last_log_index;
+}
+
+static bool get(struct cluster *c, uint64_t id)
+{
+    size_t at = cluster_read(c, id);
+    cluster_settle(c);
+    const struct cluster_read *read = &cluster_node(c, id)->reads[at];
+    return read->answered && cluster_status(c, id).last_applied >= read->index;
+}
+
+/* Node 1 leads, and has used up all tokens. The first members form its quorums. */
+static struct cluster *busy(size_t count, uint64_t pace_us)
+{
+    struct cluster *c = cluster_create(count, 11);
+    c->pace_us = pace_us;
+    cluster_start_all(c);
+    cluster_elect(c, 1);
+    for (int i = 0; i < REQUESTS; i++) {
+        CU_ASSERT_TRUE(put(c));
+        CU_ASSERT_TRUE(get(c, 1));
+    }
+    return c;
+}
+
+static size_t messages_of_put_and_get(struct cluster *c)
+{
+    size_t before = c->sent_count;
+    CU_ASSERT_TRUE(put(c));
+    CU_ASSERT_TRUE(get(c, 1));
+    return c->sent_count - before;
+}
+
+static void a_request_takes_one_round_trip_to_a_bare_quorum(void)
+{
+    for (size_t count = 3; count <= 5; count += 2) {
+        struct cluster *c = busy(count, PACE_US);
+        CU_ASSERT_EQUAL(messages_of_put_and_get(c), 4 * (count / 2));
+        CU_ASSERT_FALSE(cluster_is_converged(c));
+        cluster_run(c, PACE_US);
+        CU_ASSERT_TRUE(cluster_is_converged(c));
+        cluster_destroy(&c);
+    }
+}
+
+static void pace_0_sends_everything_at_once(void)
+{
+    struct cluster *c = busy(3, 0);
+    CU_ASSERT_TRUE(messages_of_put_and_get(c) >= 10);
+    CU_ASSERT_TRUE(cluster_is_converged(c));
+    cluster_destroy(&c);
+}
+
+static void nothing_waits_under_a_light_load(void)
+{
+    struct cluster *c = busy(3, PACE_US);
+    for (int i = 0; i < REQUESTS; i++) {
+        cluster_run(c, 3 * PACE_US);
+        CU_ASSERT_TRUE(put(c));
+        CU_ASSERT_TRUE(cluster_is_converged(c));
+    }
+    cluster_destroy(&c);
+}
+
+static void a_silent_member_costs_one_interval_once(void)
+{
+    struct cluster *c = busy(3, PACE_US);
+    cluster_isolate(c, 2, true);
+    CU_ASSERT_FALSE(put(c));
+    size_t read = cluster_read(c, 1);
+    cluster_run(c, PACE_US);
+    CU_ASSERT_EQUAL(cluster_status(c, 1).commit_index, cluster_status(c, 1).last_log_index);
+    CU_ASSERT_TRUE(cluster_node(c, 1)->reads[read].answered);
+    for (int i = 0; i < REQUESTS; i++) {
+        CU_ASSERT_TRUE(put(c));
+        CU_ASSERT_TRUE(get(c, 1));
+    }
+    cluster_destroy(&c);
+}
+
+/* Node 2 still confirms reads first. That must not make writes wait for it. */
+static void a_hanging_disk_costs_one_interval_once(void)
+{
+    struct cluster *c = busy(3, PACE_US);
+    cluster_disk_hold(c, 2, true);
+    CU_ASSERT_FALSE(put(c));
+    cluster_run(c, PACE_US);
+    for (int i = 0; i < REQUESTS; i++) {
+        CU_ASSERT_TRUE(get(c, 1));
+        CU_ASSERT_TRUE(put(c));
+    }
+    cluster_destroy(&c);
+}
+
+static void clients_of_a_follower_do_not_wait(void)
+{
+    struct cluster *c = busy(5, PACE_US);
+    CU_ASSERT_TRUE(get(c, 4));
+    cluster_step(c, 1, &(struct raft_event){.type = RAFT_EVENT_PEER_SERVES, .peer = 5});
+    CU_ASSERT_TRUE(put(c));
+    CU_ASSERT_EQUAL(cluster_status(c, 5).last_applied, cluster_status(c, 1).last_log_index);
+    cluster_destroy(&c);
+}
+
+static void a_hand_over_does_not_wait(void)
+{
+    struct cluster *c = busy(3, PACE_US);
+    CU_ASSERT_EQUAL(cluster_transfer(c, 1, 3), OK);
+    cluster_settle(c);
+    CU_ASSERT_EQUAL(cluster_leader(c), 3);
+    cluster_destroy(&c);
+}
+
+SUITE("raft: pace", TEST(a_request_takes_one_round_trip_to_a_bare_quorum), TEST(pace_0_sends_everything_at_once),
+      TEST(nothing_waits_under_a_light_load), TEST(a_silent_member_costs_one_interval_once),
+      TEST(a_hanging_disk_costs_one_interval_once), TEST(clients_of_a_follower_do_not_wait),
+      TEST(a_hand_over_does_not_wait))
