@@ -22,6 +22,7 @@
 #include "log_actor.h"
 
 #include "node/group_links.h"
+#include "trim_pace.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -30,7 +31,6 @@
 #define LOG_RETRY_US      (20 * UINT64_C(1000))   /* another process holds the write lock: try again */
 #define LOG_FULL_RETRY_US (100 * UINT64_C(1000))  /* the disk is full: try again */
 #define LOG_MARK_SYNC_US  (1000 * UINT64_C(1000)) /* after a commit: sync raft.mark */
-#define LOG_TRIM_ROWS_MAX 2000                    /* deleted in one transaction */
 
 /* The pause after a slice of free pages was returned: a minimum, plus this many times the duration of the slice. */
 #define LOG_SLICE_PAUSE_US UINT64_C(1000)
@@ -48,6 +48,7 @@ struct log_actor {
     struct actor *supervisor;
     struct group_links groups;
     struct log_trimming trims[GROUPS_MAX]; /* by the group's place in `groups` */
+    struct trim_pace pace;
 
     struct log_persist **persists; /* waiting for the next commit, in order */
     size_t persist_count, persist_capacity;
@@ -198,6 +199,15 @@ static bool is_of_ended_replica(const struct log_actor *a, const struct msg *m)
     return group != GROUP_DEFAULT && (at == SIZE_MAX || (m->from != NULL && m->from != a->groups.items[at].raft));
 }
 
+static void take_persist(struct log_actor *a, struct log_persist *m, uint64_t now_us)
+{
+    ARRAY_RESERVE(a->persists, a->persist_capacity, a->persist_count + 1);
+    a->persists[a->persist_count++] = m;
+    if (m->persist.entries != NULL) {
+        trim_pace_append(&a->pace, m->persist.entries->count, now_us);
+    }
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct log_actor *a = self;
@@ -207,8 +217,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     }
     switch ((enum log_kind)m->kind) {
     case LOG_PERSIST:
-        ARRAY_RESERVE(a->persists, a->persist_capacity, a->persist_count + 1);
-        a->persists[a->persist_count++] = (struct log_persist *)m;
+        take_persist(a, (struct log_persist *)m, now_us);
         return;
     case LOG_READ:
         ARRAY_RESERVE(a->reads, a->read_capacity, a->read_count + 1);
@@ -217,6 +226,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case LOG_TRIM: {
         const struct log_trim *trim = (const struct log_trim *)m;
         struct log_trimming *of_group = &a->trims[place_of(a, trim->group)];
+        if (!trims(a)) {
+            trim_pace_begin(&a->pace, now_us);
+        }
         if (trim->through > of_group->through) {
             of_group->through = trim->through;
             of_group->pending = true;
@@ -276,13 +288,20 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
 
 /* Write all that waits in one transaction. *what: the step that failed; trim_more[i]: more rows of the i-th group are to
  * be trimmed. */
-static enum err write_waiting(struct log_actor *a, bool trim_more[GROUPS_MAX], const char **what)
+static enum err write_waiting(struct log_actor *a, uint32_t trim_rows, bool trim_more[GROUPS_MAX], const char **what)
 {
     *what = "begin";
     enum err error = log_db_begin(a->db);
     if (error == OK && a->cluster_id != 0 && a->persist_count > 0) {
         *what = "cluster id";
         error = log_db_set_cluster_id(a->db, a->cluster_id);
+    }
+    for (size_t i = 0; error == OK && i < a->groups.count; i++) {
+        trim_more[i] = a->trims[i].pending;
+        if (trim_more[i] && trim_rows > 0) {
+            *what = "trim";
+            error = log_db_trim(a->db, a->groups.items[i].group, a->trims[i].through, trim_rows, &trim_more[i]);
+        }
     }
     for (size_t i = 0; error == OK && i < a->persist_count; i++) {
         const struct log_persist *persist = a->persists[i];
@@ -292,12 +311,6 @@ static enum err write_waiting(struct log_actor *a, bool trim_more[GROUPS_MAX], c
         if (error == OK && persist->persist.reset_index != 0) {
             *what = "generation";
             error = log_db_set_generation(a->db, persist->group, persist->kv_generation);
-        }
-    }
-    for (size_t i = 0; error == OK && i < a->groups.count; i++) {
-        if (a->trims[i].pending) {
-            *what = "trim";
-            error = log_db_trim(a->db, a->groups.items[i].group, a->trims[i].through, LOG_TRIM_ROWS_MAX, &trim_more[i]);
         }
     }
     if (error == OK) {
@@ -314,7 +327,8 @@ static bool commit_waiting(struct log_actor *a, uint64_t now_us)
     memset(trim_more, 0, a->groups.count * sizeof(trim_more[0]));
     const char *what = NULL;
     uint64_t begun_us = actor_stopwatch_us();
-    enum err error = write_waiting(a, trim_more, &what);
+    uint32_t trim_rows = a->scarce ? TRIM_PACE_ROWS_MAX : trim_pace_take(&a->pace, now_us);
+    enum err error = write_waiting(a, trim_rows, trim_more, &what);
     if (error == ERR_BUSY_FILE || error == ERR_DISK_FULL) {
         bool full = error == ERR_DISK_FULL;
         if (!a->stall_logged) {
@@ -413,9 +427,18 @@ static void give_back(struct log_actor *a, uint64_t now_us)
     a->give_back_at_us = more ? now_us + pause_us : UINT64_MAX;
 }
 
+/* When entries are deleted although none is appended; UINT64_MAX: none is to be deleted. */
+static uint64_t trim_at_us(const struct log_actor *a)
+{
+    if (!trims(a) || a->renewal != NULL) {
+        return UINT64_MAX;
+    }
+    return a->scarce ? 0 : trim_pace_hurry_at_us(&a->pace);
+}
+
 static void set_deadline(struct log_actor *a)
 {
-    uint64_t at_us = a->retry_at_us;
+    uint64_t at_us = a->retry_at_us != UINT64_MAX ? a->retry_at_us : trim_at_us(a);
     /* While messages wait for another process's lock, a quiet_at_us in the past would make the actor spin. */
     if (a->wal_dirty && a->persist_count == 0 && a->quiet_at_us < at_us) {
         at_us = a->quiet_at_us;
@@ -441,7 +464,7 @@ static void flush(void *self, uint64_t now_us)
         return;
     }
     bool trimming = trims(a);
-    if ((a->persist_count > 0 || trimming) && !stalled) {
+    if ((a->persist_count > 0 || trim_at_us(a) <= now_us) && !stalled) {
         if (commit_waiting(a, now_us)) {
             answer_durable(a);
             maintain(a, false);
@@ -450,7 +473,7 @@ static void flush(void *self, uint64_t now_us)
                 a->mark_sync_at_us = now_us + LOG_MARK_SYNC_US;
             }
             a->wal_dirty = true;
-            a->quiet_at_us = now_us + (trims(a) ? 0 : LOG_QUIET_US);
+            a->quiet_at_us = now_us + LOG_QUIET_US;
             if (!a->scarce && (trimming || a->give_back_at_us != UINT64_MAX)) {
                 a->give_back_at_us = now_us + LOG_QUIET_US; /* a slice would delay the next commit */
             } else if (trimming && a->give_back_at_us == UINT64_MAX) {

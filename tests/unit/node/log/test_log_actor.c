@@ -239,6 +239,8 @@ static void old_entries_go_in_slices(void)
     trim->through = 8000;
     ACTOR_SEND(f.log, trim);
     turn(&f);
+    CU_ASSERT_EQUAL(entries_read(&f, 1, 1), 1); /* it waits for further entries, or for a pause */
+    f.now_us += 20 * MS;
     CU_ASSERT_EQUAL(entries_read(&f, 1, 1), -1);
     CU_ASSERT_EQUAL(entries_read(&f, 7999, 7999), 1); /* not all at once */
     persist(&f, 2, 9001, 9001);
@@ -247,6 +249,7 @@ static void old_entries_go_in_slices(void)
     size_t rounds = 0;
     while (entries_read(&f, 8000, 8000) != -1 && rounds++ < 20) {
         CU_ASSERT_TRUE_FATAL(f.log->deadline_us <= f.now_us + 20 * MS); /* by itself */
+        f.now_us += 20 * MS;
     }
     CU_ASSERT_TRUE(rounds < 20);
     CU_ASSERT_EQUAL(entries_read(&f, 8001, 9001), 1001);
