@@ -120,6 +120,8 @@ bool kv_should_seal(const struct kv *kv, uint64_t now_us);
 /* When kv_should_seal may become true by age alone. UINT64_MAX if the open batch is empty or a sealed one exists (then
  * wait for kv_flushed). */
 uint64_t kv_seal_deadline_us(const struct kv *kv);
+/* Replaces kv_limits.batch_age_us, also for the open batch. */
+void kv_set_batch_age(struct kv *kv, uint64_t age_us);
 /* Seals the open batch and returns it for the flush actor. NULL if nothing is open or a sealed batch exists. */
 struct kv_batch *kv_seal(struct kv *kv);
 /* The flush actor committed batch `number`. */

@@ -132,8 +132,8 @@
                                                                                                                        \
     X("kv", "flush_changes_max", CONFIG_U32, struct config, kv.flush_changes_max, "changes", 1, 1000000, 20000,        \
       "changes written to kv.db in one transaction")                                                                   \
-    X("kv", "flush_interval_ms", CONFIG_U32, struct config, kv.flush_interval_ms, "ms", 10, 60000, 500,                \
-      "age at which changes are written to kv.db at the latest")                                                       \
+    X("kv", "flush_interval_ms", CONFIG_U32, struct config, kv.flush_interval_ms, "ms", 0, 60000, 0,                   \
+      "age at which changes are written to kv.db at the latest; 0: 500, and up to 3000 under load")                    \
     X("kv", "flush_bytes_max", CONFIG_U64, struct config, kv.flush_bytes_max, "bytes", 64 * KIB, 1 * GIB, 16 * MIB,    \
       "bytes written to kv.db in one transaction")                                                                     \
     X("kv", "overlay_bytes_max", CONFIG_U64, struct config, kv.overlay_bytes_max, "bytes", 1 * MIB, 64 * GIB,          \

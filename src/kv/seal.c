@@ -38,6 +38,11 @@ uint64_t kv_seal_deadline_us(const struct kv *kv)
     return age_us < UINT64_MAX - kv->open_since_us ? kv->open_since_us + age_us : UINT64_MAX;
 }
 
+void kv_set_batch_age(struct kv *kv, uint64_t age_us)
+{
+    kv->limits.batch_age_us = age_us;
+}
+
 struct kv_batch *kv_seal(struct kv *kv)
 {
     if (kv->open_entries == 0 || kv->sealed_number != 0 || kv_has_work(kv)) {

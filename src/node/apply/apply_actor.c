@@ -17,6 +17,7 @@
 #include "apply_reads.h"
 #include "auth_report.h"
 #include "auto_compact.h"
+#include "batch_age.h"
 #include "lease_expiry.h"
 #include "map_report.h"
 #include "node/install.h"
@@ -66,6 +67,7 @@ struct apply_actor {
     size_t snapshot_count, snapshot_capacity;
     int64_t held_revision;  /* as in the last FLUSH_HOLD; INT64_MAX: none */
     uint64_t sealed_index;  /* last index in the batch that was sent to flush last */
+    uint64_t sealed_us;     /* ... and when */
     uint64_t flushed_index; /* kv.db holds everything up to here */
 
     struct waiting_compaction *compactions; /* in the order of their revisions */
@@ -95,6 +97,7 @@ struct apply_actor {
     uint64_t applied_reported; /* index of the last RAFT_APPLIED */
     bool facts_told;           /* to the raft actor (tell_facts); they were: */
     uint64_t facts_changes;    /* ... after so many changes of the store */
+    bool adapts_age;           /* batch_age.h */
     bool overlay_full_logged;
 };
 
@@ -138,6 +141,13 @@ static void hold_rows(struct apply_actor *a)
     ACTOR_SEND(a->flush, m);
 }
 
+static void adapt_age(struct apply_actor *a, uint64_t took_us)
+{
+    if (a->adapts_age) {
+        kv_set_batch_age(a->kv, batch_age_us(took_us));
+    }
+}
+
 static void seal_if_due(struct apply_actor *a, uint64_t now_us)
 {
     bool due = kv_should_seal(a->kv, now_us) || snapshot_waits(a) || kv_committed_revision(a->kv) < a->seal_through;
@@ -148,6 +158,7 @@ static void seal_if_due(struct apply_actor *a, uint64_t now_us)
     struct kv_batch *batch = kv_seal(a->kv);
     if (batch != NULL) {
         a->sealed_index = batch->applied_index;
+        a->sealed_us = now_us;
         struct flush_batch *flush = MSG_NEW(struct flush_batch, FLUSH_BATCH, release_flush_batch);
         flush->group = a->links->group;
         flush->batch = batch;
@@ -691,6 +702,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         a->flushed_index = a->sealed_index;
         forward_snapshots(a);
         kv_flushed(a->kv, ((const struct apply_flushed *)m)->batch_number);
+        adapt_age(a, now_us - a->sealed_us);
         if (a->overlay_full_logged && !kv_is_full(a->kv)) {
             log_event(LOG_NOTICE, "apply continues", "applied=%" PRIu64, kv_applied_index(a->kv));
             a->overlay_full_logged = false;
@@ -826,6 +838,8 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     a->links = actors;
     a->applied_reported = kv_applied_index(kv);
     a->map.listed = config != NULL && actors->group == GROUP_DEFAULT ? config->partitions : NULL;
+    a->adapts_age = config != NULL && config->kv.flush_interval_ms == 0;
+    adapt_age(a, 0);
     a->held_revision = INT64_MAX;
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;
     a->reads.hold_max_us = config != NULL ? (uint64_t)config->kv.read_hold_s * 1000000 : UINT64_MAX;

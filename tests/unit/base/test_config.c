@@ -92,7 +92,7 @@ static void least_file_gets_the_defaults(void)
     CU_ASSERT_EQUAL(c.raft.apply_bytes_max, 16 << 20);
     CU_ASSERT_EQUAL(c.raft.disk_stall_ms, 1500);
     CU_ASSERT_EQUAL(c.kv.flush_changes_max, 20000);
-    CU_ASSERT_EQUAL(c.kv.flush_interval_ms, 500);
+    CU_ASSERT_EQUAL(c.kv.flush_interval_ms, 0);
     CU_ASSERT_EQUAL(c.kv.flush_bytes_max, 16 << 20);
     CU_ASSERT_EQUAL(c.kv.overlay_bytes_max, 64 << 20);
     CU_ASSERT_EQUAL(c.kv.cache_bytes_max, 8 << 20);
