@@ -13,6 +13,7 @@
 #define GREETINGS_MAX 64 /* as in listener_actor.c */
 
 struct rig {
+    size_t early_probes; /* connections that were made before the port closed; the listener may have accepted them */
     struct witness clients[2], n2, n3, raft;
     struct node_actors actors;
     struct credits *connections;
@@ -54,8 +55,8 @@ static void set_up(struct rig *rig, uint64_t connections)
 static void tear_down(struct rig *rig)
 {
     end_actor(rig->listener);
-    CU_ASSERT_EQUAL(witness_end(&rig->clients[0]), 0);
-    CU_ASSERT_EQUAL(witness_end(&rig->clients[1]), 0);
+    CU_ASSERT_TRUE(witness_end(&rig->clients[0]) <= rig->early_probes);
+    CU_ASSERT_TRUE(witness_end(&rig->clients[1]) <= rig->early_probes);
     CU_ASSERT_EQUAL(witness_end(&rig->n2), 0);
     CU_ASSERT_EQUAL(witness_end(&rig->n3), 0);
     CU_ASSERT_EQUAL(witness_end(&rig->raft), 0);
@@ -193,7 +194,9 @@ static void removed_node(void)
     state = MSG_NEW(struct client_state, LISTENER_STATE, NULL);
     state->port = PORT_CLOSED;
     ACTOR_SEND(rig.listener, state);
-    while (!is_refused(rig.client_port)) {}
+    while (!is_refused(rig.client_port)) {
+        rig.early_probes++;
+    }
     CU_ASSERT_FALSE(is_refused(rig.peer_port));
     close(dialled);
     tear_down(&rig);
