@@ -138,7 +138,7 @@
       "bytes written to kv.db in one transaction")                                                                     \
     X("kv", "overlay_bytes_max", CONFIG_U64, struct config, kv.overlay_bytes_max, "bytes", 1 * MIB, 64 * GIB,          \
       64 * MIB, "changes held in memory until kv.db has them")                                                         \
-    X("kv", "cache_bytes_max", CONFIG_U64, struct config, kv.cache_bytes_max, "bytes", 0, 64 * GIB, 8 * MIB,           \
+    X("kv", "cache_bytes_max", CONFIG_U64, struct config, kv.cache_bytes_max, "bytes", 0, 64 * GIB, 32 * MIB,          \
       "newest rows kept in memory for reads of single keys")                                                           \
     X("kv", "read_hold_s", CONFIG_U32, struct config, kv.read_hold_s, "s", 1, 86400, 300,                              \
       "how long compaction waits for clients that are reading a large answer")                                         \

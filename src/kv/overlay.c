@@ -2,9 +2,8 @@
 /*
  * overlay.c: nodes, their hash, the two batches and the cache of clean nodes.
  *
- * After a flush, a node keeps its value only if the value was read while the node was dirty. A put needs the node's
- * numbers but not its old value. So a store that is only written copies no values when a batch becomes clean, and a key
- * that clients read keeps its value in memory.
+ * After a flush, a node keeps its value if the value was read while the node was dirty. A put needs the node's numbers
+ * but not its old value. So other values, and those that a scan reads, only use spare room (overlay_has_room).
  */
 #include "overlay.h"
 
@@ -250,6 +249,12 @@ static void clean_evict(struct overlay *o, const struct overlay_node *keep)
     }
 }
 
+bool overlay_has_room(const struct overlay *o, size_t key_size, size_t value_size)
+{
+    return value_size <= OVERLAY_SPARE_VALUE_BYTES_MAX &&
+           o->cache_bytes + node_bytes_of(key_size) + value_size <= o->cache_bytes_max / 2;
+}
+
 void overlay_cache(struct overlay *o, const struct kv_current *row, const struct view *value)
 {
     bool keep_value = value != NULL && value->size <= OVERLAY_CACHED_VALUE_BYTES_MAX;
@@ -407,7 +412,8 @@ static void node_turn_clean(struct overlay *o, struct overlay_node *node)
 {
     o->dirty_node_bytes -= node_bytes(node);
     struct view value = view_of(node->value, node->value_size);
-    bool keep = node->value_read && value.size <= OVERLAY_CACHED_VALUE_BYTES_MAX;
+    bool keep = node->value_read ? value.size <= OVERLAY_CACHED_VALUE_BYTES_MAX
+                                 : overlay_has_room(o, node->key_size, value.size);
     node->value = NULL;
     node->value_size = 0;
     node->value_known = false;

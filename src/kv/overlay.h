@@ -25,6 +25,7 @@
 #include "kv_table.h"
 
 #define OVERLAY_CACHED_VALUE_BYTES_MAX ((size_t)64 * 1024) /* larger values are read from disk */
+#define OVERLAY_SPARE_VALUE_BYTES_MAX  ((size_t)4096) /* up to a page, finding a value costs more than copying it */
 
 /* One key. Other files only read it and change it through the functions below. */
 struct overlay_node {
@@ -95,6 +96,8 @@ struct view overlay_value(struct overlay_node *node);
 /* The node's state as a row of `current`; views are borrowed like the node. */
 struct kv_current overlay_current(const struct overlay_node *node);
 
+/* Whether to cache a value that no client has asked for by its key. Such values fill at most half of the cache, and evict nothing. */
+bool overlay_has_room(const struct overlay *o, size_t key_size, size_t value_size);
 /* Caches a row that was just read from kv.db and has no node yet. value NULL: not known. Copies. */
 void overlay_cache(struct overlay *o, const struct kv_current *row, const struct view *value);
 /* Gives a clean node its value, read from kv.db. Copies. May evict other nodes, but not this one. */

@@ -66,16 +66,24 @@ enum err scan_value_size(struct kv *kv, struct scan_row *row, size_t *out)
         *out = node->value_size;
         return OK;
     }
-    return kv_reader_value_size(kv->reader, row->newest.current.change, out);
+    enum err error = kv_reader_value_size(kv->reader, row->newest.current.change, out);
+    if (error != OK || !overlay_has_room(&kv->overlay, row->pair.key.size, *out)) {
+        return error;
+    }
+    error = scan_value(kv, row); /* its page is in memory now, and may not be when the value is sent */
+    if (error == OK) {
+        scan_keep(kv, row, true);
+    }
+    return error;
 }
 
 void scan_keep(struct kv *kv, struct scan_row *row, bool value_read)
 {
-    if (!row->single || row->past) { /* a scan would replace everything in the cache */
+    if (row->past || row->newest.ended_by != NULL) { /* the cache holds newest states */
         return;
     }
-    if (row->newest.ended_by != NULL) { /* the cache holds newest states */
-        return;
+    if (!row->single && !(value_read && overlay_has_room(&kv->overlay, row->pair.key.size, row->pair.value.size))) {
+        return; /* a scan would replace everything in the cache */
     }
     struct overlay_node *node = row->newest.node;
     if (node == NULL) {

@@ -95,7 +95,7 @@ static void least_file_gets_the_defaults(void)
     CU_ASSERT_EQUAL(c.kv.flush_interval_ms, 0);
     CU_ASSERT_EQUAL(c.kv.flush_bytes_max, 16 << 20);
     CU_ASSERT_EQUAL(c.kv.overlay_bytes_max, 64 << 20);
-    CU_ASSERT_EQUAL(c.kv.cache_bytes_max, 8 << 20);
+    CU_ASSERT_EQUAL(c.kv.cache_bytes_max, 32 << 20);
     CU_ASSERT_EQUAL(c.store.reserve_bytes, 32 << 20);
     CU_ASSERT_EQUAL(c.store.low_space_bytes, 128 << 20);
     CU_ASSERT_EQUAL(c.compaction.keep_s, 3600);

@@ -90,11 +90,11 @@ static void rows_are_found_in_both_batches(void)
     overlay_free(&o);
 }
 
-/* A value that was read while dirty stays in memory over the flush; one that was only written does not. */
+/* A value that was read while dirty stays in memory over the flush; one that was only written needs spare room. */
 static void flush_keeps_values_that_were_read(void)
 {
     struct overlay o;
-    overlay_init(&o, 1 << 20);
+    overlay_init(&o, 3 * sizeof(struct overlay_node)); /* half of it holds one key */
     write_key(&o, view_of_text("read"), 2, view_of_text("r"));
     write_key(&o, view_of_text("written"), 3, view_of_text("old"));
     (void)overlay_value(overlay_find(&o, view_of_text("read")));
