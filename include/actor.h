@@ -64,13 +64,15 @@ struct actor_ops {
     void (*ready)(void *self, int fd, void *tag, uint32_t events, uint64_t now_us);
     /* The deadline set with actor_set_deadline has passed; it is cleared before the call. */
     void (*expired)(void *self, uint64_t now_us);
+    /* The actor has had almost nothing to do for some seconds: free caches. It sends nothing, and no flush follows. */
+    void (*rest)(void *self);
     /* The actor shall stop: finish the current work, then call actor_stopped, now or in a later handler. */
     void (*stop)(void *self, uint64_t now_us);
     /* Frees the private struct. actor_destroy calls it after the last handler has returned; in the simulator, so does
      * the crash of a node. */
     void (*destroy)(void *self);
     /* Threads that this actor sends to are woken when it has handled its batch, and again after its flush. Then they
-     * get many messages at once. No other sender wakes them meanwhile, so the actor must never wait for a disk. */
+     * get many messages at once. While the actor waits for a disk, so do its earlier messages, but not those of other senders. Under a high load its own thread also lets its wakers finish (src/actor/throughput.h). */
     bool wakes_late;
 };
 
@@ -193,7 +195,7 @@ void actor_stop(struct actor *a);
 void actor_join(struct actor *a);
 
 /* Frees the inbox, queued messages, the private struct and the actor. Call it after actor_join, or if the actor never
- * started, and when all calls that send to the actor have returned. The other actors of its thread go on. */
+ * started, and when all calls that send to the actor have returned (with wakes_late: their rounds). The other actors of its thread go on. */
 void actor_destroy(struct actor *a);
 
 /* ---- credits: a counter several actors may draw from, for bounding what enters ------------------ */

@@ -170,6 +170,10 @@ void *mem_realloc(void *old, size_t size) __attribute__((returns_nonnull));
 char *mem_strdup(const char *text) __attribute__((malloc, returns_nonnull));
 void *mem_dup(const void *data, size_t size) __attribute__((malloc, returns_nonnull));
 void mem_free(void *pointer);
+/* Lets the allocator keep freed memory for reuse until mem_give_back. Call it before threads start. */
+void mem_keep_freed(void);
+/* Returns freed memory to the system, above all that of the calling thread. Takes up to some milliseconds. */
+void mem_give_back(void);
 
 /* Grows an array to hold at least `needed` elements, by doubling. items and capacity change together. */
 #define ARRAY_RESERVE(items, capacity, needed)                         \

@@ -131,6 +131,8 @@ bool kv_is_full(const struct kv *kv);
 bool kv_awaits_flush(const struct kv *kv);
 /* Applies and reads share one snapshot of kv.db until this call. Call it after each group of them. */
 void kv_release(struct kv *kv);
+/* Frees the caches. No later result changes. */
+void kv_rest(struct kv *kv);
 
 /* Starts or stops recording changes for watchers. Stopping drops what was recorded. */
 void kv_events_want(struct kv *kv, bool wanted);

@@ -127,6 +127,8 @@ struct kv_writer;
 MUST_USE enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_writer **out,
                                  struct kv_meta *meta, char *problem, size_t problem_size);
 void kv_writer_close(struct kv_writer **w);
+/* Frees cached pages. */
+void kv_writer_rest(struct kv_writer *w);
 /* Writes history, current, applied_index and members in one transaction. ERR_IO, ERR_DISK_FULL; ERR_BUSY_FILE: another
  * program has locked the file, and nothing was written: try again; ERR_FOREIGN_WRITE: another program has written to
  * it. */
@@ -159,6 +161,8 @@ struct kv_reader;
 MUST_USE enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_reader **out,
                                  char *problem, size_t problem_size);
 void kv_reader_close(struct kv_reader **r);
+/* Frees cached pages, and the row of history that was returned last. */
+void kv_reader_rest(struct kv_reader *r);
 /* All reads until this call share one snapshot of the committed data. Call it to see later commits, and as soon as
  * there is nothing more to read, because an open snapshot keeps the WAL from restarting. Not during a scan. Harmless
  * without a snapshot. */

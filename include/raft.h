@@ -191,6 +191,8 @@ struct raft;
 /* Make the state. Never fails: without memory the process ends. Asserts that the boot record is consistent. */
 struct raft *raft_create(const struct raft_boot *boot);
 void raft_destroy(struct raft **r);
+/* Frees the applied entries that are kept in memory. A member that lacks them gets them from the disk. */
+void raft_rest(struct raft *r);
 
 /* ---- events ------------------------------------------------------------------------------------ */
 

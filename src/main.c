@@ -711,6 +711,7 @@ int main(int argc, char **argv)
     daemon.accept_damaged_log = arguments.accept_damaged_log;
     daemon.config_path = arguments.config_path;
     actor_set_program(argv);
+    mem_keep_freed();
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */
     return (int)run(&daemon);
 }

@@ -138,6 +138,9 @@ struct actor *actor_create_on(struct actor_thread *thread, const struct actor_op
 
 static void start_thread(pthread_t *thread, void *(*run)(void *argument), void *argument)
 {
+    if (current_actor != NULL) {
+        throughput_end(&current_actor->throughput); /* the new thread would keep that policy for good */
+    }
     /* The new thread inherits the signal mask, so it can never take a signal that main waits for. Signals that the
      * thread's own errors raise must stay unblocked. */
     sigset_t blocked, before;
@@ -203,44 +206,55 @@ static bool stop_was_asked(struct actor *a)
     return atomic_exchange_explicit(&a->stop_asked, true, memory_order_relaxed);
 }
 
-/* The kernel often runs a woken thread in place of its waker. It would handle one message, sleep, and be woken again. */
-void actor_wake_thread(struct poller *poller)
+static void alert(struct actor *a)
+{
+    if (!inbox_alert(&a->inbox)) {
+        return;
+    }
+    if (a->on_demand) {
+        launch(a);
+    }
+    if (a->thread == NULL) {
+        poller_wake(a->poller);
+    } else {
+        actor_thread_wake(a);
+    }
+}
+
+/* The kernel often runs a woken thread in place of its waker. It would handle one message, sleep, and be woken again. So a
+ * sender with wakes_late only notes its receivers. */
+static void post(struct actor *to, struct msg *m)
 {
     struct actor *a = current_actor;
+    inbox_add(&to->inbox, m);
     if (a == NULL || !a->ops->wakes_late || a->to_wake_count == ACTOR_LATE_WAKES_MAX) {
-        poller_wake(poller);
+        alert(to);
         return;
+    }
+    for (size_t i = 0; i < a->to_wake_count; i++) {
+        if (a->to_wake[i] == to) {
+            return;
+        }
     }
     if (a->to_wake_count == 0) {
         a->wake_by_us = stopwatch_us() + ACTOR_LATE_WAKE_US;
     }
-    a->to_wake[a->to_wake_count++] = poller;
+    a->to_wake[a->to_wake_count++] = to;
 }
 
 static void wake_receivers(struct actor *a)
 {
-    for (size_t i = 0; i < a->to_wake_count; i++) {
-        poller_wake(a->to_wake[i]);
+    size_t count = a->to_wake_count;
+    a->to_wake_count = 0; /* first: a thread that cannot start leads here again, by actor_fatal */
+    for (size_t i = 0; i < count; i++) {
+        alert(a->to_wake[i]);
     }
-    a->to_wake_count = 0;
 }
 
 static void wake_receivers_if_due(struct actor *a)
 {
     if (a->to_wake_count > 0 && stopwatch_us() >= a->wake_by_us) {
         wake_receivers(a);
-    }
-}
-
-static void wake(struct actor *a)
-{
-    if (a->on_demand) {
-        launch(a);
-    }
-    if (a->thread == NULL) {
-        actor_wake_thread(a->poller);
-    } else {
-        actor_thread_wake(a);
     }
 }
 
@@ -251,8 +265,8 @@ void actor_replace(struct actor *a, const struct actor_ops *ops, void *self)
 
 void actor_stop(struct actor *a)
 {
-    if (!stop_was_asked(a) && inbox_push(&a->inbox, &a->stop_request)) {
-        wake(a);
+    if (!stop_was_asked(a)) {
+        post(a, &a->stop_request);
     }
 }
 
@@ -310,9 +324,7 @@ void actor_send_base(struct actor *to, struct msg **m)
     *m = NULL;
     sent->from = current_actor;
     sent->sent_us = current_actor != NULL ? current_actor->known_us : 0;
-    if (inbox_push(&to->inbox, sent)) {
-        wake(to);
-    }
+    post(to, sent);
 }
 
 struct actor *actor_self(void)
@@ -419,8 +431,18 @@ void actor_call_ready(struct actor *a, int event, uint64_t now_us)
     }
 }
 
+uint64_t actor_due_us(const struct actor *a)
+{
+    uint64_t rest_us = rest_look_at_us(&a->rest);
+    return rest_us < a->deadline_us ? rest_us : a->deadline_us;
+}
+
 void actor_call_expired(struct actor *a, uint64_t now_us)
 {
+    if (rest_is_due(&a->rest, a->figures.busy_us, now_us) && a->ops->rest != NULL && !a->stopped) {
+        a->ops->rest(a->self);
+        mem_give_back();
+    }
     if (a->deadline_us <= now_us && !a->stopped) {
         a->deadline_us = UINT64_MAX;
         a->called = true;
@@ -440,6 +462,9 @@ void actor_call_flush(struct actor *a, uint64_t now_us)
     }
     a->figures.rounds++;
     a->figures.busy_us += stopwatch_us() - now_us;
+    if (a->ops->rest != NULL) {
+        rest_note_work(&a->rest, a->figures.busy_us, now_us);
+    }
     a->called = false;
 }
 
@@ -447,9 +472,12 @@ void actor_call_flush(struct actor *a, uint64_t now_us)
 
 static void sleep_until_something(struct actor *a)
 {
+    if (a->ops->wakes_late) {
+        poller_arm(a->poller, throughput_adapt(&a->throughput, a->figures.messages, a->known_us));
+    }
     a->parked = inbox_park(&a->inbox);
     if (a->parked == NULL) {
-        poller_arm(a->poller, a->deadline_us);
+        poller_arm(a->poller, actor_due_us(a));
         poller_collect(a->poller, -1);
     }
     (void)inbox_unpark(&a->inbox);

@@ -14,11 +14,13 @@
 
 #include "inbox.h"
 #include "poller.h"
+#include "rest.h"
+#include "throughput.h"
 
 #include <pthread.h>
 
-#define ACTOR_LATE_WAKES_MAX 8   /* further threads are woken at once */
-#define ACTOR_LATE_WAKE_US   200 /* in a longer round, threads are woken when the handler returns */
+#define ACTOR_LATE_WAKES_MAX 8   /* further actors are woken at once */
+#define ACTOR_LATE_WAKE_US   200 /* in a longer round, they are woken when the handler returns */
 
 struct actor {
     struct inbox inbox;
@@ -41,9 +43,11 @@ struct actor {
     uint64_t deadline_us;         /* UINT64_MAX: none */
     uint64_t known_us;            /* the latest time that the thread has read; messages are stamped with it */
     struct actor_figures figures; /* all but `queued`; the actor's name is here */
+    struct rest rest;
+    struct throughput throughput; /* of a thread of its own */
 
-    /* Sleeping threads that have got a message in this round (wakes_late). None between rounds. */
-    struct poller *to_wake[ACTOR_LATE_WAKES_MAX];
+    /* Actors that have got a message in this round, but no alert yet (wakes_late). None between rounds. */
+    struct actor *to_wake[ACTOR_LATE_WAKES_MAX];
     size_t to_wake_count;
     uint64_t wake_by_us;
 
@@ -68,9 +72,6 @@ NO_RETURN void actor_fatal_errno(const char *event);
  * call it at a time. */
 void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *argument), void *argument);
 
-/* Wakes the thread of this poller: at once, or within this round if the calling actor has `wakes_late`. */
-void actor_wake_thread(struct poller *poller);
-
 /* ---- calls of handlers, for the thread that runs the actor -------------------------------------- */
 
 /* Makes `a` the actor whose handlers run on this thread; NULL: none. */
@@ -84,7 +85,10 @@ bool actor_call_messages(struct actor *a, uint64_t now_us);
 /* Calls `ready` for the event at this place of the poller, if it reports a descriptor that is still watched. */
 void actor_call_ready(struct actor *a, int event, uint64_t now_us);
 
-/* Calls `expired` if the deadline has passed. */
+/* When the actor needs its next round, if nothing arrives before. */
+uint64_t actor_due_us(const struct actor *a);
+
+/* Calls `expired` if the deadline has passed, and `rest` if that is due. */
 void actor_call_expired(struct actor *a, uint64_t now_us);
 
 /* Ends the round that began at now_us: flushes if a handler was called, and counts. */

@@ -193,7 +193,7 @@ static void run_actor(struct actor_thread *t, struct actor *a)
         end_actor(t, a);
         return;
     }
-    actor_deadlines_set(&t->deadlines, a, a->deadline_us);
+    actor_deadlines_set(&t->deadlines, a, actor_due_us(a));
     if (more) {
         list_actor(t, a);
     } else {
@@ -306,7 +306,7 @@ void actor_thread_add(struct actor *a, struct actor_thread *t)
 void actor_thread_wake(struct actor *a)
 {
     if (inbox_push(&a->thread->inbox, &a->wake_up)) {
-        actor_wake_thread(a->thread->poller);
+        poller_wake(a->thread->poller);
     }
 }
 

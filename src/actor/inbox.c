@@ -21,7 +21,7 @@ void inbox_init(struct inbox *inbox)
     atomic_init(&inbox->asleep, false);
 }
 
-static void list_add(struct inbox *inbox, struct msg *m)
+void inbox_add(struct inbox *inbox, struct msg *m)
 {
     /* relaxed: published by the release of the exchange below, to the producer that exchanges next. */
     atomic_store_explicit(&m->next, NULL, memory_order_relaxed);
@@ -40,9 +40,14 @@ static void list_add(struct inbox *inbox, struct msg *m)
 
 bool inbox_push(struct inbox *inbox, struct msg *m)
 {
-    list_add(inbox, m);
+    inbox_add(inbox, m);
+    return inbox_alert(inbox);
+}
+
+bool inbox_alert(struct inbox *inbox)
+{
     /*
-     * acq_rel. Release: the link above is visible to the consumer if its exchange comes later (promise 5). Acquire:
+     * acq_rel. Release: the link of inbox_add is visible to the consumer if its exchange comes later (promise 5). Acquire:
      * keeps the readers of the release sequence ordered as well; it costs nothing on a locked instruction. It is an
      * exchange even when `asleep` is probably false. A plain load could be satisfied before the link store left this
      * processor, and the wake-up would be lost.
@@ -79,7 +84,7 @@ struct msg *inbox_take(struct inbox *inbox)
     }
 
     /* tail is the only message: put the stub after it, so that it can be removed. */
-    list_add(inbox, &inbox->stub);
+    inbox_add(inbox, &inbox->stub);
     next = atomic_load_explicit(&tail->next, memory_order_acquire);
     if (next != NULL) {
         inbox->tail = next;

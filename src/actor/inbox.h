@@ -58,6 +58,9 @@ void inbox_init(struct inbox *inbox);
  * Returns true if the consumer is asleep or about to be. This caller must then wake it.
  */
 MUST_USE bool inbox_push(struct inbox *inbox, struct msg *m);
+/* The two halves of inbox_push. One alert may follow several messages. Other producers wake the consumer meanwhile. */
+void inbox_add(struct inbox *inbox, struct msg *m);
+MUST_USE bool inbox_alert(struct inbox *inbox);
 
 /* Removes and returns the oldest message, or NULL (promise 4). Consumer only. */
 struct msg *inbox_take(struct inbox *inbox);

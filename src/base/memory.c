@@ -10,6 +10,7 @@
  */
 #include "base.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,9 @@
 #define EXHAUSTED_LINE_MAX 96
 /* Up to this size glibc's malloc takes blocks from a cache of the thread, without a lock. Its calloc does not. */
 #define THREAD_CACHE_BYTES_MAX 1024
+#define HEAP_BLOCK_BYTES_MAX   (16 << 20) /* a larger block is mapped on its own */
+#define HEAP_KEPT_BYTES_MAX    (32 << 20) /* free at the end of a thread's heap */
+#define HEAP_SHRINKING_BYTES   (64 << 10) /* glibc looks at the end of a heap when it frees a block of this size */
 
 /* Allocates nothing and does not abort: a core dump of a machine without memory would not help. */
 NO_RETURN static void exhausted(size_t size)
@@ -77,4 +81,20 @@ void *mem_dup(const void *data, size_t size)
 void mem_free(void *pointer)
 {
     free(pointer);
+}
+
+void mem_keep_freed(void)
+{
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES_MAX);
+    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES_MAX);
+}
+
+/* malloc_trim returns the gaps in all heaps, but the free end only of the main thread's heap. */
+void mem_give_back(void)
+{
+    (void)malloc_trim(0);
+    (void)mallopt(M_TRIM_THRESHOLD, 0);
+    void *volatile block = mem_alloc(HEAP_SHRINKING_BYTES); /* volatile: the compiler would remove both calls */
+    mem_free(block);
+    mem_keep_freed();
 }

@@ -293,6 +293,15 @@ void overlay_forget_clean(struct overlay *o, overlay_gone_fn *gone, void *contex
     }
 }
 
+void overlay_rest(struct overlay *o)
+{
+    if (!o->has_sealed && o->node_count == o->clean_count) {
+        size_t cache_bytes_max = o->cache_bytes_max;
+        overlay_free(o);
+        overlay_init(o, cache_bytes_max);
+    }
+}
+
 /* ---- batches ------------------------------------------------------------------------------------- */
 
 struct overlay_node *overlay_hold(struct overlay *o, struct view key, const struct kv_current *row)

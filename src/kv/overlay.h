@@ -87,6 +87,8 @@ struct overlay {
 
 void overlay_init(struct overlay *o, size_t cache_bytes_max);
 void overlay_free(struct overlay *o);
+/* Frees the cache and all spare room, unless a batch has changed a key. */
+void overlay_rest(struct overlay *o);
 
 /* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_flushed. */
 struct overlay_node *overlay_find(struct overlay *o, struct view key);

@@ -106,6 +106,12 @@ int64_t kv_committed_revision(const struct kv *kv)
     return kv->committed_revision;
 }
 
+void kv_rest(struct kv *kv)
+{
+    overlay_rest(&kv->overlay);
+    kv_reader_rest(kv->reader);
+}
+
 void kv_release(struct kv *kv)
 {
     kv_reader_release(kv->reader);

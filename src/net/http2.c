@@ -663,17 +663,22 @@ struct http2_shared *http2_shared_create(const struct http2_callbacks *callbacks
     return shared;
 }
 
+void http2_shared_rest(struct http2_shared *shared)
+{
+    for (; shared->pool != NULL; shared->pool_count--) {
+        struct http2_stream *s = shared->pool;
+        shared->pool = s->next;
+        mem_free(s);
+    }
+    block_pool_free(&shared->blocks);
+}
+
 void http2_shared_destroy(struct http2_shared **shared)
 {
     if (*shared == NULL) {
         return;
     }
-    while ((*shared)->pool != NULL) {
-        struct http2_stream *s = (*shared)->pool;
-        (*shared)->pool = s->next;
-        mem_free(s);
-    }
-    block_pool_free(&(*shared)->blocks);
+    http2_shared_rest(*shared);
     nghttp2_session_callbacks_del((*shared)->table);
     nghttp2_option_del((*shared)->option);
     mem_free(*shared);

@@ -225,6 +225,14 @@ void peer_decoder_init(struct peer_decoder *d, size_t frame_bytes_max)
     *d = (struct peer_decoder){.frame_bytes_max = frame_bytes_max, .failed = OK};
 }
 
+void peer_decoder_shrink(struct peer_decoder *d)
+{
+    if (d->start == d->in.size) {
+        buffer_free(&d->in);
+        d->start = 0;
+    }
+}
+
 void peer_decoder_free(struct peer_decoder *d)
 {
     buffer_free(&d->in);

@@ -109,6 +109,8 @@ struct peer_decoder {
 /* `d` is zero or was freed. frame_bytes_max: with the header, at most PEER_FRAME_BYTES_MAX. */
 void peer_decoder_init(struct peer_decoder *d, size_t frame_bytes_max);
 void peer_decoder_free(struct peer_decoder *d);
+/* Frees the buffer if it holds no part of a frame. */
+void peer_decoder_shrink(struct peer_decoder *d);
 
 /* Memory for up to `size` bytes from the socket. peer_decoder_fed then says how many arrived (0 .. size). */
 uint8_t *peer_decoder_room(struct peer_decoder *d, size_t size);

@@ -521,6 +521,11 @@ struct raft *raft_create(const struct raft_boot *boot)
     return r;
 }
 
+void raft_rest(struct raft *r)
+{
+    raft_log_evict(&r->log, raft_min(r->last_applied, r->log.durable_index), 0);
+}
+
 void raft_destroy(struct raft **r)
 {
     if (*r == NULL) {

@@ -418,6 +418,12 @@ enum err db_files_remove(const char *path)
     return error;
 }
 
+void db_rest(struct db *db)
+{
+    (void)sqlite3_db_release_memory(db->handle);
+    wal_gather_free(&db->gather);
+}
+
 void db_close(struct db *db)
 {
     for (size_t i = 0; i < db->statement_count; i++) {

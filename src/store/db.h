@@ -115,6 +115,8 @@ MUST_USE enum err db_open(struct db *db, const struct db_settings *settings, boo
                           size_t problem_size);
 /* Closes; harmless on a zeroed struct. */
 void db_close(struct db *db);
+/* Frees cached pages. */
+void db_rest(struct db *db);
 
 /* Removes a database that no process has open, with its -wal, -shm and -journal. A missing file is no error. ERR_IO. */
 MUST_USE enum err db_files_remove(const char *path);

@@ -116,6 +116,12 @@ static enum err hold(struct kv_reader *r)
     return error;
 }
 
+void kv_reader_rest(struct kv_reader *r)
+{
+    db_rest(&r->db);
+    buffer_free(&r->history_row);
+}
+
 bool kv_reader_is_open(const struct kv_reader *r)
 {
     return r->held;

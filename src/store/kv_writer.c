@@ -482,6 +482,11 @@ enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more)
     return db_give_back(&w->db, scarce, more);
 }
 
+void kv_writer_rest(struct kv_writer *w)
+{
+    db_rest(&w->db);
+}
+
 void kv_writer_figures(struct kv_writer *w, struct db_figures *out)
 {
     db_figures(&w->db, out);

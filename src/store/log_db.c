@@ -452,6 +452,11 @@ enum err log_db_sync_mark(struct log_db *db)
     return log_db_note(db, error);
 }
 
+void log_db_rest(struct log_db *db)
+{
+    db_rest(&db->db);
+}
+
 void log_db_figures(struct log_db *db, struct db_figures *out)
 {
     db_figures(&db->db, out);

@@ -14,6 +14,7 @@ import drive
 from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
 
 START_MOST = 1 / 3
+REST_S = 20  # a node empties its caches 10 s after its last work, such as giving free pages back
 IDLE_LIMITS = {"% of a core": 0.3, "MB": 15}
 IDLE_STATES = ("empty", "after the writes", "started with the keys")
 
@@ -45,6 +46,7 @@ def empty(system: bench.System, options: argparse.Namespace) -> Figures:
 def filled(system: bench.System, options: argparse.Namespace) -> Figures:
     drive.fill(bench.leader_first(system)[0], 0, options.keys)
     drive.settle(system)
+    time.sleep(REST_S)
     yield from idle(IDLE_STATES[1], system.pids, options.seconds)
     follower = bench.leader_first(system)[1]
     index = system.addresses.index(follower)

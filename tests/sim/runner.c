@@ -44,7 +44,10 @@ struct actor_thread {
     bool next_scheduled;
 };
 
+#define REST_EVERY_ROUNDS 256 /* an actor may lose its caches between any two rounds */
+
 struct actor {
+    uint64_t rounds;
     const struct actor_ops *ops;
     void *self;
     struct runner *runner;
@@ -420,6 +423,9 @@ static void run_handlers(struct runner *r, struct actor *a)
     }
     if (a->ops->flush != NULL && !a->stopped) {
         a->ops->flush(a->self, node_clock_at(n, runner_exact_us(r)));
+    }
+    if (a->ops->rest != NULL && !a->stopped && ++a->rounds % REST_EVERY_ROUNDS == 0) {
+        a->ops->rest(a->self);
     }
 }
 

@@ -778,6 +778,12 @@ static void expired(void *self, uint64_t now_us)
     reads_wake(&a->reads, a->kv, now_us);
 }
 
+static void rest(void *self)
+{
+    struct apply_actor *a = self;
+    kv_rest(a->kv);
+}
+
 static void stop(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
@@ -823,8 +829,10 @@ static const struct actor_ops apply_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
+    .rest = rest,
     .stop = stop,
     .destroy = destroy,
+    .wakes_late = true,
 };
 
 struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct config *config,

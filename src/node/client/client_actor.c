@@ -270,6 +270,14 @@ static void flush(void *self, uint64_t now_us)
     }
 }
 
+static void rest(void *self)
+{
+    struct client_actor *a = self;
+    calls_rest(a);
+    http2_shared_rest(a->shared.http2);
+    buffer_free(&a->shared.scratch);
+}
+
 static void stop(void *self, uint64_t now_us)
 {
     struct client_actor *a = self;
@@ -317,6 +325,7 @@ static const struct actor_ops client_ops = {
     .flush = flush,
     .ready = ready,
     .expired = expired,
+    .rest = rest,
     .stop = stop,
     .destroy = destroy,
     .wakes_late = true,

@@ -424,5 +424,7 @@ void calls_stop(struct client_actor *a);
 /* The time to stop is over: fail all calls that wait for a step. */
 void calls_end_now(struct client_actor *a);
 void calls_free(struct client_actor *a);
+/* Frees the calls that are kept for reuse. */
+void calls_rest(struct client_actor *a);
 
 #endif

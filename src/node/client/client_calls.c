@@ -585,6 +585,11 @@ void calls_free(struct client_actor *a)
             call_close(a, a->long_lived[i]);
         }
     }
+    calls_rest(a);
+}
+
+void calls_rest(struct client_actor *a)
+{
     while (a->pool != NULL) {
         struct client_call *call = a->pool;
         a->pool = call->next;

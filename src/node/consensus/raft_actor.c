@@ -469,6 +469,12 @@ static void stop(void *self, uint64_t now_us)
     }
 }
 
+static void rest(void *self)
+{
+    struct raft_actor *a = self;
+    raft_rest(a->core);
+}
+
 static void destroy(void *self)
 {
     struct raft_actor *a = self;
@@ -492,6 +498,7 @@ static const struct actor_ops raft_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
+    .rest = rest,
     .stop = stop,
     .destroy = destroy,
     .wakes_late = true,

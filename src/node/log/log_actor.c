@@ -510,6 +510,12 @@ static void expired(void *self, uint64_t now_us)
     }
 }
 
+static void rest(void *self)
+{
+    struct log_actor *a = self;
+    log_db_rest(a->db);
+}
+
 static void stop(void *self, uint64_t now_us)
 {
     struct log_actor *a = self;
@@ -541,6 +547,7 @@ static const struct actor_ops log_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
+    .rest = rest,
     .stop = stop,
     .destroy = destroy,
 };

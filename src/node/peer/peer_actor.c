@@ -228,6 +228,15 @@ static void peer_stop(void *self, uint64_t now_us)
     actor_stopped(actor_self());
 }
 
+static void peer_rest(void *self)
+{
+    struct peer *p = self;
+    if (p->out.unsent.size == 0) {
+        buffer_free(&p->out.unsent);
+    }
+    peer_decoder_shrink(&p->in.decoder);
+}
+
 static void peer_destroy(void *self)
 {
     struct peer *p = self;
@@ -250,8 +259,10 @@ struct actor *peer_actor_create(const struct peer_actor_settings *settings)
         .flush = peer_flush,
         .ready = peer_ready,
         .expired = peer_expired,
+        .rest = peer_rest,
         .stop = peer_stop,
         .destroy = peer_destroy,
+        .wakes_late = true,
     };
     struct peer *p = mem_zalloc(sizeof(*p));
     p->settings = *settings;

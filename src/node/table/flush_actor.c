@@ -310,6 +310,12 @@ static void expired(void *self, uint64_t now_us)
     }
 }
 
+static void rest(void *self)
+{
+    struct flush_actor *a = self;
+    kv_writer_rest(a->writer);
+}
+
 static void stop(void *self, uint64_t now_us)
 {
     struct flush_actor *a = self;
@@ -335,6 +341,7 @@ static const struct actor_ops flush_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
+    .rest = rest,
     .stop = stop,
     .destroy = destroy,
 };

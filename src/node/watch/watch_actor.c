@@ -369,6 +369,12 @@ static void stop(void *self, uint64_t now_us)
     actor_stopped(actor_self()); /* the client actors were stopped before and have ended their streams */
 }
 
+static void rest(void *self)
+{
+    struct watch_actor *a = self;
+    kv_reader_rest(a->reader);
+}
+
 static void destroy(void *self)
 {
     struct watch_actor *a = self;
@@ -391,6 +397,7 @@ static const struct actor_ops watch_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
+    .rest = rest,
     .stop = stop,
     .destroy = destroy,
 };

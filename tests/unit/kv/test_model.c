@@ -488,6 +488,9 @@ static void step(struct model *m)
         fixture_write(&m->f);
     } else if (what < 99) {
         fixture_tell(&m->f);
+        if (what == 98) {
+            kv_rest(m->f.kv);
+        }
     } else {
         step_reopen(m);
     }

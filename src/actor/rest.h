@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * rest.h: decides when an actor gives up its caches. That is after it has worked, and then had almost nothing to do for a while.
+ * Heartbeats and health checks never end, so the rule looks at the time spent in handlers, not at the last message.
+ */
+#ifndef HOLDFAST_ACTOR_REST_H
+#define HOLDFAST_ACTOR_REST_H
+
+#include "base.h"
+
+#define REST_PERIOD_US UINT64_C(10000000)
+#define REST_WORK_US   UINT64_C(50000) /* less time in handlers counts as almost nothing */
+
+/* A zeroed struct: the actor has done nothing yet. */
+struct rest {
+    uint64_t period_end_us; /* 0: the actor has not worked since its last rest */
+    uint64_t busy_us;       /* as of the start of the period, or of the last rest */
+};
+
+/* busy_us: all time that the actor has spent in handlers. Call it after each round. */
+void rest_note_work(struct rest *r, uint64_t busy_us, uint64_t now_us);
+/* When rest_is_due may become true; UINT64_MAX: not before further work. */
+uint64_t rest_look_at_us(const struct rest *r);
+/* True once for each time that the actor has come to rest. */
+bool rest_is_due(struct rest *r, uint64_t busy_us, uint64_t now_us);
+
+#endif

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_rest.c: when an actor gives up its caches. */
+#include "actor/rest.h"
+#include "suite.h"
+
+/* Runs rounds of this length, ten in each period. Returns the number of rests. */
+static int run(struct rest *r, uint64_t *busy_us, uint64_t *now_us, int rounds, uint64_t round_us)
+{
+    int rests = 0;
+    for (int i = 0; i < rounds; i++) {
+        *now_us += REST_PERIOD_US / 10;
+        rests += rest_is_due(r, *busy_us, *now_us);
+        *busy_us += round_us;
+        rest_note_work(r, *busy_us, *now_us);
+    }
+    return rests;
+}
+
+static void an_actor_rests_once_after_its_work_despite_heartbeats(void)
+{
+    struct rest r = {0};
+    uint64_t busy_us = 0, now_us = 0;
+    CU_ASSERT_EQUAL(run(&r, &busy_us, &now_us, 100, 1), 0);
+    CU_ASSERT_EQUAL(rest_look_at_us(&r), UINT64_MAX);
+    CU_ASSERT_EQUAL(run(&r, &busy_us, &now_us, 100, REST_WORK_US / 5), 0);
+    CU_ASSERT_EQUAL(run(&r, &busy_us, &now_us, 10, 1), 1);
+    CU_ASSERT_EQUAL(run(&r, &busy_us, &now_us, 100, 1), 0);
+    CU_ASSERT_EQUAL(rest_look_at_us(&r), UINT64_MAX);
+}
+
+static void a_little_work_adds_up(void)
+{
+    struct rest r = {0};
+    uint64_t busy_us = 0, now_us = 0;
+    CU_ASSERT_EQUAL(run(&r, &busy_us, &now_us, 150, REST_WORK_US / 100), 1);
+}
+
+SUITE("actor: rest", TEST(an_actor_rests_once_after_its_work_despite_heartbeats), TEST(a_little_work_adds_up))
