@@ -568,10 +568,12 @@ struct apply_clock {
     uint32_t group;
     uint64_t term;
     uint64_t cluster_time_us;
+    uint64_t patience_us; /* not 0: a connection has broken, so a change may hold the group only for so long */
     bool leads;
 };
 
-#define APPLY_CLOCK_IDLE_US UINT64_C(1000000)
+#define APPLY_CLOCK_IDLE_US        UINT64_C(1000000)
+#define APPLY_CLOCK_ALERT_TIMEOUTS UINT64_C(3) /* election timeouts for which patience_us is set */
 
 /* flush -> apply: this batch is committed to kv.db. */
 struct apply_flushed {

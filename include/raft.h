@@ -208,6 +208,7 @@ enum raft_event_type {
     RAFT_EVENT_PEER_UP,              /* there is a new connection to the member */
     RAFT_EVENT_PEER_DOWN,            /* the connection broke, and messages on their way are lost */
     RAFT_EVENT_PEER_SERVES,          /* the member has passed on requests of its clients */
+    RAFT_EVENT_PARTITIONED,          /* the cluster has partitions: from now on PEER_DOWN may start an election */
     RAFT_EVENT_REMOVED,              /* a member refused to connect: this node was removed from the cluster */
     RAFT_EVENT_BOOTSTRAP,            /* write the first configuration as entry 1; only on an empty log */
     RAFT_EVENT_CHANGE_CONFIGURATION, /* change the members, if this node leads */

@@ -472,6 +472,11 @@ struct result *coordinator_result(const struct coordinator *c, size_t part)
     return c->members[part].result;
 }
 
+bool coordinator_is_committed(const struct coordinator *c)
+{
+    return c->decision.state == CHANGE_COMMITTED;
+}
+
 bool coordinator_is_over(const struct coordinator *c)
 {
     return c->phase == PHASE_OVER;

@@ -13,6 +13,10 @@
  * question when it continues (trap 9). There are two exceptions: a candidate that the leader has asked to take over
  * (transfer.c), and a node that is the only voter.
  *
+ * In a cluster with partitions nearly every node leads a group, so a broken connection to the leader starts an *early
+ * election*. It still needs the pre-votes of a majority, which has then lost the leader too. A node that takes part
+ * promises nothing for a leader's lease (leader_lease.c).
+ *
  * Invariants
  *  1. Roles change only as `legal_moves` allows.
  *  2. A pre-vote request changes nothing on the node that answers it (trap 3).
@@ -37,12 +41,62 @@ static void change_role(struct raft *r, enum raft_role to)
 
 /* ---- timeouts ------------------------------------------------------------------------------------------ */
 
+static bool elects_early(const struct raft *r)
+{
+    return r->partitioned && !r->leader_lease;
+}
+
+/* Early attempts end after an election timeout, because the disks or the network may be too slow for them. */
+static bool is_hurried(const struct raft *r)
+{
+    return elects_early(r) && r->lost_peer != 0 && r->now_us < r->lost_at_us + r->election_timeout_us &&
+           (r->leader == 0 || r->leader == r->lost_peer);
+}
+
+/* All voters lose the leader at the same moment. They stand one after the other, so that they do not split the votes. */
+static uint64_t turn_us(const struct raft *r)
+{
+    const struct configuration *c = membership_current(r);
+    uint64_t before = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        uint64_t id = c->members[i].id;
+        before += id < r->id && id != r->lost_peer && configuration_is_voter(c, id) ? 1 : 0;
+    }
+    return r->heartbeat_us / 5 + before * r->heartbeat_us / 2;
+}
+
+/* The last messages of a dead leader may arrive after the news of its connection. One that lives sends another heartbeat. */
+static uint64_t next_deadline_us(const struct raft *r)
+{
+    uint64_t wait_us = r->election_timeout_us + r->election_spread_us;
+    return r->now_us + (is_hurried(r) ? raft_min(wait_us, r->heartbeat_us * 3 / 2 + turn_us(r)) : wait_us);
+}
+
+void election_peer_down(struct raft *r, uint64_t peer)
+{
+    if (!r->partitioned || (is_hurried(r) && r->leader != 0 && peer != r->leader)) {
+        return;
+    }
+    r->lost_peer = peer;
+    r->lost_at_us = r->now_us;
+    r->lost_peer_is_back = false;
+    if (is_hurried(r)) {
+        uint64_t at_us = r->leader == peer ? r->now_us + turn_us(r) : next_deadline_us(r);
+        r->election_deadline_us = raft_min(r->election_deadline_us, at_us);
+    }
+}
+
+uint64_t election_promise_us(const struct raft *r)
+{
+    return r->vote_guard && !elects_early(r) ? r->election_timeout_us : 0;
+}
+
 /* Between one and two election timeouts, drawn again for each attempt, so that split votes do not repeat (Raft §5.2,
  * trap 9). */
 static void draw_timeout(struct raft *r)
 {
     r->election_spread_us = random_below(&r->random, r->election_timeout_us);
-    r->election_deadline_us = r->now_us + r->election_timeout_us + r->election_spread_us;
+    r->election_deadline_us = next_deadline_us(r);
 }
 
 void election_init(struct raft *r, bool restarted)
@@ -50,6 +104,11 @@ void election_init(struct raft *r, bool restarted)
     draw_timeout(r);
     /* Trap 10. A node on its first start has acknowledged no leader, so it may vote at once. */
     r->vote_from_us = restarted ? r->now_us + r->election_timeout_us : 0;
+    /* A replica that a move has just added votes only when a leader has filled it. That leader has its new answers then,
+     * which promise nothing. */
+    if (r->further_group && !r->leader_lease && r->voting_suspended && r->log.last_index == 0) {
+        r->vote_from_us = 0;
+    }
 }
 
 bool election_may_campaign(const struct raft *r)
@@ -69,9 +128,12 @@ void election_leader_heard(struct raft *r, uint64_t leader)
         r->leader = leader;
         read_index_leader_changed(r);
     }
+    if (leader == r->lost_peer && r->lost_peer_is_back) {
+        r->lost_peer = 0; /* a new connection alone may come from a restarted node, which does not lead */
+    }
     r->last_leader_contact_us = r->now_us;
     r->leader_heard = true;
-    r->election_deadline_us = r->now_us + r->election_timeout_us + r->election_spread_us;
+    r->election_deadline_us = next_deadline_us(r);
 }
 
 /* A leader's lease begins when it sent the append, which may be later than the time at which this step began. The
@@ -80,9 +142,8 @@ void election_promise_flush(struct raft *r)
 {
     if (r->leader_heard && r->role == RAFT_FOLLOWER) {
         r->last_leader_contact_us = r->now_us;
-        r->vote_from_us = r->now_us + r->election_timeout_us;
-        r->election_deadline_us =
-            raft_max(r->election_deadline_us, r->now_us + r->election_timeout_us + r->election_spread_us);
+        r->vote_from_us = raft_max(r->vote_from_us, r->now_us + election_promise_us(r));
+        r->election_deadline_us = raft_max(r->election_deadline_us, next_deadline_us(r));
     }
     r->leader_heard = false;
 }
@@ -95,7 +156,7 @@ bool election_is_sticky(struct raft *r, const struct raft_message *m)
     if (r->vote_guard && r->role != RAFT_LEADER && r->now_us < r->vote_from_us) {
         return true; /* also if a higher term has made this node forget the leader */
     }
-    if (r->leader == 0) {
+    if (r->leader == 0 || is_hurried(r)) {
         return false;
     }
     if (r->role == RAFT_LEADER) {
@@ -272,6 +333,7 @@ void election_flush(struct raft *r)
 void election_peer_up(struct raft *r, uint64_t peer)
 {
     bool asking = r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE;
+    r->lost_peer_is_back = r->lost_peer_is_back || peer == r->lost_peer;
     if (asking && !has_voted(r, peer) && configuration_is_voter(membership_current(r), peer)) {
         ask(r, peer);
     }
@@ -331,7 +393,7 @@ void election_on_request(struct raft *r, const struct raft_message *m)
         if (r->role == RAFT_PRE_CANDIDATE) {
             change_role(r, RAFT_FOLLOWER); /* do not compete with the candidate that has this node's vote */
         }
-        r->election_deadline_us = r->now_us + r->election_timeout_us + r->election_spread_us;
+        r->election_deadline_us = next_deadline_us(r);
     }
     reply(r, m, granted);
 }

@@ -222,7 +222,7 @@ void follower_flush(struct raft *r, struct raft_effects *out)
         .match_index = match,
         .read_round = r->reply_round,
         .sent_us = r->reply_sent_us,
-        .vote_promise_us = r->vote_guard ? r->election_timeout_us : 0,
+        .vote_promise_us = election_promise_us(r),
         .kv_durable_index = r->kv_durable_index,
         .voting_suspended = r->voting_suspended,
     };

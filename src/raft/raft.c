@@ -414,10 +414,14 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
         read_index_peer_up(r, event->peer);
         break;
     case RAFT_EVENT_PEER_DOWN:
+        election_peer_down(r, event->peer);
         replication_peer_down(r, event->peer);
         break;
     case RAFT_EVENT_PEER_SERVES:
         pace_member_serves(r, event->peer);
+        break;
+    case RAFT_EVENT_PARTITIONED:
+        r->partitioned = true;
         break;
     case RAFT_EVENT_REMOVED:
         election_turned_away(r);

@@ -322,9 +322,12 @@ struct raft {
     uint64_t election_deadline_us;
     uint64_t election_spread_us; /* random part of the timeout, drawn again for each attempt */
     uint64_t last_leader_contact_us;
-    uint64_t vote_from_us; /* with vote_guard: no vote before this time */
+    uint64_t vote_from_us;          /* with vote_guard: no vote before this time */
+    uint64_t lost_peer, lost_at_us; /* with partitions: the connection that broke last; 0: none */
     uint64_t votes[MEMBERS_MAX];
     size_t vote_count;
+    bool partitioned; /* RAFT_EVENT_PARTITIONED has come */
+    bool lost_peer_is_back;
     bool own_vote_counted; /* a candidate's vote for itself is on disk */
     bool wanted_by_leader; /* candidate: the leader asked this node to take over (Thesis §3.10) */
     bool older_files;      /* the leader has acknowledgements from us for entries that we do not have */
@@ -406,6 +409,9 @@ void election_campaign_for_transfer(struct raft *r);
  */
 void election_flush(struct raft *r);
 void election_peer_up(struct raft *r, uint64_t peer);
+void election_peer_down(struct raft *r, uint64_t peer);
+/* For how long after an append this node votes for no other one, whatever happens. */
+uint64_t election_promise_us(const struct raft *r);
 /* Whether this node would campaign when its timeout passes. */
 bool election_may_campaign(const struct raft *r);
 /* A leader of the current term was heard: start the election timeout again. */

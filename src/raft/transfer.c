@@ -27,6 +27,9 @@ static bool can_lead(const struct raft *r, uint64_t id)
     const struct configuration *c = membership_current(r);
     int at = configuration_find(c, id);
     const struct progress *p = replication_find(r, id);
+    if (id == r->lost_peer && !r->lost_peer_is_back) {
+        return false; /* its last answers may have come after the news of its connection */
+    }
     return at >= 0 && c->members[at].voter_incoming && p != NULL && p->state == PROGRESS_REPLICATE &&
            !p->voting_suspended && disk_health_works(r, p) && r->now_us - p->last_heard_us < r->election_timeout_us;
 }

@@ -86,6 +86,9 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
     checks_sent(groups_checks_of(c, m), node, m);
     groups_sent(c, node, m);
     whole_sent(c, m);
+    if (c->whole != NULL && c->whole->sent != NULL) {
+        c->whole->sent(c, to, m);
+    }
 }
 
 static void check_hash(struct cluster *c, size_t node)

@@ -678,6 +678,7 @@ static void notice_down(struct sim_peer *p)
 {
     struct net *n = p->net;
     uint64_t notice_us = random_below(&n->random, 2) == 0 ? 500 : random_below(&n->random, 3000000);
+    notice_us = n->faults.resets ? random_below(&n->random, n->faults.delay_us_max + 1) : notice_us;
     /* Sent messages are not acknowledged. The real peer actor then gives up the connection (peer.h). */
     uint64_t stall_us = 4000 * (uint64_t)p->settings.election_timeout_ms;
     stall_us = stall_us > 1000000 ? stall_us : 1000000;

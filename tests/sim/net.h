@@ -35,6 +35,7 @@ struct net_faults {
     uint64_t slow_us;
     uint32_t loss_parts, repeat_parts;
     uint32_t reset_parts; /* per message: its connection breaks */
+    bool resets;          /* the kernel of a crashed node always resets its connections, as after kill -9 */
     bool reorder;         /* messages may overtake each other */
 };
 

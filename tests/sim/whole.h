@@ -89,6 +89,10 @@ struct whole {
     int64_t last_revision;    /* of all rows */
     struct partition_map map; /* the newest one */
     uint64_t answered, events, switched;
+    bool insists;        /* clients ask again after an error, and no earlier than a client actor would */
+    uint64_t longest_us; /* from the first question of such a client to its answer */
+    void (*sent)(struct cluster *c, struct actor *to, const struct msg *m); /* sees all messages; may be NULL */
+    void *story;                                                            /* for `sent` */
     struct actor *clients[CLUSTER_NODES_MAX];
 };
 

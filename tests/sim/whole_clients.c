@@ -16,6 +16,9 @@ struct slot {
     uint64_t request_id; /* 0: idle */
     uint64_t at_us;
     size_t op;
+    uint32_t group;       /* of a write */
+    uint64_t map_version; /* by which it was routed */
+    uint64_t since_us;    /* whole.insists: the first question without an answer; 0: none */
 };
 
 struct client {
@@ -69,13 +72,14 @@ static int64_t draw_revision(struct client *c)
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
 
-static void propose(struct client *c, const struct slot *slot, const struct command *command)
+static void propose(struct client *c, struct slot *slot, const struct command *command)
 {
     const struct whole_op *op = &c->whole->ops[slot->op];
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     if (has_map(c)) {
         m->group = op->kind <= WHOLE_TXN && op->lease != 0 ? ROUTE_SPAN : route_of_command(&c->groups->map, command);
     }
+    slot->group = m->group;
     m->request_id = slot->request_id;
     m->deadline_us = slot->at_us;
     m->command = (struct bytes){.data = mem_alloc(command_size(command)), .size = command_size(command)};
@@ -179,10 +183,20 @@ static struct whole_op draw_op(struct client *c)
     return op;
 }
 
+static struct whole_op same_op(const struct client *c, const struct whole_op *failed)
+{
+    struct whole_op op = *failed;
+    op.floor = c->whole->floor;
+    op.asked_us = runner_exact_us(c->cluster->runner);
+    op.error = ERR_TIMEOUT;
+    return op;
+}
+
 static void ask(struct client *c, struct slot *slot, uint64_t now_us)
 {
     struct whole *w = c->whole;
-    const struct whole_op op = draw_op(c);
+    const struct whole_op op = slot->since_us != 0 ? same_op(c, &w->ops[slot->op]) : draw_op(c);
+    uint64_t since_us = slot->since_us == 0 && w->insists ? now_us : slot->since_us;
     char names[2][8];
     struct view key = key_text(op.first, names[0]);
     struct view end = key_text(op.last + 1, names[1]);
@@ -190,8 +204,12 @@ static void ask(struct client *c, struct slot *slot, uint64_t now_us)
     struct buffer body = {0};
     ARRAY_RESERVE(w->ops, w->op_capacity, w->op_count + 1);
     w->ops[w->op_count] = op;
-    *slot = (struct slot){
-        .request_id = REQUEST_ID(c->index, ++c->counter), .at_us = now_us + TIMEOUT_US, .op = w->op_count++};
+    *slot = (struct slot){.request_id = REQUEST_ID(c->index, ++c->counter),
+                          .at_us = now_us + TIMEOUT_US,
+                          .op = w->op_count++,
+                          .group = ROUTE_SPAN,
+                          .map_version = has_map(c) ? c->groups->map.version : 0,
+                          .since_us = since_us};
     buffer_u64(&number, op.kind == WHOLE_RENEW ? (uint64_t)op.lease : w->op_count);
     struct view value = view_of(number.data, number.size);
     switch (op.kind) {
@@ -235,8 +253,29 @@ static void ask(struct client *c, struct slot *slot, uint64_t now_us)
 
 /* ---- answers ----------------------------------------------------------------------------------------- */
 
+/* True: the slot asks the same again, at once or with the next map. */
+static bool insists(struct client *c, struct slot *slot, uint64_t now_us)
+{
+    struct whole *w = c->whole;
+    if (!w->insists || slot->since_us == 0) {
+        return false;
+    }
+    const struct whole_op *op = &w->ops[slot->op];
+    if (now_us - slot->since_us > w->longest_us) {
+        w->longest_us = now_us - slot->since_us;
+        log_event(LOG_INFO, "longest call", "ms=%" PRIu64 " kind=%d first=%" PRIu32 " last=%" PRIu32 " error=\"%s\"",
+                  w->longest_us / 1000, (int)op->kind, op->first, op->last, err_text(op->error));
+    }
+    slot->request_id = 0;
+    slot->at_us = op->error == ERR_MOVED && slot->map_version == c->groups->map.version ? slot->at_us : now_us;
+    return op->error != OK && op->error != ERR_LEASE_NOT_FOUND;
+}
+
 static void idle(struct client *c, struct slot *slot, uint64_t now_us)
 {
+    if (insists(c, slot, now_us)) {
+        return;
+    }
     *slot =
         (struct slot){.at_us = now_us + 1 + draw(c, c->cluster->load.finishing ? TIMEOUT_US : c->whole->think_us_max)};
 }
@@ -362,9 +401,28 @@ static void take_response(struct client *c, const struct watch_batch *b, const s
 
 /* ---- handlers ---------------------------------------------------------------------------------------- */
 
+/* What makes a client actor ask again. */
+static void take_news(struct client *c, struct slot *slot, const struct msg *m, uint64_t now_us)
+{
+    if (slot->request_id == 0) {
+        slot->at_us = m->kind == CLIENT_GROUPS ? now_us : slot->at_us;
+    } else if (m->kind == CLIENT_BARRIER || m->kind == CLIENT_UNKNOWN) {
+        const struct client_barrier *through = (const struct client_barrier *)m;
+        if (through->group == slot->group && through->request_id >= slot->request_id) {
+            c->whole->ops[slot->op].error = m->kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT;
+            idle(c, slot, now_us);
+        }
+    }
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct client *c = self;
+    for (size_t i = 0; i < SLOTS; i++) {
+        if (c->slots[i].since_us != 0) {
+            take_news(c, &c->slots[i], m, now_us);
+        }
+    }
     if (m->kind == CLIENT_GROUPS) {
         MSG_FREE(c->groups);
         c->groups = (struct client_groups *)m;

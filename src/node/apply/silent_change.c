@@ -14,7 +14,8 @@ void silent_change_clock(struct silent_change *s, const struct apply_clock *cloc
         *s = (struct silent_change){.change = found.change, .number = found.number, .since_us = clock->cluster_time_us};
         return;
     }
-    if (clock->cluster_time_us - s->since_us < CHANGE_SILENT_US) {
+    bool urgent = found.holds && clock->patience_us != 0 && clock->patience_us < CHANGE_SILENT_US;
+    if (clock->cluster_time_us - s->since_us < (urgent ? clock->patience_us : CHANGE_SILENT_US)) {
         return;
     }
     struct client_settle *m = MSG_NEW(struct client_settle, CLIENT_SETTLE, NULL);

@@ -2,6 +2,9 @@
 /*
  * silent_change.h: notices changes over several groups whose coordinator is silent, while this node leads the group. The
  * span actor then ends them. A change that is noticed too early is given up without harm, and begins again.
+ *
+ * After a connection has broken, a taken group waits much less. It does not matter whose connection it was: a coordinator
+ * that lives also forgets its TAKE if the node that relayed it has died.
  */
 #ifndef HOLDFAST_NODE_SILENT_CHANGE_H
 #define HOLDFAST_NODE_SILENT_CHANGE_H

@@ -151,6 +151,9 @@ static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *do
         return;
     }
     a->bootstrap_dirty = true;
+    if (raft_actor_follows(a)) { /* group 0 is never taken */
+        a->clock.alert_until_us = now_us + APPLY_CLOCK_ALERT_TIMEOUTS * a->config.raft.election_timeout_ms * 1000;
+    }
     struct raft_event event = {.type = RAFT_EVENT_PEER_DOWN, .now_us = now_us, .peer = down->member_id};
     raft_actor_step(a, &event);
 }

@@ -41,6 +41,8 @@ void raft_output_clock(struct raft_actor *a, const struct raft_status *status, u
     bool leads = status->role == RAFT_LEADER && status->term_committed;
     bool changed = leads != a->clock.leads || (leads && status->current_term != a->clock.term);
     uint64_t every_us = a->lease_count > 0 ? a->config.raft.heartbeat_ms * UINT64_C(1000) : APPLY_CLOCK_IDLE_US;
+    uint64_t patience_us = now_us < a->clock.alert_until_us ? a->config.raft.heartbeat_ms * UINT64_C(1000) : 0;
+    every_us = patience_us != 0 ? patience_us / 4 : every_us;
     bool due = leads && now_us >= a->clock.told_us + every_us && status->cluster_time_us > a->clock.cluster_time_us;
     if (!changed && !due) {
         return;
@@ -49,6 +51,7 @@ void raft_output_clock(struct raft_actor *a, const struct raft_status *status, u
     clock->group = a->to.group;
     clock->term = status->current_term;
     clock->cluster_time_us = status->cluster_time_us;
+    clock->patience_us = patience_us;
     clock->leads = leads;
     a->clock.term = clock->term;
     a->clock.cluster_time_us = clock->cluster_time_us;

@@ -21,10 +21,19 @@
 #define REVISION_RETRY_US UINT64_C(20000)
 #define HELD_READS_MAX    (MEMBERS_MAX * READ_POINTS_MAX)
 
+static void turn_on(struct raft_actor *a, uint64_t now_us)
+{
+    struct raft_event event = {.type = RAFT_EVENT_PARTITIONED, .now_us = now_us};
+    a->revisions.on = true;
+    raft_actor_step(a, &event);
+}
+
 void raft_revisions_init(struct raft_actor *a)
 {
     struct raft_revisions *r = &a->revisions;
-    r->on = r->on || a->to.group != GROUP_DEFAULT;
+    if (r->on || a->to.group != GROUP_DEFAULT) {
+        turn_on(a, a->boot.now_us);
+    }
     read_points_init(&r->points, random_next(&a->random_state));
 }
 
@@ -325,7 +334,7 @@ void raft_revisions_flush(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_status status;
     if (a->revisions.wanted && !a->revisions.on) {
-        a->revisions.on = true;
+        turn_on(a, now_us);
         raft_reads_begin_again(a, now_us);
     }
     if (!a->revisions.on) {

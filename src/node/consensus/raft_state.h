@@ -136,6 +136,7 @@ struct raft_actor {
     /* The cluster time that apply was last told, and when. */
     struct {
         uint64_t term, cluster_time_us, told_us;
+        uint64_t alert_until_us; /* see apply_clock.patience_us */
         bool leads;
     } clock;
     uint64_t armed_at_us, timer_generation;

@@ -247,6 +247,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case IN_PEER_UP: {
         const struct raft_peer_up *up = (const struct raft_peer_up *)m;
         set_destination(a, up->peer_index, up->hello.member_id);
+        actor_send_base(a->links->relay, &m);
         break;
     }
     case IN_PEER_DOWN: {

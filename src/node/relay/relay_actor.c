@@ -121,7 +121,14 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         a->board = (struct group_board *)m;
         a->reconsider = true;
         return;
+    case RAFT_PEER_UP: {
+        const struct raft_peer_up *up = (const struct raft_peer_up *)m;
+        a->connected[up->peer_index] = up->hello.member_id;
+        a->reconsider = true;
+        break;
+    }
     case RAFT_PEER_DOWN:
+        a->connected[((const struct raft_peer_down *)m)->peer_index] = 0;
         routes_peer_down(a, ((const struct raft_peer_down *)m)->member_id);
         break;
     case RAFT_RECEIVED: {

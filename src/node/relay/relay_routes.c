@@ -157,9 +157,20 @@ static bool has_flags(const struct group_report *report, uint64_t id, int wanted
     return flags >= 0 && (flags & wanted) == wanted;
 }
 
+static bool is_connected(const struct relay_actor *a, uint64_t id)
+{
+    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+        if (a->connected[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The report may still count on a member that has died. */
 static bool can_host(const struct relay_actor *a, const struct group_report *report, uint64_t id)
 {
-    return id != a->own.member_id && has_flags(report, id, REPLICA_VOTES | REPLICA_READY);
+    return is_connected(a, id) && has_flags(report, id, REPLICA_VOTES | REPLICA_READY);
 }
 
 /* The leader; after a failure the voters take turns. 0: none is known. */

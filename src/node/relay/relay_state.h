@@ -70,10 +70,11 @@ struct relay_actor {
     size_t (*pair_bytes)(const struct key_value *pair);
     uint64_t now_us, timeout_us, beat_us, tick_at_us;
     uint64_t counter, session_counter;
-    struct client_groups *replicas; /* of this node; NULL: there is no map yet */
-    struct group_board *board;      /* NULL: none yet */
-    bool reconsider;                /* the routes */
-    bool publish;                   /* tell them to the clients */
+    struct client_groups *replicas;     /* of this node; NULL: there is no map yet */
+    struct group_board *board;          /* NULL: none yet */
+    bool reconsider;                    /* the routes */
+    bool publish;                       /* tell them to the clients */
+    uint64_t connected[PEER_SLOTS_MAX]; /* members, by the place of their peer actors; 0: none */
     struct relay_route *routes;
     struct relay_session *sessions;
     struct pending calls; /* struct relay_call by the client's id */

@@ -24,7 +24,7 @@ struct change_step {
     uint32_t group, place;
     uint64_t number; /* of the step; 0: it waits for the change's deadline `again` */
     struct bytes command;
-    uint64_t until_us; /* the command or its answer was lost if no reply has come by then */
+    uint64_t until_us; /* the command or its answer was lost if no reply has come by then. Unsent: it waits so long */
 };
 
 struct span_change {
@@ -229,7 +229,12 @@ static void propose_next(struct span_actor *a, struct span_change *c)
         c->steps = step;
         bool later = command.again;
         step->command = command_of(&command);
-        if (later || !step_send(a, step)) {
+        if (c->settled_change != 0 && command.op == COMMAND_OUTCOME && !later &&
+            coordinator_is_committed(c->coordinator)) {
+            /* Only the first OUTCOME gets the results. The coordinator may live, and its client may need them. */
+            step->until_us = a->now_us + (uint64_t)a->config.raft.heartbeat_ms * 1000;
+            again_at(a, c, step->until_us);
+        } else if (later || !step_send(a, step)) {
             again_at(a, c, a->now_us + CHANGE_AGAIN_US);
         }
     }
@@ -250,7 +255,7 @@ void span_change_again(struct span_actor *a, struct deadline *d)
             step_end(a, step, ended ? ERR_NOT_FOUND : ERR_TIMEOUT, &none);
             return;
         }
-        if (step->number != 0) {
+        if (step->until_us > a->now_us) {
             again_at(a, c, step->until_us);
         } else if (!step_send(a, step)) {
             again_at(a, c, a->now_us + CHANGE_AGAIN_US);
