@@ -34,8 +34,9 @@
 /* ---- commands -------------------------------------------------------------------------------------- */
 
 enum change_kind {
-    CHANGE_TXN = 0,    /* body: txn_body.h */
-    CHANGE_LEASES = 1, /* body: u64 id and u64 deadline of each struct change_lease; the decider is group 0 */
+    CHANGE_TXN = 0,        /* body: txn_body.h */
+    CHANGE_LEASES = 1,     /* body: u64 id and u64 deadline of each struct change_lease; the decider is group 0 */
+    CHANGE_WIDE_LEASE = 2, /* the same for one lease, with COMMAND_WIDE. Sub numbers count on through its revisions */
 };
 
 /* The work of one group: the request, and the keys [from, to) for which this group answers. The groups have the same

@@ -101,7 +101,11 @@ enum command_flag {
     COMMAND_IGNORE_LEASE = 4, /* put: keep the old lease (the key must exist) */
     COMMAND_PHYSICAL = 8,     /* compact: answer when the rows are gone from this node's file */
     COMMAND_GROWS = 16,       /* take, decide: the change may make the store larger (command_grows) */
+    COMMAND_WIDE = 32, /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
 };
+
+/* A wide command has so many revisions, which end with that of its AT. No other write or read gets one of them. */
+#define COMMAND_WIDE_REVISIONS 1024
 
 /* Members that an operation does not use are ignored. */
 struct command {
@@ -157,6 +161,8 @@ struct view command_innermost(struct view in);
 bool command_needs_rights(enum command_op op);
 /* Whether the leader must give a revision to this encoded command: it is AT. */
 bool command_takes_revision(struct view in);
+/* How many it takes: 0, 1 or COMMAND_WIDE_REVISIONS. */
+uint32_t command_revision_count(struct view in);
 /* Writes the revision into such a command; other commands stay unchanged. For the leader, as command_stamp. */
 void command_set_revision(uint8_t *encoded, size_t size, int64_t revision);
 

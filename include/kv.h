@@ -31,12 +31,13 @@
 struct kv;
 
 struct kv_limits {
-    uint64_t batch_changes_max; /* seal at this many changes ... */
-    uint64_t batch_bytes_max;   /* ... or bytes ... */
-    uint64_t batch_age_us;      /* ... or this long after its first change (kv_should_seal) */
-    uint64_t overlay_bytes_max; /* kv_is_full above this: apply no entries until FLUSHED */
-    uint64_t cache_bytes_max;   /* newest rows of unchanged keys, kept in memory for point reads and puts */
-    uint64_t large_delete_keys; /* deletions of more keys are collected in slices (kv_work); 0: the default */
+    uint64_t batch_changes_max;   /* seal at this many changes ... */
+    uint64_t batch_bytes_max;     /* ... or bytes ... */
+    uint64_t batch_age_us;        /* ... or this long after its first change (kv_should_seal) */
+    uint64_t overlay_bytes_max;   /* kv_is_full above this: apply no entries until FLUSHED */
+    uint64_t cache_bytes_max;     /* newest rows of unchanged keys, kept in memory for point reads and puts */
+    uint64_t lease_revision_keys; /* for tests: keys of leases that one revision deletes; 0: all that it can number */
+    uint64_t large_delete_keys;   /* deletions of more keys are collected in slices (kv_work); 0: the default */
 };
 
 /* Takes the reader. meta: from kv_writer_open. */

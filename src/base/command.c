@@ -39,16 +39,16 @@ static const struct shape shapes[COMMAND_OP_LAST + 1] = {
     [COMMAND_TXN] = {.format = 2, .key = true, .bytes = true},
     [COMMAND_COMPACT] = {.format = 2, .flags = COMMAND_PHYSICAL, .number = true},
     [COMMAND_LEASE_GRANT] = {.format = 2, .number = true, .number_not_0 = true, .stamp = true, .extra = 8},
-    [COMMAND_LEASE_REVOKE] = {.format = 2, .number = true},
+    [COMMAND_LEASE_REVOKE] = {.format = 2, .flags = COMMAND_WIDE, .number = true},
     [COMMAND_LEASE_KEEPALIVE] = {.format = 2, .stamp = true, .ids = true},
-    [COMMAND_LEASE_EXPIRE] = {.format = 2, .number = true, .stamp = true, .extra = 8},
+    [COMMAND_LEASE_EXPIRE] = {.format = 2, .flags = COMMAND_WIDE, .number = true, .stamp = true, .extra = 8},
     [COMMAND_CLOCK] = {.format = 2, .stamp = true},
     [COMMAND_AT] = {.format = 4, .number = true, .bytes = true},
     [COMMAND_MAP] = {.format = 4, .number = true, .bytes = true},
     [COMMAND_BOUND] = {.format = 4, .number = true, .number_not_0 = true},
     [COMMAND_LEADER] = {.format = 4, .number = true, .extra = 8},
     [COMMAND_TAKE] = {.format = 4, .flags = COMMAND_GROWS, .bytes = true},
-    [COMMAND_DECIDE] = {.format = 4, .flags = COMMAND_GROWS, .bytes = true},
+    [COMMAND_DECIDE] = {.format = 4, .flags = COMMAND_GROWS | COMMAND_WIDE, .bytes = true},
     [COMMAND_OUTCOME] = {.format = 4, .bytes = true},
     [COMMAND_ASK] = {.format = 4, .number = true, .number_not_0 = true},
     [COMMAND_TRANSFER] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
@@ -290,6 +290,17 @@ bool command_needs_rights(enum command_op op)
 bool command_takes_revision(struct view in)
 {
     return in.size >= COMMAND_HEADER_BYTES && in.data[0] == shapes[COMMAND_AT].format && in.data[1] == COMMAND_AT;
+}
+
+uint32_t command_revision_count(struct view in)
+{
+    if (!command_takes_revision(in)) {
+        return 0;
+    }
+    struct view inner = command_innermost(in);
+    struct reader r = {.data = inner.data, .size = inner.size};
+    (void)reader_u16(&r); /* format and operation */
+    return (reader_u16(&r) & COMMAND_WIDE) != 0 ? COMMAND_WIDE_REVISIONS : 1;
 }
 
 void command_set_revision(uint8_t *encoded, size_t size, int64_t revision)

@@ -9,6 +9,7 @@
  */
 #include "group_change.h"
 
+#include "lease.h"
 #include "ranges.h"
 #include "txn.h"
 #include "group_lease.h"
@@ -89,7 +90,7 @@ static enum err part_decode(const struct kv *kv, const struct change_part *part,
 {
     size_t compares = 0;
     size_t ops = 0;
-    if (part->kind == CHANGE_LEASES) {
+    if (part->kind != CHANGE_TXN) {
         return OK;
     }
     enum err error = txn_body_decode(part->body, out);
@@ -197,7 +198,7 @@ static enum err choose_leases(struct kv *kv, const struct change_decide *d, stru
     uint64_t changes = 0;
     enum err error = group_lease_count_keys(kv, d->part.body, &changes);
     group_lease_choose(kv, d, path);
-    *refusal = changes > CHANGE_CHANGES_MAX - d->first_sub ? ERR_TOO_MANY_OPS : OK;
+    *refusal = d->first_sub + changes > lease_keys_max(kv, d->part.kind == CHANGE_WIDE_LEASE) ? ERR_TOO_MANY_OPS : OK;
     return error;
 }
 
@@ -205,8 +206,7 @@ static enum err choose_leases(struct kv *kv, const struct change_decide *d, stru
 static enum err run_part(struct kv *kv, const struct change_part *part, struct txn_body *here, struct view path,
                          uint64_t first_sub, struct result *result)
 {
-    return here == NULL ? group_lease_end(kv, part->body, path, first_sub)
-                        : txn_run_part(kv, here, path, first_sub, result);
+    return here == NULL ? group_lease_end(kv, part, path, first_sub) : txn_run_part(kv, here, path, first_sub, result);
 }
 
 static void commit(struct kv *kv, const struct change_decide *d, int64_t revision, struct view path,
@@ -226,18 +226,20 @@ static void commit(struct kv *kv, const struct change_decide *d, int64_t revisio
     answer(result, &message);
 }
 
-static enum err decide(struct kv *kv, struct view second, struct result *result, enum err *refusal)
+static enum err decide(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
 {
     struct change_decide d;
     struct txn_body *here = NULL;
     struct buffer path = {0};
     int64_t revision = number_of(kv);
-    *refusal = change_decide_decode(second, &d);
+    *refusal = change_decide_decode(c->second, &d);
     if (*refusal == OK) {
         *refusal = changes_may_decide(kv->changes, change_name(&d));
     }
     if (*refusal == OK) {
-        *refusal = d.first_sub <= CHANGE_CHANGES_MAX ? part_decode(kv, &d.part, &here) : ERR_MALFORMED;
+        bool wide = d.part.kind == CHANGE_WIDE_LEASE;
+        bool sound = wide ? (c->flags & COMMAND_WIDE) != 0 : d.first_sub <= CHANGE_CHANGES_MAX;
+        *refusal = sound ? part_decode(kv, &d.part, &here) : ERR_MALFORMED;
     }
     if (*refusal != OK) {
         return OK;
@@ -305,7 +307,7 @@ enum err change_apply(struct kv *kv, const struct command *c, struct result *res
     case COMMAND_TAKE:
         return take(kv, c->second, result, refusal);
     case COMMAND_DECIDE:
-        return decide(kv, c->second, result, refusal);
+        return decide(kv, c, result, refusal);
     case COMMAND_OUTCOME:
         return outcome(kv, c->second, result, refusal);
     case COMMAND_ASK:

@@ -212,19 +212,23 @@ void group_lease_choose(const struct kv *kv, const struct change_decide *d, stru
     }
 }
 
-static enum err end_one(struct write *w, int64_t id)
+/* Returns the lease or its record; NULL: this group has none. */
+static struct lease *note_end(struct kv *kv, const struct change_lease *named)
 {
-    struct kv *kv = w->kv;
-    struct lease *lease = lease_table_find(&kv->leases, id);
-    enum err error = OK;
     if (group_lease_has_records(kv)) {
         struct buffer room = {0};
-        system_put_number(kv, name_of(kv, id, &room), (uint64_t)w->revision);
+        system_put_number(kv, name_of(kv, named->id, &room), (uint64_t)kv->present + 1);
         buffer_free(&room);
+    } else if (named->deadline_us != 0) {
+        kv->leases_expired_together++;
     }
-    if (lease == NULL) {
-        return OK;
-    }
+    return lease_table_find(&kv->leases, named->id);
+}
+
+static enum err end_one(struct write *w, struct lease *lease)
+{
+    struct kv *kv = w->kv;
+    enum err error = OK;
     struct view *keys = lease_table_keys(lease);
     size_t count = lease->key_count;
     for (size_t i = 0; error == OK && i < count; i++) {
@@ -239,18 +243,19 @@ static enum err end_one(struct write *w, int64_t id)
     return error;
 }
 
-enum err group_lease_end(struct kv *kv, struct view body, struct view path, uint64_t first_sub)
+enum err group_lease_end(struct kv *kv, const struct change_part *part, struct view path, uint64_t first_sub)
 {
-    struct reader in = {.data = body.data, .size = body.size};
+    struct reader in = {.data = part->body.data, .size = part->body.size};
     struct change_lease named;
     struct write w = write_begin(kv);
     enum err error = OK;
     w.count = first_sub;
     for (size_t i = 0; error == OK && i < path.size && next_lease(&in, &named); i++) {
-        if (path.data[i] == 1) {
-            kv->leases_expired_together += named.deadline_us != 0 && !group_lease_has_records(kv) ? 1 : 0;
-            error = end_one(&w, named.id);
+        struct lease *lease = path.data[i] == 1 ? note_end(kv, &named) : NULL;
+        if (lease != NULL && part->kind == CHANGE_WIDE_LEASE) {
+            return lease_end_wide(kv, lease, first_sub);
         }
+        error = lease != NULL ? end_one(&w, lease) : OK;
     }
     write_end(&w);
     return error;

@@ -35,14 +35,14 @@ enum err group_lease_end_refusal(const struct kv *kv, int64_t id, struct result 
 /* Removes a lease without keys, and its list. */
 void group_lease_remove(struct kv *kv, struct lease **lease);
 
-/* A change of the kind CHANGE_LEASES, whose body names the leases. */
+/* A change of the kind CHANGE_LEASES or CHANGE_WIDE_LEASE, whose body names the leases. */
 
 /* How many keys of these leases the group has. */
 MUST_USE enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out);
 /* In group 0: appends a byte for each lease, 1 if it ends. */
 void group_lease_choose(const struct kv *kv, const struct change_decide *d, struct buffer *path);
 /* Ends the chosen leases here. */
-MUST_USE enum err group_lease_end(struct kv *kv, struct view body, struct view path, uint64_t first_sub);
+MUST_USE enum err group_lease_end(struct kv *kv, const struct change_part *part, struct view path, uint64_t first_sub);
 
 /* A transfer (transfer.h). */
 

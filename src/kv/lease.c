@@ -6,7 +6,7 @@
  *  2. A keepalive renews each lease that it names for its whole TTL. For a lease that does not exist it answers TTL 0.
  *  3. Revoke and expire end the lease and delete its keys, in key order, in ONE revision. Without keys there is no
  *     revision. (If there are more keys than a revision can number, there are as many revisions as needed. In COMMAND_AT
- *     there is only one; the lease then keeps the other keys until it expires, or expires again.)
+ *     that needs COMMAND_WIDE. Without it the command is refused, and has no effect.)
  *  4. An expiry has no effect unless the lease has exactly the deadline that the expiry names, and that time has come.
  *  5. "Now" is the greatest time stamp of an applied entry. It advances before the entry takes effect.
  *
@@ -77,38 +77,43 @@ static void keepalive(struct kv *kv, const struct command *c, struct result *res
 }
 
 /* Deletes keys in one revision. `keys` must be copies, because deleting a key detaches it from its lease. */
-static enum err keys_delete(struct kv *kv, const struct view *keys, size_t count)
+static enum err keys_delete(struct kv *kv, const struct view *keys, size_t count, uint64_t first_sub)
 {
     struct write w = write_begin(kv);
+    w.count = first_sub;
     for (size_t i = 0; i < count; i++) {
         enum err error = write_delete_range(&w, key_range_of(keys[i], (struct view){0}), false, NULL, NULL);
         if (error != OK) {
             return error;
         }
     }
-    ASSERT(w.count == count);
+    ASSERT(w.count == first_sub + count);
     write_end(&w);
     return OK;
 }
 
 /* Deletes the keys of a lease that has ended, in one revision. */
-static void keys_delete_later(struct kv *kv, int64_t lease, const struct view *keys, size_t count)
+static void keys_delete_later(struct kv *kv, int64_t lease, const struct view *keys, size_t count, uint64_t first_sub)
 {
     struct write w = write_begin(kv);
-    large_delete_leave(kv, large_delete_begin_lease(kv, lease, keys, count, change_id(w.revision, 0)));
+    large_delete_leave(kv,
+                       large_delete_begin_lease(kv, lease, keys, count, change_id(w.revision, (uint32_t)first_sub)));
     w.count = count;
     write_end(&w);
 }
 
-static enum err lease_end(struct kv *kv, struct lease *lease)
+uint64_t lease_keys_max(const struct kv *kv, bool wide)
+{
+    uint64_t keys = kv->limits.lease_revision_keys != 0 ? kv->limits.lease_revision_keys : WRITE_CHANGES_MAX;
+    return wide ? keys * COMMAND_WIDE_REVISIONS : keys;
+}
+
+static enum err lease_end(struct kv *kv, struct lease *lease, uint64_t first_sub)
 {
     enum err error = large_deletes_finish(kv); /* keys that they deleted do not belong to the lease any more */
     struct arena copies = {0};
     struct view *keys = lease_table_keys(lease);
     size_t count = lease->key_count;
-    if (kv->at && count > WRITE_CHANGES_MAX) {
-        count = WRITE_CHANGES_MAX; /* there is one revision, and the next expiry has another */
-    }
     for (size_t i = 0; i < count; i++) {
         keys[i] = arena_copy(&copies, keys[i]);
     }
@@ -118,25 +123,55 @@ static enum err lease_end(struct kv *kv, struct lease *lease)
     }
     for (size_t done = 0; error == OK && done < count;) {
         size_t slice = count - done;
-        if (slice > WRITE_CHANGES_MAX) {
-            slice = WRITE_CHANGES_MAX;
+        if (slice > lease_keys_max(kv, false) - first_sub) {
+            slice = lease_keys_max(kv, false) - first_sub;
         }
         if (later) {
-            keys_delete_later(kv, lease->id, keys + done, slice);
+            keys_delete_later(kv, lease->id, keys + done, slice, first_sub);
         } else {
-            error = keys_delete(kv, keys + done, slice);
+            error = keys_delete(kv, keys + done, slice, first_sub);
         }
         done += slice;
+        first_sub = 0;
     }
-    if (error == OK && lease->key_count == 0) {
+    if (error == OK) {
         group_lease_remove(kv, &lease);
-    } else if (error == OK) {
-        ASSERT(kv->at);
-        lease_table_renew(&kv->leases, lease, lease->deadline_us); /* its end will be proposed again */
     }
     mem_free(keys);
     arena_free(&copies);
     return error;
+}
+
+enum err lease_end_wide(struct kv *kv, struct lease *lease, uint64_t skipped)
+{
+    int64_t last = kv->present + 1;
+    uint64_t each = lease_keys_max(kv, false);
+    kv->present = last - COMMAND_WIDE_REVISIONS + (int64_t)(skipped / each);
+    ASSERT(kv->present >= kv->revision);
+    enum err error = lease_end(kv, lease, skipped % each);
+    ASSERT(kv->present <= last);
+    kv->revision = kv->present = last;
+    return error;
+}
+
+/* Ends the lease if this command can delete all its keys. */
+static enum err end_alone(struct kv *kv, const struct command *c, struct lease *lease, struct result *result,
+                          enum err *refusal)
+{
+    bool wide = kv->at && (c->flags & COMMAND_WIDE) != 0;
+    *refusal = group_lease_end_refusal(kv, lease->id, result);
+    if (*refusal != OK) {
+        return OK;
+    }
+    enum err error = large_deletes_finish(kv); /* so that all replicas count the same keys */
+    if (error != OK) {
+        return error;
+    }
+    if (kv->at && lease->key_count > lease_keys_max(kv, wide)) {
+        *refusal = wide ? ERR_TOO_MANY_OPS : ERR_LEASE_ELSEWHERE;
+        return OK;
+    }
+    return wide ? lease_end_wide(kv, lease, 0) : lease_end(kv, lease, 0);
 }
 
 static enum err revoke(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
@@ -146,8 +181,7 @@ static enum err revoke(struct kv *kv, const struct command *c, struct result *re
         *refusal = ERR_LEASE_NOT_FOUND;
         return OK;
     }
-    *refusal = group_lease_end_refusal(kv, lease->id, result);
-    return *refusal == OK ? lease_end(kv, lease) : OK;
+    return end_alone(kv, c, lease, result, refusal);
 }
 
 static enum err expire(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
@@ -156,8 +190,7 @@ static enum err expire(struct kv *kv, const struct command *c, struct result *re
     if (lease == NULL || lease->deadline_us != c->deadline_us || lease->deadline_us > kv->cluster_time_us) {
         return OK; /* no effect: the lease ended, or was renewed after the expiry was proposed */
     }
-    *refusal = group_lease_end_refusal(kv, lease->id, result);
-    return *refusal == OK ? lease_end(kv, lease) : OK;
+    return end_alone(kv, c, lease, result, refusal);
 }
 
 enum err lease_apply(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)

@@ -16,12 +16,18 @@
  *
  * result   NULL: no client waits on this node. Grant: the lease. Keepalive: one lease_info for each id, in order
  * refusal  ERR_INVALID (an id of 0, a TTL below 1, a time out of bounds), ERR_LEASE_EXISTS, ERR_LEASE_NOT_FOUND,
- *          ERR_OVERLOAD (LEASES_MAX)
+ *          ERR_OVERLOAD (LEASES_MAX); ERR_LEASE_ELSEWHERE, which names no group if only COMMAND_WIDE is missing
  *
  * Returns OK or a fatal store error.
  */
 MUST_USE enum err lease_apply(struct kv *kv, const struct command *c, struct result *result, enum err *refusal);
 #define LEASE_TIME_MAX (UINT64_C(1) << 62) /* 146,000 years */
+
+/* How many keys of leases a command inside AT can delete, in all groups together. */
+uint64_t lease_keys_max(const struct kv *kv, bool wide);
+/* Ends the lease in the revisions of a wide command, whose last one is kv->present + 1. Other groups use the first `skipped`
+ * change numbers. Returns OK or a fatal store error. */
+MUST_USE enum err lease_end_wide(struct kv *kv, struct lease *lease, uint64_t skipped);
 
 bool lease_exists(const struct kv *kv, int64_t id);
 /* The key was written with this lease. The lease exists, and the key is attached to no lease at the moment. */

@@ -65,8 +65,8 @@ static void part_encode(const struct change_part *p, struct buffer *out)
 static void part_decode(struct reader *r, struct change_part *out, bool *malformed)
 {
     uint8_t kind = reader_u8(r);
-    *malformed = *malformed || kind > CHANGE_LEASES;
-    out->kind = kind == CHANGE_LEASES ? CHANGE_LEASES : CHANGE_TXN;
+    *malformed = *malformed || kind > CHANGE_WIDE_LEASE;
+    out->kind = kind <= CHANGE_WIDE_LEASE ? (enum change_kind)kind : CHANGE_TXN;
     out->from = reader_view(r);
     out->to = reader_view(r);
     out->body = reader_view(r);

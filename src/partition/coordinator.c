@@ -198,7 +198,7 @@ bool coordinator_next(struct coordinator *c, struct coordinator_command *out)
     }
     case PHASE_DECIDE:
         out->op = COMMAND_DECIDE;
-        out->flags = c->flags;
+        out->flags = m->part.kind == CHANGE_WIDE_LEASE ? COMMAND_WIDE : c->flags;
         decide_encode(c, &out->second);
         break;
     case PHASE_ASK:
@@ -298,7 +298,8 @@ static void taken(struct coordinator *c, struct member *m, const struct result *
     m->changes = facts.changes;
     c->change = c->change == 0 ? number : c->change;
     change_facts_join(&c->compares, &c->ops, &facts);
-    if (number_changes(c, unused) > CHANGE_CHANGES_MAX) {
+    if (number_changes(c, unused) >
+        CHANGE_CHANGES_MAX * (m->part.kind == CHANGE_WIDE_LEASE ? COMMAND_WIDE_REVISIONS : 1)) {
         give_up(c, ERR_TOO_MANY_OPS);
     } else if (c->stopped) {
         give_up(c, ERR_GIVEN_UP);

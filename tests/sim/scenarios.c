@@ -14,7 +14,7 @@ static const struct {
     {scenarios_losses, &scenarios_losses_count},   {scenarios_groups, &scenarios_groups_count},
     {scenarios_changes, &scenarios_changes_count}, {scenarios_whole, &scenarios_whole_count},
     {scenarios_tls, &scenarios_tls_count},         {scenarios_time, &scenarios_time_count},
-    {scenarios_pauses, &scenarios_pauses_count},
+    {scenarios_pauses, &scenarios_pauses_count},   {scenarios_wide, &scenarios_wide_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

@@ -11,6 +11,7 @@
  *     scenarios_changes.c  changes over several groups
  *     scenarios_whole.c    the traps of partitions that concern data
  *     scenarios_pauses.c   how long clients wait if a node is killed in a split, merge, move or transaction
+ *     scenarios_wide.c     leases with more keys than one revision can number
  *     scenarios_time.c     cluster time, trap 53
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  */
@@ -45,6 +46,8 @@ extern const struct scenario scenarios_tls[];
 extern const size_t scenarios_tls_count;
 extern const struct scenario scenarios_pauses[];
 extern const size_t scenarios_pauses_count;
+extern const struct scenario scenarios_wide[];
+extern const size_t scenarios_wide_count;
 extern const struct scenario scenarios_time[];
 extern const size_t scenarios_time_count;
 extern const struct scenario scenarios_members[];

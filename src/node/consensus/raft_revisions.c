@@ -84,7 +84,7 @@ static uint32_t revisions_of(const struct entries *block)
 {
     uint32_t count = 0;
     for (size_t i = 0; i < block->count; i++) {
-        count += command_takes_revision(block->items[i].data);
+        count += command_revision_count(block->items[i].data);
     }
     return count;
 }
@@ -160,7 +160,8 @@ static int64_t append_write(struct raft_actor *a, struct held_write *write, int6
     for (size_t i = 0; i < write->block->count; i++) {
         struct view data = write->block->items[i].data;
         if (command_takes_revision(data)) {
-            command_set_revision(entries_data(write->block, i), data.size, ++revision);
+            revision += command_revision_count(data);
+            command_set_revision(entries_data(write->block, i), data.size, revision);
         }
     }
     enum err error = raft_proposals_append(a, write->block, now_us);

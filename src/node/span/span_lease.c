@@ -6,6 +6,8 @@
  *  2. Leases with the same groups wait in one *batch*. One change over these groups ends all that wait (trap 35 of
  *     partitions). A group without a leader so delays only the leases that have keys there.
  *  3. A lease that the change has not ended begins again at step 1. It was renewed, or it has another group now.
+ *
+ * A lease with more keys than one revision can number is refused at step 1 or 2. It repeats that step with COMMAND_WIDE.
  */
 #include "change.h"
 #include "route.h"
@@ -26,6 +28,7 @@ struct lease_end {
     const struct raft_propose *request; /* the job owns it; an expiry has no client, and request_id 0 */
     struct change_lease lease;
     bool due_again;         /* apply has sent another expiry since the last question */
+    bool wide;              /* at step 1 */
     struct lease_end *next; /* in its batch */
 };
 
@@ -37,7 +40,7 @@ struct lease_batch {
     size_t proposed; /* the first so many are in the change that is under way */
     size_t most;     /* in one change */
     size_t probed;   /* groups that have answered a read since the last change */
-    size_t trimmed;  /* counts through the groups, for a lease with too many keys */
+    bool wide;       /* the first lease ends alone, in several revisions */
 };
 
 /* The groups that a result names after its first `skipped` leases. */
@@ -75,7 +78,11 @@ static void conclude(struct span_actor *a, struct lease_end *e, enum err error)
 
 static void asked(struct span_actor *a, void *job, enum err error)
 {
-    if (error == ERR_LEASE_ELSEWHERE) {
+    struct lease_end *e = job;
+    if (error == ERR_LEASE_ELSEWHERE && e->job.result->lease_count == 0) {
+        e->wide = true;
+        ask(a, e, OK);
+    } else if (error == ERR_LEASE_ELSEWHERE) {
         batch_add(a, job);
     } else {
         conclude(a, job, error);
@@ -88,6 +95,7 @@ static void ask(struct span_actor *a, void *job, enum err error)
     struct command command = span_command_of(e->request);
     UNUSED(error);
     command.deadline_us = e->lease.deadline_us;
+    command.flags = e->wide ? COMMAND_WIDE : 0;
     e->due_again = false;
     span_job_propose(a, &e->job, GROUP_DEFAULT, &command,
                      e->request->request_id == 0 ? span_timeout_us(a) : e->request->deadline_us, asked);
@@ -116,26 +124,14 @@ void span_lease_end(struct span_actor *a, struct raft_propose *request)
 
 static span_job_fn batch_propose;
 
-/* One revision cannot delete so many keys. The batch gets smaller. A single lease loses its keys group by group. */
-static void batch_shrink(struct span_actor *a, struct lease_batch *b)
-{
-    ASSERT(b->first != NULL);
-    const struct command revoke = {.op = COMMAND_LEASE_REVOKE, .lease_id = b->first->lease.id};
-    if (b->proposed > 1) {
-        b->most = b->proposed / 2;
-        span_job_wait(a, &b->job, 0, batch_propose);
-    } else {
-        span_job_propose(a, &b->job, b->groups.items[b->trimmed++ % b->groups.count], &revoke, span_timeout_us(a),
-                         batch_propose);
-    }
-}
-
 static void batch_decided(struct span_actor *a, void *job, enum err error)
 {
     struct lease_batch *b = job;
     struct change_decision decision = {.revision = 0};
-    if (error == ERR_TOO_MANY_OPS && b->trimmed < 2 * b->groups.count) {
-        batch_shrink(a, b);
+    if (error == ERR_TOO_MANY_OPS && !b->wide) {
+        b->wide = b->proposed == 1;
+        b->most = (b->proposed + 1) / 2;
+        batch_propose(a, b, OK);
         return;
     }
     error = error == OK ? change_decision_decode(b->job.result->kvs[0].value, &decision) : error;
@@ -152,7 +148,8 @@ static void batch_decided(struct span_actor *a, void *job, enum err error)
             ask(a, e, OK);
         }
     }
-    b->trimmed = b->probed = 0;
+    b->probed = 0;
+    b->wide = false;
     b->most = BATCH_LEASES_MAX;
     if (b->first != NULL) {
         batch_propose(a, b, OK);
@@ -210,8 +207,9 @@ static void batch_propose(struct span_actor *a, void *job, enum err error)
         buffer_u64(&body, e->lease.deadline_us);
         b->proposed++;
     }
-    struct change_decide d = {.taken_count = b->groups.count,
-                              .part = {.kind = CHANGE_LEASES, .body = view_of(body.data, body.size)}};
+    struct change_decide d = {
+        .taken_count = b->groups.count,
+        .part = {.kind = b->wide ? CHANGE_WIDE_LEASE : CHANGE_LEASES, .body = view_of(body.data, body.size)}};
     for (size_t i = 0; i < b->groups.count; i++) {
         d.taken[i].group = b->groups.items[i];
     }

@@ -283,6 +283,34 @@ static void trap_34_a_late_yes_makes_no_record(void)
     tear_down();
 }
 
+static void a_lease_with_too_many_keys_ends_whole_or_not_at_all(void)
+{
+    char value[64];
+    const char *keys[] = {"a", "b", "c"};
+    struct command revoke = {.op = COMMAND_LEASE_REVOKE, .lease_id = 7};
+    set_up();
+    zero.limits.lease_revision_keys = 2;
+    restart(&zero);
+    CU_ASSERT_EQUAL(apply(&zero, (struct command){.op = COMMAND_LEASE_GRANT, .lease_id = 7, .ttl_s = 1}, NULL), OK);
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++) {
+        CU_ASSERT_EQUAL(put(&zero, keys[i], 7), OK);
+    }
+    CU_ASSERT_EQUAL(apply(&zero, revoke, NULL), ERR_LEASE_ELSEWHERE);
+    int64_t before = revision;
+    revision += COMMAND_WIDE_REVISIONS - 1;
+    revoke.flags = COMMAND_WIDE;
+    CU_ASSERT_EQUAL(apply(&zero, revoke, NULL), OK);
+    restart(&zero);
+    CU_ASSERT_EQUAL(kv_lease_count(zero.kv), 0);
+    CU_ASSERT_EQUAL(kv_revision(zero.kv), revision);
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++) {
+        CU_ASSERT_STRING_EQUAL(fixture_get(&zero, keys[i], before, value), "v");
+        CU_ASSERT_STRING_EQUAL(fixture_get(&zero, keys[i], before + 1, value), i < 2 ? "(none)" : "v");
+        CU_ASSERT_STRING_EQUAL(fixture_get(&zero, keys[i], 0, value), "(none)");
+    }
+    tear_down();
+}
+
 static void trap_36_a_renewal_before_the_decision_wins(void)
 {
     struct buffer ids = {0};
@@ -321,5 +349,5 @@ static void no_lease_ends_while_its_keys_switch(void)
 SUITE("kv: transfers and leases of two groups", TEST(a_compaction_waits_so_that_no_deletion_is_lost),
       TEST(a_slow_read_notices_that_its_rows_go), TEST(late_and_wrong_steps_change_nothing),
       TEST(trap_32_a_group_ends_only_after_its_decisions), TEST(impossible_requests_leave_the_map_alone),
-      TEST(trap_34_a_late_yes_makes_no_record), TEST(trap_36_a_renewal_before_the_decision_wins),
-      TEST(no_lease_ends_while_its_keys_switch))
+      TEST(trap_34_a_late_yes_makes_no_record), TEST(a_lease_with_too_many_keys_ends_whole_or_not_at_all),
+      TEST(trap_36_a_renewal_before_the_decision_wins), TEST(no_lease_ends_while_its_keys_switch))
