@@ -534,6 +534,7 @@ enum apply_kind {
     APPLY_WATCH,
     APPLY_COMPACTED,
     APPLY_INSTALL,
+    APPLY_ENDS, /* struct msg; groups -> apply: the replica ends, so its reads must go elsewhere */
     APPLY_INSTALLED,
 };
 

@@ -213,7 +213,7 @@ static void drop(struct kv *kv, const struct transfer_step *s)
     }
     d->through = t->dropped = s->through;
     t->role = TRANSFER_DROPS;
-    kv->drops++;
+    kv_reads_note_drop(kv);
     kv->hurried_number = kv->next_number;
     if (s->last && s->through >= t->imported) { /* a late IMPORT may have come since the window was read */
         finish(kv);

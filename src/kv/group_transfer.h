@@ -23,4 +23,7 @@ int64_t group_transfer_compacted(const struct kv *kv);
 /* Reads the state from the system rows, which are loaded. ERR_CORRUPT. */
 MUST_USE enum err group_transfer_load(struct kv *kv);
 
+/* read.c: a step removes rows of keys that the group does not serve. */
+void kv_reads_note_drop(struct kv *kv);
+
 #endif

@@ -30,6 +30,7 @@ struct kv_read {
     size_t line_count;
     struct kv_parts parts; /* bytes_max 0: the answer is one result */
     bool held;             /* a part was returned, so the read is in kv->held_reads */
+    bool lost; /* rows were removed between two parts. If the keys have returned since, old rows may be missing */
     struct kv_read *next_held;
     struct kv *kv; /* the owner of held_reads */
 };
@@ -53,6 +54,14 @@ int64_t kv_held_revision(const struct kv *kv)
         oldest = read->revision < oldest ? read->revision : oldest;
     }
     return oldest;
+}
+
+void kv_reads_note_drop(struct kv *kv)
+{
+    kv->drops++;
+    for (struct kv_read *read = kv->held_reads; read != NULL; read = read->next_held) {
+        read->lost = read->lost || !ranges_have(kv, read->query->key, read->query->range_end);
+    }
 }
 
 static void let_go(struct kv_read *read)
@@ -288,7 +297,7 @@ enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bo
     } else if (!read->begun) {
         read->begun = true;
         going = is_passed(kv, read) ? run_passed(kv, read) : run_begin(kv, read);
-    } else if (going && has_lost_rows(kv, read)) {
+    } else if (going && (read->lost || has_lost_rows(kv, read))) {
         run_free(read);
         read->result->error = ERR_MOVED;
         going = false;

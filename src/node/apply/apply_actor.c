@@ -687,6 +687,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
             taken_writes_end(&a->taken, a->links);
         }
         break;
+    case APPLY_ENDS:
+        reads_end(&a->reads, a->kv, now_us);
+        break;
     case APPLY_INSTALL:
         begin_install(a, (struct install *)m);
         return;

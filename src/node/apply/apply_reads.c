@@ -228,8 +228,8 @@ void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *reque
         MSG_FREE(request); /* the client has timed out */
         return;
     }
-    if (r->waiting.count + r->active.count >= APPLY_READS_QUEUED_MAX) {
-        refuse_read(r, request, ERR_OVERLOAD);
+    if (r->ended || r->waiting.count + r->active.count >= APPLY_READS_QUEUED_MAX) {
+        refuse_read(r, request, r->ended ? ERR_LEADER_CHANGED : ERR_OVERLOAD);
         return;
     }
     if (must_wait(r, kv, request)) {
@@ -353,7 +353,7 @@ void reads_wake(struct apply_reads *r, struct kv *kv, uint64_t now_us)
     struct pending_reads *queue = &r->waiting;
     while (queue->count > 0) {
         struct read_request *request = queue->items[queue->first].request;
-        if (request->deadline_us >= now_us && must_wait(r, kv, request)) {
+        if (!r->ended && request->deadline_us >= now_us && must_wait(r, kv, request)) {
             break;
         }
         queue->first++;
@@ -427,6 +427,13 @@ void reads_hold(struct apply_reads *r, enum err error)
     for (size_t i = 0; i < r->parked_count; i++) {
         parked_end(&r->parked[i], error);
     }
+}
+
+void reads_end(struct apply_reads *r, struct kv *kv, uint64_t now_us)
+{
+    r->ended = true;
+    reads_hold(r, ERR_LEADER_CHANGED);
+    reads_wake(r, kv, now_us);
 }
 
 static void drop_reads(struct apply_reads *r, struct pending_reads *queue)

@@ -53,6 +53,7 @@ struct apply_reads {
     uint64_t bytes_max;   /* all credits for answers together */
     uint64_t hold_max_us; /* how long compaction waits for a read in parts */
     bool held;            /* the table is being replaced: all reads wait */
+    bool ended;           /* all reads are refused */
     uint64_t answered;
 };
 
@@ -70,6 +71,8 @@ uint64_t reads_deadline_us(const struct apply_reads *r, uint64_t now_us);
 void reads_hold(struct apply_reads *r, enum err error);
 /* The new table is open. Call reads_wake next. */
 void reads_go_on(struct apply_reads *r);
+/* The replica ends. All reads are refused with ERR_LEADER_CHANGED, also later ones. */
+void reads_end(struct apply_reads *r, struct kv *kv, uint64_t now_us);
 void reads_free(struct apply_reads *r);
 
 /* ---- used by apply_actor.c too ------------------------------------------------------------------- */

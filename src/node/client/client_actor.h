@@ -144,6 +144,7 @@ struct client_call {
     bool needs_lease;       /* the group does not know a lease of the write, so the span actor gets it */
     bool waits_for_map;     /* the current step was not sent: this node does not know yet which group has its keys */
     uint64_t map_version;   /* the map by which the step was sent */
+    struct read_rest *rest; /* of an answer in parts; NULL: none */
     struct kept_read *kept; /* the current read, because it may have to be sent again */
     uint64_t drain_mark;
     uint64_t client_until_us;  /* the client's deadline; UINT64_MAX in this and the next two: none */

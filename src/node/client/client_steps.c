@@ -15,6 +15,7 @@
 #include "client_actor.h"
 
 #include "access/access.h"
+#include "node/span/read_rest.h"
 
 struct kept_read {
     struct query *query;
@@ -295,6 +296,7 @@ static void read_is_over(struct actor *reader, uint32_t group, uint64_t read_id)
 void call_drop_read(struct client_actor *a, struct client_call *call)
 {
     UNUSED(a);
+    read_rest_free(&call->rest);
     if (call->read_id != 0) {
         read_is_over(call->read_by, call->group, call->read_id);
         call->read_id = 0;
@@ -309,19 +311,28 @@ static uint64_t parts_bytes(const struct client_actor *a, const struct result *f
     return 2 * ((pair > CALL_PART_BYTES ? pair : CALL_PART_BYTES) + pair);
 }
 
-/* False: the call has failed. */
+/* False: the call has failed, or the part has nothing new. */
 static bool take_part(struct client_actor *a, struct client_call *call, const struct client_reply *reply)
 {
     const struct result *result = reply->result;
     if (!result->partial) {
         call->read_id = 0;
+    } else if (!call->in_parts || call->read_id == 0) {
+        call->read_id = reply->request_id;
+        call->read_by = reader_of(a, &reply->base);
+    }
+    enum err error = call->rest != NULL ? read_rest_take(call->rest, reply->result) : OK;
+    if (error != OK) {
+        call_fail_with(a, call, error);
+        return false;
+    }
+    if (call->in_parts && result->partial && result->kv_count == 0) {
+        call_next_part(a, call);
+        return false;
+    }
+    if (call->in_parts || !result->partial) {
         return true;
     }
-    if (call->in_parts) {
-        return true;
-    }
-    call->read_id = reply->request_id;
-    call->read_by = reader_of(a, &reply->base);
     if (!call_charge(a, call, parts_bytes(a, result))) {
         call_fail_with(a, call, ERR_OVERLOAD);
         return false;
@@ -453,6 +464,17 @@ static void keys_moved(struct client_actor *a, struct client_call *call)
     }
 }
 
+/* The rows of a read have left the replica that was asked. The read goes on where they are now. */
+static void read_elsewhere(struct client_actor *a, struct client_call *call)
+{
+    call->read_id = call->request_id = 0;
+    if (call->kept == NULL) {
+        call->kept = mem_zalloc(sizeof(*call->kept));
+        call->kept->query = read_rest_query(call->rest, &call->kept->parts);
+    }
+    call_send_again(a, call);
+}
+
 /* The user may have lost a right before the read was answered. Drop the answer, and check the read again. */
 static void read_again(struct client_actor *a, struct client_call *call, const struct client_reply *reply)
 {
@@ -493,6 +515,10 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
         keys_moved(a, call);
         return;
     }
+    if (read_rest_is_elsewhere(error) && a->span != NULL && (call->kept != NULL || call->rest != NULL)) {
+        read_elsewhere(a, call);
+        return;
+    }
     if (call->kept != NULL && !call->trusted && a->auth->enabled &&
         a->auth->restricted_revision > call->rights_revision) {
         read_again(a, call, reply);
@@ -502,6 +528,9 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
         access_audit_write(a, call, error);
     } else if (call->kept != NULL && error == OK && reply->result != NULL) {
         error = access_check_answer(a, call, call->kept->query, reply->result);
+        if (reply->result->partial && call->rest == NULL) {
+            call->rest = read_rest_create(call->kept->query, &call->kept->parts, reply->result);
+        }
     }
     step_done(a, call);
     if (error != OK || reply->result == NULL) {

@@ -176,6 +176,8 @@ static void retire(struct groups_actor *a, size_t at)
     tell_all(a, &none);
     struct msg *ends = MSG_NEW(struct msg, RAFT_ENDS, NULL);
     actor_send_base(group.raft, &ends);
+    ends = MSG_NEW(struct msg, APPLY_ENDS, NULL);
+    actor_send_base(group.apply, &ends);
     retired_add(a->retired, &group, a->links);
     log_event(LOG_NOTICE, "replica ends", "group=%" PRIu32 " groups=%zu", group.group, a->running->count);
 }

@@ -16,7 +16,7 @@ struct span_backup {
     struct span_job job;
     uint64_t number;
     uint64_t read_id;
-    uint64_t until_us; /* for the first part */
+    uint64_t until_us; /* for the part that is being read */
     bool complete;     /* the snapshot actor has got the last part */
 };
 
@@ -55,6 +55,8 @@ static struct read_request *read_new(struct span_actor *a, struct span_backup *b
     return m;
 }
 
+static span_job_fn take_part, read_all;
+
 /* A part has come, or the snapshot actor wants one. */
 static void go_on(struct span_actor *a, void *job, enum err error)
 {
@@ -65,7 +67,8 @@ static void go_on(struct span_actor *a, void *job, enum err error)
     } else if (b->complete) {
         end(a, b);
     } else if (*part == NULL) {
-        struct read_request *m = read_new(a, b, APPLY_READ_ON, go_on);
+        struct read_request *m = read_new(a, b, APPLY_READ_ON, take_part);
+        b->until_us = m->deadline_us;
         m->read_id = b->read_id;
         ACTOR_SEND(a->actor, m);
     } else {
@@ -79,17 +82,24 @@ static void go_on(struct span_actor *a, void *job, enum err error)
     }
 }
 
-static span_job_fn read_all;
+static const struct query all_keys = {.key = {.data = (const uint8_t *)"", .size = 1},
+                                      .range_end = {.data = (const uint8_t *)"", .size = 1}};
+static const struct kv_parts all_parts = {.bytes_max = BACKUP_PART_BYTES, .first_pairs_max = 1};
 
-static void take_first_part(struct span_actor *a, void *job, enum err error)
+static void take_part(struct span_actor *a, void *job, enum err error)
 {
     struct span_backup *b = job;
-    if (error == ERR_MOVED && a->now_us < b->until_us) {
+    if (read_rest_is_elsewhere(error) && a->now_us < b->until_us) {
         span_job_wait(a, &b->job, SPAN_JOB_PAUSE_US, read_all);
         return;
     }
-    if (error != OK) {
-        fail(a, b, error);
+    bool first = error == OK && b->job.rest == NULL;
+    if (first) {
+        b->job.rest = read_rest_create(&all_keys, &all_parts, b->job.result);
+    }
+    error = error == OK ? read_rest_take(b->job.rest, b->job.result) : error;
+    if (error != OK || !first) {
+        go_on(a, b, error);
         return;
     }
     b->job.kept = b->job.result;
@@ -104,10 +114,10 @@ static void take_first_part(struct span_actor *a, void *job, enum err error)
 static void read_all(struct span_actor *a, void *job, enum err error)
 {
     struct span_backup *b = job;
-    struct read_request *m = read_new(a, b, RAFT_READ, take_first_part);
+    struct read_request *m = read_new(a, b, RAFT_READ, take_part);
     UNUSED(error);
-    m->query = query_create(&(struct query){.key = view_of("", 1), .range_end = view_of("", 1)});
-    m->parts = (struct kv_parts){.bytes_max = BACKUP_PART_BYTES, .first_pairs_max = 1};
+    m->parts = all_parts;
+    m->query = b->job.rest != NULL ? read_rest_query(b->job.rest, &m->parts) : query_create(&all_keys);
     b->read_id = m->request_id;
     ACTOR_SEND(a->actor, m);
 }

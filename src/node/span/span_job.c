@@ -250,6 +250,7 @@ void span_job_end(struct span_actor *a, struct span_job *job)
     msg_free_base(&job->request);
     result_free(&job->result);
     result_free(&job->kept);
+    read_rest_free(&job->rest);
     mem_free(job);
 }
 

@@ -13,6 +13,7 @@
 #ifndef HOLDFAST_SPAN_JOB_H
 #define HOLDFAST_SPAN_JOB_H
 
+#include "read_rest.h"
 #include "span_state.h"
 
 #define SPAN_JOBS_MAX     65536
@@ -30,9 +31,10 @@ struct span_job {
     struct span_asker asker;
     struct deadline deadline;
     struct span_job *next, *previous;
-    struct msg *request;   /* of its client; owned, may be NULL */
-    struct result *result; /* the last answer; NULL: it had none. Take it to keep it */
-    struct result *kept;   /* for the owner; freed with the job */
+    struct msg *request;    /* of its client; owned, may be NULL */
+    struct result *result;  /* the last answer; NULL: it had none. Take it to keep it */
+    struct result *kept;    /* for the owner; freed with the job */
+    struct read_rest *rest; /* the same */
 
     /* The question. */
     span_job_fn *then;
