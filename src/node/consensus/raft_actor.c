@@ -138,6 +138,9 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
         a->bootstrap_dirty = true;
         raft_identity_remember(a, &up->hello);
         raft_groups_up(a, up);
+    } else {
+        a->placement.eager_until_us = now_us + raft_members_look_us(a);
+        a->members.look_at_us = 0; /* now */
     }
     struct raft_event event = {.type = RAFT_EVENT_PEER_UP, .now_us = now_us, .peer = up->hello.member_id};
     raft_actor_step(a, &event);

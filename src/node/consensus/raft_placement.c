@@ -133,7 +133,8 @@ void raft_placement_flush(struct raft_actor *a, const struct raft_status *status
     }
     /* All groups look with the same heartbeat, so that their reports share its bundle. */
     uint64_t beat_us = (uint64_t)a->config.raft.heartbeat_ms * 1000, look_us = raft_members_look_us(a);
-    uint64_t every_us = status->term_committed && look_us > beat_us ? look_us - look_us % beat_us : beat_us;
+    bool calm = status->term_committed && now_us >= a->placement.eager_until_us;
+    uint64_t every_us = calm && look_us > beat_us ? look_us - look_us % beat_us : beat_us;
     a->members.look_at_us = now_us - now_us % every_us + every_us;
     struct pilot_view view;
     raft_pilot_observe(a, now_us, &view);

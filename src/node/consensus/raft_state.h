@@ -119,7 +119,8 @@ struct raft_actor {
     struct {
         struct partition partition; /* without bounds */
         bool known;
-        bool left; /* the group goes on without this replica */
+        bool left;               /* the group goes on without this replica */
+        uint64_t eager_until_us; /* reports go with each heartbeat: a node that has connected needs one to relay */
     } placement;
     struct {
         uint64_t since_us, index; /* where the present measurement began */
