@@ -4,13 +4,25 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import cluster as e2e
 import rpc
 
 import grpc
+
+# Five nodes with four partitions, and three changes that end where they began.
+FOUR = """partitions = ( { name = "a"; to = "b"; }, { name = "b"; from = "b"; to = "c"; voters = 3; nodes = ("n1", "n2", "n3"); },
+                         { name = "c"; from = "c"; to = "d"; voters = 3; }, { name = "d"; from = "d"; } );"""
+SPLIT: dict[str, Any] = {"action": "SPLIT", "name": "new", "at": b"b/2/"}
+MOVE: dict[str, Any] = {"action": "MOVE", "name": "new", "nodes": ["n3", "n4", "n5"], "voters": 3}
+MERGE: dict[str, Any] = {"action": "MERGE", "name": "new", "other": "b"}
+MOVE_STEPS: dict[str, Callable[[dict[str, Any]], bool]] = {
+    "catching up": lambda p: "n5" in p["new"].replicas and "n5" not in p["new"].voting,
+    "voting": lambda p: "n5" in p["new"].voting and len(p["new"].replicas) > 3,
+    "leaving": lambda p: sorted(p["new"].voting) == MOVE["nodes"] and len(p["new"].replicas) > 3,
+}
 
 
 def listed(bounds: Sequence[str]) -> str:
@@ -28,15 +40,19 @@ def partitions(node: e2e.Node) -> dict[str, Any]:
     return e2e.wait_until(lambda: {p.name: p for p in ask(node).partitions}, f"{node.name} tells the partitions")
 
 
+def request(node: e2e.Node, **fields: Any) -> int:
+    messages = rpc.proto("holdfast")
+    return int(node.client.call("/holdfast.v1.Cluster/ChangePartitions", messages.ChangePartitionsRequest(**fields),
+                                messages.ChangePartitionsResponse).version)
+
+
 def change(node: e2e.Node, **fields: Any) -> int:
     """Begins the change, and returns the version of the map that has it. It repeats only a request that had no effect."""
-    messages = rpc.proto("holdfast")
     before = at_rest(node).version
 
     def accepted() -> bool:
         node.client.range(b"\0")
-        return ask(node).version > max(before, 1) or bool(node.client.call(
-            "/holdfast.v1.Cluster/ChangePartitions", messages.ChangePartitionsRequest(**fields), messages.ChangePartitionsResponse).version)
+        return ask(node).version > max(before, 1) or bool(request(node, **fields))
     e2e.wait_until(accepted, f"the cluster accepts {fields}")
     return int(max(before, 1) + 1)
 
@@ -101,3 +117,9 @@ class Writer(threading.Thread):
             assert pair is None or pair[1] == 1, f"{self.keys(attempt)} happened twice"
             if attempt in self.acknowledged:
                 assert pair == (self.acknowledged[attempt], 1), f"{self.keys(attempt)} was acknowledged, and is {pair}"
+
+
+def writers(nodes: Sequence[e2e.Node], pause_s: float) -> list[Writer]:
+    """For FOUR: within the keys that SPLIT separates, and across partitions. They are not started."""
+    return [Writer(nodes, i, prefixes, pause_s)
+            for i, prefixes in enumerate((["b/1/"], ["b/2/"], ["a/", "b/2/"], ["b/1/", "b/2/"], ["c/", "d/"]))]

@@ -34,6 +34,10 @@ class Etcdctl(e2e.ClusterTest):
     def ok_json(self, address, *words):
         return json.loads(self.ok(address, *words, "-w", "json"))
 
+    def revision_after(self, answer, before, changes):
+        self.assertEqual(answer["header"]["revision"], before + changes)
+        return before + changes
+
     def test_put_get_del_through_every_node(self):
         nodes = list(self.cluster)
         status = {n.name: n.client.status() for n in nodes}
@@ -49,26 +53,26 @@ class Etcdctl(e2e.ClusterTest):
             self.assertNotIn("prev_kv", put)
             first = header["revision"]
             put = self.ok_json(node.client_address, "put", "--prev-kv", prefix + "a", "two")
-            self.assertEqual(put["header"]["revision"], first + 1)
+            second = self.revision_after(put, first, 1)
             self.assertEqual(put["prev_kv"], {"key": b64(prefix + "a"), "value": b64("one"), "version": 1,
                                               "create_revision": first, "mod_revision": first})
             # read through another node than the one that wrote: linearizable
             got = self.ok_json(reader.client_address, "get", prefix + "a")
             self.assertEqual(got["header"]["member_id"], status[reader.name].header.member_id)
-            self.assertEqual(got["header"]["revision"], first + 1)
+            self.revision_after(got, second, 0)
             self.assertEqual(got["count"], 1)
             self.assertEqual(got["kvs"], [{"key": b64(prefix + "a"), "value": b64("two"), "version": 2,
-                                           "create_revision": first, "mod_revision": first + 1}])
+                                           "create_revision": first, "mod_revision": second}])
             deleted = self.ok_json(reader.client_address, "del", "--prev-kv", prefix + "a")
             self.assertEqual(deleted["deleted"], 1)
-            self.assertEqual(deleted["header"]["revision"], first + 2)
+            third = self.revision_after(deleted, second, 1)
             self.assertEqual(deleted["prev_kvs"][0]["value"], b64("two"))
             got = self.ok_json(node.client_address, "get", prefix + "a")
             self.assertNotIn("kvs", got)
             self.assertNotIn("count", got)
             nothing = self.ok_json(node.client_address, "del", prefix + "a")
             self.assertNotIn("deleted", nothing)
-            self.assertEqual(nothing["header"]["revision"], first + 2)
+            self.revision_after(nothing, third, 0)
 
     def test_ranges(self):
         writer = self.cluster["n2"].client_address
