@@ -510,8 +510,8 @@ static void rows_that_make_no_sense_are_corruption(void)
 }
 
 /* The sequencer gives one revision to an entry, and a revision numbers about a million changes. A lease with more keys
- * is due again until its last key is gone. */
-static void a_very_large_lease_ends_in_several_entries(void)
+ * stays whole until an entry has enough revisions. */
+static void a_very_large_lease_needs_a_wide_command(void)
 {
     struct fixture f;
     char key[16];
@@ -526,16 +526,19 @@ static void a_very_large_lease_ends_in_several_entries(void)
         CU_ASSERT_EQUAL_FATAL(fixture_entry(&f, ENTRY_COMMAND, view_of(bytes, sizeof(bytes)), NULL), OK);
     }
     int64_t revision = kv_revision(f.kv) + 10;
-    for (int64_t ends = 0; ends < 2; ends++) {
+    CU_ASSERT_EQUAL(kv_leases_take_due(f.kv, 11 * SECOND_US, &due, 1), 1);
+    for (int wide = 0; wide < 2; wide++) {
+        int64_t before = kv_revision(f.kv);
+        revision += COMMAND_WIDE_REVISIONS;
         CU_ASSERT_EQUAL(kv_lease_count(f.kv), 1);
-        CU_ASSERT_EQUAL(kv_leases_take_due(f.kv, 11 * SECOND_US, &due, 1), 1);
         struct command c = {.op = COMMAND_LEASE_EXPIRE,
+                            .flags = wide ? COMMAND_WIDE : 0,
                             .lease_id = 7,
                             .deadline_us = due.deadline_us,
                             .cluster_time_us = 11 * SECOND_US};
-        struct result *result = fixture_apply_at(&f, &c, revision + ends);
-        CU_ASSERT_EQUAL(result->error, OK);
-        CU_ASSERT_EQUAL(result->revision, revision + ends);
+        struct result *result = fixture_apply_at(&f, &c, revision);
+        CU_ASSERT_EQUAL(result->error, wide ? OK : ERR_LEASE_ELSEWHERE);
+        CU_ASSERT_EQUAL(kv_revision(f.kv), wide ? revision : before);
         result_free(&result);
     }
     CU_ASSERT_EQUAL(kv_lease_count(f.kv), 0);
@@ -553,4 +556,4 @@ SUITE("kv: leases", TEST(grants_and_their_refusals), TEST(a_revoked_lease_takes_
       TEST(an_expiry_of_an_older_renewal_is_void), TEST(nothing_ends_by_time_alone),
       TEST(leases_are_listed_by_their_end), TEST(a_list_is_of_one_moment), TEST(a_restart_brings_leases_back),
       TEST(the_hash_covers_leases), TEST(rows_that_make_no_sense_are_corruption),
-      TEST(a_very_large_lease_ends_in_several_entries))
+      TEST(a_very_large_lease_needs_a_wide_command))
