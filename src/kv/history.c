@@ -10,6 +10,13 @@
 
 #include "large_delete.h"
 
+#define HISTORY_STEPS 4999 /* a prime far from a power of two: changes and jumps come in such steps */
+
+/* The pointers of a row that a walk has passed. They never change, and walks of one key begin with the same rows. */
+struct history_step {
+    uint64_t change, previous_change, jump_change;
+};
+
 uint64_t history_jump_width(uint64_t depth)
 {
     ASSERT(depth > 0);
@@ -87,15 +94,40 @@ enum err history_row_or_none(struct kv *kv, struct view key, uint64_t change, st
     return OK;
 }
 
+static enum err step_of(struct kv *kv, struct view key, uint64_t change, struct history_step *out)
+{
+    if (kv->history_steps == NULL) {
+        kv->history_steps = mem_zalloc(HISTORY_STEPS * sizeof(*kv->history_steps));
+    }
+    struct history_step *kept = &kv->history_steps[change % HISTORY_STEPS];
+    if (kept->change != change) {
+        struct kv_history row = {0};
+        enum err error = history_row(kv, key, change, &row);
+        if (error != OK) {
+            return error;
+        }
+        *kept = (struct history_step){
+            .change = change, .previous_change = row.previous_change, .jump_change = row.jump_change};
+    }
+    *out = *kept;
+    return OK;
+}
+
+void history_forget_steps(struct kv *kv)
+{
+    mem_free(kv->history_steps);
+    kv->history_steps = NULL;
+}
+
 enum err history_find(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most, struct kv_history *out,
                       uint64_t *rows_read)
 {
-    struct kv_history row = {0};
+    struct history_step row = {0};
     uint64_t change = newest;
     /* Terminates: each step goes to a smaller change (row_look_up checks it). */
     while (change > at_most) {
         ++*rows_read;
-        enum err error = history_row(kv, key, change, &row);
+        enum err error = step_of(kv, key, change, &row);
         if (error != OK) {
             return error;
         }

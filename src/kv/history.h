@@ -51,4 +51,7 @@ struct history_link {
 MUST_USE enum err history_link_next(struct kv *kv, struct view key, const struct newest *newest,
                                     struct history_link *out);
 
+/* Frees what history_find remembers of earlier walks. */
+void history_forget_steps(struct kv *kv);
+
 #endif

@@ -89,6 +89,7 @@ void kv_destroy(struct kv **kv)
     auth_free(&freed->auth);
     system_free(freed);
     buffer_free(&freed->scan_key);
+    history_forget_steps(freed);
     buffer_free(&freed->unrecorded.start);
     buffer_free(&freed->unrecorded.end);
     event_block_free(&freed->events);

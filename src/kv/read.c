@@ -12,6 +12,7 @@
  * In a cluster with partitions, the query may name the revision that counts as the newest (at_revision). Other groups
  * read at the same revision, so the read starts again only if the query allows it.
  */
+#include "history.h"
 #include "lease.h"
 #include "range.h"
 #include "txn.h"
@@ -59,6 +60,7 @@ int64_t kv_held_revision(const struct kv *kv)
 void kv_reads_note_drop(struct kv *kv)
 {
     kv->drops++;
+    history_forget_steps(kv);
     for (struct kv_read *read = kv->held_reads; read != NULL; read = read->next_held) {
         read->lost = read->lost || !ranges_have(kv, read->query->key, read->query->range_end);
     }

@@ -8,6 +8,7 @@
  * An entry that changes no key (NOOP, a delete of no key, a refused command) opens a batch too. It moves applied_index,
  * and the log can be trimmed only up to an applied_index that is on the disk.
  */
+#include "history.h"
 #include "large_delete.h"
 #include "lease.h"
 #include "state.h"
@@ -109,6 +110,7 @@ int64_t kv_committed_revision(const struct kv *kv)
 void kv_rest(struct kv *kv)
 {
     overlay_rest(&kv->overlay);
+    history_forget_steps(kv);
     kv_reader_rest(kv->reader);
 }
 

@@ -99,8 +99,9 @@ struct kv {
 
     struct kv_read *held_reads; /* reads in parts that have returned one */
 
-    struct buffer scan_key;      /* for merge.c: the key of the row that was read ahead from kv.db */
-    uint64_t history_disk_reads; /* history rows read from disk, for metrics and tests */
+    struct buffer scan_key;             /* for merge.c: the key of the row that was read ahead from kv.db */
+    struct history_step *history_steps; /* a cache of history.c; NULL: empty */
+    uint64_t history_disk_reads;        /* history rows read from disk, for metrics and tests */
 };
 
 /* Records the change for watchers, if there are any. Call it while the row's views are valid; they may belong to the

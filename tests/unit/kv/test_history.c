@@ -114,6 +114,7 @@ static void old_revision_is_found_in_logarithmic_time(void)
         if (i < 20) { /* include both ends */
             revision = i % 2 == 0 ? 2 + i : VERSIONS + 1 - i;
         }
+        history_forget_steps(f.kv);
         uint64_t before = f.kv->history_disk_reads;
         char got[64];
         char expected[64];
@@ -124,6 +125,10 @@ static void old_revision_is_found_in_logarithmic_time(void)
     }
     CU_ASSERT(most <= READS_MAX);
     CU_ASSERT(most > LOG2 / 2); /* the counter works */
+    CU_ASSERT_STRING_EQUAL(fixture_get(&f, "hot", 2, text), "v0");
+    uint64_t walked = f.kv->history_disk_reads;
+    CU_ASSERT_STRING_EQUAL(fixture_get(&f, "hot", 2, text), "v0");
+    CU_ASSERT_EQUAL(f.kv->history_disk_reads, walked + 1); /* the second walk reads only the row with the value */
     CU_ASSERT_STRING_EQUAL(fixture_get(&f, "hot", 1, text), "(none)");
     fixture_end(&f);
 }
