@@ -69,10 +69,27 @@ void raft_placement_reported(struct raft_actor *a, const struct group_reported *
     ACTOR_SEND(a->to.groups, left);
 }
 
+/* The group still counts on a voter that was removed before, and is to lose another replica. That voter may lead without being
+ * heard here, and may have given this replica a vote. */
+static bool loses_two(const struct group_report *report, const struct configuration *before,
+                      const struct configuration *after)
+{
+    bool earlier = false, now = false;
+    for (size_t i = 0; i < report->count; i++) {
+        bool member = configuration_find(before, report->ids[i]) >= 0;
+        earlier = earlier || (!member && (report->flags[i] & (REPLICA_VOTES | REPLICA_VOTED)) != 0);
+        now = now || (member && configuration_find(after, report->ids[i]) < 0);
+    }
+    return earlier && now;
+}
+
 enum err raft_placement_allows(const struct raft_actor *a, const struct configuration *cluster)
 {
     for (size_t i = 0; a->board != NULL && i < a->board->count; i++) {
         const struct group_report *report = &a->board->reports[i];
+        if (report->group != GROUP_DEFAULT && loses_two(report, raft_configuration(a->core), cluster)) {
+            return ERR_CHANGE_PENDING;
+        }
         if (report->group == GROUP_DEFAULT || group_report_survives(report, cluster)) {
             continue;
         }
