@@ -244,6 +244,7 @@ void checks_members_committed(struct checks *c, size_t node, const struct entry 
             map_put(&c->removed, id, 0, e->index);
         }
     }
+    c->voter_changes += configuration_is_joint(&c->settled) && !configuration_is_joint(next);
     c->settled = *next;
     c->settled_index = e->index;
     mem_free(next);

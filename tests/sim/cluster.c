@@ -4,6 +4,7 @@
 
 #include "node/apply/apply_actor.h"
 #include "node/consensus/raft_actor.h"
+#include "views.h"
 #include "whole.h"
 
 #include <stdarg.h>
@@ -11,7 +12,6 @@
 #include <string.h>
 
 #define STOP_POLL_US           1000
-#define HASH_INTERVAL          40 /* entries between two checks of kv_hash, about */
 #define PATH_NODE(node)        ((node) + 1)
 #define INSTALL_OPERATIONS_MAX 40 /* of the disk; installing a snapshot takes about as many */
 
@@ -89,6 +89,25 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
     if (c->whole != NULL && c->whole->sent != NULL) {
         c->whole->sent(c, to, m);
     }
+    if (c->story.sent != NULL) {
+        c->story.sent(c, to, m);
+    }
+}
+
+bool cluster_check_state(struct cluster *c, size_t node, struct checks *checks, struct kv *kv)
+{
+    uint64_t hash = 0;
+    checks_state(checks, node, kv);
+    enum err error = kv_hash(kv, &hash);
+    if (error == OK) {
+        checks_hash(checks, node, kv_applied_index(kv), hash);
+    } else if (!c->machines[node].faulty_disk) {
+        cluster_fail(c, "n%zu: the hash of its state cannot be computed: %s", node + 1, err_text(error));
+    } else {
+        /* The check met an injected disk error. The node would have ended with it too. */
+        cluster_crash_node(c, node, DISK_CUT_PROCESS);
+    }
+    return error == OK;
 }
 
 static void check_hash(struct cluster *c, size_t node)
@@ -96,22 +115,9 @@ static void check_hash(struct cluster *c, size_t node)
     struct machine *m = &c->machines[node];
     struct kv *kv = apply_actor_kv(runner_private_of(m->actors->apply));
     uint64_t applied = kv_applied_index(kv);
-    if (applied < m->hash_after) {
-        return;
+    if (applied >= m->hash_after && cluster_check_state(c, node, &c->checks, kv)) {
+        m->hash_after = applied - applied % CLUSTER_HASH_INTERVAL + CLUSTER_HASH_INTERVAL;
     }
-    uint64_t hash = 0;
-    checks_state(&c->checks, node, kv);
-    enum err error = kv_hash(kv, &hash);
-    if (error == OK) {
-        checks_hash(&c->checks, node, applied, hash);
-    } else if (!m->faulty_disk) {
-        cluster_fail(c, "n%zu: the hash of its state cannot be computed: %s", node + 1, err_text(error));
-    } else {
-        /* The check met an injected disk error. The node would have ended with it too. */
-        cluster_crash_node(c, node, DISK_CUT_PROCESS);
-        return;
-    }
-    m->hash_after = applied - applied % HASH_INTERVAL + HASH_INTERVAL;
 }
 
 static void on_ran(void *context, struct actor *a)
@@ -126,7 +132,6 @@ static void on_ran(void *context, struct actor *a)
         cluster_crash_node(c, node, draw(c, 0, 1) == 0 ? DISK_CUT_POWER : DISK_CUT_PROCESS);
         return;
     }
-    groups_ran(c, node, a);
     if (a == m->actors->raft) {
         const struct raft *core = cluster_core(c, node);
         if (core != NULL) {
@@ -139,6 +144,8 @@ static void on_ran(void *context, struct actor *a)
         }
     } else if (a == m->actors->apply) {
         check_hash(c, node);
+    } else {
+        groups_ran(c, node, a);
     }
 }
 
@@ -310,6 +317,7 @@ struct cluster *cluster_create(uint64_t seed, size_t node_count, const struct me
     c->runner = runner_create(seed, &hooks);
     const struct disk_hooks disk_hooks = {.now_us = disk_now, .spend_us = disk_spend, .context = c};
     c->disk = disk_create(seed, &disk_hooks);
+    views_draw(seed);
     c->net = net_create(seed, node_count, c->runner);
     checks_start(&c->checks, node_count, check_failed, c);
     c->checks.committed = on_committed;

@@ -23,6 +23,8 @@
 #define CLUSTER_LINES      400 /* log lines that are kept for a failure */
 #define CLUSTER_LINE_BYTES 320
 
+#define CLUSTER_HASH_INTERVAL 40 /* entries between two checks of kv_hash, about */
+
 enum machine_state {
     MACHINE_OFF, /* no process runs */
     MACHINE_RUNNING,
@@ -88,6 +90,15 @@ struct cluster {
     bool loses_files; /* files may be lost while a node is off (losses.h) */
     uint64_t loss_random;
     uint32_t flip_of_100; /* chance that a bit of raft.db-wal flips while a node is off */
+    struct {
+        /* Lets a story act when an actor sends a certain message. NULL: it does not. */
+        void (*sent)(struct cluster *c, struct actor *to, const struct msg *m);
+        /* For that function: */
+        size_t count;
+        uint32_t kind;
+        uint64_t pause_us;
+        struct raft_message kept;
+    } story;
 
     bool failed;
     char failure[CLUSTER_TEXT_MAX];
@@ -113,6 +124,8 @@ void cluster_stop_node(struct cluster *c, size_t node);
 void cluster_move_leader(struct cluster *c, size_t asked, size_t target);
 void cluster_restart_later(struct cluster *c, size_t node, uint64_t delay_us);
 void cluster_fail(struct cluster *c, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Compare a replica with its group's model and with the other replicas. False: it cannot be read, and the node or the run has ended. */
+bool cluster_check_state(struct cluster *c, size_t node, struct checks *checks, struct kv *kv);
 
 /* Number of nodes that run, and number of nodes with a whole log, running or not. */
 size_t cluster_running(const struct cluster *c);

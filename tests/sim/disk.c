@@ -25,7 +25,10 @@ static void image_write(struct disk_image *image, uint64_t offset, const uint8_t
 {
     ASSERT(offset <= DISK_BYTES_MAX);
     if (offset + size > image->size) {
-        image_resize(image, (size_t)offset + size);
+        ASSERT(offset + size <= DISK_BYTES_MAX);
+        ARRAY_RESERVE(image->data, image->capacity, (size_t)offset + size);
+        image_resize(image, (size_t)offset); /* fills a gap before the write */
+        image->size = (size_t)offset + size;
     }
     memcpy(image->data + offset, data, size);
 }
@@ -319,6 +322,7 @@ struct disk *disk_create(uint64_t seed, const struct disk_hooks *hooks)
      * these settings, which does no harm. */
     (void)sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+    (void)sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0); /* no pages in advance */
     int rc = sqlite3_initialize();
     ASSERT(rc == SQLITE_OK);
     rc = sqlite3_vfs_register(&d->vfs, 1);

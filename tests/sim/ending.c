@@ -166,6 +166,8 @@ void ending_run(struct cluster *c)
     run_until(c, placements_reached, "a group lacks the members that its partition asks for");
     if (c->whole != NULL) {
         whole_end(c);
+        run_until(c, placements_reached, "a group lacks its members after the last split or merge");
+        members_finish(c);
         return;
     }
     run_until(c, clients_finished, "a client still waits for a linearizable read");

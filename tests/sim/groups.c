@@ -15,8 +15,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HASH_INTERVAL 40 /* entries between two checks of kv_hash, about */
-
 static void check_failed(void *context, const char *text)
 {
     const struct sim_group *g = context;
@@ -230,14 +228,8 @@ void groups_sent(struct cluster *c, size_t node, const struct msg *m)
 
 static void check_hash(struct sim_group *g, size_t node, struct kv *kv)
 {
-    uint64_t applied = kv_applied_index(kv);
-    uint64_t hash = 0;
-    if (applied % HASH_INTERVAL != 0) {
-        return;
-    }
-    checks_state(&g->checks, node, kv);
-    if (kv_hash(kv, &hash) == OK) { /* otherwise the check met an injected error of the disk */
-        checks_hash(&g->checks, node, applied, hash);
+    if (kv_applied_index(kv) % CLUSTER_HASH_INTERVAL == 0) {
+        (void)cluster_check_state(g->cluster, node, &g->checks, kv);
     }
 }
 

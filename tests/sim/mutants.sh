@@ -4,13 +4,15 @@
 # Shows that the simulator notices a missing guard. Each patch in mutants/ removes one guard from a copy of the sources.
 # The simulator, built from that copy, must fail within the given number of seeds. A line "Try: ..." in the patch gives
 # other arguments for the simulator: the scenario that shows the fault fastest. The patch's first line names the fault.
+# A scenario gets several seeds, too. A failure counts only if the unchanged sources pass the same run.
 #
 # usage: mutants.sh FOLDER SEEDS [NAME...]
 #   FOLDER  where the copies (one for each processor) and their objects go; kept between runs, so that only what changed is built
 #   SEEDS   seeds tried on each mutant, from 1
 #   NAME    only these mutants
 # MUTANTS_OF=COMMIT in the environment: of that commit's sources instead of the files as they lie here.
-# Exit code 1 if a mutant survives, does not build, or its patch does not fit any more.
+# JOBS=N in the environment: so many mutants at a time.
+# Exit code 1 if a mutant is not caught, does not build, or its patch does not fit any more.
 set -eu
 
 folder=$1
@@ -21,7 +23,8 @@ root=$(cd "$here/../.." && pwd)
 
 mkdir -p "$folder"
 folder=$(cd "$folder" && pwd)
-workers=$(nproc)
+scenario_seeds=$((seeds < 40 ? seeds : 40))
+workers=${JOBS:-$(nproc)}
 [ "$workers" -le 8 ] || workers=8
 sim=build/release/tests/sim/sim
 sources=$root
@@ -46,7 +49,7 @@ refresh() { # tree
 }
 
 build() { # tree, log
-    make -s -j"$workers" -C "$1" BUILD=build "$sim" >"$2" 2>&1
+    make -s -j"$workers" -C "$1" BUILD=build LDFLAGS=-s "$sim" >"$2" 2>&1
 }
 
 report() { # name, result, remark
@@ -62,13 +65,19 @@ try() { # tree, name
     fi
     patch -s -p1 -d "$1" --backup <"$patch"
     with=$(sed -n 's/^Try: //p' "$patch")
+    case $with in
+    *--scenario*) with="--seeds 1-$scenario_seeds $with" ;;
+    *) with="--seeds 1-$seeds $with" ;;
+    esac
     # shellcheck disable=SC2086  # $with has several arguments
     if ! build "$1" "$log"; then
         report "$2" "NO BUILD" "see $log"
-    elif "$1/$sim" ${with:---seeds "1-$seeds"} >"$log" 2>&1; then
+    elif "$1/$sim" $with >"$log" 2>&1; then
         report "$2" SURVIVES "$(grep -m 1 ' seeds, ' "$log"): $(head -n 1 "$patch")"
     elif ! grep -q '^FAILED' "$log"; then
         report "$2" "NO RUN" "$(tail -n 1 "$log")"
+    elif ! "$unchanged/$sim" $with --seed "$(sed -n 's/^FAILED seed=\([0-9]*\).*/\1/p' "$log")" >"$log.unchanged" 2>&1; then
+        report "$2" "NO PROOF" "the unchanged sources fail too, see $log.unchanged"
     else
         report "$2" caught "$(grep -m 1 '^FAILED' "$log" | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//' | cut -c1-110)"
     fi
@@ -93,11 +102,6 @@ unchanged=$folder/unchanged
 refresh "$unchanged"
 if ! build "$unchanged" "$unchanged.log"; then
     echo "the unchanged sources do not build, see $unchanged.log"
-    exit 1
-fi
-if ! "$unchanged/$sim" --seeds 1-3 --jobs "$workers" >"$unchanged.log" ||
-    ! "$unchanged/$sim" --scenario all --jobs "$workers" >>"$unchanged.log"; then
-    echo "the unchanged sources fail, see $unchanged.log"
     exit 1
 fi
 

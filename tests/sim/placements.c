@@ -3,6 +3,7 @@
 #include "placements.h"
 
 #include "ending.h"
+#include "whole.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -129,10 +130,23 @@ static bool read_map(const struct cluster *c, struct partition_map *out)
                OK;
 }
 
+void placements_propose(struct cluster *c, const struct partition_map *map)
+{
+    struct buffer encoded = {0};
+    size_t leader = cluster_leader(c);
+    if (leader == SIZE_MAX) {
+        return;
+    }
+    partition_map_encode(map, &encoded);
+    const struct command command = {
+        .op = COMMAND_MAP, .version = (int64_t)map->version - 1, .map = view_of(encoded.data, encoded.size)};
+    propose_as_leader(c->machines[leader].actors->raft, GROUP_DEFAULT, &command);
+    buffer_free(&encoded);
+}
+
 void placements_move(struct cluster *c, uint32_t group, uint32_t voters, unsigned nodes)
 {
     struct partition_map map;
-    struct buffer encoded = {0};
     if (!read_map(c, &map)) {
         return;
     }
@@ -147,11 +161,7 @@ void placements_move(struct cluster *c, uint32_t group, uint32_t voters, unsigne
     }
     p->voters = p->node_count > 0 && voters > p->node_count ? 0 : voters;
     map.version++;
-    partition_map_encode(&map, &encoded);
-    const struct command command = {
-        .op = COMMAND_MAP, .version = (int64_t)map.version - 1, .map = view_of(encoded.data, encoded.size)};
-    propose_as_leader(c->machines[cluster_leader(c)].actors->raft, GROUP_DEFAULT, &command);
-    buffer_free(&encoded);
+    placements_propose(c, &map);
     partition_map_free(&map);
 }
 
@@ -216,7 +226,7 @@ bool placements_may_damage(const struct cluster *c, size_t node)
 {
     struct partition_map map;
     if (c->groups == NULL || !read_map(c, &map)) {
-        return c->groups == NULL;
+        return c->groups == NULL || (c->whole != NULL && c->whole->map.version == 0 && c->groups->map.count == 0);
     }
     bool may = placements_reached(c);
     for (size_t i = 0; may && i < partition_map_group_count(&map); i++) {

@@ -33,6 +33,8 @@ struct placements {
 void placements_probe(struct cluster *c, uint64_t every_us);
 /* So do moves. */
 void placements_begin(struct cluster *c);
+/* Asks the leader for this map. The request may be lost. */
+void placements_propose(struct cluster *c, const struct partition_map *map);
 /* Asks the leader for a map in which the group has these voters and nodes: bit i is machine i; 0: any. It may be lost. */
 void placements_move(struct cluster *c, uint32_t group, uint32_t voters, unsigned nodes);
 

@@ -571,6 +571,13 @@ void runner_pause_node(struct runner *r, size_t node, uint64_t until_us)
     r->nodes[node].paused_until_us = until_us;
 }
 
+void runner_pause_actor(struct actor *a, uint64_t until_us)
+{
+    if (a->busy_until_us <= a->runner->now_us) {
+        a->busy_until_us = until_us;
+    }
+}
+
 static void end_actor(struct actor *a)
 {
     if (a->dead) {

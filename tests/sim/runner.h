@@ -84,6 +84,8 @@ void runner_send_as(struct runner *r, struct actor *from, struct actor *to, stru
 
 /* No actor of the node runs before that time, as in a stopped process or a stalled machine. */
 void runner_pause_node(struct runner *r, size_t node, uint64_t until_us);
+/* The same for one actor, which must not be running. No effect while it is busy or paused. The other actors of its thread go on. */
+void runner_pause_actor(struct actor *a, uint64_t until_us);
 /* End all actors of the node, and destroy their private structs. Must not be called from one of its handlers. */
 void runner_crash_node(struct runner *r, size_t node);
 

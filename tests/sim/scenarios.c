@@ -10,11 +10,17 @@ static const struct {
     const struct scenario *items;
     const size_t *count;
 } families[] = {
-    {scenarios_members, &scenarios_members_count}, {scenarios_lead, &scenarios_lead_count},
-    {scenarios_losses, &scenarios_losses_count},   {scenarios_groups, &scenarios_groups_count},
-    {scenarios_changes, &scenarios_changes_count}, {scenarios_whole, &scenarios_whole_count},
-    {scenarios_tls, &scenarios_tls_count},         {scenarios_time, &scenarios_time_count},
-    {scenarios_pauses, &scenarios_pauses_count},   {scenarios_wide, &scenarios_wide_count},
+    {scenarios_members, &scenarios_members_count},
+    {scenarios_lead, &scenarios_lead_count},
+    {scenarios_losses, &scenarios_losses_count},
+    {scenarios_groups, &scenarios_groups_count},
+    {scenarios_changes, &scenarios_changes_count},
+    {scenarios_whole, &scenarios_whole_count},
+    {scenarios_tls, &scenarios_tls_count},
+    {scenarios_time, &scenarios_time_count},
+    {scenarios_pauses, &scenarios_pauses_count},
+    {scenarios_wide, &scenarios_wide_count},
+    {scenarios_revisions, &scenarios_revisions_count},
 };
 
 static const struct scenario *scenario_of(size_t number)
@@ -57,16 +63,18 @@ static void calm(struct cluster *c)
     net_heal_all(c->net);
     net_set_faults(c->net, &links);
     runner_set_pace(c->runner, &pace);
+    c->story.sent = NULL;
     c->dies_at_installs = false;
     c->loses_files = false;
 }
 
-struct cluster *scenario_create(size_t number, bool verbose)
+struct cluster *scenario_create(size_t number, uint64_t seed, bool verbose)
 {
     const struct scenario *s = scenario_of(number);
+    seed += checksum64(view_of_text(s->name));
     const struct members_plan plan = {
-        .on = true, .random = number, .founders = s->founders, .voters = s->voters, .heal_after_s = s->heal_after_s};
-    struct cluster *c = cluster_create(number + 1, s->machines, &plan, verbose);
+        .on = true, .random = seed, .founders = s->founders, .voters = s->voters, .heal_after_s = s->heal_after_s};
+    struct cluster *c = cluster_create(seed, s->machines, &plan, verbose);
     c->restarts = false;
     c->load = (struct client_load){.key_count = 3,
                                    .slots = 2,
@@ -182,6 +190,34 @@ void stage_crash(struct cluster *c, size_t node)
 uint64_t stage_id(const struct cluster *c, size_t node)
 {
     return c->checks.nodes[node].member_id;
+}
+
+size_t stage_leader_of(const struct cluster *c, size_t group)
+{
+    const struct checks *k = group == 0 ? &c->checks : &c->groups->items[group - 1].checks;
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct checks_node *n = &k->nodes[i];
+        if (n->running && n->seen_any && n->seen.role == RAFT_LEADER && n->seen.term_committed &&
+            n->seen.current_term == k->greatest_term) {
+            return i;
+        }
+    }
+    return SIZE_MAX;
+}
+
+static void hold_up(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    if (m->kind == c->story.kind && to != actor_self() && random_below(&c->random, c->story.count) == 0) {
+        runner_pause_actor(to, runner_exact_us(c->runner) + c->story.pause_us);
+    }
+}
+
+void stage_hold_up(struct cluster *c, uint32_t kind, size_t one_in, uint64_t ms)
+{
+    c->story.sent = hold_up;
+    c->story.kind = kind;
+    c->story.count = one_in;
+    c->story.pause_us = ms * 1000;
 }
 
 bool stage_leads(const struct cluster *c, size_t node)

@@ -12,6 +12,7 @@
  *     scenarios_whole.c    the traps of partitions that concern data
  *     scenarios_pauses.c   how long clients wait if a node is killed in a split, merge, move or transaction
  *     scenarios_wide.c     leases with more keys than one revision can number
+ *     scenarios_revisions.c  late answers about revisions
  *     scenarios_time.c     cluster time, trap 53
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  */
@@ -33,7 +34,8 @@ struct scenario {
 
 size_t scenario_count(void);
 const char *scenario_name(size_t number);
-struct cluster *scenario_create(size_t number, bool verbose);
+/* The scenario's name and the seed decide all that is drawn. */
+struct cluster *scenario_create(size_t number, uint64_t seed, bool verbose);
 /* After it, all links work and all machines are on. */
 void scenario_play(struct cluster *c, size_t number);
 
@@ -62,6 +64,8 @@ extern const struct scenario scenarios_changes[];
 extern const size_t scenarios_changes_count;
 extern const struct scenario scenarios_whole[];
 extern const size_t scenarios_whole_count;
+extern const struct scenario scenarios_revisions[];
+extern const size_t scenarios_revisions_count;
 
 void stage_start(struct cluster *c, size_t first, size_t count);
 void stage_pass(struct cluster *c, uint64_t ms);
@@ -77,6 +81,10 @@ void stage_policy(struct cluster *c, size_t node, uint32_t voters);
 /* The process ends, and starts again only when the scenario starts it. */
 void stage_crash(struct cluster *c, size_t node);
 uint64_t stage_id(const struct cluster *c, size_t node);
+/* The node that has committed an entry in the group's newest term; SIZE_MAX: none. */
+size_t stage_leader_of(const struct cluster *c, size_t group);
+/* An actor pauses before one in so many messages of this kind, while the rest of its node goes on. */
+void stage_hold_up(struct cluster *c, uint32_t kind, size_t one_in, uint64_t ms);
 
 /* Conditions for stage_wait. */
 bool stage_leads(const struct cluster *c, size_t node);

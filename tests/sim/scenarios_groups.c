@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* scenarios_groups.c: see scenarios.h. Nodes that run several Raft groups. */
 #include "scenarios.h"
+#include "whole.h"
 
 #define GROUPS 3 /* beside group 0 */
 
@@ -47,25 +48,11 @@ static const struct checks *checks_of(const struct cluster *c, size_t group)
     return group == 0 ? &c->checks : &c->groups->items[group - 1].checks;
 }
 
-/* With a committed entry in the group's newest term; SIZE_MAX: none. */
-static size_t leader_of(const struct cluster *c, size_t group)
-{
-    const struct checks *k = checks_of(c, group);
-    for (size_t i = 0; i < c->node_count; i++) {
-        const struct checks_node *n = &k->nodes[i];
-        if (n->running && n->seen_any && n->seen.role == RAFT_LEADER && n->seen.term_committed &&
-            n->seen.current_term == k->greatest_term) {
-            return i;
-        }
-    }
-    return SIZE_MAX;
-}
-
 static bool are_placed(const struct cluster *c, size_t unused)
 {
     UNUSED(unused);
-    for (size_t group = 0; group <= c->groups->count; group++) {
-        if (leader_of(c, group) == SIZE_MAX) {
+    for (size_t group = 0; group < c->groups->map.count; group++) {
+        if (stage_leader_of(c, group) == SIZE_MAX) {
             return false;
         }
     }
@@ -139,7 +126,7 @@ static void a_group_heals_itself(struct cluster *c)
 {
     begin(c, 5);
     move(c, 1, 3, 0x0f);
-    size_t dead = leader_of(c, 1) % c->node_count;
+    size_t dead = stage_leader_of(c, 1) % c->node_count;
     stage_crash(c, dead);
     stage_wait(c, was_replaced, dead, 30000, "the dead voter is replaced");
     stage_expect(c, voters_of(c, 1) == (0x0fU & ~(1U << dead)), "the other nodes of the partition vote");
@@ -149,7 +136,7 @@ static bool are_spread(const struct cluster *c, size_t nodes)
 {
     size_t leading = 0;
     for (size_t group = 0; group <= c->groups->count; group++) {
-        leading |= leader_of(c, group) != SIZE_MAX ? (size_t)1 << leader_of(c, group) : 0;
+        leading |= stage_leader_of(c, group) != SIZE_MAX ? (size_t)1 << stage_leader_of(c, group) : 0;
     }
     return leading == nodes;
 }
@@ -200,8 +187,54 @@ static void a_returned_replica_is_silent(struct cluster *c)
     placements_move(c, 1, 3, 0x07);
     stage_start(c, 0, 1);
     stage_pass(c, 6000);
-    stage_expect(c, checks_of(c, 1)->nodes[1].running && leader_of(c, 1) == SIZE_MAX,
+    stage_expect(c, checks_of(c, 1)->nodes[1].running && stage_leader_of(c, 1) == SIZE_MAX,
                  "the former voters run, and elect no leader");
+}
+
+static void prepare_two(struct cluster *c)
+{
+    whole_use(c, 2);
+    c->whole->weights[WHOLE_RESHAPE] = 0;
+    c->whole->think_us_max = 2000000;
+}
+
+static bool has_lost_its_vote(const struct cluster *c, size_t node)
+{
+    return (voters_of(c, 1) >> node & 1) == 0;
+}
+
+/* The first of these machines. */
+static size_t first_of(unsigned nodes)
+{
+    size_t node = 0;
+    while (nodes != 0 && (nodes >> node & 1) == 0) {
+        node++;
+    }
+    return node;
+}
+
+/*
+ *  1. n1 is the only voter of group 0, and is cut off. Its last report of group 1 has the voters A, B and C.
+ *  2. n1 removes A. The group does not hear of that, and gives the vote of the silent B to D.
+ *  3. By its report n1 could remove D, too. Then the group would have only C left.
+ */
+static void removals_by_an_old_report(struct cluster *c)
+{
+    stage_start(c, 0, 5);
+    stage_settle(c, 5);
+    move(c, 1, 3, 0x1e);
+    move(c, 1, 3, 0);
+    stage_pass(c, 2000);
+    size_t leader = stage_leader_of(c, 1) % c->node_count;
+    size_t silent = first_of(voters_of(c, 1) & ~(1U << leader));
+    size_t standby = first_of(0x1e & ~voters_of(c, 1));
+    stage_isolate(c, 0);
+    stage_ask(c, 0, MEMBER_REMOVE, stage_id(c, leader));
+    stage_crash(c, silent);
+    stage_wait(c, has_lost_its_vote, silent, 30000, "the silent voter is replaced");
+    stage_ask(c, 0, MEMBER_REMOVE, stage_id(c, standby));
+    stage_pass(c, 4000);
+    stage_expect(c, !members_has(c, leader) && members_has(c, standby), "only the first member is removed");
 }
 
 static void prepare_changing(struct cluster *c)
@@ -276,7 +309,7 @@ static void trap_1_late_sequencer(struct cluster *c)
 {
     begin(c, 3);
     for (size_t i = 0; i < ROUNDS / 2 && !c->failed; i++) {
-        size_t old = leader_of(c, 0);
+        size_t old = stage_leader_of(c, 0);
         delay_from(c, old, 1500000);
         stage_wait(c, stage_leads_another, old, 20000, "another node is the sequencer");
         stage_pass(c, 1500);
@@ -315,19 +348,19 @@ static void prepare_apart(struct cluster *c)
 static void trap_2_unconfirmed_sequencer(struct cluster *c)
 {
     begin(c, 3);
-    size_t old = leader_of(c, 0) % c->node_count;
+    size_t old = stage_leader_of(c, 0) % c->node_count;
     move(c, 1, 1, 1U << old);
     depose_unnoticed(c, old);
-    stage_expect(c, leader_of(c, 0) != old, "the sequencer was deposed");
+    stage_expect(c, stage_leader_of(c, 0) != old, "the sequencer was deposed");
 }
 
 /* The leader of group 1 is cut off from its followers, but not from the sequencer. It reads while they elect another one. */
 static void trap_3_deposed_leader_reads(struct cluster *c)
 {
     begin(c, 5);
-    size_t sequencer = leader_of(c, 0) % c->node_count;
+    size_t sequencer = stage_leader_of(c, 0) % c->node_count;
     move(c, 1, 3, 0x1fU & ~(1U << sequencer));
-    size_t old = leader_of(c, 1) % c->node_count;
+    size_t old = stage_leader_of(c, 1) % c->node_count;
     c->load.put_of_100 = c->load.delete_of_100 = 0; /* an entry that is not committed would hold its reads back */
     for (uint64_t step = 1; step <= 9; step++) {
         for (size_t i = 0; i < c->node_count; i++) {
@@ -339,7 +372,7 @@ static void trap_3_deposed_leader_reads(struct cluster *c)
     c->load.put_of_100 = 40;
     c->load.only_reads_on = old + 1;
     stage_pass(c, 3000);
-    stage_expect(c, leader_of(c, 1) != old, "the leader was deposed");
+    stage_expect(c, stage_leader_of(c, 1) != old, "the leader was deposed");
 }
 
 /* A new sequencer loses power around the time at which it appends its bound. */
@@ -385,6 +418,7 @@ const struct scenario scenarios_groups[] = {
     STORY(leaders_spread, 3, 3, POLICY_HEAL_NEVER, prepare_slow),
     STORY(replicas_leave_and_return, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     STORY(a_returned_replica_is_silent, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
+    {"removals_by_an_old_report", 5, 1, 1, 2, 500, 30000, false, prepare_two, removals_by_an_old_report},
     STORY(a_taken_group_moves, 3, 3, POLICY_HEAL_NEVER, prepare_changing),
     STORY(idle_groups_share_heartbeats, 3, 3, POLICY_HEAL_NEVER, prepare_idle),
     STORY(trap_1_late_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),

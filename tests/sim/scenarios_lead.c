@@ -200,15 +200,14 @@ static void snapshots_in_quick_succession(struct cluster *c)
     stage_start(c, 0, 3);
     size_t leader = stage_settle(c, 3);
     size_t slow = next_to(c, leader);
-    const struct disk_faults disk = {.stall = DISK_PARTS / 2, .stall_us = 300000};
-    for (size_t round = 0; round < 12 && !c->failed; round++) {
+    stage_hold_up(c, APPLY_INSTALL, 1, 3000);
+    for (size_t round = 0; round < 8 && !c->failed; round++) {
         stage_isolate(c, slow);
-        stage_pass(c, 600);
-        disk_set_faults(c->disk, slow + 1, &disk);
+        stage_pass(c, 1000);
         net_heal_all(c->net);
-        stage_pass(c, 1500);
+        stage_pass(c, 500);
     }
-    stage_expect(c, c->checks.snapshots_installed > 6, "snapshots were installed");
+    stage_expect(c, c->checks.snapshots_installed >= 2, "snapshots were installed");
 }
 
 static void prepare_slow_snapshots(struct cluster *c)

@@ -6,12 +6,17 @@
 #include "scenarios.h"
 #include "whole.h"
 
+#include "node/apply/apply_actor.h"
+#include "node/apply/silent_change.h"
+
 #include <string.h>
 
 #define NODES    3
 #define ANSWERS  500
 #define SWITCHES 4
 #define WAIT_MS  120000
+
+#define REPEAT_US_MAX UINT64_C(4000000)
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
 
@@ -71,6 +76,40 @@ static void compactions(struct cluster *c)
     static const uint32_t weights[WHOLE_KINDS] = {[WHOLE_PUT] = 6,  [WHOLE_DELETE] = 3,  [WHOLE_READ] = 6,
                                                   [WHOLE_PAST] = 1, [WHOLE_COMPACT] = 2, [WHOLE_RESHAPE] = 1};
     only(c, weights);
+}
+
+/* Keys leave group 0 and return. Memory is large enough to keep all keys and events. */
+static void back_and_forth(struct cluster *c)
+{
+    static const uint32_t weights[WHOLE_KINDS] = {[WHOLE_PUT] = 6, [WHOLE_READ] = 2, [WHOLE_RESHAPE] = 3};
+    whole_use(c, 2);
+    memcpy(c->whole->weights, weights, sizeof(weights));
+    c->whole->partitions_most = 2;
+    c->whole->cancels_one_in = UINT32_MAX;
+    for (size_t i = 0; i < NODES; i++) {
+        c->machines[i].config.kv.cache_bytes_max = 1 << 20;
+        c->machines[i].config.watch.ring_bytes_max = 1 << 20;
+    }
+}
+
+static void leases_travel(struct cluster *c)
+{
+    back_and_forth(c);
+    c->whole->weights[WHOLE_GRANT] = c->whole->weights[WHOLE_REVOKE] = 1;
+}
+
+static void history_travels(struct cluster *c)
+{
+    back_and_forth(c);
+    c->whole->weights[WHOLE_DELETE] = c->whole->weights[WHOLE_COMPACT] = c->whole->weights[WHOLE_PAST] = 2;
+}
+
+/* The groups have the order 2, 3, 4, 0, 1. */
+static void five_partitions(struct cluster *c)
+{
+    static const uint32_t weights[WHOLE_KINDS] = {[WHOLE_TXN] = 1, [WHOLE_READ] = 2};
+    whole_use(c, 5);
+    memcpy(c->whole->weights, weights, sizeof(weights));
 }
 
 /* ---- faults ------------------------------------------------------------------------------------------ */
@@ -142,6 +181,208 @@ static void slow_disks(struct cluster *c)
     }
     begin(c);
     go_on(c, ANSWERS, 4 * SWITCHES);
+}
+
+/* The newest rows of a group are only in memory when it gives its keys away. */
+static void late_flushes(struct cluster *c)
+{
+    stage_hold_up(c, FLUSH_BATCH, 2, 150);
+    no_faults(c);
+}
+
+/* Many watchers begin in the past. One on each node stays, so that all groups keep their newest events in memory. */
+static void watchers_come_and_go(struct cluster *c)
+{
+    c->whole->watch_us_max = 30000;
+    begin(c);
+    for (size_t i = 0; i < NODES && !c->failed; i++) {
+        struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
+        m->stream = REQUEST_ID(0, 1); /* that client rests */
+        m->key = bytes_copy(view_of("", 1));
+        m->range_end = bytes_copy(view_of("", 1));
+        m->no_put = m->no_delete = true;
+        ACTOR_SEND(c->machines[i].actors->span, m);
+    }
+    go_on(c, ANSWERS, SWITCHES);
+}
+
+/* A watch actor may go on only when its group has removed the rows that it gave away. */
+static void late_watch_actors(struct cluster *c)
+{
+    stage_hold_up(c, WATCH_CREATE, 3, 2000);
+    watchers_come_and_go(c);
+}
+
+static void late_maps(struct cluster *c)
+{
+    stage_hold_up(c, GROUPS_MAP, 3, 500);
+    no_faults(c);
+}
+
+static bool is_step(const struct cluster *c, const struct actor *to, const struct msg *m, struct command *step)
+{
+    return m->kind == RAFT_PROPOSE && m->from != NULL && m->from != to &&
+           m->from == c->machines[runner_node_of(to) - 1].actors->span &&
+           command_decode(command_innermost(bytes_view(&((const struct raft_propose *)m)->command)), step) == OK;
+}
+
+static void slow_down_transfer(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    struct command step;
+    if (is_step(c, to, m, &step) && step.op == COMMAND_TRANSFER) {
+        runner_spend_us(c->runner, random_below(&c->random, 400000));
+    }
+}
+
+/* Clients do much between two steps of a split or merge. */
+static void slow_transfers(struct cluster *c)
+{
+    c->story.sent = slow_down_transfer;
+    no_faults(c);
+}
+
+static void stop_coordinator(struct cluster *c, struct actor *span)
+{
+    runner_pause_actor(span, runner_exact_us(c->runner) + 2 * CHANGE_SILENT_US);
+    c->story.count = runner_node_of(span) - 1;
+    c->story.sent = NULL;
+}
+
+/* The group that answers a span actor while it has an unfinished change; 0: none. */
+static uint32_t group_in_change(const struct cluster *c, const struct actor *to, const struct msg *m,
+                                struct kv_change *change)
+{
+    const struct machine *machine = &c->machines[runner_node_of(to) - 1];
+    for (size_t i = 0; m->kind == CLIENT_REPLY && to == machine->actors->span && i < machine->running.count; i++) {
+        if (m->from == machine->running.items[i].apply &&
+            kv_unfinished_change(apply_actor_kv(runner_private_of(m->from)), change)) {
+            return machine->running.items[i].group;
+        }
+    }
+    return GROUP_DEFAULT;
+}
+
+static void stop_after_take(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    struct kv_change change;
+    if (group_in_change(c, to, m, &change) != GROUP_DEFAULT && change.holds) {
+        stop_coordinator(c, to);
+    }
+}
+
+static bool coordinator_has_stopped(const struct cluster *c, size_t unused)
+{
+    UNUSED(unused);
+    return c->story.sent == NULL;
+}
+
+/* A coordinator pauses just before it hears that it has taken a group, until that group has asked the decider. */
+static void coordinators_pause(struct cluster *c)
+{
+    c->whole->timeout_us = 4 * CHANGE_SILENT_US;
+    begin(c);
+    for (size_t i = 0; i < 4; i++) {
+        c->story.sent = stop_after_take;
+        stage_pass(c, 2 * CHANGE_SILENT_US / 1000);
+        go_on(c, 30, 0);
+    }
+}
+
+static void restart_coordinator(struct cluster *c)
+{
+    stage_wait(c, coordinator_has_stopped, 0, WAIT_MS, "a change is half done");
+    stage_crash(c, c->story.count);
+    stage_start(c, c->story.count, 1);
+}
+
+static void coordinators_die(struct cluster *c)
+{
+    begin(c);
+    for (size_t i = 0; i < 4; i++) {
+        c->story.sent = stop_after_take;
+        restart_coordinator(c);
+        go_on(c, 50, 0);
+    }
+}
+
+static void stop_after_decision(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    struct kv_change change;
+    if (group_in_change(c, to, m, &change) == 3 && !change.holds && runner_node_of(to) - 1 != cluster_leader(c)) {
+        stop_coordinator(c, to);
+    }
+}
+
+/* Group 3 has decided a change that holds group 4, and the coordinator dies. Then group 3 is merged into group 2. */
+static void decider_is_merged(struct cluster *c)
+{
+    char problem[PARTITION_PROBLEM_MAX];
+    struct partition_map map;
+    begin(c);
+    c->story.sent = stop_after_decision;
+    stage_wait(c, coordinator_has_stopped, 0, WAIT_MS, "group 3 decides");
+    partition_map_copy(&c->whole->map, &map);
+    stage_expect(c, partition_map_merge(&map, 3, 2, problem) == OK && map.transfer.source == 3, "group 3 is to end");
+    placements_propose(c, &map);
+    partition_map_free(&map);
+    stage_pass(c, 1500);
+    restart_coordinator(c);
+    stage_pass(c, 3000);
+    stage_expect(c, c->whole->figures.merges == 1, "the groups are merged");
+}
+
+struct late_step {
+    struct actor *to;
+    uint32_t group;
+    struct bytes command;
+};
+
+static void call_step(void *context, uint64_t argument)
+{
+    struct cluster *c = context;
+    struct late_step *late = (struct late_step *)(uintptr_t)argument; /* owned by this one call */
+    struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
+    m->group = late->group;
+    m->request_id = REQUEST_ID(0, ++c->story.count); /* that client rests */
+    m->deadline_us = runner_node_clock_us(c->runner, runner_node_of(late->to)) + REPEAT_US_MAX;
+    m->command = late->command;
+    ACTOR_SEND(late->to, m);
+    mem_free(late);
+}
+
+/* The steps of the span actor may be repeated at any time. So a copy of some of them reaches the group later. */
+static void repeat_step(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    struct command step;
+    if (!is_step(c, to, m, &step) ||
+        (step.op != COMMAND_TRANSFER && step.op != COMMAND_DECIDE && step.op != COMMAND_OUTCOME &&
+         step.op != COMMAND_LEASE_COUNT && step.op != COMMAND_MAP)) {
+        return;
+    }
+    const struct raft_propose *first = (const struct raft_propose *)m;
+    const struct late_step late = {.to = to, .group = first->group, .command = bytes_copy(bytes_view(&first->command))};
+    runner_at(c->runner, runner_now_us(c->runner) + (REPEAT_US_MAX >> random_below(&c->random, 10)), call_step, c,
+              (uintptr_t)mem_dup(&late, sizeof(late)));
+}
+
+static void steps_repeat(struct cluster *c)
+{
+    c->story.sent = repeat_step;
+    no_faults(c);
+}
+
+static void repeat_slowly(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    for (size_t i = 0; i < 4; i++) {
+        repeat_step(c, to, m);
+    }
+    slow_down_transfer(c, to, m);
+}
+
+static void slow_steps_repeat(struct cluster *c)
+{
+    c->story.sent = repeat_slowly;
+    no_faults(c);
 }
 
 static void messages_repeat(struct cluster *c)
@@ -230,30 +471,42 @@ static void power_fails_in_each_phase(struct cluster *c)
 #define SETTING NODES, NODES, NODES, POLICY_HEAL_NEVER, 500, 3000, false
 
 const struct scenario scenarios_whole[] = {
+    {"keys_return_to_a_group", SETTING, back_and_forth, watchers_come_and_go},
+    {"leases_end_during_transfers", SETTING, leases_travel, slow_transfers},
     {"trap_09_reads_at_the_least_revision", SETTING, changes, slow_parts},
     {"trap_11_headers_never_go_back", SETTING, changes, leaders_are_cut_off},
     {"trap_12_empty_writes_say_the_present", SETTING, empty_writes, slow_parts},
     {"trap_13_watchers_with_an_old_map", SETTING, reshapes, slow_parts},
+    {"trap_13_watch_actors_lag", SETTING, back_and_forth, late_watch_actors},
     {"trap_14_revisions_stay_whole", SETTING, changes, nodes_pause},
     {"trap_16_revisions_drawn_before_take", SETTING, changes, slow_links},
     {"trap_17_taken_groups_close_nothing", SETTING, changes, slow_parts},
     {"trap_18_deposed_deciders", SETTING, changes, leaders_are_cut_off},
+    {"trap_19_decisions_come_too_late", SETTING, changes, coordinators_pause},
+    {"trap_20_steps_come_again_later", SETTING, everything, steps_repeat},
     {"trap_20_steps_arrive_twice", SETTING, everything, messages_repeat},
-    {"trap_21_coordinators_die", SETTING, changes, nodes_die},
-    {"trap_22_changes_during_splits", SETTING, reshapes, no_faults},
+    {"trap_21_coordinators_die", SETTING, changes, coordinators_die},
+    {"trap_22_changes_during_splits", SETTING, reshapes, slow_links},
     {"trap_23_group_0_is_never_taken", SETTING, leases, no_faults},
     {"trap_25_change_numbers_meet_in_a_merge", SETTING, reshapes, no_faults},
     {"trap_26_stale_routers", SETTING, first_split, slow_parts},
+    {"trap_26_maps_come_late", SETTING, reshapes, late_maps},
     {"trap_27_steps_are_applied_again", SETTING, everything, leaders_die_in_each_phase},
+    {"trap_27_steps_of_earlier_transfers", SETTING, back_and_forth, slow_steps_repeat},
     {"trap_28_a_replica_misses_the_split", SETTING, reshapes, one_is_away},
     {"trap_29_logs_are_trimmed", SETTING, everything, one_is_away},
     {"trap_30_all_lose_power", SETTING, everything, power_fails_in_each_phase},
     {"trap_31_a_replica_pauses_over_a_merge", SETTING, reshapes, nodes_pause},
     {"trap_31_tables_lag_behind_their_logs", SETTING, leases, slow_disks},
+    {"trap_31_last_rows_are_in_memory", SETTING, reshapes, late_flushes},
     {"trap_32_deciders_are_merged_away", SETTING, reshapes, nodes_die},
+    {"trap_32_a_decision_is_still_needed", SETTING, five_partitions, decider_is_merged},
+    {"trap_34_groups_join_an_ending_lease", SETTING, leases, slow_links},
     {"trap_34_puts_race_with_ends_of_leases", SETTING, leases, slow_parts},
+    {"trap_34_records_come_after_the_end", SETTING, leases, steps_repeat},
     {"trap_36_renewals_race_with_expiries", SETTING, renewals, slow_links},
     {"trap_37_reads_meet_compactions", SETTING, compactions, slow_parts},
+    {"trap_38_compactions_during_transfers", SETTING, history_travels, slow_transfers},
     {"trap_38_compactions_at_the_newest", SETTING, compactions, nodes_pause},
 };
 const size_t scenarios_whole_count = ARRAY_COUNT(scenarios_whole);

@@ -28,6 +28,7 @@
 
 #define SEED_SECONDS_MAX 1200 /* real time after which a seed is taken to hang */
 #define SETTLE_US        3000000
+#define PROGRESS_SEEDS   100
 #define FAILURE_LINES    60
 #define JOBS_MAX         16 /* processes at a time */
 #define WINDOW_MAX       64 /* seeds that run, or have ended before an earlier one */
@@ -38,11 +39,11 @@ struct options {
     size_t node_count; /* 0: drawn */
     size_t jobs;
     bool verbose, twice, no_fork, keep_going, fixed, users, whole, groups;
-    bool scenarios; /* run scenarios; the seeds are their numbers, from 1 */
+    size_t first_scenario, scenarios; /* each of them runs with each seed. 0: faults are drawn */
 };
 
 struct outcome {
-    uint64_t seed;
+    uint64_t run, runs;
     bool failed;
     uint64_t digest, events, virtual_us;
     uint64_t operations, done, not_done, unknown, undecided, committed, terms;
@@ -58,13 +59,32 @@ struct outcome {
     struct rights_figures rights;
     struct net_figures net;
     uint64_t injected, snapshots_installed;
-    uint64_t reshapes, replicas_dropped, relayed;
+    struct whole_figures whole;
+    uint64_t complete_seeds; /* none of those figures is 0 */
+    uint64_t replicas_dropped, relayed;
 };
 
 static struct cluster *running; /* only for the handler of fatal signals */
+static uint64_t present_run;
 static struct options opt = {.length_s = 60, .jobs = 1};
 
 /* ---- one seed ------------------------------------------------------------------------------------------ */
+
+/* Runs are numbered from 0. */
+static uint64_t run_count(void)
+{
+    return (opt.last_seed - opt.first_seed + 1) * (opt.scenarios > 0 ? opt.scenarios : 1);
+}
+
+static uint64_t seed_of(uint64_t run)
+{
+    return opt.first_seed + (opt.scenarios > 0 ? run / opt.scenarios : run);
+}
+
+static size_t scenario_of(uint64_t run)
+{
+    return opt.first_scenario + (size_t)(run % opt.scenarios);
+}
 
 static size_t nodes_of(uint64_t seed)
 {
@@ -78,9 +98,11 @@ static void print_failure(const struct cluster *c, const char *what)
         printf("    %s\n", c->lines[(c->line_count - kept + i) % CLUSTER_LINES]);
     }
     double at_s = (double)runner_exact_us(c->runner) / 1e6;
-    if (opt.scenarios) {
-        printf("FAILED scenario=%s commit=%s at=%.6f s: %s\n  replay: make sim SCENARIO=%s\n",
-               scenario_name(c->seed - 1), SIM_COMMIT, at_s, what, scenario_name(c->seed - 1));
+    if (opt.scenarios > 0) {
+        const char *name = scenario_name(scenario_of(present_run));
+        printf("FAILED seed=%" PRIu64 " scenario=%s commit=%s at=%.6f s: %s\n"
+               "  replay: make sim SCENARIO=%s SEED=%" PRIu64 "\n",
+               seed_of(present_run), name, SIM_COMMIT, at_s, what, name, seed_of(present_run));
     } else {
         printf("FAILED seed=%" PRIu64 " commit=%s at=%.6f s nodes=%zu: %s\n"
                "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s%s%s\n",
@@ -115,7 +137,7 @@ static void call_start(void *context, uint64_t argument)
 static void note_outcome(const struct cluster *c, struct outcome *out)
 {
     *out = (struct outcome){
-        .seed = c->seed,
+        .run = present_run,
         .failed = c->failed,
         .digest = runner_digest(c->runner) ^ c->checks.model.count,
         .events = runner_event_count(c->runner),
@@ -149,7 +171,9 @@ static void note_outcome(const struct cluster *c, struct outcome *out)
         out->operations = c->whole->op_count;
         out->done = c->whole->answered;
         out->watch_events = c->whole->events;
-        out->reshapes = c->whole->switched;
+        out->whole = whole_figures(c);
+        out->complete_seeds = out->whole.splits > 0 && out->whole.merges > 0 && out->whole.moves > 0 &&
+                              out->whole.stale > 0 && out->whole.spanning > 0;
     }
     net_figures(c->net, &out->net);
     struct disk_figures disk;
@@ -161,17 +185,16 @@ static void note_outcome(const struct cluster *c, struct outcome *out)
 }
 
 /* Run a written scenario instead of drawn faults. */
-static void run_scenario(uint64_t number, struct outcome *out)
+static void run_scenario(uint64_t seed, struct outcome *out)
 {
-    struct cluster *c = scenario_create(number - 1, opt.verbose);
+    struct cluster *c = scenario_create(scenario_of(present_run), seed, opt.verbose);
     running = c;
-    scenario_play(c, number - 1);
+    scenario_play(c, scenario_of(present_run));
     if (!c->failed) {
         members_heal(c);
         ending_run(c);
     }
     note_outcome(c, out);
-    out->seed = number;
     running = NULL;
     cluster_destroy(&c);
 }
@@ -197,6 +220,7 @@ static void run_seed(uint64_t seed, struct outcome *out)
         users_begin(c);
     } else if (opt.whole) {
         whole_draw(c);
+        scenarios_tls_draw(c);
     } else if (opt.groups) {
         groups_use(c, 2);
     } else {
@@ -224,9 +248,11 @@ static void run_seed(uint64_t seed, struct outcome *out)
 
 /* ---- many seeds ------------------------------------------------------------------------------------------ */
 
-static void run_checked(uint64_t seed, struct outcome *out)
+static void run_checked(uint64_t number, struct outcome *out)
 {
-    void (*run)(uint64_t seed, struct outcome * out) = opt.scenarios ? run_scenario : run_seed;
+    uint64_t seed = seed_of(number);
+    present_run = number;
+    void (*run)(uint64_t seed, struct outcome * out) = opt.scenarios > 0 ? run_scenario : run_seed;
     run(seed, out);
     if (opt.twice && !out->failed) {
         struct outcome again;
@@ -252,7 +278,7 @@ static void catch_fatal_signals(void)
 struct job {
     pid_t pid;
     int fd;
-    uint64_t seed;
+    uint64_t run;
     bool ended;
     struct outcome outcome; /* once it has ended */
 };
@@ -268,7 +294,7 @@ static struct job *job_at(struct window *w, size_t place)
     return &w->jobs[(w->first + place) % WINDOW_MAX];
 }
 
-static void job_start(struct job *job, uint64_t seed)
+static void job_start(struct job *job, uint64_t run)
 {
     int ends[2];
     if (pipe(ends) != 0) {
@@ -276,7 +302,7 @@ static void job_start(struct job *job, uint64_t seed)
         exit(2);
     }
     fflush(stdout);
-    job->seed = seed;
+    job->run = run;
     job->ended = false;
     job->fd = ends[0];
     job->pid = fork();
@@ -289,7 +315,7 @@ static void job_start(struct job *job, uint64_t seed)
         catch_fatal_signals();
         (void)alarm(SEED_SECONDS_MAX);
         struct outcome out;
-        run_checked(seed, &out);
+        run_checked(run, &out);
         ssize_t written = write(ends[1], &out, sizeof(out));
         fflush(stdout);
         _exit(written == (ssize_t)sizeof(out) ? 0 : 2);
@@ -308,7 +334,7 @@ static void job_finish(struct job *job)
     int status = 0;
     while (waitpid(job->pid, &status, 0) < 0 && errno == EINTR) {}
     if (size != (ssize_t)sizeof(job->outcome)) {
-        job->outcome = (struct outcome){.seed = job->seed, .failed = true};
+        job->outcome = (struct outcome){.run = job->run, .failed = true};
     }
     job->ended = true;
 }
@@ -343,6 +369,7 @@ static void window_take(struct window *w, struct outcome *out)
 
 static void add(struct outcome *sum, const struct outcome *o)
 {
+    sum->runs++;
     sum->events += o->events;
     sum->virtual_us += o->virtual_us;
     sum->operations += o->operations;
@@ -355,7 +382,12 @@ static void add(struct outcome *sum, const struct outcome *o)
     sum->replicas_dropped += o->replicas_dropped;
     sum->relayed += o->relayed;
     sum->injected += o->injected;
-    sum->reshapes += o->reshapes;
+    sum->whole.splits += o->whole.splits;
+    sum->whole.merges += o->whole.merges;
+    sum->whole.moves += o->whole.moves;
+    sum->whole.stale += o->whole.stale;
+    sum->whole.spanning += o->whole.spanning;
+    sum->complete_seeds += o->complete_seeds;
     sum->machines.crashes += o->machines.crashes;
     sum->txns += o->txns;
     sum->leases += o->leases;
@@ -424,7 +456,6 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
     printf("  disks that lost files or went back to a copy %" PRIu64 ", nodes that learned it from others %" PRIu64
            "\n",
            sum->machines.losses, sum->machines.renewed);
-    printf("  splits and merges %" PRIu64 "\n", sum->reshapes);
     printf("  snapshots begun %" PRIu64 ", installed %" PRIu64 "\n", sum->machines.snapshots_sent,
            sum->snapshots_installed);
     printf("  transfers requested %" PRIu64 ", targets told to take over %" PRIu64 "\n", sum->machines.transfers,
@@ -448,18 +479,26 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
            sum->relayed);
     printf("  messages %" PRIu64 ", lost %" PRIu64 ", connections %" PRIu64 ", events %" PRIu64 "\n", sum->net.sent,
            sum->net.lost, sum->net.connections, sum->events);
+    if (opt.whole || opt.scenarios > 0) {
+        printf("  splits %" PRIu64 ", merges %" PRIu64 ", moves %" PRIu64 ", requests by stale maps %" PRIu64
+               ", transactions across partitions %" PRIu64 "; seeds with all five %" PRIu64 "\n",
+               sum->whole.splits, sum->whole.merges, sum->whole.moves, sum->whole.stale, sum->whole.spanning,
+               sum->complete_seeds);
+    }
 }
 
 static void print_outcome(const struct outcome *out)
 {
-    if (opt.scenarios && out->failed) {
-        printf("scenario %s failed\n", scenario_name(out->seed - 1));
-    } else if (opt.scenarios) {
-        printf("scenario %-28s passed, digest %016" PRIx64 "\n", scenario_name(out->seed - 1), out->digest);
+    if (opt.scenarios > 0 && out->failed) {
+        printf("scenario %s failed\n", scenario_name(scenario_of(out->run)));
+    } else if (opt.scenarios > 0) {
+        printf("scenario %-28s passed, digest %016" PRIx64 "\n", scenario_name(scenario_of(out->run)), out->digest);
     } else if (out->failed) {
-        printf("seed %" PRIu64 " failed\n", out->seed);
+        printf("seed %" PRIu64 " failed\n", seed_of(out->run));
     } else if (opt.first_seed == opt.last_seed) {
-        printf("seed %" PRIu64 " passed, digest %016" PRIx64 "\n", out->seed, out->digest);
+        printf("seed %" PRIu64 " passed, digest %016" PRIx64 "\n", seed_of(out->run), out->digest);
+    } else if ((out->run + 1) % PROGRESS_SEEDS == 0) {
+        printf("%" PRIu64 " of %" PRIu64 " seeds have run\n", out->run + 1, run_count());
     }
 }
 
@@ -468,17 +507,18 @@ static uint64_t run_all(struct outcome *sum)
 {
     uint64_t failures = 0;
     struct window *w = mem_zalloc(sizeof(*w));
-    uint64_t next = opt.first_seed;
-    while (next <= opt.last_seed || w->count > 0) {
+    uint64_t next = 0;
+    while (next < run_count() || w->count > 0) {
         struct outcome out;
-        bool more = next <= opt.last_seed && (failures == 0 || opt.keep_going);
+        bool more = next < run_count() && (failures == 0 || opt.keep_going);
+        more = more && !(w->count > 0 && job_at(w, 0)->ended); /* its failure may end the series */
         if (more && opt.no_fork) {
             run_checked(next++, &out);
         } else if (more && w->running < opt.jobs && w->count < WINDOW_MAX) {
             job_start(job_at(w, w->count++), next++);
             w->running++;
             continue;
-        } else if (more && w->count < WINDOW_MAX && !job_at(w, 0)->ended) {
+        } else if (more && w->count < WINDOW_MAX) {
             window_wait(w);
             continue;
         } else if (w->count > 0) {
@@ -527,10 +567,12 @@ static void parse_scenario(const char *name)
     while (number < scenario_count() && strcmp(scenario_name(number), name) != 0) {
         number++;
     }
-    opt.scenarios = true;
-    opt.first_seed = strcmp(name, "all") == 0 ? 1 : number + 1;
-    opt.last_seed = strcmp(name, "all") == 0 ? scenario_count() : number + 1;
-    if (opt.last_seed > scenario_count()) {
+    opt.first_scenario = strcmp(name, "all") == 0 ? 0 : number;
+    opt.scenarios = strcmp(name, "all") == 0 ? scenario_count() : 1;
+    if (opt.last_seed == 0) {
+        opt.first_seed = opt.last_seed = 1;
+    }
+    if (opt.first_scenario == scenario_count()) {
         fprintf(stderr, "sim: no scenario is called %s\n", name);
         exit(64);
     }
@@ -538,7 +580,7 @@ static void parse_scenario(const char *name)
 
 static void usage(void)
 {
-    fprintf(stderr, "sim --seeds N|FROM-TO|random | --scenario NAME|all [--length VIRTUAL_SECONDS] "
+    fprintf(stderr, "sim [--seeds N|FROM-TO] [--scenario NAME|all] [--length VIRTUAL_SECONDS] "
                     "[--nodes 3|5] [--jobs N]\n"
                     "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--groups] [--users] [-v]\n"
                     "--whole: one store in groups that are split and merged\n"
@@ -561,7 +603,7 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--users") == 0) {
             opt.users = true;
         } else if (strcmp(argv[i], "--whole") == 0) {
-            opt.whole = opt.fixed = true;
+            opt.whole = true;
         } else if (strcmp(argv[i], "--fixed") == 0) {
             opt.fixed = true;
         } else if (strcmp(argv[i], "--groups") == 0) {
@@ -613,6 +655,6 @@ int main(int argc, char **argv)
     uint64_t failures = run_all(&sum);
     (void)clock_gettime(CLOCK_MONOTONIC, &end);
     double elapsed_s = (double)(end.tv_sec - start.tv_sec) + (double)(end.tv_nsec - start.tv_nsec) / 1e9;
-    report(&sum, opt.last_seed - opt.first_seed + 1, failures, elapsed_s);
+    report(&sum, sum.runs, failures, elapsed_s);
     return failures == 0 ? 0 : 1;
 }

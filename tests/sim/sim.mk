@@ -38,9 +38,9 @@ $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 	$(call say,CC,$<)
 	$(Q)$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
 
-# The libraries add the client actor, for users.c.
+# The libraries add the client actor, for users.c. SQLite is faster as a static library.
 $(SIM): $(SIM_O) $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libapi.a $(OUT)/libnet.a
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(patsubst -lsqlite3,-l:libsqlite3.a -lm,$(PKG_LIBS))
 
 $(OUT)/tests/sim/sim.o: CPPFLAGS_ALL += -DSIM_COMMIT='"$(SIM_COMMIT)"'
 
@@ -57,10 +57,14 @@ SCENARIO ?=
 LENGTH ?= 60
 JOBS   ?= $(CORES)
 
+# malloc keeps more freed memory at hand, and gets new memory in large pages.
+sim sim-partitions sim-mutants: export GLIBC_TUNABLES := \
+	glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=8388608:glibc.malloc.mmap_threshold=8388608:glibc.malloc.hugetlb=1
+
 .PHONY: sim
 sim: $(SIM)
 ifneq ($(SCENARIO),)
-	$(SIM) --scenario $(SCENARIO) --twice $(if $(V),-v)
+	$(SIM) --scenario $(SCENARIO) $(if $(SEEDS),--seeds $(SEEDS) --jobs $(JOBS) --keep-going,--seed $(or $(SEED),1) --twice) $(if $(V),-v)
 else ifneq ($(SEED),)
 	$(SIM) --seed $(SEED) $(if $(USERS),--users) $(if $(WHOLE),--whole) $(if $(GROUPS),--groups) --length $(LENGTH) --twice $(if $(V),-v)
 else ifneq ($(SEEDS),)
@@ -77,8 +81,13 @@ else
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 
+# Splits, merges and moves under all faults.
+.PHONY: sim-partitions
+sim-partitions: $(SIM)
+	$(SIM) --seeds $(or $(SEEDS),1-2000) --whole --groups --length $(LENGTH) --jobs $(JOBS) --keep-going
+
 # Removes each guard in turn and expects a failure; see mutants.sh. `make sim-mutants MUTANTS="vote_before_disk ..."` for some.
 MUTANT_SEEDS ?= 1000
 .PHONY: sim-mutants
 sim-mutants:
-	tests/sim/mutants.sh $(BUILD)/mutants $(MUTANT_SEEDS) $(MUTANTS)
+	JOBS=$(JOBS) tests/sim/mutants.sh $(BUILD)/mutants $(MUTANT_SEEDS) $(MUTANTS)

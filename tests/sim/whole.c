@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #define REST_MS_MAX 90000
 
@@ -36,7 +37,12 @@ static void make_map(struct partition_map *map, size_t count)
 void whole_use(struct cluster *c, size_t partitions)
 {
     c->whole = mem_alloc(sizeof(*c->whole));
-    *c->whole = (struct whole){.weights = {20, 15, 4, 15, 5, 5, 8, 3, 2, 6}, .think_us_max = 100000};
+    *c->whole = (struct whole){.weights = {20, 15, 4, 15, 5, 5, 8, 3, 2, 6},
+                               .think_us_max = 100000,
+                               .timeout_us = 2000000,
+                               .watch_us_max = 400000,
+                               .partitions_most = 5,
+                               .cancels_one_in = 30};
     groups_use(c, WHOLE_GROUPS);
     make_map(&c->groups->map, partitions);
     for (size_t i = 0; i <= WHOLE_GROUPS; i++) {
@@ -56,8 +62,10 @@ void whole_draw(struct cluster *c)
 {
     whole_use(c, (size_t)random_below(&c->random, 5));
     c->whole->think_us_max = 100000 + random_below(&c->random, 600000);
+    c->whole->cancels_one_in = 8;
+    c->whole->timeout_us *= random_below(&c->random, 4) == 0 ? 3 : 1; /* longer than a taken group waits */
     for (size_t i = 0; i < WHOLE_KINDS; i++) {
-        c->whole->weights[i] *= (uint32_t)random_below(&c->random, 3) + (i == WHOLE_RESHAPE ? 1 : 0);
+        c->whole->weights[i] *= (uint32_t)random_below(&c->random, 3) + (i == WHOLE_RESHAPE || i == WHOLE_TXN ? 1 : 0);
     }
 }
 
@@ -129,14 +137,29 @@ void whole_sent(struct cluster *c, const struct msg *m)
     struct whole *w = c->whole;
     if (w != NULL && m->kind == FLUSH_BATCH) {
         take_batch(c, ((const struct flush_batch *)m)->batch);
+    } else if (w != NULL && m->kind == CLIENT_REPLY) {
+        const struct client_reply *reply = (const struct client_reply *)m;
+        w->figures.stale += reply->error == OK && reply->result != NULL && reply->result->error == ERR_MOVED &&
+                            strstr(runner_name_of(m->from), "/apply") != NULL;
     } else if (w != NULL && m->kind == GROUPS_MAP) {
         const struct partition_map *map = &((const struct groups_map *)m)->map;
         if (map->version > w->map.version) {
-            w->switched += w->map.count != 0 && map->count != w->map.count ? 1 : 0;
+            w->figures.splits += w->map.count != 0 && map->count > w->map.count;
+            w->figures.merges += map->count < w->map.count;
+            w->switched = w->figures.splits + w->figures.merges;
             partition_map_free(&w->map);
             partition_map_copy(map, &w->map);
         }
     }
+}
+
+struct whole_figures whole_figures(const struct cluster *c)
+{
+    struct whole_figures figures = c->whole->figures;
+    for (size_t i = 0; i < c->groups->count; i++) {
+        figures.moves += c->groups->items[i].checks.voter_changes;
+    }
+    return figures;
 }
 
 /* ---- the end ----------------------------------------------------------------------------------------- */
@@ -212,12 +235,15 @@ static void check_replica(struct cluster *c, size_t node, const struct group_act
 
 void whole_end(struct cluster *c)
 {
+    if (c->failed) {
+        return;
+    }
     stage_pass(c, 3000); /* requests under way end */
     stage_wait(c, transfer_is_over, 0, REST_MS_MAX, "the last split or merge is over");
     stage_wait(c, all_rest, 0, REST_MS_MAX, "all leases and changes have ended on all nodes");
     stage_wait(c, all_rest, 1, REST_MS_MAX, "each client has read and watched everything");
     for (size_t i = 0; i < c->node_count && c->failed; i++) {
-        (void)node_rests(c, i, true);
+        (void)(ending_is_out(c, i) || node_rests(c, i, true));
     }
     for (size_t i = 0; i < c->node_count && !c->failed; i++) {
         for (size_t k = 0; !ending_is_out(c, i) && k < c->machines[i].running.count; k++) {

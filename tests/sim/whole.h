@@ -55,7 +55,7 @@ struct whole_op {
     int64_t floor; /* of rule 2 */
     uint64_t asked_us;
     enum err error; /* ERR_TIMEOUT: there was no answer */
-    bool succeeded;
+    bool succeeded, spans;
     int64_t revision, count;
     uint64_t values[WHOLE_KEYS];
 };
@@ -73,9 +73,19 @@ struct whole_watch {
     size_t count, capacity;
 };
 
+struct whole_figures {
+    uint64_t splits, merges;
+    uint64_t moves;    /* a group other than 0 got other voters */
+    uint64_t stale;    /* requests that a group refused, because their node's map did not fit its keys */
+    uint64_t spanning; /* transactions that succeeded in several partitions */
+};
+
 struct whole {
     uint32_t weights[WHOLE_KINDS]; /* how often clients do each */
-    uint64_t think_us_max;
+    uint64_t think_us_max, timeout_us;
+    uint64_t watch_us_max;   /* between two requests about a watcher */
+    size_t partitions_most;  /* clients split no further */
+    uint64_t cancels_one_in; /* of the operator's turns during a transfer */
     struct whole_row *rows;
     size_t row_count, row_capacity;
     struct map places; /* change -> place in rows */
@@ -93,6 +103,7 @@ struct whole {
     uint64_t longest_us; /* from the first question of such a client to its answer */
     void (*sent)(struct cluster *c, struct actor *to, const struct msg *m); /* sees all messages; may be NULL */
     void *story;                                                            /* for `sent` */
+    struct whole_figures figures;                                           /* without moves */
     struct actor *clients[CLUSTER_NODES_MAX];
 };
 
@@ -104,6 +115,7 @@ void whole_sent(struct cluster *c, const struct msg *m);
 /* After all faults: wait until the cluster rests, and judge the run. */
 void whole_end(struct cluster *c);
 void whole_judge(struct cluster *c);
+struct whole_figures whole_figures(const struct cluster *c);
 
 struct actor *whole_client_create(struct cluster *c, size_t node, const struct client_settings *settings,
                                   struct actor *span);

@@ -7,10 +7,8 @@
 
 #include <inttypes.h>
 
-#define SLOTS           2
-#define TIMEOUT_US      2000000
-#define WATCH_US_MAX    400000 /* between two requests about the watcher */
-#define PARTITIONS_MOST 5
+#define SLOTS         2
+#define LAST_READS_US 2000000 /* between reads at the end of a run */
 
 struct slot {
     uint64_t request_id; /* 0: idle */
@@ -74,9 +72,10 @@ static int64_t draw_revision(struct client *c)
 
 static void propose(struct client *c, struct slot *slot, const struct command *command)
 {
-    const struct whole_op *op = &c->whole->ops[slot->op];
+    struct whole_op *op = &c->whole->ops[slot->op];
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     if (has_map(c)) {
+        op->spans = route_of_command(&c->groups->map, command) == ROUTE_SPAN;
         m->group = op->kind <= WHOLE_TXN && op->lease != 0 ? ROUTE_SPAN : route_of_command(&c->groups->map, command);
     }
     slot->group = m->group;
@@ -128,9 +127,9 @@ static bool draw_map(struct client *c, struct partition_map *map)
     }
     partition_map_copy(&c->groups->map, map);
     if (map->transfer.phase != TRANSFER_NONE) {
-        return draw(c, 8) == 0 && partition_map_cancel(map, problem) == OK;
+        return draw(c, c->whole->cancels_one_in) == 0 && partition_map_cancel(map, problem) == OK;
     }
-    if (draw(c, PARTITIONS_MOST - 1) + 1 < map->count) {
+    if (draw(c, c->whole->partitions_most - 1) + 1 < map->count) {
         size_t at = draw(c, map->count - 1);
         size_t side = draw(c, 2);
         return partition_map_merge(map, map->items[at + side].group, map->items[at + 1 - side].group, problem) == OK;
@@ -152,7 +151,7 @@ static void reshape(struct client *c, struct slot *slot)
                                   .version = (int64_t)map.version - 1,
                                   .map = view_of(encoded.data, encoded.size)});
     } else {
-        slot->at_us -= TIMEOUT_US;
+        slot->at_us -= c->whole->timeout_us;
     }
     buffer_free(&encoded);
     partition_map_free(&map);
@@ -205,7 +204,7 @@ static void ask(struct client *c, struct slot *slot, uint64_t now_us)
     ARRAY_RESERVE(w->ops, w->op_capacity, w->op_count + 1);
     w->ops[w->op_count] = op;
     *slot = (struct slot){.request_id = REQUEST_ID(c->index, ++c->counter),
-                          .at_us = now_us + TIMEOUT_US,
+                          .at_us = now_us + w->timeout_us,
                           .op = w->op_count++,
                           .group = ROUTE_SPAN,
                           .map_version = has_map(c) ? c->groups->map.version : 0,
@@ -276,8 +275,8 @@ static void idle(struct client *c, struct slot *slot, uint64_t now_us)
     if (insists(c, slot, now_us)) {
         return;
     }
-    *slot =
-        (struct slot){.at_us = now_us + 1 + draw(c, c->cluster->load.finishing ? TIMEOUT_US : c->whole->think_us_max)};
+    *slot = (struct slot){.at_us = now_us + 1 +
+                                   draw(c, c->cluster->load.finishing ? LAST_READS_US : c->whole->think_us_max)};
 }
 
 static void take_result(struct client *c, struct whole_op *op, const struct result *result)
@@ -287,6 +286,7 @@ static void take_result(struct client *c, struct whole_op *op, const struct resu
     op->revision = result->revision;
     op->count = result->count;
     op->succeeded = op->kind == WHOLE_RENEW ? result->leases[0].ttl_s > 0 : op->kind != WHOLE_TXN || result->succeeded;
+    w->figures.spanning += op->kind == WHOLE_TXN && op->spans && op->succeeded;
     w->floor = result->revision > w->floor ? result->revision : w->floor;
     for (uint32_t key = op->first; op->kind == WHOLE_READ && key <= op->last; key++) {
         c->known[key] = 0;
@@ -457,7 +457,7 @@ static void expired(void *self, uint64_t now_us)
     }
     if (c->watch_at_us <= now_us) {
         watch_act(c);
-        c->watch_at_us = now_us + 1 + draw(c, WATCH_US_MAX);
+        c->watch_at_us = now_us + 1 + draw(c, c->whole->watch_us_max);
     }
 }
 
