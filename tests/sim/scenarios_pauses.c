@@ -324,11 +324,28 @@ static void kill_in_transactions(struct cluster *c)
     end(c);
 }
 
+/* No node dies, but the next transaction always waits for the groups. Other writes get their turn, and so does a split. */
+static void transactions_never_end(struct cluster *c)
+{
+    struct story s;
+    begin(c, &s);
+    c->whole->think_us_max = 100;
+    c->whole->weights[WHOLE_TXN] = 20;
+    stage_pass(c, 3000);
+    reshape(c, &s, true);
+    stage_wait(c, rests, 5, WAIT_MS, "the split is complete");
+    c->whole->think_us_max = THINK_US;
+    end(c);
+}
+
 #define SETTING NODES, NODES, NODES, POLICY_HEAL_NEVER, 1000, 1 << 20, false, prepare
 
 const struct scenario scenarios_pauses[] = {
-    {"pauses_when_sequencers_die", SETTING, kill_sequencers},  {"pauses_when_sources_die", SETTING, kill_sources},
-    {"pauses_when_targets_die", SETTING, kill_targets},        {"pauses_in_moves", SETTING, kill_in_moves},
+    {"pauses_when_sequencers_die", SETTING, kill_sequencers},
+    {"pauses_when_sources_die", SETTING, kill_sources},
+    {"pauses_when_targets_die", SETTING, kill_targets},
+    {"pauses_in_moves", SETTING, kill_in_moves},
     {"pauses_in_transactions", SETTING, kill_in_transactions},
+    {"pauses_behind_transactions", SETTING, transactions_never_end},
 };
 const size_t scenarios_pauses_count = ARRAY_COUNT(scenarios_pauses);

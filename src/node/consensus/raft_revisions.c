@@ -13,13 +13,20 @@
  *   3. The leader answers with the present revision and the last index of its log.
  *   4. When the index is committed, the reads go to apply, which reads as of the revision.
  *
+ * A taken group refuses writes (change.h). If their nodes proposed them again, the next TAKE could come first each time. So
+ * after a TAKE the leader keeps such commands in a *line*, and lets them follow the OUTCOME in their order. This is only for
+ * fairness. If the outcome is late or the line is long, all pass and are refused. Then no TAKE stays whose coordinator is gone.
+ *
  * The commands that a leader holds belong to its term. If it is replaced, it gives them back without having appended them.
  */
 #include "raft_state.h"
 
+#include <string.h>
+
 /* A question that is not answered by then was lost, or had no leader to go to. It is repeated. */
-#define REVISION_RETRY_US UINT64_C(20000)
-#define HELD_READS_MAX    (MEMBERS_MAX * READ_POINTS_MAX)
+#define REVISION_RETRY_US   UINT64_C(20000)
+#define LINE_HEARTBEATS_MAX 5 /* that a command waits in the line; for a single outcome it waits one */
+#define HELD_READS_MAX      (MEMBERS_MAX * READ_POINTS_MAX)
 
 static void turn_on(struct raft_actor *a, uint64_t now_us)
 {
@@ -43,6 +50,10 @@ void raft_revisions_free(struct raft_actor *a)
     for (size_t i = 0; i < r->write_count; i++) {
         entries_free(&r->writes[i].block);
     }
+    for (size_t i = 0; i < r->line.count; i++) {
+        entries_free(&r->line.items[r->line.first + i].block);
+    }
+    mem_free(r->line.items);
     mem_free(r->writes);
     mem_free(r->reads);
     sequencer_free(&r->sequencer);
@@ -103,6 +114,81 @@ static void refuse_write(struct raft_actor *a, struct held_write *write, enum er
     entries_free(&write->block);
 }
 
+/* The next question to the sequencer includes these commands. */
+static void admit(struct raft_revisions *r, struct held_write write)
+{
+    write.ticket = asker_write(&r->asker, revisions_of(write.block));
+    ARRAY_RESERVE(r->writes, r->write_capacity, r->write_count + 1);
+    r->writes[r->write_count++] = write;
+    r->write_bytes += write.block->bytes;
+}
+
+static uint8_t op_of(const struct entry *e)
+{
+    struct view command = command_innermost(e->data);
+    return command.size >= COMMAND_HEADER_BYTES ? command.data[1] : 0;
+}
+
+static bool waits_for_outcome(uint8_t op)
+{
+    return op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_COMPACT ||
+           op == COMMAND_TAKE || op == COMMAND_DECIDE || op == COMMAND_TRANSFER;
+}
+
+/* Admits the commands up to the next TAKE, or all. */
+static void line_open(struct raft_actor *a, bool all)
+{
+    struct raft_revisions *r = &a->revisions;
+    r->line.closed_until_us = 0;
+    while (r->line.count > 0 && r->line.closed_until_us == 0) {
+        const struct held_write write = r->line.items[r->line.first++];
+        r->line.count--;
+        r->line.bytes -= write.block->bytes;
+        if (!all && op_of(&write.block->items[0]) == COMMAND_TAKE) {
+            r->line.closed_until_us = a->now_us + a->config.raft.heartbeat_ms * UINT64_C(1000);
+        }
+        admit(r, write);
+    }
+}
+
+static void line_limit(struct raft_actor *a)
+{
+    const struct raft_revisions *r = &a->revisions;
+    uint64_t waited_us = r->line.count > 0 ? a->now_us - r->line.items[r->line.first].since_us : 0;
+    if (a->now_us >= r->line.closed_until_us || r->line.bytes > a->config.raft.uncommitted_bytes_max / 2 ||
+        waited_us > a->config.raft.heartbeat_ms * UINT64_C(1000) * LINE_HEARTBEATS_MAX) {
+        line_open(a, true);
+    }
+}
+
+static void line_take(struct raft_actor *a, struct entry e, uint64_t from)
+{
+    struct raft_revisions *r = &a->revisions;
+    const struct held_write write = {.since_us = a->now_us, .block = entries_create(1, e.data.size), .from = from};
+    e.index = 1;
+    entries_add(write.block, &e);
+    line_limit(a);
+    if (waits_for_outcome(op_of(&e))) {
+        QUEUE_RESERVE(r->line.items, r->line.first, r->line.count, r->line.capacity);
+        r->line.items[r->line.first + r->line.count++] = write;
+        r->line.bytes += write.block->bytes;
+    } else {
+        admit(r, write);
+    }
+    if (r->line.closed_until_us == 0 || op_of(&e) == COMMAND_OUTCOME) {
+        line_open(a, false);
+    }
+}
+
+static bool meets_line(const struct raft_revisions *r, const struct entries *block)
+{
+    bool meets = r->line.closed_until_us != 0;
+    for (size_t i = 0; i < block->count && !meets; i++) {
+        meets = op_of(&block->items[i]) == COMMAND_TAKE;
+    }
+    return meets;
+}
+
 /* This node leads the group in this term; 0: it does not. */
 static void lead(struct raft_actor *a, uint64_t term)
 {
@@ -110,6 +196,7 @@ static void lead(struct raft_actor *a, uint64_t term)
     if (term == r->asker.term) {
         return;
     }
+    line_open(a, true);
     for (size_t i = 0; i < r->write_count; i++) {
         refuse_write(a, &r->writes[i], ERR_NOT_LEADER);
     }
@@ -146,11 +233,15 @@ enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint6
     if (r->write_count > 0 && r->write_bytes + (*block)->bytes > a->config.raft.uncommitted_bytes_max) {
         return ERR_OVERLOAD;
     }
-    ARRAY_RESERVE(r->writes, r->write_capacity, r->write_count + 1);
-    r->writes[r->write_count++] =
-        (struct held_write){.ticket = asker_write(&r->asker, revisions_of(*block)), .block = *block, .from = from};
-    r->write_bytes += (*block)->bytes;
-    *block = NULL;
+    if (meets_line(r, *block)) {
+        for (size_t i = 0; i < (*block)->count; i++) {
+            line_take(a, (*block)->items[i], from);
+        }
+        entries_free(block);
+    } else {
+        admit(r, (struct held_write){.block = *block, .from = from});
+        *block = NULL;
+    }
     return OK;
 }
 
@@ -343,6 +434,7 @@ void raft_revisions_flush(struct raft_actor *a, uint64_t now_us)
     }
     raft_status(a->core, &status);
     follow(a, &status);
+    line_limit(a);
     ask_leader(a, &status, now_us);
     ask_sequencer(a, &status, now_us);
     if (a->to.group == GROUP_DEFAULT) {
@@ -362,6 +454,7 @@ void raft_revisions_committed(struct raft_actor *a, const struct raft_status *st
 
 uint64_t raft_revisions_deadline_us(const struct raft_actor *a, uint64_t now_us)
 {
-    bool waits = a->revisions.on && (a->revisions.asker.open || read_points_waits(&a->revisions.points));
+    bool waits = a->revisions.on &&
+                 (a->revisions.asker.open || a->revisions.line.count > 0 || read_points_waits(&a->revisions.points));
     return waits ? now_us + REVISION_RETRY_US : UINT64_MAX;
 }

@@ -20,6 +20,7 @@
 
 /* Commands that wait for revisions. */
 struct held_write {
+    uint64_t since_us; /* in the line */
     uint64_t ticket;
     struct entries *block;
     uint64_t from; /* the member that forwarded them, to which a refusal goes; 0: they are of this node */
@@ -40,6 +41,12 @@ struct raft_revisions {
     struct held_write *writes; /* in the order of their tickets */
     size_t write_count, write_capacity;
     uint64_t write_bytes;
+    struct {
+        struct held_write *items; /* one command each, without a ticket */
+        size_t first, count, capacity;
+        uint64_t bytes;
+        uint64_t closed_until_us; /* 0: commands pass */
+    } line;                       /* commands that wait for the outcome of a TAKE */
     struct held_read *reads;
     size_t read_count, read_capacity;
     struct read_points points;
