@@ -101,13 +101,21 @@ def head(*titles: str) -> None:
     e2e.say("\n| " + " | ".join(titles) + " |\n|---" + "|--:" * (len(titles) - 1) + "|")
 
 
+def sent(cluster: e2e.Cluster) -> tuple[float, float]:
+    """TCP segments with data, and KiB, between the nodes. The kernel counts them, because /metrics itself makes all groups talk."""
+    ports = " or ".join(f"{end} = :{node.peer_port}" for node in cluster for end in ("sport", "dport"))
+    code, out, err = e2e.run(["ss", "-tin", ports])
+    assert code == 0, err
+    segments, size = (sum(map(int, re.findall(rf" {name}:(\d+)", out))) for name in ("data_segs_out", "bytes_sent"))
+    return segments, size / 1024
+
+
 def idle() -> None:
     head("groups", "MiB of a node", "threads", "open files", "messages/s, all nodes", "KiB/s, all nodes", "processor ms/s of a node")
     for count in (1, 10) if QUICK else (1, 10, 100, 512):
         with running(even_bounds(count)) as cluster:
             def counters(of: e2e.Cluster = cluster) -> tuple[float, ...]:
-                return (metric(of, 'holdfast_actor_messages_total{actor="peer-'), metric(of, "etcd_network_peer_sent_bytes_total") / 1024,
-                        processor_us(of) / 3000, time.monotonic())
+                return (*sent(of), processor_us(of) / 3000, time.monotonic())
             time.sleep(1)  # the last changes of leaders reach the disk
             before = counters()
             time.sleep(IDLE_S)
