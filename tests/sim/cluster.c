@@ -86,9 +86,6 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
     checks_sent(groups_checks_of(c, m), node, m);
     groups_sent(c, node, m);
     whole_sent(c, m);
-    if (c->whole != NULL && c->whole->sent != NULL) {
-        c->whole->sent(c, to, m);
-    }
     if (c->story.sent != NULL) {
         c->story.sent(c, to, m);
     }
@@ -110,11 +107,15 @@ bool cluster_check_state(struct cluster *c, size_t node, struct checks *checks, 
     return error == OK;
 }
 
-static void check_hash(struct cluster *c, size_t node)
+static void check_applied(struct cluster *c, size_t node)
 {
     struct machine *m = &c->machines[node];
     struct kv *kv = apply_actor_kv(runner_private_of(m->actors->apply));
     uint64_t applied = kv_applied_index(kv);
+    if (kv_map_version(kv) < m->map_version) {
+        cluster_fail(c, "rule 8 of whole.h: n%zu goes back to map %" PRIu64, node + 1, kv_map_version(kv));
+    }
+    m->map_version = kv_map_version(kv);
     if (applied >= m->hash_after && cluster_check_state(c, node, &c->checks, kv)) {
         m->hash_after = applied - applied % CLUSTER_HASH_INTERVAL + CLUSTER_HASH_INTERVAL;
     }
@@ -143,7 +144,7 @@ static void on_ran(void *context, struct actor *a)
             }
         }
     } else if (a == m->actors->apply) {
-        check_hash(c, node);
+        check_applied(c, node);
     } else {
         groups_ran(c, node, a);
     }
@@ -516,6 +517,7 @@ void cluster_start_node(struct cluster *c, size_t node)
     checks_node_started(&c->checks, node, &stores);
 
     m->actors = mem_zalloc(sizeof(*m->actors));
+    m->map_version = 0;
     m->hash_after = stores.meta.applied_index;
     runner_enter_node(c->runner, PATH_NODE(node));
     struct peer_hello hello;

@@ -42,6 +42,7 @@ struct machine {
     uint64_t boot_id;
     enum disk_cut last_cut;
     size_t stop_step;      /* STOPPING: how many actors have been asked */
+    uint64_t map_version;  /* of the partitions, as applied last */
     uint64_t hash_after;   /* kv_hash is taken when the applied index has passed it */
     bool faulty_disk;      /* its disk returns errors, so the node may exit because of them */
     bool flipped;          /* the simulator flipped a bit of its raft.db-wal in this run */
@@ -93,7 +94,9 @@ struct cluster {
     struct {
         /* Lets a story act when an actor sends a certain message. NULL: it does not. */
         void (*sent)(struct cluster *c, struct actor *to, const struct msg *m);
+        bool lasts; /* until the run ends, and not only the story */
         /* For that function: */
+        void *state;
         size_t count;
         uint32_t kind;
         uint64_t pause_us;

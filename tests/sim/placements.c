@@ -20,6 +20,18 @@ static uint64_t draw(struct cluster *c, uint64_t bound)
 
 /* ---- probes ------------------------------------------------------------------------------------------ */
 
+/* A compaction raises the revision of an idle group, but a replica has all changes without it. */
+static int64_t changed_revision(const struct model *m)
+{
+    for (size_t i = m->count; i > 1; i--) {
+        const struct model_entry *e = &m->entries[i - 1];
+        if (e->revision > e->compact_revision) {
+            return e->revision;
+        }
+    }
+    return 1;
+}
+
 static void send_probe(struct cluster *c, size_t node, const struct sim_group *g)
 {
     struct placements *p = &c->groups->placements;
@@ -27,7 +39,8 @@ static void send_probe(struct cluster *c, size_t node, const struct sim_group *g
     uint64_t number = p->probe_count, id = REQUEST_ID(0, PROBE_FIRST_ID + number);
     uint64_t deadline_us = runner_node_clock_us(c->runner, node + 1) + PROBE_WAIT_US;
     ARRAY_RESERVE(p->probes, p->probe_capacity, p->probe_count + 1);
-    p->probes[p->probe_count++] = (struct relay_probe){.revision = draw(c, 2) == 0 ? g->checks.model.revision : 0};
+    p->probes[p->probe_count++] =
+        (struct relay_probe){.revision = draw(c, 2) == 0 ? changed_revision(&g->checks.model) : 0};
     if (p->probes[number].revision != 0) {
         const struct query query = {.kind = QUERY_REVISION, .at_revision = p->probes[number].revision};
         struct read_request *m = MSG_NEW(struct read_request, APPLY_READ, release_read_request);

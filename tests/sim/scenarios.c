@@ -63,7 +63,7 @@ static void calm(struct cluster *c)
     net_heal_all(c->net);
     net_set_faults(c->net, &links);
     runner_set_pace(c->runner, &pace);
-    c->story.sent = NULL;
+    c->story.sent = c->story.lasts ? c->story.sent : NULL;
     c->dies_at_installs = false;
     c->loses_files = false;
 }

@@ -131,7 +131,7 @@ static void look_at(struct cluster *c, struct story *s, uint32_t group, const st
 
 static void on_sent(struct cluster *c, struct actor *to, const struct msg *m)
 {
-    struct story *s = c->whole->story;
+    struct story *s = c->story.state;
     if (m->kind == CLIENT_GROUPS) {
         runner_keep_order(to); /* the span actor has a map before the requests that clients route by it */
     } else if (m->kind == s->moment && m->kind == LOG_PERSIST) {
@@ -157,7 +157,7 @@ static void arm(struct cluster *c, struct story *s, struct step step, enum role 
 
 static bool has_killed(const struct cluster *c, size_t unused)
 {
-    const struct story *s = c->whole->story;
+    const struct story *s = c->story.state;
     UNUSED(unused);
     return !s->armed;
 }
@@ -222,8 +222,8 @@ static void begin(struct cluster *c, struct story *s)
     stage_start(c, 0, NODES);
     stage_settle(c, NODES);
     stage_wait(c, rests, 4, WAIT_MS, "all groups run");
-    c->whole->story = s;
-    c->whole->sent = on_sent;
+    c->story.state = s;
+    c->story.sent = on_sent;
     c->whole->insists = true;
 }
 
@@ -232,8 +232,8 @@ static void end(struct cluster *c)
     stage_pass(c, 2000); /* a call without an answer counts when it times out */
     expect_short_pauses(c);
     c->whole->insists = false;
-    c->whole->sent = NULL;
-    c->whole->story = NULL;
+    c->story.sent = NULL;
+    c->story.state = NULL;
 }
 
 /* Splits the source group, or merges the new group back into it. */

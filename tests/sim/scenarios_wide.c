@@ -24,7 +24,7 @@ struct ends {
 
 static void on_sent(struct cluster *c, struct actor *to, const struct msg *m)
 {
-    struct ends *ends = c->whole->story;
+    struct ends *ends = c->story.state;
     if (m->kind != APPLY_ENTRIES) {
         return;
     }
@@ -46,7 +46,8 @@ static void prepare(struct cluster *c, size_t partitions)
                                                   [WHOLE_GRANT] = 3, [WHOLE_RENEW] = 3, [WHOLE_REVOKE] = 2};
     whole_use(c, partitions);
     memcpy(c->whole->weights, weights, sizeof(weights));
-    c->whole->sent = on_sent;
+    c->story.sent = on_sent;
+    c->story.lasts = true;
 }
 
 static void one_group(struct cluster *c)
@@ -61,7 +62,7 @@ static void three_groups(struct cluster *c)
 
 static bool have_ended(const struct cluster *c, size_t count)
 {
-    const struct ends *ends = c->whole->story;
+    const struct ends *ends = c->story.state;
     return ends->count >= count;
 }
 
@@ -69,7 +70,7 @@ static void leases_end(struct cluster *c)
 {
     struct whole *w = c->whole;
     struct ends ends = {.count = 0};
-    w->story = &ends;
+    c->story.state = &ends;
     stage_start(c, 0, NODES);
     for (size_t count = 5; count <= ENDS && !c->failed; count += 5) {
         stage_wait(c, have_ended, count, WAIT_MS, "leases end in several revisions");
@@ -83,7 +84,7 @@ static void leases_end(struct cluster *c)
             stage_expect(c, before <= 0 || before >= COMMAND_WIDE_REVISIONS, "no answer is from the middle of an end");
         }
     }
-    w->story = NULL;
+    c->story.state = NULL;
 }
 
 #define SETTING NODES, NODES, NODES, POLICY_HEAL_NEVER, 500, 0, false

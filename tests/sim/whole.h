@@ -13,8 +13,9 @@
  *  3. A write is there once and as a whole, or not at all, as its answer says. Its compare held.
  *  4. A read equals the rows up to its revision. Only a revision that was asked for and compacted is refused.
  *  5. A watcher gets every row of its keys once, by whole revisions, in order. Progress never passes a missing row.
- *  6. No key outlives its lease, and a lease that was renewed keeps its keys for its time.
+ *  6. No key outlives its lease, or gets one that was revoked. A lease that was renewed keeps its keys for its time.
  *  7. In the end each group serves the keys that the map says, and no transfer or change is unfinished.
+ *  8. The map of a running node never goes back.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
 #define HOLDFAST_SIM_WHOLE_H
@@ -99,11 +100,9 @@ struct whole {
     int64_t last_revision;    /* of all rows */
     struct partition_map map; /* the newest one */
     uint64_t answered, events, switched;
-    bool insists;        /* clients ask again after an error, and no earlier than a client actor would */
-    uint64_t longest_us; /* from the first question of such a client to its answer */
-    void (*sent)(struct cluster *c, struct actor *to, const struct msg *m); /* sees all messages; may be NULL */
-    void *story;                                                            /* for `sent` */
-    struct whole_figures figures;                                           /* without moves */
+    bool insists;                 /* clients ask again after an error, and no earlier than a client actor would */
+    uint64_t longest_us;          /* from the first question of such a client to its answer */
+    struct whole_figures figures; /* without moves */
     struct actor *clients[CLUSTER_NODES_MAX];
 };
 

@@ -401,7 +401,7 @@ static void take_response(struct client *c, const struct watch_batch *b, const s
 
 /* ---- handlers ---------------------------------------------------------------------------------------- */
 
-/* What makes a client actor ask again. */
+/* A client actor asks again after these messages. */
 static void take_news(struct client *c, struct slot *slot, const struct msg *m, uint64_t now_us)
 {
     if (slot->request_id == 0) {

@@ -113,6 +113,11 @@ static bool keys_are_right(const struct whole *w, const struct whole_op *op)
 
 static bool lease_is_gone(const struct whole *w, const struct whole_op *op)
 {
+    for (size_t i = 0; i < w->row_count; i++) {
+        if (w->rows[i].lease == op->lease && change_revision(w->rows[i].change) > op->revision) {
+            return false;
+        }
+    }
     for (uint32_t key = 0; key < WHOLE_KEYS; key++) {
         if (row_at(w, key, op->revision).lease == op->lease) {
             return false;
