@@ -286,7 +286,6 @@ struct raft {
     /* Settings, which never change. */
     uint64_t id;
     uint64_t election_timeout_us, heartbeat_us;
-    bool further_group; /* struct raft_boot */
     uint64_t window_bytes, append_bytes_max, cache_bytes_max, uncommitted_bytes_max;
     uint64_t apply_bytes_max;
     uint64_t trim_slack_entries, trim_step_entries; /* the constants, unless a test sets smaller ones */
@@ -300,6 +299,7 @@ struct raft {
     bool voting_suspended;
     bool hard_state_dirty;
     bool leader_lease, vote_guard; /* settings */
+    bool further_group;            /* setting; struct raft_boot */
     bool leader_heard;             /* election.c: a leader was heard since the last flush */
     bool lease_given_up;           /* leader_lease.c: this leader has no lease for the rest of its term */
     uint64_t hard_state_sequence;  /* the persist that carries the hard state as it is now */
@@ -410,7 +410,7 @@ void election_campaign_for_transfer(struct raft *r);
 void election_flush(struct raft *r);
 void election_peer_up(struct raft *r, uint64_t peer);
 void election_peer_down(struct raft *r, uint64_t peer);
-/* For how long after an append this node votes for no other one, whatever happens. */
+/* For how long after an append this node votes for no other one, even if a connection breaks. */
 uint64_t election_promise_us(const struct raft *r);
 /* Whether this node would campaign when its timeout passes. */
 bool election_may_campaign(const struct raft *r);

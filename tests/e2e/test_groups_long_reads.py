@@ -38,7 +38,8 @@ class LongReads(unittest.TestCase):
 
     def stream(self, node):
         whole, messages = node.client.range(b"k/", b"k0"), node.client.rpc
-        channel = self.enterContext(grpc.insecure_channel(node.client_address, [("grpc.enable_http_proxy", 0), ("grpc.http2.bdp_probe", 0)]))
+        options = [("grpc.enable_http_proxy", 0), ("grpc.http2.bdp_probe", 0)]  # the window stays small
+        channel = self.enterContext(grpc.insecure_channel(node.client_address, options))
         call = channel.unary_stream("/etcdserverpb.KV/RangeStream", messages.RangeRequest.SerializeToString,
                                     messages.RangeStreamResponse.FromString)(messages.RangeRequest(key=b"k/", range_end=b"k0"))
         first = next(call)
