@@ -33,6 +33,7 @@
 #define KIND_STOP UINT32_MAX /* used by the runner; no handler gets it */
 
 static _Thread_local struct actor *current_actor = NULL;
+static _Thread_local struct thread_rest thread_rest;
 
 /* ---- clock -------------------------------------------------------------------------------------- */
 
@@ -439,9 +440,13 @@ uint64_t actor_due_us(const struct actor *a)
 
 void actor_call_expired(struct actor *a, uint64_t now_us)
 {
-    if (rest_is_due(&a->rest, a->figures.busy_us, now_us) && a->ops->rest != NULL && !a->stopped) {
-        a->ops->rest(a->self);
-        mem_give_back();
+    if (rest_is_due(&a->rest, a->figures.busy_us, now_us) && !a->stopped) {
+        if (a->ops->rest != NULL) {
+            a->ops->rest(a->self);
+        }
+        if (rest_may_give_back(&a->rest, &thread_rest, now_us)) {
+            mem_give_back();
+        }
     }
     if (a->deadline_us <= now_us && !a->stopped) {
         a->deadline_us = UINT64_MAX;
@@ -462,9 +467,7 @@ void actor_call_flush(struct actor *a, uint64_t now_us)
     }
     a->figures.rounds++;
     a->figures.busy_us += stopwatch_us() - now_us;
-    if (a->ops->rest != NULL) {
-        rest_note_work(&a->rest, a->figures.busy_us, now_us);
-    }
+    rest_note_work(&a->rest, a->figures.busy_us, now_us);
     a->called = false;
 }
 

@@ -22,3 +22,16 @@ bool rest_is_due(struct rest *r, uint64_t busy_us, uint64_t now_us)
     *r = (struct rest){.busy_us = busy_us};
     return true;
 }
+
+bool rest_may_give_back(struct rest *r, struct thread_rest *thread, uint64_t now_us)
+{
+    if (now_us >= thread->next_us) {
+        *thread = (struct thread_rest){.next_us = now_us + REST_PERIOD_US};
+        return true;
+    }
+    if (!thread->postponed) {
+        thread->postponed = true;
+        r->period_end_us = thread->next_us;
+    }
+    return false;
+}

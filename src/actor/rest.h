@@ -24,4 +24,13 @@ uint64_t rest_look_at_us(const struct rest *r);
 /* True once for each time that the actor has come to rest. */
 bool rest_is_due(struct rest *r, uint64_t busy_us, uint64_t now_us);
 
+/* Returning memory to the system locks all heaps in turn. So a thread does it once in a period, however many actors it has. */
+struct thread_rest {
+    uint64_t next_us;
+    bool postponed; /* one of its actors rests again at next_us */
+};
+
+/* Call it after a rest. */
+bool rest_may_give_back(struct rest *r, struct thread_rest *thread, uint64_t now_us);
+
 #endif

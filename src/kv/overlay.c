@@ -295,11 +295,23 @@ void overlay_forget_clean(struct overlay *o, overlay_gone_fn *gone, void *contex
 
 void overlay_rest(struct overlay *o)
 {
-    if (!o->has_sealed && o->node_count == o->clean_count) {
-        size_t cache_bytes_max = o->cache_bytes_max;
+    size_t cache_bytes_max = o->cache_bytes_max;
+    if (cache_bytes_max > OVERLAY_RESTING_BYTES_MAX) {
+        return;
+    }
+    if (!o->has_sealed && o->node_count == o->clean_count) { /* the hash table and the batches shrink, too */
         overlay_free(o);
         overlay_init(o, cache_bytes_max);
+        return;
     }
+    while (o->clean_count > 0) {
+        struct overlay_node *node = o->clean[o->clean_count - 1];
+        clean_take_out(o, node);
+        node_remove(o, node);
+    }
+    mem_free(o->clean);
+    o->clean = NULL;
+    o->clean_capacity = 0;
 }
 
 /* ---- batches ------------------------------------------------------------------------------------- */

@@ -25,7 +25,8 @@
 #include "kv_table.h"
 
 #define OVERLAY_CACHED_VALUE_BYTES_MAX ((size_t)64 * 1024) /* larger values are read from disk */
-#define OVERLAY_SPARE_VALUE_BYTES_MAX  ((size_t)4096) /* up to a page, finding a value costs more than copying it */
+#define OVERLAY_SPARE_VALUE_BYTES_MAX  ((size_t)4096)     /* up to a page, finding a value costs more than copying it */
+#define OVERLAY_RESTING_BYTES_MAX      ((size_t)32 << 20) /* a larger cache takes long to free, and to fill again */
 
 /* One key. Other files only read it and change it through the functions below. */
 struct overlay_node {
@@ -87,7 +88,7 @@ struct overlay {
 
 void overlay_init(struct overlay *o, size_t cache_bytes_max);
 void overlay_free(struct overlay *o);
-/* Frees the cache and all spare room, unless a batch has changed a key. */
+/* Frees the cache, unless its limit is above OVERLAY_RESTING_BYTES_MAX. */
 void overlay_rest(struct overlay *o);
 
 /* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_flushed. */

@@ -35,4 +35,17 @@ static void a_little_work_adds_up(void)
     CU_ASSERT_EQUAL(run(&r, &busy_us, &now_us, 150, REST_WORK_US / 100), 1);
 }
 
-SUITE("actor: rest", TEST(an_actor_rests_once_after_its_work_despite_heartbeats), TEST(a_little_work_adds_up))
+static void actors_of_one_thread_give_memory_back_together(void)
+{
+    struct thread_rest thread = {0};
+    struct rest first = {0}, second = {0}, third = {0};
+    CU_ASSERT_TRUE(rest_may_give_back(&first, &thread, 0));
+    CU_ASSERT_FALSE(rest_may_give_back(&second, &thread, 1));
+    CU_ASSERT_FALSE(rest_may_give_back(&third, &thread, 2));
+    CU_ASSERT_EQUAL(rest_look_at_us(&third), UINT64_MAX);
+    CU_ASSERT_TRUE(rest_is_due(&second, 0, REST_PERIOD_US));
+    CU_ASSERT_TRUE(rest_may_give_back(&second, &thread, REST_PERIOD_US));
+}
+
+SUITE("actor: rest", TEST(actors_of_one_thread_give_memory_back_together),
+      TEST(an_actor_rests_once_after_its_work_despite_heartbeats), TEST(a_little_work_adds_up))

@@ -63,12 +63,23 @@ static void a_rest_keeps_changes_that_are_not_on_the_disk(void)
     fill(&f, 1 << 20);
     fixture_put(&f, "k000", "new");
     kv_rest(f.kv);
+    CU_ASSERT_EQUAL(f.kv->overlay.cache_bytes, 0);
     fixture_seal(&f);
     kv_rest(f.kv);
     CU_ASSERT_STRING_EQUAL(fixture_get(&f, "k000", 0, value), "new");
     fixture_end(&f);
 }
 
-SUITE("kv: cache", TEST(written_and_listed_values_stay_until_the_node_rests),
+static void a_cache_that_the_operator_has_raised_stays(void)
+{
+    struct fixture f;
+    fill(&f, OVERLAY_RESTING_BYTES_MAX + 1);
+    kv_rest(f.kv);
+    CU_ASSERT_EQUAL(disk_reads_of_a_list(&f), 0);
+    fixture_end(&f);
+}
+
+SUITE("kv: cache", TEST(a_cache_that_the_operator_has_raised_stays),
+      TEST(written_and_listed_values_stay_until_the_node_rests),
       TEST(a_large_list_fills_half_of_the_cache_and_evicts_nothing),
       TEST(a_rest_keeps_changes_that_are_not_on_the_disk))
