@@ -107,6 +107,8 @@ class Comparison:
                 f"{bench.sync_p50_us(folder):,.0f} us). The run took {time.monotonic() - self.began:,.0f} s. "
                 f"Other work took {foreign * 100:.0f} % of the processors" +
                 ("." if foreign <= bench.FOREIGN_SHARE_MAX else ": **the machine was busy, so rates, times and verdicts are rough**."))
+        if self.failures:
+            head += " **Some parts ended early; the medians lack those rounds.**"
         failures = ["## Parts that ended early", "\n".join(self.failures)] if self.failures else []
         text = "\n\n".join([textwrap.fill(head, 140), f"Options: `{self.sizes}`", *sections, *failures])
         print("\n" + text, flush=True)

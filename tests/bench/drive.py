@@ -17,6 +17,8 @@ TXN_PUTS = 125  # etcd allows 128
 LIMIT_S = 600
 QUIET_SHARE = 0.1  # of a processor, for all nodes together
 QUIET_LOOKS_MAX = 60
+LOOK_S = 0.6
+BEHIND_S = 3.5  # holdfast holds a change back from kv.db for up to 3 s
 
 
 class Failed(Exception):
@@ -83,10 +85,13 @@ def fill(address: str, first: int, end: int, prefix: bytes = b"bench/") -> None:
     collections.deque(call_all(address, TXN, requests, 16), maxlen=0)
 
 
-def settle(system: bench.System) -> None:
-    """Waits until the nodes have finished what they write behind."""
+def settle(system: bench.System, quiet_s: float = LOOK_S) -> None:
+    """Waits until the nodes have been quiet for so long. After BEHIND_S they have nothing left to write."""
+    busy_at = time.monotonic()
     for _ in range(QUIET_LOOKS_MAX):
         before = bench.processor_s(system.pids)
-        time.sleep(0.6)
-        if bench.processor_s(system.pids) - before < 0.6 * QUIET_SHARE:
+        time.sleep(LOOK_S)
+        if bench.processor_s(system.pids) - before >= LOOK_S * QUIET_SHARE:
+            busy_at = time.monotonic()
+        if time.monotonic() - busy_at >= quiet_s:
             return

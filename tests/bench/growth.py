@@ -13,6 +13,7 @@ from comparison import SYSTEMS, TARGET_COLUMNS, Comparison, Figures, number, tab
 
 MILLION_KEYS_LEAST = 0.8
 VALUE_KEYS = 100
+STEADY_FACTOR = 5  # puts of many keys run longer, because memory takes those of the first seconds
 VALUE_BYTES_AT_ONCE = 10 << 20
 
 
@@ -21,22 +22,24 @@ def points(curve: str, options: argparse.Namespace) -> list[int]:
     return [point for point in CURVES[curve][2] if point < largest] + [largest]
 
 
-def timed(address: str, options: argparse.Namespace, *words: object, streams: int = 10) -> dict[str, float]:
-    return drive.ctl(address, *words, "--connections", 10, "--streams", streams, "--duration", f"{options.seconds}s",
-                     "--warm-up", f"{options.seconds * 250}ms")
+def timed(address: str, seconds: int, *words: object, streams: int = 10) -> dict[str, float]:
+    return drive.ctl(address, *words, "--connections", 10, "--streams", streams, "--duration", f"{seconds}s",
+                     "--warm-up", f"{seconds * 250}ms")
 
 
-def puts_and_reads(system: bench.System, options: argparse.Namespace, point: str, *words: object, **shape: int) -> Figures:
-    for what, kind in (("puts", "put"), ("reads", "get")):
+def puts_and_reads(system: bench.System, options: argparse.Namespace, point: str, *words: object, streams: int = 10,
+                   put_factor: int = 1) -> Figures:
+    for what, kind, seconds in (("puts", "put", options.seconds * put_factor), ("reads", "get", options.seconds)):
         drive.settle(system)
-        yield f"{point}, {what}", timed(bench.leader_first(system)[0], options, kind, *words, **shape)["per_second"]
+        yield f"{point}, {what}", timed(bench.leader_first(system)[0], seconds, kind, *words, streams=streams)["per_second"]
 
 
 def keys(system: bench.System, options: argparse.Namespace) -> Figures:
     counts = points("keys", options)
     for present, count in zip([0, *counts], counts):
         drive.fill(bench.leader_first(system)[0], present, count)
-        yield from puts_and_reads(system, options, f"keys {count}", "--key-count", count)
+        drive.settle(system, drive.BEHIND_S)
+        yield from puts_and_reads(system, options, f"keys {count}", "--key-count", count, put_factor=STEADY_FACTOR)
 
 
 def values(system: bench.System, options: argparse.Namespace) -> Figures:
@@ -73,7 +76,7 @@ def versions(system: bench.System, options: argparse.Namespace) -> Figures:
 def watchers(system: bench.System, options: argparse.Namespace) -> Figures:
     for count in points("watchers", options):
         drive.settle(system)
-        said = timed(bench.leader_first(system)[0], options, "watch", "--watchers", count, "--key-count", count)
+        said = timed(bench.leader_first(system)[0], options.seconds, "watch", "--watchers", count, "--key-count", count)
         yield f"watchers {count}, events", said["events_per_second"]
 
 

@@ -20,11 +20,12 @@ from comparison import SYSTEMS, TARGET_COLUMNS, Comparison, Figures, number, tab
 TARGETS = (("serializable read", (10, 10), "nghttpd", 0.9), ("serializable read", (100, 10), "nghttpd", 0.9),
            ("linearizable read", (10, 10), "etcd", 6), ("linearizable read", (100, 10), "etcd", 7),
            ("put", (1, 1), "etcd", 2), ("put", (10, 10), "etcd", 5), ("put", (100, 10), "etcd", 6))
-STEPS = ("create", "update", "list", "delete")
+STEPS = ("create", "update", "list", "cold list", "delete")
 TIME_MOST, PROCESSOR_MOST = 0.3, 0.25
 PREFIX = b"/registry/pods/"
 OBJECTS_AT_ONCE = 32
 LISTS = 10
+COLD_S = 12  # an idle node of holdfast has emptied its caches by then
 
 
 class Nghttpd(bench.System):
@@ -77,16 +78,18 @@ def objects(system: bench.System, options: argparse.Namespace) -> Figures:
         before, began = bench.processor_s(system.pids), time.monotonic()
         answers = list(drive.call_all(address, path, requests, at_once))
         yield f"{step}, ms", (time.monotonic() - began) * 1000
-        if step != "list":
-            drive.settle(system)
+        if path == drive.TXN:
+            drive.settle(system, drive.BEHIND_S)
         yield f"{step}, processor ms", (bench.processor_s(system.pids) - before) * 1000
         return answers
 
     revisions = [0] * len(keys)
     for step in STEPS:
-        if step == "list":
+        if step == "cold list":
+            time.sleep(COLD_S)
+        if step.endswith("list"):
             everything = types.RangeRequest(key=PREFIX, range_end=bench.rpc.prefix_end(PREFIX)).SerializeToString()
-            answers = yield from timed(step, bench.RANGE, [everything] * LISTS, 1)
+            answers = yield from timed(step, bench.RANGE, [everything] * (LISTS if step == "list" else 1), 1)
             drive.expect(len(types.RangeResponse.FromString(answers[-1]).kvs) == len(keys), "the list lacks objects")
             continue
         value = draw.randbytes(1024)
