@@ -300,6 +300,10 @@ void election_tick(struct raft *r)
     if (r->now_us < r->election_deadline_us) {
         return;
     }
+    if (r->vote_guard && r->now_us < r->vote_from_us) { /* an early candidate must not vote for itself either */
+        r->election_deadline_us = r->vote_from_us + turn_us(r);
+        return;
+    }
     if (election_may_campaign(r)) {
         become_pre_candidate(r);
     } else {

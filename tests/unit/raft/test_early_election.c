@@ -100,7 +100,27 @@ static void a_promise_from_before_the_first_split_holds(void)
     expect_early_leader(c, 0);
 }
 
-SUITE("raft: early election", TEST(the_first_voter_takes_over), TEST(a_quick_restart_does_not_stop_the_election),
-      TEST(a_minority_does_not_depose_the_leader), TEST(one_group_waits_for_the_timeout),
-      TEST(voters_with_leader_leases_wait), TEST(early_voters_give_no_lease),
+/* Node 2 has promised for the lease of node 1, and starts again without raft.leader_lease. */
+static void a_candidate_keeps_its_own_promise(void)
+{
+    struct cluster *c = running(true, 3);
+    cluster_crash(c, 2, 0);
+    cluster_isolate(c, 1, true);
+    cluster_start(c, 2);
+    cluster_node(c, 2)->raft->leader_lease = false;
+    partition(c);
+    for (uint64_t id = 2; id <= NODES; id++) {
+        tell(c, id, RAFT_EVENT_PEER_DOWN, 1);
+    }
+    cluster_run(c, CLUSTER_ELECTION_US / 2);
+    CU_ASSERT_TRUE(leader_lease_holds(cluster_node(c, 1)->raft));
+    CU_ASSERT_EQUAL(cluster_leader(c), 1);
+    cluster_run(c, 3 * CLUSTER_ELECTION_US);
+    CU_ASSERT_TRUE(cluster_leader(c) > 1);
+    cluster_destroy(&c);
+}
+
+SUITE("raft: early election", TEST(a_candidate_keeps_its_own_promise), TEST(the_first_voter_takes_over),
+      TEST(a_quick_restart_does_not_stop_the_election), TEST(a_minority_does_not_depose_the_leader),
+      TEST(one_group_waits_for_the_timeout), TEST(voters_with_leader_leases_wait), TEST(early_voters_give_no_lease),
       TEST(a_promise_from_before_the_first_split_holds))
