@@ -28,6 +28,30 @@ static enum err map_refusal(const struct kv *kv, const struct command *c, const 
     return c->version == 0 && kv->revision > 1 && !stays ? ERR_INVALID : OK;
 }
 
+static void leader_name(struct buffer *out, uint32_t group)
+{
+    out->size = 0;
+    buffer_append(out, LEADER_PREFIX, strlen(LEADER_PREFIX));
+    system_number_text(out, group);
+}
+
+static void forget_ended_groups(struct kv *kv)
+{
+    struct cluster *c = &kv->cluster;
+    struct buffer name = {0};
+    size_t kept = 0;
+    for (size_t i = 0; i < c->leader_count; i++) {
+        if (partition_map_has_ended(&c->map, c->leaders[i].group)) {
+            leader_name(&name, c->leaders[i].group);
+            system_remove(kv, view_of(name.data, name.size));
+        } else {
+            c->leaders[kept++] = c->leaders[i];
+        }
+    }
+    c->leader_count = kept;
+    buffer_free(&name);
+}
+
 static void map_apply(struct kv *kv, const struct command *c, enum err *refusal)
 {
     struct partition_map map = {0};
@@ -42,6 +66,7 @@ static void map_apply(struct kv *kv, const struct command *c, enum err *refusal)
         partition_map_free(&kv->cluster.map);
         partition_map_copy(&map, &kv->cluster.map);
         system_put(kv, view_of_text(MAP_NAME), c->map);
+        forget_ended_groups(kv);
         if (c->version == 0) {
             ranges_begin(kv, partition_map_of_group(&map, 0), map.version);
         }
@@ -95,11 +120,13 @@ static void leader_apply(struct kv *kv, int64_t group, uint64_t term, enum err *
         *refusal = ERR_INVALID;
         return;
     }
+    if (partition_map_has_ended(&kv->cluster.map, (uint32_t)group)) {
+        return; /* its last term is forgotten, so this may be a deposed leader, which would serve old keys */
+    }
     struct kv_leader *leader = leader_of(&kv->cluster, (uint32_t)group);
     if (term > leader->term) {
         leader->term = term;
-        buffer_append(&name, LEADER_PREFIX, strlen(LEADER_PREFIX));
-        system_number_text(&name, (uint64_t)group);
+        leader_name(&name, (uint32_t)group);
         system_put_number(kv, view_of(name.data, name.size), term);
         buffer_free(&name);
     }

@@ -9,6 +9,8 @@
  */
 #include "raft_state.h"
 
+#include <stdlib.h>
+
 static void pass_on(struct raft_actor *a, const struct raft_message *m, const struct raft_status *status)
 {
     if (status->leader == 0) {
@@ -48,10 +50,39 @@ void raft_sequencer_received(struct raft_actor *a, const struct raft_message *m)
     sequencer_ask(&a->revisions.sequencer, &question, confirmed);
 }
 
+static int compare_group(const void *group, const void *leader)
+{
+    uint32_t a = *(const uint32_t *)group, b = ((const struct kv_leader *)leader)->group;
+    return (a > b) - (a < b);
+}
+
+static bool is_unlisted(const struct raft_facts *facts, uint32_t group)
+{
+    return group != GROUP_DEFAULT &&
+           (facts->leader_count == 0 ||
+            bsearch(&group, facts->leaders, facts->leader_count, sizeof(facts->leaders[0]), compare_group) == NULL);
+}
+
+/* A registered group has ended when the store no longer lists it. Then late questions of groups that ended earlier go, too. A new group
+ * repeats its question. */
+static void forget_ended(struct sequencer *s, const struct raft_facts *facts)
+{
+    bool ended = false;
+    for (size_t i = 0; i < s->group_count; i++) {
+        ended = ended || (s->groups[i].term != 0 && is_unlisted(facts, s->groups[i].group));
+    }
+    for (size_t i = s->group_count; ended && i-- > 0;) {
+        if (is_unlisted(facts, s->groups[i].group)) {
+            sequencer_forget(s, s->groups[i].group);
+        }
+    }
+}
+
 void raft_sequencer_facts(struct raft_actor *a, const struct raft_facts *facts)
 {
     struct sequencer *s = &a->revisions.sequencer;
     sequencer_apply_bound(s, facts->bound);
+    forget_ended(s, facts);
     for (size_t i = 0; i < facts->leader_count; i++) {
         sequencer_apply_leader(s, facts->leaders[i].group, facts->leaders[i].term);
     }

@@ -129,10 +129,10 @@ static void numbers_are_decimal_text(void)
 
 /* ---- what group 0 remembers -------------------------------------------------------------------------- */
 
-/* A map of two partitions that meet at "m". */
+/* A map of two partitions that meet at "m". Group 2 has ended. */
 static struct buffer map_of(uint64_t version)
 {
-    struct partition_map map = {.version = version, .next_group = 2};
+    struct partition_map map = {.version = version, .next_group = 3};
     struct partition first = {.name = "first", .to = bytes_copy(view_of_text("m"))};
     struct partition second = {.name = "second", .from = bytes_copy(view_of_text("m")), .group = 1};
     struct buffer bytes = {0};
@@ -267,7 +267,27 @@ static void rows_that_make_no_sense_are_corruption(void)
     }
 }
 
-SUITE("kv: system rows", TEST(rows_are_kept_with_the_entry), TEST(names_of_removed_rows_are_forgotten),
-      TEST(the_hash_covers_system_rows), TEST(numbers_are_decimal_text), TEST(a_map_replaces_the_version_that_it_names),
-      TEST(the_first_map_of_a_written_store_moves_no_keys), TEST(bound_and_terms_only_rise),
-      TEST(rows_that_make_no_sense_are_corruption))
+static void a_group_that_has_ended_is_forgotten_for_good(void)
+{
+    struct fixture f;
+    size_t count = 0;
+    fixture_start(&f);
+    fixture_agree_on_partitions(&f);
+    lead(&f, 1, 5, OK);
+    lead(&f, 2, 5, OK);
+    fixture_flush(&f);
+    CU_ASSERT_EQUAL(replace_map(&f, 0, 1), OK);
+    lead(&f, 2, 4, OK); /* a deposed leader */
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT_EQUAL(kv_leaders(f.kv, &count)[0].group, 1);
+        CU_ASSERT_EQUAL(count, 1);
+        fixture_flush(&f);
+        restart(&f);
+    }
+    fixture_end(&f);
+}
+
+SUITE("kv: system rows", TEST(a_group_that_has_ended_is_forgotten_for_good), TEST(rows_are_kept_with_the_entry),
+      TEST(names_of_removed_rows_are_forgotten), TEST(the_hash_covers_system_rows), TEST(numbers_are_decimal_text),
+      TEST(a_map_replaces_the_version_that_it_names), TEST(the_first_map_of_a_written_store_moves_no_keys),
+      TEST(bound_and_terms_only_rise), TEST(rows_that_make_no_sense_are_corruption))

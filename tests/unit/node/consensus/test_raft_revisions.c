@@ -340,7 +340,28 @@ static void a_follower_passes_questions_on(void)
     raft_hand_destroy(&h);
 }
 
-SUITE("node: revisions", TEST(a_write_gets_a_revision_before_it_is_appended), TEST(the_end_of_a_lease_gets_a_revision),
+/* The same leader would have to register again, which the real store refuses. */
+static void the_sequencer_forgets_a_group_that_has_ended(void)
+{
+    struct raft_hand h;
+    raft_hand_start_group(&h, 0, 3, 3);
+    raft_hand_await_lead(&h);
+    propose(&h, 1);
+    raft_hand_run(&h, 2 * HAND_STEP);
+    question_from(&h, 2, term_of(&h), 8, 1);
+    raft_hand_run(&h, 2 * HAND_STEP);
+    CU_ASSERT_EQUAL_FATAL(h.command_count, 3);
+    struct raft_facts *none = MSG_NEW(struct raft_facts, RAFT_FACTS, release_facts);
+    ACTOR_SEND(h.actor, none);
+    question_from(&h, 2, term_of(&h), 8, 2);
+    raft_hand_run(&h, 2 * HAND_STEP);
+    CU_ASSERT_EQUAL_FATAL(h.command_count, 4);
+    CU_ASSERT_EQUAL(h.commands[3].content.op, COMMAND_LEADER);
+    raft_hand_destroy(&h);
+}
+
+SUITE("node: revisions", TEST(the_sequencer_forgets_a_group_that_has_ended),
+      TEST(a_write_gets_a_revision_before_it_is_appended), TEST(the_end_of_a_lease_gets_a_revision),
       TEST(a_question_is_repeated), TEST(a_replaced_leader_gives_back_what_waits),
       TEST(trap_4_a_read_waits_for_writes_on_their_way), TEST(trap_8_a_read_asks_the_next_leader),
       TEST(the_leader_of_group_0_gives_out_revisions), TEST(an_unconfirmed_sequencer_does_not_answer),
