@@ -55,7 +55,8 @@ void kv_hasher_abandon(struct kv_hasher *h);
 struct kv_snapshot_facts {
     uint64_t applied_index, applied_term;
     int64_t revision, compact_revision;
-    uint64_t bytes; /* of the file; an estimate until it is complete */
+    uint64_t unknown_leases; /* named by keys of kv_snapshot_fill; they end a second after a restore */
+    uint64_t bytes;          /* of the file; an estimate until it is complete */
 };
 
 /* A copy of kv.db, as of one commit, in group-<g>/snapshot-<slot>.db. */

@@ -82,6 +82,19 @@ static bool write_copy(struct kv_snapshot *copy, FILE *file)
     return good && fwrite(bytes, SHA256_BYTES, 1, file) == 1 && fflush(file) == 0 && fsync(fileno(file)) == 0;
 }
 
+static void warn_of_leases(const struct kv_snapshot *copy)
+{
+    struct kv_snapshot_facts facts;
+    kv_snapshot_facts(copy, &facts);
+    if (facts.unknown_leases > 0) {
+        fprintf(stderr,
+                "holdfastctl: group-0 lacks %" PRIu64
+                " of the leases that keys have; these keys will end a second after the restore. "
+                "Another survivor may have a newer group-0\n",
+                facts.unknown_leases);
+    }
+}
+
 /* An existing file stays, because it may be the last good backup. */
 static bool save(const struct salvage *s, const char *path, char problem[PROBLEM_TEXT_MAX])
 {
@@ -100,7 +113,9 @@ static bool save(const struct salvage *s, const char *path, char problem[PROBLEM
         good = false;
     }
     (void)fclose(file);
-    if (!good) {
+    if (good) {
+        warn_of_leases(copy);
+    } else {
         (void)unlink(path);
     }
     mem_free(folder);

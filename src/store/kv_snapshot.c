@@ -309,6 +309,7 @@ static int fill_pair(struct kv_snapshot *s, const struct key_value *pair)
         (void)sqlite3_step(insert);
         rc = sqlite3_reset(insert);
     }
+    s->facts.unknown_leases += (uint64_t)sqlite3_changes(s->copy); /* of the last insert */
     return rc;
 }
 

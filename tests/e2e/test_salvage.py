@@ -64,6 +64,24 @@ class Salvage(unittest.TestCase):
         self.assertIn("readers", ctl.etcdctl(one.client_address, "role", "list")[1])
         cluster.stop()
 
+    def test_keys_whose_lease_group_0_lacks_are_reported(self):
+        cluster, backup = self.start(1, 'partitions = ( { name = "a"; to = "g"; }, { name = "g"; from = "g"; } );')
+        one, older = cluster["n1"], os.path.join(cluster.directory, "older")
+        e2e.wait_until(lambda: call(one.client, "KV/Txn", success=puts([b"a", b"h"])), "all groups are written")
+        one.drop_client()
+        self.assertEqual(one.terminate(), 0)
+        shutil.copytree(one.group_dir, older, symlinks=True)
+        cluster.start()
+        lease = grant(one.client)
+        e2e.wait_until(lambda: call(one.client, "KV/Txn", success=puts([b"h", b"u"], lease=lease)), "keys have the lease")
+        one.drop_client()
+        self.assertEqual(one.terminate(), 0)
+        shutil.rmtree(one.group_dir)
+        os.rename(older, one.group_dir)
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "salvage", backup, "-f", one.config_path])
+        self.assertEqual(code, 0, err)
+        self.assertIn("group-0 lacks 1 of the leases", err)
+
     def test_a_cluster_without_partitions_is_referred_to_recover(self):
         (one,), backup = self.start(1, "")
         self.assertEqual(one.terminate(), 0)
