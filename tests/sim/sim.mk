@@ -73,7 +73,6 @@ else
 	$(SIM) --scenario all --jobs $(JOBS)
 	$(SIM) --seeds 1-5 --length $(LENGTH) --jobs $(JOBS) --twice
 	$(SIM) --seeds 6-200 --length $(LENGTH) --jobs $(JOBS)
-	$(SIM) --seed 377 # a later entry completes a large deletion
 	$(SIM) --seeds 1-30 --users --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --seeds 1-8 --whole --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --seeds 1-6 --groups --length $(LENGTH) --jobs $(JOBS)

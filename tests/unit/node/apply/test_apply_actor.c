@@ -33,7 +33,7 @@ static void count_read(struct msg *m)
     release_read_request(m);
 }
 
-static void set_up(struct fixture *f)
+static void set_up_with(struct fixture *f, const struct config *config)
 {
     char problem[512] = "";
     struct kv_meta meta;
@@ -53,8 +53,13 @@ static void set_up(struct fixture *f)
     f->actors.snapshot = hand_receiver();
     f->actors.client_count = 1;
     f->actors.clients[0] = hand_receiver();
-    f->apply = apply_actor_create(kv_create(&reader, &meta, &limits), 7, NULL, &f->actors);
+    f->apply = apply_actor_create(kv_create(&reader, &meta, &limits), 7, config, &f->actors);
     hand_started(f->apply, SECOND_US);
+}
+
+static void set_up(struct fixture *f)
+{
+    set_up_with(f, NULL);
 }
 
 static void tear_down(struct fixture *f)
@@ -87,11 +92,11 @@ static void apply_puts(struct fixture *f, uint64_t first, uint64_t last)
     m->entries = entries_create(last - first + 1, (last - first + 1) * 64);
     for (uint64_t i = first; i <= last; i++) {
         char key[24];
-        uint8_t octets[64];
+        uint8_t bytes[64];
         (void)snprintf(key, sizeof(key), "k%08" PRIu64, i);
         struct command c = {.op = COMMAND_PUT, .key = view_of_text(key)};
-        command_encode(&c, octets);
-        struct entry e = {.index = i, .term = 1, .type = ENTRY_COMMAND, .data = view_of(octets, command_size(&c))};
+        command_encode(&c, bytes);
+        struct entry e = {.index = i, .term = 1, .type = ENTRY_COMMAND, .data = view_of(bytes, command_size(&c))};
         entries_add(m->entries, &e);
     }
     ACTOR_SEND(f->apply, m);
@@ -205,14 +210,14 @@ static void apply_compaction(struct fixture *f, uint64_t index, int64_t revision
 {
     struct apply_entries *m = MSG_NEW(struct apply_entries, APPLY_ENTRIES, release_apply_entries);
     const struct command c = {.op = COMMAND_COMPACT, .flags = COMMAND_PHYSICAL, .revision = revision};
-    uint8_t octets[64];
-    command_encode(&c, octets);
+    uint8_t bytes[64];
+    command_encode(&c, bytes);
     const struct entry e = {.index = index,
                             .term = 1,
                             .type = ENTRY_COMMAND,
                             .origin = 7,
                             .request_id = REQUEST_ID(0, index),
-                            .data = view_of(octets, command_size(&c))};
+                            .data = view_of(bytes, command_size(&c))};
     m->entries = entries_create(1, 64);
     entries_add(m->entries, &e);
     m->barrier_count = barrier ? 1 : 0;
@@ -563,7 +568,57 @@ static void the_sequencer_hears_what_is_applied(void)
     tear_down(&f);
 }
 
-SUITE("node: apply actor", TEST(a_status_is_added_up), TEST(a_later_revision_is_asked_of_the_cluster),
-      TEST(an_answer_in_parts), TEST(an_error_of_the_disk_is_the_end), TEST(copies_are_cancelled_where_they_are),
-      TEST(physical_compactions_wait), TEST(the_sequencer_hears_what_is_applied), TEST(waits_for_its_index_or_its_time),
-      TEST(large_answers_need_credit), TEST(late_reads_are_not_worked_on))
+/* The put needs the tombstone of its key, so it completes the deletion. No work is left that would answer it. */
+static void a_deletion_that_a_later_entry_completes_is_answered(void)
+{
+    struct fixture f;
+    uint8_t bytes[64];
+    const struct command all = {.op = COMMAND_DELETE_RANGE, .key = view_of_text("k"), .range_end = view_of_text("l")};
+    set_up(&f);
+    apply_puts(&f, 1, 9000);
+    command_encode(&all, bytes);
+    struct apply_entries *m = MSG_NEW(struct apply_entries, APPLY_ENTRIES, release_apply_entries);
+    const struct entry own = {.index = 9001,
+                              .term = 1,
+                              .type = ENTRY_COMMAND,
+                              .origin = 7,
+                              .request_id = REQUEST_ID(0, 1),
+                              .data = view_of(bytes, command_size(&all))};
+    m->entries = entries_create(1, sizeof(bytes));
+    entries_add(m->entries, &own);
+    ACTOR_SEND(f.apply, m);
+    hand_round(f.apply, SECOND_US);
+    CU_ASSERT_EQUAL(answers(&f), 0);
+    apply_command(&f, 9002, &(struct command){.op = COMMAND_PUT, .key = view_of_text("k00009000")});
+    hand_round(f.apply, SECOND_US);
+    CU_ASSERT_EQUAL(answers(&f), 1);
+    tear_down(&f);
+}
+
+static void the_age_of_a_batch_follows_the_last_write(void)
+{
+    static const struct config automatic = {.kv = {.flush_interval_ms = 0}};
+    static const uint64_t age_ms[] = {500, 800, 3000, 500}, took_ms[] = {100, 1000, 1, 1};
+    struct fixture f;
+    uint64_t now_us = SECOND_US;
+    set_up_with(&f, &automatic);
+    for (size_t i = 0; i < ARRAY_COUNT(age_ms); i++) {
+        apply_puts(&f, i + 1, i + 1);
+        hand_round(f.apply, now_us);
+        now_us += age_ms[i] * 1000;
+        CU_ASSERT_EQUAL_FATAL(f.apply->deadline_us, now_us);
+        hand_round(f.apply, now_us);
+        struct apply_flushed *done = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
+        done->batch_number = i + 1;
+        ACTOR_SEND(f.apply, done);
+        now_us += took_ms[i] * 1000;
+    }
+    tear_down(&f);
+}
+
+SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answered),
+      TEST(the_age_of_a_batch_follows_the_last_write), TEST(a_status_is_added_up),
+      TEST(a_later_revision_is_asked_of_the_cluster), TEST(an_answer_in_parts), TEST(an_error_of_the_disk_is_the_end),
+      TEST(copies_are_cancelled_where_they_are), TEST(physical_compactions_wait),
+      TEST(the_sequencer_hears_what_is_applied), TEST(waits_for_its_index_or_its_time), TEST(large_answers_need_credit),
+      TEST(late_reads_are_not_worked_on))
