@@ -102,7 +102,7 @@ MUST_USE enum err log_db_begin_group(struct log_db *db, uint32_t group, const st
  * A damaged group gets the durable may-not-vote flag before this returns. persist_sequence, term and vote are the
  * greater ones of file and mark. Entries from the first bad row on are removed; the leader sends them again.
  *
- * ERR_IO, ERR_BUSY_FILE; ERR_CORRUPT: the file cannot be repaired. These change nothing: ERR_TOO_FAR_BEHIND: entries
+ * ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL; ERR_CORRUPT: the file cannot be repaired. These change nothing: ERR_TOO_FAR_BEHIND: entries
  * between kv->applied_index and the log's start are missing, and no other member can supply them. ERR_CLUSTER_MISMATCH:
  * the table belongs to another cluster.
  */

@@ -310,6 +310,12 @@ static enum err repair(struct recovery *r)
     return error;
 }
 
+/* Groups other than 0 begin and end while the node runs. After a full disk the caller repeats the step. */
+static enum err note_step(struct log_db *db, uint32_t group, enum err error)
+{
+    return error == ERR_DISK_FULL && group != 0 ? error : log_db_note(db, error);
+}
+
 /* ---- a new group ------------------------------------------------------------------------------- */
 
 enum err log_db_knows_group(struct log_db *db, uint32_t group, bool *out)
@@ -337,7 +343,7 @@ enum err log_db_begin_group(struct log_db *db, uint32_t group, const struct kv_m
     g->current_term = g->trimmed_term = g->last_log_term = kv->applied_term;
     g->trimmed_index = g->last_log_index = kv->applied_index;
     g->persist_sequence = LOG_BEGUN_SEQUENCE;
-    return log_db_note(db, write_repaired(&r));
+    return note_step(db, group, write_repaired(&r));
 }
 
 /* ---- a replica that ends ----------------------------------------------------------------------- */
@@ -406,7 +412,7 @@ enum err log_db_drop_group(struct log_db *db, uint32_t group)
     if (error == OK) {
         error = log_group_mark(db, &dropped);
     }
-    return log_db_note(db, error == OK ? raft_mark_sync(db->mark) : error);
+    return note_step(db, group, error == OK ? raft_mark_sync(db->mark) : error);
 }
 
 /* ---- the whole --------------------------------------------------------------------------------- */
@@ -538,6 +544,9 @@ enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta 
     if (error == OK) { /* before anything is changed */
         error = log_identity_check_table(db, group, kv);
     }
+    if (error == OK && group != 0) { /* the slots of group 0 are in the block that has the head */
+        error = raft_mark_reserve(db->mark, group);
+    }
     if (error == OK) {
         error = read_all(&r);
     }
@@ -561,7 +570,7 @@ enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta 
     }
     bytes_free(&r.configuration);
     mem_free(r.runs);
-    return log_db_note(db, error);
+    return note_step(db, group, error);
 }
 
 void log_recovered_free(struct log_recovered *r)

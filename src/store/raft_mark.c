@@ -182,6 +182,20 @@ enum err raft_mark_load(struct raft_mark *mark, uint64_t member_id, uint32_t gro
     return OK;
 }
 
+enum err raft_mark_reserve(struct raft_mark *mark, uint32_t group)
+{
+    enum err error = OK;
+    for (uint64_t i = 0; error == OK && i < 2; i++) {
+        uint8_t sector[RAFT_MARK_SECTOR_BYTES];
+        uint64_t number = MARK_FIRST_GROUP + 2 * (uint64_t)group + i;
+        error = sector_read(mark, number, sector);
+        if (error == OK && sector_blank(sector)) {
+            error = sector_write(mark, number, sector);
+        }
+    }
+    return error;
+}
+
 enum err raft_mark_store(struct raft_mark *mark, uint64_t member_id, uint32_t group, const struct raft_mark_slot *slot)
 {
     ASSERT(group < RAFT_MARK_GROUPS_MAX);

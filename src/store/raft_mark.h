@@ -70,6 +70,8 @@ void raft_mark_close(struct raft_mark **mark);
 /* Reads both slots of a group. Call it before the group's first raft_mark_store. ERR_IO. */
 MUST_USE enum err raft_mark_load(struct raft_mark *mark, uint64_t member_id, uint32_t group,
                                  enum raft_mark_state *state, struct raft_mark_slot *out);
+/* Makes the file system allocate both slots, so that raft_mark_store needs no room. ERR_IO, ERR_DISK_FULL. */
+MUST_USE enum err raft_mark_reserve(struct raft_mark *mark, uint32_t group);
 /* Writes the older slot, without a sync. ERR_IO, ERR_DISK_FULL. */
 MUST_USE enum err raft_mark_store(struct raft_mark *mark, uint64_t member_id, uint32_t group,
                                   const struct raft_mark_slot *slot);

@@ -3,6 +3,7 @@
  * What raft.db returns after it was closed and opened again: identity, term, vote, entries, starts; and which files it
  * refuses. Real files. Raft Fig. 2 (persistent state), traps 23, 24, 38.
  */
+#include "fault_vfs.h"
 #include "store_test.h"
 
 #include "command.h"
@@ -718,9 +719,40 @@ static void a_group_that_lost_its_log_does_not_begin_again(void)
     test_folder_remove(folder);
 }
 
-SUITE("store: log_db", TEST(round_trip), TEST(read_limits), TEST(payload_sizes), TEST(trim_in_slices),
-      TEST(trim_writes_little), TEST(truncate_to_the_start), TEST(groups_apart), TEST(configuration_found),
-      TEST(other_identity_refused), TEST(other_formats_refused), TEST(busy_writer_is_a_stall),
-      TEST(foreign_write_stops), TEST(views_for_people), TEST(figures_count), TEST(a_log_begins_anew_behind_a_snapshot),
-      TEST(a_log_goes_on_behind_a_snapshot), TEST(a_group_begins_once),
+/* A split or a move may find the disk full. The other groups go on, and the step can be repeated. */
+static void a_group_begins_and_ends_on_a_full_disk(void)
+{
+    char folder[TEST_PATH_MAX];
+    char path[TEST_PATH_MAX + 16];
+    struct log_recovered found = {0};
+    struct stat mark;
+    const struct kv_meta kv = first_state();
+    test_folder_make(folder);
+    fault_vfs_install();
+    struct log_db *db = open_ready(folder);
+    fault_vfs_arm(FAULT_WRITE, "raft.db-wal", 1, SQLITE_FULL, FAULT_ONCE);
+    CU_ASSERT_EQUAL(log_db_begin_group(db, 3, &kv), ERR_DISK_FULL);
+    CU_ASSERT_EQUAL(log_db_begin_group(db, 3, &kv), OK);
+    fault_vfs_arm(FAULT_WRITE, "raft.mark", 1, SQLITE_FULL, FAULT_ONCE);
+    CU_ASSERT_EQUAL(log_db_recover(db, 3, &kv, &found), ERR_DISK_FULL);
+    CU_ASSERT_EQUAL(log_db_recover(db, 3, &kv, &found), OK);
+    expect_begun(&found);
+    log_recovered_free(&found);
+    (void)snprintf(path, sizeof(path), "%s/raft.mark", folder);
+    CU_ASSERT_EQUAL(stat(path, &mark), 0);
+    CU_ASSERT_EQUAL(mark.st_size, 10 * 512); /* with both slots, so that no commit must extend it */
+    fault_vfs_arm(FAULT_WRITE, "raft.db-wal", 1, SQLITE_FULL, FAULT_ONCE);
+    CU_ASSERT_EQUAL(log_db_drop_group(db, 3), ERR_DISK_FULL);
+    CU_ASSERT_EQUAL(log_db_drop_group(db, 3), OK);
+    CU_ASSERT_EQUAL(test_persist(db, 1, 1, 7, 0, test_entries(1, 5, 1, 100)), OK);
+    log_db_close(&db);
+    fault_vfs_remove();
+    test_folder_remove(folder);
+}
+
+SUITE("store: log_db", TEST(a_group_begins_and_ends_on_a_full_disk), TEST(round_trip), TEST(read_limits),
+      TEST(payload_sizes), TEST(trim_in_slices), TEST(trim_writes_little), TEST(truncate_to_the_start),
+      TEST(groups_apart), TEST(configuration_found), TEST(other_identity_refused), TEST(other_formats_refused),
+      TEST(busy_writer_is_a_stall), TEST(foreign_write_stops), TEST(views_for_people), TEST(figures_count),
+      TEST(a_log_begins_anew_behind_a_snapshot), TEST(a_log_goes_on_behind_a_snapshot), TEST(a_group_begins_once),
       TEST(a_group_that_lost_its_log_does_not_begin_again))
