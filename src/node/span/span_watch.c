@@ -589,6 +589,17 @@ static void pass_on(struct span_actor *a, struct span_part *p, const struct watc
     }
 }
 
+static bool is_moved(const struct watch_response *r)
+{
+    return r->cancel_reason != NULL && strcmp(r->cancel_reason, WATCH_REASON_MOVED) == 0;
+}
+
+/* The group knows only its own last revision of the part. A closing may have shown that nothing compacted is missing. */
+static bool is_past_compaction(const struct span_part *p, const struct watch_response *r)
+{
+    return r->compact_revision > 0 && p->through + 1 >= r->compact_revision;
+}
+
 /* Any other response. The watcher may end. */
 static void take_response(struct span_actor *a, struct span_part *p, const struct watch_batch *b,
                           const struct watch_response *r)
@@ -617,8 +628,8 @@ static void take_response(struct span_actor *a, struct span_part *p, const struc
         return;
     case WATCH_RESPONSE_CANCELED:
     case WATCH_RESPONSE_REFUSED:
-        if (r->cancel_reason != NULL && strcmp(r->cancel_reason, WATCH_REASON_MOVED) == 0) {
-            p->through = r->revision > p->through ? r->revision : p->through;
+        if (is_moved(r) || is_past_compaction(p, r)) {
+            p->through = is_moved(r) && r->revision > p->through ? r->revision : p->through;
             part_leave(a, p);
             watcher_advance(a, w);
             span_retry_soon(a); /* the map may have changed already, or the replica lags */

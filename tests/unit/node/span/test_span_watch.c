@@ -6,6 +6,7 @@
  * its parts)
  */
 #include "span_hand.h"
+#include "node/span/span_watch.h"
 
 #include "watch.h"
 
@@ -525,6 +526,47 @@ static void a_watcher_waits_for_groups_that_do_not_run_yet(void)
     mem_free(f);
 }
 
-SUITE("node span watch", TEST(each_event_once_and_in_order), TEST(each_event_once_or_compacted),
-      TEST(trap_15_a_silent_group_delays_only_its_watchers), TEST(progress_reaches_the_revision_of_the_cluster),
-      TEST(a_watcher_waits_for_groups_that_do_not_run_yet))
+/* As a watch actor does whose table a snapshot has replaced. The span actor has one part. */
+static void cancel_part_as_compacted(struct fixture *f, int64_t compact_revision)
+{
+    const struct span_actor *span = f->h.span->self;
+    struct watch_response r = {.kind = WATCH_RESPONSE_CANCELED, .compact_revision = compact_revision};
+    for (size_t i = 0; i < span->parts.capacity && r.stream == 0; i++) {
+        r.stream = span->parts.slots[i].id;
+    }
+    struct client_watch *m = MSG_NEW(struct client_watch, CLIENT_WATCH, release_client_watch);
+    m->batch = mem_zalloc(sizeof(*m->batch));
+    m->batch->responses = mem_dup(&r, sizeof(r));
+    m->batch->response_count = 1;
+    ACTOR_SEND(f->h.span, m);
+    run(f, 3000);
+}
+
+/* Only other groups have written since the watcher's last event, and its client has been told so. */
+static void a_compaction_behind_the_progress_cancels_nothing(void)
+{
+    struct fixture *f = mem_zalloc(sizeof(*f));
+    hand_open(&f->h, 4);
+    struct watcher_model *w = watch_keys(f, 0, 0, 4);
+    run(f, 300);
+    for (int i = 0; i < 5; i++) {
+        write_key(f, hand_revision(&f->h), SPAN_KEYS - 2, false);
+    }
+    request(f, 0, WATCH_PROGRESS, 0);
+    run(f, 400);
+    cancel_part_as_compacted(f, f->streams[0].progress + 1);
+    int64_t last = hand_revision(&f->h);
+    write_key(f, last, 1, false);
+    run(f, 400);
+    CU_ASSERT_TRUE(w->open);
+    CU_ASSERT_EQUAL(next_of(f, w), f->event_count);
+    cancel_part_as_compacted(f, last + 2);
+    CU_ASSERT_FALSE(w->open);
+    mem_free(f->events);
+    hand_close(&f->h);
+    mem_free(f);
+}
+
+SUITE("node span watch", TEST(a_compaction_behind_the_progress_cancels_nothing), TEST(each_event_once_and_in_order),
+      TEST(each_event_once_or_compacted), TEST(trap_15_a_silent_group_delays_only_its_watchers),
+      TEST(progress_reaches_the_revision_of_the_cluster), TEST(a_watcher_waits_for_groups_that_do_not_run_yet))
