@@ -9,9 +9,10 @@
 
 #include <string.h>
 
-#define MAP_NAME      "map"
-#define BOUND_NAME    "bound"
-#define LEADER_PREFIX "leader/"
+#define MAP_NAME          "map"
+#define BOUND_NAME        "bound"
+#define LEADER_PREFIX     "leader/"
+#define ENDED_GROUPS_KEPT 256
 
 /* ---- the map -------------------------------------------------------------------------------------- */
 
@@ -35,11 +36,16 @@ static void leader_name(struct buffer *out, uint32_t group)
     system_number_text(out, group);
 }
 
+/* An ended group runs for a few more seconds, and needs revisions to refuse requests that come by an old map. So ended groups
+ * are forgotten seldom, and never with the map that ends them. */
 static void forget_ended_groups(struct kv *kv)
 {
     struct cluster *c = &kv->cluster;
     struct buffer name = {0};
     size_t kept = 0;
+    if (c->leader_count <= c->map.count + ENDED_GROUPS_KEPT) {
+        return;
+    }
     for (size_t i = 0; i < c->leader_count; i++) {
         if (partition_map_has_ended(&c->map, c->leaders[i].group)) {
             leader_name(&name, c->leaders[i].group);
@@ -63,10 +69,10 @@ static void map_apply(struct kv *kv, const struct command *c, enum err *refusal)
         if (kv->cluster.map.transfer.phase == TRANSFER_SWITCHING && map.transfer.phase == TRANSFER_CLEANING) {
             group_lease_inherit(kv, map.transfer.source, map.transfer.target);
         }
+        forget_ended_groups(kv);
         partition_map_free(&kv->cluster.map);
         partition_map_copy(&map, &kv->cluster.map);
         system_put(kv, view_of_text(MAP_NAME), c->map);
-        forget_ended_groups(kv);
         if (c->version == 0) {
             ranges_begin(kv, partition_map_of_group(&map, 0), map.version);
         }
@@ -113,6 +119,16 @@ static struct kv_leader *leader_of(struct cluster *c, uint32_t group)
     return &c->leaders[at];
 }
 
+static bool is_forgotten(const struct cluster *c, uint32_t group)
+{
+    for (size_t i = 0; i < c->leader_count; i++) {
+        if (c->leaders[i].group == group) {
+            return false;
+        }
+    }
+    return partition_map_has_ended(&c->map, group);
+}
+
 static void leader_apply(struct kv *kv, int64_t group, uint64_t term, enum err *refusal)
 {
     struct buffer name = {0};
@@ -120,7 +136,7 @@ static void leader_apply(struct kv *kv, int64_t group, uint64_t term, enum err *
         *refusal = ERR_INVALID;
         return;
     }
-    if (partition_map_has_ended(&kv->cluster.map, (uint32_t)group)) {
+    if (is_forgotten(&kv->cluster, (uint32_t)group)) {
         return; /* its last term is forgotten, so this may be a deposed leader, which would serve old keys */
     }
     struct kv_leader *leader = leader_of(&kv->cluster, (uint32_t)group);

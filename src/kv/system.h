@@ -6,7 +6,7 @@
  *   name             value
  *   map              the partition map, encoded (partition.h)
  *   bound            the sequencer may give out revisions up to this one
- *   leader/GROUP     the newest term in which the group's leader has registered; until the group ends
+ *   leader/GROUP     the newest term in which the group's leader has registered; ended groups are removed later
  *   ranges, range/   the keys that the group serves (ranges.h)
  *   lease/, ended/   leases with keys in several groups (group_lease.h)
  *   transfer         the newest split or merge of this group (transfer.h)

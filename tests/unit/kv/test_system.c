@@ -129,10 +129,10 @@ static void numbers_are_decimal_text(void)
 
 /* ---- what group 0 remembers -------------------------------------------------------------------------- */
 
-/* A map of two partitions that meet at "m". Group 2 has ended. */
+/* A map of two partitions that meet at "m". Groups 2 to 299 have ended. */
 static struct buffer map_of(uint64_t version)
 {
-    struct partition_map map = {.version = version, .next_group = 3};
+    struct partition_map map = {.version = version, .next_group = 300};
     struct partition first = {.name = "first", .to = bytes_copy(view_of_text("m"))};
     struct partition second = {.name = "second", .from = bytes_copy(view_of_text("m")), .group = 1};
     struct buffer bytes = {0};
@@ -273,10 +273,14 @@ static void a_group_that_has_ended_is_forgotten_for_good(void)
     size_t count = 0;
     fixture_start(&f);
     fixture_agree_on_partitions(&f);
-    lead(&f, 1, 5, OK);
-    lead(&f, 2, 5, OK);
+    for (int group = 1; group < 300; group++) {
+        lead(&f, group, 5, OK);
+    }
     fixture_flush(&f);
     CU_ASSERT_EQUAL(replace_map(&f, 0, 1), OK);
+    lead(&f, 2, 6, OK); /* it still refuses requests that come by the old map */
+    CU_ASSERT_EQUAL(kv_leaders(f.kv, &count)[1].term, 6);
+    CU_ASSERT_EQUAL(replace_map(&f, 1, 2), OK);
     lead(&f, 2, 4, OK); /* a deposed leader */
     for (int i = 0; i < 2; i++) {
         CU_ASSERT_EQUAL(kv_leaders(f.kv, &count)[0].group, 1);
