@@ -25,6 +25,7 @@
 #include "node/service/password_actor.h"
 #include "node/span/span_actor.h"
 #include "recover.h"
+#include "store/writeback.h"
 #include "usage/holdfastd.h"
 
 #include <dirent.h>
@@ -713,5 +714,6 @@ int main(int argc, char **argv)
     actor_set_program(argv);
     mem_keep_freed();
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */
+    writeback_install();
     return (int)run(&daemon);
 }

@@ -14,6 +14,7 @@
 #include "db.h"
 
 #include "host_files.h"
+#include "writeback.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -64,17 +65,18 @@ static void count_free(struct db *db)
     db->figures.checkpoint_blocked_count = 0;
 }
 
-/* Pages this connection has written to the WAL since the count was last set to 0. */
-static uint64_t pages_written(struct db *db, bool reset)
+/* Pages this connection has written to the WAL since the last call. */
+static uint64_t pages_written(struct db *db)
 {
     int now = 0;
     int most = 0;
-    (void)sqlite3_db_status(db->handle, SQLITE_DBSTATUS_CACHE_WRITE, &now, &most, reset ? 1 : 0);
+    (void)sqlite3_db_status(db->handle, SQLITE_DBSTATUS_CACHE_WRITE, &now, &most, 1);
     return (uint64_t)now;
 }
 
 void db_count_commit(struct db *db, uint64_t took_us)
 {
+    db->commit_pages = pages_written(db);
     db->figures.commits++;
     db->figures.last_commit_us = took_us;
     if (took_us > db->figures.longest_commit_us) {
@@ -82,8 +84,8 @@ void db_count_commit(struct db *db, uint64_t took_us)
     }
     if (db->wal_copied) {
         /* The whole WAL had been copied, so this commit should have restarted it. If it did, the WAL holds no more
-         * frames than pages were written since. */
-        if (db->wal_frames > pages_written(db, false)) {
+         * frames than the commit wrote. */
+        if (db->wal_frames > db->commit_pages) {
             count_blocked(db);
         } else {
             count_free(db);
@@ -97,7 +99,9 @@ static enum err checkpoint(struct db *db, int mode)
     int frames = 0;
     int copied = 0;
     errno = 0;
+    writeback_suspend(db->settings.urgent);
     int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, &frames, &copied);
+    writeback_suspend(false);
     if ((rc & 0xff) == SQLITE_BUSY) {
         /* Another connection runs a checkpoint or writes. */
         count_blocked(db);
@@ -117,7 +121,6 @@ static enum err checkpoint(struct db *db, int mode)
         return OK;
     }
     db->wal_copied = true;
-    (void)pages_written(db, true);
     return OK;
 }
 

@@ -3,6 +3,7 @@
 #include "db.h"
 
 #include "vfs_file.h"
+#include "writeback.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -418,6 +419,13 @@ enum err db_files_remove(const char *path)
     return error;
 }
 
+enum err db_set_cache(struct db *db, uint64_t kib)
+{
+    char pragma[64];
+    (void)snprintf(pragma, sizeof(pragma), "PRAGMA cache_size=-%" PRIu64, kib);
+    return db_execute(db, pragma);
+}
+
 void db_rest(struct db *db)
 {
     (void)sqlite3_db_release_memory(db->handle);
@@ -482,7 +490,9 @@ enum err db_commit(struct db *db)
     }
     uint64_t start_us = stopwatch_us();
     wal_gather_begin(&db->gather, db->handle);
+    writeback_suspend(db->settings.urgent);
     enum err error = db_run(db, db->commit);
+    writeback_suspend(false);
     wal_gather_end(&db->gather, error == OK);
     if (error != OK) {
         /* SQLITE_BUSY is impossible here because the write lock is held. Every other error but a full disk is final. */

@@ -67,6 +67,7 @@ struct db_settings {
     uint64_t limit_bytes; /* run a checkpoint in any case when it is longer than this */
     int keep_bytes;       /* a WAL file that grew longer is truncated when it restarts */
     uint64_t warn_bytes;  /* log a reader that pins the WAL once it is this long */
+    bool urgent;          /* clients wait for commits and checkpoints, so they are written at once (writeback.h) */
 };
 
 /*
@@ -94,6 +95,7 @@ struct db {
     sqlite3_stmt *begin, *commit, *rollback, *version, *page_count, *free_count;
 
     struct wal_gather gather;
+    uint64_t commit_pages; /* written by the newest commit */
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */
     bool wal_copied;
@@ -115,6 +117,8 @@ MUST_USE enum err db_open(struct db *db, const struct db_settings *settings, boo
                           size_t problem_size);
 /* Closes; harmless on a zeroed struct. */
 void db_close(struct db *db);
+/* Sets the limit of the cache, and frees the unchanged pages beyond it. ERR_IO, ERR_CORRUPT. */
+MUST_USE enum err db_set_cache(struct db *db, uint64_t kib);
 /* Frees cached pages. */
 void db_rest(struct db *db);
 

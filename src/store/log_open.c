@@ -284,6 +284,7 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         .limit_bytes = LOG_WAL_HARD_BYTES,
         .keep_bytes = LOG_WAL_KEEP_BYTES,
         .warn_bytes = LOG_WAL_WARN_BYTES,
+        .urgent = true,
     };
     error = db_open(&db->db, &settings, &created, problem, problem_size);
     if (error != OK) {

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* writeback.c: see writeback.h. */
+#include "writeback.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sqlite3.h>
+#include <unistd.h>
+
+#define PAGE_BYTES 4096 /* a shorter write, such as that of raft.mark after each commit, never waits */
+
+static _Thread_local bool suspended;
+
+void writeback_suspend(bool on)
+{
+    suspended = on;
+}
+
+static ssize_t write_and_send(int fd, const void *data, size_t size, off64_t offset)
+{
+    ssize_t written = pwrite64(fd, data, size, offset);
+    if (suspended || written < PAGE_BYTES || offset / WRITEBACK_BYTES == (offset + written) / WRITEBACK_BYTES) {
+        return written;
+    }
+    /* ENOSYS: a sandbox lacks this combination of flags. */
+    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0 || errno == ENOSYS) {
+        return written;
+    }
+    errno = EIO;
+    return -1;
+}
+
+void writeback_install(void)
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
+    /* A filter of system calls gives another error, which could not be told from one of the disk later. */
+    if (vfs != NULL && sync_file_range(-1, 0, 0, 0) != 0 && errno == EBADF) {
+        (void)vfs->xSetSystemCall(vfs, "pwrite64", (sqlite3_syscall_ptr)write_and_send);
+    }
+}
