@@ -80,8 +80,10 @@ struct kv_batch {
     int64_t compact_revision;
     uint64_t cluster_time_us;
     struct configuration *members; /* to write to the members table; NULL: unchanged. Owned. */
-    struct buffer history;         /* encoded rows */
+    struct buffer *history;        /* encoded rows, in pieces: one large buffer would be copied each time it grows */
+    size_t piece_count, piece_capacity;
     size_t history_count;
+    size_t history_bytes, history_capacity; /* of all pieces */
     struct buffer current;
     size_t current_count;
     struct kv_deleted_keys *deleted; /* large deletions; owned */

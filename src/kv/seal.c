@@ -15,7 +15,7 @@
 
 static size_t open_bytes(const struct kv *kv)
 {
-    return kv->open != NULL ? kv->open->history.size : 0;
+    return kv->open != NULL ? kv->open->history_bytes : 0;
 }
 
 bool kv_should_seal(const struct kv *kv, uint64_t now_us)
@@ -76,7 +76,7 @@ struct kv_batch *kv_seal(struct kv *kv)
     kv->sealed_number = batch->number;
     kv->sealed_revision = batch->revision;
     kv->sealed_bytes =
-        batch->history.capacity + batch->current.capacity + batch->leases.capacity + batch->system.capacity;
+        batch->history_capacity + batch->current.capacity + batch->leases.capacity + batch->system.capacity;
 #ifdef HOLDFAST_CHECK_SLOW
     overlay_check(&kv->overlay);
     key_counts_check(&kv->counts);
@@ -124,7 +124,7 @@ static size_t waiting_bytes(const struct kv *kv)
 {
     size_t encoded = kv->sealed_bytes;
     if (kv->open != NULL) {
-        encoded += kv->open->history.capacity + kv->open->system.capacity;
+        encoded += kv->open->history_capacity + kv->open->system.capacity;
     }
     size_t deleted = large_deletes_bytes(kv);
     encoded += deleted > LARGE_DELETE_BYTES_FREE ? deleted - LARGE_DELETE_BYTES_FREE : 0;

@@ -6,17 +6,42 @@
  */
 #include "kv_batch.h"
 
+#define PIECE_BYTES_MIN   ((size_t)256)
+#define PIECE_BYTES_MAX   ((size_t)256 << 10) /* unless one row is larger */
+#define HISTORY_ROW_BYTES (6 * 8 + 1 + 2 * 4) /* besides key and value */
+
+/* The last piece of history, with room for a row. A new piece holds a whole number of such rows, and about doubles the room. */
+static struct buffer *piece_for(struct kv_batch *b, size_t row_bytes)
+{
+    struct buffer *last = b->piece_count > 0 ? &b->history[b->piece_count - 1] : NULL;
+    if (last != NULL && last->capacity - last->size >= row_bytes) {
+        return last;
+    }
+    size_t capacity = b->history_bytes + PIECE_BYTES_MIN;
+    capacity = capacity < PIECE_BYTES_MAX ? capacity : PIECE_BYTES_MAX;
+    capacity = capacity < row_bytes ? row_bytes : capacity - capacity % row_bytes;
+    ARRAY_RESERVE(b->history, b->piece_capacity, b->piece_count + 1);
+    b->history[b->piece_count] = (struct buffer){.data = mem_alloc(capacity), .capacity = capacity};
+    b->history_capacity += capacity;
+    return &b->history[b->piece_count++];
+}
+
 void kv_batch_add_history(struct kv_batch *b, const struct kv_history *row)
 {
-    buffer_u64(&b->history, row->change);
-    buffer_u64(&b->history, (uint64_t)row->create_revision);
-    buffer_u64(&b->history, (uint64_t)row->version);
-    buffer_u64(&b->history, (uint64_t)row->lease);
-    buffer_u64(&b->history, row->previous_change);
-    buffer_u64(&b->history, row->jump_change);
-    buffer_u8(&b->history, row->deleted ? 1 : 0);
-    buffer_view(&b->history, row->key);
-    buffer_view(&b->history, row->value);
+    size_t row_bytes = HISTORY_ROW_BYTES + row->key.size + row->value.size;
+    struct buffer *piece = piece_for(b, row_bytes);
+    size_t end = piece->size + row_bytes;
+    buffer_u64(piece, row->change);
+    buffer_u64(piece, (uint64_t)row->create_revision);
+    buffer_u64(piece, (uint64_t)row->version);
+    buffer_u64(piece, (uint64_t)row->lease);
+    buffer_u64(piece, row->previous_change);
+    buffer_u64(piece, row->jump_change);
+    buffer_u8(piece, row->deleted ? 1 : 0);
+    buffer_view(piece, row->key);
+    buffer_view(piece, row->value);
+    ASSERT(piece->size == end);
+    b->history_bytes += row_bytes;
     b->history_count++;
 }
 
@@ -95,7 +120,10 @@ void kv_batch_free(struct kv_batch **b)
     }
     mem_free(batch->members);
     kv_deleted_keys_free(&batch->deleted);
-    buffer_free(&batch->history);
+    for (size_t i = 0; i < batch->piece_count; i++) {
+        buffer_free(&batch->history[i]);
+    }
+    mem_free(batch->history);
     buffer_free(&batch->current);
     buffer_free(&batch->leases);
     buffer_free(&batch->system);
@@ -106,8 +134,7 @@ void kv_batch_free(struct kv_batch **b)
 
 void kv_batch_history_start(const struct kv_batch *b, struct kv_batch_cursor *at)
 {
-    at->in = (struct reader){.data = b->history.data, .size = b->history.size};
-    at->left = b->history_count;
+    *at = (struct kv_batch_cursor){.left = b->history_count, .next_piece = b->history};
 }
 
 bool kv_batch_history_next(struct kv_batch_cursor *at, struct kv_history *out)
@@ -115,6 +142,10 @@ bool kv_batch_history_next(struct kv_batch_cursor *at, struct kv_history *out)
     if (at->left == 0) {
         ASSERT(at->in.size == 0);
         return false;
+    }
+    if (at->in.size == 0) {
+        at->in = (struct reader){.data = at->next_piece->data, .size = at->next_piece->size};
+        at->next_piece++;
     }
     at->left--;
     out->change = reader_u64(&at->in);

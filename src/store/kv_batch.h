@@ -10,6 +10,7 @@
 struct kv_batch_cursor {
     struct reader in;
     size_t left;
+    const struct buffer *next_piece; /* of history */
 };
 
 void kv_batch_history_start(const struct kv_batch *b, struct kv_batch_cursor *at);
