@@ -20,7 +20,11 @@
 #include <string.h>
 
 #define KV_WRITER_CACHE_KIB 8192
-#define KV_BUSY_TIMEOUT_MS  50
+/* Changed pages stay in the cache until the commit, also beyond its limit. Once they fill it, SQLite reads the inner pages of a table
+ * again for each row. So the limit is raised during a batch. */
+#define KV_WRITER_BATCH_CACHE_KIB (256 << 10)
+#define KV_WRITER_KEPT_CACHE_KIB  (64 << 10) /* see cache_after_batch_kib */
+#define KV_BUSY_TIMEOUT_MS        50
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define KV_WAL_HARD_BYTES (16 << 20) /* checkpoint in any case past this; an idle writer always runs one */
 #else                                /* the simulator: checkpoints come within seconds */
@@ -399,7 +403,7 @@ static enum err write_dropped(struct kv_writer *w, const struct kv_dropped *d)
     return error;
 }
 
-enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
+static enum err write_batch(struct kv_writer *w, const struct kv_batch *batch)
 {
     enum err error = db_begin(&w->db);
     if (error != OK) {
@@ -444,6 +448,24 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
         kv_compact_want(&w->compact, batch->compact_revision);
     }
     return error;
+}
+
+/* If a batch had clearly more keys than pages, the next one probably changes most of these pages again. Then they stay in the cache. */
+static uint64_t cache_after_batch_kib(uint64_t keys, uint64_t pages)
+{
+    uint64_t kib = pages * (DB_PAGE_BYTES / 1024);
+    return keys > pages + pages / 2 && kib > KV_WRITER_CACHE_KIB && kib <= KV_WRITER_KEPT_CACHE_KIB
+               ? kib
+               : KV_WRITER_CACHE_KIB;
+}
+
+enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
+{
+    enum err error = w->db.failed ? ERR_IO : db_set_cache(&w->db, KV_WRITER_BATCH_CACHE_KIB);
+    if (error == OK) {
+        error = write_batch(w, batch);
+    }
+    return error == OK ? db_set_cache(&w->db, cache_after_batch_kib(batch->current_count, w->db.commit_pages)) : error;
 }
 
 enum err kv_writer_compact_slice(struct kv_writer *w)
