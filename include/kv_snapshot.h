@@ -50,7 +50,8 @@ void kv_hasher_abandon(struct kv_hasher *h);
 
 /* ---- snapshots to send ------------------------------------------------------------------------------ */
 
-#define KV_SNAPSHOT_SLOTS 2
+#define KV_SNAPSHOT_SLOTS        2
+#define KV_SNAPSHOT_SHRINK_BYTES (UINT64_C(2) << 20)
 
 struct kv_snapshot_facts {
     uint64_t applied_index, applied_term;
@@ -79,6 +80,9 @@ MUST_USE enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *p
 void kv_snapshot_facts(const struct kv_snapshot *s, struct kv_snapshot_facts *out);
 /* Reads bytes of the complete copy. */
 MUST_USE enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size);
+/* Cuts KV_SNAPSHOT_SHRINK_BYTES off a copy, complete or not, that is no longer needed. Freeing a large file at once would block the disk.
+ * False: little is left, or it failed. Then close the copy and remove it. After the first call, only shrink or close. */
+bool kv_snapshot_shrink(struct kv_snapshot *s);
 /* Closes; the file stays until kv_snapshot_remove. NULL is fine. */
 void kv_snapshot_close(struct kv_snapshot **s);
 /* Removes a slot's file, and the files that a crash left with it. */

@@ -348,6 +348,18 @@ enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, siz
     return vfs_file_read(s->file, offset, out, size);
 }
 
+bool kv_snapshot_shrink(struct kv_snapshot *s)
+{
+    uint64_t bytes = 0;
+    sources_close(s);
+    if (s->file == NULL && vfs_file_open_write(s->path, &s->file) != OK) {
+        return false;
+    }
+    /* The sync is for journaling file systems, which free blocks only at a commit. */
+    return vfs_file_size(s->file, &bytes) == OK && bytes > KV_SNAPSHOT_SHRINK_BYTES &&
+           vfs_file_truncate(s->file, bytes - KV_SNAPSHOT_SHRINK_BYTES) == OK && vfs_file_sync(s->file) == OK;
+}
+
 void kv_snapshot_close(struct kv_snapshot **s)
 {
     struct kv_snapshot *freed = *s;

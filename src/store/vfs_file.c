@@ -165,6 +165,11 @@ enum err vfs_file_write(struct vfs_file *file, uint64_t offset, const void *data
     return OK;
 }
 
+enum err vfs_file_truncate(struct vfs_file *file, uint64_t size)
+{
+    return io_error(file->methods->pMethods->xTruncate(file->methods, (sqlite3_int64)size));
+}
+
 enum err vfs_file_sync(struct vfs_file *file)
 {
     return io_error(file->methods->pMethods->xSync(file->methods, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY));

@@ -32,6 +32,8 @@ MUST_USE enum err vfs_file_size(struct vfs_file *file, uint64_t *out);
 MUST_USE enum err vfs_file_read(struct vfs_file *file, uint64_t offset, void *out, size_t size);
 /* ERR_IO, ERR_DISK_FULL */
 MUST_USE enum err vfs_file_write(struct vfs_file *file, uint64_t offset, const void *data, size_t size);
+/* Makes the file shorter. ERR_IO. */
+MUST_USE enum err vfs_file_truncate(struct vfs_file *file, uint64_t size);
 /* ERR_IO. */
 MUST_USE enum err vfs_file_exists(const char *path, bool *out);
 /* Removes the file if it exists, durably. ERR_IO */

@@ -11,7 +11,7 @@
  *     Raft messages to a member use the same socket, so its heartbeats wait behind a window
  *     (PEER_SNAPSHOT_WINDOW_BYTES).
  *  2. A receiver gets a copy that was begun after its request. Receivers that wait share the next copy.
- *  3. A slot's file is removed when its last receiver is done, and when the process starts.
+ *  3. A slot's file is removed in slices when its last receiver is done, and when the process starts.
  *  4. An error ends only the hash or the copy that it concerns. The node goes on.
  *  5. A client that reads nothing for SNAPSHOT_STALL_US is refused, because others wait for the few slots.
  */
@@ -67,6 +67,7 @@ struct slot {
     bool complete;
     uint64_t fill_id; /* of its receiver */
     bool filling;     /* the pages are copied, and it waits for SNAPSHOT_FILL */
+    bool shrinking;   /* it has no receiver any more, and its file is being removed */
     uint64_t begun_us;
 };
 
@@ -259,7 +260,8 @@ static void receivers_refuse(struct snapshot_actor *a, uint32_t slot, enum err e
 static uint32_t copying(const struct snapshot_actor *a)
 {
     for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
-        if (a->slots[i].snapshot != NULL && !a->slots[i].complete && !a->slots[i].filling) {
+        const struct slot *s = &a->slots[i];
+        if (s->snapshot != NULL && !s->complete && !s->filling && !s->shrinking) {
             return i;
         }
     }
@@ -276,13 +278,27 @@ static uint32_t free_slot(const struct snapshot_actor *a)
     return NO_SLOT;
 }
 
-/* Free the slots without receivers. Then begin a copy for the receivers that wait, unless another one is being made. */
+/* Remove a slice of each file that has no receivers. True: more is to be removed. */
+static bool slots_shrink(struct snapshot_actor *a)
+{
+    bool more = false;
+    for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
+        if (a->slots[i].shrinking && !kv_snapshot_shrink(a->slots[i].snapshot)) {
+            slot_free(a, i);
+        }
+        more = more || a->slots[i].shrinking;
+    }
+    return more;
+}
+
+/* Give up the slots without receivers. Then begin a copy for the receivers that wait, unless another one is being made. */
 static void slots_update(struct snapshot_actor *a, uint64_t now_us)
 {
     char problem[512];
     for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
-        if (a->slots[i].snapshot != NULL && !slot_in_use(a, i)) {
-            slot_free(a, i);
+        a->slots[i].shrinking = a->slots[i].snapshot != NULL && !slot_in_use(a, i);
+        if (a->slots[i].shrinking && slot_in_use(a, NO_SLOT)) {
+            slot_free(a, i); /* at once, because the next copy may need the room */
         }
     }
     uint32_t slot = free_slot(a);
@@ -678,7 +694,8 @@ static void flush(void *self, uint64_t now_us)
         at_us = work_us < at_us ? work_us : at_us;
     }
     slots_update(a, now_us);
-    bool more = a->hash_count > 0 || copying(a) != NO_SLOT;
+    bool shrinking = slots_shrink(a);
+    bool more = shrinking || a->hash_count > 0 || copying(a) != NO_SLOT;
     actor_set_deadline(actor_self(), more ? now_us : at_us);
 }
 
@@ -691,8 +708,13 @@ static void expired(void *self, uint64_t now_us)
 
 static void stop(void *self, uint64_t now_us)
 {
-    UNUSED(self);
+    struct snapshot_actor *a = self;
     UNUSED(now_us);
+    for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
+        if (a->slots[i].shrinking) {
+            slot_free(a, i);
+        }
+    }
     actor_stopped(actor_self());
 }
 

@@ -84,7 +84,7 @@ static struct client_snapshot *take(struct copies *c)
 
 /* What receivers 1 to 7 got. */
 struct received {
-    struct buffer octets;
+    struct buffer content;
     uint64_t outstanding;
     bool ended;
     enum err error;
@@ -105,7 +105,7 @@ static void receive(struct copies *c, struct received all[8])
             memcpy(r->digest, m->content.data, SHA256_BYTES);
             r->ended = true;
         } else {
-            buffer_append(&r->octets, m->content.data, m->content.size);
+            buffer_append(&r->content, m->content.data, m->content.size);
             r->outstanding += m->content.size;
         }
         MSG_FREE(m);
@@ -134,18 +134,18 @@ static void check_file(struct received *r, const char *rows)
     char path[2 * TEST_PATH_MAX];
     char text[64];
     sha256_start(&s);
-    sha256_add(&s, view_of(r->octets.data, r->octets.size));
+    sha256_add(&s, view_of(r->content.data, r->content.size));
     sha256_finish(&s, digest);
     CU_ASSERT_EQUAL(r->error, OK);
     CU_ASSERT_EQUAL(memcmp(digest, r->digest, sizeof(digest)), 0);
-    CU_ASSERT_EQUAL(r->octets.size % 512, 0);
+    CU_ASSERT_EQUAL(r->content.size % 512, 0);
     test_folder_make(folder);
-    test_file_write(folder, "copy.db", view_of(r->octets.data, r->octets.size));
+    test_file_write(folder, "copy.db", view_of(r->content.data, r->content.size));
     (void)snprintf(path, sizeof(path), "%s/copy.db", folder);
     CU_ASSERT_TRUE(test_sqlite3("-readonly", path, "SELECT count(*) FROM kv_readable", text, sizeof(text)));
     CU_ASSERT_STRING_EQUAL(text, rows);
     test_folder_remove(folder);
-    buffer_free(&r->octets);
+    buffer_free(&r->content);
 }
 
 static bool slot_exists(const struct copies *c, int slot)
@@ -162,7 +162,7 @@ static void a_copy_in_chunks(void)
     set_up(&c, 3000);
     ask(&c, 1, true, 0);
     receive_all(&c, 1, all);
-    CU_ASSERT(all[1].octets.size > 3000 * 1000);
+    CU_ASSERT(all[1].content.size > 3000 * 1000);
     check_file(&all[1], "3000");
     CU_ASSERT_FALSE(slot_exists(&c, 0));
     tear_down(&c);
@@ -178,7 +178,7 @@ static void who_does_not_read_costs_a_window(void)
     receive_all(&c, 2, all);
     check_file(&all[2], "3000");
     CU_ASSERT_FALSE(all[1].ended);
-    CU_ASSERT_EQUAL(all[1].octets.size, WINDOW_BYTES);
+    CU_ASSERT_EQUAL(all[1].content.size, WINDOW_BYTES);
     CU_ASSERT_TRUE(slot_exists(&c, 0));
     CU_ASSERT_FALSE(slot_exists(&c, 1)); /* both read the same copy */
 
@@ -194,7 +194,7 @@ static void who_does_not_read_costs_a_window(void)
     work(&c);
     CU_ASSERT_FALSE(slot_exists(&c, 0));
     CU_ASSERT_FALSE(slot_exists(&c, 1));
-    buffer_free(&all[1].octets);
+    buffer_free(&all[1].content);
     tear_down(&c);
 }
 
@@ -300,7 +300,7 @@ static void who_does_not_read_is_given_up(void)
     work(&c);
     receive(&c, all);
     CU_ASSERT_FALSE(all[1].ended);
-    CU_ASSERT_EQUAL(all[3].octets.size, 0);
+    CU_ASSERT_EQUAL(all[3].content.size, 0);
     CU_ASSERT_TRUE_FATAL(c.snapshot->deadline_us < UINT64_MAX);
     c.now_us = c.snapshot->deadline_us;
     receive_all(&c, 3, all);
@@ -308,8 +308,8 @@ static void who_does_not_read_is_given_up(void)
     CU_ASSERT_EQUAL(all[1].error, ERR_TIMEOUT);
     CU_ASSERT_FALSE(all[2].ended);
     check_file(&all[3], "3000");
-    buffer_free(&all[1].octets);
-    buffer_free(&all[2].octets);
+    buffer_free(&all[1].content);
+    buffer_free(&all[2].content);
     tear_down(&c);
 }
 
@@ -352,24 +352,24 @@ static void chunks_lose(struct copies *c)
 }
 
 /* Receive chunks until the member has `until` bytes, or the whole copy and its digest: then true. */
-static bool member_take(struct copies *c, struct buffer *octets, uint64_t until, uint8_t *digest)
+static bool member_take(struct copies *c, struct buffer *content, uint64_t until, uint8_t *digest)
 {
     struct snapshot_chunk *m = NULL;
-    while (octets->size < until && (m = (struct snapshot_chunk *)hand_take(c->actors.raft)) != NULL) {
+    while (content->size < until && (m = (struct snapshot_chunk *)hand_take(c->actors.raft)) != NULL) {
         CU_ASSERT_EQUAL_FATAL(m->base.kind, RAFT_SNAPSHOT_CHUNK);
-        CU_ASSERT_EQUAL_FATAL(m->offset, octets->size);
+        CU_ASSERT_EQUAL_FATAL(m->offset, content->size);
         bool done = m->done;
         if (done) {
             CU_ASSERT_EQUAL_FATAL(m->content.size, SHA256_BYTES);
             memcpy(digest, m->content.data, SHA256_BYTES);
         } else {
-            buffer_append(octets, m->content.data, m->content.size);
+            buffer_append(content, m->content.data, m->content.size);
         }
         MSG_FREE(m);
         if (done) {
             return true;
         }
-        member_go(c, octets->size, false);
+        member_go(c, content->size, false);
     }
     return false;
 }
@@ -381,36 +381,36 @@ static void a_member_goes_on_where_it_is(void)
     struct copies c;
     uint8_t digests[3][SHA256_BYTES];
     uint8_t expected[SHA256_BYTES];
-    struct buffer octets = {0};
+    struct buffer content = {0};
     struct sha256 s;
     set_up(&c, 3000);
     uint64_t bytes = member_ready(&c);
     member_go(&c, 0, false);
-    CU_ASSERT_TRUE(member_take(&c, &octets, UINT64_MAX, digests[0]));
-    CU_ASSERT_EQUAL_FATAL(octets.size, bytes);
+    CU_ASSERT_TRUE(member_take(&c, &content, UINT64_MAX, digests[0]));
+    CU_ASSERT_EQUAL_FATAL(content.size, bytes);
     sha256_start(&s);
-    sha256_add(&s, view_of(octets.data, octets.size));
+    sha256_add(&s, view_of(content.data, content.size));
     sha256_finish(&s, expected);
     CU_ASSERT_EQUAL(memcmp(digests[0], expected, SHA256_BYTES), 0);
 
     CU_ASSERT_EQUAL(member_ready(&c), bytes); /* again, from the beginning */
-    octets.size = 2000000;
+    content.size = 2000000;
     member_go(&c, 0, false); /* its first chunk; the answer to it says where the member is */
     chunks_lose(&c);
-    member_go(&c, octets.size, false);
-    CU_ASSERT_FALSE(member_take(&c, &octets, 2300000, digests[1]));
-    octets.size -= 1000; /* the last of it was not written */
+    member_go(&c, content.size, false);
+    CU_ASSERT_FALSE(member_take(&c, &content, 2300000, digests[1]));
+    content.size -= 1000; /* the last of it was not written */
     chunks_lose(&c);
-    member_go(&c, octets.size, true);
-    CU_ASSERT_TRUE(member_take(&c, &octets, UINT64_MAX, digests[1]));
-    CU_ASSERT_EQUAL(octets.size, bytes);
+    member_go(&c, content.size, true);
+    CU_ASSERT_TRUE(member_take(&c, &content, UINT64_MAX, digests[1]));
+    CU_ASSERT_EQUAL(content.size, bytes);
     CU_ASSERT_EQUAL(memcmp(digests[1], expected, SHA256_BYTES), 0);
 
-    octets.size = bytes - 500; /* the end is said twice */
-    member_go(&c, octets.size, true);
-    CU_ASSERT_TRUE(member_take(&c, &octets, UINT64_MAX, digests[2]));
+    content.size = bytes - 500; /* the end is said twice */
+    member_go(&c, content.size, true);
+    CU_ASSERT_TRUE(member_take(&c, &content, UINT64_MAX, digests[2]));
     CU_ASSERT_EQUAL(memcmp(digests[2], expected, SHA256_BYTES), 0);
-    buffer_free(&octets);
+    buffer_free(&content);
     tear_down(&c);
 }
 
@@ -476,7 +476,55 @@ static void a_member_of_another_copy_is_refused(void)
     tear_down(&c);
 }
 
+static uint64_t first_slot_bytes(const struct copies *c)
+{
+    struct bytes whole = {0};
+    uint64_t size = test_file_read(c->kv.directory, "group-0/snapshot-0.db", &whole) ? whole.size : 0;
+    bytes_free(&whole);
+    return size;
+}
+
+/* The client leaves after so many rounds. One round later, only a slice of its copy is gone. */
+static void abandon_copy(struct copies *c, int rounds)
+{
+    ask(c, 1, true, 0);
+    for (int i = 0; i < rounds; i++) {
+        hand_round(c->snapshot, ++c->now_us);
+    }
+    uint64_t before = first_slot_bytes(c);
+    CU_ASSERT_FATAL(before > KV_SNAPSHOT_SHRINK_BYTES);
+    tell(c, 1, SNAPSHOT_CANCEL, 0);
+    hand_round(c->snapshot, ++c->now_us);
+    CU_ASSERT_EQUAL(first_slot_bytes(c), before - KV_SNAPSHOT_SHRINK_BYTES);
+}
+
+static void a_copy_is_removed_in_slices_unless_something_waits(void)
+{
+    enum { UNFINISHED = 8, FINISHED = 30 };
+    struct copies c;
+    struct received all[8] = {0};
+    set_up(&c, 9000);
+    abandon_copy(&c, UNFINISHED);
+    work(&c);
+    CU_ASSERT_FALSE(slot_exists(&c, 0));
+
+    abandon_copy(&c, FINISHED);
+    ask(&c, 2, true, 0);
+    hand_round(c.snapshot, ++c.now_us);
+    CU_ASSERT_FALSE(slot_exists(&c, 1)); /* the new copy has the room of the old one */
+    receive_all(&c, 2, all);
+    check_file(&all[2], "9000");
+    buffer_free(&all[1].content);
+
+    abandon_copy(&c, FINISHED);
+    hand_running = c.snapshot;
+    c.snapshot->ops->stop(c.snapshot->self, c.now_us);
+    hand_running = NULL;
+    CU_ASSERT_FALSE(slot_exists(&c, 0));
+    tear_down(&c);
+}
+
 SUITE("node: copy actor", TEST(a_member_goes_on_where_it_is), TEST(a_member_of_another_copy_is_refused),
       TEST(a_copy_of_another_size_begins_anew), TEST(raft_hears_that_the_next_table_may_come), TEST(a_copy_in_chunks),
       TEST(who_does_not_read_costs_a_window), TEST(who_does_not_read_is_given_up), TEST(hashes_of_two_members),
-      TEST(too_many_are_refused), TEST(leftovers_are_removed))
+      TEST(too_many_are_refused), TEST(leftovers_are_removed), TEST(a_copy_is_removed_in_slices_unless_something_waits))
