@@ -332,7 +332,16 @@ bool kv_has_work(const struct kv *kv)
 enum err kv_work(struct kv *kv, uint64_t keys_max)
 {
     struct large_delete *d = first_incomplete(kv);
-    return d == NULL ? OK : large_delete_step(kv, d, keys_max);
+    if (d == NULL) {
+        return OK;
+    }
+    size_t first = d->count;
+    enum err error = large_delete_step(kv, d, keys_max);
+    for (size_t i = first; i < d->count;
+         i++) { /* otherwise large_deletes_flushed would free all their nodes in one long step */
+        overlay_forget(&kv->overlay, view_of(d->items[i].key, d->items[i].key_size));
+    }
+    return error;
 }
 
 enum err kv_work_all(struct kv *kv)

@@ -282,6 +282,15 @@ void overlay_cache_value(struct overlay *o, struct overlay_node *node, struct vi
     clean_evict(o, node);
 }
 
+void overlay_forget(struct overlay *o, struct view key)
+{
+    struct overlay_node *node = overlay_find(o, key);
+    if (node != NULL && node->clean) {
+        clean_take_out(o, node);
+        node_remove(o, node);
+    }
+}
+
 void overlay_forget_clean(struct overlay *o, overlay_gone_fn *gone, void *context)
 {
     for (size_t i = o->clean_count; i > 0; i--) { /* the last one takes the place of the removed one */

@@ -91,7 +91,7 @@ void overlay_free(struct overlay *o);
 /* Frees the cache, unless its limit is above OVERLAY_RESTING_BYTES_MAX. */
 void overlay_rest(struct overlay *o);
 
-/* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_flushed. */
+/* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_forget, overlay_flushed. */
 struct overlay_node *overlay_find(struct overlay *o, struct view key);
 struct view overlay_key(const struct overlay_node *node);
 /* The node's value for an answer; value_known must be true. Records that the value was read. */
@@ -119,6 +119,8 @@ void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv
 
 /* The key was deleted by this change, whose row is kept elsewhere (large_delete.h). overlay_write must follow. */
 void overlay_end(struct overlay_node *node, uint64_t change);
+/* Drops the key's node if it is clean. */
+void overlay_forget(struct overlay *o, struct view key);
 /* Drops the clean nodes for which `gone` returns true. */
 typedef bool overlay_gone_fn(void *context, const struct overlay_node *node);
 void overlay_forget_clean(struct overlay *o, overlay_gone_fn *gone, void *context);

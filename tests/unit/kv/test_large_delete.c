@@ -290,4 +290,28 @@ static void entries_go_on(void)
     fixture_end(&f);
 }
 
-SUITE("kv: large deletions", TEST(entries_go_on), TEST(nobody_can_tell))
+/* Freeing a full cache at the flush held up all requests for a quarter of a second. */
+static void cached_keys_are_freed_slice_by_slice(void)
+{
+    struct fixture f;
+    char key[16];
+    uint8_t encoded[128];
+    struct result *result = NULL;
+    fixture_start(&f);
+    fixture_close(&f);
+    f.limits.large_delete_keys = 2;
+    fixture_open(&f);
+    for (uint64_t i = 0; i < KEYS; i++) {
+        fixture_put(&f, key_text(key, i), "v");
+    }
+    fixture_flush(&f);
+    struct command c = fixture_delete_command("k", "l");
+    command_encode(&c, encoded);
+    CU_ASSERT_EQUAL(fixture_entry(&f, ENTRY_COMMAND, view_of(encoded, command_size(&c)), &result), OK);
+    size_t cached = f.kv->overlay.clean_count;
+    CU_ASSERT_EQUAL(kv_work(f.kv, 10), OK);
+    CU_ASSERT_EQUAL(f.kv->overlay.clean_count, cached - 10);
+    fixture_end(&f);
+}
+
+SUITE("kv: large deletions", TEST(entries_go_on), TEST(nobody_can_tell), TEST(cached_keys_are_freed_slice_by_slice))
