@@ -10,6 +10,8 @@
 
 #define KEY_INDEX_FANOUT     64
 #define KEY_INDEX_HEIGHT_MAX 16 /* at least 2^16 pages of leaves even if every split is the worst */
+/* A key up to this size is copied. In a large store the originals are far apart, and each comparison would miss the processor's caches. */
+#define KEY_INDEX_COPIED_BYTES_MAX 128
 
 struct key_index_entry {
     struct view key;
@@ -111,6 +113,7 @@ void key_index_insert(struct key_index *x, struct view key, void *item)
     ASSERT(places[level] == page->count || !view_equal(page->entries[places[level]].key, key));
     x->count++;
 
+    key = key.size <= KEY_INDEX_COPIED_BYTES_MAX ? arena_copy(&x->pages, key) : key;
     struct key_index_entry entry = {.key = key, .item = item};
     for (;;) {
         if (path[level]->count < KEY_INDEX_FANOUT) {
