@@ -759,9 +759,24 @@ static void who_is_far_behind_refuses(void)
     tear_down(&f);
 }
 
+/* Only election timeouts need the timer's thread. */
+static void a_leader_keeps_its_own_deadline(void)
+{
+    struct fixture f;
+    uint64_t at_us = lead(&f) + 2 * SECOND_US;
+    play_timer(&f, at_us); /* the last tick from before its election */
+    for (int i = 0; i < 10; i++) {
+        hand_round(f.raft, at_us);
+        CU_ASSERT_PTR_NULL(hand_find(f.actors.timer, TIMER_ARM));
+        CU_ASSERT_FATAL(f.raft->deadline_us > at_us && f.raft->deadline_us <= at_us + SECOND_US);
+        at_us = f.raft->deadline_us;
+    }
+    tear_down(&f);
+}
+
 SUITE("node: raft actor", TEST(a_bounded_staleness_saves_the_question), TEST(who_is_far_behind_refuses),
       TEST(waiting_requests_end), TEST(waiting_requests_are_bounded), TEST(refusal_of_an_earlier_term),
       TEST(refusal_names_the_term_of_the_forward), TEST(what_a_leader_refuses_while_it_hands_over),
       TEST(a_tick_counts_in_a_busy_actor), TEST(a_leader_stamps_what_it_appends),
       TEST(a_leader_stamps_what_is_forwarded_to_it), TEST(what_is_due_is_proposed_by_a_leader_or_not_at_all),
-      TEST(apply_hears_the_time), TEST(a_lease_is_looked_up_at_a_time))
+      TEST(apply_hears_the_time), TEST(a_lease_is_looked_up_at_a_time), TEST(a_leader_keeps_its_own_deadline))
