@@ -232,11 +232,9 @@ struct result {
     size_t kv_count;
     size_t kv_capacity;
     struct key_value *kvs;
-    size_t chunk_count;
-    uint8_t **chunks; /* chunks for the views' bytes; a chunk never moves */
-    size_t chunk_used, chunk_size;
-    size_t bytes;        /* payload bytes held, including those of responses, for memory limits */
-    struct result *next; /* used only by result.c */
+    struct result_chunk *chunks; /* the bytes of the views; a chunk never moves */
+    size_t bytes;                /* payload bytes held, including those of responses, for memory limits */
+    struct result *next;         /* used only by result.c */
 };
 
 struct result *result_create(void);

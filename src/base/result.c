@@ -4,61 +4,61 @@
  * the views in `kvs` stay valid while pairs are added. (The array of pairs itself may move.)
  *
  * Invariants
- *  1. chunk_used <= chunk_size; both describe the last chunk.
- *  2. The list of chunks has room for the least power of two that is not below the number of chunks, and at least for
- *     RESULT_CHUNKS_MIN. So it grows exactly when the number is such a power.
+ *  1. used <= size in each chunk. The newest chunk is the first of the list.
+ *  2. While kv_capacity is 1, `kvs` lies in the first chunk that was made. Most results have one pair, and so save an allocation.
  */
 #include "command.h"
 
 #include <string.h>
 
-#define RESULT_CHUNKS_MIN        4
 #define RESULT_CHUNK_BYTES_FIRST 128
 #define RESULT_CHUNK_BYTES_MAX   (1024 * 1024)
 
-_Static_assert((RESULT_CHUNKS_MIN & (RESULT_CHUNKS_MIN - 1)) == 0, "a power of two");
+struct result_chunk {
+    struct result_chunk *older;
+    size_t used, size;
+    _Alignas(struct key_value) uint8_t bytes[];
+};
 
 struct result *result_create(void)
 {
     return mem_zalloc(sizeof(struct result));
 }
 
-static void chunk_list_grow(struct result *r)
-{
-    size_t count = r->chunk_count;
-    size_t capacity = 0;
-    if (count == 0) {
-        capacity = RESULT_CHUNKS_MIN;
-    } else if (count >= RESULT_CHUNKS_MIN && (count & (count - 1)) == 0) {
-        capacity = count * 2;
-    } else {
-        return;
-    }
-    r->chunks = mem_realloc(r->chunks, capacity * sizeof(r->chunks[0]));
-}
-
 /* Room for `size` bytes that does not move until result_free. */
-static uint8_t *reserve(struct result *r, size_t size)
+static void *reserve(struct result *r, size_t size)
 {
-    if (r->chunk_count == 0 || r->chunk_size - r->chunk_used < size) {
-        size_t chunk_size = r->chunk_size * 2;
-        if (chunk_size < RESULT_CHUNK_BYTES_FIRST) {
-            chunk_size = RESULT_CHUNK_BYTES_FIRST;
-        }
+    struct result_chunk *chunk = r->chunks;
+    if (chunk == NULL || chunk->size - chunk->used < size) {
+        size_t chunk_size = chunk == NULL ? RESULT_CHUNK_BYTES_FIRST : chunk->size * 2;
         if (chunk_size > RESULT_CHUNK_BYTES_MAX) {
             chunk_size = RESULT_CHUNK_BYTES_MAX;
         }
         if (chunk_size < size) {
             chunk_size = size;
         }
-        chunk_list_grow(r);
-        r->chunks[r->chunk_count++] = mem_alloc(chunk_size);
-        r->chunk_size = chunk_size;
-        r->chunk_used = 0;
+        chunk = mem_alloc(sizeof(*chunk) + chunk_size);
+        *chunk = (struct result_chunk){.older = r->chunks, .size = chunk_size};
+        r->chunks = chunk;
     }
-    uint8_t *start = r->chunks[r->chunk_count - 1] + r->chunk_used;
-    r->chunk_used += size;
+    uint8_t *start = chunk->bytes + chunk->used;
+    chunk->used += size;
     return start;
+}
+
+/* Makes room for one more pair in `kvs`, and returns room for its `size` bytes. */
+static uint8_t *reserve_pair(struct result *r, size_t size)
+{
+    if (r->kv_capacity == 0) {
+        r->kvs = reserve(r, sizeof(r->kvs[0]) + size);
+        r->kv_capacity = 1;
+        return (uint8_t *)(r->kvs + 1);
+    }
+    if (r->kv_capacity == 1 && r->kv_count == 1) {
+        r->kvs = mem_dup(r->kvs, sizeof(r->kvs[0]));
+    }
+    ARRAY_RESERVE(r->kvs, r->kv_capacity, r->kv_count + 1);
+    return reserve(r, size);
 }
 
 void result_add(struct result *r, const struct key_value *kv, bool keys_only)
@@ -66,12 +66,7 @@ void result_add(struct result *r, const struct key_value *kv, bool keys_only)
     struct view value = keys_only ? view_of(NULL, 0) : kv->value;
     ASSERT(kv->key.size <= SIZE_MAX / 4);
     ASSERT(value.size <= SIZE_MAX / 4);
-    if (r->kv_capacity == 0) { /* most results have one pair */
-        r->kvs = mem_alloc(sizeof(r->kvs[0]));
-        r->kv_capacity = 1;
-    }
-    ARRAY_RESERVE(r->kvs, r->kv_capacity, r->kv_count + 1);
-    uint8_t *to = reserve(r, kv->key.size + value.size);
+    uint8_t *to = reserve_pair(r, kv->key.size + value.size);
     struct key_value *added = &r->kvs[r->kv_count++];
     *added = *kv;
     added->key = view_put(&to, kv->key);
@@ -100,11 +95,14 @@ void result_free(struct result **r)
                 first = inner;
             }
         }
-        for (size_t i = 0; i < freed->chunk_count; i++) {
-            mem_free(freed->chunks[i]);
+        while (freed->chunks != NULL) {
+            struct result_chunk *chunk = freed->chunks;
+            freed->chunks = chunk->older;
+            mem_free(chunk);
         }
-        mem_free(freed->chunks);
-        mem_free(freed->kvs);
+        if (freed->kv_capacity > 1) {
+            mem_free(freed->kvs);
+        }
         mem_free(freed->leases);
         mem_free(freed->responses);
         mem_free(freed);

@@ -54,7 +54,7 @@ static void views_never_move(void)
     result_free(&r); /* NULL is fine */
 }
 
-/* Each pair gets a chunk of its own, so that the list of chunks grows past each power of two. */
+/* Pairs that are larger than a chunk stay whole. */
 static void many_chunks(void)
 {
     struct result *r = result_create();
@@ -64,7 +64,7 @@ static void many_chunks(void)
         value[0] = (uint8_t)i;
         const struct key_value kv = {.key = view_of_text("k"), .value = view_of(value, size)};
         result_add(r, &kv, false);
-        CU_ASSERT_EQUAL(r->chunk_count, i + 1);
+        CU_ASSERT_EQUAL(r->kv_count, i + 1);
     }
     for (size_t i = 0; i < 20; i++) {
         CU_ASSERT_EQUAL(r->kvs[i].value.data[0], i);
