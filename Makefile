@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # holdfast: `make demo` shows a cluster at work, `make test` builds and runs every test.
-# Variables: CC=gcc|clang  MODE=release|debug|asan|tsan|fuzz  PREFIX=/usr  DESTDIR=  BUILD=build
+# Variables: CC=gcc|clang  MODE=release|debug|asan|tsan|fuzz  PREFIX=/usr  DESTDIR=  BUILD=build  LTO=
 
 MODE    ?= release
 BUILD   ?= build
@@ -27,6 +27,14 @@ MODE_tsan    := -O1 -g -fno-omit-frame-pointer -fsanitize=thread $(TESTED)
 CPPFLAGS_ALL := -D_GNU_SOURCE -Iinclude -Isrc -I$(OUT)/gen -DHOLDFAST_VERSION='"$(VERSION)"' $(PKG_CFLAGS) $(CPPFLAGS)
 CFLAGS_ALL   := -std=c11 $(WARNINGS) $(MODE_$(MODE)) -pthread $(CFLAGS)
 LDFLAGS_ALL  := $(MODE_$(MODE)) -pthread $(LDFLAGS)
+
+# gcc optimizes the released holdfastd across files; LTO= turns that off. The objects also have machine code, for all other programs.
+LTO ?= $(if $(filter release,$(MODE)),$(if $(findstring Free Software,$(shell $(CC) --version 2>/dev/null)),-flto=auto))
+LTO_COMPILE := $(if $(LTO),$(LTO) -ffat-lto-objects -fno-strict-aliasing)
+# A later -flto does not cancel -fno-lto. Objects from a packager's own -flto may lack machine code.
+NO_LTO := $(if $(filter -flto%,$(CFLAGS)),,-fno-lto)
+LDFLAGS_NODE := $(LDFLAGS_ALL) $(or $(LTO),$(NO_LTO))
+LDFLAGS_ALL += $(NO_LTO)
 
 # The folders of src/ that become libraries. A library uses only those to its right.
 LIBRARIES := node partition pilot api net kv auth store raft actor usage base
@@ -63,7 +71,7 @@ $(foreach name,$(LIBRARIES),$(eval $(call library_rule,$(name))))
 
 $(OUT)/holdfastd: $(OUT)/src/main.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $< -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_NODE) -o $@ $< -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS)
 
 CTL_LIBS := $(foreach name,api net auth store raft actor usage base,$(OUT)/lib$(name).a)
 $(OUT)/holdfastctl: $(call folder_objects,cli) $(CTL_LIBS)
@@ -113,7 +121,7 @@ $(OUT)/gen/web_files.o: src/web/embed.sh src/api/web_console.h $(WEB_FILES) $(di
 $(OUT)/src/%.o: src/%.c | $(PROTO_H)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)
-	$(Q)$(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) $(LTO_COMPILE) -MMD -MP -c -o $@ $<
 
 # ---- tests: one program per folder of tests/unit, "all", and one for each file that is asked for by name ----
 $(OUT)/tests/%.o: tests/%.c | $(PROTO_H)
