@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import itertools
 import json
 import re
 import tempfile
@@ -19,6 +20,7 @@ QUIET_SHARE = 0.1  # of a processor, for all nodes together
 QUIET_LOOKS_MAX = 60
 LOOK_S = 0.6
 BEHIND_S = 3.5  # holdfast holds a change back from kv.db for up to 3 s
+SEEDS = itertools.count(1)
 
 
 class Failed(Exception):
@@ -50,7 +52,9 @@ def repeat(system: bench.System, address: str, path: str, body: bytes, shape: tu
 
 
 def ctl_words(address: str, *words: object) -> list[str]:
-    return [bench.e2e.HOLDFASTCTL, "--endpoints", address, "--timeout", "60s", "bench", *map(str, words), "-o", "json"]
+    """Each load gets another seed. Otherwise it would ask for the keys that the last one has left in the caches."""
+    return [bench.e2e.HOLDFASTCTL, "--endpoints", address, "--timeout", "60s", "bench", *map(str, words), "--seed", str(next(SEEDS)),
+            "-o", "json"]
 
 
 def ctl(address: str, *words: object) -> dict[str, float]:
