@@ -107,6 +107,8 @@ void kv_batch_free(struct kv_batch **b);
 
 /* ---- files ----------------------------------------------------------------------------------------- */
 
+#define KV_WRITER_KEPT_BYTES_MAX (UINT64_C(64) << 20) /* of pages, in the writer of group 0 between two batches */
+
 /*
  * Finds the generation to open. This is the one that raft.db names. If only the next generation's file exists, raft.db
  * has lost the switch to it. Then it is the next one; raft.db is damaged, and its log restarts after that table. If

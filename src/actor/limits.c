@@ -95,6 +95,8 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
     /* The entry that fills a batch is part of it, so a batch may be larger by one request. */
     add_for_replica(out, "flush", "batches, open and being written", "kv.flush_bytes_max each", BATCHES_OF_KV,
                     BATCHES_OF_KV * (c->kv.flush_bytes_max + c->request_bytes_max));
+    add(out, "flush", "pages kept for the next batch of group 0", "a larger batch keeps none", 0,
+        KV_WRITER_KEPT_BYTES_MAX);
 
     /* The ring keeps at least the changes that kv.db lacks, which the lines for apply count. This is the rest. */
     add_for_replica(out, "watch", "newest changes", "watch.ring_bytes_max, and what kv.db lacks", 0,

@@ -23,7 +23,6 @@
 /* Changed pages stay in the cache until the commit, also beyond its limit. Once they fill it, SQLite reads the inner pages of a table
  * again for each row. So the limit is raised during a batch. */
 #define KV_WRITER_BATCH_CACHE_KIB (256 << 10)
-#define KV_WRITER_KEPT_CACHE_KIB  (64 << 10) /* see cache_after_batch_kib */
 #define KV_BUSY_TIMEOUT_MS        50
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define KV_WAL_HARD_BYTES (16 << 20) /* checkpoint in any case past this; an idle writer always runs one */
@@ -38,6 +37,7 @@ _Static_assert(KV_WAL_HARD_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_W
 
 struct kv_writer {
     struct db db;
+    uint32_t group;
     struct kv_compact compact;
     struct db_insert history_insert;
     sqlite3_stmt *current_write, *members_clear, *member_insert;
@@ -124,6 +124,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     char *path = NULL;
     bool created = false;
     problem[0] = '\0';
+    w->group = group;
     enum err error = folder_make(data_dir, group, problem, problem_size);
     if (error != OK) {
         goto out;
@@ -450,13 +451,14 @@ static enum err write_batch(struct kv_writer *w, const struct kv_batch *batch)
     return error;
 }
 
-/* If a batch had clearly more keys than pages, the next one probably changes most of these pages again. Then they stay in the cache. */
-static uint64_t cache_after_batch_kib(uint64_t keys, uint64_t pages)
+/* If a batch had clearly more keys than pages, the next one may change many of these pages again. Then they stay in the cache.
+ * Only group 0 keeps them, so that this memory does not grow with the number of partitions. */
+static uint64_t cache_after_batch_kib(const struct kv_writer *w, uint64_t keys)
 {
+    uint64_t pages = w->db.commit_pages;
     uint64_t kib = pages * (DB_PAGE_BYTES / 1024);
-    return keys > pages + pages / 2 && kib > KV_WRITER_CACHE_KIB && kib <= KV_WRITER_KEPT_CACHE_KIB
-               ? kib
-               : KV_WRITER_CACHE_KIB;
+    bool keep = w->group == 0 && keys > pages + pages / 2 && kib * 1024 <= KV_WRITER_KEPT_BYTES_MAX;
+    return keep && kib > KV_WRITER_CACHE_KIB ? kib : KV_WRITER_CACHE_KIB;
 }
 
 enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
@@ -465,7 +467,11 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
     if (error == OK) {
         error = write_batch(w, batch);
     }
-    return error == OK ? db_set_cache(&w->db, cache_after_batch_kib(batch->current_count, w->db.commit_pages)) : error;
+    if (w->db.failed) {
+        return error;
+    }
+    enum err lowered = db_set_cache(&w->db, cache_after_batch_kib(w, error == OK ? batch->current_count : 0));
+    return error != OK ? error : lowered;
 }
 
 enum err kv_writer_compact_slice(struct kv_writer *w)

@@ -5,6 +5,8 @@
 
 #include "store/kv_batch.h"
 
+#include <sqlite3.h>
+
 static void rows_of_any_size_come_back_in_order(void)
 {
     enum { ROWS = 400, SIZE_BITS = 20 };
@@ -35,7 +37,7 @@ static void rows_of_any_size_come_back_in_order(void)
 }
 
 /* Writes the newest state of 30,000 keys, which take 13 MB. Returns how often the writer read from its files. */
-static uint64_t reads_for_batch(struct fixture *f, int64_t version)
+static uint64_t reads_for_batch(struct kv_writer *writer, int64_t version)
 {
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
     for (int i = 0; i < 30000; i++) {
@@ -44,7 +46,7 @@ static uint64_t reads_for_batch(struct fixture *f, int64_t version)
         kv_batch_add_current(batch, &(struct kv_current){.key = view_of_text(key), .version = version});
     }
     fault_vfs_arm(FAULT_READ, "", 0, 0, FAULT_ONCE);
-    CU_ASSERT_EQUAL(kv_writer_write(f->writer, batch), OK);
+    CU_ASSERT_EQUAL(kv_writer_write(writer, batch), OK);
     kv_batch_free(&batch);
     return fault_vfs_matched();
 }
@@ -56,15 +58,40 @@ static void a_batch_beyond_the_cache_reads_each_page_at_most_once(void)
     struct db_figures figures;
     fault_vfs_install();
     fixture_start(&f);
-    (void)reads_for_batch(&f, 2);
+    (void)reads_for_batch(f.writer, 2);
     kv_writer_figures(f.writer, &figures);
     uint64_t pages = figures.file_bytes / 4096;
     kv_writer_rest(f.writer);
-    CU_ASSERT(reads_for_batch(&f, 3) <= pages);
-    CU_ASSERT(reads_for_batch(&f, 4) < pages / 10);
+    CU_ASSERT(reads_for_batch(f.writer, 3) <= pages);
+    CU_ASSERT(reads_for_batch(f.writer, 4) < pages / 10);
+    fixture_end(&f);
+    fault_vfs_remove();
+}
+
+static void the_cache_shrinks_after_a_refused_batch_and_in_other_groups(void)
+{
+    enum { SMALL_BYTES = 10 << 20 };
+    struct fixture f;
+    struct kv_writer *other = NULL;
+    struct kv_meta meta;
+    char problem[256];
+    fault_vfs_install();
+    fixture_start(&f);
+    (void)reads_for_batch(f.writer, 2);
+    CU_ASSERT(sqlite3_memory_used() > SMALL_BYTES);
+    fault_vfs_arm(FAULT_WRITE, "-wal", 1, SQLITE_FULL, FAULT_ONCE);
+    CU_ASSERT_EQUAL(kv_writer_write(f.writer, &(struct kv_batch){.applied_index = 9}), ERR_DISK_FULL);
+    CU_ASSERT(sqlite3_memory_used() < SMALL_BYTES);
+
+    kv_writer_rest(f.writer);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f.directory, 1, 0, &other, &meta, problem, sizeof(problem)), OK);
+    (void)reads_for_batch(other, 2);
+    CU_ASSERT(sqlite3_memory_used() < SMALL_BYTES);
+    kv_writer_close(&other);
     fixture_end(&f);
     fault_vfs_remove();
 }
 
 SUITE("store: large batches", TEST(rows_of_any_size_come_back_in_order),
-      TEST(a_batch_beyond_the_cache_reads_each_page_at_most_once))
+      TEST(a_batch_beyond_the_cache_reads_each_page_at_most_once),
+      TEST(the_cache_shrinks_after_a_refused_batch_and_in_other_groups))
