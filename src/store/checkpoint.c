@@ -227,7 +227,9 @@ enum err db_checkpoint_all(struct db *db)
 {
     ASSERT(!db->in_transaction);
     errno = 0;
+    writeback_suspend(db->settings.urgent);
     int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    writeback_suspend(false);
     if ((rc & 0xff) == SQLITE_BUSY) {
         return OK;
     }

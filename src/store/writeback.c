@@ -11,9 +11,9 @@
 
 static _Thread_local bool suspended;
 
-void writeback_suspend(bool on)
+void writeback_suspend(bool suspend)
 {
-    suspended = on;
+    suspended = suspend;
 }
 
 static ssize_t write_and_send(int fd, const void *data, size_t size, off64_t offset)

@@ -19,7 +19,8 @@
 /* Turns it on for all files of SQLite's unix VFS. Call it before the process has threads. Does nothing if the system forbids
  * sync_file_range, or if SQLite does not write with pwrite64. */
 void writeback_install(void);
-/* While it is on, the calling thread's writes are left to the next sync. That is faster for writes that clients wait for. */
-void writeback_suspend(bool on);
+/* While it is suspended, the calling thread's writes are left to the next sync. For writes that clients wait for:
+ * each piece would add a round trip to the disk. */
+void writeback_suspend(bool suspend);
 
 #endif

@@ -19,6 +19,7 @@ static int failure; /* errno of the next call; 0: it goes to the kernel */
 int sync_file_range(int fd, off64_t offset, off64_t count, unsigned int flags)
 {
     pieces++;
+    CU_ASSERT(fd < 0 || flags == (SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE));
     if (failure == 0) {
         return (int)syscall(SYS_sync_file_range, fd, offset, count, flags);
     }
