@@ -337,8 +337,8 @@ enum err kv_work(struct kv *kv, uint64_t keys_max)
     }
     size_t first = d->count;
     enum err error = large_delete_step(kv, d, keys_max);
-    for (size_t i = first; i < d->count;
-         i++) { /* otherwise large_deletes_flushed would free all their nodes in one long step */
+    /* Otherwise large_deletes_flushed would free all their nodes in one long step. */
+    for (size_t i = first; i < d->count; i++) {
         overlay_forget(&kv->overlay, view_of(d->items[i].key, d->items[i].key_size));
     }
     return error;

@@ -6,7 +6,7 @@
  * In    from clients: commands, reads, requests about members
  *       from peers: messages of other members; connections that were made or broke
  *       from log and apply: what is durable, what is applied; entries that were read from disk
- *       from the timer: ticks, while the node does not lead
+ *       from the timer: ticks; a leader keeps its own deadline (raft_output.c)
  * Out   to log: entries and votes to write, entries to read or delete
  *       to apply: committed entries, and reads with the index that they need
  *       to peers: messages for other members

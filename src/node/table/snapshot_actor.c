@@ -11,7 +11,8 @@
  *     Raft messages to a member use the same socket, so its heartbeats wait behind a window
  *     (PEER_SNAPSHOT_WINDOW_BYTES).
  *  2. A receiver gets a copy that was begun after its request. Receivers that wait share the next copy.
- *  3. A slot's file is removed in slices when its last receiver is done, and when the process starts.
+ *  3. A slot's file is removed when its last receiver is done: in slices, unless a new copy or a stop waits. The start
+ *     of the process removes what is left.
  *  4. An error ends only the hash or the copy that it concerns. The node goes on.
  *  5. A client that reads nothing for SNAPSHOT_STALL_US is refused, because others wait for the few slots.
  */

@@ -139,4 +139,30 @@ static void errors_are_told(void)
     fixture_end(&f);
 }
 
-SUITE("store: copies of kv.db", TEST(as_of_its_beginning), TEST(begun_again), TEST(errors_are_told))
+static void a_copy_that_cannot_shrink_is_removed_at_once(void)
+{
+    struct fixture f;
+    struct kv_snapshot *s = NULL;
+    char problem[TEST_PROBLEM_MAX];
+    char path[2 * TEST_PATH_MAX];
+    bool done = false;
+    fixture_start(&f);
+    fill(&f, 0, 4000);
+    fault_vfs_install();
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL(kv_snapshot_step(s, 10000, &done), OK);
+    for (uint64_t nth = 1; nth <= 2; nth++) { /* the truncation, the sync */
+        fault_vfs_arm(FAULT_CHANGE, "snapshot-1.db", nth, SQLITE_IOERR, FAULT_ONCE);
+        CU_ASSERT_FALSE(kv_snapshot_shrink(s));
+        CU_ASSERT_TRUE(fault_vfs_struck());
+    }
+    kv_snapshot_close(&s);
+    CU_ASSERT_EQUAL(kv_snapshot_remove(f.directory, 0, 1), OK);
+    snapshot_path(&f, path);
+    CU_ASSERT(access(path, F_OK) != 0);
+    fault_vfs_remove();
+    fixture_end(&f);
+}
+
+SUITE("store: copies of kv.db", TEST(as_of_its_beginning), TEST(begun_again), TEST(errors_are_told),
+      TEST(a_copy_that_cannot_shrink_is_removed_at_once))

@@ -759,7 +759,7 @@ static void who_is_far_behind_refuses(void)
     tear_down(&f);
 }
 
-/* Only election timeouts need the timer's thread. */
+/* It does not wake the timer's thread. */
 static void a_leader_keeps_its_own_deadline(void)
 {
     struct fixture f;
