@@ -13,9 +13,11 @@
 /* The last piece of history, with room for a row. A new piece holds a whole number of such rows, and about doubles the room. */
 static struct buffer *piece_for(struct kv_batch *b, size_t row_bytes)
 {
-    struct buffer *last = b->piece_count > 0 ? &b->history[b->piece_count - 1] : NULL;
-    if (last != NULL && last->capacity - last->size >= row_bytes) {
-        return last;
+    if (b->piece_count > 0) {
+        struct buffer *last = &b->history[b->piece_count - 1];
+        if (last->capacity - last->size >= row_bytes) {
+            return last;
+        }
     }
     size_t capacity = b->history_bytes + PIECE_BYTES_MIN;
     capacity = capacity < PIECE_BYTES_MAX ? capacity : PIECE_BYTES_MAX;
