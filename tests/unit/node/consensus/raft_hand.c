@@ -455,7 +455,7 @@ void raft_hand_run(struct raft_hand *h, uint64_t us)
 {
     for (uint64_t end_us = h->now_us + us; h->now_us < end_us; h->now_us += HAND_STEP) {
         hand_play_timer(h);
-        for (size_t rounds = 0; rounds < 64 && h->actor->count > 0; rounds++) {
+        for (size_t rounds = 0; rounds < 64 && (h->actor->count > 0 || h->actor->deadline_us <= h->now_us); rounds++) {
             raft_hand_round(h);
         }
     }
