@@ -83,15 +83,17 @@ static void threads_lose_and_invent_none(void)
 {
     struct credits *c = credits_create(TOTAL);
     struct taker takers[THREADS] = {0};
+    uint64_t taken_count = 0;
     for (size_t i = 0; i < THREADS; i++) {
         takers[i].credits = c;
         CU_ASSERT_EQUAL_FATAL(pthread_create(&takers[i].thread, NULL, take_and_give, &takers[i]), 0);
     }
     for (size_t i = 0; i < THREADS; i++) {
         pthread_join(takers[i].thread, NULL);
-        CU_ASSERT_TRUE(takers[i].taken_count > 0);
+        taken_count += takers[i].taken_count;
         CU_ASSERT_FALSE(takers[i].too_many_left);
     }
+    CU_ASSERT_TRUE(taken_count > 0); /* one thread may get none, while preempted ones hold all credits */
     CU_ASSERT_EQUAL(credits_left(c), TOTAL);
     credits_destroy(c);
 }
