@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * kv_batch.c: encodes the rows of a batch on their way from the apply actor to the flush actor. They are packed into
- * buffers, so that a batch of thousands of changes needs only a few allocations. The encoding never leaves the process;
- * a batch that cannot be decoded is a bug and asserts.
+ * buffers, so that a batch of thousands of changes needs only a few allocations. A batch never leaves the process;
+ * one that cannot be decoded is a bug and asserts.
  */
 #include "kv_batch.h"
+
+#include "transfer.h"
 
 #define PIECE_BYTES_MIN   ((size_t)256)
 #define PIECE_BYTES_MAX   ((size_t)256 << 10) /* unless one row is larger */
@@ -33,15 +35,7 @@ void kv_batch_add_history(struct kv_batch *b, const struct kv_history *row)
     size_t row_bytes = HISTORY_ROW_BYTES + row->key.size + row->value.size;
     struct buffer *piece = piece_for(b, row_bytes);
     size_t end = piece->size + row_bytes;
-    buffer_u64(piece, row->change);
-    buffer_u64(piece, (uint64_t)row->create_revision);
-    buffer_u64(piece, (uint64_t)row->version);
-    buffer_u64(piece, (uint64_t)row->lease);
-    buffer_u64(piece, row->previous_change);
-    buffer_u64(piece, row->jump_change);
-    buffer_u8(piece, row->deleted ? 1 : 0);
-    buffer_view(piece, row->key);
-    buffer_view(piece, row->value);
+    transfer_row_encode(row, piece);
     ASSERT(piece->size == end);
     b->history_bytes += row_bytes;
     b->history_count++;
@@ -150,16 +144,8 @@ bool kv_batch_history_next(struct kv_batch_cursor *at, struct kv_history *out)
         at->next_piece++;
     }
     at->left--;
-    out->change = reader_u64(&at->in);
-    out->create_revision = (int64_t)reader_u64(&at->in);
-    out->version = (int64_t)reader_u64(&at->in);
-    out->lease = (int64_t)reader_u64(&at->in);
-    out->previous_change = reader_u64(&at->in);
-    out->jump_change = reader_u64(&at->in);
-    out->deleted = reader_u8(&at->in) != 0;
-    out->key = reader_view(&at->in);
-    out->value = reader_view(&at->in);
-    ASSERT(!at->in.failed);
+    bool decoded = transfer_row_decode(&at->in, out);
+    ASSERT(decoded);
     return true;
 }
 
