@@ -94,14 +94,21 @@ void db_count_commit(struct db *db, uint64_t took_us)
     }
 }
 
+/* Returns SQLite's result, and leaves errno as db_error needs it. */
+static int copy_wal(struct db *db, int mode, int *frames, int *copied)
+{
+    errno = 0;
+    writeback_suspend(db->settings.urgent);
+    int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, frames, copied);
+    writeback_suspend(false);
+    return rc;
+}
+
 static enum err checkpoint(struct db *db, int mode)
 {
     int frames = 0;
     int copied = 0;
-    errno = 0;
-    writeback_suspend(db->settings.urgent);
-    int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, &frames, &copied);
-    writeback_suspend(false);
+    int rc = copy_wal(db, mode, &frames, &copied);
     if ((rc & 0xff) == SQLITE_BUSY) {
         /* Another connection runs a checkpoint or writes. */
         count_blocked(db);
@@ -226,10 +233,7 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
 enum err db_checkpoint_all(struct db *db)
 {
     ASSERT(!db->in_transaction);
-    errno = 0;
-    writeback_suspend(db->settings.urgent);
-    int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
-    writeback_suspend(false);
+    int rc = copy_wal(db, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
     if ((rc & 0xff) == SQLITE_BUSY) {
         return OK;
     }
