@@ -94,6 +94,19 @@ static const char *key_text(char out[16], uint64_t number)
     return out;
 }
 
+/* A store of KEYS keys, in which a deletion of more than two is a large one. */
+static void start_with_keys(struct fixture *f)
+{
+    char key[16];
+    fixture_start(f);
+    fixture_close(f);
+    f->limits.large_delete_keys = 2;
+    fixture_open(f);
+    for (uint64_t i = 0; i < KEYS; i++) {
+        fixture_put(f, key_text(key, i), "v");
+    }
+}
+
 static struct view some_end(struct twins *t, char out[16])
 {
     static const uint8_t zero = 0;
@@ -252,14 +265,7 @@ static void entries_go_on(void)
 {
     struct fixture f;
     char text[64];
-    char key[16];
-    fixture_start(&f);
-    fixture_close(&f);
-    f.limits.large_delete_keys = 2;
-    fixture_open(&f);
-    for (uint64_t i = 0; i < KEYS; i++) {
-        fixture_put(&f, key_text(key, i), "v");
-    }
+    start_with_keys(&f);
     struct command c = fixture_delete_command("k", "l");
     size_t size = command_size(&c);
     uint8_t *encoded = mem_alloc(size);
@@ -294,16 +300,9 @@ static void entries_go_on(void)
 static void cached_keys_are_freed_slice_by_slice(void)
 {
     struct fixture f;
-    char key[16];
     uint8_t encoded[128];
     struct result *result = NULL;
-    fixture_start(&f);
-    fixture_close(&f);
-    f.limits.large_delete_keys = 2;
-    fixture_open(&f);
-    for (uint64_t i = 0; i < KEYS; i++) {
-        fixture_put(&f, key_text(key, i), "v");
-    }
+    start_with_keys(&f);
     fixture_flush(&f);
     struct command c = fixture_delete_command("k", "l");
     command_encode(&c, encoded);
