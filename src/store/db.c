@@ -429,7 +429,7 @@ enum err db_set_cache(struct db *db, uint64_t kib)
 void db_rest(struct db *db)
 {
     (void)sqlite3_db_release_memory(db->handle);
-    wal_gather_free(&db->gather);
+    write_gather_free(&db->gather);
 }
 
 void db_close(struct db *db)
@@ -444,7 +444,7 @@ void db_close(struct db *db)
         int rc = sqlite3_close(db->handle);
         ASSERT(rc != SQLITE_BUSY); /* a statement was not finalized */
     }
-    wal_gather_free(&db->gather);
+    write_gather_free(&db->gather);
     mem_free(db->path);
     memset(db, 0, sizeof(*db));
 }
@@ -489,11 +489,11 @@ enum err db_commit(struct db *db)
         return ERR_IO;
     }
     uint64_t start_us = stopwatch_us();
-    wal_gather_begin(&db->gather, db->handle);
+    write_gather_begin(&db->gather, db->handle);
     writeback_suspend(db->settings.urgent);
     enum err error = db_run(db, db->commit);
     writeback_suspend(false);
-    wal_gather_end(&db->gather, error == OK);
+    write_gather_end(&db->gather, error == OK);
     if (error != OK) {
         /* SQLITE_BUSY is impossible here because the write lock is held. Every other error but a full disk is final. */
         db->failed = db->failed || error != ERR_DISK_FULL;

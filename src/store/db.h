@@ -27,7 +27,7 @@
 
 #include "base.h"
 #include "store.h"
-#include "wal_gather.h"
+#include "write_gather.h"
 
 #include <sqlite3.h>
 
@@ -94,7 +94,7 @@ struct db {
     size_t statement_count;
     sqlite3_stmt *begin, *commit, *rollback, *version, *page_count, *free_count;
 
-    struct wal_gather gather;
+    struct write_gather gather;
     uint64_t commit_pages; /* written by the newest commit */
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */

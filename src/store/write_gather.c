@@ -1,29 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wal_gather.c: see wal_gather.h. */
-#include "wal_gather.h"
+/* write_gather.c: see write_gather.h. */
+#include "write_gather.h"
 
 #include <string.h>
 
 #define FRAME_HEADER_BYTES 24
 #define FRAME_COMMIT_AT    4 /* four bytes: the pages of the database in a commit frame, 0 in all others */
 
-static struct wal_gather *gather_of(const sqlite3_file *file)
+static struct write_gather *gather_of(const sqlite3_file *file)
 {
     union {
         const sqlite3_io_methods *methods;
-        struct wal_gather *gather;
+        struct write_gather *gather;
     } pointer = {.methods = file->pMethods};
     return pointer.gather;
 }
 
-static int write_held(struct wal_gather *g)
+static int write_held(struct write_gather *g)
 {
     size_t size = g->held.size;
     g->held.size = 0;
     return size == 0 ? SQLITE_OK : g->original->xWrite(g->file, g->held.data, (int)size, g->offset);
 }
 
-static void detach(struct wal_gather *g)
+static void detach(struct write_gather *g)
 {
     if (g->file != NULL) {
         g->file->pMethods = g->original;
@@ -33,8 +33,8 @@ static void detach(struct wal_gather *g)
 
 static int gather_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
 {
-    struct wal_gather *g = gather_of(file);
-    if (offset != g->offset + (sqlite3_int64)g->held.size || g->held.size + (size_t)size > WAL_GATHER_BYTES_MAX) {
+    struct write_gather *g = gather_of(file);
+    if (offset != g->offset + (sqlite3_int64)g->held.size || g->held.size + (size_t)size > WRITE_GATHER_BYTES_MAX) {
         int rc = write_held(g);
         if (rc != SQLITE_OK) {
             return rc;
@@ -56,33 +56,33 @@ static int gather_write(sqlite3_file *file, const void *data, int size, sqlite3_
 
 static int gather_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offset)
 {
-    struct wal_gather *g = gather_of(file);
+    struct write_gather *g = gather_of(file);
     int rc = write_held(g);
     return rc != SQLITE_OK ? rc : g->original->xRead(file, out, size, offset);
 }
 
 static int gather_sync(sqlite3_file *file, int flags)
 {
-    struct wal_gather *g = gather_of(file);
+    struct write_gather *g = gather_of(file);
     int rc = write_held(g);
     return rc != SQLITE_OK ? rc : g->original->xSync(file, flags);
 }
 
 static int gather_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
-    struct wal_gather *g = gather_of(file);
+    struct write_gather *g = gather_of(file);
     int rc = write_held(g);
     return rc != SQLITE_OK ? rc : g->original->xTruncate(file, size);
 }
 
 static int gather_size(sqlite3_file *file, sqlite3_int64 *out)
 {
-    struct wal_gather *g = gather_of(file);
+    struct write_gather *g = gather_of(file);
     int rc = write_held(g);
     return rc != SQLITE_OK ? rc : g->original->xFileSize(file, out);
 }
 
-void wal_gather_begin(struct wal_gather *g, sqlite3 *handle)
+void write_gather_begin(struct write_gather *g, sqlite3 *handle)
 {
     ASSERT(g->file == NULL);
     sqlite3_file *file = NULL;
@@ -102,14 +102,14 @@ void wal_gather_begin(struct wal_gather *g, sqlite3 *handle)
     file->pMethods = &g->methods;
 }
 
-void wal_gather_end(struct wal_gather *g, bool committed)
+void write_gather_end(struct write_gather *g, bool committed)
 {
     ASSERT(!committed || g->held.size == 0); /* invariant 1 */
     g->held.size = 0;
     detach(g);
 }
 
-void wal_gather_free(struct wal_gather *g)
+void write_gather_free(struct write_gather *g)
 {
     buffer_free(&g->held);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_wal_gather.c: a commit takes few writes, and each of them may find the disk full. */
+/* test_write_gather.c: a commit takes few writes, and each of them may find the disk full. */
 #include "fault_vfs.h"
 #include "store_test.h"
 
