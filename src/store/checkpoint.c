@@ -99,9 +99,10 @@ static int copy_wal(struct db *db, int mode, int *frames, int *copied)
 {
     errno = 0;
     writeback_suspend(db->settings.urgent);
+    write_gather_checkpoint_begin(&db->gather, db->handle);
     int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, frames, copied);
     writeback_suspend(false);
-    return rc;
+    return write_gather_checkpoint_end(&db->gather, rc);
 }
 
 static enum err checkpoint(struct db *db, int mode)

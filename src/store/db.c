@@ -489,11 +489,11 @@ enum err db_commit(struct db *db)
         return ERR_IO;
     }
     uint64_t start_us = stopwatch_us();
-    write_gather_begin(&db->gather, db->handle);
+    write_gather_commit_begin(&db->gather, db->handle);
     writeback_suspend(db->settings.urgent);
     enum err error = db_run(db, db->commit);
     writeback_suspend(false);
-    write_gather_end(&db->gather, error == OK);
+    write_gather_commit_end(&db->gather, error == OK);
     if (error != OK) {
         /* SQLITE_BUSY is impossible here because the write lock is held. Every other error but a full disk is final. */
         db->failed = db->failed || error != ERR_DISK_FULL;

@@ -2,6 +2,7 @@
 /* write_gather.c: see write_gather.h. */
 #include "write_gather.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define FRAME_HEADER_BYTES 24
@@ -18,6 +19,10 @@ static struct write_gather *gather_of(const sqlite3_file *file)
 
 static int write_held(struct write_gather *g)
 {
+    if (g->unreported != SQLITE_OK) {
+        errno = g->unreported_errno; /* for vfs_no_room */
+        return g->unreported;
+    }
     size_t size = g->held.size;
     g->held.size = 0;
     return size == 0 ? SQLITE_OK : g->original->xWrite(g->file, g->held.data, (int)size, g->offset);
@@ -41,12 +46,22 @@ static int gather_write(sqlite3_file *file, const void *data, int size, sqlite3_
         }
         g->offset = offset;
     }
-    if (offset == 0) { /* the header of the WAL: a sync follows, which must not be the call that finds the disk full */
-        return g->original->xWrite(file, data, size, offset);
-    }
     buffer_append(&g->held, data, (size_t)size);
+    return SQLITE_OK;
+}
+
+static int frame_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
+{
+    struct write_gather *g = gather_of(file);
+    int rc = gather_write(file, data, size, offset);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    if (offset == 0) { /* the header of the WAL: a sync follows, which must not be the call that finds the disk full */
+        return write_held(g);
+    }
     if (g->last_frame) {
-        int rc = write_held(g);
+        rc = write_held(g);
         detach(g);
         return rc;
     }
@@ -82,11 +97,34 @@ static int gather_size(sqlite3_file *file, sqlite3_int64 *out)
     return rc != SQLITE_OK ? rc : g->original->xFileSize(file, out);
 }
 
-void write_gather_begin(struct write_gather *g, sqlite3 *handle)
+static int checkpoint_lock(sqlite3_file *file, int first, int count, int flags)
+{
+    struct write_gather *g = gather_of(file);
+    ASSERT(g->held.size == 0); /* no lock changes while pages are copied */
+    int rc = g->original->xShmLock(file, first, count, flags);
+    if (rc != SQLITE_OK) {
+        detach(g); /* invariant 3 */
+    }
+    return rc;
+}
+
+/* SQLite ignores the result of SQLITE_FCNTL_CKPT_DONE. */
+static int checkpoint_control(sqlite3_file *file, int operation, void *argument)
+{
+    struct write_gather *g = gather_of(file);
+    if (operation == SQLITE_FCNTL_CKPT_DONE) {
+        g->unreported = write_held(g);
+        g->unreported_errno = errno;
+    }
+    return g->original->xFileControl(file, operation, argument);
+}
+
+/* which: the file control that returns the file. */
+static void attach(struct write_gather *g, sqlite3 *handle, int which)
 {
     ASSERT(g->file == NULL);
     sqlite3_file *file = NULL;
-    int rc = sqlite3_file_control(handle, "main", SQLITE_FCNTL_JOURNAL_POINTER, &file);
+    int rc = sqlite3_file_control(handle, "main", which, &file);
     if (rc != SQLITE_OK || file == NULL || file->pMethods == NULL) {
         return;
     }
@@ -102,11 +140,36 @@ void write_gather_begin(struct write_gather *g, sqlite3 *handle)
     file->pMethods = &g->methods;
 }
 
-void write_gather_end(struct write_gather *g, bool committed)
+void write_gather_commit_begin(struct write_gather *g, sqlite3 *handle)
+{
+    attach(g, handle, SQLITE_FCNTL_JOURNAL_POINTER);
+    g->methods.xWrite = frame_write;
+}
+
+void write_gather_commit_end(struct write_gather *g, bool committed)
 {
     ASSERT(!committed || g->held.size == 0); /* invariant 1 */
     g->held.size = 0;
     detach(g);
+}
+
+void write_gather_checkpoint_begin(struct write_gather *g, sqlite3 *handle)
+{
+    attach(g, handle, SQLITE_FCNTL_FILE_POINTER);
+    g->methods.xShmLock = checkpoint_lock;
+    g->methods.xFileControl = checkpoint_control;
+}
+
+int write_gather_checkpoint_end(struct write_gather *g, int rc)
+{
+    ASSERT(g->held.size == 0);
+    bool missed = g->unreported != SQLITE_OK && (rc == SQLITE_OK || (rc & 0xff) == SQLITE_BUSY);
+    g->unreported = SQLITE_OK;
+    detach(g);
+    if (missed) {
+        errno = EIO; /* not a full disk, after which the caller would go on */
+    }
+    return missed ? SQLITE_IOERR_WRITE : rc;
 }
 
 void write_gather_free(struct write_gather *g)

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * write_gather.h: joins the writes of one commit to the write-ahead log (WAL).
+ * write_gather.h: joins the writes of a commit to the write-ahead log (WAL), and those of a checkpoint to the database file.
  *
- * SQLite writes each frame with two calls, one for its header and one for its page. During a COMMIT this module
- * replaces the methods of the WAL's file, and passes the same bytes on in a few large writes. It works with any VFS.
+ * SQLite writes each page with a call of its own, and the header of its frame with another. For the time of a commit or checkpoint
+ * this module replaces the methods of the file, and passes adjacent bytes on in large writes. It works with any VFS.
  *
  * Invariants
  *  1. The write of the commit frame's page returns only when all frames are in the file. So SQLite learns of a full
  *     disk from a write, before it syncs and before it shows the transaction to readers.
  *  2. Bytes reach the file in the order in which SQLite wrote them, and before any other use of the file.
+ *  3. SQLite learns of a failed write before it counts the frames of a checkpoint as copied. A complete checkpoint ends by
+ *     truncating the file, and that call returns the error. One that a reader limits ends without such a call. SQLite finds
+ *     that reader by a lock that fails, before it writes. Then nothing is joined.
  */
 #ifndef HOLDFAST_STORE_WRITE_GATHER_H
 #define HOLDFAST_STORE_WRITE_GATHER_H
@@ -26,14 +29,22 @@ struct write_gather {
     const sqlite3_io_methods *original;
     sqlite3_file *file; /* NULL: writes go to the file directly */
     struct buffer held;
-    sqlite3_int64 offset; /* of `held` in the file */
-    bool last_frame;      /* the header of the commit frame has come */
+    sqlite3_int64 offset;             /* of `held` in the file */
+    bool last_frame;                  /* the header of the commit frame has come */
+    int unreported, unreported_errno; /* the last write of a checkpoint failed, and SQLite does not know yet */
 };
 
-/* Call before COMMIT. The struct must stay in its place until write_gather_end. */
-void write_gather_begin(struct write_gather *g, sqlite3 *handle);
+/* Call before COMMIT. The struct must stay in its place until write_gather_commit_end. */
+void write_gather_commit_begin(struct write_gather *g, sqlite3 *handle);
 /* Call after COMMIT. Frames of a failed commit are dropped. */
-void write_gather_end(struct write_gather *g, bool committed);
+void write_gather_commit_end(struct write_gather *g, bool committed);
+
+/* Call before a checkpoint. The struct must stay in its place until write_gather_checkpoint_end. */
+void write_gather_checkpoint_begin(struct write_gather *g, sqlite3 *handle);
+/* rc: the checkpoint's result. Returns it, or SQLITE_IOERR_WRITE if SQLite has missed a failed write. That happens only if
+ * another process commits during the checkpoint. The connection must not be used then. */
+MUST_USE int write_gather_checkpoint_end(struct write_gather *g, int rc);
+
 void write_gather_free(struct write_gather *g);
 
 #endif

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_write_gather.c: a commit takes few writes, and each of them may find the disk full. */
+/* test_write_gather.c: commits and checkpoints take few writes, and each of them may find the disk full. */
 #include "fault_vfs.h"
 #include "store_test.h"
 
 #include "store/db.h"
+
+#include <errno.h>
 
 static char folder[TEST_PATH_MAX];
 
@@ -91,5 +93,53 @@ static void each_write_may_find_the_disk_full(void)
     tear_down(&db);
 }
 
-SUITE("gathered writes of the WAL", TEST(a_commit_is_one_write_with_or_without_sync),
-      TEST(each_write_may_find_the_disk_full))
+static void a_checkpoint_joins_adjacent_pages(void)
+{
+    struct db db;
+    set_up(&db);
+    CU_ASSERT_EQUAL(insert(&db, 300000), OK);
+    fault_vfs_arm(FAULT_WRITE, "t.db", 0, SQLITE_OK, FAULT_ONCE);
+    CU_ASSERT_EQUAL(db_checkpoint_all(&db), OK);
+    CU_ASSERT_EQUAL(fault_vfs_matched(), 3 + 1); /* the truncation counts, too */
+    CU_ASSERT_EQUAL(rows_in_files(), 1);
+    tear_down(&db);
+}
+
+/* Returns whether the checkpoint had so many writes. */
+static bool checkpoint_fails_at(uint64_t nth, bool with_reader)
+{
+    struct db db, reader;
+    set_up(&db);
+    open_file(&reader, false);
+    CU_ASSERT_EQUAL(insert(&db, 150000), OK);
+    if (with_reader) {
+        CU_ASSERT_EQUAL(db_execute(&reader, "BEGIN; SELECT count(*) FROM t"), OK);
+    }
+    CU_ASSERT_EQUAL(insert(&db, 10), OK);
+    fault_vfs_arm(FAULT_WRITE, "t.db", nth, SQLITE_IOERR_WRITE, FAULT_ONCE);
+    fault_vfs_errno(EDQUOT);
+    enum err error = db_maintain(&db, true);
+    bool struck = fault_vfs_struck();
+    CU_ASSERT_EQUAL(error, struck ? ERR_DISK_FULL : OK);
+    fault_vfs_disarm();
+    db_close(&reader);
+    CU_ASSERT_EQUAL(db_checkpoint_all(&db), OK);
+    CU_ASSERT_EQUAL(rows_in_files(), 2);
+    tear_down(&db);
+    return struck;
+}
+
+/* A reader makes the checkpoint partial. SQLite would then miss a write that fails late, and never copy those pages again. */
+static void no_failed_write_of_a_checkpoint_loses_pages(void)
+{
+    for (int readers = 0; readers <= 1; readers++) {
+        uint64_t nth = 1;
+        while (checkpoint_fails_at(nth, readers > 0)) {
+            nth++;
+        }
+        CU_ASSERT(nth > 2);
+    }
+}
+
+SUITE("gathered writes", TEST(a_checkpoint_joins_adjacent_pages), TEST(no_failed_write_of_a_checkpoint_loses_pages),
+      TEST(a_commit_is_one_write_with_or_without_sync), TEST(each_write_may_find_the_disk_full))
