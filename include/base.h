@@ -170,6 +170,16 @@ void *mem_realloc(void *old, size_t size) __attribute__((returns_nonnull));
 char *mem_strdup(const char *text) __attribute__((malloc, returns_nonnull));
 void *mem_dup(const void *data, size_t size) __attribute__((malloc, returns_nonnull));
 void mem_free(void *pointer);
+
+/* Asks the processor to load these bytes into its caches, and does not wait for them. */
+static inline void mem_prefetch(const void *data, size_t size)
+{
+    const size_t line_bytes = 64;
+    for (size_t at = 0; at < size; at += line_bytes) {
+        __builtin_prefetch((const char *)data + at);
+    }
+}
+
 /* Lets the allocator keep freed memory for reuse until mem_give_back. Call it before threads start. */
 void mem_keep_freed(void);
 /* Returns freed memory to the system, above all that of the calling thread. Takes up to some milliseconds. */
@@ -233,6 +243,7 @@ struct bytes bytes_copy(struct view from);
 void bytes_free(struct bytes *b);               /* frees the bytes and sets *b to empty */
 int view_compare(struct view a, struct view b); /* memcmp order, shorter first on a tie */
 bool view_equal(struct view a, struct view b);
+size_t view_shared(struct view a, struct view b); /* how many bytes at their beginning are the same */
 
 /* A growing output buffer. Zero-initialised is empty. */
 struct buffer {

@@ -116,6 +116,7 @@ struct config {
         uint64_t flush_bytes_max;
         uint64_t overlay_bytes_max;
         uint64_t cache_bytes_max;
+        uint64_t key_cache_bytes_max;
         uint32_t read_hold_s;
         uint64_t split_bytes;
     } kv;

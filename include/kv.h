@@ -36,6 +36,7 @@ struct kv_limits {
     uint64_t batch_age_us;        /* ... or this long after its first change (kv_should_seal) */
     uint64_t overlay_bytes_max;   /* kv_is_full above this: apply no entries until FLUSHED */
     uint64_t cache_bytes_max;     /* newest rows of unchanged keys, kept in memory for point reads and puts */
+    uint64_t key_cache_bytes_max; /* keys without their values, packed */
     uint64_t lease_revision_keys; /* for tests: keys of leases that one revision deletes; 0: all that it can number */
     uint64_t large_delete_keys;   /* deletions of more keys are collected in slices (kv_work); 0: the default */
 };
@@ -45,6 +46,10 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
 void kv_destroy(struct kv **kv);
 /* The limits given to kv_create; borrowed. */
 const struct kv_limits *kv_limits_of(const struct kv *kv);
+
+#define KV_PREFETCH_MAX 16
+/* These entries are applied next. Makes the first KV_PREFETCH_MAX of them faster, and changes nothing. */
+void kv_prefetch(const struct kv *kv, const struct entry *entries, size_t count);
 
 /*
  * Applies one entry of any type. NOOP and CONFIG only move applied_index; the next batch also writes a CONFIG to the
@@ -121,8 +126,9 @@ bool kv_should_seal(const struct kv *kv, uint64_t now_us);
 /* When kv_should_seal may become true by age alone. UINT64_MAX if the open batch is empty or a sealed one exists (then
  * wait for kv_flushed). */
 uint64_t kv_seal_deadline_us(const struct kv *kv);
-/* Replaces kv_limits.batch_age_us, also for the open batch. */
+/* These replace kv_limits.batch_age_us and batch_changes_max, also for the open batch. */
 void kv_set_batch_age(struct kv *kv, uint64_t age_us);
+void kv_set_batch_changes(struct kv *kv, uint64_t changes_max);
 /* Seals the open batch and returns it for the flush actor. NULL if nothing is open or a sealed batch exists. */
 struct kv_batch *kv_seal(struct kv *kv);
 /* The flush actor committed batch `number`. */

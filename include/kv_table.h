@@ -157,6 +157,8 @@ int64_t kv_writer_compacted(const struct kv_writer *w);
 MUST_USE enum err kv_writer_maintain(struct kv_writer *w, bool idle);
 /* As log_db_give_back. */
 MUST_USE enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more);
+/* How many pages the last transaction wrote. */
+uint64_t kv_writer_commit_pages(const struct kv_writer *w);
 void kv_writer_figures(struct kv_writer *w, struct db_figures *out);
 
 /* ---- readers --------------------------------------------------------------------------------------- */

@@ -581,6 +581,7 @@ struct apply_flushed {
     struct msg base;
     uint32_t group;
     uint64_t batch_number;
+    uint64_t changes, pages; /* that it wrote */
 };
 
 /*

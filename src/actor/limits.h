@@ -17,7 +17,7 @@
 #include "base.h"
 #include "config.h"
 
-#define LIMITS_LINES_MAX 24
+#define LIMITS_LINES_MAX 32
 
 /* Constants of other folders, set by main. */
 struct limits_fixed {

@@ -56,6 +56,15 @@ int view_compare(struct view a, struct view b)
     return (a.size > b.size) - (a.size < b.size);
 }
 
+size_t view_shared(struct view a, struct view b)
+{
+    size_t shared = 0;
+    while (shared < a.size && shared < b.size && a.data[shared] == b.data[shared]) {
+        shared++;
+    }
+    return shared;
+}
+
 bool view_equal(struct view a, struct view b)
 {
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);

@@ -130,8 +130,8 @@
     X("raft", "leader_lease", CONFIG_FLAG, struct config, raft.leader_lease, "", 0, 1, 0,                              \
       "true: a leader answers reads by its lease, without asking; relies on the clocks")                               \
                                                                                                                        \
-    X("kv", "flush_changes_max", CONFIG_U32, struct config, kv.flush_changes_max, "changes", 1, 1000000, 20000,        \
-      "changes written to kv.db in one transaction")                                                                   \
+    X("kv", "flush_changes_max", CONFIG_U32, struct config, kv.flush_changes_max, "changes", 0, 1000000, 0,            \
+      "changes written to kv.db in one transaction; 0: 20000, and up to 60000 while they share pages")                 \
     X("kv", "flush_interval_ms", CONFIG_U32, struct config, kv.flush_interval_ms, "ms", 0, 60000, 0,                   \
       "age at which changes are written to kv.db at the latest; 0: 500, and up to 3000 under load")                    \
     X("kv", "flush_bytes_max", CONFIG_U64, struct config, kv.flush_bytes_max, "bytes", 64 * KIB, 1 * GIB, 16 * MIB,    \
@@ -140,6 +140,8 @@
       64 * MIB, "changes held in memory until kv.db has them")                                                         \
     X("kv", "cache_bytes_max", CONFIG_U64, struct config, kv.cache_bytes_max, "bytes", 0, 64 * GIB, 32 * MIB,          \
       "newest rows kept in memory for reads of single keys")                                                           \
+    X("kv", "key_cache_bytes_max", CONFIG_U64, struct config, kv.key_cache_bytes_max, "bytes", 0, 64 * GIB, 32 * MIB,  \
+      "keys kept in memory without their values, so that writes need not read kv.db")                                  \
     X("kv", "read_hold_s", CONFIG_U32, struct config, kv.read_hold_s, "s", 1, 86400, 300,                              \
       "how long compaction waits for clients that are reading a large answer")                                         \
     X("kv", "split_bytes", CONFIG_U64, struct config, kv.split_bytes, "bytes", 0, INT64_C(1) << 50, 0,                 \

@@ -141,26 +141,13 @@ enum err history_find(struct kv *kv, struct view key, uint64_t newest, uint64_t 
     return history_row_or_none(kv, key, change, out);
 }
 
-/* The jump pointer of a row; 0 for a row that compaction removed. A jump of 0 is never followed, so a chain built on it
+/* The jump pointer of a row; 0 for a row that compaction may remove. A jump of 0 is never followed, so a chain built on it
  * stays correct. It is only slower for revisions before the compact revision, which no client may read. */
 static enum err jump_of(struct kv *kv, struct view key, uint64_t change, uint64_t *out)
 {
-    if (change == 0) {
-        *out = 0;
-        return OK;
-    }
     struct kv_history row = {0};
-    enum err error = row_look_up(kv, key, change, &row);
-    if (error == ERR_NOT_FOUND && change_revision(change) <= kv->compact_revision) {
-        *out = 0;
-        return OK;
-    }
-    if (error == ERR_NOT_FOUND) {
-        return ERR_CORRUPT;
-    }
-    if (error == OK) {
-        *out = row.jump_change;
-    }
+    enum err error = change_revision(change) <= kv->compact_revision ? OK : history_row(kv, key, change, &row);
+    *out = row.jump_change;
     return error;
 }
 

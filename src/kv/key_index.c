@@ -3,15 +3,18 @@
  * key_index.c: the insert-only B+-tree of key_index.h. An insertion remembers its path down and splits full pages on
  * the way back up. When keys arrive in order, the rightmost page stays full instead of being halved, so that ascending
  * insertion wastes nothing. Any other page is halved, so that no order of keys leaves many pages with one entry.
+ *
+ * The keys lie far apart in memory, so a comparison with one misses the processor's caches. So a page keeps a prefix that all its
+ * keys have, and the next eight bytes of each key as a number, its head. These decide most comparisons.
  */
 #include "key_index.h"
 
+#include <endian.h>
 #include <string.h>
 
 #define KEY_INDEX_FANOUT     64
+#define KEY_INDEX_PREFIX_MAX 112
 #define KEY_INDEX_HEIGHT_MAX 16 /* at least 2^16 pages of leaves even if every split is the worst */
-/* A key up to this size is copied. In a large store the originals are far apart, and each comparison would miss the processor's caches. */
-#define KEY_INDEX_COPIED_BYTES_MAX 128
 
 struct key_index_entry {
     struct view key;
@@ -20,7 +23,10 @@ struct key_index_entry {
 
 struct key_index_page {
     uint32_t count;
+    uint32_t prefix_size;
+    uint8_t prefix[KEY_INDEX_PREFIX_MAX];
     struct key_index_page *next; /* the page to the right on the same level */
+    uint64_t heads[KEY_INDEX_FANOUT];
     struct key_index_entry entries[KEY_INDEX_FANOUT];
 };
 
@@ -28,18 +34,83 @@ static struct key_index_page *page_create(struct key_index *x)
 {
     struct key_index_page *page = arena_alloc(&x->pages, sizeof(*page));
     page->count = 0;
+    page->prefix_size = 0;
     page->next = NULL;
     return page;
 }
 
-/* The number of entries in the leaf that are less than the key. */
-static uint32_t leaf_lower(const struct key_index_page *leaf, struct view key)
+static struct view prefix_of(const struct key_index_page *page)
 {
-    uint32_t low = 0;
-    uint32_t high = leaf->count;
+    return view_of(page->prefix, page->prefix_size);
+}
+
+static bool has_prefix(const struct key_index_page *page, struct view key)
+{
+    return key.size >= page->prefix_size && view_equal(view_of(key.data, page->prefix_size), prefix_of(page));
+}
+
+/* Bytes behind the end of the key count as 0. */
+static uint64_t head_of(const struct key_index_page *page, struct view key)
+{
+    uint64_t head = 0;
+    if (key.size <= page->prefix_size) {
+        return 0;
+    }
+    if (key.size < sizeof(head)) {
+        memcpy(&head, key.data + page->prefix_size, key.size - page->prefix_size);
+        return be64toh(head);
+    }
+    size_t at = page->prefix_size < key.size - sizeof(head) ? page->prefix_size : key.size - sizeof(head);
+    memcpy(&head, key.data + at, sizeof(head));
+    return be64toh(head) << 8 * (page->prefix_size - at);
+}
+
+/* Takes the longest prefix, and computes all heads for it. */
+static void page_choose_prefix(struct key_index_page *page)
+{
+    struct view prefix = page->entries[0].key;
+    uint8_t *room = page->prefix;
+    prefix.size = prefix.size < KEY_INDEX_PREFIX_MAX ? prefix.size : KEY_INDEX_PREFIX_MAX;
+    for (uint32_t i = 1; i < page->count; i++) {
+        prefix.size = view_shared(prefix, page->entries[i].key);
+    }
+    page->prefix_size = (uint32_t)view_put(&room, prefix).size;
+    for (uint32_t i = 0; i < page->count; i++) {
+        page->heads[i] = head_of(page, page->entries[i].key);
+    }
+}
+
+/* After a split. To choose a prefix reads all keys, so it is done only if two heads are equal. */
+static void page_sharpen(struct key_index_page *page)
+{
+    for (uint32_t i = 1; i < page->count; i++) {
+        if (page->heads[i - 1] == page->heads[i]) {
+            page_choose_prefix(page);
+            return;
+        }
+    }
+}
+
+/* The first entry from `low` on that is not less than the key. *equal: it has this key. */
+static uint32_t page_search(const struct key_index_page *page, uint32_t low, struct view key, bool *equal)
+{
+    uint32_t high = page->count;
+    *equal = false;
+    if (!has_prefix(page, key)) {
+        return view_compare(key, prefix_of(page)) < 0 ? low : high;
+    }
+    uint64_t head = head_of(page, key);
+    for (uint32_t left = high - low; left > 0; left /= 2) { /* no branch depends on a head, so none is mispredicted */
+        low += (left - left / 2) * (page->heads[low + left / 2] < head ? 1U : 0U);
+    }
+    for (high = low; high < page->count && page->heads[high] == head;) {
+        high++;
+    }
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        if (view_compare(leaf->entries[middle].key, key) < 0) {
+        int order = view_compare(page->entries[middle].key, key);
+        *equal = *equal || order == 0;
+        if (order < 0) {
             low = middle + 1;
         } else {
             high = middle;
@@ -51,24 +122,21 @@ static uint32_t leaf_lower(const struct key_index_page *leaf, struct view key)
 /* The child that covers the key: the last one whose least key is at or before it. */
 static uint32_t inner_child(const struct key_index_page *page, struct view key)
 {
-    uint32_t low = 1;
-    uint32_t high = page->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (view_compare(page->entries[middle].key, key) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low - 1;
+    bool equal = false;
+    uint32_t at = page_search(page, 1, key, &equal);
+    return equal ? at : at - 1;
 }
 
 static void page_put(struct key_index_page *page, uint32_t at, struct key_index_entry entry)
 {
     memmove(&page->entries[at + 1], &page->entries[at], (page->count - at) * sizeof(page->entries[0]));
+    memmove(&page->heads[at + 1], &page->heads[at], (page->count - at) * sizeof(page->heads[0]));
+    page->heads[at] = head_of(page, entry.key);
     page->entries[at] = entry;
     page->count++;
+    if (page->count == 1 || !has_prefix(page, entry.key)) {
+        page_choose_prefix(page);
+    }
 }
 
 /* Adds the entry to a full page by splitting it. Returns the new page to its right. */
@@ -80,6 +148,9 @@ static struct key_index_page *page_split(struct key_index *x, struct key_index_p
     uint32_t keep = rightmost ? KEY_INDEX_FANOUT : KEY_INDEX_FANOUT / 2;
     right->count = KEY_INDEX_FANOUT - keep;
     memcpy(right->entries, &page->entries[keep], right->count * sizeof(page->entries[0]));
+    memcpy(right->heads, &page->heads[keep], right->count * sizeof(page->heads[0]));
+    memcpy(right->prefix, page->prefix, page->prefix_size);
+    right->prefix_size = page->prefix_size;
     page->count = keep;
     right->next = page->next;
     page->next = right;
@@ -88,6 +159,8 @@ static struct key_index_page *page_split(struct key_index *x, struct key_index_p
     } else {
         page_put(right, at - keep, entry);
     }
+    page_sharpen(page);
+    page_sharpen(right);
     return right;
 }
 
@@ -109,11 +182,11 @@ void key_index_insert(struct key_index *x, struct view key, void *item)
     }
     uint32_t level = x->height - 1;
     path[level] = page;
-    places[level] = leaf_lower(page, key);
-    ASSERT(places[level] == page->count || !view_equal(page->entries[places[level]].key, key));
+    bool equal = false;
+    places[level] = page_search(page, 0, key, &equal);
+    ASSERT(!equal);
     x->count++;
 
-    key = key.size <= KEY_INDEX_COPIED_BYTES_MAX ? arena_copy(&x->pages, key) : key;
     struct key_index_entry entry = {.key = key, .item = item};
     for (;;) {
         if (path[level]->count < KEY_INDEX_FANOUT) {
@@ -129,9 +202,8 @@ void key_index_insert(struct key_index *x, struct view key, void *item)
         places[level]++; /* the new child is to the right of the one that was split */
     }
     struct key_index_page *root = page_create(x);
-    root->entries[0] = (struct key_index_entry){.key = x->root->entries[0].key, .item = x->root};
-    root->entries[1] = entry;
-    root->count = 2;
+    page_put(root, 0, (struct key_index_entry){.key = x->root->entries[0].key, .item = x->root});
+    page_put(root, 1, entry);
     x->root = root;
     x->height++;
 }
@@ -145,7 +217,8 @@ struct key_index_cursor key_index_seek(const struct key_index *x, struct view ke
     for (uint32_t level = 0; level + 1 < x->height; level++) {
         c.leaf = c.leaf->entries[inner_child(c.leaf, key)].item;
     }
-    c.at = leaf_lower(c.leaf, key);
+    bool equal = false;
+    c.at = page_search(c.leaf, 0, key, &equal);
     if (c.at == c.leaf->count) {
         c.leaf = c.leaf->next;
         c.at = 0;
@@ -169,6 +242,40 @@ void key_index_next(struct key_index_cursor *c)
     if (c->at == c->leaf->count) {
         c->leaf = c->leaf->next;
         c->at = 0;
+    }
+}
+
+size_t key_index_take(struct key_index_cursor *c, void *items[KV_PREFETCH_MAX], size_t item_size)
+{
+    size_t count = 0;
+    struct view key;
+    while (count < KV_PREFETCH_MAX && (items[count] = key_index_get(c, &key)) != NULL) {
+        mem_prefetch(items[count++], item_size);
+        mem_prefetch(key.data, 1);
+        key_index_next(c);
+    }
+    return count;
+}
+
+void key_index_prefetch(const struct key_index *x, const struct key_set *set, void *items[KV_PREFETCH_MAX])
+{
+    const struct key_index_entry *found[KV_PREFETCH_MAX];
+    for (size_t i = 0; i < set->count; i++) {
+        items[i] = x->root;
+    }
+    for (uint32_t level = 0; level < x->height; level++) {
+        bool leaf = level + 1 == x->height;
+        for (size_t i = 0; i < set->count; i++) {
+            const struct key_index_page *page = items[i];
+            bool equal = false;
+            uint32_t at = leaf ? page_search(page, 0, set->keys[i], &equal) : inner_child(page, set->keys[i]);
+            found[i] = at < page->count ? &page->entries[at] : NULL;
+            mem_prefetch(&page->entries[at], 1);
+        }
+        for (size_t i = 0; i < set->count; i++) {
+            items[i] = found[i] != NULL ? found[i]->item : NULL;
+            mem_prefetch(items[i], leaf ? 0 : offsetof(struct key_index_page, entries));
+        }
     }
 }
 

@@ -17,6 +17,7 @@
 
 #include "base.h"
 #include "arena.h"
+#include "kv.h"
 
 struct key_index_page;
 
@@ -34,6 +35,13 @@ struct key_index_cursor {
     uint32_t at;
 };
 
+/* Keys that are about to be looked up. The functions *_prefetch take each step of the search for all of them in turn. Then the
+ * processor waits for their memory once, not once for each key. */
+struct key_set {
+    struct view keys[KV_PREFETCH_MAX];
+    size_t count;
+};
+
 /* Adds a key that is not in the index yet. The key's bytes and the item are borrowed until key_index_free. */
 void key_index_insert(struct key_index *x, struct view key, void *item);
 /* The first entry at or after the key. */
@@ -41,6 +49,10 @@ struct key_index_cursor key_index_seek(const struct key_index *x, struct view ke
 /* The item at the cursor, its key in *key; NULL at the end. */
 void *key_index_get(const struct key_index_cursor *c, struct view *key);
 void key_index_next(struct key_index_cursor *c);
+/* Moves the cursor past the next items, prefetches them and their keys, and returns their number. 0: the end. */
+size_t key_index_take(struct key_index_cursor *c, void *items[KV_PREFETCH_MAX], size_t item_size);
+/* Prefetches the pages of these keys. items[i]: the item that key_index_seek finds, or NULL if it is not in the key's leaf. */
+void key_index_prefetch(const struct key_index *x, const struct key_set *set, void *items[KV_PREFETCH_MAX]);
 /* Drops all entries; the index is empty again. */
 void key_index_free(struct key_index *x);
 /* Asserts the invariants over the whole tree. */

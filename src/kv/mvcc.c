@@ -24,6 +24,8 @@
 #include "group_lease.h"
 #include "group_transfer.h"
 
+#define PREFETCH_NODES_MIN 1024 /* fewer stay in the caches of the processor */
+
 struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, const struct kv_limits *limits)
 {
     ASSERT(*reader != NULL);
@@ -33,6 +35,7 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     *reader = NULL;
     kv->limits = *limits;
     overlay_init(&kv->overlay, (size_t)limits->cache_bytes_max);
+    kv->keys.bytes_max = (size_t)limits->key_cache_bytes_max;
     key_counts_init(&kv->counts);
     lease_table_init(&kv->leases);
     kv->revision = meta->revision;
@@ -81,6 +84,7 @@ void kv_destroy(struct kv **kv)
     kv_batch_free(&freed->open);
     large_deletes_free(freed);
     overlay_free(&freed->overlay);
+    key_cache_clear(&freed->keys);
     key_counts_free(&freed->counts);
     lease_table_free(&freed->leases);
     cluster_free(freed);
@@ -103,7 +107,7 @@ enum err newest_of(struct kv *kv, struct view key, struct newest *out)
     if (found.node != NULL) {
         found.current = overlay_current(found.node);
     } else {
-        enum err error = kv_reader_current(kv->reader, key, &found.current);
+        enum err error = key_cache_read(&kv->keys, kv->reader, key, &found.current);
         if (error == ERR_NOT_FOUND) {
             found.current = (struct kv_current){.key = key};
         } else if (error != OK) {
@@ -290,6 +294,25 @@ static enum err configuration_apply(struct kv *kv, struct view data)
         kv->open->members = mem_zalloc(sizeof(*kv->open->members));
     }
     return configuration_decode(data, kv->open->members);
+}
+
+void kv_prefetch(const struct kv *kv, const struct entry *entries, size_t count)
+{
+    struct key_set set = {0};
+    void *unused[KV_PREFETCH_MAX];
+    if (count < 2 || kv->overlay.node_count < PREFETCH_NODES_MIN) {
+        return;
+    }
+    count = count < KV_PREFETCH_MAX ? count : KV_PREFETCH_MAX;
+    for (const struct entry *e = entries; e < entries + count; e++) {
+        struct command c;
+        if (e->type == ENTRY_COMMAND && command_decode(command_innermost(e->data), &c) == OK && c.op == COMMAND_PUT) {
+            set.keys[set.count++] = c.key;
+        }
+    }
+    overlay_prefetch(&kv->overlay, &set);
+    key_cache_prefetch(&kv->keys, &set);
+    key_index_prefetch(&kv->overlay.open.index, &set, unused);
 }
 
 enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool want_result, struct result **out)

@@ -12,6 +12,8 @@
 #define OVERLAY_BUCKETS_FIRST ((size_t)64)      /* a power of two */
 #define OVERLAY_ROWS_KEPT_MAX ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
 #define OVERLAY_KEY_BYTES_MAX UINT32_MAX
+/* Without its value, a node adds only its jump pointers to the key cache. Those of a shorter chain save no read (history.c). */
+#define OVERLAY_JUMPS_DEPTH_MIN 4
 
 _Static_assert((OVERLAY_BUCKETS_FIRST & (OVERLAY_BUCKETS_FIRST - 1)) == 0, "a power of two");
 
@@ -166,6 +168,25 @@ struct overlay_node *overlay_find(struct overlay *o, struct view key)
         node->referenced = true;
     }
     return node;
+}
+
+void overlay_prefetch(const struct overlay *o, const struct key_set *set)
+{
+    uint64_t hashes[KV_PREFETCH_MAX];
+    const struct overlay_node *nodes[KV_PREFETCH_MAX];
+    for (size_t i = 0; i < set->count; i++) {
+        hashes[i] = checksum64(set->keys[i]);
+        mem_prefetch(&o->buckets[bucket_of(o, hashes[i])], 1);
+    }
+    for (size_t i = 0; i < set->count; i++) {
+        nodes[i] = o->buckets[bucket_of(o, hashes[i])];
+        mem_prefetch(nodes[i], nodes[i] != NULL ? sizeof(*nodes[i]) : 0);
+    }
+    for (size_t i = 0; i < set->count; i++) {
+        if (nodes[i] != NULL && nodes[i]->hash != hashes[i] && nodes[i]->hash_next != NULL) {
+            mem_prefetch(nodes[i]->hash_next, sizeof(*nodes[i]));
+        }
+    }
 }
 
 static struct overlay_node *node_add(struct overlay *o, struct view key, const struct kv_current *row)
@@ -438,12 +459,17 @@ void overlay_seal(struct overlay *o)
     o->has_sealed = true;
 }
 
-static void node_turn_clean(struct overlay *o, struct overlay_node *node)
+static void node_turn_clean(struct overlay *o, struct overlay_node *node, struct key_cache *keys)
 {
     o->dirty_node_bytes -= node_bytes(node);
     struct view value = view_of(node->value, node->value_size);
     bool keep = node->value_read ? value.size <= OVERLAY_CACHED_VALUE_BYTES_MAX
                                  : overlay_has_room(o, node->key_size, value.size);
+    const struct kv_current row = overlay_current(node);
+    if (key_cache_update(keys, &row) && !keep && node->depth < OVERLAY_JUMPS_DEPTH_MIN) {
+        node_remove(o, node);
+        return;
+    }
     node->value = NULL;
     node->value_size = 0;
     node->value_known = false;
@@ -453,19 +479,26 @@ static void node_turn_clean(struct overlay *o, struct overlay_node *node)
     clean_add(o, node);
 }
 
-void overlay_flushed(struct overlay *o)
+void overlay_flushed(struct overlay *o, struct key_cache *keys)
 {
     ASSERT(o->has_sealed);
     struct key_index_cursor c = key_index_seek(&o->sealed.index, view_of(NULL, 0));
-    struct view key;
-    struct overlay_node *node = NULL;
-    while ((node = key_index_get(&c, &key)) != NULL) {
-        key_index_next(&c); /* move on before the node, which owns the key, may be evicted */
-        ASSERT(node->dirty_sealed);
-        node->dirty_sealed = false;
-        if (!node->dirty_open) {
-            node_turn_clean(o, node);
-            clean_evict(o, NULL);
+    void *nodes[KV_PREFETCH_MAX];
+    struct key_set set;
+    while ((set.count = key_index_take(&c, nodes, sizeof(struct overlay_node))) > 0) {
+        for (size_t i = 0; i < set.count; i++) {
+            set.keys[i] = overlay_key(nodes[i]);
+        }
+        overlay_prefetch(o, &set);
+        key_cache_prefetch(keys, &set);
+        for (size_t i = 0; i < set.count; i++) {
+            struct overlay_node *node = nodes[i];
+            ASSERT(node->dirty_sealed);
+            node->dirty_sealed = false;
+            if (!node->dirty_open) {
+                node_turn_clean(o, node, keys);
+                clean_evict(o, NULL);
+            }
         }
     }
     batch_reset(&o->sealed);

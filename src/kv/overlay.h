@@ -21,6 +21,7 @@
 
 #include "base.h"
 #include "arena.h"
+#include "key_cache.h"
 #include "key_index.h"
 #include "kv_table.h"
 
@@ -93,6 +94,7 @@ void overlay_rest(struct overlay *o);
 
 /* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_forget, overlay_flushed. */
 struct overlay_node *overlay_find(struct overlay *o, struct view key);
+void overlay_prefetch(const struct overlay *o, const struct key_set *set);
 struct view overlay_key(const struct overlay_node *node);
 /* The node's value for an answer; value_known must be true. Records that the value was read. */
 struct view overlay_value(struct overlay_node *node);
@@ -131,8 +133,8 @@ const struct overlay_row *overlay_row_find(const struct overlay *o, uint64_t cha
 
 /* Turns the open batch into the sealed one. There must be no sealed batch. */
 void overlay_seal(struct overlay *o);
-/* The sealed batch is on the disk: drops its rows. Keys that did not change since become clean. */
-void overlay_flushed(struct overlay *o);
+/* The sealed batch is on the disk: drops its rows. Keys that did not change since go to `keys`, and become clean. */
+void overlay_flushed(struct overlay *o, struct key_cache *keys);
 
 /* Bytes used by the two batches, without the cache. */
 size_t overlay_dirty_bytes(const struct overlay *o);

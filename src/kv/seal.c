@@ -44,6 +44,11 @@ void kv_set_batch_age(struct kv *kv, uint64_t age_us)
     kv->limits.batch_age_us = age_us;
 }
 
+void kv_set_batch_changes(struct kv *kv, uint64_t changes_max)
+{
+    kv->limits.batch_changes_max = changes_max;
+}
+
 struct kv_batch *kv_seal(struct kv *kv)
 {
     if (kv->open_entries == 0 || kv->sealed_number != 0 || kv_has_work(kv)) {
@@ -58,17 +63,20 @@ struct kv_batch *kv_seal(struct kv *kv)
     batch->revision = kv->revision;
     batch->compact_revision = kv->compact_revision;
     batch->cluster_time_us = kv->cluster_time_us;
+    kv->sealed_beside_overlay =
+        batch->current_count > 0 || batch->dropped.through != 0 || large_deletes_open_count(kv) > 0;
 
     struct key_index_cursor c = key_index_seek(&kv->overlay.open.index, view_of(NULL, 0));
-    struct view key;
-    struct overlay_node *node = NULL;
-    while ((node = key_index_get(&c, &key)) != NULL) {
-        struct newest newest = {.node = node, .current = overlay_current(node)};
-        large_delete_resolve(kv, &newest);
-        if (newest.ended_by == NULL) { /* otherwise its tombstone is part of the deletion */
-            kv_batch_add_current(batch, &newest.current);
+    void *nodes[KV_PREFETCH_MAX];
+    size_t count = 0;
+    while ((count = key_index_take(&c, nodes, sizeof(struct overlay_node))) > 0) {
+        for (size_t i = 0; i < count; i++) {
+            struct newest newest = {.node = nodes[i], .current = overlay_current(nodes[i])};
+            large_delete_resolve(kv, &newest);
+            if (newest.ended_by == NULL) { /* otherwise its tombstone is part of the deletion */
+                kv_batch_add_current(batch, &newest.current);
+            }
         }
-        key_index_next(&c);
     }
     large_deletes_seal(kv, batch);
     lease_seal(kv, batch);
@@ -89,7 +97,10 @@ void kv_flushed(struct kv *kv, uint64_t number)
     ASSERT(number != 0);
     ASSERT(number == kv->sealed_number);
     kv_reader_release(kv->reader); /* its snapshot may be from before the commit */
-    overlay_flushed(&kv->overlay);
+    if (kv->sealed_beside_overlay) {
+        key_cache_clear(&kv->keys);
+    }
+    overlay_flushed(&kv->overlay, &kv->keys);
     large_deletes_flushed(kv);
     kv->sealed_number = 0;
     kv->sealed_bytes = 0;
@@ -98,6 +109,7 @@ void kv_flushed(struct kv *kv, uint64_t number)
     kv->awaited_number = kv->awaited_number > number ? kv->awaited_number : 0;
 #ifdef HOLDFAST_CHECK_SLOW
     overlay_check(&kv->overlay);
+    key_cache_check(&kv->keys);
     key_counts_check(&kv->counts);
 #endif
 }
@@ -110,6 +122,9 @@ int64_t kv_committed_revision(const struct kv *kv)
 void kv_rest(struct kv *kv)
 {
     overlay_rest(&kv->overlay);
+    if (kv->keys.bytes_max <= OVERLAY_RESTING_BYTES_MAX) {
+        key_cache_clear(&kv->keys);
+    }
     history_forget_steps(kv);
     kv_reader_rest(kv->reader);
 }
@@ -149,5 +164,5 @@ bool kv_is_reading(const struct kv *kv)
 void kv_sizes(struct kv *kv, uint64_t *file_bytes, uint64_t *used_bytes, uint64_t *overlay_bytes)
 {
     kv_reader_sizes(kv->reader, file_bytes, used_bytes);
-    *overlay_bytes = waiting_bytes(kv) + kv->overlay.cache_bytes;
+    *overlay_bytes = waiting_bytes(kv) + kv->overlay.cache_bytes + key_cache_bytes(&kv->keys);
 }

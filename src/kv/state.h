@@ -51,6 +51,7 @@ struct kv {
     struct kv_reader *reader;
     struct kv_limits limits;
     struct overlay overlay;
+    struct key_cache keys;
     struct key_counts counts; /* they affect the cost of a count, never its result */
 
     int64_t revision;
@@ -67,6 +68,7 @@ struct kv {
     uint64_t open_since_us; /* when its first entry was applied */
     uint64_t next_number;
     uint64_t sealed_number;
+    bool sealed_beside_overlay; /* the sealed batch changes rows of `current` that are not in the overlay */
     size_t sealed_bytes;        /* size of the sealed batch's encoding, which the flush actor holds */
     int64_t sealed_revision;    /* revision as of the newest sealed batch */
     int64_t committed_revision; /* kv.db holds every change up to here */
@@ -122,7 +124,7 @@ struct key_range key_range_of(struct view key, struct view range_end);
 struct newest {
     struct large_delete *ended_by;
     struct overlay_node *node; /* NULL: not in memory */
-    struct kv_current current; /* change 0: the key never existed. The key is valid until the next call of the reader */
+    struct kv_current current; /* change 0: the key never existed. The key is borrowed from the caller or the reader */
 };
 MUST_USE enum err newest_of(struct kv *kv, struct view key, struct newest *out);
 /* The value of the key's newest revision, which exists; valid until the next call of the reader. */

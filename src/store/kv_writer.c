@@ -515,6 +515,11 @@ void kv_writer_rest(struct kv_writer *w)
     db_rest(&w->db);
 }
 
+uint64_t kv_writer_commit_pages(const struct kv_writer *w)
+{
+    return w->db.commit_pages;
+}
+
 void kv_writer_figures(struct kv_writer *w, struct db_figures *out)
 {
     db_figures(&w->db, out);

@@ -249,6 +249,8 @@ static void draw_config(struct cluster *c, struct config *shared)
     shared->compaction.keep_s = draw(c, 0, 3);
     shared->compaction.keep_revisions = draw(c, 0, 2) * 20;
     shared->kv.cache_bytes_max = draw(c, 0, 1) == 0 ? 0 : 1 << 20;
+    shared->kv.key_cache_bytes_max =
+        shared->kv.flush_changes_max % 2 == 0 ? 10000 : 1 << 20; /* the first one is soon full */
     shared->watchers_max = 1000;
     shared->watch.progress_interval_ms = 500;
     shared->watch.ring_bytes_max = draw(c, 0, 1) == 0 ? 4096 : 1 << 20;

@@ -17,7 +17,7 @@
 #include "apply_reads.h"
 #include "auth_report.h"
 #include "auto_compact.h"
-#include "batch_age.h"
+#include "batch_size.h"
 #include "lease_expiry.h"
 #include "map_report.h"
 #include "node/install.h"
@@ -93,11 +93,11 @@ struct apply_actor {
     uint64_t puts, delete_ranges, txns; /* applied by this process */
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed;
     uint64_t slow_applies;
-    bool installing;           /* a received snapshot is being opened: entries and reads wait */
-    uint64_t applied_reported; /* index of the last RAFT_APPLIED */
-    bool facts_told;           /* to the raft actor (tell_facts); they were: */
-    uint64_t facts_changes;    /* ... after so many changes of the store */
-    bool adapts_age;           /* batch_age.h */
+    bool installing;                 /* a received snapshot is being opened: entries and reads wait */
+    uint64_t applied_reported;       /* index of the last RAFT_APPLIED */
+    bool facts_told;                 /* to the raft actor (tell_facts); they were: */
+    uint64_t facts_changes;          /* ... after so many changes of the store */
+    bool adapts_age, adapts_changes; /* batch_size.h */
     bool overlay_full_logged;
 };
 
@@ -141,8 +141,12 @@ static void hold_rows(struct apply_actor *a)
     ACTOR_SEND(a->flush, m);
 }
 
-static void adapt_age(struct apply_actor *a, uint64_t took_us)
+/* The figures are those of the last batch. */
+static void adapt_batches(struct apply_actor *a, uint64_t took_us, uint64_t changes, uint64_t pages)
 {
+    if (a->adapts_changes) {
+        kv_set_batch_changes(a->kv, batch_changes(changes, pages));
+    }
     if (a->adapts_age) {
         kv_set_batch_age(a->kv, batch_age_us(took_us));
     }
@@ -388,6 +392,9 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
                 }
                 update_watch_and_clients(a);
                 return;
+            }
+            if (a->entry_at % KV_PREFETCH_MAX == 0) {
+                kv_prefetch(a->kv, &block->entries->items[a->entry_at], block->entries->count - a->entry_at);
             }
             const struct entry *e = &block->entries->items[a->entry_at++];
             if (e->index <= kv_applied_index(a->kv)) {
@@ -645,6 +652,23 @@ static void add_metrics(struct apply_actor *a, struct node_metrics *metrics)
     node_metrics_pass_on(&metrics);
 }
 
+static void take_flushed(struct apply_actor *a, const struct apply_flushed *m, uint64_t now_us)
+{
+    if (a->installing) {
+        return; /* about the old table */
+    }
+    a->flushed_index = a->sealed_index;
+    forward_snapshots(a);
+    kv_flushed(a->kv, m->batch_number);
+    adapt_batches(a, now_us - a->sealed_us, m->changes, m->pages);
+    if (a->overlay_full_logged && !kv_is_full(a->kv)) {
+        log_event(LOG_NOTICE, "apply continues", "applied=%" PRIu64, kv_applied_index(a->kv));
+        a->overlay_full_logged = false;
+    }
+    apply_waiting(a, now_us);
+    reads_wake(&a->reads, a->kv, now_us);
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct apply_actor *a = self;
@@ -699,19 +723,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         reads_wake(&a->reads, a->kv, now_us);
         return;
     case APPLY_FLUSHED:
-        if (a->installing) {
-            break; /* about the old table */
-        }
-        a->flushed_index = a->sealed_index;
-        forward_snapshots(a);
-        kv_flushed(a->kv, ((const struct apply_flushed *)m)->batch_number);
-        adapt_age(a, now_us - a->sealed_us);
-        if (a->overlay_full_logged && !kv_is_full(a->kv)) {
-            log_event(LOG_NOTICE, "apply continues", "applied=%" PRIu64, kv_applied_index(a->kv));
-            a->overlay_full_logged = false;
-        }
-        apply_waiting(a, now_us);
-        reads_wake(&a->reads, a->kv, now_us);
+        take_flushed(a, (const struct apply_flushed *)m, now_us);
         break;
     case APPLY_WATCH:
         take_watch(a, (const struct apply_watch *)m);
@@ -850,7 +862,8 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     a->applied_reported = kv_applied_index(kv);
     a->map.listed = config != NULL && actors->group == GROUP_DEFAULT ? config->partitions : NULL;
     a->adapts_age = config != NULL && config->kv.flush_interval_ms == 0;
-    adapt_age(a, 0);
+    a->adapts_changes = config != NULL && config->kv.flush_changes_max == 0;
+    adapt_batches(a, 0, 0, 0);
     a->held_revision = INT64_MAX;
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;
     a->reads.hold_max_us = config != NULL ? (uint64_t)config->kv.read_hold_s * 1000000 : UINT64_MAX;

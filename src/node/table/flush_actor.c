@@ -113,6 +113,8 @@ static void report_written(struct flush_actor *a, const struct flush_batch *done
     struct apply_flushed *flushed = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
     flushed->group = done->group;
     flushed->batch_number = done->batch->number;
+    flushed->changes = done->batch->history_count;
+    flushed->pages = kv_writer_commit_pages(a->writer);
     ACTOR_SEND(a->apply, flushed);
 
     struct raft_index *durable = MSG_NEW(struct raft_index, RAFT_KV_DURABLE, NULL);

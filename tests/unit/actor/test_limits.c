@@ -38,7 +38,7 @@ static void fill(struct config *c)
                  .uncommitted_bytes_max = 80000,
                  .apply_bytes_max = 9000},
         .watch = {.ring_bytes_max = 500, .bytes_max = 600, .response_bytes_max = 700},
-        .kv = {.flush_bytes_max = 300, .overlay_bytes_max = 12000, .cache_bytes_max = 13},
+        .kv = {.flush_bytes_max = 300, .overlay_bytes_max = 12000, .cache_bytes_max = 13, .key_cache_bytes_max = 17},
     };
 }
 
@@ -64,7 +64,7 @@ static void each_holder_has_its_bounds(void)
     CU_ASSERT_EQUAL(bytes_of(&l, "raft"), 80000 + 70);
     CU_ASSERT_EQUAL(bytes_of(&l, "log"), 80000 + 600 + 2000 + 64);
     CU_ASSERT_EQUAL(bytes_of(&l, "peers"), 2 * (5000 + 600) + 2 * 1500 + 2 * 1000);
-    CU_ASSERT_EQUAL(bytes_of(&l, "apply"), 9000 + 12000 + 13 + KV_COUNTS_BYTES_MAX);
+    CU_ASSERT_EQUAL(bytes_of(&l, "apply"), 9000 + 12000 + 13 + 17 + KV_COUNTS_BYTES_MAX);
     CU_ASSERT_EQUAL(bytes_of(&l, "flush"), 2 * 2300 + KV_WRITER_KEPT_BYTES_MAX);
     CU_ASSERT_EQUAL(bytes_of(&l, "logger"), 1000);
     CU_ASSERT_EQUAL(l.messages, 30 + 20 + 1 + 2 + 2 + 10);

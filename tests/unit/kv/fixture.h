@@ -52,7 +52,8 @@ static inline void fixture_start(struct fixture *f)
                    .batch_bytes_max = UINT64_MAX,
                    .batch_age_us = UINT64_MAX,
                    .overlay_bytes_max = UINT64_MAX,
-                   .cache_bytes_max = FIXTURE_CACHE_BYTES},
+                   .cache_bytes_max = FIXTURE_CACHE_BYTES,
+                   .key_cache_bytes_max = FIXTURE_CACHE_BYTES},
     };
     (void)snprintf(f->directory, sizeof(f->directory), "/tmp/holdfast-kv-XXXXXX");
     if (mkdtemp(f->directory) == NULL) {

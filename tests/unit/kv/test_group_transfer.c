@@ -148,6 +148,20 @@ static void a_compaction_waits_so_that_no_deletion_is_lost(void)
     tear_down();
 }
 
+/* Group 0 has cached that no key follows "a". */
+static void adopted_keys_are_not_cached_as_missing(void)
+{
+    char value[64];
+    set_up();
+    CU_ASSERT_EQUAL(put(&zero, "a", 0), OK);
+    uint64_t copied = begin_copy();
+    CU_ASSERT_EQUAL(step(&one, TRANSFER_GIVE), OK);
+    (void)carry(&one, &zero, TRANSFER_READ_ROWS, copied);
+    CU_ASSERT_EQUAL(step(&zero, TRANSFER_ADOPT), OK);
+    CU_ASSERT_STRING_EQUAL(fixture_get(&zero, "n", 0, value), "v");
+    tear_down();
+}
+
 static void a_slow_read_notices_that_its_rows_go(void)
 {
     struct query range = fixture_range("m", "z");
@@ -347,7 +361,8 @@ static void no_lease_ends_while_its_keys_switch(void)
 }
 
 SUITE("kv: transfers and leases of two groups", TEST(a_compaction_waits_so_that_no_deletion_is_lost),
-      TEST(a_slow_read_notices_that_its_rows_go), TEST(late_and_wrong_steps_change_nothing),
-      TEST(trap_32_a_group_ends_only_after_its_decisions), TEST(impossible_requests_leave_the_map_alone),
-      TEST(trap_34_a_late_yes_makes_no_record), TEST(a_lease_with_too_many_keys_ends_whole_or_not_at_all),
-      TEST(trap_36_a_renewal_before_the_decision_wins), TEST(no_lease_ends_while_its_keys_switch))
+      TEST(adopted_keys_are_not_cached_as_missing), TEST(a_slow_read_notices_that_its_rows_go),
+      TEST(late_and_wrong_steps_change_nothing), TEST(trap_32_a_group_ends_only_after_its_decisions),
+      TEST(impossible_requests_leave_the_map_alone), TEST(trap_34_a_late_yes_makes_no_record),
+      TEST(a_lease_with_too_many_keys_ends_whole_or_not_at_all), TEST(trap_36_a_renewal_before_the_decision_wins),
+      TEST(no_lease_ends_while_its_keys_switch))

@@ -8,9 +8,9 @@
 
 #include <stdlib.h>
 
-/* An entry takes 24 bytes of a page. Half-full pages, inner pages and the last chunk of the arena are added; with full
+/* An entry takes 34 bytes of a page. Half-full pages, inner pages and the last chunk of the arena are added; with full
  * pages, only the latter two. */
-enum { KEYS = 20000, KEY_BYTES = 8, BYTES_PER_KEY_MAX = 100, BYTES_PER_KEY_FULL_MAX = 40 };
+enum { KEYS = 20000, KEY_BYTES = 8, BYTES_PER_KEY_MAX = 100, BYTES_PER_KEY_FULL_MAX = 52 };
 
 static void key_write(uint8_t key[KEY_BYTES], uint64_t number)
 {
@@ -128,5 +128,33 @@ static void random_orders(void)
     mem_free(order);
 }
 
-SUITE("kv key_index", TEST(empty_index_has_an_end), TEST(ascending_and_descending), TEST(from_outside_in),
-      TEST(descending_behind_a_full_page), TEST(random_orders))
+/* Runs of one byte, with a few other bytes in them: keys are prefixes of each other, end in zeros, and share more than a page keeps. */
+static void similar_keys_keep_their_order(void)
+{
+    struct key_index x = {0};
+    struct arena keys = {0};
+    uint64_t seed = 1;
+    for (size_t i = 0; i < KEYS; i++) {
+        uint8_t bytes[160];
+        struct key_set set = {.keys = {view_of(bytes, 1 + random_below(&seed, sizeof(bytes)))}, .count = 1};
+        memset(bytes, i % 2 == 0 ? 0 : 0xff, sizeof(bytes));
+        bytes[random_below(&seed, sizeof(bytes))] = (uint8_t)random_below(&seed, 3);
+        struct view found = {0};
+        void *items[KV_PREFETCH_MAX];
+        const struct key_index_cursor c = key_index_seek(&x, set.keys[0]);
+        const void *item = key_index_get(&c, &found);
+        key_index_prefetch(&x, &set, items);
+        CU_ASSERT(items[0] == item || (items[0] == NULL && c.at == 0));
+        CU_ASSERT(item == NULL || view_compare(found, set.keys[0]) >= 0);
+        if (!view_equal(found, set.keys[0])) {
+            key_index_insert(&x, arena_copy(&keys, set.keys[0]), arena_alloc(&keys, 1));
+        }
+    }
+    CU_ASSERT(x.height >= 3);
+    key_index_check(&x);
+    key_index_free(&x);
+    arena_free(&keys);
+}
+
+SUITE("kv key_index", TEST(similar_keys_keep_their_order), TEST(empty_index_has_an_end), TEST(ascending_and_descending),
+      TEST(from_outside_in), TEST(descending_behind_a_full_page), TEST(random_orders))

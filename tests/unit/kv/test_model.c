@@ -506,6 +506,7 @@ static void run_seed(struct model *m, uint64_t seed)
     m->gaps = seed % 2 == 0;
     fixture_start(&m->f);
     m->f.limits.cache_bytes_max = cache_bytes[random_below(&m->seed, ARRAY_COUNT(cache_bytes))];
+    m->f.limits.key_cache_bytes_max = seed % 3 == 0 ? 0 : FIXTURE_CACHE_BYTES;
     fixture_close(&m->f);
     fixture_open(&m->f);
     unsigned failures = CU_get_number_of_failures();

@@ -9,6 +9,8 @@
 
 #include <stdio.h>
 
+static struct key_cache no_keys;
+
 static struct view text_key(char out[32], uint64_t number)
 {
     int size = snprintf(out, 32, "key-%08" PRIu64, number);
@@ -75,7 +77,7 @@ static void rows_are_found_in_both_batches(void)
     CU_ASSERT_PTR_NULL(overlay_row_find(&o, change_id(4, 0)));
     CU_ASSERT_PTR_NULL(overlay_row_find(&o, change_id(1, 0)));
     CU_ASSERT_PTR_NULL(overlay_row_find(&o, change_id(6, 0)));
-    overlay_flushed(&o);
+    overlay_flushed(&o, &no_keys);
     overlay_check(&o);
     CU_ASSERT_PTR_NULL(overlay_row_find(&o, change_id(3, 0)));
     CU_ASSERT_PTR_NOT_NULL(overlay_row_find(&o, change_id(5, 0)));
@@ -83,7 +85,7 @@ static void rows_are_found_in_both_batches(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(node);
     CU_ASSERT_EQUAL(node->change, change_id(5, 0));
     overlay_seal(&o);
-    overlay_flushed(&o);
+    overlay_flushed(&o, &no_keys);
     CU_ASSERT_PTR_NULL(overlay_find(&o, a));
     CU_ASSERT_EQUAL(overlay_dirty_bytes(&o), 0);
     overlay_check(&o);
@@ -101,7 +103,7 @@ static void flush_keeps_values_that_were_read(void)
     (void)overlay_value(overlay_find(&o, view_of_text("written")));
     write_key(&o, view_of_text("written"), 4, view_of_text("w")); /* not read since the write */
     overlay_seal(&o);
-    overlay_flushed(&o);
+    overlay_flushed(&o, &no_keys);
     overlay_check(&o);
     struct overlay_node *read = overlay_find(&o, view_of_text("read"));
     struct overlay_node *written = overlay_find(&o, view_of_text("written"));
@@ -157,7 +159,7 @@ static void large_values_are_not_cached(void)
     write_key(&o, view_of_text("w"), 3, value);
     (void)overlay_value(overlay_find(&o, view_of_text("w")));
     overlay_seal(&o);
-    overlay_flushed(&o);
+    overlay_flushed(&o, &no_keys);
     CU_ASSERT_FALSE(overlay_find(&o, view_of_text("w"))->value_known);
     overlay_check(&o);
     overlay_free(&o);
@@ -205,7 +207,7 @@ static void random_walk_keeps_the_invariants(void)
                 break;
             case 1:
                 if (o.has_sealed) {
-                    overlay_flushed(&o);
+                    overlay_flushed(&o, &no_keys);
                 }
                 break;
             case 2: {

@@ -23,6 +23,7 @@ struct fixture {
     struct kv_writer *writer;
     struct node_actors actors;
     struct actor *apply;
+    struct kv *kv; /* owned by `apply` */
 };
 
 static size_t released;
@@ -53,7 +54,8 @@ static void set_up_with(struct fixture *f, const struct config *config)
     f->actors.snapshot = hand_receiver();
     f->actors.client_count = 1;
     f->actors.clients[0] = hand_receiver();
-    f->apply = apply_actor_create(kv_create(&reader, &meta, &limits), 7, config, &f->actors);
+    f->kv = kv_create(&reader, &meta, &limits);
+    f->apply = apply_actor_create(f->kv, 7, config, &f->actors);
     hand_started(f->apply, SECOND_US);
 }
 
@@ -595,10 +597,11 @@ static void a_deletion_that_a_later_entry_completes_is_answered(void)
     tear_down(&f);
 }
 
-static void the_age_of_a_batch_follows_the_last_write(void)
+static void age_and_size_of_a_batch_follow_the_last_write(void)
 {
     static const struct config automatic = {.kv = {.flush_interval_ms = 0}};
     static const uint64_t age_ms[] = {500, 800, 3000, 500}, took_ms[] = {100, 1000, 1, 1};
+    static const uint64_t changes_max[] = {20000, 40000, 60000, 20000}, pages[] = {5000, 100, 30000, 1};
     struct fixture f;
     uint64_t now_us = SECOND_US;
     set_up_with(&f, &automatic);
@@ -607,9 +610,12 @@ static void the_age_of_a_batch_follows_the_last_write(void)
         hand_round(f.apply, now_us);
         now_us += age_ms[i] * 1000;
         CU_ASSERT_EQUAL_FATAL(f.apply->deadline_us, now_us);
+        CU_ASSERT_EQUAL(kv_limits_of(f.kv)->batch_changes_max, changes_max[i]);
         hand_round(f.apply, now_us);
         struct apply_flushed *done = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
         done->batch_number = i + 1;
+        done->changes = 10000;
+        done->pages = pages[i];
         ACTOR_SEND(f.apply, done);
         now_us += took_ms[i] * 1000;
     }
@@ -617,7 +623,7 @@ static void the_age_of_a_batch_follows_the_last_write(void)
 }
 
 SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answered),
-      TEST(the_age_of_a_batch_follows_the_last_write), TEST(a_status_is_added_up),
+      TEST(age_and_size_of_a_batch_follow_the_last_write), TEST(a_status_is_added_up),
       TEST(a_later_revision_is_asked_of_the_cluster), TEST(an_answer_in_parts), TEST(an_error_of_the_disk_is_the_end),
       TEST(copies_are_cancelled_where_they_are), TEST(physical_compactions_wait),
       TEST(the_sequencer_hears_what_is_applied), TEST(waits_for_its_index_or_its_time), TEST(large_answers_need_credit),

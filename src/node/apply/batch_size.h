@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * batch_size.h: when a batch goes to kv.db, if the operator has not set kv.flush_interval_ms or kv.flush_changes_max.
+ *
+ * In a large store each changed key is on a page of its own, and the flush actor would write all the time. In a larger
+ * batch more keys share a page. So the age follows the time that the last batch took.
+ * The number of changes follows the pages that it wrote, because these take memory, and room in the WAL.
+ */
+#ifndef HOLDFAST_APPLY_BATCH_SIZE_H
+#define HOLDFAST_APPLY_BATCH_SIZE_H
+
+#include "base.h"
+
+#define BATCH_AGE_MIN_US UINT64_C(500000)
+#define BATCH_AGE_MAX_US UINT64_C(3000000)
+#define BATCH_AGE_FACTOR 8
+
+#define BATCH_CHANGES_MIN UINT64_C(20000)
+#define BATCH_CHANGES_MAX UINT64_C(60000)
+#define BATCH_PAGES       BATCH_CHANGES_MIN /* as many as the smallest batch writes if no two keys share a page */
+
+/* took_us: from sealing the last batch until it was on the disk. */
+static inline uint64_t batch_age_us(uint64_t took_us)
+{
+    uint64_t age_us = took_us * BATCH_AGE_FACTOR;
+    return age_us < BATCH_AGE_MIN_US ? BATCH_AGE_MIN_US : age_us > BATCH_AGE_MAX_US ? BATCH_AGE_MAX_US : age_us;
+}
+
+/* changes, pages: of the last batch. */
+static inline uint64_t batch_changes(uint64_t changes, uint64_t pages)
+{
+    uint64_t most = pages == 0 ? 0 : changes * BATCH_PAGES / pages;
+    return most < BATCH_CHANGES_MIN ? BATCH_CHANGES_MIN : most > BATCH_CHANGES_MAX ? BATCH_CHANGES_MAX : most;
+}
+
+#endif
