@@ -97,7 +97,7 @@ struct config {
 
     struct {
         uint32_t election_timeout_ms;
-        uint32_t heartbeat_ms, pace_ms;
+        uint32_t heartbeat_ms, idle_heartbeat_ms, pace_ms;
         uint64_t window_bytes;
         uint64_t append_bytes_max;
         uint64_t cache_bytes_max;
@@ -172,6 +172,9 @@ void config_member_names(const struct config *c, const char **names);
 /* Checksum of these names, in any order, and of the partitions if there are any. Nodes that create a cluster together must
  * have the same one. */
 uint64_t config_members_digest(const struct config *c);
+
+/* raft.idle_heartbeat_ms, or what 0 stands for. */
+uint32_t config_idle_heartbeat_ms(const struct config *c);
 
 /* Split "host:port" or "[v6]:port". ERR_ADDRESS. host of host_size bytes, port in host order. */
 MUST_USE enum err address_split(const char *text, char *host, size_t host_size, uint16_t *port);

@@ -161,6 +161,7 @@ struct raft_boot {
     bool voting_suspended;          /* the log has lost entries (trap 22) */
     uint64_t last_persist_sequence; /* sequence numbers continue after this one */
     uint32_t election_timeout_ms, heartbeat_ms;
+    uint32_t idle_heartbeat_ms; /* of an idle leader (pace.c); 0: heartbeat_ms */
     /* When a write has not been durable for this long, the disk counts as hanging: a leader hands over to a member
      * whose disk works, and a follower does not stand for election (trap 49). 0: never. */
     uint32_t disk_stall_ms;
@@ -243,6 +244,7 @@ struct raft_event {
             uint64_t index; /* APPLIED, KV_DURABLE */
             /* APPLIED: the greatest time stamp among all entries applied here; 0: none has one */
             uint64_t cluster_time_us;
+            bool has_leases; /* APPLIED: leases exist */
         };
         struct {
             uint64_t from_index;

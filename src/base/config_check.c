@@ -287,6 +287,37 @@ static enum err check_sizes(const struct config *c, const struct config_lines *l
     return OK;
 }
 
+uint32_t config_idle_heartbeat_ms(const struct config *c)
+{
+    uint32_t most_ms = c->raft.election_timeout_ms / HEARTBEATS_PER_ELECTION_TIMEOUT;
+    uint32_t automatic_ms = 2 * c->raft.heartbeat_ms < most_ms ? 2 * c->raft.heartbeat_ms : most_ms;
+    return c->raft.idle_heartbeat_ms != 0 ? c->raft.idle_heartbeat_ms : automatic_ms;
+}
+
+static enum err check_heartbeats(const struct config *c, const struct config_lines *lines,
+                                 const struct config_problem *problem)
+{
+    if (c->raft.election_timeout_ms < HEARTBEATS_PER_ELECTION_TIMEOUT * c->raft.heartbeat_ms) {
+        unsigned line = line_of(lines, "raft", "election_timeout_ms");
+        if (line == 0) {
+            line = line_of(lines, "raft", "heartbeat_ms");
+        }
+        return config_refuse(problem, line,
+                             "raft.election_timeout_ms is %" PRIu32 " with a heartbeat of %" PRIu32
+                             " ms; expected %d heartbeats at least",
+                             c->raft.election_timeout_ms, c->raft.heartbeat_ms, HEARTBEATS_PER_ELECTION_TIMEOUT);
+    }
+    uint32_t idle_ms = config_idle_heartbeat_ms(c);
+    uint32_t most_ms = c->raft.election_timeout_ms / HEARTBEATS_PER_ELECTION_TIMEOUT;
+    if (idle_ms < c->raft.heartbeat_ms || idle_ms > most_ms) {
+        return config_refuse(problem, line_of(lines, "raft", "idle_heartbeat_ms"),
+                             "raft.idle_heartbeat_ms is %" PRIu32 "; expected 0, or from heartbeat_ms (%" PRIu32
+                             ") to a fifth of election_timeout_ms (%" PRIu32 ")",
+                             idle_ms, c->raft.heartbeat_ms, most_ms);
+    }
+    return OK;
+}
+
 enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *problem)
 {
     if (strcmp(c->listen_client, c->listen_peer) == 0) {
@@ -300,20 +331,12 @@ enum err config_check(struct config *c, const struct config_lines *lines, const 
     if (error == OK) {
         error = check_discovery(c, lines, problem);
     }
-    if (error != OK) {
-        return error;
+    if (error == OK) {
+        error = check_heartbeats(c, lines, problem);
     }
-    if (c->raft.election_timeout_ms < HEARTBEATS_PER_ELECTION_TIMEOUT * c->raft.heartbeat_ms) {
-        unsigned line = line_of(lines, "raft", "election_timeout_ms");
-        if (line == 0) {
-            line = line_of(lines, "raft", "heartbeat_ms");
-        }
-        return config_refuse(problem, line,
-                             "raft.election_timeout_ms is %" PRIu32 " with a heartbeat of %" PRIu32
-                             " ms; expected %d heartbeats at least",
-                             c->raft.election_timeout_ms, c->raft.heartbeat_ms, HEARTBEATS_PER_ELECTION_TIMEOUT);
+    if (error == OK) {
+        error = check_admit(c, lines, problem);
     }
-    error = check_admit(c, lines, problem);
     if (error == OK) {
         error = check_tls(&c->client_tls, false, lines, problem);
     }

@@ -103,6 +103,8 @@
       "silence of the leader after which a follower starts an election")                                               \
     X("raft", "heartbeat_ms", CONFIG_U32, struct config, raft.heartbeat_ms, "ms", 5, 10000, 100,                       \
       "interval of the leader's heartbeats")                                                                           \
+    X("raft", "idle_heartbeat_ms", CONFIG_U32, struct config, raft.idle_heartbeat_ms, "ms", 0, 12000, 0,               \
+      "interval of heartbeats in an idle cluster; 0: twice heartbeat_ms, at most a fifth of the election timeout")     \
     X("raft", "pace_ms", CONFIG_U32, struct config, raft.pace_ms, "ms", 0, 100, 4,                                     \
       "how long a busy leader may gather messages to a member; 0: it sends each at once")                              \
     X("raft", "window_bytes", CONFIG_U64, struct config, raft.window_bytes, "bytes", 64 * KIB, GIB, 4 * MIB,           \

@@ -213,6 +213,7 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
         .last_persist_sequence = found->persist_sequence,
         .election_timeout_ms = config->raft.election_timeout_ms,
         .heartbeat_ms = config->raft.heartbeat_ms,
+        .idle_heartbeat_ms = config_idle_heartbeat_ms(config),
         .leader_lease = config->raft.leader_lease,
         .vote_guard = true,
         .further_group = actors->group != GROUP_DEFAULT,

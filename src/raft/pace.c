@@ -11,6 +11,10 @@
  * PACE_TOKENS_MAX. So nothing waits under a light load. If a member of the last quorum falls silent, the others get the
  * entries with their next token, and form the next quorum.
  *
+ * An idle leader sends fewer heartbeats. A member counts as idle when it has needed nothing else for an election timeout, and has
+ * answered each heartbeat before the next. Leases, reads by the leader's lease and partitions keep the short interval, because
+ * their timing follows the heartbeats.
+ *
  * Invariants
  *  1. This file only delays, as a network may. No guarantee of Raft depends on it.
  *  2. Nothing is delayed beyond the end of the current interval.
@@ -83,4 +87,15 @@ void pace_member_serves(struct raft *r, uint64_t member)
     if (p != NULL) {
         p->serves_until_us = r->now_us + r->heartbeat_us;
     }
+}
+
+void pace_plan_heartbeat(const struct raft *r, struct progress *p)
+{
+    bool needed = r->has_leases || r->leader_lease || r->partitioned || r->further_group;
+    if (needed || p->match_index < r->log.last_index || p->sent_round < r->read_round ||
+        p->acked_sent_us < p->sent_us) {
+        p->idle_from_us = r->now_us + r->election_timeout_us;
+    }
+    uint64_t interval_us = r->now_us >= p->idle_from_us ? r->idle_heartbeat_us : r->heartbeat_us;
+    p->heartbeat_due_us = r->now_us + interval_us - (r->further_group ? r->now_us % interval_us : 0);
 }

@@ -401,6 +401,7 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
     case RAFT_EVENT_APPLIED:
         applied(r, event->index);
         cluster_time_applied(r, event->cluster_time_us);
+        r->has_leases = event->has_leases;
         break;
     case RAFT_EVENT_KV_DURABLE:
         r->kv_durable_index = raft_max(r->kv_durable_index, event->index);
@@ -482,6 +483,7 @@ struct raft *raft_create(const struct raft_boot *boot)
     r->id = boot->id;
     r->election_timeout_us = (uint64_t)boot->election_timeout_ms * 1000;
     r->heartbeat_us = (uint64_t)boot->heartbeat_ms * 1000;
+    r->idle_heartbeat_us = raft_max(r->heartbeat_us, (uint64_t)boot->idle_heartbeat_ms * 1000);
     r->pace_us = boot->pace_us;
     r->pace_deadline_us = UINT64_MAX;
     r->further_group = boot->further_group;

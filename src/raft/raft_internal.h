@@ -214,6 +214,7 @@ struct progress {
     bool spare_for_entries;   /* the last commit did not need it */
     bool spare_for_rounds;    /* nor the last read round; a slow disk delays only entries */
     uint64_t serves_until_us; /* until then it counts as having clients */
+    uint64_t idle_from_us;    /* from then on it gets fewer heartbeats */
     uint64_t tokens_full_at;  /* number of the interval in which it has all tokens again */
 
     bool snapshot_requested; /* the node has been asked to send a snapshot */
@@ -327,6 +328,7 @@ struct raft {
     uint64_t votes[MEMBERS_MAX];
     size_t vote_count;
     bool partitioned; /* RAFT_EVENT_PARTITIONED has come */
+    bool has_leases;  /* as of the last RAFT_EVENT_APPLIED */
     bool lost_peer_is_back;
     bool own_vote_counted; /* a candidate's vote for itself is on disk */
     bool wanted_by_leader; /* candidate: the leader asked this node to take over (Thesis §3.10) */
@@ -351,8 +353,9 @@ struct raft {
     bool commit_stale; /* commit_index must be computed again */
 
     /* pace.c */
-    uint64_t pace_us;          /* setting */
-    uint64_t pace_deadline_us; /* UINT64_MAX: the last flush held nothing back */
+    uint64_t pace_us;           /* setting */
+    uint64_t idle_heartbeat_us; /* setting */
+    uint64_t pace_deadline_us;  /* UINT64_MAX: the last flush held nothing back */
 
     /* transfer.c */
     bool timeout_now_sent;
@@ -531,6 +534,8 @@ void pace_committed(struct raft *r);
 void pace_confirmed(struct raft *r);
 /* Clients of this member wait until it has applied something. */
 void pace_member_serves(struct raft *r, uint64_t member);
+/* Call it for each append, before p->sent_round and p->sent_us change. Sets p->heartbeat_due_us. */
+void pace_plan_heartbeat(const struct raft *r, struct progress *p);
 
 /* ---- leader_lease.c ------------------------------------------------------------------------------------ */
 

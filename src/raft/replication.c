@@ -489,13 +489,13 @@ static void send_append(struct raft *r, struct progress *p, struct entries *entr
     } else {
         p->next_index = last + 1;
     }
+    pace_plan_heartbeat(r, p);
     p->sent_commit = raft_min(r->commit_index, last);
     p->sent_round = r->read_round;
     p->sent_us = r->now_us;
     if (p->leaving_index != 0 && p->told_us == 0 && p->sent_commit >= p->leaving_index) {
         p->told_us = r->now_us;
     }
-    p->heartbeat_due_us = r->now_us + r->heartbeat_us - (r->further_group ? r->now_us % r->heartbeat_us : 0);
     raft_effects_send(r, out, &m);
 }
 

@@ -244,6 +244,7 @@ void cluster_start(struct cluster *c, uint64_t id)
         .apply_bytes_max = c->apply_bytes_max,
         .log_keep_bytes = c->log_keep_bytes,
         .pace_us = c->pace_us,
+        .idle_heartbeat_ms = c->idle_heartbeat_ms,
         .disk_stall_ms = c->disk_stall_ms,
     };
     n->raft = raft_create(&boot);

@@ -132,6 +132,7 @@ struct cluster {
     uint64_t trim_slack_entries, trim_step_entries; /* 0: the core's own */
     uint64_t log_keep_bytes;
     uint64_t pace_us;
+    uint32_t idle_heartbeat_ms;
     uint32_t disk_stall_ms;                        /* 0: no leader steps down because of its disk */
     bool leader_lease;                             /* and every node has vote_guard */
     int64_t drift_permille[CLUSTER_NODES_MAX + 1]; /* by node id: the drift of its clock */

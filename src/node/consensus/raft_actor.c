@@ -183,7 +183,7 @@ static void refuse_waiting(struct raft_actor *a, enum err error)
     proposal_queue_remove(&a->proposals, a->proposals.count);
 }
 
-/* A leader's deadlines are at most a heartbeat interval apart. If a tick comes later than that, heartbeats were
+/* If a leader's tick is late by more than a heartbeat interval, heartbeats were
  * delayed: the machine or a thread of the node is too slow. */
 static void note_late_heartbeat(struct raft_actor *a, uint64_t now_us)
 {
@@ -352,6 +352,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         event.cluster_time_us = ((const struct raft_index *)m)->cluster_time_us;
         if (m->kind == RAFT_APPLIED) {
             a->lease_count = ((const struct raft_index *)m)->lease_count;
+            event.has_leases = a->lease_count > 0;
             a->revisions.applied_revision = ((const struct raft_index *)m)->revision;
         }
         raft_actor_step(a, &event);

@@ -591,6 +591,13 @@ static void relations_are_refused(void)
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "raft = {\n\n heartbeat_ms = 201; };\n", 12, "heartbeat of 201 ms"));
     struct config c;
     CU_ASSERT_EQUAL(load(HEAD MEMBERS "raft = { election_timeout_ms = 500; };\n", &c), OK);
+    CU_ASSERT_EQUAL(config_idle_heartbeat_ms(&c), 100);
+    CU_ASSERT_EQUAL(load(HEAD MEMBERS "raft = { election_timeout_ms = 5000; };\n", &c), OK);
+    CU_ASSERT_EQUAL(config_idle_heartbeat_ms(&c), 200);
+    CU_ASSERT_EQUAL(load(HEAD MEMBERS "raft = { idle_heartbeat_ms = 100; };\n", &c), OK);
+    CU_ASSERT_EQUAL(config_idle_heartbeat_ms(&c), 100);
+    CU_ASSERT_TRUE(refused(HEAD MEMBERS "raft = {\n idle_heartbeat_ms = 99; };\n", 11, "heartbeat_ms (100)"));
+    CU_ASSERT_TRUE(refused(HEAD MEMBERS "raft = {\n idle_heartbeat_ms = 201; };\n", 11, "election_timeout_ms (200)"));
 }
 
 static void sizes_that_contradict_are_refused(void)

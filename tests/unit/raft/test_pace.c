@@ -123,7 +123,65 @@ static void a_hand_over_does_not_wait(void)
     cluster_destroy(&c);
 }
 
-SUITE("raft: pace", TEST(a_request_takes_one_round_trip_to_a_bare_quorum), TEST(pace_0_sends_everything_at_once),
-      TEST(nothing_waits_under_a_light_load), TEST(a_silent_member_costs_one_interval_once),
-      TEST(a_hanging_disk_costs_one_interval_once), TEST(clients_of_a_follower_do_not_wait),
-      TEST(a_hand_over_does_not_wait))
+/* How many heartbeats node 2 answers in four short intervals. */
+static size_t heartbeats(struct cluster *c)
+{
+    size_t before = c->sent_count;
+    cluster_run(c, 4 * CLUSTER_HEARTBEAT_US);
+    return (c->sent_count - before) / 2;
+}
+
+static size_t heartbeats_later(struct cluster *c)
+{
+    cluster_run(c, 2 * CLUSTER_ELECTION_US);
+    return heartbeats(c);
+}
+
+static struct cluster *idle(void)
+{
+    struct cluster *c = cluster_create(2, 11);
+    c->idle_heartbeat_ms = 2 * CLUSTER_HEARTBEAT_MS;
+    cluster_start_all(c);
+    cluster_elect(c, 1);
+    CU_ASSERT_EQUAL(heartbeats(c), 4);
+    CU_ASSERT_EQUAL(heartbeats_later(c), 2);
+    return c;
+}
+
+static void requests_and_lost_answers_end_the_idle_interval(void)
+{
+    struct cluster *c = idle();
+    CU_ASSERT_TRUE(put(c));
+    CU_ASSERT_EQUAL(heartbeats(c), 4);
+    CU_ASSERT_EQUAL(heartbeats_later(c), 2);
+    CU_ASSERT_TRUE(get(c, 1));
+    CU_ASSERT_EQUAL(heartbeats(c), 4);
+    CU_ASSERT_EQUAL(heartbeats_later(c), 2);
+    cluster_cut(c, 2, 1, true);
+    (void)heartbeats(c);
+    cluster_heal(c);
+    CU_ASSERT_EQUAL(heartbeats(c), 4);
+    CU_ASSERT_EQUAL(cluster_leader(c), 1);
+    cluster_destroy(&c);
+}
+
+static void leases_and_partitions_keep_the_short_interval(void)
+{
+    struct cluster *c = idle();
+    for (int leases = 1; leases >= 0; leases--) {
+        cluster_step(c, 1,
+                     &(struct raft_event){.type = RAFT_EVENT_APPLIED,
+                                          .index = cluster_status(c, 1).last_applied,
+                                          .has_leases = leases > 0});
+        CU_ASSERT_EQUAL(heartbeats_later(c), leases > 0 ? 4 : 2);
+    }
+    cluster_step(c, 1, &(struct raft_event){.type = RAFT_EVENT_PARTITIONED});
+    CU_ASSERT_EQUAL(heartbeats_later(c), 4);
+    cluster_destroy(&c);
+}
+
+SUITE("raft: pace", TEST(requests_and_lost_answers_end_the_idle_interval),
+      TEST(leases_and_partitions_keep_the_short_interval), TEST(a_request_takes_one_round_trip_to_a_bare_quorum),
+      TEST(pace_0_sends_everything_at_once), TEST(nothing_waits_under_a_light_load),
+      TEST(a_silent_member_costs_one_interval_once), TEST(a_hanging_disk_costs_one_interval_once),
+      TEST(clients_of_a_follower_do_not_wait), TEST(a_hand_over_does_not_wait))
