@@ -44,7 +44,8 @@ def latencies_ms(system: bench.System, address: str, rate: int, seconds: int, ev
         finally:
             puts.terminate()
             _, problem = puts.communicate(timeout=drive.LIMIT_S)
-        drive.expect(puts.returncode == 0, f"puts: {problem}")
+        # Failed puts are not in the log. That makes a system look faster, so only etcd may have them.
+        drive.expect(puts.returncode == 0 or (system.name == "etcd" and "timed out" in problem), f"puts: {problem}")
         return sorted(int(took) / 1000 for due, took in map(str.split, file) if begin <= int(due) / 1e6 < end)
 
 
