@@ -5,7 +5,7 @@
  *
  * The WAL restarts from its beginning only if a write transaction begins while all of the WAL is copied and no
  * connection reads from it. Under back-to-back commits a checkpoint on another connection never achieves that
- * (trap 25). So the writer itself runs a PASSIVE checkpoint between COMMIT and BEGIN, once the WAL has reached its
+ * (trap 25). So the writer itself runs a checkpoint between COMMIT and BEGIN, once the WAL has reached its
  * limit, or earlier when idle. The limit also bounds how much one checkpoint has to copy.
  *
  * A reader that stays, for example an operator's open transaction, makes the WAL grow. That is logged once, with the
@@ -101,21 +101,25 @@ static int copy_wal(struct db *db, int mode, int *frames, int *copied)
     writeback_suspend(db->settings.urgent);
     write_gather_checkpoint_begin(&db->gather, db->handle);
     int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, frames, copied);
+    write_gather_checkpoint_end(&db->gather, rc);
     writeback_suspend(false);
-    return write_gather_checkpoint_end(&db->gather, rc);
+    return rc;
 }
 
-static enum err checkpoint(struct db *db, int mode)
+/* Copies what the readers allow, and waits for no lock. Unlike PASSIVE, FULL keeps other writers out meanwhile (write_gather.h). */
+static enum err checkpoint(struct db *db)
 {
     int frames = 0;
     int copied = 0;
-    int rc = copy_wal(db, mode, &frames, &copied);
-    if ((rc & 0xff) == SQLITE_BUSY) {
-        /* Another connection runs a checkpoint or writes. */
+    (void)sqlite3_busy_timeout(db->handle, 0);
+    int rc = copy_wal(db, SQLITE_CHECKPOINT_FULL, &frames, &copied);
+    (void)sqlite3_busy_timeout(db->handle, db->settings.busy_timeout_ms);
+    bool busy = (rc & 0xff) == SQLITE_BUSY;
+    if (busy && frames < 0) { /* another connection runs a checkpoint */
         count_blocked(db);
         return OK;
     }
-    if (rc != SQLITE_OK) {
+    if (rc != SQLITE_OK && !busy) {
         enum err error = db_error(db, rc, "checkpoint");
         db->checkpoint_full = error == ERR_DISK_FULL;
         return error;
@@ -146,7 +150,7 @@ enum err db_maintain(struct db *db, bool idle)
             wanted = false;
         }
         if (wanted) {
-            return checkpoint(db, SQLITE_CHECKPOINT_PASSIVE);
+            return checkpoint(db);
         }
     }
     return OK;
@@ -226,7 +230,7 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
         *more = error == OK;
     }
     if (error == OK && (db->giving_back ? scarce : was)) {
-        error = checkpoint(db, SQLITE_CHECKPOINT_PASSIVE);
+        error = checkpoint(db);
     }
     return error == OK && scarce && !db->giving_back ? wal_cut(db) : error;
 }

@@ -160,16 +160,12 @@ void write_gather_checkpoint_begin(struct write_gather *g, sqlite3 *handle)
     g->methods.xFileControl = checkpoint_control;
 }
 
-int write_gather_checkpoint_end(struct write_gather *g, int rc)
+void write_gather_checkpoint_end(struct write_gather *g, int rc)
 {
     ASSERT(g->held.size == 0);
-    bool missed = g->unreported != SQLITE_OK && (rc == SQLITE_OK || (rc & 0xff) == SQLITE_BUSY);
+    ASSERT(g->unreported == SQLITE_OK || rc != SQLITE_OK); /* invariant 3 */
     g->unreported = SQLITE_OK;
     detach(g);
-    if (missed) {
-        errno = EIO; /* not a full disk, after which the caller would go on */
-    }
-    return missed ? SQLITE_IOERR_WRITE : rc;
 }
 
 void write_gather_free(struct write_gather *g)

@@ -11,7 +11,8 @@
  *  2. Bytes reach the file in the order in which SQLite wrote them, and before any other use of the file.
  *  3. SQLite learns of a failed write before it counts the frames of a checkpoint as copied. A complete checkpoint ends by
  *     truncating the file, and that call returns the error. One that a reader limits ends without such a call. SQLite finds
- *     that reader by a lock that fails, before it writes. Then nothing is joined.
+ *     that reader by a lock that fails, before it writes. Then nothing is joined. A commit of another process
+ *     would make the checkpoint incomplete, too. So the checkpoint must hold the write lock, or fail to get it.
  */
 #ifndef HOLDFAST_STORE_WRITE_GATHER_H
 #define HOLDFAST_STORE_WRITE_GATHER_H
@@ -39,11 +40,10 @@ void write_gather_commit_begin(struct write_gather *g, sqlite3 *handle);
 /* Call after COMMIT. Frames of a failed commit are dropped. */
 void write_gather_commit_end(struct write_gather *g, bool committed);
 
-/* Call before a checkpoint. The struct must stay in its place until write_gather_checkpoint_end. */
+/* Call before a checkpoint that is not PASSIVE. The struct must stay in its place until write_gather_checkpoint_end. */
 void write_gather_checkpoint_begin(struct write_gather *g, sqlite3 *handle);
-/* rc: the checkpoint's result. Returns it, or SQLITE_IOERR_WRITE if SQLite has missed a failed write. That happens only if
- * another process commits during the checkpoint. The connection must not be used then. */
-MUST_USE int write_gather_checkpoint_end(struct write_gather *g, int rc);
+/* rc: the checkpoint's result. */
+void write_gather_checkpoint_end(struct write_gather *g, int rc);
 
 void write_gather_free(struct write_gather *g);
 

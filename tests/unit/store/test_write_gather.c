@@ -141,5 +141,20 @@ static void no_failed_write_of_a_checkpoint_loses_pages(void)
     }
 }
 
-SUITE("gathered writes", TEST(a_checkpoint_joins_adjacent_pages), TEST(no_failed_write_of_a_checkpoint_loses_pages),
-      TEST(a_commit_is_one_write_with_or_without_sync), TEST(each_write_may_find_the_disk_full))
+static void beside_another_writer_nothing_is_joined(void)
+{
+    struct db db, other;
+    set_up(&db);
+    open_file(&other, true);
+    CU_ASSERT_EQUAL(insert(&db, 300000), OK);
+    CU_ASSERT_EQUAL(db_execute(&other, "BEGIN IMMEDIATE"), OK);
+    fault_vfs_arm(FAULT_WRITE, "t.db", 0, SQLITE_OK, FAULT_ONCE);
+    CU_ASSERT_EQUAL(db_maintain(&db, true), OK);
+    CU_ASSERT(fault_vfs_matched() > 300000 / DB_PAGE_BYTES);
+    db_close(&other);
+    tear_down(&db);
+}
+
+SUITE("gathered writes", TEST(beside_another_writer_nothing_is_joined), TEST(a_checkpoint_joins_adjacent_pages),
+      TEST(no_failed_write_of_a_checkpoint_loses_pages), TEST(a_commit_is_one_write_with_or_without_sync),
+      TEST(each_write_may_find_the_disk_full))
