@@ -34,6 +34,7 @@ struct kv_limits {
     uint64_t batch_changes_max;   /* seal at this many changes ... */
     uint64_t batch_bytes_max;     /* ... or bytes ... */
     uint64_t batch_age_us;        /* ... or this long after its first change (kv_should_seal) */
+    uint64_t batch_misses_max;    /* also seal at this many changes if as many keys were read from kv.db; 0: no */
     uint64_t overlay_bytes_max;   /* kv_is_full above this: apply no entries until FLUSHED */
     uint64_t cache_bytes_max;     /* newest rows of unchanged keys, kept in memory for point reads and puts */
     uint64_t key_cache_bytes_max; /* keys without their values, packed */
@@ -126,9 +127,9 @@ bool kv_should_seal(const struct kv *kv, uint64_t now_us);
 /* When kv_should_seal may become true by age alone. UINT64_MAX if the open batch is empty or a sealed one exists (then
  * wait for kv_flushed). */
 uint64_t kv_seal_deadline_us(const struct kv *kv);
-/* These replace kv_limits.batch_age_us and batch_changes_max, also for the open batch. */
+/* These replace the fields batch_* of kv_limits, also for the open batch. */
 void kv_set_batch_age(struct kv *kv, uint64_t age_us);
-void kv_set_batch_changes(struct kv *kv, uint64_t changes_max);
+void kv_set_batch_changes(struct kv *kv, uint64_t changes_max, uint64_t misses_max);
 /* Seals the open batch and returns it for the flush actor. NULL if nothing is open or a sealed batch exists. */
 struct kv_batch *kv_seal(struct kv *kv);
 /* The flush actor committed batch `number`. */
@@ -242,5 +243,7 @@ MUST_USE enum err kv_hash(struct kv *kv, uint64_t *out);
 /* A read transaction of kv.db is open. */
 bool kv_is_reading(const struct kv *kv);
 void kv_sizes(struct kv *kv, uint64_t *file_bytes, uint64_t *used_bytes, uint64_t *overlay_bytes);
+/* Memory that counts against key_cache_bytes_max. */
+uint64_t kv_key_cache_bytes(const struct kv *kv);
 
 #endif

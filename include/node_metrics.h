@@ -106,7 +106,7 @@ struct node_metrics {
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed; /* applied here */
     uint64_t slow_applies; /* entries that took longer than APPLY_SLOW_US */
     bool installing;       /* a received snapshot is replacing the table */
-    uint64_t overlay_bytes;
+    uint64_t overlay_bytes, key_cache_bytes;
     uint64_t open_reads; /* read transactions of kv.db */
 
     bool has_watch;

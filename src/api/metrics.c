@@ -446,7 +446,9 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
     head(out, "holdfast_disk_oldest_write_seconds", "gauge", "Age of the oldest write of the log that is not durable.");
     print(out, "holdfast_disk_oldest_write_seconds %" PRIu64 ".%06" PRIu64 "\n", f->raft.disk_age_us / 1000000,
           f->raft.disk_age_us % 1000000);
-    gauge(out, "holdfast_overlay_bytes", "Changes that kv.db does not have yet.", f->overlay_bytes);
+    gauge(out, "holdfast_overlay_bytes", "Changes that kv.db does not have yet, and cached values.", f->overlay_bytes);
+    gauge(out, "holdfast_key_cache_bytes", "Cached keys; kv.key_cache_bytes_max limits them in each group.",
+          f->key_cache_bytes);
     gauge(out, "holdfast_leases", "Leases.", f->lease_count);
     gauge(out, "holdfast_client_connections", "Connections of clients.", f->clients.connections);
     gauge(out, "holdfast_client_calls", "Requests of clients in progress.", f->clients.calls);

@@ -5,9 +5,15 @@
 #define PREFETCH_BYTES_MAX 512 /* of a block */
 #define GROWTH_SHARE       8   /* this part of the limit is left for new keys in the ranges that the cache has */
 
+/* The untouched end of an arena does not count. Otherwise one new chunk could take all the room of a small cache. */
+static size_t used_bytes(const struct arena *a)
+{
+    return a->bytes - (a->size - a->used);
+}
+
 size_t key_cache_bytes(const struct key_cache *c)
 {
-    return c->bytes + c->blocks.bytes + c->index.pages.bytes;
+    return c->bytes + used_bytes(&c->blocks) + used_bytes(&c->index.pages);
 }
 
 /* The block at the cursor; the tail comes last. NULL: none. */
@@ -40,7 +46,7 @@ void key_cache_clear(struct key_cache *c)
     }
     key_index_free(&c->index);
     arena_free(&c->blocks);
-    *c = (struct key_cache){.bytes_max = c->bytes_max};
+    *c = (struct key_cache){.bytes_max = c->bytes_max, .misses = c->misses};
 }
 
 /* Call it after a change to the block, which had size_before. Returns false if the cache became too large, and is empty now. */
@@ -130,6 +136,7 @@ enum err key_cache_read(struct key_cache *c, struct kv_reader *reader, struct vi
     if (reaches(key, b)) {
         return key_block_find(b, key, out) ? OK : ERR_NOT_FOUND;
     }
+    c->misses++;
     if (!has_room(c)) {
         if (++c->full_misses > KEY_CACHE_MISSES_PER_BLOCK * c->index.count) {
             key_cache_clear(c);

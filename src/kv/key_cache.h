@@ -31,9 +31,10 @@ struct key_cache {
     struct arena blocks;    /* their structs and last keys */
     size_t bytes;
     uint64_t reads_until_load, full_misses;
+    uint64_t misses; /* all reads that went to kv.db */
 };
 
-/* As kv_reader_current, with its errors. out->key may be `key` itself. The reader must not be in a scan. */
+/* As kv_reader_current, with its errors. out->key may be `key` itself. The reader must not be in a scan of `current`. */
 MUST_USE enum err key_cache_read(struct key_cache *c, struct kv_reader *reader, struct view key,
                                  struct kv_current *out);
 /* kv.db has this row now. Returns whether the cache has it, too. */

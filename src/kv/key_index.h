@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_index.h: the keys of one batch in byte order, each with an item. Keys are only added, and the whole index is
- * dropped when the batch has been flushed. So a B+-tree without deletion, on an arena, is enough. An insertion or seek
+ * key_index.h: keys in byte order, each with an item: those of a batch, or those of the key cache's blocks. Keys are only added,
+ * and the whole index is dropped at once. So a B+-tree without deletion, on an arena, is enough. An insertion or seek
  * needs about log2(n) comparisons, and neighbours are adjacent in a leaf for scans.
- *
- * Point lookups use the overlay's hash instead (overlay.h).
  *
  * Invariants
  *  1. Keys are unique and ascending over the chain of leaves.
  *  2. Every page but the root holds at least one entry; all leaves are at the same depth.
  *  3. Entry i of an inner page holds the least key of child i at the time of the split that made it. The key of entry 0
  *     is never compared.
+ *  4. Each key of a page begins with the page's prefix, and its head holds the bytes that follow (key_index.c).
  */
 #ifndef HOLDFAST_KV_KEY_INDEX_H
 #define HOLDFAST_KV_KEY_INDEX_H

@@ -4,6 +4,7 @@
  *
  * After a flush, a node keeps its value if the value was read while the node was dirty. A put needs the node's numbers
  * but not its old value. So other values, and those that a scan reads, only use spare room (overlay_has_room).
+ * A node that loses its value is freed if the key cache has its numbers, unless its jump pointers are of use.
  */
 #include "overlay.h"
 
@@ -12,7 +13,7 @@
 #define OVERLAY_BUCKETS_FIRST ((size_t)64)      /* a power of two */
 #define OVERLAY_ROWS_KEPT_MAX ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
 #define OVERLAY_KEY_BYTES_MAX UINT32_MAX
-/* Without its value, a node adds only its jump pointers to the key cache. Those of a shorter chain save no read (history.c). */
+/* The jump pointers of a shorter chain save no read (history.c). */
 #define OVERLAY_JUMPS_DEPTH_MIN 4
 
 _Static_assert((OVERLAY_BUCKETS_FIRST & (OVERLAY_BUCKETS_FIRST - 1)) == 0, "a power of two");

@@ -26,8 +26,9 @@
 #include "kv_table.h"
 
 #define OVERLAY_CACHED_VALUE_BYTES_MAX ((size_t)64 * 1024) /* larger values are read from disk */
-#define OVERLAY_SPARE_VALUE_BYTES_MAX  ((size_t)4096)     /* up to a page, finding a value costs more than copying it */
-#define OVERLAY_RESTING_BYTES_MAX      ((size_t)32 << 20) /* a larger cache takes long to free, and to fill again */
+#define OVERLAY_SPARE_VALUE_BYTES_MAX  ((size_t)4096) /* up to a page, finding a value costs more than copying it */
+#define OVERLAY_RESTING_BYTES_MAX \
+    ((size_t)32 << 20) /* the default of both caches; a larger one takes long to free and fill */
 
 /* One key. Other files only read it and change it through the functions below. */
 struct overlay_node {
@@ -133,7 +134,7 @@ const struct overlay_row *overlay_row_find(const struct overlay *o, uint64_t cha
 
 /* Turns the open batch into the sealed one. There must be no sealed batch. */
 void overlay_seal(struct overlay *o);
-/* The sealed batch is on the disk: drops its rows. Keys that did not change since go to `keys`, and become clean. */
+/* The sealed batch is on the disk: drops its rows. Keys that did not change since go to `keys`, and become clean or are freed. */
 void overlay_flushed(struct overlay *o, struct key_cache *keys);
 
 /* Bytes used by the two batches, without the cache. */

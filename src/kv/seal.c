@@ -18,6 +18,13 @@ static size_t open_bytes(const struct kv *kv)
     return kv->open != NULL ? kv->open->history_bytes : 0;
 }
 
+/* Keys that were not in the cache may each change a page of their own. */
+static bool is_scattered(const struct kv *kv)
+{
+    uint64_t most = kv->limits.batch_misses_max;
+    return most != 0 && kv->open->history_count >= most && kv->keys.misses - kv->misses_before_open >= most;
+}
+
 bool kv_should_seal(const struct kv *kv, uint64_t now_us)
 {
     if (kv->open_entries == 0 || kv->sealed_number != 0 || kv_has_work(kv)) {
@@ -25,7 +32,7 @@ bool kv_should_seal(const struct kv *kv, uint64_t now_us)
     }
     /* kv_is_full is true, so no entry is applied until a flush. Waiting for the batch's age as well would stop the
      * node. */
-    return kv->open->history_count + large_deletes_open_count(kv) >= kv->limits.batch_changes_max ||
+    return kv->open->history_count + large_deletes_open_count(kv) >= kv->limits.batch_changes_max || is_scattered(kv) ||
            open_bytes(kv) >= kv->limits.batch_bytes_max || kv_is_full(kv) || kv->hurried_number != 0 ||
            now_us >= kv_seal_deadline_us(kv);
 }
@@ -44,9 +51,10 @@ void kv_set_batch_age(struct kv *kv, uint64_t age_us)
     kv->limits.batch_age_us = age_us;
 }
 
-void kv_set_batch_changes(struct kv *kv, uint64_t changes_max)
+void kv_set_batch_changes(struct kv *kv, uint64_t changes_max, uint64_t misses_max)
 {
     kv->limits.batch_changes_max = changes_max;
+    kv->limits.batch_misses_max = misses_max;
 }
 
 struct kv_batch *kv_seal(struct kv *kv)
@@ -57,6 +65,7 @@ struct kv_batch *kv_seal(struct kv *kv)
     struct kv_batch *batch = kv->open;
     kv->open = NULL;
     kv->open_entries = 0;
+    kv->misses_before_open = kv->keys.misses;
     batch->number = kv->next_number++;
     batch->applied_index = kv->applied_index;
     batch->applied_term = kv->applied_term;
@@ -164,5 +173,10 @@ bool kv_is_reading(const struct kv *kv)
 void kv_sizes(struct kv *kv, uint64_t *file_bytes, uint64_t *used_bytes, uint64_t *overlay_bytes)
 {
     kv_reader_sizes(kv->reader, file_bytes, used_bytes);
-    *overlay_bytes = waiting_bytes(kv) + kv->overlay.cache_bytes + key_cache_bytes(&kv->keys);
+    *overlay_bytes = waiting_bytes(kv) + kv->overlay.cache_bytes;
+}
+
+uint64_t kv_key_cache_bytes(const struct kv *kv)
+{
+    return key_cache_bytes(&kv->keys);
 }

@@ -65,7 +65,8 @@ struct kv {
 
     struct kv_batch *open; /* NULL after sealing, until an entry is applied */
     uint64_t open_entries;
-    uint64_t open_since_us; /* when its first entry was applied */
+    uint64_t open_since_us;      /* when its first entry was applied */
+    uint64_t misses_before_open; /* keys.misses when the batch before it was sealed */
     uint64_t next_number;
     uint64_t sealed_number;
     bool sealed_beside_overlay; /* the sealed batch changes rows of `current` that are not in the overlay */
@@ -124,7 +125,8 @@ struct key_range key_range_of(struct view key, struct view range_end);
 struct newest {
     struct large_delete *ended_by;
     struct overlay_node *node; /* NULL: not in memory */
-    struct kv_current current; /* change 0: the key never existed. The key is borrowed from the caller or the reader */
+    struct kv_current
+        current; /* change 0: the key never existed. The key lives as long as the argument, the node and the reader's row */
 };
 MUST_USE enum err newest_of(struct kv *kv, struct view key, struct newest *out);
 /* The value of the key's newest revision, which exists; valid until the next call of the reader. */

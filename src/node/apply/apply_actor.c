@@ -145,7 +145,7 @@ static void hold_rows(struct apply_actor *a)
 static void adapt_batches(struct apply_actor *a, uint64_t took_us, uint64_t changes, uint64_t pages)
 {
     if (a->adapts_changes) {
-        kv_set_batch_changes(a->kv, batch_changes(changes, pages));
+        kv_set_batch_changes(a->kv, batch_changes(changes, pages), BATCH_PAGES);
     }
     if (a->adapts_age) {
         kv_set_batch_age(a->kv, batch_age_us(took_us));
@@ -637,6 +637,7 @@ static void add_metrics(struct apply_actor *a, struct node_metrics *metrics)
     }
     metrics->revision = group->revision > metrics->revision ? group->revision : metrics->revision;
     metrics->overlay_bytes += overlay_bytes;
+    metrics->key_cache_bytes += kv_key_cache_bytes(a->kv);
     metrics->lease_count += kv_lease_count(a->kv);
     metrics->puts += a->puts;
     metrics->delete_ranges += a->delete_ranges;

@@ -5,6 +5,7 @@
  * In a large store each changed key is on a page of its own, and the flush actor would write all the time. In a larger
  * batch more keys share a page. So the age follows the time that the last batch took.
  * The number of changes follows the pages that it wrote, because these take memory, and room in the WAL.
+ * If the clients turn to scattered keys, the misses of the key cache end the batch early (kv_limits.batch_misses_max).
  */
 #ifndef HOLDFAST_APPLY_BATCH_SIZE_H
 #define HOLDFAST_APPLY_BATCH_SIZE_H

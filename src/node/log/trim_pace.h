@@ -14,7 +14,7 @@
 #define TRIM_PACE_ROWS_MIN  64 /* fewer are not worth the inner pages that a deletion touches */
 #define TRIM_PACE_ROWS_MAX  2000
 #define TRIM_PACE_QUIET_US  UINT64_C(20000)
-#define TRIM_PACE_BEHIND_US UINT64_C(4000000) /* longer than a batch for kv.db takes to fill */
+#define TRIM_PACE_BEHIND_US UINT64_C(4000000) /* by default, batches for kv.db are at most 3 s apart */
 
 /* A zeroed struct is ready for use. */
 struct trim_pace {

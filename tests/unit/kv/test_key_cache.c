@@ -205,7 +205,43 @@ static void puts_after_a_compaction_read_no_history(void)
     fixture_end(&f);
 }
 
-SUITE("kv: key cache", TEST(random_rows_read_as_in_the_table), TEST(loaded_ranges_answer_for_missing_keys_too),
+static void misses_end_a_batch_early(void)
+{
+    set_up(0);
+    kv_set_batch_changes(f.kv, 1000, 10);
+    for (uint64_t cold = 0; cold <= 1; cold++) {
+        for (uint64_t i = 1; i <= 10; i++) {
+            CU_ASSERT_FALSE(kv_should_seal(f.kv, 0));
+            fixture_put(&f, (const char *)key_of(KEYS - 500 * i).data, "v");
+        }
+        CU_ASSERT_EQUAL(kv_should_seal(f.kv, 0), cold == 1);
+        fixture_flush(&f);
+        kv_rest(f.kv);
+    }
+    tear_down();
+}
+
+/* Some of the entries are cut short. */
+static void a_prefetch_takes_any_entries_and_changes_nothing(void)
+{
+    uint8_t bytes[KV_PREFETCH_MAX + 1][64];
+    struct entry entries[KV_PREFETCH_MAX + 1];
+    set_up(0);
+    for (size_t i = 0; i < ARRAY_COUNT(entries); i++) {
+        const struct command put = {.op = COMMAND_PUT, .key = key_of(i * 499)};
+        command_encode(&put, bytes[i]);
+        entries[i] =
+            (struct entry){.type = ENTRY_COMMAND, .data = view_of(bytes[i], i % 5 == 0 ? i : command_size(&put))};
+    }
+    uint64_t cached = kv_key_cache_bytes(f.kv);
+    kv_prefetch(f.kv, entries, ARRAY_COUNT(entries));
+    CU_ASSERT_EQUAL(kv_key_cache_bytes(f.kv), cached);
+    CU_ASSERT_FALSE(kv_is_reading(f.kv));
+    tear_down();
+}
+
+SUITE("kv: key cache", TEST(misses_end_a_batch_early), TEST(a_prefetch_takes_any_entries_and_changes_nothing),
+      TEST(random_rows_read_as_in_the_table), TEST(loaded_ranges_answer_for_missing_keys_too),
       TEST(a_few_reads_load_little), TEST(a_full_cache_follows_the_clients_slowly),
       TEST(a_failed_read_is_no_missing_key), TEST(puts_need_no_read_until_the_node_rests),
       TEST(a_large_deletion_leaves_no_live_key_in_the_cache), TEST(puts_after_a_compaction_read_no_history))

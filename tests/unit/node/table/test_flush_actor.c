@@ -97,6 +97,7 @@ static uint64_t told(struct fixture *f)
         return 0;
     }
     uint64_t number = ((struct apply_flushed *)m)->batch_number;
+    CU_ASSERT(((struct apply_flushed *)m)->changes > 0 && ((struct apply_flushed *)m)->pages > 0);
     msg_free_base(&m);
     m = hand_find(f->actors.raft, RAFT_KV_DURABLE);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
