@@ -233,7 +233,7 @@ static void draw_config(struct cluster *c, struct config *shared)
     shared->request_timeout_ms = 3000;
     shared->raft.election_timeout_ms = election_ms[draw(c, 0, 3)];
     shared->raft.heartbeat_ms = shared->raft.election_timeout_ms / 5;
-    shared->raft.idle_heartbeat_ms = shared->raft.election_timeout_ms / 4;
+    shared->raft.idle_heartbeat_ms = 2 * shared->raft.heartbeat_ms; /* harsher than a configuration file may ask for */
     shared->raft.disk_stall_ms = 1500;
     shared->raft.pace_ms = shared->raft.heartbeat_ms / 10; /* long enough for these few clients to use up the tokens */
     shared->raft.window_bytes = small_or_large[draw(c, 0, 2)];

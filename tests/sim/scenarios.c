@@ -88,6 +88,7 @@ struct cluster *scenario_create(size_t number, uint64_t seed, bool verbose)
         struct config *config = &c->machines[i].config;
         config->raft.election_timeout_ms = s->election_timeout_ms;
         config->raft.heartbeat_ms = s->election_timeout_ms / 5;
+        config->raft.idle_heartbeat_ms = 0;
         config->raft.leader_lease = s->leader_lease;
         config->raft.log_keep_bytes = s->log_keep_bytes;
         config->raft.window_bytes = 1 << 20;

@@ -137,20 +137,21 @@ static size_t heartbeats_later(struct cluster *c)
     return heartbeats(c);
 }
 
-static struct cluster *idle(void)
+static struct cluster *idle(bool leader_lease)
 {
     struct cluster *c = cluster_create(2, 11);
     c->idle_heartbeat_ms = 2 * CLUSTER_HEARTBEAT_MS;
+    c->leader_lease = leader_lease;
     cluster_start_all(c);
     cluster_elect(c, 1);
     CU_ASSERT_EQUAL(heartbeats(c), 4);
-    CU_ASSERT_EQUAL(heartbeats_later(c), 2);
+    CU_ASSERT_EQUAL(heartbeats_later(c), leader_lease ? 4 : 2);
     return c;
 }
 
 static void requests_and_lost_answers_end_the_idle_interval(void)
 {
-    struct cluster *c = idle();
+    struct cluster *c = idle(false);
     CU_ASSERT_TRUE(put(c));
     CU_ASSERT_EQUAL(heartbeats(c), 4);
     CU_ASSERT_EQUAL(heartbeats_later(c), 2);
@@ -167,7 +168,7 @@ static void requests_and_lost_answers_end_the_idle_interval(void)
 
 static void leases_and_partitions_keep_the_short_interval(void)
 {
-    struct cluster *c = idle();
+    struct cluster *c = idle(false);
     for (int leases = 1; leases >= 0; leases--) {
         cluster_step(c, 1,
                      &(struct raft_event){.type = RAFT_EVENT_APPLIED,
@@ -177,6 +178,8 @@ static void leases_and_partitions_keep_the_short_interval(void)
     }
     cluster_step(c, 1, &(struct raft_event){.type = RAFT_EVENT_PARTITIONED});
     CU_ASSERT_EQUAL(heartbeats_later(c), 4);
+    cluster_destroy(&c);
+    c = idle(true);
     cluster_destroy(&c);
 }
 
