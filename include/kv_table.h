@@ -153,7 +153,7 @@ void kv_writer_set_compact_bounds(struct kv_writer *w, const struct kv_compact_b
 bool kv_writer_compacting(const struct kv_writer *w);
 /* All rows that a compaction at or below this revision removes are gone; 0 until this process has checked it. */
 int64_t kv_writer_compacted(const struct kv_writer *w);
-/* Call between transactions: runs a PASSIVE checkpoint when the WAL is past its limit, or always if idle. */
+/* Call between transactions: runs a checkpoint when the WAL is past its limit, or always if idle. */
 MUST_USE enum err kv_writer_maintain(struct kv_writer *w, bool idle);
 /* As log_db_give_back. */
 MUST_USE enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more);

@@ -147,7 +147,7 @@ MUST_USE enum err log_db_trim(struct log_db *db, uint32_t group, uint64_t throug
  * error but ERR_DISK_FULL is final. ERR_DISK_FULL is final too if it came from the mark; then the next log_db_begin
  * fails. */
 MUST_USE enum err log_db_commit(struct log_db *db);
-/* Call between transactions. Runs at most one PASSIVE checkpoint: when the WAL is past the soft limit and `idle`, or
+/* Call between transactions. Runs at most one checkpoint: when the WAL is past the soft limit and `idle`, or
  * past the hard limit. */
 MUST_USE enum err log_db_maintain(struct log_db *db, bool idle);
 /* Call between transactions. Gives a slice of raft.db's free pages back to the file system. scarce: the disk is short

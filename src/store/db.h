@@ -161,7 +161,7 @@ MUST_USE enum err db_set_sync(struct db *db, bool synced);
 /* Rolls back after an error; the handle is already marked failed. */
 void db_rollback(struct db *db);
 
-/* Call between transactions: runs at most one PASSIVE checkpoint (checkpoint.c). */
+/* Call between transactions: runs at most one checkpoint (checkpoint.c). */
 MUST_USE enum err db_maintain(struct db *db, bool idle);
 /*
  * Call between transactions: gives a slice of the file's free pages back to the file system, if there are enough.
