@@ -134,6 +134,8 @@ void kv_set_batch_changes(struct kv *kv, uint64_t changes_max, uint64_t misses_m
 struct kv_batch *kv_seal(struct kv *kv);
 /* The flush actor committed batch `number`. */
 void kv_flushed(struct kv *kv, uint64_t number);
+/* Frees a slice of the memory of that batch. True: more is left. kv_seal frees the rest. */
+bool kv_tidy(struct kv *kv);
 bool kv_is_full(const struct kv *kv);
 /* kv_is_full is true because the next entries need the last one in kv.db, which is no sign of a slow disk. */
 bool kv_awaits_flush(const struct kv *kv);

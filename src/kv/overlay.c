@@ -120,6 +120,7 @@ void overlay_free(struct overlay *o)
     }
     batch_reset(&o->open);
     batch_reset(&o->sealed);
+    batch_reset(&o->flushed);
     mem_free(o->open.rows);
     mem_free(o->sealed.rows);
     mem_free(o->clean);
@@ -446,6 +447,7 @@ const struct overlay_row *overlay_row_find(const struct overlay *o, uint64_t cha
 void overlay_seal(struct overlay *o)
 {
     ASSERT(!o->has_sealed);
+    ASSERT(overlay_is_tidy(o));
     struct key_index_cursor c = key_index_seek(&o->open.index, view_of(NULL, 0));
     struct view key;
     struct overlay_node *node = NULL;
@@ -480,13 +482,28 @@ static void node_turn_clean(struct overlay *o, struct overlay_node *node, struct
     clean_add(o, node);
 }
 
-void overlay_flushed(struct overlay *o, struct key_cache *keys)
+void overlay_flushed(struct overlay *o)
 {
     ASSERT(o->has_sealed);
-    struct key_index_cursor c = key_index_seek(&o->sealed.index, view_of(NULL, 0));
+    o->flushed = (struct overlay_batch){.values = o->sealed.values, .index = o->sealed.index};
+    o->tidy_at = key_index_seek(&o->flushed.index, view_of(NULL, 0));
+    o->sealed.values = (struct arena){0};
+    o->sealed.index = (struct key_index){0};
+    batch_reset(&o->sealed);
+    o->has_sealed = false;
+}
+
+bool overlay_is_tidy(const struct overlay *o)
+{
+    return o->tidy_at.leaf == NULL;
+}
+
+void overlay_tidy(struct overlay *o, struct key_cache *keys, size_t count)
+{
     void *nodes[KV_PREFETCH_MAX];
     struct key_set set;
-    while ((set.count = key_index_take(&c, nodes, sizeof(struct overlay_node))) > 0) {
+    for (size_t done = 0; done < count && !overlay_is_tidy(o); done += set.count) {
+        set.count = key_index_take(&o->tidy_at, nodes, sizeof(struct overlay_node));
         for (size_t i = 0; i < set.count; i++) {
             set.keys[i] = overlay_key(nodes[i]);
         }
@@ -501,9 +518,10 @@ void overlay_flushed(struct overlay *o, struct key_cache *keys)
                 clean_evict(o, NULL);
             }
         }
+        if (overlay_is_tidy(o)) {
+            batch_reset(&o->flushed);
+        }
     }
-    batch_reset(&o->sealed);
-    o->has_sealed = false;
 }
 
 /* ---- figures and checks ---------------------------------------------------------------------------- */
@@ -515,7 +533,7 @@ static size_t batch_bytes(const struct overlay_batch *b)
 
 size_t overlay_dirty_bytes(const struct overlay *o)
 {
-    return o->dirty_node_bytes + batch_bytes(&o->open) + batch_bytes(&o->sealed);
+    return o->dirty_node_bytes + batch_bytes(&o->open) + batch_bytes(&o->sealed) + batch_bytes(&o->flushed);
 }
 
 static size_t batch_check(const struct overlay *o, const struct overlay_batch *b, bool open)
@@ -548,6 +566,12 @@ void overlay_check(const struct overlay *o)
 {
     ASSERT(o->has_sealed || o->sealed.row_count == 0);
     size_t dirty = batch_check(o, &o->open, true) + batch_check(o, &o->sealed, false);
+    for (struct key_index_cursor c = o->tidy_at; c.leaf != NULL; key_index_next(&c)) {
+        struct view key;
+        const struct overlay_node *node = key_index_get(&c, &key);
+        ASSERT(node->dirty_sealed);
+        dirty += node->dirty_open ? 0 : node_bytes(node);
+    }
     ASSERT(dirty == o->dirty_node_bytes);
     size_t cache = 0;
     for (size_t i = 0; i < o->clean_count; i++) {

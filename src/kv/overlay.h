@@ -5,12 +5,12 @@
  *
  * Each key has one node, which a hash finds. Each batch has an ordered index of the keys that it changed (key_index.h).
  * Clean keys are in no index, because a scan finds them in kv.db. Sealing turns the open batch into the sealed one;
- * flushing drops the sealed one as a whole.
+ * flushing drops its rows at once. Its nodes are then tidied in slices. Until then only the hash finds them, like clean ones.
  *
  * Invariants
  *  1. A node's fields are the key's newest state. A clean node equals its row in kv.db.
- *  2. A node is dirty_open exactly if its key is in open.index, and dirty_sealed exactly if its key is in sealed.index.
- *     Otherwise it is clean. Only clean nodes are in `clean`, and only they are evicted.
+ *  2. A node is dirty_open exactly if its key is in open.index, and dirty_sealed exactly if its key is in sealed.index
+ *     or waits at tidy_at. Otherwise it is clean. Only clean nodes are in `clean`, and only they are evicted.
  *  3. Rows of a batch ascend by change; each row of `sealed` is before each row of `open`.
  *  4. The value of a dirty node is in the arena of the batch of its newest change. A clean node owns its value, if it
  *     has one.
@@ -81,6 +81,8 @@ struct overlay {
 
     struct overlay_batch open, sealed;
     bool has_sealed;
+    struct overlay_batch flushed;    /* index and values of the last batch, until it is tidied */
+    struct key_index_cursor tidy_at; /* in flushed.index; the nodes before it may be freed */
 
     struct overlay_node **clean;
     size_t clean_count, clean_capacity, clean_hand;
@@ -93,7 +95,7 @@ void overlay_free(struct overlay *o);
 /* Frees the cache, unless its limit is above OVERLAY_RESTING_BYTES_MAX. */
 void overlay_rest(struct overlay *o);
 
-/* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_forget, overlay_flushed. */
+/* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_forget, overlay_tidy. */
 struct overlay_node *overlay_find(struct overlay *o, struct view key);
 void overlay_prefetch(const struct overlay *o, const struct key_set *set);
 struct view overlay_key(const struct overlay_node *node);
@@ -132,10 +134,13 @@ void overlay_forget_clean(struct overlay *o, overlay_gone_fn *gone, void *contex
  * overlay_write, overlay_seal or overlay_flushed; the bytes of key and value until the batch is flushed. */
 const struct overlay_row *overlay_row_find(const struct overlay *o, uint64_t change);
 
-/* Turns the open batch into the sealed one. There must be no sealed batch. */
+/* Turns the open batch into the sealed one. There must be no sealed batch, and nothing to tidy. */
 void overlay_seal(struct overlay *o);
-/* The sealed batch is on the disk: drops its rows. Keys that did not change since go to `keys`, and become clean or are freed. */
-void overlay_flushed(struct overlay *o, struct key_cache *keys);
+/* The sealed batch is on the disk: drops its rows. overlay_tidy must follow. */
+void overlay_flushed(struct overlay *o);
+/* Takes about so many keys of the flushed batch. Those that did not change since go to `keys`, and become clean or are freed. */
+void overlay_tidy(struct overlay *o, struct key_cache *keys, size_t count);
+bool overlay_is_tidy(const struct overlay *o);
 
 /* Bytes used by the two batches, without the cache. */
 size_t overlay_dirty_bytes(const struct overlay *o);

@@ -13,6 +13,12 @@
 #include "lease.h"
 #include "state.h"
 
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define TIDY_KEYS 256 /* in one slice: a fraction of a millisecond */
+#else                 /* the simulator: small batches */
+#define TIDY_KEYS 1
+#endif
+
 static size_t open_bytes(const struct kv *kv)
 {
     return kv->open != NULL ? kv->open->history_bytes : 0;
@@ -62,6 +68,7 @@ struct kv_batch *kv_seal(struct kv *kv)
     if (kv->open_entries == 0 || kv->sealed_number != 0 || kv_has_work(kv)) {
         return NULL;
     }
+    overlay_tidy(&kv->overlay, &kv->keys, SIZE_MAX);
     struct kv_batch *batch = kv->open;
     kv->open = NULL;
     kv->open_entries = 0;
@@ -106,21 +113,29 @@ void kv_flushed(struct kv *kv, uint64_t number)
     ASSERT(number != 0);
     ASSERT(number == kv->sealed_number);
     kv_reader_release(kv->reader); /* its snapshot may be from before the commit */
-    if (kv->sealed_beside_overlay) {
+    overlay_flushed(&kv->overlay);
+    if (kv->sealed_beside_overlay) { /* nodes that such a batch has outdated are looked for among the clean ones */
         key_cache_clear(&kv->keys);
+        overlay_tidy(&kv->overlay, &kv->keys, SIZE_MAX);
     }
-    overlay_flushed(&kv->overlay, &kv->keys);
     large_deletes_flushed(kv);
     kv->sealed_number = 0;
     kv->sealed_bytes = 0;
     kv->committed_revision = kv->sealed_revision;
     kv->hurried_number = kv->hurried_number > number ? kv->hurried_number : 0;
     kv->awaited_number = kv->awaited_number > number ? kv->awaited_number : 0;
+    overlay_tidy(&kv->overlay, &kv->keys, kv_is_full(kv) ? SIZE_MAX : TIDY_KEYS);
 #ifdef HOLDFAST_CHECK_SLOW
     overlay_check(&kv->overlay);
     key_cache_check(&kv->keys);
     key_counts_check(&kv->counts);
 #endif
+}
+
+bool kv_tidy(struct kv *kv)
+{
+    overlay_tidy(&kv->overlay, &kv->keys, TIDY_KEYS);
+    return !overlay_is_tidy(&kv->overlay);
 }
 
 int64_t kv_committed_revision(const struct kv *kv)

@@ -28,6 +28,7 @@
 #include <string.h>
 
 #define APPLY_SLOW_US          UINT64_C(100000) /* as etcd: entries that take longer are counted */
+#define APPLY_TIDY_PAUSE_US    UINT64_C(1000)   /* between slices of kv_tidy, unless messages come */
 #define APPLY_DELETE_KEYS_MAX  1000             /* keys of a large deletion in one slice */
 #define APPLY_REPLIES_HELD_MAX 256              /* answers that wait for the changes of their block */
 
@@ -761,6 +762,11 @@ static void propose_compaction(struct apply_actor *a, uint64_t now_us)
 static void flush(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
+    uint64_t tidy_at_us = kv_tidy(a->kv) ? now_us + APPLY_TIDY_PAUSE_US : UINT64_MAX;
+    if (a->block_count > 0 && !kv_is_full(a->kv)) { /* entries have waited for the memory that is free now */
+        apply_waiting(a, now_us);
+        reads_wake(&a->reads, a->kv, now_us);
+    }
     reads_work(&a->reads, a->kv, now_us);
     work_on_deletions(a, APPLY_DELETE_KEYS_MAX);
     propose_compaction(a, now_us);
@@ -784,7 +790,8 @@ static void flush(void *self, uint64_t now_us)
     if (!a->installing) {
         hold_rows(a);
     }
-    actor_set_deadline(actor_self(), next_deadline_us(a, now_us));
+    uint64_t at_us = next_deadline_us(a, now_us);
+    actor_set_deadline(actor_self(), tidy_at_us < at_us ? tidy_at_us : at_us);
 }
 
 /* The runner calls flush next, which seals batches by age and continues with reads. */

@@ -118,6 +118,7 @@ static inline void fixture_flush(struct fixture *f)
     fixture_seal(f);
     fixture_write(f);
     fixture_tell(f);
+    while (kv_tidy(f->kv)) {}
 }
 
 /* ---- entries ------------------------------------------------------------------------------------- */

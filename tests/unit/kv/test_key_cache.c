@@ -240,8 +240,38 @@ static void a_prefetch_takes_any_entries_and_changes_nothing(void)
     tear_down();
 }
 
-SUITE("kv: key cache", TEST(misses_end_a_batch_early), TEST(a_prefetch_takes_any_entries_and_changes_nothing),
-      TEST(random_rows_read_as_in_the_table), TEST(loaded_ranges_answer_for_missing_keys_too),
-      TEST(a_few_reads_load_little), TEST(a_full_cache_follows_the_clients_slowly),
-      TEST(a_failed_read_is_no_missing_key), TEST(puts_need_no_read_until_the_node_rests),
-      TEST(a_large_deletion_leaves_no_live_key_in_the_cache), TEST(puts_after_a_compaction_read_no_history))
+/* The key cache is outdated for the keys that still wait. */
+static void a_flushed_batch_is_tidied_in_slices(void)
+{
+    char value[64];
+    set_up(0);
+    f.kv->overlay.cache_bytes_max = 0;
+    kv_rest(f.kv);
+    for (uint64_t i = 0; i < KEYS; i++) {
+        fixture_put(&f, (const char *)key_of(i).data, "w");
+    }
+    fixture_seal(&f);
+    fixture_write(&f);
+    fixture_tell(&f);
+    for (int i = 0; i < 3; i++) {
+        CU_ASSERT_TRUE(kv_tidy(f.kv));
+        CU_ASSERT_STRING_EQUAL(fixture_get(&f, "key/00001", 0, value), "w");
+        CU_ASSERT_STRING_EQUAL(fixture_get(&f, "key/05998", 0, value), "w");
+        CU_ASSERT_STRING_EQUAL(fixture_get(&f, "key/05998", KEYS, value), "v");
+        fixture_put(&f, "key/05999", "x");
+        CU_ASSERT_EQUAL(fixture_delete(&f, "key/00100", "key/05000"), i == 0 ? 4900 : 0);
+        overlay_check(&f.kv->overlay);
+    }
+    fixture_flush(&f);
+    CU_ASSERT_STRING_EQUAL(fixture_get(&f, "key/04999", 0, value), "(none)");
+    CU_ASSERT_STRING_EQUAL(fixture_get(&f, "key/05999", 0, value), "x");
+    CU_ASSERT_EQUAL(overlay_dirty_bytes(&f.kv->overlay), 0);
+    tear_down();
+}
+
+SUITE("kv: key cache", TEST(a_flushed_batch_is_tidied_in_slices), TEST(misses_end_a_batch_early),
+      TEST(a_prefetch_takes_any_entries_and_changes_nothing), TEST(random_rows_read_as_in_the_table),
+      TEST(loaded_ranges_answer_for_missing_keys_too), TEST(a_few_reads_load_little),
+      TEST(a_full_cache_follows_the_clients_slowly), TEST(a_failed_read_is_no_missing_key),
+      TEST(puts_need_no_read_until_the_node_rests), TEST(a_large_deletion_leaves_no_live_key_in_the_cache),
+      TEST(puts_after_a_compaction_read_no_history))

@@ -77,7 +77,8 @@ static void rows_are_found_in_both_batches(void)
     CU_ASSERT_PTR_NULL(overlay_row_find(&o, change_id(4, 0)));
     CU_ASSERT_PTR_NULL(overlay_row_find(&o, change_id(1, 0)));
     CU_ASSERT_PTR_NULL(overlay_row_find(&o, change_id(6, 0)));
-    overlay_flushed(&o, &no_keys);
+    overlay_flushed(&o);
+    overlay_tidy(&o, &no_keys, SIZE_MAX);
     overlay_check(&o);
     CU_ASSERT_PTR_NULL(overlay_row_find(&o, change_id(3, 0)));
     CU_ASSERT_PTR_NOT_NULL(overlay_row_find(&o, change_id(5, 0)));
@@ -85,7 +86,8 @@ static void rows_are_found_in_both_batches(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(node);
     CU_ASSERT_EQUAL(node->change, change_id(5, 0));
     overlay_seal(&o);
-    overlay_flushed(&o, &no_keys);
+    overlay_flushed(&o);
+    overlay_tidy(&o, &no_keys, SIZE_MAX);
     CU_ASSERT_PTR_NULL(overlay_find(&o, a));
     CU_ASSERT_EQUAL(overlay_dirty_bytes(&o), 0);
     overlay_check(&o);
@@ -103,7 +105,8 @@ static void flush_keeps_values_that_were_read(void)
     (void)overlay_value(overlay_find(&o, view_of_text("written")));
     write_key(&o, view_of_text("written"), 4, view_of_text("w")); /* not read since the write */
     overlay_seal(&o);
-    overlay_flushed(&o, &no_keys);
+    overlay_flushed(&o);
+    overlay_tidy(&o, &no_keys, SIZE_MAX);
     overlay_check(&o);
     struct overlay_node *read = overlay_find(&o, view_of_text("read"));
     struct overlay_node *written = overlay_find(&o, view_of_text("written"));
@@ -159,7 +162,8 @@ static void large_values_are_not_cached(void)
     write_key(&o, view_of_text("w"), 3, value);
     (void)overlay_value(overlay_find(&o, view_of_text("w")));
     overlay_seal(&o);
-    overlay_flushed(&o, &no_keys);
+    overlay_flushed(&o);
+    overlay_tidy(&o, &no_keys, SIZE_MAX);
     CU_ASSERT_FALSE(overlay_find(&o, view_of_text("w"))->value_known);
     overlay_check(&o);
     overlay_free(&o);
@@ -207,7 +211,8 @@ static void random_walk_keeps_the_invariants(void)
                 break;
             case 1:
                 if (o.has_sealed) {
-                    overlay_flushed(&o, &no_keys);
+                    overlay_flushed(&o);
+                    overlay_tidy(&o, &no_keys, SIZE_MAX);
                 }
                 break;
             case 2: {
