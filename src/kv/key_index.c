@@ -245,11 +245,11 @@ void key_index_next(struct key_index_cursor *c)
     }
 }
 
-size_t key_index_take(struct key_index_cursor *c, void *items[KV_PREFETCH_MAX], size_t item_size)
+size_t key_index_take(struct key_index_cursor *c, size_t most, void *items[KV_PREFETCH_MAX], size_t item_size)
 {
     size_t count = 0;
     struct view key;
-    while (count < KV_PREFETCH_MAX && (items[count] = key_index_get(c, &key)) != NULL) {
+    while (count < most && count < KV_PREFETCH_MAX && (items[count] = key_index_get(c, &key)) != NULL) {
         mem_prefetch(items[count++], item_size);
         mem_prefetch(key.data, 1);
         key_index_next(c);

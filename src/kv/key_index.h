@@ -48,8 +48,8 @@ struct key_index_cursor key_index_seek(const struct key_index *x, struct view ke
 /* The item at the cursor, its key in *key; NULL at the end. */
 void *key_index_get(const struct key_index_cursor *c, struct view *key);
 void key_index_next(struct key_index_cursor *c);
-/* Moves the cursor past the next items, prefetches them and their keys, and returns their number. 0: the end. */
-size_t key_index_take(struct key_index_cursor *c, void *items[KV_PREFETCH_MAX], size_t item_size);
+/* Moves the cursor past up to `most` items, prefetches them and their keys, and returns their number. 0: the end. */
+size_t key_index_take(struct key_index_cursor *c, size_t most, void *items[KV_PREFETCH_MAX], size_t item_size);
 /* Prefetches the pages of these keys. items[i]: the item that key_index_seek finds, or NULL if it is not in the key's leaf. */
 void key_index_prefetch(const struct key_index *x, const struct key_set *set, void *items[KV_PREFETCH_MAX]);
 /* Drops all entries; the index is empty again. */

@@ -503,7 +503,7 @@ void overlay_tidy(struct overlay *o, struct key_cache *keys, size_t count)
     void *nodes[KV_PREFETCH_MAX];
     struct key_set set;
     for (size_t done = 0; done < count && !overlay_is_tidy(o); done += set.count) {
-        set.count = key_index_take(&o->tidy_at, nodes, sizeof(struct overlay_node));
+        set.count = key_index_take(&o->tidy_at, count - done, nodes, sizeof(struct overlay_node));
         for (size_t i = 0; i < set.count; i++) {
             set.keys[i] = overlay_key(nodes[i]);
         }

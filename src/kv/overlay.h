@@ -138,11 +138,11 @@ const struct overlay_row *overlay_row_find(const struct overlay *o, uint64_t cha
 void overlay_seal(struct overlay *o);
 /* The sealed batch is on the disk: drops its rows. overlay_tidy must follow. */
 void overlay_flushed(struct overlay *o);
-/* Takes about so many keys of the flushed batch. Those that did not change since go to `keys`, and become clean or are freed. */
+/* Takes up to `count` keys of the flushed batch. Those that did not change since go to `keys`, and become clean or are freed. */
 void overlay_tidy(struct overlay *o, struct key_cache *keys, size_t count);
 bool overlay_is_tidy(const struct overlay *o);
 
-/* Bytes used by the two batches, without the cache. */
+/* Bytes used by the batches, without the cache. */
 size_t overlay_dirty_bytes(const struct overlay *o);
 /* Asserts the invariants; walks everything. */
 void overlay_check(const struct overlay *o);

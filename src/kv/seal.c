@@ -85,7 +85,7 @@ struct kv_batch *kv_seal(struct kv *kv)
     struct key_index_cursor c = key_index_seek(&kv->overlay.open.index, view_of(NULL, 0));
     void *nodes[KV_PREFETCH_MAX];
     size_t count = 0;
-    while ((count = key_index_take(&c, nodes, sizeof(struct overlay_node))) > 0) {
+    while ((count = key_index_take(&c, SIZE_MAX, nodes, sizeof(struct overlay_node))) > 0) {
         for (size_t i = 0; i < count; i++) {
             struct newest newest = {.node = nodes[i], .current = overlay_current(nodes[i])};
             large_delete_resolve(kv, &newest);
@@ -114,9 +114,9 @@ void kv_flushed(struct kv *kv, uint64_t number)
     ASSERT(number == kv->sealed_number);
     kv_reader_release(kv->reader); /* its snapshot may be from before the commit */
     overlay_flushed(&kv->overlay);
-    if (kv->sealed_beside_overlay) { /* nodes that such a batch has outdated are looked for among the clean ones */
+    if (kv->sealed_beside_overlay) {
         key_cache_clear(&kv->keys);
-        overlay_tidy(&kv->overlay, &kv->keys, SIZE_MAX);
+        overlay_tidy(&kv->overlay, &kv->keys, SIZE_MAX); /* overlay_forget_clean must see all outdated nodes */
     }
     large_deletes_flushed(kv);
     kv->sealed_number = 0;
@@ -158,7 +158,7 @@ void kv_release(struct kv *kv)
     kv_reader_release(kv->reader);
 }
 
-/* All memory that waits for the disk: the overlay's two batches and their encodings. */
+/* All memory that waits for the disk or for kv_tidy: the overlay's batches and their encodings. */
 static size_t waiting_bytes(const struct kv *kv)
 {
     size_t encoded = kv->sealed_bytes;

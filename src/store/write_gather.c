@@ -163,7 +163,7 @@ void write_gather_checkpoint_begin(struct write_gather *g, sqlite3 *handle)
 void write_gather_checkpoint_end(struct write_gather *g, int rc)
 {
     ASSERT(g->held.size == 0);
-    ASSERT(g->unreported == SQLITE_OK || rc != SQLITE_OK); /* invariant 3 */
+    ASSERT(g->unreported == SQLITE_OK || (rc != SQLITE_OK && (rc & 0xff) != SQLITE_BUSY)); /* invariant 3 */
     g->unreported = SQLITE_OK;
     detach(g);
 }

@@ -376,6 +376,17 @@ static void count_command(struct apply_actor *a, const struct entry *e, int64_t 
     }
 }
 
+/* False: only the next flush makes room for an entry. */
+static bool make_room(struct apply_actor *a)
+{
+    while (kv_is_full(a->kv)) {
+        if (!kv_tidy(a->kv)) {
+            return !kv_is_full(a->kv);
+        }
+    }
+    return true;
+}
+
 /* Apply entries until none is left or the overlay is full. */
 static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
@@ -383,7 +394,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
     while (a->block_count > 0 && !a->installing) {
         struct apply_entries *block = a->blocks[a->block_first];
         while (a->entry_at < block->entries->count) {
-            if (kv_is_full(a->kv)) {
+            if (!make_room(a)) {
                 seal_if_due(a, now_us);
                 if (!a->overlay_full_logged && !kv_awaits_flush(a->kv)) {
                     log_event(LOG_WARNING, "apply waits",
@@ -763,10 +774,6 @@ static void flush(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
     uint64_t tidy_at_us = kv_tidy(a->kv) ? now_us + APPLY_TIDY_PAUSE_US : UINT64_MAX;
-    if (a->block_count > 0 && !kv_is_full(a->kv)) { /* entries have waited for the memory that is free now */
-        apply_waiting(a, now_us);
-        reads_wake(&a->reads, a->kv, now_us);
-    }
     reads_work(&a->reads, a->kv, now_us);
     work_on_deletions(a, APPLY_DELETE_KEYS_MAX);
     propose_compaction(a, now_us);
