@@ -267,6 +267,7 @@ void key_index_prefetch(const struct key_index *x, const struct key_set *set, vo
         bool leaf = level + 1 == x->height;
         for (size_t i = 0; i < set->count; i++) {
             const struct key_index_page *page = items[i];
+            ASSERT(page != NULL);
             bool equal = false;
             uint32_t at = leaf ? page_search(page, 0, set->keys[i], &equal) : inner_child(page, set->keys[i]);
             found[i] = at < page->count ? &page->entries[at] : NULL;
