@@ -43,7 +43,7 @@ static inline uint64_t number_take(const uint8_t **at)
 
 static struct view state_pack(const struct kv_current *row, uint8_t room[STATE_BYTES_MAX])
 {
-    uint64_t revision = row->change >> CHANGE_SUB_BITS;
+    uint64_t revision = (uint64_t)change_revision(row->change);
     uint8_t *at = number_put(room, revision);
     at = number_put(at, row->change & CHANGE_SUB_MAX);
     at = number_put(at, revision - (uint64_t)row->create_revision);
@@ -56,7 +56,7 @@ static struct view state_pack(const struct kv_current *row, uint8_t room[STATE_B
 static void state_unpack(const uint8_t *at, struct kv_current *out)
 {
     uint64_t revision = number_take(&at);
-    out->change = revision << CHANGE_SUB_BITS | number_take(&at);
+    out->change = change_id((int64_t)revision, (uint32_t)number_take(&at));
     out->create_revision = (int64_t)(revision - number_take(&at));
     out->version = (int64_t)number_take(&at);
     out->lease = (int64_t)number_take(&at);
