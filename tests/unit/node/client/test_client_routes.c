@@ -5,6 +5,7 @@
  */
 #include "client_hand.h"
 
+#include "api/rpc_partitions.h"
 #include "node/client/client_actor.h"
 
 #define PUT    "/etcdserverpb.KV/Put"
@@ -13,6 +14,8 @@
 #define WATCH  "/etcdserverpb.Watch/Watch"
 #define GRANT  "/etcdserverpb.Lease/LeaseGrant"
 #define STATUS "/etcdserverpb.Maintenance/Status"
+#define LIST   "/holdfast.v1.Cluster/GetPartitions"
+#define CHANGE "/holdfast.v1.Cluster/ChangePartitions"
 #define GROUPS 3
 
 /* Requests as protobuf. Keys before "h" belong to group 0, those before "q" to group 1, the others to group 2. */
@@ -357,7 +360,62 @@ static void a_status_visits_every_group(void)
     tear_down(&g);
 }
 
+/* The group answers the question for its status. It has applied a map. */
+static void answer_status(struct groups *g, size_t group)
+{
+    struct node_status *m = taken_status(g->raft[group], RAFT_STATUS);
+    m->has_map = group == GROUP_DEFAULT;
+    ACTOR_SEND(g->port.client, m);
+    port_run(&g->port);
+}
+
+/* The port opens when group 0 has the map, which reaches a client actor later. The cluster is partitioned all the same. */
+static void the_list_of_partitions_waits_for_the_map(void)
+{
+    for (int map_first = 0; map_first < 2; map_first++) {
+        struct groups g;
+        set_up(&g);
+        int32_t call = caller_unary(&g.caller, LIST, VIEW(""), NULL);
+        if (map_first) {
+            send_map(&g, 1, "q", GROUPS);
+        }
+        answer_status(&g, 0);
+        CU_ASSERT_FALSE_FATAL(caller_answer(&g.caller, call)->closed);
+        send_map(&g, 1, "q", GROUPS);
+        for (size_t i = 0; i < GROUPS; i++) {
+            answer_status(&g, i);
+        }
+        caller_expect(&g.caller, call, "0", "");
+        const struct buffer *body = &caller_answer(&g.caller, call)->body;
+        Holdfast__V1__GetPartitionsResponse *list = holdfast__v1__get_partitions_response__unpack(
+            NULL, body->size - GRPC_PREFIX_BYTES, body->data + GRPC_PREFIX_BYTES);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(list);
+        CU_ASSERT_EQUAL(list->n_partitions, GROUPS);
+        holdfast__v1__get_partitions_response__free_unpacked(list, NULL);
+        tear_down(&g);
+    }
+}
+
+static void a_change_of_partitions_waits_for_the_map(void)
+{
+    struct groups g;
+    struct buffer request = {0};
+    set_up(&g);
+    rpc_change_partitions_request(
+        &(struct partition_request){.action = PARTITION_RENAME, .partition = {.name = "p1"}, .other = "new"}, &request);
+    int32_t call = caller_unary(&g.caller, CHANGE, view_of(request.data, request.size), NULL);
+    buffer_free(&request);
+    CU_ASSERT_FALSE_FATAL(caller_answer(&g.caller, call)->closed); /* not "no such partition" */
+    answer_status(&g, 0);
+    CU_ASSERT_EQUAL(waiting(&g), 0);
+    send_map(&g, 1, "q", GROUPS);
+    port_reply(&g.port, taken_write(&g, g.raft[0], 0), result_create());
+    caller_expect(&g.caller, call, "0", "");
+    tear_down(&g);
+}
+
 SUITE("node client routes", TEST(each_request_goes_to_the_group_of_its_keys),
       TEST(trap_33_a_refused_request_follows_only_a_newer_map), TEST(a_late_refusal_uses_the_newer_map),
       TEST(requests_wait_for_map_and_group), TEST(a_barrier_concerns_one_group), TEST(a_status_visits_every_group),
-      TEST(parts_come_from_where_the_first_came))
+      TEST(parts_come_from_where_the_first_came), TEST(the_list_of_partitions_waits_for_the_map),
+      TEST(a_change_of_partitions_waits_for_the_map))
