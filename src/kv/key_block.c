@@ -102,12 +102,17 @@ static inline struct packed_row row_take(const uint8_t **at)
     return row;
 }
 
+static void key_append(const struct key_block *b, const struct packed_row *row, struct buffer *to)
+{
+    buffer_append(to, b->last.data, row->shared);
+    buffer_append(to, row->rest.data, row->rest.size);
+}
+
 /* The whole key of a row, in `room`. */
 static struct view key_of(const struct key_block *b, const struct packed_row *row, struct buffer *room)
 {
     room->size = 0;
-    buffer_append(room, b->last.data, row->shared);
-    buffer_append(room, row->rest.data, row->rest.size);
+    key_append(b, row, room);
     return view_of(room->data, room->size);
 }
 
@@ -192,6 +197,31 @@ bool key_block_find(const struct key_block *b, struct view key, struct kv_curren
         out->key = key;
     }
     return found.size > 0;
+}
+
+struct key_block_cursor key_block_seek(const struct key_block *b, struct view key)
+{
+    const struct packed_row wanted = row_of(key, view_of(NULL, 0), b->last);
+    return (struct key_block_cursor){.block = b, .at = search(b, &wanted).data};
+}
+
+size_t key_block_take(struct key_block_cursor *c, size_t most, struct kv_current *rows, struct buffer *keys)
+{
+    const uint8_t *end = c->block->data.data + c->block->data.size;
+    size_t count = 0;
+    keys->size = 0;
+    for (; count < most && c->at < end && keys->size < KEY_BLOCK_BYTES; count++) {
+        const struct packed_row row = row_take(&c->at);
+        key_append(c->block, &row, keys);
+        rows[count].key.size = row.shared + row.rest.size;
+        state_unpack(row.state.data, &rows[count]);
+    }
+    const uint8_t *key = keys->data; /* only now it no longer moves */
+    for (size_t i = 0; i < count; i++) {
+        rows[i].key.data = key;
+        key += rows[i].key.size;
+    }
+    return count;
 }
 
 void key_block_set(struct key_block *b, const struct kv_current *row)

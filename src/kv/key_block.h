@@ -34,6 +34,12 @@ struct key_rows {
     uint32_t count;
 };
 
+/* A place before a row. Valid until the block changes. */
+struct key_block_cursor {
+    const struct key_block *block;
+    const uint8_t *at;
+};
+
 /* Copies the row. Keys must ascend. */
 void key_rows_add(struct key_rows *rows, const struct kv_current *row);
 
@@ -43,6 +49,11 @@ struct view key_block_first(const struct key_block *b);
 void key_block_prepend(struct key_block *b, struct view first, const struct key_rows *rows);
 /* key: in the range. False: it has no row. out->key is `key`. */
 bool key_block_find(const struct key_block *b, struct view key, struct kv_current *out);
+/* The place before the first row at or after the key, which is in the range. */
+struct key_block_cursor key_block_seek(const struct key_block *b, struct view key);
+/* Unpacks up to `most` rows, fewer if their keys are long, and returns their number. 0: the block has no more. The keys replace the
+ * contents of `keys`. */
+size_t key_block_take(struct key_block_cursor *c, size_t most, struct kv_current *rows, struct buffer *keys);
 /* Adds or replaces a row in the range. */
 void key_block_set(struct key_block *b, const struct kv_current *row);
 

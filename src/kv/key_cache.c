@@ -113,15 +113,16 @@ static enum err load_block(struct key_cache *c, struct kv_reader *reader, struct
     return error;
 }
 
-/* Fills the gap from the key towards the next block, or a part of it. */
-static enum err load(struct key_cache *c, struct kv_reader *reader, struct view key, struct key_block *next)
+/* Fills the gap from the key towards the next block, or a part of it. *blocks: how many to load at most; then how many were loaded. */
+static enum err load(struct key_cache *c, struct kv_reader *reader, struct view key, struct key_block *next,
+                     int *blocks)
 {
     struct buffer first = {0};
     buffer_append(&first, key.data, key.size);
+    int most = *blocks;
     enum err error = kv_reader_scan_start(reader, key);
-    for (int i = 0; error == OK && i < KEY_CACHE_LOAD_BLOCKS && has_room(c); i++) {
+    for (*blocks = 0; error == OK && *blocks < most && has_room(c); ++*blocks) {
         error = load_block(c, reader, &first, next);
-        c->reads_until_load += KEY_CACHE_READS_PER_BLOCK;
     }
     kv_reader_scan_end(reader);
     buffer_free(&first);
@@ -142,9 +143,24 @@ enum err key_cache_read(struct key_cache *c, struct kv_reader *reader, struct vi
             key_cache_clear(c);
         }
     } else if (c->reads_until_load == 0 && key.size > 0) {
-        error = load(c, reader, key, b);
+        int blocks = KEY_CACHE_LOAD_BLOCKS;
+        error = load(c, reader, key, b, &blocks);
+        c->reads_until_load = (uint64_t)blocks * KEY_CACHE_READS_PER_BLOCK;
     }
     return error != OK ? error : kv_reader_current(reader, key, out);
+}
+
+enum err key_cache_block(struct key_cache *c, struct kv_reader *reader, struct view key, const struct key_block **out)
+{
+    struct key_block *b = block_from(c, key);
+    enum err error = OK;
+    if (!reaches(key, b) && key.size > 0 && key_cache_bytes(c) < c->bytes_max / 2) {
+        int blocks = 1;
+        error = load(c, reader, key, b, &blocks);
+        b = block_from(c, key);
+    }
+    *out = reaches(key, b) ? b : NULL;
+    return error;
 }
 
 bool key_cache_update(struct key_cache *c, const struct kv_current *row)

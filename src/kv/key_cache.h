@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_cache.h: a packed copy of parts of the table `current`, so that a put in a large store need not read kv.db
+ * key_cache.h: a packed copy of parts of the table `current`, so that puts and scans need not read kv.db
  * (docs/decisions/0007). It has no values. It holds whole ranges of keys, so it also knows which keys do not exist.
  *
  * A key outside these ranges is read from kv.db. Some of these misses load the keys that follow. A full cache keeps what it has.
- * After many such misses it begins again, because the clients now use other keys.
+ * After many such misses it begins again, because the clients now use other keys. Scans fill at most half of it.
  *
  * Invariants
  *  1. The ranges of the blocks do not overlap.
@@ -37,6 +37,10 @@ struct key_cache {
 /* As kv_reader_current, with its errors. out->key may be `key` itself. The reader must not be in a scan of `current`. */
 MUST_USE enum err key_cache_read(struct key_cache *c, struct kv_reader *reader, struct view key,
                                  struct kv_current *out);
+/* For a scan: the block whose range has the key. It is loaded if there is room, and borrowed until the cache changes. *out NULL: the
+ * cache lacks it. Errors and conditions are those of kv_reader_scan_start and kv_reader_scan_next, without ERR_NOT_FOUND. */
+MUST_USE enum err key_cache_block(struct key_cache *c, struct kv_reader *reader, struct view key,
+                                  const struct key_block **out);
 /* kv.db has this row now. Returns whether the cache has it, too. */
 bool key_cache_update(struct key_cache *c, const struct kv_current *row);
 void key_cache_prefetch(const struct key_cache *c, const struct key_set *set);

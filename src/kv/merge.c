@@ -13,48 +13,34 @@ struct key_range key_range_of(struct view key, struct view range_end)
     return range;
 }
 
-/* Reads the next row of kv.db ahead. Its key is copied, because the reader's views are valid only for a short time. */
-static enum err disk_advance(struct merge *m)
+static enum err begin(struct merge *m, struct kv *kv, struct key_range range, struct view from, bool use_cache)
 {
-    m->disk_has = false;
-    enum err error = kv_reader_scan_next(m->kv->reader, &m->disk);
-    if (error == ERR_NOT_FOUND) {
-        return OK;
-    }
-    if (error != OK) {
-        return error;
-    }
-    struct buffer *key = &m->kv->scan_key;
-    key->size = 0;
-    buffer_append(key, m->disk.key.data, m->disk.key.size);
-    m->disk.key = view_of(key->data, key->size);
-    m->disk_has = true;
-    return OK;
+    ASSERT(!range.single);
+    m->kv = kv;
+    m->range = range;
+    m->open = key_index_seek(&kv->overlay.open.index, from);
+    m->sealed = key_index_seek(&kv->overlay.sealed.index, from);
+    m->disk = NULL;
+    m->disk_passed = true;
+    return stored_rows_begin(&m->stored, kv, range, from, use_cache);
 }
 
 enum err merge_begin(struct merge *m, struct kv *kv, struct key_range range, struct view from)
 {
-    ASSERT(!range.single);
-    *m = (struct merge){.kv = kv, .range = range};
-    m->open = key_index_seek(&kv->overlay.open.index, from);
-    m->sealed = key_index_seek(&kv->overlay.sealed.index, from);
-    enum err error = kv_reader_scan_start(kv->reader, from);
-    if (error != OK) {
-        return error;
-    }
-    m->scanning = true;
-    return disk_advance(m);
+    return begin(m, kv, range, from, false);
+}
+
+enum err merge_begin_cached(struct merge *m, struct kv *kv, struct key_range range, struct view from)
+{
+    return begin(m, kv, range, from, true);
 }
 
 enum err merge_next(struct merge *m, struct newest *out)
 {
     /* Skip the row that was returned last only now, because its key was in scan_key until this call. */
-    if (!m->scanning) {
-        return ERR_NOT_FOUND;
-    }
     if (m->disk_passed) {
         m->disk_passed = false;
-        enum err error = disk_advance(m);
+        enum err error = stored_rows_next(&m->stored, &m->disk);
         if (error != OK) {
             return error;
         }
@@ -68,24 +54,24 @@ enum err merge_next(struct merge *m, struct newest *out)
     if (open == NULL || (sealed != NULL && view_compare(sealed_key, open_key) < 0)) {
         node = sealed;
     }
-    bool from_disk = m->disk_has;
-    if (node != NULL && m->disk_has) {
-        int order = view_compare(m->disk.key, overlay_key(node));
+    bool from_disk = m->disk != NULL;
+    if (node != NULL && m->disk != NULL) {
+        int order = view_compare(m->disk->key, overlay_key(node));
         from_disk = order < 0;
         m->disk_passed = order <= 0;
     } else {
-        m->disk_passed = m->disk_has;
+        m->disk_passed = m->disk != NULL;
     }
     if (!from_disk && node == NULL) {
         return ERR_NOT_FOUND;
     }
-    key = from_disk ? m->disk.key : overlay_key(node);
+    key = from_disk ? m->disk->key : overlay_key(node);
     if (!m->range.unbounded && view_compare(key, m->range.end) >= 0) {
         m->disk_passed = false;
         return ERR_NOT_FOUND;
     }
     if (from_disk) {
-        *out = (struct newest){.node = NULL, .current = m->disk};
+        *out = (struct newest){.node = NULL, .current = *m->disk};
         large_delete_resolve(m->kv, out);
         return OK;
     }
@@ -102,8 +88,5 @@ enum err merge_next(struct merge *m, struct newest *out)
 
 void merge_end(struct merge *m)
 {
-    if (m->scanning) {
-        kv_reader_scan_end(m->kv->reader);
-        m->scanning = false;
-    }
+    stored_rows_end(&m->stored);
 }

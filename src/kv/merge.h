@@ -9,20 +9,21 @@
 #ifndef HOLDFAST_KV_MERGE_H
 #define HOLDFAST_KV_MERGE_H
 
-#include "state.h"
+#include "stored_rows.h"
 
 struct merge {
     struct kv *kv;
     struct key_range range;
     struct key_index_cursor open, sealed;
-    bool scanning;          /* a scan of kv.db is open */
-    bool disk_has;          /* `disk` holds a row that was read ahead */
-    bool disk_passed;       /* that row was returned already, or a newer state of its key was */
-    struct kv_current disk; /* its key is in kv->scan_key */
+    struct stored_rows stored;
+    const struct kv_current *disk; /* the row of `stored` that was read ahead; NULL: none is left */
+    bool disk_passed;              /* that row was returned already, or a newer state of its key was */
 };
 
 /* from: the first key wanted, at or after range.start; borrowed for the call. The range must not be a single key. */
 MUST_USE enum err merge_begin(struct merge *m, struct kv *kv, struct key_range range, struct view from);
+/* The same for keys that clients may read again: it uses the key cache, and fills it. */
+MUST_USE enum err merge_begin_cached(struct merge *m, struct kv *kv, struct key_range range, struct view from);
 /* Returns the next key; ERR_NOT_FOUND at the end of the range. out->current.key is valid until the next call, even if
  * kv_reader_history is called in between. */
 MUST_USE enum err merge_next(struct merge *m, struct newest *out);

@@ -10,9 +10,10 @@
 
 #include <string.h>
 
-#define OVERLAY_BUCKETS_FIRST ((size_t)64)      /* a power of two */
-#define OVERLAY_ROWS_KEPT_MAX ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
-#define OVERLAY_KEY_BYTES_MAX UINT32_MAX
+#define OVERLAY_BUCKETS_FIRST  ((size_t)64)      /* a power of two */
+#define OVERLAY_ROWS_KEPT_MAX  ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
+#define OVERLAY_KEY_BYTES_MAX  UINT32_MAX
+#define OVERLAY_PREFETCH_BYTES (sizeof(struct overlay_node) + 64) /* a node, and a key of usual length */
 /* The jump pointers of a shorter chain save no read (history.c). */
 #define OVERLAY_JUMPS_DEPTH_MIN 4
 
@@ -182,11 +183,11 @@ void overlay_prefetch(const struct overlay *o, const struct key_set *set)
     }
     for (size_t i = 0; i < set->count; i++) {
         nodes[i] = o->buckets[bucket_of(o, hashes[i])];
-        mem_prefetch(nodes[i], nodes[i] != NULL ? sizeof(*nodes[i]) : 0);
+        mem_prefetch(nodes[i], nodes[i] != NULL ? OVERLAY_PREFETCH_BYTES : 0);
     }
     for (size_t i = 0; i < set->count; i++) {
         if (nodes[i] != NULL && nodes[i]->hash != hashes[i] && nodes[i]->hash_next != NULL) {
-            mem_prefetch(nodes[i]->hash_next, sizeof(*nodes[i]));
+            mem_prefetch(nodes[i]->hash_next, OVERLAY_PREFETCH_BYTES);
         }
     }
 }

@@ -173,14 +173,13 @@ static enum err measure(void *context, struct kv *kv, struct scan_row *row, bool
         run->result->more = true;
         return OK;
     }
-    size_t size = 0;
     if (wants_values(q)) {
-        enum err error = scan_value_size(kv, row, &size);
+        enum err error = scan_value_size(kv, row, &run->value_size);
         if (error != OK) {
             return error;
         }
     }
-    row->pair.value = view_of(NULL, size);
+    row->pair.value = view_of(NULL, run->value_size);
     add_size(run, &row->pair);
     return OK;
 }
@@ -305,16 +304,15 @@ static enum err sizes_step(struct range_run *run, struct kv *kv, uint64_t *budge
     const struct result *order = run->order;
     for (; *budget > 0 && run->sized < order->kv_count; run->sized++) {
         struct scan_row row;
-        size_t size = 0;
         enum err error = scan_key(kv, order->kvs[run->sized].key, run->scan.at_most, &row);
         if (error == OK) {
-            error = scan_value_size(kv, &row, &size);
+            error = scan_value_size(kv, &row, &run->value_size);
         }
         if (error != OK) {
             return error;
         }
         spend(budget, row.rows_read);
-        row.pair.value = view_of(NULL, size);
+        row.pair.value = view_of(NULL, run->value_size);
         add_size(run, &row.pair);
     }
     if (run->sized == order->kv_count) {

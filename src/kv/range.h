@@ -36,6 +36,7 @@ struct range_run {
     uint64_t handed_out; /* of them, returned in earlier parts */
     uint64_t whole_bytes;
     uint64_t pair_bytes; /* of the largest pair */
+    size_t value_size;   /* of the pair that was measured last; the next one is probably similar */
     int64_t count;       /* keys seen */
     bool counted;        /* count and `more` were returned */
     struct range_sort sort;

@@ -53,25 +53,29 @@ enum err scan_value(struct kv *kv, struct scan_row *row)
     return error;
 }
 
-enum err scan_value_size(struct kv *kv, struct scan_row *row, size_t *out)
+enum err scan_value_size(struct kv *kv, struct scan_row *row, size_t *size)
 {
     if (row->past) {
-        *out = row->pair.value.size;
+        *size = row->pair.value.size;
         return OK;
     }
     find_node(kv, row);
     row->rows_read++;
     const struct overlay_node *node = row->newest.node;
     if (node != NULL && node->value_known) {
-        *out = node->value_size;
+        *size = node->value_size;
         return OK;
     }
-    enum err error = kv_reader_value_size(kv->reader, row->newest.current.change, out);
-    if (error != OK || !overlay_has_room(&kv->overlay, row->pair.key.size, *out)) {
-        return error;
+    enum err error = OK;
+    if (!overlay_has_room(&kv->overlay, row->pair.key.size, *size)) {
+        error = kv_reader_value_size(kv->reader, row->newest.current.change, size);
+        if (error != OK || !overlay_has_room(&kv->overlay, row->pair.key.size, *size)) {
+            return error;
+        }
     }
-    error = scan_value(kv, row); /* its page is in memory now, and may not be when the value is sent */
+    error = scan_value(kv, row); /* the size takes the same page, which may not be in memory when the value is sent */
     if (error == OK) {
+        *size = row->pair.value.size;
         scan_keep(kv, row, true);
     }
     return error;
@@ -165,7 +169,7 @@ enum err scan_slice(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_
     if (s->range.single) {
         return single(s, kv, visit, context);
     }
-    enum err error = merge_begin(&m, kv, s->range, scan_position(s));
+    enum err error = merge_begin_cached(&m, kv, s->range, scan_position(s));
     while (error == OK && go_on && *budget > 0) {
         row = (struct scan_row){0};
         error = merge_next(&m, &row.newest);

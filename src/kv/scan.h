@@ -52,8 +52,8 @@ struct view scan_position(const struct scan *s);
 /* Reads row->pair.value, which is valid until the next call of the reader. Each SCAN_ROW_BYTES of it count as a row, so
  * that a slice of large values does not take long. */
 MUST_USE enum err scan_value(struct kv *kv, struct scan_row *row);
-/* Finds out the value's size. Reads the value only if the cache has room for it. */
-MUST_USE enum err scan_value_size(struct kv *kv, struct scan_row *row, size_t *out);
+/* Replaces *size, which is a guess, by the value's size. Reads the value only if the cache has room for one of these sizes. */
+MUST_USE enum err scan_value_size(struct kv *kv, struct scan_row *row, size_t *size);
 /* Caches what was read of a single key, and values of a range while there is spare room. */
 void scan_keep(struct kv *kv, struct scan_row *row, bool value_read);
 

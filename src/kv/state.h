@@ -23,6 +23,7 @@
  *   events.c        changes recorded for watchers
  *   history.c       a key's chain of revisions, jump pointers
  *   merge.c         memory and disk as one ordered scan
+ *   stored_rows.c   the disk's part of that scan, from the key cache or kv.db
  *
  * Invariants
  *  1. Every change of an applied entry is either in overlay.open and, encoded for the flush actor, in `open`; or both
@@ -102,7 +103,7 @@ struct kv {
 
     struct kv_read *held_reads; /* reads in parts that have returned one */
 
-    struct buffer scan_key;             /* for merge.c: the key of the row that was read ahead from kv.db */
+    struct buffer scan_key;             /* for stored_rows.c: the keys of the rows that were read ahead */
     struct history_step *history_steps; /* a cache of history.c; NULL: empty */
     uint64_t history_disk_reads;        /* history rows read from disk, for metrics and tests */
 };

@@ -2,7 +2,7 @@
 /* test_key_cache.c: the key cache answers as kv.db does, stays within its limit, and saves the reads. */
 #include "fault_vfs.h"
 #include "fixture.h"
-#include "kv/state.h"
+#include "kv/stored_rows.h"
 
 #include <sqlite3.h>
 
@@ -82,7 +82,7 @@ static uint64_t any_width(uint64_t *seed)
     return number >> random_below(seed, 62);
 }
 
-static void write_random_rows(uint64_t *seed)
+static void write_random_rows(struct key_cache *told, uint64_t *seed)
 {
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
     for (int i = 0; i < 100; i++) {
@@ -93,7 +93,7 @@ static void write_random_rows(uint64_t *seed)
         row.lease = (int64_t)any_width(seed) * (i % 2 == 0 ? 1 : -1);
         row.depth = any_width(seed);
         kv_batch_add_current(batch, &row);
-        (void)key_cache_update(&cache, &row);
+        (void)key_cache_update(told, &row);
     }
     CU_ASSERT_EQUAL(kv_writer_write(f.writer, batch), OK);
     kv_batch_free(&batch);
@@ -105,7 +105,7 @@ static void random_rows_read_as_in_the_table(void)
     for (uint64_t i = 0, seed = 1; i < ARRAY_COUNT(limits); i++) {
         set_up(limits[i]);
         for (int round = 1; round <= 50; round++) {
-            write_random_rows(&seed);
+            write_random_rows(&cache, &seed);
             for (int n = 0; n < 200; n++) {
                 (void)read_misses(n % 4 == 0 ? key_of(random_below(&seed, KEYS)) : odd_key(&seed));
             }
@@ -117,6 +117,112 @@ static void random_rows_read_as_in_the_table(void)
         (void)read_misses(view_of(NULL, 0));
         tear_down();
     }
+}
+
+/* Writes out the stored rows of the range, and returns their number. */
+static size_t scan(struct key_range range, bool use_cache, struct buffer *out)
+{
+    struct stored_rows rows;
+    const struct kv_current *row = NULL;
+    size_t count = 0;
+    out->size = 0;
+    kv_release(f.kv);
+    enum err error = stored_rows_begin(&rows, f.kv, range, range.start, use_cache);
+    while (error == OK && (error = stored_rows_next(&rows, &row)) == OK && row != NULL &&
+           (range.unbounded || view_compare(row->key, range.end) < 0)) {
+        const int64_t state[] = {(int64_t)row->change, row->create_revision, row->version,
+                                 row->lease,           (int64_t)row->depth,  row->deleted};
+        buffer_view(out, row->key);
+        buffer_append(out, state, sizeof(state));
+        count++;
+    }
+    stored_rows_end(&rows);
+    CU_ASSERT_EQUAL(error, OK);
+    return count;
+}
+
+/* Reads of single keys leave ranges in the cache, with gaps between them. */
+static void random_scans_return_the_rows_of_the_table(void)
+{
+    static const size_t limits[] = {0, 100, SMALL_BYTES, FIXTURE_CACHE_BYTES};
+    struct buffer got = {0}, want = {0};
+    for (uint64_t i = 0, seed = 1; i < ARRAY_COUNT(limits); i++) {
+        set_up(0);
+        f.kv->keys.bytes_max = limits[i];
+        for (int round = 0; round < 60; round++) {
+            struct kv_current row;
+            if (round % 6 == 0) {
+                key_cache_clear(&f.kv->keys);
+            }
+            write_random_rows(&f.kv->keys, &seed);
+            kv_release(f.kv);
+            CU_ASSERT_NOT_EQUAL(key_cache_read(&f.kv->keys, f.kv->reader, odd_key(&seed), &row), ERR_IO);
+            const struct key_range range = {
+                .start = odd_key(&seed), .end = key_of(random_below(&seed, KEYS)), .unbounded = round % 4 == 3};
+            CU_ASSERT_EQUAL(scan(range, true, &got), scan(range, false, &want));
+            CU_ASSERT_TRUE(view_equal(view_of(got.data, got.size), view_of(want.data, want.size)));
+            key_cache_check(&f.kv->keys);
+        }
+        tear_down();
+    }
+    buffer_free(&got);
+    buffer_free(&want);
+}
+
+/* Lists all keys, and returns their number. */
+static size_t list_keys(void)
+{
+    const struct query all = fixture_range("key/", "key0");
+    kv_release(f.kv);
+    struct result *result = fixture_query(&f, &all);
+    size_t count = result->kv_count;
+    result_free(&result);
+    return count;
+}
+
+static void a_second_list_needs_no_read(void)
+{
+    set_up(0);
+    kv_rest(f.kv);
+    for (int list = 1; list <= 2; list++) {
+        CU_ASSERT_EQUAL(list_keys(), KEYS / 2);
+        CU_ASSERT_EQUAL(kv_is_reading(f.kv), list == 1);
+    }
+    tear_down();
+}
+
+static void a_list_leaves_room_for_puts(void)
+{
+    set_up(0);
+    kv_rest(f.kv);
+    f.kv->keys.bytes_max = SMALL_BYTES;
+    CU_ASSERT_EQUAL(list_keys(), KEYS / 2);
+    CU_ASSERT(kv_key_cache_bytes(f.kv) >= SMALL_BYTES / 2);
+    CU_ASSERT(kv_key_cache_bytes(f.kv) < SMALL_BYTES * 3 / 4);
+    tear_down();
+}
+
+/* Queues and locks delete all their keys. Their scans must become short again after a compaction. */
+static void a_scan_passes_few_compacted_tombstones(void)
+{
+    struct buffer rows = {0};
+    const struct key_range all = key_range_of(view_of_text("key/"), view_of_text("key0"));
+    set_up(0);
+    for (uint64_t i = 0; i < KEYS; i += 2) {
+        CU_ASSERT_EQUAL(fixture_delete(&f, (const char *)key_of(i).data, ""), 1);
+    }
+    fixture_put(&f, "key/last", "v");
+    fixture_flush(&f);
+    CU_ASSERT_EQUAL(scan(all, true, &rows), KEYS / 2 + 1);
+    CU_ASSERT_EQUAL(fixture_error(&f, &(struct command){.op = COMMAND_COMPACT, .revision = kv_revision(f.kv)}), OK);
+    fixture_flush(&f);
+    while (kv_writer_compacting(f.writer)) {
+        CU_ASSERT_EQUAL_FATAL(kv_writer_compact_slice(f.writer), OK);
+    }
+    CU_ASSERT(scan(all, true, &rows) <= STORED_ROWS_STALE_MAX + 2 * KEY_BLOCK_ROWS + 1);
+    CU_ASSERT_EQUAL(list_keys(), 1);
+    buffer_free(&rows);
+    tear_down();
 }
 
 static void loaded_ranges_answer_for_missing_keys_too(void)
@@ -160,6 +266,8 @@ static void a_failed_read_is_no_missing_key(void)
         fault_vfs_arm(FAULT_READ, "-wal", nth, SQLITE_IOERR_READ, FAULT_ONCE);
         CU_ASSERT_EQUAL(key_cache_read(&cache, f.kv->reader, key_of(0), &row), ERR_IO);
         CU_ASSERT_EQUAL(key_cache_read(&cache, f.kv->reader, key_of(KEYS - 2), &row), ERR_IO);
+        const struct key_block *block = NULL;
+        CU_ASSERT_EQUAL(key_cache_block(&cache, f.kv->reader, key_of(KEYS - 2), &block), ERR_IO);
         tear_down();
     }
     fault_vfs_remove();
@@ -247,6 +355,7 @@ static void a_flushed_batch_is_tidied_in_slices(void)
     set_up(0);
     f.kv->overlay.cache_bytes_max = 0;
     kv_rest(f.kv);
+    CU_ASSERT_EQUAL(list_keys(), KEYS / 2);
     for (uint64_t i = 0; i < KEYS; i++) {
         fixture_put(&f, (const char *)key_of(i).data, "w");
     }
@@ -258,6 +367,7 @@ static void a_flushed_batch_is_tidied_in_slices(void)
         CU_ASSERT_STRING_EQUAL(fixture_get(&f, "key/00001", 0, value), "w");
         CU_ASSERT_STRING_EQUAL(fixture_get(&f, "key/05998", 0, value), "w");
         CU_ASSERT_STRING_EQUAL(fixture_get(&f, "key/05998", KEYS, value), "v");
+        CU_ASSERT_EQUAL(list_keys(), i == 0 ? KEYS : KEYS - 4900);
         fixture_put(&f, "key/05999", "x");
         CU_ASSERT_EQUAL(fixture_delete(&f, "key/00100", "key/05000"), i == 0 ? 4900 : 0);
         overlay_check(&f.kv->overlay);
@@ -274,4 +384,6 @@ SUITE("kv: key cache", TEST(a_flushed_batch_is_tidied_in_slices), TEST(misses_en
       TEST(loaded_ranges_answer_for_missing_keys_too), TEST(a_few_reads_load_little),
       TEST(a_full_cache_follows_the_clients_slowly), TEST(a_failed_read_is_no_missing_key),
       TEST(puts_need_no_read_until_the_node_rests), TEST(a_large_deletion_leaves_no_live_key_in_the_cache),
-      TEST(puts_after_a_compaction_read_no_history))
+      TEST(puts_after_a_compaction_read_no_history), TEST(random_scans_return_the_rows_of_the_table),
+      TEST(a_second_list_needs_no_read), TEST(a_list_leaves_room_for_puts),
+      TEST(a_scan_passes_few_compacted_tombstones))
