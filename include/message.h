@@ -201,7 +201,6 @@ struct node_status {
     struct upgrade_report upgrade;
     int64_t revision;
     uint64_t applied_index;
-    bool has_map; /* group 0 has applied a map of partitions; CLIENT_GROUPS may still be on its way */
     uint64_t db_file_bytes, db_used_bytes;
     uint64_t entries_per_second; /* committed in this group, lately */
 };

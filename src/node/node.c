@@ -231,8 +231,11 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
     actors->flush = flush_actor_create(stores->writer, config->data_dir, actors);
     actors->snapshot = snapshot_actor_create(config->data_dir, stores->meta.generation,
                                              config->raft.snapshot_bytes_per_second, actors);
-    actors->apply =
-        apply_actor_create(kv_create(&stores->reader, &stores->meta, &limits), hello->boot_id, config, actors);
+    struct kv *kv = kv_create(&stores->reader, &stores->meta, &limits);
+    if (actors->group == GROUP_DEFAULT) {
+        actors->starts_with_map = kv_map_version(kv) != 0;
+    }
+    actors->apply = apply_actor_create(kv, hello->boot_id, config, actors);
     actors->watch = watch_actor_create(&stores->watch_reader, config, seed, actors);
     actors->raft = raft_actor_create(&settings);
     stores->writer = NULL;

@@ -24,6 +24,7 @@ struct node_actors {
     /* Serves requests that concern several groups. For the groups it is one more client, so it is
      * also the last one in `clients`. It rests until the cluster has partitions. NULL in some tests. */
     struct actor *span;
+    bool starts_with_map;         /* kv.db of group 0 had a map of partitions when the node started */
     struct actor *relay;          /* in `clients` before span; NULL without `groups` */
     struct actor *courier;        /* NULL without `groups` */
     struct actor *listener;       /* NULL in the simulator */

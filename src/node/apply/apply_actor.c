@@ -624,7 +624,6 @@ static void take_status(struct apply_actor *a, struct node_status *status)
     status->revision = kv_revision(a->kv) > status->revision ? kv_revision(a->kv) : status->revision;
     if (status->group == a->links->group) {
         status->applied_index = kv_applied_index(a->kv);
-        status->has_map = kv_map_version(a->kv) != 0;
     }
     struct actor *client = apply_client(a->links, status->request_id);
     if (client == NULL) {

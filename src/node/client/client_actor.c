@@ -36,8 +36,8 @@ static void started(void *self, uint64_t now_us)
     a->actor = actor_self();
     a->raft = a->links->raft;
     a->apply = a->links->apply;
-    /* Without a list of partitions, calls go to group 0 until a map comes. Its watch actor then passes watches on. */
-    a->span = a->config.partitions != NULL ? a->links->span : NULL;
+    /* Unless a map of partitions is expected, calls go to group 0 until one comes. Its watch actor then passes watches on. */
+    a->span = a->config.partitions != NULL || a->links->starts_with_map ? a->links->span : NULL;
     a->watch = a->span != NULL ? a->span : a->links->watch;
     a->shared.actor = a->actor;
     if (a->index >= a->links->checking_count) { /* no CLIENT_AUTH will come */

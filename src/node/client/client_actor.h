@@ -296,6 +296,8 @@ void call_members(struct client_actor *a, struct client_call *call);
 /* Change the members, the membership policy or the leader. ops->status follows when the change is complete, or
  * ops->refused. *request is copied. */
 void call_change_members(struct client_actor *a, struct client_call *call, const struct member_request *request);
+/* The cluster has partitions, but their map has not come yet. It passes other threads, so the port may open before. */
+bool route_expects_map(const struct client_actor *a);
 /* Wait for news about the partitions; ops->new_map follows. */
 void call_wait_for_map(struct client_actor *a, struct client_call *call);
 /* Forget the current step, if there is one. */

@@ -37,10 +37,15 @@ static bool find(struct client_actor *a, struct client_call *call, uint32_t grou
     return actors != NULL;
 }
 
+bool route_expects_map(const struct client_actor *a)
+{
+    return a->span != NULL && (a->groups == NULL || a->groups->map.count == 0);
+}
+
 /* There is no map yet, so only requests about something other than keys could be sent. All wait: it comes at once. */
 static bool no_map(struct client_actor *a, struct client_call *call)
 {
-    call->waits_for_map = a->groups == NULL || a->groups->map.count == 0;
+    call->waits_for_map = route_expects_map(a);
     return call->waits_for_map;
 }
 

@@ -67,6 +67,22 @@ static uint64_t step_number(struct client_actor *a, struct client_call *call)
     return call->request_id;
 }
 
+/* The step has ended: a long-lived call has only its client's deadline again. */
+static void step_done(struct client_actor *a, struct client_call *call)
+{
+    call->request_id = 0;
+    if (call->step_is_write) {
+        histogram_add(&a->metrics.write_us, a->now_us - call->proposed_us, HISTOGRAM_TIMES);
+    }
+    if (call->step_is_write || call->kept != NULL) {
+        drop_command(call);
+    }
+    if (call->long_lived || call->unhurried) {
+        call->step_until_us = UINT64_MAX;
+        call_arm_deadline(a, call);
+    }
+}
+
 /* The time after which the call no longer waits for the reply. */
 static uint64_t step_until_us(const struct client_call *call)
 {
@@ -218,6 +234,7 @@ void call_send_again(struct client_actor *a, struct client_call *call)
     }
     if (call->kept == NULL) {
         call_forget_step(a, call);
+        step_done(a, call);
         call->ops->new_map(a, call);
         return;
     }
@@ -418,22 +435,6 @@ bool call_group_status(struct client_actor *a, struct client_call *call, uint32_
 }
 
 /* ---- what comes back -------------------------------------------------------------------------------- */
-
-/* The step has ended: a long-lived call has only its client's deadline again. */
-static void step_done(struct client_actor *a, struct client_call *call)
-{
-    call->request_id = 0;
-    if (call->step_is_write) {
-        histogram_add(&a->metrics.write_us, a->now_us - call->proposed_us, HISTOGRAM_TIMES);
-    }
-    if (call->step_is_write || call->kept != NULL) {
-        drop_command(call);
-    }
-    if (call->long_lived || call->unhurried) {
-        call->step_until_us = UINT64_MAX;
-        call_arm_deadline(a, call);
-    }
-}
 
 static void step_refused(struct client_actor *a, struct client_call *call, enum err error)
 {

@@ -2,9 +2,6 @@
 /*
  * client_partitions.c: GetPartitions of holdfast.v1.Cluster. The node asks a replica of each group in turn for its
  * state, and answers with the map of partitions. ChangePartitions proposes the next version of the map.
- *
- * The map reaches a client actor through other threads, so the port may be open before it has come. An actor without a map
- * therefore asks group 0 whether the cluster has one. If so, the call waits for it.
  */
 #include "node/client/client_methods.h"
 
@@ -19,11 +16,6 @@ struct look {
     size_t at;                /* the partition whose group is asked */
     struct partition_facts facts[];
 };
-
-static uint64_t map_version(const struct client_actor *a)
-{
-    return a->groups != NULL ? a->groups->map.version : 0;
-}
 
 static void describe_transfer(const struct partition_map *map, char out[PARTITION_PROBLEM_MAX])
 {
@@ -69,19 +61,12 @@ static void go_on(struct client_actor *a, struct client_call *call)
     answer(a, call);
 }
 
-static void end_look(struct client_actor *a, struct client_call *call)
-{
-    UNUSED(a);
-    struct look *look = call->state;
-    if (look != NULL) {
-        partition_map_free(&look->map);
-        mem_free(look);
-        call->state = NULL;
-    }
-}
-
 static void begin_look(struct client_actor *a, struct client_call *call)
 {
+    if (route_expects_map(a)) {
+        call_wait_for_map(a, call);
+        return;
+    }
     size_t count = a->groups != NULL && a->groups->map.count > 0 ? a->groups->map.count : 1;
     struct look *look = mem_zalloc(sizeof(*look) + count * sizeof(look->facts[0]));
     if (a->groups != NULL) {
@@ -93,16 +78,6 @@ static void begin_look(struct client_actor *a, struct client_call *call)
     }
     call->state = look;
     go_on(a, call);
-}
-
-static void look_with_map(struct client_actor *a, struct client_call *call)
-{
-    if (map_version(a) == 0) {
-        call_wait_for_map(a, call);
-        return;
-    }
-    end_look(a, call);
-    begin_look(a, call);
 }
 
 static void get_partitions_message(struct client_actor *a, struct client_call *call, struct view message)
@@ -118,10 +93,6 @@ static void get_partitions_message(struct client_actor *a, struct client_call *c
 static void get_partitions_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
 {
     struct look *look = call->state;
-    if (look->map.version == 0 && status->has_map) {
-        look_with_map(a, call);
-        return;
-    }
     const struct partition *p = &look->map.items[look->at];
     const struct group_actors *used = client_groups_find(a->groups, p->group);
     struct partition_facts *facts = &look->facts[look->at++];
@@ -150,14 +121,27 @@ static void get_partitions_status(struct client_actor *a, struct client_call *ca
     go_on(a, call);
 }
 
-const struct call_ops client_get_partitions_ops = {
-    .message = get_partitions_message, .status = get_partitions_status, .new_map = look_with_map, .closed = end_look};
+static void get_partitions_closed(struct client_actor *a, struct client_call *call)
+{
+    UNUSED(a);
+    struct look *look = call->state;
+    if (look != NULL) {
+        partition_map_free(&look->map);
+        mem_free(look);
+        call->state = NULL;
+    }
+}
+
+const struct call_ops client_get_partitions_ops = {.message = get_partitions_message,
+                                                   .status = get_partitions_status,
+                                                   .new_map = begin_look,
+                                                   .closed = get_partitions_closed};
 
 /* ---- ChangePartitions ---------------------------------------------------------------------------- */
 
 struct change {
     struct partition_request request;
-    uint64_t version; /* of the map that was proposed last, or that the call waits for */
+    uint64_t version; /* of the map that was proposed last */
 };
 
 static void refuse(struct client_actor *a, struct client_call *call, const char *problem)
@@ -198,8 +182,8 @@ static void propose_change(struct client_actor *a, struct client_call *call)
     struct partition_map present = {0}, next;
     struct buffer encoded = {0};
     char problem[PARTITION_PROBLEM_MAX];
-    uint64_t version = map_version(a);
-    if (version < change->version) {
+    uint64_t version = a->groups != NULL ? a->groups->map.version : 0;
+    if (version < change->version || route_expects_map(a)) {
         call_wait_for_map(a, call);
         return;
     }
@@ -226,22 +210,13 @@ static void change_message(struct client_actor *a, struct client_call *call, str
     struct change *change = call->state = mem_zalloc(sizeof(*change));
     const char *problem = NULL;
     enum err error = rpc_change_partitions_decode(message, &change->request, &problem);
-    if (error == OK && map_version(a) == 0) {
-        (void)call_group_status(a, call, GROUP_DEFAULT);
-    } else if (error == OK) {
+    if (error == OK) {
         propose_change(a, call);
     } else if (error == ERR_INVALID) {
         refuse(a, call, problem);
     } else {
         call_fail_with(a, call, error);
     }
-}
-
-static void change_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
-{
-    struct change *change = call->state;
-    change->version = status->has_map ? 1 : 0;
-    propose_change(a, call);
 }
 
 static void change_reply(struct client_actor *a, struct client_call *call, const struct result *result)
@@ -275,7 +250,6 @@ static void change_closed(struct client_actor *a, struct client_call *call)
 }
 
 const struct call_ops client_change_partitions_ops = {.message = change_message,
-                                                      .status = change_status,
                                                       .reply = change_reply,
                                                       .refused = change_refused,
                                                       .new_map = propose_change,

@@ -15,20 +15,39 @@
 
 #define SNAPSHOT_DRAIN_BYTES ((uint64_t)64 * 1024)
 
+struct snapshot_state {
+    bool snapshot; /* false: a hash */
+    int64_t hash_revision;
+    /* bytes of chunks in the client's queue that the snapshot actor has no acknowledgement for */
+    uint64_t unacknowledged;
+};
+
 static struct actor *keeper_of_requests(const struct client_actor *a)
 {
     return a->span != NULL ? a->span : a->apply;
 }
 
-static void ask(struct client_actor *a, struct client_call *call, bool snapshot, int64_t revision)
+static void send_request(struct client_actor *a, struct client_call *call)
 {
+    const struct snapshot_state *state = call->state;
+    if (route_expects_map(a)) {
+        call_wait_for_map(a, call);
+        return;
+    }
     struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
     m->group = GROUP_DEFAULT;
     m->number = call_stream_number(a, call);
-    m->snapshot = snapshot;
-    m->hash_revision = revision;
+    m->snapshot = state->snapshot;
+    m->hash_revision = state->hash_revision;
     m->hash_form = a->state.feature_level >= FEATURE_LEVEL_0_2 ? KV_HASH_STATE : KV_HASH_HISTORY;
     ACTOR_SEND(keeper_of_requests(a), m);
+}
+
+static void ask(struct client_actor *a, struct client_call *call, bool snapshot, int64_t revision)
+{
+    const struct snapshot_state state = {.snapshot = snapshot, .hash_revision = revision};
+    call->state = mem_dup(&state, sizeof(state));
+    send_request(a, call);
 }
 
 /* Cancel a request. The message takes the request's way through apply, which holds the request until kv.db is far
@@ -94,17 +113,18 @@ static void hash_answer(struct client_actor *a, struct client_call *call, const 
     call_finish(a, call);
 }
 
-const struct call_ops client_hash_ops = {
-    .long_lived = true, .message = hash_message, .snapshot = hash_answer, .closed = snapshot_closed};
-const struct call_ops client_hash_kv_ops = {
-    .long_lived = true, .message = hash_kv_message, .snapshot = hash_answer, .closed = snapshot_closed};
+const struct call_ops client_hash_ops = {.long_lived = true,
+                                         .message = hash_message,
+                                         .new_map = send_request,
+                                         .snapshot = hash_answer,
+                                         .closed = snapshot_closed};
+const struct call_ops client_hash_kv_ops = {.long_lived = true,
+                                            .message = hash_kv_message,
+                                            .new_map = send_request,
+                                            .snapshot = hash_answer,
+                                            .closed = snapshot_closed};
 
 /* ---- snapshot ------------------------------------------------------------------------------------- */
-
-struct snapshot_state {
-    /* bytes of chunks in the client's queue that the snapshot actor has no acknowledgement for */
-    uint64_t unacknowledged;
-};
 
 static void snapshot_message(struct client_actor *a, struct client_call *call, struct view message)
 {
@@ -113,7 +133,6 @@ static void snapshot_message(struct client_actor *a, struct client_call *call, s
         call_fail_with(a, call, error);
         return;
     }
-    call->state = mem_zalloc(sizeof(struct snapshot_state));
     call_begin(a, call);
     ask(a, call, true, 0);
 }
@@ -147,6 +166,7 @@ static void snapshot_drained(struct client_actor *a, struct client_call *call)
 
 const struct call_ops client_snapshot_ops = {.long_lived = true,
                                              .message = snapshot_message,
+                                             .new_map = send_request,
                                              .snapshot = snapshot_chunk,
                                              .drained = snapshot_drained,
                                              .closed = snapshot_closed};

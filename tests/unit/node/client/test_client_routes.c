@@ -101,13 +101,15 @@ static void send_map(struct groups *g, uint64_t version, const char *bound, size
     port_run(&g->port);
 }
 
-static void set_up(struct groups *g)
+/* listed: the configuration lists the partitions. Otherwise the node has their map in kv.db. */
+static void set_up_with(struct groups *g, bool listed)
 {
     memset(g, 0, sizeof(*g));
     port_prepare(&g->port);
     g->port.actors.span = hand_receiver();
-    static const struct partition_map listed;
-    g->port.settings->config.partitions = &listed;
+    static const struct partition_map list;
+    g->port.settings->config.partitions = listed ? &list : NULL;
+    g->port.actors.starts_with_map = !listed;
     g->raft[0] = g->port.actors.raft;
     g->apply[0] = g->port.actors.apply;
     for (size_t i = 1; i < GROUPS; i++) {
@@ -116,6 +118,11 @@ static void set_up(struct groups *g)
     }
     port_start(&g->port);
     g->caller = caller_open(&g->port);
+}
+
+static void set_up(struct groups *g)
+{
+    set_up_with(g, true);
 }
 
 static void tear_down(struct groups *g)
@@ -360,30 +367,19 @@ static void a_status_visits_every_group(void)
     tear_down(&g);
 }
 
-/* The group answers the question for its status. It has applied a map. */
-static void answer_status(struct groups *g, size_t group)
-{
-    struct node_status *m = taken_status(g->raft[group], RAFT_STATUS);
-    m->has_map = group == GROUP_DEFAULT;
-    ACTOR_SEND(g->port.client, m);
-    port_run(&g->port);
-}
-
 /* The port opens when group 0 has the map, which reaches a client actor later. The cluster is partitioned all the same. */
 static void the_list_of_partitions_waits_for_the_map(void)
 {
-    for (int map_first = 0; map_first < 2; map_first++) {
+    for (int listed = 0; listed < 2; listed++) {
         struct groups g;
-        set_up(&g);
+        set_up_with(&g, listed);
         int32_t call = caller_unary(&g.caller, LIST, VIEW(""), NULL);
-        if (map_first) {
-            send_map(&g, 1, "q", GROUPS);
-        }
-        answer_status(&g, 0);
-        CU_ASSERT_FALSE_FATAL(caller_answer(&g.caller, call)->closed);
+        CU_ASSERT_EQUAL_FATAL(waiting(&g), 0);
         send_map(&g, 1, "q", GROUPS);
         for (size_t i = 0; i < GROUPS; i++) {
-            answer_status(&g, i);
+            struct node_status *m = taken_status(g.raft[i], RAFT_STATUS);
+            ACTOR_SEND(g.port.client, m);
+            port_run(&g.port);
         }
         caller_expect(&g.caller, call, "0", "");
         const struct buffer *body = &caller_answer(&g.caller, call)->body;
@@ -406,7 +402,6 @@ static void a_change_of_partitions_waits_for_the_map(void)
     int32_t call = caller_unary(&g.caller, CHANGE, view_of(request.data, request.size), NULL);
     buffer_free(&request);
     CU_ASSERT_FALSE_FATAL(caller_answer(&g.caller, call)->closed); /* not "no such partition" */
-    answer_status(&g, 0);
     CU_ASSERT_EQUAL(waiting(&g), 0);
     send_map(&g, 1, "q", GROUPS);
     port_reply(&g.port, taken_write(&g, g.raft[0], 0), result_create());
@@ -414,8 +409,29 @@ static void a_change_of_partitions_waits_for_the_map(void)
     tear_down(&g);
 }
 
+/* Group 0 alone would answer for a part of the keys. The wait leaves no time limit behind. */
+static void hashes_and_snapshots_wait_for_the_map(void)
+{
+    static const char *const paths[] = {"/etcdserverpb.Maintenance/Hash", "/etcdserverpb.Maintenance/HashKV",
+                                        "/etcdserverpb.Maintenance/Snapshot"};
+    for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
+        struct groups g;
+        set_up_with(&g, false);
+        int32_t call = caller_unary(&g.caller, paths[i], VIEW(""), NULL);
+        CU_ASSERT_EQUAL_FATAL(waiting(&g), 0);
+        send_map(&g, 1, "q", GROUPS);
+        struct snapshot_request *m = (struct snapshot_request *)hand_find(g.port.actors.span, APPLY_SNAPSHOT);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(m);
+        CU_ASSERT_EQUAL(m->snapshot, i == 2);
+        MSG_FREE(m);
+        port_wait(&g.port, g.port.now_us + 60 * SECOND);
+        CU_ASSERT_FALSE(caller_answer(&g.caller, call)->closed);
+        tear_down(&g);
+    }
+}
+
 SUITE("node client routes", TEST(each_request_goes_to_the_group_of_its_keys),
       TEST(trap_33_a_refused_request_follows_only_a_newer_map), TEST(a_late_refusal_uses_the_newer_map),
       TEST(requests_wait_for_map_and_group), TEST(a_barrier_concerns_one_group), TEST(a_status_visits_every_group),
       TEST(parts_come_from_where_the_first_came), TEST(the_list_of_partitions_waits_for_the_map),
-      TEST(a_change_of_partitions_waits_for_the_map))
+      TEST(a_change_of_partitions_waits_for_the_map), TEST(hashes_and_snapshots_wait_for_the_map))
