@@ -256,6 +256,8 @@ void buffer_append(struct buffer *b, const void *data, size_t size);
 uint8_t *buffer_extend(struct buffer *b, size_t size); /* uninitialised room at the end; included in the size */
 void buffer_consume(struct buffer *b, size_t size);    /* removes bytes from the front */
 void buffer_free(struct buffer *b);
+/* Replaces the contents by the least key after this one: the key and a zero byte. The key must not lie in the buffer. */
+void buffer_key_after(struct buffer *b, struct view key);
 void buffer_u8(struct buffer *b, uint8_t value);
 void buffer_u16(struct buffer *b, uint16_t value); /* little-endian, like all following numbers */
 void buffer_u32(struct buffer *b, uint32_t value);

@@ -91,7 +91,7 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
     add_for_replica(out, "apply", "changes that kv.db does not have yet", "kv.overlay_bytes_max, then waiting", 0,
                     c->kv.overlay_bytes_max);
     add_for_replica(out, "apply", "newest rows kept for reads", "kv.cache_bytes_max", 0, c->kv.cache_bytes_max);
-    add_for_replica(out, "apply", "keys kept for writes", "kv.key_cache_bytes_max", 0, c->kv.key_cache_bytes_max);
+    add_for_replica(out, "apply", "keys kept without values", "kv.key_cache_bytes_max", 0, c->kv.key_cache_bytes_max);
     add_for_replica(out, "apply", "counts of parts of the key space", "then parts are joined", 0, KV_COUNTS_BYTES_MAX);
     /* The entry that fills a batch is part of it, so a batch may be larger by one request. */
     add_for_replica(out, "flush", "batches, open and being written", "kv.flush_bytes_max each", BATCHES_OF_KV,

@@ -116,6 +116,13 @@ void buffer_free(struct buffer *b)
     *b = (struct buffer){.data = NULL, .size = 0, .capacity = 0};
 }
 
+void buffer_key_after(struct buffer *b, struct view key)
+{
+    b->size = 0;
+    buffer_append(b, key.data, key.size);
+    buffer_u8(b, 0);
+}
+
 void buffer_u8(struct buffer *b, uint8_t value)
 {
     *buffer_extend(b, 1) = value;

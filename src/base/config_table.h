@@ -143,7 +143,7 @@
     X("kv", "cache_bytes_max", CONFIG_U64, struct config, kv.cache_bytes_max, "bytes", 0, 64 * GIB, 32 * MIB,          \
       "newest rows kept in memory for reads of single keys")                                                           \
     X("kv", "key_cache_bytes_max", CONFIG_U64, struct config, kv.key_cache_bytes_max, "bytes", 0, 64 * GIB, 32 * MIB,  \
-      "keys kept in memory without their values, so that writes need not read kv.db")                                  \
+      "keys kept in memory without their values, so that requests need not search kv.db")                              \
     X("kv", "read_hold_s", CONFIG_U32, struct config, kv.read_hold_s, "s", 1, 86400, 300,                              \
       "how long compaction waits for clients that are reading a large answer")                                         \
     X("kv", "split_bytes", CONFIG_U64, struct config, kv.split_bytes, "bytes", 0, INT64_C(1) << 50, 0,                 \

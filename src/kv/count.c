@@ -104,14 +104,6 @@ static enum err look(struct count_run *c, struct kv *kv, struct lesson *l, const
     return OK;
 }
 
-/* Continues after this key. Its successor in key order is the key with a zero byte appended. */
-static void go_behind(struct count_run *c, struct view key)
-{
-    c->at.size = 0;
-    buffer_append(&c->at, key.data, key.size);
-    buffer_u8(&c->at, 0);
-}
-
 /* Counts the keys up to `end`, where the index may know more, or as far as the budget allows. */
 static enum err look_until(struct count_run *c, struct kv *kv, struct view end, uint64_t *budget)
 {
@@ -131,7 +123,7 @@ static enum err look_until(struct count_run *c, struct kv *kv, struct view end, 
         uint64_t rows = 0;
         error = look(c, kv, &lesson, &newest, &rows);
         *budget -= rows < *budget ? rows : *budget;
-        go_behind(c, newest.current.key);
+        buffer_key_after(&c->at, newest.current.key);
         if (error == OK && lesson.seen.rows == KEY_COUNTS_PART_ROWS) {
             teach(&lesson, kv, at_of(c));
             lesson_begin(&lesson, kv, at_of(c));

@@ -104,9 +104,7 @@ static enum err load_block(struct key_cache *c, struct kv_reader *reader, struct
     if (b != NULL) {
         size_t size_before = b->data.size;
         key_block_prepend(b, view_of(first->data, first->size), &rows);
-        first->size = 0;
-        buffer_append(first, b->last.data, b->last.size);
-        buffer_u8(first, 0);
+        buffer_key_after(first, b->last);
         error = block_changed(c, b, size_before) ? error : ERR_NOT_FOUND;
     }
     buffer_free(&rows.bytes);

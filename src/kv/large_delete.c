@@ -261,10 +261,8 @@ enum err large_delete_step(struct kv *kv, struct large_delete *d, uint64_t keys_
             error = collect(kv, d, &newest);
         }
     }
-    if (error == OK) { /* continue after the last key: its successor is the key with a zero byte appended */
-        d->resume.size = 0;
-        buffer_append(&d->resume, newest.current.key.data, newest.current.key.size);
-        buffer_u8(&d->resume, 0);
+    if (error == OK) {
+        buffer_key_after(&d->resume, newest.current.key);
     }
     merge_end(&m);
     if (error == ERR_NOT_FOUND) {

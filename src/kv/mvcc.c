@@ -103,6 +103,7 @@ void kv_destroy(struct kv **kv)
 
 enum err newest_of(struct kv *kv, struct view key, struct newest *out)
 {
+    ASSERT(!kv->scanning);
     struct newest found = {.node = overlay_find(&kv->overlay, key)};
     if (found.node != NULL) {
         found.current = overlay_current(found.node);

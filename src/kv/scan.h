@@ -34,7 +34,7 @@ struct scan_row {
     struct newest newest;
 };
 
-/* Sets *go_on to false to stop the scan. An error is the disk's. Must not call functions of merge.h. */
+/* Sets *go_on to false to stop the scan. An error is the disk's. Must not call scan_key, newest_of or functions of merge.h. */
 typedef enum err scan_visit_fn(void *context, struct kv *kv, struct scan_row *row, bool *go_on);
 
 /* Finds one key that is live at this revision, for scan_value or scan_value_size. */

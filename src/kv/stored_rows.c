@@ -23,11 +23,11 @@ enum err stored_rows_begin(struct stored_rows *s, struct kv *kv, struct key_rang
                            bool use_cache)
 {
     *s = (struct stored_rows){.kv = kv, .range = range};
-    /* The cache learns of a flushed batch while that is tidied. */
+    kv->scanning = true;
     return go_to(s, from, use_cache && overlay_is_tidy(&kv->overlay));
 }
 
-/* The owner will look for the values of these rows in the overlay. */
+/* Counts the compacted tombstones among the rows. Prefetches the nodes of live keys, because the owner will ask for their values. */
 static void note_cached(struct stored_rows *s)
 {
     struct key_set live;
@@ -55,8 +55,7 @@ static enum err take_cached(struct stored_rows *s)
         s->cached.block = NULL;
         return OK;
     }
-    buffer_append(key, last.data, last.size);
-    buffer_u8(key, 0);
+    buffer_key_after(key, last);
     return go_to(s, view_of(key->data, key->size), s->stale <= STORED_ROWS_STALE_MAX);
 }
 
@@ -94,6 +93,7 @@ enum err stored_rows_next(struct stored_rows *s, const struct kv_current **out)
 
 void stored_rows_end(struct stored_rows *s)
 {
+    s->kv->scanning = false;
     if (s->reading) {
         kv_reader_scan_end(s->kv->reader);
         s->reading = false;

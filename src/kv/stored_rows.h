@@ -2,10 +2,13 @@
 /*
  * stored_rows.h: the rows of the table `current` in key order, for merge.c.
  *
- * They may come from the key cache, which is several times faster than SQLite. At the first key that the cache lacks, the scan turns
- * to kv.db and stays there. It also does that if the cache has mostly tombstones that compaction has removed from kv.db.
+ * They may come from the key cache, which is several times faster than SQLite. The cache loads what it lacks while it has room.
+ * In three cases the rows come from kv.db instead, until stored_rows_end:
+ *  - The cache lacks the next key, and has no room.
+ *  - The cache has mostly tombstones that compaction has removed from kv.db.
+ *  - A flushed batch is not tidied yet, so the cache is outdated.
  *
- * The key cache must not change between stored_rows_begin and stored_rows_end.
+ * The owner must not use the key cache before stored_rows_end, because a read may move its blocks.
  */
 #ifndef HOLDFAST_KV_STORED_ROWS_H
 #define HOLDFAST_KV_STORED_ROWS_H
