@@ -6,10 +6,11 @@ import collections
 import itertools
 import json
 import re
+import resource
 import tempfile
 import time
 from collections.abc import Iterable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import bench
 
@@ -27,19 +28,30 @@ class Failed(Exception):
     """Calls failed or had wrong answers, so the measurement does not count."""
 
 
+class Repeated(NamedTuple):
+    per_second: float
+    servers_us: float  # processor time for each request
+    load_us: float     # the same of h2load
+
+
 def expect(holds: bool, problem: str) -> None:
     if not holds:
         raise Failed(problem)
 
 
+def ended_children_s() -> float:
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return used.ru_utime + used.ru_stime
+
+
 def repeat(system: bench.System, address: str, path: str, body: bytes, shape: tuple[int, int], seconds: int,
-           answer_bytes: int = 0) -> tuple[float, float]:
-    """One request in a closed loop: requests per second, and microseconds of the servers' processor time for each."""
+           answer_bytes: int = 0) -> Repeated:
+    """One request in a closed loop."""
     answer_bytes = answer_bytes or 5 + sum(map(len, call_all(address, path, [body], 1)))  # with gRPC's prefix; later ones are no shorter
     with tempfile.NamedTemporaryFile() as file:
         file.write(b"\0" + len(body).to_bytes(4, "big") + body)
         file.flush()
-        before = bench.processor_s(system.pids)
+        before, load_before = bench.processor_s(system.pids), ended_children_s()
         _, out, err = bench.e2e.run(["h2load", "-D", str(seconds), "-c", str(shape[0]), "-m", str(shape[1]), "-d", file.name,
                                      "-H", "content-type: application/grpc", "-H", "te: trailers", f"http://{address}{path}"],
                                     timeout_s=seconds + 60)
@@ -48,7 +60,7 @@ def repeat(system: bench.System, address: str, path: str, body: bytes, shape: tu
     expect(found is not None, f"h2load {path}: {err or 'calls failed, or none was answered'}")
     count = int(found[1])
     expect(int(found[2]) >= count * answer_bytes, f"h2load {path}: errors in place of answers")  # those have status 200, too
-    return count / seconds, spent / count * 1e6
+    return Repeated(count / seconds, spent / count * 1e6, (ended_children_s() - load_before) / count * 1e6)
 
 
 def ctl_words(address: str, *words: object) -> list[str]:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import argparse
+import math
 import os
 
 import bench
@@ -11,7 +12,10 @@ import drive
 import plot
 from comparison import SYSTEMS, TARGET_COLUMNS, Comparison, Figures, number, table, target
 
-MILLION_KEYS_LEAST = 0.8
+FEW_KEYS, MANY_KEYS, MANY_KEYS_LEAST = 10**4, 10**6, 0.8
+TURNS = 5
+STEADY = "steady"
+PHASES = ("after a rest", STEADY)
 VALUE_KEYS = 100
 STEADY_FACTOR = 5  # puts of many keys run longer, because memory takes those of the first seconds
 VALUE_BYTES_AT_ONCE = 10 << 20
@@ -42,6 +46,43 @@ def keys(system: bench.System, options: argparse.Namespace) -> Figures:
         yield from puts_and_reads(system, options, f"keys {count}", "--key-count", count, put_factor=STEADY_FACTOR)
 
 
+def many_keys(options: argparse.Namespace) -> int:
+    return min(MANY_KEYS, options.keys)
+
+
+def few_and_many(system: bench.System, options: argparse.Namespace) -> Figures:
+    """Puts in two clusters, which take turns because the machine's speed drifts. The cluster that waits empties its caches."""
+    other = type(system)()
+    try:
+        stores = [("few", system, FEW_KEYS), ("many", other, many_keys(options))]
+        for _, store, count in stores:
+            drive.fill(bench.leader_first(store)[0], 0, count)
+            drive.settle(store, drive.BEHIND_S)
+        for _ in range(1 if options.quick else TURNS):
+            for name, store, count in stores:
+                for phase in PHASES:
+                    said = drive.ctl(bench.leader_first(store)[0], "put", "--key-count", count, "--connections", 10, "--streams", 10,
+                                     "--duration", f"{options.seconds * STEADY_FACTOR}s")
+                    yield f"{name} keys, {phase}", said["per_second"]
+                drive.settle(store, drive.BEHIND_S)
+    finally:
+        other.stop()
+
+
+def few_and_many_table(run: Comparison) -> str:
+    """The rates are those of the turn with the median ratio. Only the steady ones have a target."""
+    rows = []
+    for phase in PHASES:
+        turns = sorted(zip(run.values["holdfast", f"many keys, {phase}"], run.values["holdfast", f"few keys, {phase}"]),
+                       key=lambda rates: rates[0] / rates[1])
+        many, few = turns[(len(turns) - 1) // 2] if turns else (math.nan, math.nan)
+        row = target(f"{many_keys(run.options):,} keys beside {FEW_KEYS:,}, {phase}", many, few, MANY_KEYS_LEAST)
+        if phase != STEADY:
+            row[-2:] = "", ""
+        rows.append([*row, " ".join(number(ours / beside) for ours, beside in turns)])
+    return table(("puts per second", *TARGET_COLUMNS, "ratios of all turns"), rows)
+
+
 def values(system: bench.System, options: argparse.Namespace) -> Figures:
     for size in points("values", options):
         puts = (bench.rpc.proto("rpc").PutRequest(key=drive.key(n), value=b"v" * size).SerializeToString() for n in range(VALUE_KEYS))
@@ -57,8 +98,8 @@ def connections(system: bench.System, options: argparse.Namespace) -> Figures:
         for what, path, request in (("puts", bench.PUT, types.PutRequest(key=bench.KEY, value=bench.VALUE)),
                                     ("reads", bench.RANGE, types.RangeRequest(key=bench.KEY))):
             drive.settle(system)
-            rate, _ = drive.repeat(system, address, path, request.SerializeToString(), (count, 1), options.seconds + count // 1000)
-            yield f"connections {count}, {what}", rate
+            got = drive.repeat(system, address, path, request.SerializeToString(), (count, 1), options.seconds + count // 1000)
+            yield f"connections {count}, {what}", got.per_second
 
 
 def versions(system: bench.System, options: argparse.Namespace) -> Figures:
@@ -69,8 +110,7 @@ def versions(system: bench.System, options: argparse.Namespace) -> Figures:
         drive.settle(system)
         for what, revision in (("newest", 0), ("oldest", oldest)):
             body = bench.rpc.proto("rpc").RangeRequest(key=drive.key(0), revision=revision).SerializeToString()
-            rate, _ = drive.repeat(system, address, bench.RANGE, body, (10, 10), options.seconds)
-            yield f"versions {count}, {what}", rate
+            yield f"versions {count}, {what}", drive.repeat(system, address, bench.RANGE, body, (10, 10), options.seconds).per_second
 
 
 def watchers(system: bench.System, options: argparse.Namespace) -> Figures:
@@ -94,6 +134,7 @@ def main() -> None:
                      seconds=(4, 1, "of each load"), **largest)
     folder = bench.MEASUREMENTS if run.options.write else bench.e2e.BIN
     sections = []
+    run.run("keys", few_and_many, (bench.Holdfast,))
     for name in run.parts:
         measure, label, _, _, whats = CURVES[name]
         run.run(name, measure)
@@ -103,9 +144,7 @@ def main() -> None:
             file.write(plot.lines(label, "per second", xs, series))
         print(f"written: {os.path.relpath(file.name)}", flush=True)
         sections.append(table((label, *series), [[f"{x:,}", *map(number, row)] for x, *row in zip(xs, *series.values())]))
-    rates = [run.median("holdfast", f"keys {count}, puts") for count in (10**6, 10**4)]
-    flat = target("a million keys, beside 10,000", rates[0], rates[1], MILLION_KEYS_LEAST)
-    run.report(table(("puts per second", *TARGET_COLUMNS), [flat]), *sections)
+    run.report(few_and_many_table(run), *sections)
     if run.options.write:
         bench.write("../benchmarks.md", "<!-- growth.py begins -->", "<!-- growth.py ends -->",
                     "\n".join(f"![Rates by {curve[1]}](measurements/growth-{name}.svg)" for name, curve in CURVES.items()))

@@ -64,9 +64,10 @@ def one_key(system: bench.System, options: argparse.Namespace) -> Figures:
     for request, shape, beside, _ in TARGETS:
         if is_store or beside == system.name:
             path, size = bench.PUT if request == "put" else bench.RANGE, 0 if is_store else 1
-            rate, processor_us = drive.repeat(system, addresses[0], path, bodies[request], shape, options.seconds, size)
-            yield name_of(request, shape), rate
-            yield name_of(request, shape) + ", processor us", processor_us
+            got = drive.repeat(system, addresses[0], path, bodies[request], shape, options.seconds, size)
+            yield name_of(request, shape), got.per_second
+            yield name_of(request, shape) + ", processor us", got.servers_us
+            yield name_of(request, shape) + ", h2load us", got.load_us
 
 
 def objects(system: bench.System, options: argparse.Namespace) -> Figures:
@@ -112,9 +113,11 @@ def main() -> None:
         name = name_of(request, shape)
         rates.append(target(f"{name}, beside {beside}", run.median("holdfast", name), run.median(beside, name), least))
         ours, etcd = run.both(name + ", processor us")
-        costs.append([name, *map(number, (ours, etcd, ours / etcd, run.median("nghttpd", name + ", processor us")))])
+        load_us = run.median("holdfast", name + ", h2load us")
+        left_us = os.cpu_count() * 1e6 / (least * run.median(beside, name)) - load_us
+        costs.append([name, *map(number, (ours, etcd, ours / etcd, run.median("nghttpd", name + ", processor us"), load_us, left_us))])
     run.report(table(("requests per second", *TARGET_COLUMNS), rates),
-               table(("processor us per request, all nodes", "holdfast", "etcd", "ratio", "nghttpd"), costs),
+               table(("processor us per request, all nodes", "holdfast", "etcd", "ratio", "nghttpd", "h2load", "budget"), costs),
                table((f"{run.options.objects:,} objects, beside etcd", *TARGET_COLUMNS),
                      [target(f"{step}, {unit}", *run.both(f"{step}, {unit}"), most=most)
                       for unit, most in (("ms", TIME_MOST), ("processor ms", PROCESSOR_MOST)) for step in STEPS]))
