@@ -98,12 +98,13 @@ struct kv {
         struct buffer start, end; /* encoded as in an entry */
     } unrecorded;
 
+    bool scanning; /* between stored_rows_begin and stored_rows_end */
+
     bool events_wanted;        /* a client of this node watches */
     struct event_block events; /* since kv_events_take; empty unless wanted */
 
     struct kv_read *held_reads; /* reads in parts that have returned one */
 
-    bool scanning;                      /* between stored_rows_begin and stored_rows_end */
     struct buffer scan_key;             /* for stored_rows.c: the keys of the rows that were read ahead */
     struct history_step *history_steps; /* a cache of history.c; NULL: empty */
     uint64_t history_disk_reads;        /* history rows read from disk, for metrics and tests */
