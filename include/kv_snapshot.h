@@ -36,7 +36,8 @@ void kv_hasher_close(struct kv_hasher **h);
  * closed  the revision may be later than the store's, because the store is one group of a cluster with partitions. The
  *         store has all changes that it will ever have up to this revision.
  *
- * ERR_FUTURE_REVISION, ERR_COMPACTED: nothing was started. ERR_IO, ERR_CORRUPT.
+ * ERR_MOVED: the store is such a group, and `closed` is false. ERR_FUTURE_REVISION, ERR_COMPACTED, ERR_IO, ERR_CORRUPT.
+ * After an error nothing was started.
  */
 MUST_USE enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool closed, enum kv_hash_form form);
 /* Reads at most rows_max rows of history. An error ends the hash. */
@@ -58,6 +59,7 @@ struct kv_snapshot_facts {
     int64_t revision, compact_revision;
     uint64_t unknown_leases; /* named by keys of kv_snapshot_fill; they end a second after a restore */
     uint64_t bytes;          /* of the file; an estimate until it is complete */
+    bool partitioned;        /* the source is one group of a cluster with partitions */
 };
 
 /* A copy of kv.db, as of one commit, in group-<g>/snapshot-<slot>.db. */

@@ -152,8 +152,7 @@ struct view db_column_view(sqlite3_stmt *statement, int at)
     return view_of(data, (size_t)sqlite3_column_bytes(statement, at));
 }
 
-/* Runs a statement once and returns its one number. */
-static enum err number_of(struct db *db, const char *sql, int64_t *out)
+enum err db_number(struct db *db, const char *sql, int64_t *out)
 {
     sqlite3_stmt *statement = NULL;
     errno = 0;
@@ -235,12 +234,12 @@ static enum err check_format(struct db *db, bool *empty, int *found, char *probl
     int64_t application_id = 0;
     int64_t format = 0;
     int64_t table_count = 0;
-    enum err error = number_of(db, "PRAGMA application_id", &application_id);
+    enum err error = db_number(db, "PRAGMA application_id", &application_id);
     if (error == OK) {
-        error = number_of(db, "PRAGMA user_version", &format);
+        error = db_number(db, "PRAGMA user_version", &format);
     }
     if (error == OK) {
-        error = number_of(db, "SELECT count(*) FROM sqlite_master", &table_count);
+        error = db_number(db, "SELECT count(*) FROM sqlite_master", &table_count);
     }
     if (error != OK) {
         return error;
@@ -391,7 +390,7 @@ enum err db_open(struct db *db, const struct db_settings *settings, bool *create
         error = prepare_own(db);
     }
     if (error == OK) {
-        error = number_of(db, "PRAGMA data_version", &db->data_version);
+        error = db_number(db, "PRAGMA data_version", &db->data_version);
     }
     if (error != OK) {
         if (problem[0] == '\0') {

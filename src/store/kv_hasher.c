@@ -21,6 +21,7 @@
  */
 #include "db.h"
 
+#include "kv_meta.h"
 #include "kv_schema.h"
 #include "kv_snapshot.h"
 #include "partition.h"
@@ -41,8 +42,8 @@ struct kv_hasher {
     int64_t revision;
     uint64_t sum, count;
     struct buffer scratch;
-    sqlite3_stmt *has_system, *range; /* prepared at their first use */
-    struct bytes from, to;            /* the keys that the group serves */
+    sqlite3_stmt *range;   /* prepared at its first use */
+    struct bytes from, to; /* the keys that the group serves */
 };
 
 enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_hasher **out,
@@ -131,25 +132,19 @@ static enum err read_meta(struct kv_hasher *h, int64_t *newest)
     return error;
 }
 
-static enum err first_row(struct kv_hasher *h, sqlite3_stmt **s, const char *sql, bool *row)
-{
-    enum err error = *s == NULL ? db_prepare(&h->db, sql, s) : OK;
-    return error == OK ? db_step(&h->db, *s, row) : error;
-}
-
 /* During a split or merge, the table also has rows of keys that another group serves. */
 static enum err read_range(struct kv_hasher *h)
 {
     bool row = false;
-    enum err error = first_row(h, &h->has_system, "SELECT 1 FROM sqlite_master WHERE name = 'system'", &row);
-    (void)sqlite3_reset(h->has_system);
-    bytes_free(&h->from);
-    bytes_free(&h->to);
-    if (error == OK && row) {
-        error = first_row(h, &h->range,
-                          "SELECT substr(name, 7), value FROM system "
-                          "WHERE name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)",
-                          &row);
+    enum err error = OK;
+    if (h->range == NULL) {
+        error = db_prepare(&h->db,
+                           "SELECT substr(name, 7), value FROM system "
+                           "WHERE name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)",
+                           &h->range);
+    }
+    if (error == OK) {
+        error = db_step(&h->db, h->range, &row);
     }
     if (error == OK && row) {
         h->from = bytes_copy(db_column_view(h->range, 0));
@@ -163,7 +158,10 @@ enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool closed, enu
 {
     int64_t newest = 0;
     bool row = false;
+    bool partitioned = false;
     release(h);
+    bytes_free(&h->from);
+    bytes_free(&h->to);
     enum err error = db_step(&h->db, h->begin, &row);
     db_done(h->begin);
     h->held = error == OK;
@@ -171,7 +169,10 @@ enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool closed, enu
         error = read_meta(h, &newest);
     }
     if (error == OK) {
-        error = read_range(h);
+        error = kv_meta_is_partitioned(&h->db, &partitioned);
+    }
+    if (error == OK && partitioned) {
+        error = closed ? read_range(h) : ERR_MOVED;
     }
     if (error == OK && revision > newest && !closed) {
         error = ERR_FUTURE_REVISION;

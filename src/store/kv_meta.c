@@ -161,3 +161,14 @@ enum err kv_meta_read(struct db *db, struct kv_meta *out)
     }
     return error == OK ? read_configuration(db, &out->configuration) : error;
 }
+
+enum err kv_meta_is_partitioned(struct db *db, bool *out)
+{
+    int64_t count = 0;
+    enum err error = db_number(db, "SELECT count(*) FROM sqlite_master WHERE name = 'system'", &count);
+    if (error == OK && count > 0) {
+        error = db_number(db, "SELECT count(*) FROM system WHERE name = CAST('ranges' AS BLOB)", &count);
+    }
+    *out = count > 0;
+    return error;
+}

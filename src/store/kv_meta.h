@@ -10,5 +10,7 @@
 
 /* Fills *out except for generation. The statements belong to the connection. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err kv_meta_read(struct db *db, struct kv_meta *out);
+/* Whether the table is that of one group in a cluster with partitions. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err kv_meta_is_partitioned(struct db *db, bool *out);
 
 #endif

@@ -19,6 +19,7 @@
 #include "db.h"
 
 #include "host_files.h"
+#include "kv_meta.h"
 #include "kv_schema.h"
 #include "kv_snapshot.h"
 #include "vfs_file.h"
@@ -110,7 +111,7 @@ static enum err read_facts(struct kv_snapshot *s)
     if (meta != NULL) {
         db_done(meta);
     }
-    return error;
+    return error == OK ? kv_meta_is_partitioned(&s->source, &s->facts.partitioned) : error;
 }
 
 /* Checks that there is room for the whole copy, before the first page is written. */

@@ -15,6 +15,8 @@
  *     of the process removes what is left.
  *  4. An error ends only the hash or the copy that it concerns. The node goes on.
  *  5. A client that reads nothing for SNAPSHOT_STALL_US is refused, because others wait for the few slots.
+ *  6. A client that wants the whole store never gets the hash or copy of one group, but ERR_MOVED. The table's own rows decide,
+ *     because the first map of partitions may be applied while a request waits.
  */
 #include "snapshot_actor.h"
 
@@ -292,6 +294,25 @@ static bool slots_shrink(struct snapshot_actor *a)
     return more;
 }
 
+/* The receivers that wait get the copy that has just begun in this slot, if they can use it. */
+static void receivers_assign(struct snapshot_actor *a, uint32_t slot)
+{
+    struct kv_snapshot_facts facts;
+    kv_snapshot_facts(a->slots[slot].snapshot, &facts);
+    for (size_t i = 0; i < SNAPSHOT_RECEIVERS_MAX; i++) {
+        struct receiver *r = &a->receivers[i];
+        if (!is_receiver(r) || r->slot != NO_SLOT) {
+            continue;
+        }
+        if (facts.partitioned && r->member == 0 && r->fill_id == 0) { /* invariant 6 */
+            receiver_refuse(a, r, ERR_MOVED);
+        } else if (!slot_in_use(a, slot) || r->fill_id == a->slots[slot].fill_id) {
+            r->slot = slot;
+            a->slots[slot].fill_id = r->fill_id;
+        }
+    }
+}
+
 /* Give up the slots without receivers. Then begin a copy for the receivers that wait, unless another one is being made. */
 static void slots_update(struct snapshot_actor *a, uint64_t now_us)
 {
@@ -314,13 +335,7 @@ static void slots_update(struct snapshot_actor *a, uint64_t now_us)
         return;
     }
     a->slots[slot].begun_us = now_us;
-    for (size_t i = 0; i < SNAPSHOT_RECEIVERS_MAX; i++) {
-        struct receiver *r = &a->receivers[i];
-        if (is_receiver(r) && r->slot == NO_SLOT && (!slot_in_use(a, slot) || r->fill_id == a->slots[slot].fill_id)) {
-            r->slot = slot;
-            a->slots[slot].fill_id = r->fill_id;
-        }
-    }
+    receivers_assign(a, slot);
 }
 
 static void answer_fill(struct snapshot_actor *a, uint64_t request_id, enum err error)

@@ -7,7 +7,8 @@
  * snapshot are acknowledged when the socket has taken them. So a client that does not read uses at most
  * CLIENT_SNAPSHOT_WINDOW_BYTES (snapshot_actor.c).
  *
- * In a partitioned cluster the requests go to the span actor, which asks all groups.
+ * In a partitioned cluster the requests go to the span actor, which asks all groups. If this actor does not know of the partitions
+ * yet, group 0 refuses with ERR_MOVED. The request then waits for the map.
  */
 #include "node/client/client_methods.h"
 
@@ -17,6 +18,7 @@
 
 struct snapshot_state {
     bool snapshot; /* false: a hash */
+    bool spanning; /* the request went to the span actor */
     int64_t hash_revision;
     /* bytes of chunks in the client's queue that the snapshot actor has no acknowledgement for */
     uint64_t unacknowledged;
@@ -29,11 +31,12 @@ static struct actor *keeper_of_requests(const struct client_actor *a)
 
 static void send_request(struct client_actor *a, struct client_call *call)
 {
-    const struct snapshot_state *state = call->state;
+    struct snapshot_state *state = call->state;
     if (route_expects_map(a)) {
         call_wait_for_map(a, call);
         return;
     }
+    state->spanning = a->span != NULL;
     struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
     m->group = GROUP_DEFAULT;
     m->number = call_stream_number(a, call);
@@ -48,6 +51,18 @@ static void ask(struct client_actor *a, struct client_call *call, bool snapshot,
     const struct snapshot_state state = {.snapshot = snapshot, .hash_revision = revision};
     call->state = mem_dup(&state, sizeof(state));
     send_request(a, call);
+}
+
+static void take_refusal(struct client_actor *a, struct client_call *call, enum err error)
+{
+    const struct snapshot_state *state = call->state;
+    if (error != ERR_MOVED || state->spanning) {
+        call_fail_with(a, call, error);
+    } else if (a->span == NULL) {
+        call_wait_for_map(a, call);
+    } else {
+        send_request(a, call);
+    }
 }
 
 /* Cancel a request. The message takes the request's way through apply, which holds the request until kv.db is far
@@ -103,7 +118,7 @@ static void hash_answer(struct client_actor *a, struct client_call *call, const 
 {
     uint8_t room[RPC_HASH_BYTES_MAX];
     if (m->error != OK) {
-        call_fail_with(a, call, m->error);
+        take_refusal(a, call, m->error);
         return;
     }
     struct response_header header = call_header(a, m->revision);
@@ -141,7 +156,7 @@ static void snapshot_chunk(struct client_actor *a, struct client_call *call, con
 {
     struct snapshot_state *state = call->state;
     if (m->error != OK) {
-        call_fail_with(a, call, m->error);
+        take_refusal(a, call, m->error);
         return;
     }
     struct view blob = bytes_view(&m->content);

@@ -101,15 +101,17 @@ static void send_map(struct groups *g, uint64_t version, const char *bound, size
     port_run(&g->port);
 }
 
-/* listed: the configuration lists the partitions. Otherwise the node has their map in kv.db. */
-static void set_up_with(struct groups *g, bool listed)
+/* How the node knows at its start that the cluster has partitions. */
+enum known { BY_CONFIGURATION, BY_KV_DB, NOT_YET };
+
+static void set_up_with(struct groups *g, enum known known)
 {
     memset(g, 0, sizeof(*g));
     port_prepare(&g->port);
     g->port.actors.span = hand_receiver();
     static const struct partition_map list;
-    g->port.settings->config.partitions = listed ? &list : NULL;
-    g->port.actors.starts_with_map = !listed;
+    g->port.settings->config.partitions = known == BY_CONFIGURATION ? &list : NULL;
+    g->port.actors.starts_with_map = known == BY_KV_DB;
     g->raft[0] = g->port.actors.raft;
     g->apply[0] = g->port.actors.apply;
     for (size_t i = 1; i < GROUPS; i++) {
@@ -122,7 +124,7 @@ static void set_up_with(struct groups *g, bool listed)
 
 static void set_up(struct groups *g)
 {
-    set_up_with(g, true);
+    set_up_with(g, BY_CONFIGURATION);
 }
 
 static void tear_down(struct groups *g)
@@ -372,7 +374,7 @@ static void the_list_of_partitions_waits_for_the_map(void)
 {
     for (int listed = 0; listed < 2; listed++) {
         struct groups g;
-        set_up_with(&g, listed);
+        set_up_with(&g, listed ? BY_CONFIGURATION : BY_KV_DB);
         int32_t call = caller_unary(&g.caller, LIST, VIEW(""), NULL);
         CU_ASSERT_EQUAL_FATAL(waiting(&g), 0);
         send_map(&g, 1, "q", GROUPS);
@@ -409,15 +411,16 @@ static void a_change_of_partitions_waits_for_the_map(void)
     tear_down(&g);
 }
 
+static const char *const whole_store_paths[] = {"/etcdserverpb.Maintenance/Hash", "/etcdserverpb.Maintenance/HashKV",
+                                                "/etcdserverpb.Maintenance/Snapshot"};
+
 /* Group 0 alone would answer for a part of the keys. The wait leaves no time limit behind. */
 static void hashes_and_snapshots_wait_for_the_map(void)
 {
-    static const char *const paths[] = {"/etcdserverpb.Maintenance/Hash", "/etcdserverpb.Maintenance/HashKV",
-                                        "/etcdserverpb.Maintenance/Snapshot"};
-    for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(whole_store_paths); i++) {
         struct groups g;
-        set_up_with(&g, false);
-        int32_t call = caller_unary(&g.caller, paths[i], VIEW(""), NULL);
+        set_up_with(&g, BY_KV_DB);
+        int32_t call = caller_unary(&g.caller, whole_store_paths[i], VIEW(""), NULL);
         CU_ASSERT_EQUAL_FATAL(waiting(&g), 0);
         send_map(&g, 1, "q", GROUPS);
         struct snapshot_request *m = (struct snapshot_request *)hand_find(g.port.actors.span, APPLY_SNAPSHOT);
@@ -430,8 +433,51 @@ static void hashes_and_snapshots_wait_for_the_map(void)
     }
 }
 
+/* The number of the request for a hash or snapshot that this actor got. */
+static uint64_t taken_snapshot(struct actor *by)
+{
+    struct snapshot_request *m = (struct snapshot_request *)hand_find(by, APPLY_SNAPSHOT);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(m);
+    uint64_t number = m->number;
+    MSG_FREE(m);
+    return number;
+}
+
+static void refuse_snapshot(struct groups *g, uint64_t number)
+{
+    struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
+    m->number = number;
+    m->error = ERR_MOVED;
+    ACTOR_SEND(g->port.client, m);
+    port_run(&g->port);
+}
+
+/* The node has just joined, or the cluster is split for the first time. The map arrives before or after the refusal of group 0.
+ * A refusal of the span actor is final. */
+static void hashes_and_snapshots_follow_the_first_map(void)
+{
+    for (size_t i = 0; i < 2 * ARRAY_COUNT(whole_store_paths); i++) {
+        struct groups g;
+        set_up_with(&g, NOT_YET);
+        int32_t call = caller_unary(&g.caller, whole_store_paths[i / 2], VIEW(""), NULL);
+        uint64_t number = taken_snapshot(g.apply[0]);
+        if (i % 2 == 0) {
+            send_map(&g, 1, "q", GROUPS);
+            refuse_snapshot(&g, number);
+        } else {
+            refuse_snapshot(&g, number);
+            CU_ASSERT_EQUAL(waiting(&g), 0);
+            send_map(&g, 1, "q", GROUPS);
+        }
+        refuse_snapshot(&g, taken_snapshot(g.port.actors.span));
+        caller_expect(&g.caller, call, "14", "etcdserver: leader changed");
+        tear_down(&g);
+    }
+}
+
 SUITE("node client routes", TEST(each_request_goes_to_the_group_of_its_keys),
       TEST(trap_33_a_refused_request_follows_only_a_newer_map), TEST(a_late_refusal_uses_the_newer_map),
       TEST(requests_wait_for_map_and_group), TEST(a_barrier_concerns_one_group), TEST(a_status_visits_every_group),
       TEST(parts_come_from_where_the_first_came), TEST(the_list_of_partitions_waits_for_the_map),
-      TEST(a_change_of_partitions_waits_for_the_map), TEST(hashes_and_snapshots_wait_for_the_map))
+      TEST(a_change_of_partitions_waits_for_the_map), TEST(hashes_and_snapshots_wait_for_the_map),
+      TEST(hashes_and_snapshots_follow_the_first_map))

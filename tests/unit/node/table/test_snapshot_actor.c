@@ -12,6 +12,7 @@
 #include "../../store/store_test.h"
 
 #include "base/sha256.h"
+#include "partition.h"
 
 #define WINDOW_BYTES ((uint64_t)512 * 1024)
 
@@ -233,6 +234,52 @@ static void hashes_of_two_members(void)
     MSG_FREE(m);
     tear_down(&c);
     tear_down(&d);
+}
+
+/* Group 0 keeps the keys before "h". */
+static void apply_first_map(struct fixture *f)
+{
+    struct partition_map map = {.version = 1, .next_group = 2};
+    struct bytes bound = bytes_copy(view_of_text("h"));
+    struct buffer bytes = {0};
+    partition_map_add(&map, &(struct partition){.name = "low", .group = 0, .to = bound});
+    partition_map_add(&map, &(struct partition){.name = "high", .group = 1, .from = bound});
+    partition_map_encode(&map, &bytes);
+    const struct command command = {.op = COMMAND_MAP, .map = view_of(bytes.data, bytes.size)};
+    fixture_agree_on_partitions(f);
+    CU_ASSERT_EQUAL(fixture_error(f, &command), OK);
+    fixture_flush(f);
+    partition_map_free(&map);
+    bytes_free(&bound);
+    buffer_free(&bytes);
+}
+
+/* The client actor asked before it knew of partitions. The client would take the keys of group 0 for the whole store.
+ * A member that waits for the same copy still gets it. */
+static void one_group_does_not_answer_for_the_store(void)
+{
+    struct copies c;
+    set_up(&c, 0);
+    ask(&c, 1, false, 0);
+    ask(&c, 2, true, 0);
+    struct snapshot_request *for_member = MSG_NEW(struct snapshot_request, SNAPSHOT_BEGIN, NULL);
+    for_member->snapshot = true;
+    for_member->member = 7;
+    ACTOR_SEND(c.snapshot, for_member);
+    apply_first_map(&c.kv);
+    work(&c);
+    for (int i = 0; i < 2; i++) {
+        struct client_snapshot *m = take(&c);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(m);
+        CU_ASSERT_EQUAL(m->error, ERR_MOVED);
+        MSG_FREE(m);
+    }
+    CU_ASSERT_EQUAL(c.actors.clients[0]->count, 0);
+    struct snapshot_ready *ready = (struct snapshot_ready *)hand_find(c.actors.raft, RAFT_SNAPSHOT_READY);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(ready);
+    CU_ASSERT_EQUAL(ready->error, OK);
+    MSG_FREE(ready);
+    tear_down(&c);
 }
 
 static void too_many_are_refused(void)
@@ -527,4 +574,5 @@ static void a_copy_is_removed_in_slices_unless_something_waits(void)
 SUITE("node: copy actor", TEST(a_member_goes_on_where_it_is), TEST(a_member_of_another_copy_is_refused),
       TEST(a_copy_of_another_size_begins_anew), TEST(raft_hears_that_the_next_table_may_come), TEST(a_copy_in_chunks),
       TEST(who_does_not_read_costs_a_window), TEST(who_does_not_read_is_given_up), TEST(hashes_of_two_members),
-      TEST(too_many_are_refused), TEST(leftovers_are_removed), TEST(a_copy_is_removed_in_slices_unless_something_waits))
+      TEST(one_group_does_not_answer_for_the_store), TEST(too_many_are_refused), TEST(leftovers_are_removed),
+      TEST(a_copy_is_removed_in_slices_unless_something_waits))
