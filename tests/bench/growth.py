@@ -13,7 +13,7 @@ import plot
 from comparison import SYSTEMS, TARGET_COLUMNS, Comparison, Figures, number, table, target
 
 FEW_KEYS, MANY_KEYS, MANY_KEYS_LEAST = 10**4, 10**6, 0.8
-TURNS = 5
+TURNS = 9
 STEADY = "steady"
 PHASES = ("after a rest", STEADY)
 VALUE_KEYS = 100
@@ -26,9 +26,9 @@ def points(curve: str, options: argparse.Namespace) -> list[int]:
     return [point for point in CURVES[curve][2] if point < largest] + [largest]
 
 
-def timed(address: str, seconds: int, *words: object, streams: int = 10) -> dict[str, float]:
+def timed(address: str, seconds: int, *words: object, streams: int = 10, warm_up: bool = True) -> dict[str, float]:
     return drive.ctl(address, *words, "--connections", 10, "--streams", streams, "--duration", f"{seconds}s",
-                     "--warm-up", f"{seconds * 250}ms")
+                     *(("--warm-up", f"{seconds * 250}ms") if warm_up else ()))
 
 
 def puts_and_reads(system: bench.System, options: argparse.Namespace, point: str, *words: object, streams: int = 10,
@@ -51,29 +51,39 @@ def many_keys(options: argparse.Namespace) -> int:
 
 
 def few_and_many(system: bench.System, options: argparse.Namespace) -> Figures:
-    """Puts in two clusters, which take turns because the machine's speed drifts. The cluster that waits empties its caches."""
-    other = type(system)()
+    """Puts in two clusters. The machine's speed drifts, so the small store is measured before and after each turn of the large one.
+    Meanwhile the large store is idle, and empties its caches."""
+    def puts(store: bench.System, count: int, warm_up: bool) -> float:
+        address = bench.leader_first(store)[0]
+        return timed(address, options.seconds * STEADY_FACTOR, "put", "--key-count", count, warm_up=warm_up)["per_second"]
+
+    def few() -> float:
+        rate = puts(system, FEW_KEYS, warm_up=True)
+        drive.settle(system, drive.BEHIND_S)
+        return rate
+
+    large = type(system)()
     try:
-        stores = [("few", system, FEW_KEYS), ("many", other, many_keys(options))]
-        for _, store, count in stores:
+        for store, count in ((system, FEW_KEYS), (large, many_keys(options))):
             drive.fill(bench.leader_first(store)[0], 0, count)
             drive.settle(store, drive.BEHIND_S)
+        before = few()
         for _ in range(1 if options.quick else TURNS):
-            for name, store, count in stores:
-                for phase in PHASES:
-                    said = drive.ctl(bench.leader_first(store)[0], "put", "--key-count", count, "--connections", 10, "--streams", 10,
-                                     "--duration", f"{options.seconds * STEADY_FACTOR}s")
-                    yield f"{name} keys, {phase}", said["per_second"]
-                drive.settle(store, drive.BEHIND_S)
+            for phase in PHASES:
+                yield f"many keys, {phase}", puts(large, many_keys(options), warm_up=False)
+            drive.settle(large, drive.BEHIND_S)
+            after = few()
+            yield "few keys", (before + after) / 2
+            before = after
     finally:
-        other.stop()
+        large.stop()
 
 
 def few_and_many_table(run: Comparison) -> str:
     """The rates are those of the turn with the median ratio. Only the steady ones have a target."""
     rows = []
     for phase in PHASES:
-        turns = sorted(zip(run.values["holdfast", f"many keys, {phase}"], run.values["holdfast", f"few keys, {phase}"]),
+        turns = sorted(zip(run.values["holdfast", f"many keys, {phase}"], run.values["holdfast", "few keys"]),
                        key=lambda rates: rates[0] / rates[1])
         many, few = turns[(len(turns) - 1) // 2] if turns else (math.nan, math.nan)
         row = target(f"{many_keys(run.options):,} keys beside {FEW_KEYS:,}, {phase}", many, few, MANY_KEYS_LEAST)
