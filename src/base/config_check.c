@@ -287,9 +287,14 @@ static enum err check_sizes(const struct config *c, const struct config_lines *l
     return OK;
 }
 
+static uint32_t heartbeat_max_ms(const struct config *c)
+{
+    return c->raft.election_timeout_ms / HEARTBEATS_PER_ELECTION_TIMEOUT;
+}
+
 uint32_t config_idle_heartbeat_ms(const struct config *c)
 {
-    uint32_t most_ms = c->raft.election_timeout_ms / HEARTBEATS_PER_ELECTION_TIMEOUT;
+    uint32_t most_ms = heartbeat_max_ms(c);
     uint32_t automatic_ms = 2 * c->raft.heartbeat_ms < most_ms ? 2 * c->raft.heartbeat_ms : most_ms;
     return c->raft.idle_heartbeat_ms != 0 ? c->raft.idle_heartbeat_ms : automatic_ms;
 }
@@ -308,7 +313,7 @@ static enum err check_heartbeats(const struct config *c, const struct config_lin
                              c->raft.election_timeout_ms, c->raft.heartbeat_ms, HEARTBEATS_PER_ELECTION_TIMEOUT);
     }
     uint32_t idle_ms = config_idle_heartbeat_ms(c);
-    uint32_t most_ms = c->raft.election_timeout_ms / HEARTBEATS_PER_ELECTION_TIMEOUT;
+    uint32_t most_ms = heartbeat_max_ms(c);
     if (idle_ms < c->raft.heartbeat_ms || idle_ms > most_ms) {
         return config_refuse(problem, line_of(lines, "raft", "idle_heartbeat_ms"),
                              "raft.idle_heartbeat_ms is %" PRIu32 "; expected 0, or from heartbeat_ms (%" PRIu32

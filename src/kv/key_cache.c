@@ -111,15 +111,14 @@ static enum err load_block(struct key_cache *c, struct kv_reader *reader, struct
     return error;
 }
 
-/* Fills the gap from the key towards the next block, or a part of it. *blocks: how many to load at most; then how many were loaded. */
+/* Fills the gap from the key towards the next block with at most blocks_max blocks. *loaded: their number. */
 static enum err load(struct key_cache *c, struct kv_reader *reader, struct view key, struct key_block *next,
-                     int *blocks)
+                     uint64_t blocks_max, uint64_t *loaded)
 {
     struct buffer first = {0};
     buffer_append(&first, key.data, key.size);
-    int most = *blocks;
     enum err error = kv_reader_scan_start(reader, key);
-    for (*blocks = 0; error == OK && *blocks < most && has_room(c); ++*blocks) {
+    for (*loaded = 0; error == OK && *loaded < blocks_max && has_room(c); ++*loaded) {
         error = load_block(c, reader, &first, next);
     }
     kv_reader_scan_end(reader);
@@ -141,9 +140,9 @@ enum err key_cache_read(struct key_cache *c, struct kv_reader *reader, struct vi
             key_cache_clear(c);
         }
     } else if (c->reads_until_load == 0 && key.size > 0) {
-        int blocks = KEY_CACHE_LOAD_BLOCKS;
-        error = load(c, reader, key, b, &blocks);
-        c->reads_until_load = (uint64_t)blocks * KEY_CACHE_READS_PER_BLOCK;
+        uint64_t loaded = 0;
+        error = load(c, reader, key, b, KEY_CACHE_LOAD_BLOCKS, &loaded);
+        c->reads_until_load = loaded * KEY_CACHE_READS_PER_BLOCK;
     }
     return error != OK ? error : kv_reader_current(reader, key, out);
 }
@@ -153,8 +152,8 @@ enum err key_cache_block(struct key_cache *c, struct kv_reader *reader, struct v
     struct key_block *b = block_from(c, key);
     enum err error = OK;
     if (!reaches(key, b) && key.size > 0 && key_cache_bytes(c) < c->bytes_max / 2) {
-        int blocks = 1;
-        error = load(c, reader, key, b, &blocks);
+        uint64_t loaded = 0;
+        error = load(c, reader, key, b, 1, &loaded);
         b = block_from(c, key);
     }
     *out = reaches(key, b) ? b : NULL;

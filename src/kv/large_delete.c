@@ -138,7 +138,6 @@ struct large_delete *large_delete_begin(struct kv *kv, struct key_range range, u
 struct large_delete *large_delete_begin_lease(struct kv *kv, int64_t lease, const struct view *keys, size_t count,
                                               uint64_t first_change)
 {
-    static const uint8_t successor[1] = {0};
     struct buffer end = {0};
     struct large_delete *d = deletion_add(kv, first_change);
     ASSERT(count > 0);
@@ -149,8 +148,7 @@ struct large_delete *large_delete_begin_lease(struct kv *kv, int64_t lease, cons
         struct view key = arena_copy(&d->keys, keys[i]);
         d->items[i] = (struct deleted_key){.key = key.data, .key_size = key.size};
     }
-    buffer_append(&end, keys[count - 1].data, keys[count - 1].size);
-    buffer_append(&end, successor, sizeof(successor));
+    buffer_key_after(&end, keys[count - 1]);
     d->range = (struct key_range){.start = view_of(d->items[0].key, d->items[0].key_size),
                                   .end = arena_copy(&d->keys, view_of(end.data, end.size))};
     buffer_free(&end);

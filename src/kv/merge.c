@@ -16,8 +16,6 @@ struct key_range key_range_of(struct view key, struct view range_end)
 static enum err begin(struct merge *m, struct kv *kv, struct key_range range, struct view from, bool use_cache)
 {
     ASSERT(!range.single);
-    m->kv = kv;
-    m->range = range;
     m->open = key_index_seek(&kv->overlay.open.index, from);
     m->sealed = key_index_seek(&kv->overlay.sealed.index, from);
     m->disk = NULL;
@@ -66,13 +64,13 @@ enum err merge_next(struct merge *m, struct newest *out)
         return ERR_NOT_FOUND;
     }
     key = from_disk ? m->disk->key : overlay_key(node);
-    if (!m->range.unbounded && view_compare(key, m->range.end) >= 0) {
+    if (!m->stored.range.unbounded && view_compare(key, m->stored.range.end) >= 0) {
         m->disk_passed = false;
         return ERR_NOT_FOUND;
     }
     if (from_disk) {
         *out = (struct newest){.node = NULL, .current = *m->disk};
-        large_delete_resolve(m->kv, out);
+        large_delete_resolve(m->stored.kv, out);
         return OK;
     }
     if (open == node) {
@@ -82,7 +80,7 @@ enum err merge_next(struct merge *m, struct newest *out)
         key_index_next(&m->sealed);
     }
     *out = (struct newest){.node = node, .current = overlay_current(node)};
-    large_delete_resolve(m->kv, out);
+    large_delete_resolve(m->stored.kv, out);
     return OK;
 }
 

@@ -12,8 +12,6 @@
 #include "stored_rows.h"
 
 struct merge {
-    struct kv *kv;
-    struct key_range range;
     struct key_index_cursor open, sealed;
     struct stored_rows stored;
     const struct kv_current *disk; /* the row of `stored` that was read ahead; NULL: none is left */

@@ -97,11 +97,8 @@ enum err read_rest_take(struct read_rest *rest, struct result *part)
         return ERR_LEADER_CHANGED;
     }
     if (part->kv_count > 0) {
-        struct view key = part->kvs[part->kv_count - 1].key;
         rest->pairs += part->kv_count;
-        rest->after.size = 0;
-        buffer_append(&rest->after, key.data, key.size);
-        buffer_u8(&rest->after, 0);
+        buffer_key_after(&rest->after, part->kvs[part->kv_count - 1].key);
     }
     part->revision = rest->revision;
     part->count += (int64_t)rest->omitted;
