@@ -7,7 +7,8 @@
  *
  * Invariants
  *  1. previous_change and jump_change are 0, or less than the row's change and of the same key.
- *  2. The row at depth d (1 is the oldest) jumps to the row at depth d - history_jump_width(d).
+ *  2. The row at depth d (1 is the oldest) jumps to the row at depth d - history_jump_width(d). It jumps less far if a row in
+ *     between, or the row itself, has a far parent (overlay_is_far).
  *  3. A pointer to a change at or below the compact revision may lead to a row that compaction removed. No look-up at
  *     or above the compact revision follows such a jump. If previous_change leads to a removed row, the key was deleted
  *     at that change.

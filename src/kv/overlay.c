@@ -10,11 +10,10 @@
 
 #include <string.h>
 
-#define OVERLAY_BUCKETS_FIRST  ((size_t)64)      /* a power of two */
-#define OVERLAY_ROWS_KEPT_MAX  ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
-#define OVERLAY_KEY_BYTES_MAX  UINT32_MAX
-#define OVERLAY_PREFETCH_BYTES (sizeof(struct overlay_node) + 64) /* a node, and a key of usual length */
-/* The jump pointers of a shorter chain save no read (history.c). */
+#define OVERLAY_BUCKETS_FIRST   ((size_t)64)      /* a power of two */
+#define OVERLAY_ROWS_KEPT_MAX   ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
+#define OVERLAY_KEY_BYTES_MAX   UINT32_MAX
+#define OVERLAY_PREFETCH_BYTES  (sizeof(struct overlay_node) + 64) /* a node, and a key of usual length */
 #define OVERLAY_JUMPS_DEPTH_MIN 4
 
 _Static_assert((OVERLAY_BUCKETS_FIRST & (OVERLAY_BUCKETS_FIRST - 1)) == 0, "a power of two");
@@ -398,6 +397,7 @@ void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv
     node->jump_known = true;
     node->jump_jump_change = jump_jump;
     node->jump_jump_known = jump_jump_known;
+    node->seldom_written = overlay_is_far(row->previous_change, change_revision(row->change));
     node->value = value.data;
     node->value_size = value.size;
     node->value_known = true;
@@ -463,6 +463,12 @@ void overlay_seal(struct overlay *o)
     o->has_sealed = true;
 }
 
+/* The next put needs no jumps if the chain is short, or if this row is far by then (history.c). */
+static bool has_useful_jumps(const struct overlay_node *node)
+{
+    return node->depth >= OVERLAY_JUMPS_DEPTH_MIN && !node->seldom_written;
+}
+
 static void node_turn_clean(struct overlay *o, struct overlay_node *node, struct key_cache *keys)
 {
     o->dirty_node_bytes -= node_bytes(node);
@@ -470,7 +476,7 @@ static void node_turn_clean(struct overlay *o, struct overlay_node *node, struct
     bool keep = node->value_read ? value.size <= OVERLAY_CACHED_VALUE_BYTES_MAX
                                  : overlay_has_room(o, node->key_size, value.size);
     const struct kv_current row = overlay_current(node);
-    if (key_cache_update(keys, &row) && !keep && node->depth < OVERLAY_JUMPS_DEPTH_MIN) {
+    if (key_cache_update(keys, &row) && !keep && !has_useful_jumps(node)) {
         node_remove(o, node);
         return;
     }

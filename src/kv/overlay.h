@@ -30,6 +30,18 @@
 #define OVERLAY_RESTING_BYTES_MAX \
     ((size_t)32 << 20) /* the default of both caches; a larger one takes long to free and fill */
 
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define OVERLAY_FAR_REVISIONS 65536
+#else /* the simulator: few revisions */
+#define OVERLAY_FAR_REVISIONS 16
+#endif
+
+/* Whether the row of this change is so much older than the revision that it is probably no longer in any cache. */
+static inline bool overlay_is_far(uint64_t change, int64_t revision)
+{
+    return revision - change_revision(change) >= OVERLAY_FAR_REVISIONS;
+}
+
 /* One key. Other files only read it and change it through the functions below. */
 struct overlay_node {
     struct overlay_node *hash_next;
@@ -51,6 +63,7 @@ struct overlay_node {
     bool value_read;      /* it was read since it was written, so it is worth keeping when the node becomes clean */
     bool jump_known;      /* jump_change is valid */
     bool jump_jump_known; /* jump_jump_change is valid */
+    bool seldom_written;  /* the row before the newest one was far (overlay_is_far) */
     bool referenced;      /* second chance of the CLOCK algorithm */
     uint8_t key[];
 };

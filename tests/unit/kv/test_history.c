@@ -152,6 +152,59 @@ static void hot_puts_read_no_rows_from_disk(void)
     fixture_end(&f);
 }
 
+/* Lets revisions pass without rows, as the writes of other groups do. */
+static void pass_revisions(struct fixture *f, int64_t count)
+{
+    f->kv->revision += count;
+}
+
+/* In a large store most keys change seldom. Their old rows are on the disk, and the apply thread would wait for each. */
+static void seldom_puts_read_no_rows(void)
+{
+    struct fixture f;
+    fixture_start(&f);
+    f.limits.cache_bytes_max = 0;
+    fixture_close(&f);
+    fixture_open(&f);
+    for (int i = 0; i < 100; i++) {
+        pass_revisions(&f, OVERLAY_FAR_REVISIONS);
+        fixture_put(&f, "seldom", "v");
+        fixture_flush(&f);
+    }
+    CU_ASSERT_EQUAL(f.kv->history_disk_reads, 0);
+    fixture_end(&f);
+}
+
+/* A key changes in bursts with long pauses between. Each version is found, and each burst costs a logarithmic number of rows. */
+static void versions_are_found_across_pauses(void)
+{
+    enum { BURSTS = 8, BURST_MAX = 2048, LOG2 = 11 };
+    static int64_t revisions[BURSTS * BURST_MAX];
+    struct fixture f;
+    char text[64];
+    char got[64];
+    size_t count = 0;
+    uint64_t seed = 3;
+    fixture_start(&f);
+    for (int burst = 0; burst < BURSTS; burst++) {
+        pass_revisions(&f, OVERLAY_FAR_REVISIONS);
+        for (uint64_t left = BURST_MAX - random_below(&seed, BURST_MAX / 2); left > 0; left--) {
+            (void)snprintf(text, sizeof(text), "v%zu", count);
+            fixture_put(&f, "k", text);
+            revisions[count++] = kv_revision(f.kv);
+        }
+        fixture_flush(&f);
+    }
+    for (size_t i = 0; i + 1 < count; i += 7) {
+        (void)snprintf(text, sizeof(text), "v%zu", i);
+        history_forget_steps(f.kv);
+        uint64_t before = f.kv->history_disk_reads;
+        CU_ASSERT_STRING_EQUAL(fixture_get(&f, "k", revisions[i + 1] - 1, got), text);
+        CU_ASSERT(f.kv->history_disk_reads - before <= (uint64_t)BURSTS * 2 * LOG2);
+    }
+    fixture_end(&f);
+}
+
 /* Pointers may lead to rows that compaction removed. The chain goes on with a jump of 0, and stays right for every
  * revision that may be read. */
 static void chain_goes_on_over_compacted_rows(void)
@@ -202,4 +255,4 @@ static void chain_goes_on_over_compacted_rows(void)
 
 SUITE("kv history", TEST(width_is_skew_binary), TEST(chain_has_the_jumps_of_its_depths),
       TEST(old_revision_is_found_in_logarithmic_time), TEST(hot_puts_read_no_rows_from_disk),
-      TEST(chain_goes_on_over_compacted_rows))
+      TEST(seldom_puts_read_no_rows), TEST(versions_are_found_across_pauses), TEST(chain_goes_on_over_compacted_rows))
