@@ -193,6 +193,9 @@ enum err vfs_file_remove(const char *path)
     ASSERT(vfs != NULL);
     int there = 0;
     int rc = vfs->xAccess(vfs, path, SQLITE_ACCESS_EXISTS, &there);
+    if (rc == SQLITE_OK && !there) { /* SQLite says that an empty file does not exist */
+        rc = vfs->xAccess(vfs, path, SQLITE_ACCESS_READWRITE, &there);
+    }
     if (rc == SQLITE_OK && there) {
         rc = vfs->xDelete(vfs, path, 1);
     }
