@@ -716,7 +716,7 @@ enum snapshot_kind {
 /*
  * client or raft -> apply (APPLY_SNAPSHOT) -> snapshot (SNAPSHOT_BEGIN): make a hash of kv.db, or a copy of it. apply
  * keeps the request until kv.db holds everything that was applied when it came. The answer is CLIENT_SNAPSHOT to a
- * client, and RAFT_SNAPSHOT_READY for a member.
+ * client, and RAFT_SNAPSHOT_READY for a member. With partitions, a request without member, closed or fill_id gets ERR_MOVED.
  */
 struct snapshot_request {
     struct msg base;
@@ -725,7 +725,7 @@ struct snapshot_request {
     bool snapshot;         /* false: a hash */
     uint64_t member;       /* the copy is for this member; 0: for a client */
     int64_t hash_revision; /* 0: the newest */
-    bool closed;           /* hash_revision may be later than the store's (kv_hasher_begin) */
+    bool closed;           /* from span: the hash of one group is wanted (kv_hasher_begin) */
     enum kv_hash_form hash_form;
     int64_t revision; /* set by apply: the newest revision when the request came */
     uint64_t fill_id; /* from span: CLIENT_REPLY to this request says that the copy waits for SNAPSHOT_FILL; 0: none */

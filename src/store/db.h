@@ -130,7 +130,7 @@ MUST_USE enum err db_error(struct db *db, int rc, const char *what);
 /* Prepares a statement that lives as long as the connection. */
 MUST_USE enum err db_prepare(struct db *db, const char *sql, sqlite3_stmt **out);
 MUST_USE enum err db_execute(struct db *db, const char *sql);
-/* Runs a statement once and returns its one number. ERR_CORRUPT also if it has no row. */
+/* Runs a statement once and returns its one number. Errors are those of db_step; ERR_CORRUPT if there is no row. */
 MUST_USE enum err db_number(struct db *db, const char *sql, int64_t *out);
 /* Steps a statement that returns no row, and resets it. */
 MUST_USE enum err db_run(struct db *db, sqlite3_stmt *statement);

@@ -15,8 +15,8 @@
  *     of the process removes what is left.
  *  4. An error ends only the hash or the copy that it concerns. The node goes on.
  *  5. A client that reads nothing for SNAPSHOT_STALL_US is refused, because others wait for the few slots.
- *  6. A client that wants the whole store never gets the hash or copy of one group, but ERR_MOVED. The table's own rows decide,
- *     because the first map of partitions may be applied while a request waits.
+ *  6. If the table is one group of several, a client's request for the whole store gets ERR_MOVED. That is checked when the
+ *     hash or copy begins, because the first map of partitions may be applied while a request waits.
  */
 #include "snapshot_actor.h"
 
@@ -336,6 +336,9 @@ static void slots_update(struct snapshot_actor *a, uint64_t now_us)
     }
     a->slots[slot].begun_us = now_us;
     receivers_assign(a, slot);
+    if (!slot_in_use(a, slot)) {
+        slot_free(a, slot);
+    }
 }
 
 static void answer_fill(struct snapshot_actor *a, uint64_t request_id, enum err error)

@@ -8,7 +8,7 @@
  * CLIENT_SNAPSHOT_WINDOW_BYTES (snapshot_actor.c).
  *
  * In a partitioned cluster the requests go to the span actor, which asks all groups. If this actor does not know of the partitions
- * yet, group 0 refuses with ERR_MOVED. The request then waits for the map.
+ * yet, group 0 refuses with ERR_MOVED. The request then waits for the map, but no longer than the request timeout.
  */
 #include "node/client/client_methods.h"
 

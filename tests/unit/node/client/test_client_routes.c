@@ -475,9 +475,22 @@ static void hashes_and_snapshots_follow_the_first_map(void)
     }
 }
 
+static void a_refused_hash_waits_no_longer_than_a_request(void)
+{
+    struct groups g;
+    set_up_with(&g, NOT_YET);
+    int32_t call = caller_unary(&g.caller, whole_store_paths[0], VIEW(""), NULL);
+    refuse_snapshot(&g, taken_snapshot(g.apply[0]));
+    port_wait(&g.port, g.port.now_us + 60 * SECOND);
+    caller_expect(&g.caller, call, "14", "etcdserver: request timed out");
+    send_map(&g, 1, "q", GROUPS);
+    CU_ASSERT_EQUAL(g.port.actors.span->count, 0);
+    tear_down(&g);
+}
+
 SUITE("node client routes", TEST(each_request_goes_to_the_group_of_its_keys),
       TEST(trap_33_a_refused_request_follows_only_a_newer_map), TEST(a_late_refusal_uses_the_newer_map),
       TEST(requests_wait_for_map_and_group), TEST(a_barrier_concerns_one_group), TEST(a_status_visits_every_group),
       TEST(parts_come_from_where_the_first_came), TEST(the_list_of_partitions_waits_for_the_map),
       TEST(a_change_of_partitions_waits_for_the_map), TEST(hashes_and_snapshots_wait_for_the_map),
-      TEST(hashes_and_snapshots_follow_the_first_map))
+      TEST(hashes_and_snapshots_follow_the_first_map), TEST(a_refused_hash_waits_no_longer_than_a_request))

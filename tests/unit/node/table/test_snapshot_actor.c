@@ -279,6 +279,10 @@ static void one_group_does_not_answer_for_the_store(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(ready);
     CU_ASSERT_EQUAL(ready->error, OK);
     MSG_FREE(ready);
+    ask(&c, 3, true, 0); /* without another receiver, no copy is made */
+    hand_round(c.snapshot, ++c.now_us);
+    CU_ASSERT_EQUAL(c.actors.clients[0]->count, 1);
+    CU_ASSERT_FALSE(slot_exists(&c, 1));
     tear_down(&c);
 }
 
