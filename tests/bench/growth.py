@@ -6,6 +6,7 @@ from __future__ import annotations
 import argparse
 import math
 import os
+import statistics
 
 import bench
 import drive
@@ -50,47 +51,53 @@ def many_keys(options: argparse.Namespace) -> int:
     return min(MANY_KEYS, options.keys)
 
 
-def few_and_many(system: bench.System, options: argparse.Namespace) -> Figures:
-    """Puts in two clusters. The machine's speed drifts, so the small store is measured before and after each turn of the large one.
-    Meanwhile the large store is idle, and empties its caches."""
-    def puts(store: bench.System, count: int, warm_up: bool) -> float:
-        address = bench.leader_first(store)[0]
-        return timed(address, options.seconds * STEADY_FACTOR, "put", "--key-count", count, warm_up=warm_up)["per_second"]
+def filled(system: bench.System, count: int) -> None:
+    drive.fill(bench.leader_first(system)[0], 0, count)
+    drive.settle(system, drive.BEHIND_S)
 
-    def few() -> float:
-        rate = puts(system, FEW_KEYS, warm_up=True)
-        drive.settle(system, drive.BEHIND_S)
-        return rate
 
-    large = type(system)()
+def puts_in_phases(system: bench.System, count: int, options: argparse.Namespace) -> list[float]:
+    address, seconds = bench.leader_first(system)[0], options.seconds * STEADY_FACTOR
+    return [timed(address, seconds, "put", "--key-count", count, warm_up=False)["per_second"] for _ in PHASES]
+
+
+def puts_in_new_store(kind: type[bench.System], options: argparse.Namespace) -> list[float]:
+    """A small store that stayed would gather hundreds of versions of each key, and slow down."""
+    system = kind()
     try:
-        for store, count in ((system, FEW_KEYS), (large, many_keys(options))):
-            drive.fill(bench.leader_first(store)[0], 0, count)
-            drive.settle(store, drive.BEHIND_S)
-        before = few()
-        for _ in range(1 if options.quick else TURNS):
-            for phase in PHASES:
-                yield f"many keys, {phase}", puts(large, many_keys(options), warm_up=False)
-            drive.settle(large, drive.BEHIND_S)
-            after = few()
-            yield "few keys", (before + after) / 2
-            before = after
+        filled(system, FEW_KEYS)
+        return puts_in_phases(system, FEW_KEYS, options)
     finally:
-        large.stop()
+        system.stop()
+
+
+def few_and_many(system: bench.System, options: argparse.Namespace) -> Figures:
+    """The machine's speed drifts, so a small store runs before and after each turn of the large one.
+    Meanwhile the large store is idle, and empties its caches."""
+    filled(system, many_keys(options))
+    before = puts_in_new_store(type(system), options)
+    for _ in range(1 if options.quick else TURNS):
+        many = puts_in_phases(system, many_keys(options), options)
+        drive.settle(system, drive.BEHIND_S)
+        after = puts_in_new_store(type(system), options)
+        for phase, rate, *few in zip(PHASES, many, before, after):
+            yield f"many keys, {phase}", rate
+            yield f"few keys, {phase}", statistics.mean(few)
+        before = after
 
 
 def few_and_many_table(run: Comparison) -> str:
     """The rates are those of the turn with the median ratio. Only the steady ones have a target."""
     rows = []
     for phase in PHASES:
-        turns = sorted(zip(run.values["holdfast", f"many keys, {phase}"], run.values["holdfast", "few keys"]),
-                       key=lambda rates: rates[0] / rates[1])
-        many, few = turns[(len(turns) - 1) // 2] if turns else (math.nan, math.nan)
+        turns = list(zip(run.values["holdfast", f"many keys, {phase}"], run.values["holdfast", f"few keys, {phase}"]))
+        by_ratio = sorted(turns, key=lambda rates: rates[0] / rates[1])
+        many, few = by_ratio[(len(turns) - 1) // 2] if turns else (math.nan, math.nan)
         row = target(f"{many_keys(run.options):,} keys beside {FEW_KEYS:,}, {phase}", many, few, MANY_KEYS_LEAST)
         if phase != STEADY:
             row[-2:] = "", ""
         rows.append([*row, " ".join(number(ours / beside) for ours, beside in turns)])
-    return table(("puts per second", *TARGET_COLUMNS, "ratios of all turns"), rows)
+    return table(("puts per second", *TARGET_COLUMNS, "ratios, turn by turn"), rows)
 
 
 def values(system: bench.System, options: argparse.Namespace) -> Figures:
