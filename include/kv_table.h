@@ -155,6 +155,9 @@ bool kv_writer_compacting(const struct kv_writer *w);
 int64_t kv_writer_compacted(const struct kv_writer *w);
 /* Call between transactions: runs a checkpoint when the WAL is past its limit, or always if idle. */
 MUST_USE enum err kv_writer_maintain(struct kv_writer *w, bool idle);
+/* The last commit was a batch that changed many pages of a large table. Unless it is idle, kv_writer_maintain waits for one more
+ * commit, because the next batch will probably change these pages again (docs/decisions/0007). */
+bool kv_writer_postpones_checkpoint(const struct kv_writer *w);
 /* As log_db_give_back. */
 MUST_USE enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more);
 /* How many pages the last transaction wrote. */

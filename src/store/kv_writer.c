@@ -25,7 +25,7 @@
 #define KV_WRITER_BATCH_CACHE_KIB (256 << 10)
 #define KV_BUSY_TIMEOUT_MS        50
 #ifndef HOLDFAST_SMALL_BOUNDS
-#define KV_WAL_HARD_BYTES (16 << 20) /* checkpoint in any case past this; an idle writer always runs one */
+#define KV_WAL_HARD_BYTES (16 << 20) /* checkpoint past this, unless it is postponed; an idle writer always runs one */
 #else                                /* the simulator: checkpoints come within seconds */
 #define KV_WAL_HARD_BYTES (256 << 10)
 #endif
@@ -33,11 +33,14 @@
 #define KV_WAL_WARN_BYTES (256 << 20)
 _Static_assert(KV_WAL_HARD_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
                "a WAL is copied before it is truncated, and only a pinned one is worth a warning");
+_Static_assert(2 * KV_WRITER_KEPT_BYTES_MAX <= KV_WAL_KEEP_BYTES,
+               "the WAL file has room for two batches that share a checkpoint");
 #define KV_NAME_MAX 48
 
 struct kv_writer {
     struct db db;
     uint32_t group;
+    uint64_t postponed_at; /* the number of commits when the checkpoint was postponed; 0: never */
     struct kv_compact compact;
     struct db_insert history_insert;
     sqlite3_stmt *current_write, *members_clear, *member_insert;
@@ -461,6 +464,13 @@ static uint64_t cache_after_batch_kib(const struct kv_writer *w, uint64_t keys)
     return keep && kib > KV_WRITER_CACHE_KIB ? kib : KV_WRITER_CACHE_KIB;
 }
 
+/* Whether most pages of the batch are old ones, which the next batch may change again. One checkpoint then copies them for both. */
+static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batch *batch, uint64_t kept_kib)
+{
+    bool alone_in_wal = w->db.wal_frames <= w->db.commit_pages;
+    return alone_in_wal && kept_kib > KV_WRITER_CACHE_KIB && kept_kib * 1024 > 2 * batch->history_bytes;
+}
+
 enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
 {
     enum err error = w->db.failed ? ERR_IO : db_set_cache(&w->db, KV_WRITER_BATCH_CACHE_KIB);
@@ -470,8 +480,17 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
     if (w->db.failed) {
         return error;
     }
-    enum err lowered = db_set_cache(&w->db, cache_after_batch_kib(w, error == OK ? batch->current_count : 0));
+    uint64_t kept_kib = cache_after_batch_kib(w, error == OK ? batch->current_count : 0);
+    if (may_share_checkpoint(w, batch, kept_kib)) {
+        w->postponed_at = w->db.figures.commits;
+    }
+    enum err lowered = db_set_cache(&w->db, kept_kib);
     return error != OK ? error : lowered;
+}
+
+bool kv_writer_postpones_checkpoint(const struct kv_writer *w)
+{
+    return w->postponed_at != 0 && w->postponed_at == w->db.figures.commits;
 }
 
 enum err kv_writer_compact_slice(struct kv_writer *w)
@@ -501,7 +520,7 @@ int64_t kv_writer_compacted(const struct kv_writer *w)
 
 enum err kv_writer_maintain(struct kv_writer *w, bool idle)
 {
-    enum err error = db_maintain(&w->db, idle);
+    enum err error = !idle && kv_writer_postpones_checkpoint(w) ? OK : db_maintain(&w->db, idle);
     return error == OK ? db_check_names(&w->db) : error;
 }
 

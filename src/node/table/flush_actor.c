@@ -22,6 +22,7 @@
 #include "flush_actor.h"
 
 #include "config.h"
+#include "node/apply/batch_size.h"
 #include "node/install.h"
 
 #include <stdio.h>
@@ -29,6 +30,8 @@
 
 #define FLUSH_RETRY_US (100 * UINT64_C(1000)) /* after a stall */
 #define FLUSH_QUIET_US (250 * UINT64_C(1000)) /* without a write: time for a checkpoint and for free pages */
+#define FLUSH_NEXT_BATCH_US \
+    (BATCH_AGE_MAX_US + FLUSH_QUIET_US) /* the same while a checkpoint waits for the next batch */
 
 /* The pause after a slice of background work: a minimum, plus this many times the duration of the slice. */
 #define FLUSH_SLICE_PAUSE_US UINT64_C(1000)
@@ -156,7 +159,7 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
         }
         a->wal_dirty = true;
         a->may_give_back = true;
-        a->quiet_at_us = now_us + FLUSH_QUIET_US;
+        a->quiet_at_us = now_us + (kv_writer_postpones_checkpoint(a->writer) ? FLUSH_NEXT_BATCH_US : FLUSH_QUIET_US);
     }
     for (size_t i = written; i < a->waiting_count; i++) {
         a->waiting[i - written] = a->waiting[i];

@@ -22,16 +22,16 @@ struct fixture {
     char folder[TEST_PATH_MAX];
     struct node_actors actors;
     struct actor *flush;
+    struct kv_writer *writer; /* owned by `flush` */
     uint64_t now_us;
 };
 
 static void begin(struct fixture *f, struct kv_meta *meta)
 {
     char problem[TEST_PROBLEM_MAX] = "";
-    struct kv_writer *writer = NULL;
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &writer, meta, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, meta, problem, sizeof(problem)), OK);
     f->actors = (struct node_actors){.raft = hand_receiver(), .apply = hand_receiver()};
-    f->flush = flush_actor_create(writer, f->folder, &f->actors);
+    f->flush = flush_actor_create(f->writer, f->folder, &f->actors);
     f->now_us = SECOND;
     hand_started(f->flush, f->now_us);
 }
@@ -305,6 +305,53 @@ static void what_was_compacted_goes_by_itself(void)
     tear_down(&f);
 }
 
+/* Batch `number` puts every step-th of 20,000 long keys. They fill about 12 MB of `current`. */
+static void write_scattered(struct fixture *f, uint64_t number, int step)
+{
+    struct flush_batch *m = MSG_NEW(struct flush_batch, FLUSH_BATCH, release_flush_batch);
+    struct kv_batch *b = m->batch = mem_zalloc(sizeof(*m->batch));
+    *b = (struct kv_batch){
+        .number = number, .applied_index = 10 * number, .applied_term = 1, .revision = (int64_t)number + 1};
+    for (int i = 0; i < 20000; i += step) {
+        char key[512];
+        (void)snprintf(key, sizeof(key), "%0500d", i);
+        const struct kv_history row = {.change = change_id(b->revision, (uint32_t)i), .key = view_of_text(key)};
+        kv_batch_add_history(b, &row);
+        kv_batch_add_current(b, &(struct kv_current){.key = row.key, .change = row.change, .depth = 1});
+    }
+    ACTOR_SEND(f->flush, m);
+    turn(f);
+    CU_ASSERT_EQUAL_FATAL(told(f), number);
+}
+
+static uint64_t checkpoints_after(struct fixture *f, uint64_t wait_us)
+{
+    struct db_figures figures;
+    f->now_us += wait_us;
+    turn(f);
+    kv_writer_figures(f->writer, &figures);
+    return figures.checkpoints;
+}
+
+/* The WAL holds at most two such batches. If no second one comes, the checkpoint runs all the same. */
+static void two_batches_of_a_large_table_share_a_checkpoint(void)
+{
+    struct fixture f;
+    set_up(&f);
+    write_scattered(&f, 1, 1);
+    uint64_t before = checkpoints_after(&f, 10 * SECOND);
+    write_scattered(&f, 2, 3);
+    CU_ASSERT_EQUAL(checkpoints_after(&f, 3 * SECOND), before);
+    write_scattered(&f, 3, 3);
+    CU_ASSERT_EQUAL(checkpoints_after(&f, 0), before + 1);
+    write_scattered(&f, 4, 3);
+    CU_ASSERT_EQUAL(checkpoints_after(&f, 3 * SECOND), before + 1);
+    CU_ASSERT_EQUAL(checkpoints_after(&f, SECOND), before + 2);
+    write_scattered(&f, 5, 100); /* no two keys share a page */
+    CU_ASSERT_EQUAL(checkpoints_after(&f, SECOND), before + 3);
+    tear_down(&f);
+}
+
 SUITE("node: flush actor", TEST(batches_are_written_in_order), TEST(what_waits_is_written_at_the_stop),
       TEST(without_room_it_waits), TEST(an_error_of_the_disk_is_the_end), TEST(a_foreign_write_is_the_end),
-      TEST(what_was_compacted_goes_by_itself))
+      TEST(what_was_compacted_goes_by_itself), TEST(two_batches_of_a_large_table_share_a_checkpoint))
