@@ -45,7 +45,7 @@ struct kv_history {
     int64_t create_revision, version, lease;
     bool deleted;
     uint64_t previous_change; /* the key's revision before this one; 0: none */
-    uint64_t jump_change;     /* an older revision of the key, for O(log n) reads in the past; 0: none */
+    uint64_t jump_change;     /* an older revision of the key, for quick reads in the past; 0: none */
 };
 
 /* A row of the table `leases`; times in cluster time. */
@@ -155,8 +155,8 @@ bool kv_writer_compacting(const struct kv_writer *w);
 int64_t kv_writer_compacted(const struct kv_writer *w);
 /* Call between transactions: runs a checkpoint when the WAL is past its limit, or always if idle. */
 MUST_USE enum err kv_writer_maintain(struct kv_writer *w, bool idle);
-/* The last commit was a batch that changed many pages of a large table. Unless it is idle, kv_writer_maintain waits for one more
- * commit, because the next batch will probably change these pages again (docs/decisions/0007). */
+/* Whether the last commit was a batch whose pages the next batch will probably change again (docs/decisions/0007). Then only an idle
+ * kv_writer_maintain runs a checkpoint. So the WAL takes at most KV_WRITER_KEPT_BYTES_MAX of pages besides the next batch. */
 bool kv_writer_postpones_checkpoint(const struct kv_writer *w);
 /* As log_db_give_back. */
 MUST_USE enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more);

@@ -6,7 +6,8 @@
  * The WAL restarts from its beginning only if a write transaction begins while all of the WAL is copied and no
  * connection reads from it. Under back-to-back commits a checkpoint on another connection never achieves that
  * (trap 25). So the writer itself runs a checkpoint between COMMIT and BEGIN, once the WAL has reached its
- * limit, or earlier when idle. The limit also bounds how much one checkpoint has to copy.
+ * limit, or earlier when idle. The limit also bounds how much one checkpoint has to copy. kv_writer.c may skip one
+ * checkpoint at the limit.
  *
  * A reader that stays, for example an operator's open transaction, makes the WAL grow. That is logged once, with the
  * reader's process if it can be found, and once more when it is over (trap 24).

@@ -33,8 +33,6 @@
 #define KV_WAL_WARN_BYTES (256 << 20)
 _Static_assert(KV_WAL_HARD_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
                "a WAL is copied before it is truncated, and only a pinned one is worth a warning");
-_Static_assert(2 * KV_WRITER_KEPT_BYTES_MAX <= KV_WAL_KEEP_BYTES,
-               "the WAL file has room for two batches that share a checkpoint");
 #define KV_NAME_MAX 48
 
 struct kv_writer {

@@ -30,8 +30,8 @@
 
 #define FLUSH_RETRY_US (100 * UINT64_C(1000)) /* after a stall */
 #define FLUSH_QUIET_US (250 * UINT64_C(1000)) /* without a write: time for a checkpoint and for free pages */
-#define FLUSH_NEXT_BATCH_US \
-    (BATCH_AGE_MAX_US + FLUSH_QUIET_US) /* the same while a checkpoint waits for the next batch */
+/* A postponed checkpoint waits this long for the next batch. */
+#define FLUSH_NEXT_BATCH_US (BATCH_AGE_MAX_US + FLUSH_QUIET_US)
 
 /* The pause after a slice of background work: a minimum, plus this many times the duration of the slice. */
 #define FLUSH_SLICE_PAUSE_US UINT64_C(1000)
@@ -126,6 +126,14 @@ static void report_written(struct flush_actor *a, const struct flush_batch *done
     ACTOR_SEND(a->raft, durable);
 }
 
+static void maintain(struct flush_actor *a, bool idle)
+{
+    enum err error = kv_writer_maintain(a->writer, idle);
+    if (error != OK && !is_stall(error)) {
+        fail(error, "checkpoint");
+    }
+}
+
 static void write_waiting(struct flush_actor *a, uint64_t now_us)
 {
     size_t written = 0;
@@ -137,6 +145,9 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
                 log_event(LOG_WARNING, "flush stalled", "reason=\"%s\"",
                           error == ERR_DISK_FULL ? "the disk is full" : "another process holds a write lock on kv.db");
                 a->stall_logged = true;
+            }
+            if (error == ERR_DISK_FULL) {
+                maintain(a, true); /* the next try can then use the room that the WAL has already */
             }
             a->retry_at_us = now_us + FLUSH_RETRY_US;
             break;
@@ -153,10 +164,7 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
         report_written(a, a->waiting[written]);
         MSG_FREE(a->waiting[written]);
         written++;
-        error = kv_writer_maintain(a->writer, false);
-        if (error != OK && !is_stall(error)) {
-            fail(error, "checkpoint");
-        }
+        maintain(a, false);
         a->wal_dirty = true;
         a->may_give_back = true;
         a->quiet_at_us = now_us + (kv_writer_postpones_checkpoint(a->writer) ? FLUSH_NEXT_BATCH_US : FLUSH_QUIET_US);
@@ -307,10 +315,7 @@ static void expired(void *self, uint64_t now_us)
 {
     struct flush_actor *a = self;
     if (a->wal_dirty && a->quiet_at_us <= now_us && a->waiting_count == 0) {
-        enum err error = kv_writer_maintain(a->writer, true);
-        if (error != OK && !is_stall(error)) {
-            fail(error, "checkpoint");
-        }
+        maintain(a, true);
         a->wal_dirty = false;
     }
 }

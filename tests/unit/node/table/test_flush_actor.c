@@ -305,14 +305,14 @@ static void what_was_compacted_goes_by_itself(void)
     tear_down(&f);
 }
 
-/* Batch `number` puts every step-th of 20,000 long keys. They fill about 12 MB of `current`. */
-static void write_scattered(struct fixture *f, uint64_t number, int step)
+/* Batch `number` puts every step-th of 26,000 long keys. They fill about 14 MB of `current`. */
+static void send_scattered(struct fixture *f, uint64_t number, int step)
 {
     struct flush_batch *m = MSG_NEW(struct flush_batch, FLUSH_BATCH, release_flush_batch);
     struct kv_batch *b = m->batch = mem_zalloc(sizeof(*m->batch));
     *b = (struct kv_batch){
         .number = number, .applied_index = 10 * number, .applied_term = 1, .revision = (int64_t)number + 1};
-    for (int i = 0; i < 20000; i += step) {
+    for (int i = 0; i < 26000; i += step) {
         char key[512];
         (void)snprintf(key, sizeof(key), "%0500d", i);
         const struct kv_history row = {.change = change_id(b->revision, (uint32_t)i), .key = view_of_text(key)};
@@ -321,6 +321,11 @@ static void write_scattered(struct fixture *f, uint64_t number, int step)
     }
     ACTOR_SEND(f->flush, m);
     turn(f);
+}
+
+static void write_scattered(struct fixture *f, uint64_t number, int step)
+{
+    send_scattered(f, number, step);
     CU_ASSERT_EQUAL_FATAL(told(f), number);
 }
 
@@ -340,7 +345,10 @@ static void two_batches_of_a_large_table_share_a_checkpoint(void)
     set_up(&f);
     write_scattered(&f, 1, 1);
     uint64_t before = checkpoints_after(&f, 10 * SECOND);
-    write_scattered(&f, 2, 3);
+    write_scattered(&f, 2, 2);
+    struct db_figures figures;
+    kv_writer_figures(f.writer, &figures);
+    CU_ASSERT(figures.wal_bytes > 16 << 20); /* past the limit for other batches */
     CU_ASSERT_EQUAL(checkpoints_after(&f, 3 * SECOND), before);
     write_scattered(&f, 3, 3);
     CU_ASSERT_EQUAL(checkpoints_after(&f, 0), before + 1);
@@ -352,6 +360,28 @@ static void two_batches_of_a_large_table_share_a_checkpoint(void)
     tear_down(&f);
 }
 
+/* The second batch finds no room at the end of the WAL. After a checkpoint it can use the room of the first. */
+static void a_full_disk_ends_the_wait_for_the_next_batch(void)
+{
+    struct fixture f;
+    fault_vfs_install();
+    set_up(&f);
+    write_scattered(&f, 1, 1);
+    uint64_t before = checkpoints_after(&f, 10 * SECOND);
+    write_scattered(&f, 2, 3);
+    fault_vfs_arm(FAULT_WRITE, "-wal", 1, SQLITE_FULL, FAULT_STAY);
+    send_scattered(&f, 3, 3);
+    CU_ASSERT_EQUAL(told(&f), 0);
+    CU_ASSERT_EQUAL(checkpoints_after(&f, SECOND), before + 1);
+    fault_vfs_disarm();
+    f.now_us += SECOND;
+    turn(&f);
+    CU_ASSERT_EQUAL(told(&f), 3);
+    tear_down(&f);
+    fault_vfs_remove();
+}
+
 SUITE("node: flush actor", TEST(batches_are_written_in_order), TEST(what_waits_is_written_at_the_stop),
       TEST(without_room_it_waits), TEST(an_error_of_the_disk_is_the_end), TEST(a_foreign_write_is_the_end),
-      TEST(what_was_compacted_goes_by_itself), TEST(two_batches_of_a_large_table_share_a_checkpoint))
+      TEST(what_was_compacted_goes_by_itself), TEST(two_batches_of_a_large_table_share_a_checkpoint),
+      TEST(a_full_disk_ends_the_wait_for_the_next_batch))
