@@ -7,7 +7,7 @@
  * that row is usually in memory too. Depths up to 5 never need one.
  *
  * A key that changes seldom has no node, and its rows may have to come from the disk. So a row with a far parent jumps only to
- * that parent. Each such row begins a new search, which lengthens a walk by a few rows for each OVERLAY_FAR_REVISIONS that it passes.
+ * that parent. A walk cannot skip such rows. So it reads a few more rows for each OVERLAY_FAR_REVISIONS that it goes back.
  */
 #include "history.h"
 
@@ -169,7 +169,7 @@ enum err history_link_next(struct kv *kv, struct view key, const struct newest *
         link.jump_jump_known = true;
         goto out;
     }
-    if (width == 1 || overlay_is_far(parent, kv->revision + 1)) {
+    if (width == 1 || overlay_is_far(parent, kv->present + 1)) {
         link.jump_change = parent;
         link.jump_jump_known = node != NULL && node->jump_known;
         link.jump_jump = link.jump_jump_known ? node->jump_change : 0;

@@ -2,12 +2,13 @@
 /*
  * history.h: the revisions of one key as a chain of history rows, newest first. Each row has a jump pointer, so that an
  * old revision is found in O(log n) row reads (Myers, "An applicative random-access stack", 1983; docs/decisions/0030).
+ * The rows of a key that changes seldom are read one by one (history.c).
  *
  * A row is in the open batch, in the sealed batch or in kv.db. These functions find it in all three.
  *
  * Invariants
  *  1. previous_change and jump_change are 0, or less than the row's change and of the same key.
- *  2. The row at depth d (1 is the oldest) jumps to the row at depth d - history_jump_width(d). It jumps less far if a row in
+ *  2. The row at depth d (1 is the oldest) jumps to the row at depth d - history_jump_width(d). It may jump less far if a row in
  *     between, or the row itself, has a far parent (overlay_is_far).
  *  3. A pointer to a change at or below the compact revision may lead to a row that compaction removed. No look-up at
  *     or above the compact revision follows such a jump. If previous_change leads to a removed row, the key was deleted

@@ -10,10 +10,11 @@
 
 #include <string.h>
 
-#define OVERLAY_BUCKETS_FIRST   ((size_t)64)      /* a power of two */
-#define OVERLAY_ROWS_KEPT_MAX   ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
-#define OVERLAY_KEY_BYTES_MAX   UINT32_MAX
-#define OVERLAY_PREFETCH_BYTES  (sizeof(struct overlay_node) + 64) /* a node, and a key of usual length */
+#define OVERLAY_BUCKETS_FIRST  ((size_t)64)      /* a power of two */
+#define OVERLAY_ROWS_KEPT_MAX  ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
+#define OVERLAY_KEY_BYTES_MAX  UINT32_MAX
+#define OVERLAY_PREFETCH_BYTES (sizeof(struct overlay_node) + 64) /* a node, and a key of usual length */
+/* The jump pointers of a shorter chain save no read (history.c). */
 #define OVERLAY_JUMPS_DEPTH_MIN 4
 
 _Static_assert((OVERLAY_BUCKETS_FIRST & (OVERLAY_BUCKETS_FIRST - 1)) == 0, "a power of two");
@@ -463,7 +464,7 @@ void overlay_seal(struct overlay *o)
     o->has_sealed = true;
 }
 
-/* The next put needs no jumps if the chain is short, or if this row is far by then (history.c). */
+/* The next put needs no jumps if the chain is short, or if this row will probably be far by then (history.c). */
 static bool has_useful_jumps(const struct overlay_node *node)
 {
     return node->depth >= OVERLAY_JUMPS_DEPTH_MIN && !node->seldom_written;

@@ -152,7 +152,7 @@ static void hot_puts_read_no_rows_from_disk(void)
     fixture_end(&f);
 }
 
-/* Lets revisions pass without rows, as the writes of other groups do. */
+/* Lets revisions pass without the cost of writing other keys. */
 static void pass_revisions(struct fixture *f, int64_t count)
 {
     f->kv->revision += count;
