@@ -39,21 +39,20 @@ def puts_and_reads(system: bench.System, options: argparse.Namespace, point: str
         yield f"{point}, {what}", timed(bench.leader_first(system)[0], seconds, kind, *words, streams=streams)["per_second"]
 
 
+def fill_and_settle(system: bench.System, present: int, count: int) -> None:
+    drive.fill(bench.leader_first(system)[0], present, count)
+    drive.settle(system, drive.BEHIND_S)
+
+
 def keys(system: bench.System, options: argparse.Namespace) -> Figures:
     counts = points("keys", options)
     for present, count in zip([0, *counts], counts):
-        drive.fill(bench.leader_first(system)[0], present, count)
-        drive.settle(system, drive.BEHIND_S)
+        fill_and_settle(system, present, count)
         yield from puts_and_reads(system, options, f"keys {count}", "--key-count", count, put_factor=STEADY_FACTOR)
 
 
 def many_keys(options: argparse.Namespace) -> int:
     return min(MANY_KEYS, options.keys)
-
-
-def filled(system: bench.System, count: int) -> None:
-    drive.fill(bench.leader_first(system)[0], 0, count)
-    drive.settle(system, drive.BEHIND_S)
 
 
 def puts_in_phases(system: bench.System, count: int, options: argparse.Namespace) -> list[float]:
@@ -65,7 +64,7 @@ def puts_in_new_store(kind: type[bench.System], options: argparse.Namespace) -> 
     """A small store that stayed would gather hundreds of versions of each key, and slow down."""
     system = kind()
     try:
-        filled(system, FEW_KEYS)
+        fill_and_settle(system, 0, FEW_KEYS)
         return puts_in_phases(system, FEW_KEYS, options)
     finally:
         system.stop()
@@ -74,7 +73,7 @@ def puts_in_new_store(kind: type[bench.System], options: argparse.Namespace) -> 
 def few_and_many(system: bench.System, options: argparse.Namespace) -> Figures:
     """The machine's speed drifts, so a small store runs before and after each turn of the large one.
     Meanwhile the large store is idle, and empties its caches."""
-    filled(system, many_keys(options))
+    fill_and_settle(system, 0, many_keys(options))
     before = puts_in_new_store(type(system), options)
     for _ in range(1 if options.quick else TURNS):
         many = puts_in_phases(system, many_keys(options), options)
