@@ -96,6 +96,12 @@ void pace_plan_heartbeat(const struct raft *r, struct progress *p)
         p->acked_sent_us < p->sent_us) {
         p->idle_from_us = r->now_us + r->election_timeout_us;
     }
-    uint64_t interval_us = r->now_us >= p->idle_from_us ? r->idle_heartbeat_us : r->heartbeat_us;
-    p->heartbeat_due_us = r->now_us + interval_us - (r->further_group ? r->now_us % interval_us : 0);
+    if (r->now_us < p->idle_from_us) {
+        p->heartbeat_due_us = r->now_us + r->heartbeat_us - (r->further_group ? r->now_us % r->heartbeat_us : 0);
+        return;
+    }
+    /* All idle members are due at the same multiple of the interval, so the leader wakes once. The last heartbeat keeps
+     * the usual time for its answer. */
+    uint64_t together_us = r->now_us + r->idle_heartbeat_us - r->now_us % r->idle_heartbeat_us;
+    p->heartbeat_due_us = raft_max(together_us, r->now_us + r->heartbeat_us);
 }

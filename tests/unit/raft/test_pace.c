@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_pace.c: a busy leader gathers the messages that no client waits for, and never for longer than one interval. */
 #include "cluster.h"
+#include "raft/raft_internal.h"
 #include "suite.h"
 
 #define PACE_US  4000
@@ -183,7 +184,24 @@ static void leases_and_partitions_keep_the_short_interval(void)
     cluster_destroy(&c);
 }
 
-SUITE("raft: pace", TEST(requests_and_lost_answers_end_the_idle_interval),
+/* Under load the members get their last messages at different times. Heartbeats that stay apart wake the leader once for each. */
+static void idle_heartbeats_leave_together(void)
+{
+    struct cluster *c = cluster_create(3, 11);
+    c->pace_us = PACE_US;
+    c->idle_heartbeat_ms = 2 * CLUSTER_HEARTBEAT_MS;
+    cluster_start_all(c);
+    cluster_elect(c, 1);
+    for (int i = 0; i < REQUESTS; i++) {
+        CU_ASSERT_TRUE(put(c));
+    }
+    cluster_run(c, 2 * CLUSTER_ELECTION_US);
+    struct raft *leader = cluster_node(c, 1)->raft;
+    CU_ASSERT_EQUAL(replication_find(leader, 2)->heartbeat_due_us, replication_find(leader, 3)->heartbeat_due_us);
+    cluster_destroy(&c);
+}
+
+SUITE("raft: pace", TEST(idle_heartbeats_leave_together), TEST(requests_and_lost_answers_end_the_idle_interval),
       TEST(leases_and_partitions_keep_the_short_interval), TEST(a_request_takes_one_round_trip_to_a_bare_quorum),
       TEST(pace_0_sends_everything_at_once), TEST(nothing_waits_under_a_light_load),
       TEST(a_silent_member_costs_one_interval_once), TEST(a_hanging_disk_costs_one_interval_once),
