@@ -60,7 +60,7 @@
 #include "base.h"
 #include "txn_body.h"
 
-#define COMMAND_FORMAT       4 /* the newest known format */
+#define COMMAND_FORMAT       5 /* the newest known format */
 #define COMMAND_FORMAT_0_1   2 /* the newest format of holdfast 0.1 */
 #define COMMAND_HEADER_BYTES 20
 #define COMMAND_NUMBER_AT    12

@@ -29,9 +29,10 @@ enum feature_level {
     FEATURE_LEVEL_0_1 = 0,
     FEATURE_LEVEL_0_2 = 1,
     FEATURE_LEVEL_PARTITIONS = 2, /* also of 0.2: system rows, and with them partitions (partition.h) */
+    FEATURE_LEVEL_0_3 = 3,
 };
 /* A node announces this level. */
-#define FEATURE_LEVEL_NEWEST FEATURE_LEVEL_PARTITIONS
+#define FEATURE_LEVEL_NEWEST FEATURE_LEVEL_0_3
 
 #define RELEASE_TEXT_MAX 31 /* of a version such as "0.2.0", as a node announces it */
 

@@ -8,6 +8,7 @@ const char *feature_level_release(unsigned level)
         [FEATURE_LEVEL_0_1] = "0.1",
         [FEATURE_LEVEL_0_2] = "0.2",
         [FEATURE_LEVEL_PARTITIONS] = "0.2",
+        [FEATURE_LEVEL_0_3] = "0.3",
     };
     return level < ARRAY_COUNT(releases) ? releases[level] : "a newer one";
 }

@@ -175,6 +175,9 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
     " AND name < CAST('range0' AS BLOB)"                                   \
     " ORDER BY name;"
 
+/* From format 4 to 5, with feature level 3: the tables stay as they are. */
+#define KV_UPGRADE_4 ""
+
 #define KV_SCHEMA                                                                                \
     "CREATE TABLE meta("                                                                         \
     " one INTEGER PRIMARY KEY CHECK(one = 1),"                                                   \

@@ -134,7 +134,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     if (error != OK) {
         goto out;
     }
-    static const char *const upgrades[] = {KV_UPGRADE_1, KV_UPGRADE_2, KV_UPGRADE_3};
+    static const char *const upgrades[] = {KV_UPGRADE_1, KV_UPGRADE_2, KV_UPGRADE_3, KV_UPGRADE_4};
     _Static_assert(KV_DB_FORMAT - 1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
     const struct db_settings settings = {
         .path = path,

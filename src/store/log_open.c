@@ -268,7 +268,7 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         (void)snprintf(problem, problem_size, "%s or %s cannot be read: %s", wal_path, mark_path, err_text(error));
         goto out;
     }
-    static const char *const upgrades[] = {LOG_UPGRADE_1, LOG_UPGRADE_2, LOG_UPGRADE_3};
+    static const char *const upgrades[] = {LOG_UPGRADE_1, LOG_UPGRADE_2, LOG_UPGRADE_3, LOG_UPGRADE_4};
     _Static_assert(LOG_DB_FORMAT - 1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
     const struct db_settings settings = {
         .path = path,

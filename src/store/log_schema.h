@@ -95,6 +95,9 @@ static inline uint64_t log_row_index(uint64_t id)
                  "  WHEN 12 THEN 'bound'"                                       \
                  "  WHEN 13 THEN 'leader'")
 
+/* From format 4 to 5, with feature level 3: the tables stay as they are. */
+#define LOG_UPGRADE_4 ""
+
 #define LOG_SCHEMA                                                                                  \
     "CREATE TABLE node("                                                                            \
     " one INTEGER PRIMARY KEY CHECK(one = 1),"                                                      \
