@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # holdfast: `make demo` shows a cluster at work, `make test` builds and runs every test.
 # Variables: CC=gcc|clang  MODE=release|debug|asan|tsan|fuzz  PREFIX=/usr  DESTDIR=  BUILD=build  LTO=
+# Warnings are errors only with WERROR=-Werror, as in CI: a newer compiler or library must not keep a user from building.
 
 MODE    ?= release
 BUILD   ?= build
@@ -9,12 +10,13 @@ PREFIX  ?= /usr
 VERSION := $(shell sed -n '1p' VERSION 2>/dev/null || echo 0.0.0)
 
 PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd libxxhash libssl libcrypto libxcrypt libjwt zlib
-PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
-PKG_LIBS   := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lhttp_parser
+PKG_CONFIG ?= pkg-config
+PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
+PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wredundant-decls -Wvla -Wcast-qual -Wformat=2 -Wundef -Wwrite-strings \
-	-Wimplicit-fallthrough -Werror
+	-Wimplicit-fallthrough $(WERROR)
 
 # Builds for tests have checks that are too slow for production.
 TESTED := -DHOLDFAST_CHECK_SLOW
@@ -104,7 +106,7 @@ $(foreach shell,bash zsh fish,$(eval $(call completion_rule,$(shell))))
 $(OUT)/gen/%.pb-c.c $(OUT)/gen/%.pb-c.h: src/api/proto/%.proto
 	@mkdir -p $(OUT)/gen
 	$(call say,GEN,$<)
-	$(Q)protoc-c --proto_path=src/api/proto --c_out=$(OUT)/gen $<
+	$(Q)protoc --proto_path=src/api/proto --c_out=$(OUT)/gen $<
 
 $(OUT)/gen/%.pb-c.o: $(OUT)/gen/%.pb-c.c $(PROTO_H)
 	$(call say,CC,$<)
@@ -245,6 +247,14 @@ test-apps:
 	@.ci/deps apps
 	@$(MAKE) --no-print-directory -j$(CORES) all
 	@tests/run $(APP_ITEMS)
+
+# Both programs for arm64, and a node under qemu. It adds that architecture to dpkg, so a chroot or a container suits it best.
+.PHONY: test-arm64
+test-arm64:
+	@.ci/deps arm64
+	@$(MAKE) --no-print-directory -j$(CORES) BUILD=$(BUILD)/arm64 CC=aarch64-linux-gnu-gcc AR=aarch64-linux-gnu-gcc-ar \
+	    PKG_CONFIG=aarch64-linux-gnu-pkg-config $(BUILD)/arm64/$(MODE)/holdfastd $(BUILD)/arm64/$(MODE)/holdfastctl
+	@tests/e2e/arm64.sh $(BUILD)/arm64/$(MODE)
 
 # libFuzzer (which needs clang) sends hostile bytes through the decoders. The number of inputs and the seed are fixed, so that
 # each run does the same. It starts from the inputs in tests/fuzz/corpus. A longer run: make fuzz FUZZ_INPUTS=50000000 FUZZ_SEED=2

@@ -163,35 +163,28 @@ static int compare_services(const void *left, const void *right)
     return names != 0 ? names : (int)a->port - (int)b->port;
 }
 
-static void on_services(void *context, int status, int timeouts, unsigned char *bytes, int size)
+static void add_service(struct resolve_services *services, const char *host, uint16_t port, uint16_t priority,
+                        uint16_t weight)
 {
-    struct resolver *r = context;
-    struct ares_srv_reply *found = NULL;
-    struct resolve_services *services = &r->services;
-    UNUSED(timeouts);
-    if (status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
+    /* The root, ".", means that the service does not exist. Port 0 cannot be dialled. */
+    size_t host_size = strlen(host);
+    if (host_size == 0 || strcmp(host, ".") == 0 || host_size > RESOLVE_HOST_MAX || port == 0 ||
+        services->count == RESOLVE_SERVICES_MAX) {
         return;
     }
-    if (status == ARES_SUCCESS) {
-        status = ares_parse_srv_reply(bytes, size, &found);
-    }
-    services->count = 0;
-    for (const struct ares_srv_reply *item = found; item != NULL; item = item->next) {
-        /* The root, ".", means that the service does not exist. Port 0 cannot be dialled. */
-        size_t host_size = strlen(item->host);
-        if (host_size == 0 || strcmp(item->host, ".") == 0 || host_size > RESOLVE_HOST_MAX || item->port == 0 ||
-            services->count == RESOLVE_SERVICES_MAX) {
-            continue;
-        }
-        struct resolve_service *service = &services->items[services->count++];
-        memset(service, 0, sizeof(*service));
-        memcpy(service->host, item->host, host_size);
-        service->port = item->port;
-        service->priority = item->priority;
-        service->weight = item->weight;
-    }
-    if (found != NULL) {
-        ares_free_data(found);
+    struct resolve_service *service = &services->items[services->count++];
+    memset(service, 0, sizeof(*service));
+    memcpy(service->host, host, host_size);
+    service->port = port;
+    service->priority = priority;
+    service->weight = weight;
+}
+
+static void finish_services(struct resolver *r, int status)
+{
+    struct resolve_services *services = &r->services;
+    if (status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
+        return;
     }
     if (services->count == 0) {
         fail(r, status != ARES_SUCCESS ? status : ARES_ENODATA);
@@ -202,6 +195,57 @@ static void on_services(void *context, int status, int timeouts, unsigned char *
     services->error = OK;
     services->reason = NULL;
 }
+
+/* c-ares 1.28 has a new interface for records, and deprecates the old one. Debian 12 has only the old one. */
+#if ARES_VERSION >= 0x011c00
+
+static void on_services(void *context, ares_status_t status, size_t timeouts, const ares_dns_record_t *answer)
+{
+    struct resolver *r = context;
+    size_t count = status == ARES_SUCCESS ? ares_dns_record_rr_cnt(answer, ARES_SECTION_ANSWER) : 0;
+    UNUSED(timeouts);
+    for (size_t i = 0; i < count; i++) {
+        const ares_dns_rr_t *item = ares_dns_record_rr_get_const(answer, ARES_SECTION_ANSWER, i);
+        if (ares_dns_rr_get_type(item) == ARES_REC_TYPE_SRV) {
+            add_service(&r->services, ares_dns_rr_get_str(item, ARES_RR_SRV_TARGET),
+                        ares_dns_rr_get_u16(item, ARES_RR_SRV_PORT), ares_dns_rr_get_u16(item, ARES_RR_SRV_PRIORITY),
+                        ares_dns_rr_get_u16(item, ARES_RR_SRV_WEIGHT));
+        }
+    }
+    finish_services(r, (int)status);
+}
+
+static void ask_services(struct resolver *r, const char *name)
+{
+    /* on_services gets errors, too */
+    (void)ares_query_dnsrec(r->channel, name, DNS_CLASS_IN, DNS_TYPE_SRV, on_services, r, NULL);
+}
+
+#else
+
+static void on_services(void *context, int status, int timeouts, unsigned char *bytes, int size)
+{
+    struct resolver *r = context;
+    struct ares_srv_reply *found = NULL;
+    UNUSED(timeouts);
+    if (status == ARES_SUCCESS) {
+        status = ares_parse_srv_reply(bytes, size, &found);
+    }
+    for (const struct ares_srv_reply *item = found; item != NULL; item = item->next) {
+        add_service(&r->services, item->host, item->port, item->priority, item->weight);
+    }
+    if (found != NULL) {
+        ares_free_data(found);
+    }
+    finish_services(r, status);
+}
+
+static void ask_services(struct resolver *r, const char *name)
+{
+    ares_query(r->channel, name, DNS_CLASS_IN, DNS_TYPE_SRV, on_services, r);
+}
+
+#endif
 
 static void close_channel(struct resolver *r)
 {
@@ -311,8 +355,9 @@ void resolve_start_services(struct resolver *r, const char *name)
     ASSERT(r->channel == NULL);
     r->answered = false;
     r->services_wanted = true;
+    r->services.count = 0;
     if (open_channel(r)) {
-        ares_query(r->channel, name, DNS_CLASS_IN, DNS_TYPE_SRV, on_services, r);
+        ask_services(r, name);
         settle(r);
     }
 }
