@@ -36,6 +36,7 @@
 #define HOLDFAST_CLIENT_ACTOR_H
 
 #include "access/sessions.h"
+#include "access/strangers.h"
 #include "call_transport.h"
 #include "client_connection.h"
 #include "client_settings.h"
@@ -124,6 +125,7 @@ struct client_call {
     void *state;                 /* belongs to the ops */
 
     bool long_lived;
+    bool free_probe; /* it has taken no credits (client_calls.c) */
     bool has_leader; /* end the call when the cluster has had no leader for a while (metadata hasleader) */
     bool dispatched; /* its one message has arrived (not client-streaming) */
     bool half_closed;
@@ -168,11 +170,14 @@ struct client_call {
     bool went_without_leader;   /* ... and this node has not caught up */
     uint64_t rights_revision;   /* of the users and roles, at the last check */
     struct call_access *access; /* may be NULL */
+    uint64_t origin;            /* of its connection */
+    struct stranger stranger;
 
     /* for gRPC */
     struct http2_stream *stream; /* also used by plain HTTP over HTTP/2 */
     struct view content_type;    /* of the answer */
     struct grpc_reader reader;
+    struct buffer unchecked;   /* bytes that may be compressed, and wait for the check of the user */
     struct http2_chunk *chunk; /* memory that call_reserve returned */
     size_t unread;             /* bytes processed, for which the client's window is not open yet */
     /* for other transports */
@@ -220,6 +225,7 @@ struct client_actor {
     struct client_socket **early;
     size_t early_count, early_capacity;
     struct sessions sessions;
+    struct strangers strangers;
     struct token_keys token_keys;
     uint64_t wall_offset_us; /* as in CLIENT_WALL_CLOCK */
 };

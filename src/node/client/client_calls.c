@@ -6,7 +6,9 @@
  * Admission: with its header a request takes one credit of `requests`, or of `streams` if it is long-lived. Before a
  * byte of its message is kept, it takes as many credits of `bytes` as the message has. Without credits the client gets
  * "too many requests". A long answer takes credits too. Without them the answer to a read is replaced by an error, but
- * the answer to a write is sent anyway, because the write has happened.
+ * the answer to a write is sent anyway, because the write has happened. Each connection may have one health check
+ * without credits, so that a busy node does not look dead. Calls without a proven user get only a share of the credits
+ * (access/strangers.h).
  *
  * Time: an ordinary call ends at its client's deadline or after the request timeout, whichever is earlier. A long-lived
  * call ends only at its client's deadline. Each of its steps has the request timeout, and the rest of a message that
@@ -140,7 +142,9 @@ void call_close(struct client_actor *a, struct client_call *call)
         count_time(a, call);
     }
     call_settle(a, call);
+    strangers_remove(a, call);
     access_free(call);
+    buffer_free(&call->unchecked);
     grpc_reader_free(&call->reader);
     http2_chunk_free(&call->chunk);
     if (call->transport->release != NULL) {
@@ -150,7 +154,11 @@ void call_close(struct client_actor *a, struct client_call *call)
         ASSERT(a->internal_count > 0);
         a->internal_count--;
     } else {
-        credits_give(call->long_lived ? a->streams : a->requests, 1);
+        if (call->free_probe) {
+            call->connection->has_free_probe = false;
+        } else {
+            credits_give(call->long_lived ? a->streams : a->requests, 1);
+        }
         connection_discharge(call->connection, call->bytes_held);
     }
     ASSERT(a->call_count > 0);
@@ -167,11 +175,12 @@ void call_close(struct client_actor *a, struct client_call *call)
 bool call_charge(struct client_actor *a, struct client_call *call, uint64_t bytes)
 {
     ASSERT(call->connection != NULL);
-    UNUSED(a);
-    if (!connection_charge(call->connection, bytes)) {
+    if (bytes > 0 &&
+        (!strangers_allow(a, call, call->bytes_held + bytes) || !connection_charge(call->connection, bytes))) {
         return false;
     }
     call->bytes_held += bytes;
+    strangers_count(a, call);
     return true;
 }
 
@@ -201,11 +210,35 @@ void call_transfer_charge(struct client_call *call, uint64_t waiting)
 
 void call_refund(struct client_actor *a, struct client_call *call, uint64_t bytes)
 {
-    UNUSED(a);
     ASSERT(bytes <= call->bytes_held);
     call->bytes_held -= bytes;
     connection_discharge(call->connection, bytes);
+    strangers_count(a, call);
 }
+
+static bool take_credits(struct client_actor *a, struct client_connection *c, bool long_lived, struct rpc_error *error)
+{
+    struct credits *credits = long_lived ? a->streams : a->requests;
+    if (!credits_take(credits, 1)) {
+        *error = long_lived ? rpc_error_too_many_streams : rpc_error_of(ERR_OVERLOAD);
+        return false;
+    }
+    if (!connection_charge(c, CALL_BYTES)) {
+        credits_give(credits, 1);
+        *error = rpc_error_of(ERR_OVERLOAD);
+        return false;
+    }
+    return true;
+}
+
+/* The other open calls, for the files of the console, read nothing. */
+static bool is_probe(const struct call_request *request)
+{
+    return request->method != NULL ? request->method->kind == METHOD_HEALTH_CHECK
+                                   : request->ops->open && request->ops->reply != NULL;
+}
+
+static const struct call_transport no_transport = {0};
 
 static struct client_call *admit(struct client_actor *a, struct client_connection *c,
                                  const struct call_request *request, struct rpc_error *error)
@@ -219,14 +252,8 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
         *error = rpc_error_of(ERR_NO_LEADER);
         return NULL;
     }
-    struct credits *credits = ops->long_lived ? a->streams : a->requests;
-    if (!credits_take(credits, 1)) {
-        *error = ops->long_lived ? rpc_error_too_many_streams : rpc_error_of(ERR_OVERLOAD);
-        return NULL;
-    }
-    if (!connection_charge(c, CALL_BYTES)) {
-        credits_give(credits, 1);
-        *error = rpc_error_of(ERR_OVERLOAD);
+    bool free_probe = is_probe(request) && !c->has_free_probe;
+    if (!free_probe && !take_credits(a, c, ops->long_lived, error)) {
         return NULL;
     }
     struct client_call *call = call_create(a);
@@ -238,8 +265,18 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
     call->long_lived = ops->long_lived;
     call->has_leader = request->has_leader;
     call->max_staleness_us = request->max_staleness_us;
-    call->bytes_held = CALL_BYTES;
+    call->origin = c->origin;
+    call->free_probe = free_probe;
+    call->bytes_held = free_probe ? 0 : CALL_BYTES;
+    c->has_free_probe = c->has_free_probe || free_probe;
     access_begin(a, call, request);
+    if (!free_probe && access_is_stranger(a, call) && !strangers_add(a, call)) {
+        call->transport = &no_transport; /* the request's transport has set up nothing yet */
+        call->answered = call->closed_told = true;
+        call_close(a, call);
+        *error = rpc_error_of(ERR_OVERLOAD);
+        return NULL;
+    }
     if (request->timeout_us < UINT64_MAX - a->now_us) {
         call->client_until_us = a->now_us + request->timeout_us;
     }

@@ -180,6 +180,8 @@ struct client_connection *connection_open(struct connection_shared *shared, int 
     c->fd = fd;
     c->shared = shared;
     socket_remote_text(fd, c->remote, sizeof c->remote);
+    const char *port = strrchr(c->remote, ':');
+    c->origin = checksum64(view_of(c->remote, port != NULL ? (size_t)(port - c->remote) : 0));
     c->next = shared->all;
     if (c->next != NULL) {
         c->next->previous = c;

@@ -105,11 +105,13 @@ struct client_connection {
     bool draining;  /* no new requests; close when those under way are answered */
     bool lingering; /* all output is sent; input is discarded until the client closes */
     bool input_ended;
+    bool has_free_probe;
     bool plain; /* its first byte has come, and it is served without TLS */
     enum connection_protocol protocol;
     int fd; /* -1: closed */
     uint32_t watched;
     char remote[SOCKET_ADDRESS_TEXT_MAX + 1]; /* the client's address: "1.2.3.4:5678" */
+    uint64_t origin;                          /* checksum of that address without its port */
     /* Of the client's verified certificate: UTF-8, not empty, without control characters. NULL: there is none. */
     const char *common_name;
     struct connection_shared *shared;

@@ -13,6 +13,7 @@
  */
 #include "client_grpc.h"
 
+#include "access/access.h"
 #include "client_actor.h"
 #include "http/client_web.h"
 
@@ -286,11 +287,11 @@ static void refuse_message(struct client_actor *a, struct client_call *call, enu
 static void dispatch_compressed(struct client_actor *a, struct client_call *call, struct view compressed)
 {
     struct buffer message = {0};
-    enum err error = grpc_inflate(grpc_encoding_of(call->stream->grpc_encoding), compressed, a->message_max, &message);
+    size_t size_max = call->stranger.queue != NULL ? STRANGER_INFLATED_BYTES_MAX : a->message_max;
+    enum err error = grpc_inflate(grpc_encoding_of(call->stream->grpc_encoding), compressed, size_max, &message);
     if (error == ERR_TOO_LARGE) {
         char text[96];
-        (void)snprintf(text, sizeof text, "grpc: received message after decompression larger than max %zu",
-                       a->message_max);
+        (void)snprintf(text, sizeof text, "grpc: received message after decompression larger than max %zu", size_max);
         call_fail(a, call, (struct rpc_error){GRPC_RESOURCE_EXHAUSTED, text});
     } else if (error != OK) {
         call_fail(a, call,
@@ -307,17 +308,10 @@ static void dispatch_compressed(struct client_actor *a, struct client_call *call
     buffer_free(&message);
 }
 
-static void on_data(void *context, struct http2_stream *s, struct view data)
+static void take_data(struct client_actor *a, struct client_call *call, struct view data)
 {
-    struct client_connection *c = context;
-    struct client_actor *a = client_actor_of(c);
-    struct client_call *call = s->owner;
+    struct http2_stream *s = call->stream;
     size_t size = data.size;
-
-    if (call->transport != &grpc_transport) {
-        web_http2_data(c, s, data);
-        return;
-    }
     while (!call->answered && !call->dispatched) {
         struct view message;
         enum grpc_read got = grpc_reader_next(&call->reader, &data, &message);
@@ -355,15 +349,8 @@ static void on_data(void *context, struct http2_stream *s, struct view data)
     }
 }
 
-static void on_ended(void *context, struct http2_stream *s)
+static void take_end(struct client_actor *a, struct client_call *call)
 {
-    struct client_connection *c = context;
-    struct client_actor *a = client_actor_of(c);
-    struct client_call *call = s->owner;
-    if (call->transport != &grpc_transport) {
-        web_http2_ended(c, s);
-        return;
-    }
     if (call->answered) {
         return;
     }
@@ -373,6 +360,54 @@ static void on_ended(void *context, struct http2_stream *s)
         call_half_close(a, call);
     } else if (!call->dispatched) {
         call_fail(a, call, rpc_error_no_message);
+    }
+}
+
+/* A few compressed bytes can cost much time and memory. So they wait in call->unchecked until their user is proven. */
+static void check_user(struct client_actor *a, struct client_call *call)
+{
+    if (!access_require(a, call, &(struct need){.kind = NEED_USER}, check_user)) {
+        return;
+    }
+    struct buffer waiting = call->unchecked;
+    call->unchecked = (struct buffer){0};
+    call_refund(a, call, waiting.size);
+    take_data(a, call, view_of(waiting.data, waiting.size));
+    buffer_free(&waiting);
+    if (call->stream->ended) {
+        take_end(a, call);
+    }
+    connection_touch(call->connection);
+}
+
+static void on_data(void *context, struct http2_stream *s, struct view data)
+{
+    struct client_connection *c = context;
+    struct client_actor *a = client_actor_of(c);
+    struct client_call *call = s->owner;
+    bool first = call->unchecked.size == 0;
+    if (call->transport != &grpc_transport) {
+        web_http2_data(c, s, data);
+    } else if (call->answered || call->trusted || call->stranger.queue == NULL || !call->reader.takes_compressed) {
+        take_data(a, call, data);
+    } else if (!call_charge(a, call, data.size)) {
+        call_fail_with(a, call, ERR_OVERLOAD);
+    } else {
+        buffer_append(&call->unchecked, data.data, data.size);
+        if (first && data.size > 0) {
+            check_user(a, call);
+        }
+    }
+}
+
+static void on_ended(void *context, struct http2_stream *s)
+{
+    struct client_connection *c = context;
+    struct client_call *call = s->owner;
+    if (call->transport != &grpc_transport) {
+        web_http2_ended(c, s);
+    } else if (call->unchecked.size == 0) {
+        take_end(client_actor_of(c), call);
     }
 }
 

@@ -7,6 +7,7 @@
  *   access_identity.c  finds the user: by token, password or certificate
  *   access_methods.c   what each method needs; holds a call's messages while its check waits
  *   access_audit.c     lines for the audit log
+ *   strangers.c        limits for calls without a proven user
  *   sessions.c         tokens and passwords that were found to be right
  *
  * Every message of an RPC and every step is checked, so most ops need nothing from here. Ops that watch keys must check
@@ -88,6 +89,8 @@ void access_audit_login(struct client_actor *a, struct client_call *call, const 
 
 /* A call was admitted. */
 void access_begin(struct client_actor *a, struct client_call *call, const struct call_request *request);
+/* Whether authentication is on, and the call's user cannot be proven without waiting. */
+bool access_is_stranger(struct client_actor *a, struct client_call *call);
 /* Passes the message to the ops if the user may call the method, now or later. May free the call. */
 void access_dispatch(struct client_actor *a, struct client_call *call, struct view message);
 /* True: messages are held, and call_half_close is called again after them. */

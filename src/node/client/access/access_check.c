@@ -235,6 +235,9 @@ bool access_check(struct client_actor *a, struct client_call *call, const struct
         return false;
     }
     *check = (struct check_state){0};
+    if (*error == OK) {
+        strangers_remove(a, call);
+    }
     audit_refusal(a, call, need, *error);
     return true;
 }

@@ -209,6 +209,11 @@ enum err access_identify(struct client_actor *a, struct caller *caller)
     return caller->known && a->token_keys.kind != TOKEN_SIMPLE ? ERR_TOKEN_OLD : ERR_TOKEN_INVALID;
 }
 
+bool access_is_stranger(struct client_actor *a, struct client_call *call)
+{
+    return a->auth->enabled && access_identify(a, &access_of(call)->caller) != OK;
+}
+
 /* ---- passwords ------------------------------------------------------------------------------------ */
 
 void access_send_job(struct client_actor *a, struct client_call *call, struct password_job **job)
