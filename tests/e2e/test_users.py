@@ -171,7 +171,8 @@ class Rights(e2e.ClusterTest):
         self.assertEqual(stream.take_events(1)[0].kv.value, b"shown")
 
         self.root.auth("UserChangePassword", name="wes", password="another")
-        self.assertIn(BAD_TOKEN, stream.take().cancel_reason)
+        self.assertIsNone(stream.responses.get(timeout=e2e.LIMIT_S))
+        self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
         self.assertEqual(refusal(wes.range, "wes/k"), BAD_TOKEN)
         self.assertEqual(web.ask(self.address, "GET", "/kv/wes/k", headers=basic("wes")).status, 401)
 
@@ -215,6 +216,17 @@ class Lifetime(unittest.TestCase):
         stream = watching.Stream(cluster.start()["n1"].client)
         stream.create("k")
         self.enterContext(User(cluster.endpoints)).enable().put("k", "hidden")
+        self.assertIsNone(stream.responses.get(timeout=e2e.LIMIT_S))
+        self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
+
+    def test_a_watch_ends_when_authentication_goes_off_and_on(self):
+        cluster = e2e.Cluster(1, extra=FAST)
+        self.addCleanup(cluster.close)
+        root = self.enterContext(User(cluster.start().endpoints)).enable()
+        stream = watching.Stream(root, root.metadata)
+        stream.create("k")
+        root.auth("AuthDisable")
+        root.auth("AuthEnable")
         self.assertIsNone(stream.responses.get(timeout=e2e.LIMIT_S))
         self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
 

@@ -379,8 +379,9 @@ static bool check_again(struct client_actor *a, struct client_call *call, struct
 static void watch_rights_changed(struct client_actor *a, struct client_call *call)
 {
     struct watch_state *state = call->state;
-    if (state != NULL && !state->checked) {
-        call_fail_with(a, call, ERR_RIGHTS_CHANGED); /* the client logs in, and creates its watchers again */
+    /* Clients give a cancelled watcher up. When the stream ends, they log in and create their watchers again. */
+    if ((state != NULL && !state->checked) || access_login_has_ended(a, call)) {
+        call_fail_with(a, call, ERR_RIGHTS_CHANGED);
         return;
     }
     for (size_t i = 0; state != NULL && i < state->watched.open_count; i++) {

@@ -137,6 +137,13 @@ static bool login_counts(const struct auth *auth, const struct auth_login *login
            login->revision <= auth->revision;
 }
 
+bool access_login_has_ended(const struct client_actor *a, const struct client_call *call)
+{
+    const struct caller *caller = call->access != NULL ? &call->access->caller : NULL;
+    return caller != NULL && caller->known && caller->login.revision <= a->auth->revision &&
+           !login_counts(a->auth, &caller->login);
+}
+
 /* Checks a token that has no session, and gives it one. A wrong JWT gets one that has expired, so that it is checked only
  * once. A simple token that is wrong now may be right when this node has caught up. */
 static enum err read_token(struct client_actor *a, struct caller *caller, const uint8_t digest[SESSION_DIGEST_BYTES])
