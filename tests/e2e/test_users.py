@@ -118,6 +118,12 @@ class Rights(e2e.ClusterTest):
         self.assertIn("invalid user ID or password", refusal(self.root.auth, "Authenticate", name="hugo", password=HASH_OF_HUGO))
         self.assertIn("no bcrypt hash in base64", refusal(self.root.auth, "UserChangePassword", name="hugo", hashedPassword="x"))
 
+    def test_no_user_gets_the_empty_password(self):
+        self.root.add("emil")
+        self.assertIn("the password is empty", refusal(self.root.auth, "UserChangePassword", name="emil"))
+        self.assertIn("the password is empty", refusal(self.root.auth, "UserAdd", name="emma"))
+        self.assertIn("invalid user ID or password", refusal(self.root.auth, "Authenticate", name="emil"))
+
     def test_a_role_has_a_limit(self):
         self.root.add("max")
         self.assertIn("a role may take 1 MiB", refusal(self.root.grant, "max", "k" * 600_000))
