@@ -117,12 +117,11 @@ static void stream_message(struct client_actor *a, struct client_call *call, str
     enum err error = rpc_range_decode(message, &query);
     if (error != OK) {
         call_fail_with(a, call, error);
-    } else if (query.sort_order != SORT_NONE && (query.sort_order != SORT_ASCEND || query.sort_target != SORT_KEY)) {
+    } else if (query.sort_order == SORT_DESCEND || query.sort_target != SORT_KEY) { /* a target alone sorts, too */
         call_fail(a, call, rpc_error_stream_order);
     } else if (query_has_filter(&query)) {
         call_fail(a, call, rpc_error_stream_filter);
     } else {
-        query.sort_target = SORT_KEY; /* without a sort order the target has no effect */
         call_query_in_parts(a, call, &query, &parts);
     }
 }
