@@ -943,6 +943,7 @@ struct password_job {
     struct msg base;
     uint64_t number;      /* call_stream_number of the call */
     uint64_t deadline_us; /* do not begin after this time */
+    uint64_t origin;      /* stands for the client's address */
     char password[PASSWORD_MAX + 1];
     char hash[AUTH_HASH_SIZE + 1]; /* PASSWORD_CHECK: "" matches no password */
     struct auth_login login;       /* PASSWORD_CHECK */
