@@ -4,7 +4,10 @@
  *
  * etcd's clients log in again for each new stream, and all at once after a restart. So the actor remembers digests of the
  * passwords that were right. Those need no bcrypt. They still wait for their turn: an answer out of turn would tell a
- * client that guesses passwords which one is right, without the cost of bcrypt.
+ * client that guesses passwords which one is right, without the cost of bcrypt. The actor also remembers wrong
+ * passwords, because clients with an old one repeat it.
+ *
+ * Addresses take turns, and so do the names that one address logs in with. So wrong passwords delay other log-ins little.
  */
 #include "password_actor.h"
 
@@ -15,31 +18,41 @@
 #include <string.h>
 
 #define REMEMBERED_MAX 1024
+#define LANES          4096 /* of each level; addresses and names share them by their checksum */
+
+enum level { BY_ADDRESS, BY_NAME, LEVELS };
+
+/* The jobs of one address, or of one name at one address. */
+struct lane {
+    uint64_t turn; /* in which it was served last */
+    size_t waiting;
+};
+
+struct waiting_job {
+    struct password_job *job;
+    struct lane *lanes[LEVELS];
+};
 
 struct password_actor {
     struct token_keys keys;
     unsigned cost;
-    struct password_job **jobs;
-    size_t first, count, capacity;
+    struct waiting_job jobs[PASSWORD_JOBS_MAX + 1]; /* oldest first */
+    size_t count;
+    struct lane lanes[LEVELS][LANES];
+    uint64_t turns;
     size_t arrived; /* in this round */
     uint8_t remembered[REMEMBERED_MAX][SHA256_BYTES];
+    uint8_t wrong[REMEMBERED_MAX][SHA256_BYTES];
 };
 
-/* The digest of the job's hash and password. Returns the place that has it if they belong together. */
-static uint8_t *place_of(struct password_actor *a, const struct password_job *job, uint8_t digest[SHA256_BYTES])
+static void digest_of(const struct password_job *job, uint8_t digest[SHA256_BYTES])
 {
     struct sha256 s;
     sha256_start(&s);
-    sha256_add(&s, view_of(job->hash, sizeof(job->hash)));
+    sha256_add(&s, view_of(job->login.user, strlen(job->login.user) + 1));
+    sha256_add(&s, view_of(job->hash, strlen(job->hash) + 1));
     sha256_add(&s, view_of_text(job->password));
     sha256_finish(&s, digest);
-    return a->remembered[checksum64(view_of_text(job->hash)) % REMEMBERED_MAX];
-}
-
-static bool is_remembered(struct password_actor *a, const struct password_job *job)
-{
-    uint8_t digest[SHA256_BYTES];
-    return job->base.kind == PASSWORD_CHECK && memcmp(place_of(a, job, digest), digest, sizeof(digest)) == 0;
 }
 
 static void answer(const struct password_actor *a, struct password_job *job, enum err error)
@@ -55,28 +68,90 @@ static void answer(const struct password_actor *a, struct password_job *job, enu
 static enum err work(struct password_actor *a, struct password_job *job)
 {
     uint8_t digest[SHA256_BYTES];
-    if (job->base.kind == PASSWORD_HASH || job->hash[0] == '\0') {
-        password_hash(job->password, a->cost, job->hash); /* an unknown user takes as long as a wrong password */
-        return job->base.kind == PASSWORD_HASH ? OK : ERR_LOGIN_FAILED;
+    if (job->base.kind == PASSWORD_HASH) {
+        password_hash(job->password, a->cost, job->hash);
+        return OK;
     }
-    if (!is_remembered(a, job) && !password_matches(job->password, job->hash)) {
+    digest_of(job, digest);
+    uint8_t *right = a->remembered[checksum64(view_of_text(job->hash)) % REMEMBERED_MAX];
+    uint8_t *wrong = a->wrong[checksum64(view_of(digest, sizeof(digest))) % REMEMBERED_MAX];
+    if (memcmp(right, digest, sizeof(digest)) == 0) {
+        return OK;
+    }
+    if (memcmp(wrong, digest, sizeof(digest)) == 0) {
         return ERR_LOGIN_FAILED;
     }
-    memcpy(place_of(a, job, digest), digest, sizeof(digest));
-    return OK;
+    bool matches = password_matches(job->password, job->hash);
+    if (job->hash[0] == '\0') {
+        password_hash(job->password, a->cost, job->hash); /* an unknown user takes as long as a wrong password */
+    }
+    memcpy(matches ? right : wrong, digest, sizeof(digest));
+    return matches ? OK : ERR_LOGIN_FAILED;
+}
+
+/* ---- turns ---------------------------------------------------------------------------------------- */
+
+static struct password_job *take(struct password_actor *a, size_t at)
+{
+    struct password_job *job = a->jobs[at].job;
+    for (size_t level = 0; level < LEVELS; level++) {
+        a->jobs[at].lanes[level]->waiting--;
+    }
+    a->count--;
+    memmove(&a->jobs[at], &a->jobs[at + 1], (a->count - at) * sizeof(a->jobs[0]));
+    return job;
+}
+
+static bool is_less_crowded(const struct waiting_job *x, const struct waiting_job *y)
+{
+    enum level level = x->lanes[BY_ADDRESS] != y->lanes[BY_ADDRESS] ? BY_ADDRESS : BY_NAME;
+    return x->lanes[level]->waiting < y->lanes[level]->waiting;
+}
+
+static bool has_earlier_turn(const struct waiting_job *x, const struct waiting_job *y)
+{
+    enum level level = x->lanes[BY_ADDRESS] != y->lanes[BY_ADDRESS] ? BY_ADDRESS : BY_NAME;
+    return x->lanes[level]->turn < y->lanes[level]->turn;
+}
+
+/* The newest job of the longest lane. */
+static size_t surplus_job(const struct password_actor *a)
+{
+    size_t found = 0;
+    for (size_t i = 1; i < a->count; i++) {
+        found = is_less_crowded(&a->jobs[i], &a->jobs[found]) ? found : i;
+    }
+    return found;
+}
+
+static void serve_one(struct password_actor *a, uint64_t now_us)
+{
+    size_t next = 0;
+    for (size_t i = 0; i < a->count; i++) {
+        if (now_us >= a->jobs[i].job->deadline_us) {
+            answer(a, take(a, i), ERR_OVERLOAD);
+            return;
+        }
+        next = has_earlier_turn(&a->jobs[i], &a->jobs[next]) ? i : next;
+    }
+    a->jobs[next].lanes[BY_ADDRESS]->turn = a->jobs[next].lanes[BY_NAME]->turn = ++a->turns;
+    struct password_job *job = take(a, next);
+    answer(a, job, work(a, job));
 }
 
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct password_actor *a = self;
     struct password_job *job = (struct password_job *)m;
+    struct lane *address = &a->lanes[BY_ADDRESS][job->origin % LANES];
+    struct lane *name = &a->lanes[BY_NAME][(job->origin ^ checksum64(view_of_text(job->login.user))) % LANES];
     UNUSED(now_us);
     a->arrived++;
-    if (a->count == PASSWORD_JOBS_MAX) {
-        answer(a, job, ERR_OVERLOAD);
-    } else {
-        QUEUE_RESERVE(a->jobs, a->first, a->count, a->capacity);
-        a->jobs[a->first + a->count++] = job;
+    address->waiting++;
+    name->waiting++;
+    a->jobs[a->count++] = (struct waiting_job){.job = job, .lanes = {[BY_ADDRESS] = address, [BY_NAME] = name}};
+    if (a->count > PASSWORD_JOBS_MAX) {
+        answer(a, take(a, surplus_job(a)), ERR_OVERLOAD);
     }
 }
 
@@ -88,9 +163,7 @@ static void flush(void *self, uint64_t now_us)
         return;
     }
     if (a->arrived < ACTOR_BATCH_MAX) { /* otherwise empty the inbox first, so that it cannot grow without limit */
-        struct password_job *job = a->jobs[a->first++];
-        a->count--;
-        answer(a, job, now_us < job->deadline_us ? work(a, job) : ERR_OVERLOAD);
+        serve_one(a, now_us);
     }
     a->arrived = 0;
     actor_set_deadline(actor_self(), now_us);
@@ -114,9 +187,8 @@ static void destroy(void *self)
 {
     struct password_actor *a = self;
     for (size_t i = 0; i < a->count; i++) {
-        MSG_FREE(a->jobs[a->first + i]);
+        MSG_FREE(a->jobs[i].job);
     }
-    mem_free(a->jobs);
     mem_free(a);
 }
 

@@ -80,6 +80,7 @@ static struct client_call *helper_create(struct client_actor *a, struct client_c
     struct client_call *helper = call_create_internal(a, ops);
     helper->state = call;
     helper->uncounted = true;
+    helper->origin = call->origin;
     call->access->check.helper = helper;
     return helper;
 }

@@ -226,6 +226,7 @@ bool access_is_stranger(struct client_actor *a, struct client_call *call)
 void access_send_job(struct client_actor *a, struct client_call *call, struct password_job **job)
 {
     (*job)->number = call_stream_number(a, call);
+    (*job)->origin = call->origin;
     /* In a long queue each job begins just before its deadline. The call must still wait when the job is done. */
     uint64_t left_us = call->client_until_us > a->now_us ? call->client_until_us - a->now_us : 0;
     (*job)->deadline_us = a->now_us + (left_us < a->request_timeout_us ? left_us : a->request_timeout_us) / 4 * 3;

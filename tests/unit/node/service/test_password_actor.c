@@ -25,17 +25,23 @@ static void end(void)
     actor_destroy(client);
 }
 
-static void ask(uint64_t number, const char *password)
+static void ask_from(uint64_t origin, const char *user, uint64_t number, const char *password)
 {
     struct password_job *job = MSG_NEW(struct password_job, PASSWORD_CHECK, release_password_job);
     job->number = number;
     job->deadline_us = DEADLINE_US;
-    job->login = (struct auth_login){.user = "u"};
+    job->origin = origin;
+    text_copy(job->login.user, sizeof(job->login.user), user);
     job->want_token = true;
     text_copy(job->password, sizeof(job->password), password);
     text_copy(job->hash, sizeof(job->hash), hash);
     hand_running = client;
     ACTOR_SEND(actor, job);
+}
+
+static void ask(uint64_t number, const char *password)
+{
+    ask_from(1, "u", number, password);
 }
 
 static void expect_one(uint64_t now_us, uint64_t number, enum err error)
@@ -79,5 +85,21 @@ static void surplus_and_late_jobs_are_refused(void)
     end();
 }
 
+static void addresses_take_turns_and_so_do_their_names(void)
+{
+    begin();
+    for (uint64_t i = 0; i < PASSWORD_JOBS_MAX - 1; i++) {
+        ask(i, "wrong");
+    }
+    ask_from(1, "v", 5001, "right");
+    ask_from(2, "u", 5002, "right");
+    expect_one(0, PASSWORD_JOBS_MAX - 2, ERR_OVERLOAD);
+    expect_one(0, 0, ERR_LOGIN_FAILED);
+    expect_one(0, 5002, OK);
+    expect_one(0, 5001, OK);
+    expect_one(0, 1, ERR_LOGIN_FAILED);
+    end();
+}
+
 SUITE("password actor", TEST(a_remembered_password_counts_only_for_its_hash_and_in_its_turn),
-      TEST(surplus_and_late_jobs_are_refused))
+      TEST(addresses_take_turns_and_so_do_their_names), TEST(surplus_and_late_jobs_are_refused))
