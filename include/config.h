@@ -137,6 +137,7 @@ struct config {
         uint32_t token_ttl_s;
         uint32_t bcrypt_cost;
         bool metrics;
+        bool status;
         char audit_log[PATH_TEXT_MAX + 1];
     } auth;
 

@@ -204,6 +204,8 @@
       CONFIG_BCRYPT_COST_MAX, 10, "work to hash a new password; each step doubles it")                                 \
     X("auth", "metrics", CONFIG_FLAG, struct config, auth.metrics, "", 0, 1, 0,                                        \
       "true: /metrics needs a user while authentication is on")                                                        \
+    X("auth", "status", CONFIG_FLAG, struct config, auth.status, "", 0, 1, 0,                                          \
+      "true: Status, MemberList and alarms need a user while authentication is on")                                    \
     X("auth", "audit_log", CONFIG_PATH, struct config, auth.audit_log, "", 0, PATH_TEXT_MAX, 0,                        \
       "file that gets a line for each change and each refused call")                                                   \
                                                                                                                        \
