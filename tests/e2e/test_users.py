@@ -215,6 +215,19 @@ class Clients(unittest.TestCase):
         self.assertEqual((code, out.splitlines()), (0, ["b'v' b'v'", DENIED]), err)
 
 
+class ClosedStatus(unittest.TestCase):
+    def test_the_key_closes_status_members_and_alarms(self):
+        cluster = e2e.Cluster(1, extra="auth = { bcrypt_cost = 4; status = true; };")
+        self.addCleanup(cluster.close)
+        root = self.enterContext(User(cluster.start().endpoints))
+        root.status()
+        root.enable().add("ann")
+        ann, stranger = self.enterContext(User(cluster.endpoints)).log_in("ann"), self.enterContext(User(cluster.endpoints))
+        for call in (("Maintenance", "Status"), ("Maintenance", "Alarm"), ("Cluster", "MemberList")):
+            self.assertEqual((refusal(stranger.ask, *call), refusal(ann.ask, *call)), (NO_USER, None), call)
+        self.assertEqual(web.ask(cluster.endpoints, "GET", "/health").status, 200)
+
+
 class Lifetime(unittest.TestCase):
     def test_a_watch_from_before_authentication_ends(self):
         cluster = e2e.Cluster(1, extra=FAST)

@@ -18,9 +18,10 @@ enum rule {
     RULE_LEADER,  /* the same, but only the leader carries it out */
     RULE_ROOT,
     RULE_USER,
-    RULE_STEPS, /* nothing but what its steps need */
-    RULE_WATCH, /* the right to read the keys of each watcher */
-    RULE_OPEN,  /* nothing: clients call these before they log in */
+    RULE_STATUS, /* any user if auth.status is set, else nothing */
+    RULE_STEPS,  /* nothing but what its steps need */
+    RULE_WATCH,  /* the right to read the keys of each watcher */
+    RULE_OPEN,   /* nothing: clients call these before they log in */
 };
 
 static const enum rule rules[METHOD_COUNT] = {
@@ -68,24 +69,25 @@ static const enum rule rules[METHOD_COUNT] = {
     [METHOD_AUTH_ROLE_REVOKE_PERMISSION] = RULE_ROOT,
     [METHOD_AUTHENTICATE] = RULE_OPEN,
     [METHOD_AUTH_STATUS] = RULE_OPEN,
-    [METHOD_STATUS] = RULE_OPEN,
-    [METHOD_MEMBER_LIST] = RULE_OPEN,
-    [METHOD_ALARM] = RULE_OPEN,
+    [METHOD_STATUS] = RULE_STATUS,
+    [METHOD_MEMBER_LIST] = RULE_STATUS,
+    [METHOD_ALARM] = RULE_STATUS,
     [METHOD_HEALTH_CHECK] = RULE_OPEN,
     [METHOD_HEALTH_WATCH] = RULE_OPEN,
 };
 
-static enum rule rule_of(const struct client_call *call)
+static enum rule rule_of(const struct client_actor *a, const struct client_call *call)
 {
-    if (call->method != NULL) {
-        return rules[call->method->kind];
+    if (call->method == NULL) {
+        return call->ops->open ? RULE_OPEN : RULE_STEPS;
     }
-    return call->ops->open ? RULE_OPEN : RULE_STEPS;
+    enum rule rule = rules[call->method->kind];
+    return rule == RULE_STATUS && !a->config.auth.status ? RULE_OPEN : rule;
 }
 
 void access_begin(struct client_actor *a, struct client_call *call, const struct call_request *request)
 {
-    call->trusted = rule_of(call) == RULE_OPEN;
+    call->trusted = rule_of(a, call) == RULE_OPEN;
     if (request->fields != NULL) {
         access_set_credentials(call, request->fields);
     }
@@ -105,7 +107,7 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
     struct watch_call request;
     bool with_leader = call->ops == &client_auth_change_ops || call->ops == &client_auth_question_ops ||
                        call->ops == &client_lease_keepalive_ops;
-    switch (rule_of(call)) {
+    switch (rule_of(a, call)) {
     case RULE_CLUSTER:
         *out = (struct need){.kind = NEED_CLUSTER};
         return true;
@@ -116,6 +118,7 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
         *out = (struct need){.kind = NEED_ROOT, .with_leader = with_leader};
         return true;
     case RULE_USER:
+    case RULE_STATUS:
         *out = (struct need){.kind = NEED_USER, .with_leader = with_leader};
         return true;
     case RULE_WATCH:
@@ -145,7 +148,7 @@ static void deliver(struct client_actor *a, struct client_call *call, struct vie
 {
     if (error == OK) {
         if (call->access != NULL) {
-            call->access->changes_cluster = rule_of(call) == RULE_CLUSTER || rule_of(call) == RULE_LEADER;
+            call->access->changes_cluster = rule_of(a, call) == RULE_CLUSTER || rule_of(a, call) == RULE_LEADER;
         }
         call->ops->message(a, call, message);
     } else if (call->ops->denied != NULL && access_is_refusal(error)) {
@@ -219,7 +222,7 @@ static void check_open_call(struct client_actor *a, struct client_call *call)
 {
     if (call->ops->rights_changed != NULL) {
         call->ops->rights_changed(a, call);
-    } else if (rule_of(call) == RULE_ROOT && call->dispatched && !holds(call)) {
+    } else if (rule_of(a, call) == RULE_ROOT && call->dispatched && !holds(call)) {
         access_require_still(a, call, &(struct need){.kind = NEED_ROOT});
     }
 }
