@@ -118,6 +118,12 @@ class Rights(e2e.ClusterTest):
         self.assertIn("invalid user ID or password", refusal(self.root.auth, "Authenticate", name="hugo", password=HASH_OF_HUGO))
         self.assertIn("no bcrypt hash in base64", refusal(self.root.auth, "UserChangePassword", name="hugo", hashedPassword="x"))
 
+    def test_no_user_gets_the_empty_password(self):
+        self.root.add("emil")
+        self.assertIn("the password is empty", refusal(self.root.auth, "UserChangePassword", name="emil"))
+        self.assertIn("the password is empty", refusal(self.root.auth, "UserAdd", name="emma"))
+        self.assertIn("invalid user ID or password", refusal(self.root.auth, "Authenticate", name="emil"))
+
     def test_a_role_has_a_limit(self):
         self.root.add("max")
         self.assertIn("a role may take 1 MiB", refusal(self.root.grant, "max", "k" * 600_000))
@@ -171,7 +177,8 @@ class Rights(e2e.ClusterTest):
         self.assertEqual(stream.take_events(1)[0].kv.value, b"shown")
 
         self.root.auth("UserChangePassword", name="wes", password="another")
-        self.assertIn(BAD_TOKEN, stream.take().cancel_reason)
+        self.assertIsNone(stream.responses.get(timeout=e2e.LIMIT_S))
+        self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
         self.assertEqual(refusal(wes.range, "wes/k"), BAD_TOKEN)
         self.assertEqual(web.ask(self.address, "GET", "/kv/wes/k", headers=basic("wes")).status, 401)
 
@@ -208,6 +215,19 @@ class Clients(unittest.TestCase):
         self.assertEqual((code, out.splitlines()), (0, ["b'v' b'v'", DENIED]), err)
 
 
+class ClosedStatus(unittest.TestCase):
+    def test_the_key_closes_status_members_and_alarms(self):
+        cluster = e2e.Cluster(1, extra="auth = { bcrypt_cost = 4; status = true; };")
+        self.addCleanup(cluster.close)
+        root = self.enterContext(User(cluster.start().endpoints))
+        root.status()
+        root.enable().add("ann")
+        ann, stranger = self.enterContext(User(cluster.endpoints)).log_in("ann"), self.enterContext(User(cluster.endpoints))
+        for call in (("Maintenance", "Status"), ("Maintenance", "Alarm"), ("Cluster", "MemberList")):
+            self.assertEqual((refusal(stranger.ask, *call), refusal(ann.ask, *call)), (NO_USER, None), call)
+        self.assertEqual(web.ask(cluster.endpoints, "GET", "/health").status, 200)
+
+
 class Lifetime(unittest.TestCase):
     def test_a_watch_from_before_authentication_ends(self):
         cluster = e2e.Cluster(1, extra=FAST)
@@ -215,6 +235,17 @@ class Lifetime(unittest.TestCase):
         stream = watching.Stream(cluster.start()["n1"].client)
         stream.create("k")
         self.enterContext(User(cluster.endpoints)).enable().put("k", "hidden")
+        self.assertIsNone(stream.responses.get(timeout=e2e.LIMIT_S))
+        self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
+
+    def test_a_watch_ends_when_authentication_goes_off_and_on(self):
+        cluster = e2e.Cluster(1, extra=FAST)
+        self.addCleanup(cluster.close)
+        root = self.enterContext(User(cluster.start().endpoints)).enable()
+        stream = watching.Stream(root, root.metadata)
+        stream.create("k")
+        root.auth("AuthDisable")
+        root.auth("AuthEnable")
         self.assertIsNone(stream.responses.get(timeout=e2e.LIMIT_S))
         self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
 

@@ -80,6 +80,7 @@ static struct client_call *helper_create(struct client_actor *a, struct client_c
     struct client_call *helper = call_create_internal(a, ops);
     helper->state = call;
     helper->uncounted = true;
+    helper->origin = call->origin;
     call->access->check.helper = helper;
     return helper;
 }
@@ -235,6 +236,9 @@ bool access_check(struct client_actor *a, struct client_call *call, const struct
         return false;
     }
     *check = (struct check_state){0};
+    if (*error == OK) {
+        strangers_remove(a, call);
+    }
     audit_refusal(a, call, need, *error);
     return true;
 }

@@ -137,6 +137,13 @@ static bool login_counts(const struct auth *auth, const struct auth_login *login
            login->revision <= auth->revision;
 }
 
+bool access_login_has_ended(const struct client_actor *a, const struct client_call *call)
+{
+    const struct caller *caller = call->access != NULL ? &call->access->caller : NULL;
+    return caller != NULL && caller->known && caller->login.revision <= a->auth->revision &&
+           !login_counts(a->auth, &caller->login);
+}
+
 /* Checks a token that has no session, and gives it one. A wrong JWT gets one that has expired, so that it is checked only
  * once. A simple token that is wrong now may be right when this node has caught up. */
 static enum err read_token(struct client_actor *a, struct caller *caller, const uint8_t digest[SESSION_DIGEST_BYTES])
@@ -209,11 +216,17 @@ enum err access_identify(struct client_actor *a, struct caller *caller)
     return caller->known && a->token_keys.kind != TOKEN_SIMPLE ? ERR_TOKEN_OLD : ERR_TOKEN_INVALID;
 }
 
+bool access_is_stranger(struct client_actor *a, struct client_call *call)
+{
+    return a->auth->enabled && access_identify(a, &access_of(call)->caller) != OK;
+}
+
 /* ---- passwords ------------------------------------------------------------------------------------ */
 
 void access_send_job(struct client_actor *a, struct client_call *call, struct password_job **job)
 {
     (*job)->number = call_stream_number(a, call);
+    (*job)->origin = call->origin;
     /* In a long queue each job begins just before its deadline. The call must still wait when the job is done. */
     uint64_t left_us = call->client_until_us > a->now_us ? call->client_until_us - a->now_us : 0;
     (*job)->deadline_us = a->now_us + (left_us < a->request_timeout_us ? left_us : a->request_timeout_us) / 4 * 3;
