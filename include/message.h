@@ -274,6 +274,7 @@ struct raft_index {
     uint64_t cluster_time_us; /* RAFT_APPLIED: the greatest time stamp in the applied entries; 0: none */
     uint64_t lease_count;     /* RAFT_APPLIED */
     int64_t revision;         /* RAFT_APPLIED: of the store */
+    uint32_t decider;         /* RAFT_APPLIED: of the change that holds this group; the group itself if it is free */
 };
 
 /*
@@ -307,11 +308,13 @@ struct group_reported {
     struct msg base;
     struct group_report report;
     uint64_t settled_index; /* the members are committed, and in force at this index; 0: they are changing */
+    uint32_t decider;       /* as in struct raft_index */
 };
 
 /* courier -> raft of group 0 and relay (RAFT_BOARD): the newest report of each group of the map. */
 struct group_board {
     struct msg base;
+    struct outages outages;
     size_t count;
     struct group_report reports[];
 };
@@ -889,6 +892,7 @@ struct client_state {
     enum client_port port;
     unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
+    struct outages outages;
 };
 
 /* snapshot -> client: a hash, or the next chunk of a copy of kv.db. */

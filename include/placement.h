@@ -68,4 +68,22 @@ bool group_report_survives(const struct group_report *report, const struct confi
  * at least two groups fewer. Group 0 counts, but does not move. */
 void placement_spread(const struct group_report *reports, size_t count, uint64_t *leaders);
 
+/* ---- groups that cannot write ----------------------------------------------------------------------- */
+
+/* A group whose leader has not reported for some election timeouts, or one that waits for the decision of such a group. */
+struct outage {
+    uint32_t group;
+    uint32_t
+        cause; /* the group without a leader. If it is another one, a change over both holds this group (change.h) */
+};
+
+/* Unused items are zero, so that memcmp compares two lists. */
+struct outages {
+    size_t count;
+    struct outage items[PARTITIONS_MAX];
+};
+
+/* NULL: the group is not in the list. */
+const struct outage *outages_find(const struct outages *outages, uint32_t group);
+
 #endif
