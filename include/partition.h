@@ -142,6 +142,12 @@ const char *partition_bound_text(struct view bound, char *out);
  * PARTITION_RANGE_TEXT_MAX bytes; returns out. */
 const char *partition_range_text(struct view from, struct view to, char *out);
 
+#define PARTITION_OUTAGE_TEXT_MAX 384
+
+/* `partition b (the keys from "m/" on) has no leader`. If `cause` is another group: `... is held, waits for a`. The map must
+ * run `group`. out has PARTITION_OUTAGE_TEXT_MAX bytes; returns out. */
+const char *partition_outage_text(const struct partition_map *m, uint32_t group, uint32_t cause, char *out);
+
 #define PARTITION_DIFFERENCE_MAX 512
 
 /* Compares the partitions of a configuration file with those that the cluster uses: names, bounds, voters and nodes. False:

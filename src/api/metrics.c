@@ -534,6 +534,14 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_actors(metrics, out);
     write_own(metrics, out);
     write_groups(metrics, out);
+    if (keys->partitions > 0) {
+        gauge(out, "holdfast_partitions", "Partitions of the cluster.", keys->partitions);
+        gauge(out, "holdfast_partitions_without_leader",
+              "Partitions of the cluster from whose leader this member hears nothing.",
+              keys->partitions_without_leader);
+        gauge(out, "holdfast_partitions_held",
+              "Partitions that wait until a partition without a leader decides a transaction.", keys->partitions_held);
+    }
     if (metrics->tls.certificates.count > 0) {
         write_tls(&metrics->tls, out);
     }

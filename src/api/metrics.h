@@ -17,10 +17,12 @@ struct process_metrics {
     int64_t resident_bytes, virtual_bytes, open_fds, max_fds;
 };
 
-/* The number of keys, if it is known. */
+/* What the client actor knows about the keys of the whole cluster. */
 struct metrics_keys {
-    bool known;
+    bool known; /* their count */
     uint64_t count;
+    uint64_t partitions; /* 0: the cluster has no map */
+    uint64_t partitions_without_leader, partitions_held;
 };
 
 /* Append all metrics. member_id: of this node. */

@@ -8,7 +8,7 @@
 
 #include "base.h"
 
-#define WEB_HEALTH_BODY_MAX 256
+#define WEB_HEALTH_BODY_MAX 2048
 #define WEB_HEADERS_MAX     16
 #define WEB_PLAIN           "text/plain; charset=utf-8"
 #define WEB_JSON            "application/json"

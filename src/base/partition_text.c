@@ -51,6 +51,21 @@ const char *partition_range_text(struct view from, struct view to, char *out)
     return out;
 }
 
+const char *partition_outage_text(const struct partition_map *m, uint32_t group, uint32_t cause, char *out)
+{
+    const struct partition *p = partition_map_running(m, group), *other = partition_map_running(m, cause);
+    bool spare = p == &m->transfer.spare;
+    char range[PARTITION_RANGE_TEXT_MAX];
+    (void)snprintf(out, PARTITION_OUTAGE_TEXT_MAX, "partition %s (%s) %s%s", p->name,
+                   partition_range_text(bytes_view(spare ? &m->transfer.from : &p->from),
+                                        bytes_view(spare ? &m->transfer.to : &p->to), range),
+                   cause == group ? "has no leader" : "is held, waits for ",
+                   cause == group  ? ""
+                   : other != NULL ? other->name
+                                   : "another partition");
+    return out;
+}
+
 static const char *voters_text(uint32_t voters, char *out, size_t size)
 {
     if (voters == 0) {

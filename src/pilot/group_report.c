@@ -57,3 +57,13 @@ void placement_spread(const struct group_report *reports, size_t count, uint64_t
         leaders[i] = best;
     }
 }
+
+const struct outage *outages_find(const struct outages *outages, uint32_t group)
+{
+    for (size_t i = 0; i < outages->count; i++) {
+        if (outages->items[i].group == group) {
+            return &outages->items[i];
+        }
+    }
+    return NULL;
+}

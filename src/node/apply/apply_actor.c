@@ -787,6 +787,8 @@ static void flush(void *self, uint64_t now_us)
         report->cluster_time_us = kv_cluster_time_us(a->kv);
         report->lease_count = kv_lease_count(a->kv);
         report->revision = kv_revision(a->kv);
+        struct kv_change change;
+        report->decider = kv_taken(a->kv) != 0 && kv_unfinished_change(a->kv, &change) ? change.decider : report->group;
         ACTOR_SEND(a->raft, report);
         a->applied_reported = applied;
         lease_expiry_applied(&a->leases, a->kv, a->raft);

@@ -323,8 +323,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         raft_placement_reported(a, (const struct group_reported *)m);
         break;
     case RAFT_BOARD:
-        MSG_FREE(a->board);
-        a->board = (struct group_board *)m;
+        raft_placement_take_board(a, (struct group_board *)m);
         return;
     case RAFT_REMOVED:
         event.type = RAFT_EVENT_REMOVED;
@@ -354,6 +353,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
             a->lease_count = ((const struct raft_index *)m)->lease_count;
             event.has_leases = a->lease_count > 0;
             a->revisions.applied_revision = ((const struct raft_index *)m)->revision;
+            a->placement.decider = ((const struct raft_index *)m)->decider;
+            a->placement.held = a->placement.decider != a->to.group;
         }
         raft_actor_step(a, &event);
         break;

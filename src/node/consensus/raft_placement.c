@@ -17,6 +17,16 @@ void raft_placement_take(struct raft_actor *a, const struct raft_placement *m)
 
 /* ---- reports ------------------------------------------------------------------------------------------- */
 
+void raft_placement_take_board(struct raft_actor *a, struct group_board *board)
+{
+    if (a->board != NULL ? memcmp(&a->board->outages, &board->outages, sizeof(board->outages)) != 0
+                         : board->outages.count > 0) {
+        a->effects.state_changed = true;
+    }
+    MSG_FREE(a->board);
+    a->board = board;
+}
+
 static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *view, size_t at)
 {
     const struct member *m = &view->configuration->members[at];
@@ -43,6 +53,7 @@ void raft_placement_report(const struct raft_actor *a)
     raft_pilot_view(a, a->now_us, &view);
     struct group_reported *m = MSG_NEW(struct group_reported, COURIER_REPORT, NULL);
     m->settled_index = view.settled ? status.commit_index : 0;
+    m->decider = a->placement.held ? a->placement.decider : a->to.group;
     m->report = (struct group_report){
         .group = a->to.group, .count = (uint32_t)view.member_count, .term = status.current_term, .leader = status.id};
     for (size_t i = 0; i < view.member_count; i++) {

@@ -120,6 +120,8 @@ struct raft_actor {
         struct partition partition; /* without bounds */
         bool known;
         bool left;               /* the group goes on without this replica */
+        bool held;               /* by a change over several groups, which ... */
+        uint32_t decider;        /* ... this group decides */
         uint64_t eager_until_us; /* reports go with each heartbeat: a node that has connected needs one to relay */
     } placement;
     struct {
@@ -214,6 +216,8 @@ void raft_placement_take(struct raft_actor *a, const struct raft_placement *m);
 /* The leader of another group than 0 changes its members and reports them, when it is time to look. */
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* If this node leads one of several groups, tell all nodes about the replicas. */
+/* RAFT_BOARD; the message moves. */
+void raft_placement_take_board(struct raft_actor *a, struct group_board *board);
 void raft_placement_report(const struct raft_actor *a);
 /* The leader has reported members without this node. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);

@@ -2,7 +2,8 @@
 /*
  * courier_actor.c: see courier_actor.h.
  *
- * A line of a bundle: u8 kind, u32 group, then its body with a u32 size. A node ignores lines that it cannot read.
+ * A line of a bundle: u8 kind, u32 group, then its body with a u32 size. A node ignores lines that it cannot read, and further
+ * bytes at the end of a report.
  */
 #include "courier_actor.h"
 
@@ -13,12 +14,22 @@
 #define BUNDLE_BYTES_FULL (SNAPSHOT_CHUNK_BYTES_MAX / 2) /* it leaves at once; a line is smaller than the other half */
 /* Leaders move only when the board has not changed for so many election timeouts. Then all nodes decide the same. */
 #define SPREAD_QUIET_TIMEOUTS 2
+/* A group has no leader when so many ticks have passed without a report. A tick comes once in an election timeout, but not more
+ * often than TICK_MIN_US. Ticks are counted instead of time, so that a pause of this node does not count against the groups. */
+#define SILENT_TICKS 4
+#define TICK_MIN_US  UINT64_C(1000000)
 
 enum line_kind { LINE_MESSAGE = 1, LINE_REPORT = 2 };
 
 struct destination {
     uint64_t member_id; /* 0: not connected */
     struct buffer bundle;
+};
+
+/* What changes too often for the board. */
+struct pulse {
+    uint32_t silent_ticks; /* since the group's last report */
+    uint32_t decider;      /* in that report */
 };
 
 struct courier {
@@ -28,9 +39,11 @@ struct courier {
     struct buffer body;                              /* of the line that is being made */
     struct client_groups *groups;                    /* NULL: there is no map yet */
     struct group_report *board;                      /* one for each group of the map */
+    struct pulse *pulses;                            /* in the order of the board */
     size_t board_count;
     bool board_changed;
-    uint64_t spread_at_us;
+    struct outages outages;
+    uint64_t spread_at_us, tick_at_us;
 };
 
 /* ---- sending ----------------------------------------------------------------------------------------- */
@@ -91,11 +104,64 @@ static struct group_report *board_find(struct courier *a, uint32_t group)
     return NULL;
 }
 
-static void board_note(struct courier *a, const struct group_report *report)
+static void board_note(struct courier *a, const struct group_report *report, uint32_t decider)
 {
     struct group_report *known = board_find(a, report->group);
-    if (known != NULL && report->term >= known->term && memcmp(known, report, sizeof(*known)) != 0) {
+    if (known == NULL || report->term < known->term) {
+        return;
+    }
+    a->pulses[known - a->board] = (struct pulse){.decider = decider};
+    if (memcmp(known, report, sizeof(*known)) != 0) {
         *known = *report;
+        a->board_changed = true;
+    }
+}
+
+static bool is_silent(struct courier *a, uint32_t group)
+{
+    const struct group_report *known = board_find(a, group);
+    return known != NULL && a->pulses[known - a->board].silent_ticks == SILENT_TICKS;
+}
+
+/* Group 0 has its own lines in the log. */
+static void log_outages(const struct courier *a, const struct outages *next)
+{
+    const struct partition_map *map = &a->groups->map;
+    for (size_t i = 0; i < map->count; i++) {
+        const struct partition *p = &map->items[i];
+        const struct outage *was = outages_find(&a->outages, p->group), *is = outages_find(next, p->group);
+        if (p->group == GROUP_DEFAULT || (was != NULL && is != NULL && was->cause == is->cause)) {
+            continue;
+        }
+        if (is != NULL && is->cause == p->group) {
+            log_event(LOG_WARNING, "partition has no leader",
+                      "partition=%s group=%" PRIu32 " consequence=\"its keys cannot be read or written\" "
+                      "next=\"start a majority of its voters\"",
+                      p->name, p->group);
+        } else if (is != NULL) {
+            log_event(LOG_WARNING, "partition is held",
+                      "partition=%s waits_for=%s reason=\"a transaction over both is not decided\" "
+                      "next=\"start a majority of the voters of the other partition\"",
+                      p->name, partition_map_running(map, is->cause)->name);
+        } else if (was != NULL) {
+            log_event(LOG_NOTICE, "partition serves again", "partition=%s", p->name);
+        }
+    }
+}
+
+static void find_outages(struct courier *a)
+{
+    struct outages next = {0};
+    for (size_t i = 0; i < a->board_count; i++) {
+        uint32_t group = a->board[i].group;
+        uint32_t cause = a->pulses[i].silent_ticks == SILENT_TICKS ? group : a->pulses[i].decider;
+        if (cause == group ? a->pulses[i].silent_ticks == SILENT_TICKS : is_silent(a, cause)) {
+            next.items[next.count++] = (struct outage){.group = group, .cause = cause};
+        }
+    }
+    if (memcmp(&next, &a->outages, sizeof(next)) != 0) {
+        log_outages(a, &next);
+        a->outages = next;
         a->board_changed = true;
     }
 }
@@ -104,16 +170,21 @@ static void take_groups(struct courier *a, struct client_groups *groups)
 {
     size_t count = partition_map_group_count(&groups->map);
     struct group_report *next = mem_zalloc(count * sizeof(*next));
+    struct pulse *pulses = mem_zalloc(count * sizeof(*pulses));
     ASSERT(count <= GROUPS_MAX);
     for (size_t i = 0; i < count; i++) {
         uint32_t group = partition_map_group_at(&groups->map, i)->group;
         const struct group_report *known = board_find(a, group);
         next[i] = known != NULL ? *known : (struct group_report){.group = group};
+        bool reports = known != NULL && count > 1; /* group 0 does not report while it is alone */
+        pulses[i] = reports ? a->pulses[known - a->board] : (struct pulse){.decider = group};
     }
     a->board_changed =
         a->board_changed || count != a->board_count || memcmp(a->board, next, count * sizeof(*next)) != 0;
     mem_free(a->board);
+    mem_free(a->pulses);
     a->board = next;
+    a->pulses = pulses;
     a->board_count = count;
     MSG_FREE(a->groups);
     a->groups = groups;
@@ -122,6 +193,7 @@ static void take_groups(struct courier *a, struct client_groups *groups)
 static void tell_board(const struct courier *a, struct actor *to)
 {
     struct group_board *m = msg_new(sizeof(*m) + a->board_count * sizeof(m->reports[0]), RAFT_BOARD, NULL);
+    m->outages = a->outages;
     m->count = a->board_count;
     memcpy(m->reports, a->board, m->count * sizeof(m->reports[0]));
     ACTOR_SEND(to, m);
@@ -130,7 +202,7 @@ static void tell_board(const struct courier *a, struct actor *to)
 static void take_own_report(struct courier *a, const struct group_reported *m)
 {
     const struct group_report *r = &m->report;
-    board_note(a, r);
+    board_note(a, r, m->decider);
     a->body.size = 0;
     buffer_u64(&a->body, r->term);
     buffer_u64(&a->body, m->settled_index);
@@ -139,6 +211,7 @@ static void take_own_report(struct courier *a, const struct group_reported *m)
         buffer_u64(&a->body, r->ids[i]);
         buffer_u8(&a->body, r->flags[i]);
     }
+    buffer_u32(&a->body, m->decider);
     for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
         if (a->destinations[i].member_id != 0) {
             add_line(a, i, LINE_REPORT, r->group);
@@ -174,10 +247,11 @@ static void read_report(struct courier *a, uint64_t from, uint32_t group, struct
         r.ids[i] = reader_u64(&in);
         r.flags[i] = reader_u8(&in);
     }
+    uint32_t decider = in.size > 0 ? reader_u32(&in) : group; /* holdfast 0.2 does not send it */
     if (in.failed || r.count > MEMBERS_MAX) {
         return;
     }
-    board_note(a, &r);
+    board_note(a, &r, decider);
     const struct group_actors *own = client_groups_find(a->groups, group);
     if (own != NULL && group != GROUP_DEFAULT && settled_index != 0 && group_report_flags(&r, a->member_id) < 0) {
         struct group_reported *m = MSG_NEW(struct group_reported, RAFT_REPORT, NULL);
@@ -267,7 +341,17 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     msg_free_base(&m);
 }
 
-/* Needs no deadline: a node that leads a group gets its reports regularly. */
+static void expired(void *self, uint64_t now_us)
+{
+    struct courier *a = self;
+    UNUSED(now_us);
+    a->tick_at_us = 0;
+    for (size_t i = 0; a->board_count > 1 && i < a->board_count; i++) {
+        a->pulses[i].silent_ticks += a->pulses[i].silent_ticks < SILENT_TICKS ? 1 : 0;
+    }
+    find_outages(a);
+}
+
 static void flush(void *self, uint64_t now_us)
 {
     struct courier *a = self;
@@ -275,6 +359,13 @@ static void flush(void *self, uint64_t now_us)
         if (a->destinations[i].bundle.size > 0) {
             send_bundle(a, i);
         }
+    }
+    if (a->tick_at_us == 0 && a->board_count > 1) {
+        a->tick_at_us = now_us + (a->timeout_us > TICK_MIN_US ? a->timeout_us : TICK_MIN_US);
+        actor_set_deadline(actor_self(), a->tick_at_us);
+    }
+    if (a->outages.count > 0) { /* an outage ends with the first report, not with the next tick */
+        find_outages(a);
     }
     if (a->board_changed) {
         a->board_changed = false;
@@ -303,12 +394,14 @@ static void destroy(void *self)
     buffer_free(&a->body);
     MSG_FREE(a->groups);
     mem_free(a->board);
+    mem_free(a->pulses);
     mem_free(a);
 }
 
 struct actor *courier_actor_create(const struct config *config, uint64_t member_id, const struct node_actors *actors)
 {
-    static const struct actor_ops ops = {.handle = handle, .flush = flush, .stop = stop, .destroy = destroy};
+    static const struct actor_ops ops = {
+        .handle = handle, .flush = flush, .expired = expired, .stop = stop, .destroy = destroy};
     struct courier *a = mem_zalloc(sizeof(*a));
     a->links = actors;
     a->member_id = member_id;

@@ -6,7 +6,8 @@
  * from its group's raft actor, so a group whose actor or disk hangs does not look alive.
  *
  * The courier also tells all nodes the reports of this node's leaders (placement.h), and keeps the newest report of each group
- * on its *board*. From the board it spreads the leaders over the members.
+ * on its *board*. From the board it spreads the leaders over the members. A group whose reports have stopped has no leader. So
+ * every node knows the *outages*, also those of groups of which it has no replica.
  *
  * In    from the raft actors: PEER_SEND, COURIER_REPORT; from that of group 0 also RAFT_PEER_UP and RAFT_PEER_DOWN
  *       from relay: PEER_SEND

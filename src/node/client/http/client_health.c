@@ -16,12 +16,16 @@
 /* The key that health checks read. Its value does not matter. */
 #define HEALTH_KEY "health"
 
+#define HEALTH_REASON_MAX (WEB_HEALTH_BODY_MAX - 64)
+
 #define METRICS_COUNT_US UINT64_C(1000000) /* for counting the keys; Prometheus waits ten seconds by default */
 
+/* With partitions the key may be in a group that is down, while this node serves all others. So group 0 is asked instead. */
 static void ask(struct client_actor *a, struct client_call *call, bool serializable)
 {
-    struct query query = {.key = view_of_text(HEALTH_KEY), .count_only = true, .serializable = serializable};
-    call_query(a, call, &query);
+    const struct query key = {.key = view_of_text(HEALTH_KEY), .count_only = true, .serializable = serializable};
+    const struct query revision = {.kind = QUERY_REVISION, .serializable = serializable};
+    call_query(a, call, a->span != NULL ? &revision : &key);
 }
 
 /* ---- /health -------------------------------------------------------------------------------------- */
@@ -60,8 +64,76 @@ static void health_fail(struct client_actor *a, struct client_call *call, struct
     web_answer_call(a, call, &answer);
 }
 
-static const struct call_ops health_ops = {.open = true, .reply = health_reply};
+/* Names the partitions whose keys cannot be written, as many as fit. False: this node knows none. */
+static bool outage_reason(const struct client_actor *a, char reason[HEALTH_REASON_MAX])
+{
+    size_t used = 0, unnamed = 0;
+    for (size_t i = 0; a->groups != NULL && i < a->state.outages.count; i++) {
+        const struct partition_map *map = &a->groups->map;
+        const struct outage *outage = &a->state.outages.items[i];
+        char text[PARTITION_OUTAGE_TEXT_MAX];
+        bool gets_keys = map->transfer.phase == TRANSFER_SWITCHING && map->transfer.target == outage->group;
+        if (outage->cause == GROUP_DEFAULT || (partition_map_of_group(map, outage->group) == NULL && !gets_keys)) {
+            continue; /* a->state has newer news about group 0 */
+        }
+        if (used + sizeof(text) + sizeof("; and 512 more") >= HEALTH_REASON_MAX) {
+            unnamed++;
+            continue;
+        }
+        used += (size_t)snprintf(reason + used, HEALTH_REASON_MAX - used, "%s%s", used > 0 ? "; " : "",
+                                 partition_outage_text(map, outage->group, outage->cause, text));
+    }
+    if (unnamed > 0) {
+        (void)snprintf(reason + used, HEALTH_REASON_MAX - used, "; and %zu more", unnamed);
+    }
+    for (size_t i = 0; i < used; i++) { /* the quotes around bounds; bounds themselves have none, and no backslash */
+        reason[i] = (char)(reason[i] == '"' ? '\'' : reason[i]);
+    }
+    return used > 0;
+}
+
+/* The outage may have become known while the read waited. */
+static void health_of_all_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
+{
+    char reason[HEALTH_REASON_MAX], room[WEB_HEALTH_BODY_MAX];
+    struct web_answer answer;
+    if (!outage_reason(a, reason)) {
+        health_fail(a, call, error);
+        return;
+    }
+    health_say(a, reason, room, &answer);
+    web_answer_call(a, call, &answer);
+}
+
+/* Read the first key of each partition. This needs all that a write needs: a leader with a majority, a revision from group 0,
+ * and no transaction that holds the group. */
+static void ask_all_partitions(struct client_actor *a, struct client_call *call)
+{
+    if (route_expects_map(a)) {
+        call_wait_for_map(a, call);
+        return;
+    }
+    if (a->span == NULL) {
+        ask(a, call, false);
+        return;
+    }
+    const struct partition_map *map = &a->groups->map;
+    const struct txn_body body = {.success = mem_zalloc(map->count * sizeof(struct txn_op)),
+                                  .success_count = map->count};
+    struct buffer encoded = {0};
+    for (size_t i = 0; i < map->count; i++) {
+        struct view key = i == 0 ? view_of("", 1) : bytes_view(&map->items[i].from);
+        body.success[i] = (struct txn_op){.kind = TXN_RANGE, .range = {.key = key, .count_only = true}};
+    }
+    txn_body_encode(&body, &encoded);
+    call_query(a, call, &(struct query){.kind = QUERY_TXN, .body = view_of(encoded.data, encoded.size)});
+    buffer_free(&encoded);
+    mem_free(body.success);
+}
+
+static const struct call_ops health_ops = {.open = true, .reply = health_reply, .new_map = ask_all_partitions};
 static const struct call_transport health_transport = {.fail = health_fail};
+static const struct call_transport health_of_all_transport = {.fail = health_of_all_fail};
 
 /* Does the query have name=value? */
 static bool query_says(struct view query, const char *wanted, const char *as)
@@ -79,13 +151,15 @@ static bool query_says(struct view query, const char *wanted, const char *as)
 
 static void start_health(struct client_actor *a, const struct web_request *request)
 {
-    const struct call_request what = {.transport = &health_transport, .ops = &health_ops, .timeout_us = UINT64_MAX};
     bool serializable = query_says(request->target.query, "serializable", "true");
-    char room[WEB_HEALTH_BODY_MAX];
+    bool all = !serializable && !query_says(request->target.query, "exclude", "partitions");
+    const struct call_request what = {
+        .transport = all ? &health_of_all_transport : &health_transport, .ops = &health_ops, .timeout_us = UINT64_MAX};
+    char reason[HEALTH_REASON_MAX], room[WEB_HEALTH_BODY_MAX];
     struct web_answer answer;
     struct rpc_error error;
-    if (!a->stopping && !serializable && a->state.leader_id == 0) {
-        health_say(a, "RAFT NO LEADER", room, &answer);
+    if (!a->stopping && !serializable && (a->state.leader_id == 0 || (all && outage_reason(a, reason)))) {
+        health_say(a, a->state.leader_id == 0 ? "RAFT NO LEADER" : reason, room, &answer);
         web_answer_request(request, &answer);
         return;
     }
@@ -93,9 +167,11 @@ static void start_health(struct client_actor *a, const struct web_request *reque
     if (call == NULL) {
         health_error(a, error, room, &answer);
         web_answer_request(request, &answer);
-        return;
+    } else if (all) {
+        ask_all_partitions(a, call);
+    } else {
+        ask(a, call, serializable);
     }
-    ask(a, call, serializable);
 }
 
 /* ---- /livez and /readyz --------------------------------------------------------------------------- */
@@ -260,13 +336,26 @@ static void metrics_release(struct client_call *call)
     mem_free(call->carrier);
 }
 
+static void count_partitions(const struct client_actor *a, struct metrics_keys *keys)
+{
+    keys->partitions = a->groups != NULL ? a->groups->map.count : 0;
+    for (size_t i = 0; i < keys->partitions; i++) {
+        uint32_t group = a->groups->map.items[i].group;
+        const struct outage *outage = outages_find(&a->state.outages, group);
+        bool leaderless = group == GROUP_DEFAULT ? a->state.leader_id == 0 : outage != NULL && outage->cause == group;
+        keys->partitions_without_leader += leaderless ? 1 : 0;
+        keys->partitions_held += outage != NULL && outage->cause != group ? 1 : 0;
+    }
+}
+
 static void metrics_collected(struct client_actor *a, struct client_call *call, const struct node_metrics *metrics)
 {
     const struct metrics_carrier *carrier = call->carrier;
     struct process_metrics process;
     struct buffer text = {0};
     process_metrics_read(&process);
-    const struct metrics_keys keys = {.known = carrier->counted, .count = carrier->keys};
+    struct metrics_keys keys = {.known = carrier->counted, .count = carrier->keys};
+    count_partitions(a, &keys);
     metrics_write(metrics, &keys, &process, a->state.member_id, &text);
     if (!call_charge(a, call, text.size)) {
         buffer_free(&text);
