@@ -380,7 +380,6 @@ void cluster_destroy(struct cluster **cluster)
     net_destroy(&c->net);
     disk_destroy(&c->disk);
     groups_free(c);
-    users_free(c);
     whole_free(c);
     history_free(&c->history);
     checks_free(&c->checks);
@@ -454,11 +453,11 @@ static void create_clients(struct cluster *c, size_t node)
 {
     struct machine *m = &c->machines[node];
     struct node_actors *a = m->actors;
-    for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
+    for (size_t i = 0; i < (c->whole != NULL ? 1 : CLUSTER_CLIENTS); i++) {
         const struct client_settings settings = {
             .node = node + 1,
             .client_index = a->client_count,
-            .group = c->whole != NULL ? UINT32_MAX : GROUP_DEFAULT, /* no group has that number, so they rest */
+            .group = c->whole != NULL ? UINT32_MAX : GROUP_DEFAULT, /* CLUSTER_RESTING_CLIENT */
             .seed = random_next(&c->random),
             .origin = m->boot_id,
             .load = &c->load,
@@ -531,7 +530,9 @@ void cluster_start_node(struct cluster *c, size_t node)
     node_create_core(&m->config, &stores, random_next(&c->random), m->boot_id, m->actors);
     versions_created(c, node);
     create_peers(c, node, &hello, &configuration, &starts);
-    users_create(c, node);
+    if (c->whole != NULL) {
+        ports_create(c, node);
+    }
     create_clients(c, node);
     groups_create(c, node, &hello);
     struct node_actors *a = m->actors;
@@ -554,6 +555,9 @@ void cluster_start_node(struct cluster *c, size_t node)
     actor_start(a->raft);
     for (size_t i = 0; i < a->client_count; i++) {
         actor_start(a->clients[i]);
+    }
+    if (c->whole != NULL) {
+        whole_node_starts(c, node);
     }
 }
 

@@ -4,7 +4,8 @@
  * of a run.
  *
  * A node is built as src/main.c does it, from the same handlers: node_stores_open, node_create_core, then peers and
- * clients. The simulator replaces only the runner, the peer actors, the clients and the VFS.
+ * clients. The simulator replaces the runner, the peer actors and the VFS. Runs without `whole` also replace the client
+ * actors, so that a model can follow each entry.
  */
 #ifndef HOLDFAST_SIM_CLUSTER_H
 #define HOLDFAST_SIM_CLUSTER_H
@@ -14,11 +15,13 @@
 #include "losses.h"
 #include "members.h"
 #include "net.h"
-#include "users.h"
+#include "ports.h"
 #include "versions.h"
 
 #define CLUSTER_NODES_MAX  7
 #define CLUSTER_CLIENTS    2 /* client actors of a node */
+/* In a whole node, stories send their own requests under the number of this client, which does nothing itself. */
+#define CLUSTER_RESTING_CLIENT CLUSTER_CLIENTS
 #define CLUSTER_TEXT_MAX   2048
 #define CLUSTER_LINES      400 /* log lines that are kept for a failure */
 #define CLUSTER_LINE_BYTES 320
@@ -75,7 +78,7 @@ struct cluster {
     struct history history;
     struct watch_history watches;
     struct sim_groups *groups; /* NULL: the nodes run only group 0 */
-    struct sim_users *users;   /* NULL: a run without users */
+    struct sim_ports *ports;   /* only with `whole` */
     struct whole *whole;       /* NULL: each group has clients and a model of its own */
     struct client_load load;
     struct machine machines[CLUSTER_NODES_MAX]; /* machine i is node i+1 in names and paths */

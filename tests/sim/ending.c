@@ -27,13 +27,10 @@ static bool clients_finished(const struct cluster *c)
             return false;
         }
         size_t spans = c->groups != NULL ? GROUPS_SPAN_CLIENTS : 0;
-        for (size_t k = m->actors->checking_count; k + spans < m->actors->client_count; k++) {
+        for (size_t k = 0; k + spans < m->actors->client_count; k++) {
             if (!client_finished(m->actors->clients[k])) {
                 return false;
             }
-        }
-        if (!groups_client_finished(c, i)) {
-            return false;
         }
     }
     return true;
@@ -171,7 +168,6 @@ void ending_run(struct cluster *c)
         return;
     }
     run_until(c, clients_finished, "a client still waits for a linearizable read");
-    run_until(c, users_finished, "a watcher that has lost its right is still open");
     run_until(c, leases_ended, "a lease that no client renews has not ended");
     run_until(c, watches_done, "a watch lacks events");
     run_until(c, all_applied, "a node has not applied everything or may not vote");

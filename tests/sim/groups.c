@@ -4,6 +4,7 @@
 
 #include "ending.h"
 
+#include "api/rpc_kv.h"
 #include "node/apply/apply_actor.h"
 #include "node/consensus/raft_actor.h"
 #include "node/groups/courier_actor.h"
@@ -21,11 +22,6 @@ static void check_failed(void *context, const char *text)
     cluster_fail(g->cluster, "group %" PRIu32 ": %s", g->number, text);
 }
 
-static void check_spans_failed(void *context, const char *text)
-{
-    cluster_fail(context, "%s", text);
-}
-
 static void on_committed(void *context, const struct entry *e)
 {
     struct sim_group *g = context;
@@ -34,17 +30,21 @@ static void on_committed(void *context, const struct entry *e)
     }
 }
 
-/* The partitions divide the keys of span_history.h. Group 0 has all others, so it keeps its clients. */
+static struct bytes bound_of(size_t number)
+{
+    char text[8];
+    return bytes_copy(view_of(text, (size_t)snprintf(text, sizeof(text), "b%02u", (unsigned)(number % 100))));
+}
+
+/* Group 0 has the keys of the clients. The other groups accept them, too, because they are `unbounded`. */
 static void make_map(struct partition_map *map, size_t count)
 {
     map->next_group = (uint32_t)count + 1;
     for (size_t i = 0; i <= count; i++) {
-        char from[8];
-        char to[8];
         struct partition p = {.group = i == count ? 0 : (uint32_t)i + 1};
         (void)snprintf(p.name, sizeof(p.name), "p%zu", i);
-        p.from = i == 0 ? (struct bytes){0} : bytes_copy(span_key_text(i + 1, from));
-        p.to = i == count ? (struct bytes){0} : bytes_copy(span_key_text(i + 2, to));
+        p.from = i == 0 ? (struct bytes){0} : bound_of(i + 1);
+        p.to = i == count ? (struct bytes){0} : bound_of(i + 2);
         partition_map_add(map, &p);
         bytes_free(&p.from);
         bytes_free(&p.to);
@@ -60,7 +60,6 @@ void groups_use(struct cluster *c, size_t count)
     all->count = count;
     make_map(&all->map, count);
     history_share_order(&c->history, &all->order);
-    span_history_start(&all->spans, c->whole != NULL ? 0 : count + 1, check_spans_failed, c);
     for (size_t i = 0; i < count; i++) {
         struct sim_group *g = &all->items[i];
         g->cluster = c;
@@ -91,7 +90,6 @@ void groups_free(struct cluster *c)
         mem_free(c->machines[i].retired.actors);
         group_links_free(&c->machines[i].running);
     }
-    span_history_free(&all->spans);
     mem_free(all->placements.probes);
     partition_map_free(&all->map);
     mem_free(all);
@@ -106,27 +104,18 @@ static struct sim_group *group_of(struct cluster *c, uint32_t number)
 
 /* ---- nodes ------------------------------------------------------------------------------------------- */
 
-static size_t pair_bytes(const struct key_value *pair)
-{
-    return pair->key.size + pair->value.size;
-}
-
-/* The span actor is the last client, as in a real node. a->span stays empty: the simulated watchers ask the groups
- * themselves. */
+/* The span actor is the last client, as in a real node. Without `whole`, a->span stays empty: the simulated watchers ask the
+ * groups themselves. */
 static void create_span(struct cluster *c, size_t node, const struct peer_hello *hello)
 {
     struct machine *m = &c->machines[node];
     struct node_actors *a = m->actors;
-    const struct client_settings settings = {
-        .client_index = a->client_count, .seed = random_next(&c->random), .load = &c->load, .runner = c->runner};
-    struct actor *span = span_actor_create(a->client_count + 2, &m->config, a);
-    a->clients[a->client_count++] = c->whole != NULL ? whole_client_create(c, node, &settings, span)
-                                                     : span_client_create(&settings, span, &c->groups->spans);
+    struct actor *span = span_actor_create(a->client_count + 1, &m->config, a);
     a->span = c->whole != NULL ? span : NULL;
     const struct relay_actor_settings relay = {.client_index = a->client_count++,
                                                .config = &m->config,
                                                .hello = *hello,
-                                               .pair_bytes = pair_bytes,
+                                               .pair_bytes = rpc_range_pair_size,
                                                .actors = a};
     a->relay = a->clients[relay.client_index] = relay_actor_create(&relay);
     a->clients[a->client_count++] = span;
@@ -290,23 +279,6 @@ void groups_wiped(struct cluster *c, size_t node)
 
 /* ---- the end ----------------------------------------------------------------------------------------- */
 
-bool groups_client_finished(const struct cluster *c, size_t node)
-{
-    const struct node_actors *a = c->machines[node].actors;
-    return c->groups == NULL || span_client_finished(a->clients[a->client_count - GROUPS_SPAN_CLIENTS]);
-}
-
-static bool changes_are_over(const struct machine *m)
-{
-    struct kv_change unfinished;
-    for (size_t i = 0; i < m->running.count; i++) {
-        if (kv_unfinished_change(apply_actor_kv(runner_private_of(m->running.items[i].apply)), &unfinished)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 bool groups_applied(const struct cluster *c)
 {
     for (size_t i = 0; c->groups != NULL && i < c->groups->count; i++) {
@@ -317,11 +289,6 @@ bool groups_applied(const struct cluster *c)
                 (!n->running || !n->seen_any || n->seen.last_applied != k->model.count || n->seen.voting_suspended)) {
                 return false;
             }
-        }
-    }
-    for (size_t node = 0; c->groups != NULL && node < c->node_count; node++) {
-        if (!ending_is_out(c, node) && !changes_are_over(&c->machines[node])) {
-            return false;
         }
     }
     return true;

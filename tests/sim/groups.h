@@ -5,15 +5,12 @@
  *
  * All founders of a group must begin with the same entry 1. The model takes that entry as committed when the first of them
  * begins, so a different one on another node breaks RULE_STATE_MACHINE_SAFETY.
- *
- * A further client of each node changes keys in several groups at once, through the node's span actor (span_history.h).
  */
 #ifndef HOLDFAST_SIM_GROUPS_H
 #define HOLDFAST_SIM_GROUPS_H
 
 #include "checkers.h"
 #include "clients.h"
-#include "clients_span.h"
 #include "node/group_links.h"
 #include "node/groups/retired.h"
 #include "placements.h"
@@ -36,11 +33,10 @@ struct sim_groups {
     struct revision_order order;            /* of group 0, too */
     struct sim_group items[SIM_GROUPS_MAX]; /* item i is group i + 1 */
     struct partition_map map;               /* as in the configuration of the nodes */
-    struct span_history spans;
     struct placements placements;
 };
 
-#define GROUPS_SPAN_CLIENTS 3 /* the last clients of a node: one of the span actor, the relay, and the span actor */
+#define GROUPS_SPAN_CLIENTS 2 /* the last clients of a node: the relay and the span actor */
 
 /* The nodes run so many groups beside group 0. Call it before a node runs. */
 void groups_use(struct cluster *c, size_t count);
@@ -62,9 +58,7 @@ void groups_wiped(struct cluster *c, size_t node);
 
 /* ---- for the end of a run, after all faults ---------------------------------------------------------- */
 
-/* The node's client of the span actor has read all groups. */
-bool groups_client_finished(const struct cluster *c, size_t node);
-/* Every member runs all groups, has applied everything in them, and may vote. No change over several groups is unfinished. */
+/* Every member runs all groups, has applied everything in them, and may vote. */
 bool groups_applied(const struct cluster *c);
 bool groups_leases_ended(const struct cluster *c);
 bool groups_watches_done(const struct cluster *c);

@@ -76,9 +76,6 @@ struct model_change {
 #define MODEL_CHANGES_ENDED_MAX   16
 
 struct model {
-    /* In a run with users: unwraps the command of an entry. False: it does nothing to the keys. */
-    bool (*reaches_store)(void *context, const struct entry *e, struct command *c);
-    void *context;
     bool opaque;                 /* only the entries are known, not what they do (whole.h) */
     struct model_entry *entries; /* entries[i-1] is index i */
     size_t count, capacity;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * model_change.c: see model.h. Changes over several groups, as include/change.h describes them. span_history.h checks what
+ * model_change.c: see model.h. Changes over several groups, as include/change.h describes them. whole.h checks what
  * they do to keys. Here they only hold a group, and move its revision. The simulated clients send no change that a group
  * refuses because of its contents.
  */

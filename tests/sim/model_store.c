@@ -378,8 +378,5 @@ bool model_carry_out(struct model *m, const struct entry *e, struct buffer *answ
     if (command_decode(e->data, &c) != OK) {
         return false;
     }
-    if (m->reaches_store != NULL && !m->reaches_store(m->context, e, &c)) {
-        return true;
-    }
     return c.op == COMMAND_AT ? carry_out_at(m, e, &c, answer) : carry_out(m, e, c, false, answer);
 }

@@ -704,20 +704,13 @@ struct actor *actor_self(void)
     return current_runner != NULL ? current_runner->running : NULL;
 }
 
-/* Simulated actors have no descriptors: peers and clients that own sockets are replaced here. */
-static void no_descriptors(void)
-{
-    bool descriptors_in_simulator = true;
-    ASSERT(!descriptors_in_simulator);
-}
-
+/* No descriptor wakes a simulated actor. ports.c itself tells a client actor that its socket is ready. */
 void actor_watch(struct actor *self, int fd, uint32_t events, void *tag)
 {
     UNUSED(self);
     UNUSED(fd);
     UNUSED(events);
     UNUSED(tag);
-    no_descriptors();
 }
 
 void actor_rewatch(struct actor *self, int fd, uint32_t events, void *tag)

@@ -8,7 +8,7 @@
  *     scenarios_members.c  membership, traps 37 to 45
  *     scenarios_lead.c     leases, transfers, disks, snapshots, traps 34, 35, 44 to 50
  *     scenarios_groups.c   several Raft groups in each node
- *     scenarios_changes.c  changes over several groups
+ *     scenarios_promises.c what clients of whole nodes are promised: events, rights, healthy partitions
  *     scenarios_whole.c    the traps of partitions that concern data
  *     scenarios_pauses.c   how long clients wait if a node is killed in a split, merge, move or transaction
  *     scenarios_wide.c     leases with more keys than one revision can number
@@ -60,8 +60,8 @@ extern const struct scenario scenarios_losses[];
 extern const size_t scenarios_losses_count;
 extern const struct scenario scenarios_groups[];
 extern const size_t scenarios_groups_count;
-extern const struct scenario scenarios_changes[];
-extern const size_t scenarios_changes_count;
+extern const struct scenario scenarios_promises[];
+extern const size_t scenarios_promises_count;
 extern const struct scenario scenarios_whole[];
 extern const size_t scenarios_whole_count;
 extern const struct scenario scenarios_revisions[];

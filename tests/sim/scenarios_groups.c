@@ -237,34 +237,9 @@ static void removals_by_an_old_report(struct cluster *c)
     stage_expect(c, !members_has(c, leader) && members_has(c, standby), "only the first member is removed");
 }
 
-static void prepare_changing(struct cluster *c)
-{
-    groups_use(c, 1);
-    c->load.slots = 0;
-    c->load.think_us_max = 20000;
-}
-
-static bool have_changed(const struct cluster *c, size_t count)
-{
-    return c->groups->spans.happened >= count;
-}
-
-/* A node turns from a host to its own replica while its changes hold the group. Their outcomes must not wait for that. */
-static void a_taken_group_moves(struct cluster *c)
-{
-    begin(c, 3);
-    stage_wait(c, have_changed, 5, 20000, "changes over several groups happen");
-    for (size_t i = 0; i < 6 && !c->failed; i++) {
-        placements_move(c, 1, 1, 1U << i % 3);
-        for (uint64_t end_us = runner_now_us(c->runner) + 3000000; runner_now_us(c->runner) < end_us && !c->failed;) {
-            stage_wait(c, have_changed, c->groups->spans.happened + 1, 1000, "changes go on during a move");
-        }
-    }
-}
-
 static void prepare_idle(struct cluster *c)
 {
-    groups_use(c, SPAN_KEYS_MAX - 1);
+    groups_use(c, 7);
     c->load.finishing = true; /* each client reads once */
     for (size_t i = 0; i < c->node_count; i++) {
         c->machines[i].config.compaction.keep_s = c->machines[i].config.compaction.keep_revisions = 0;
@@ -419,7 +394,6 @@ const struct scenario scenarios_groups[] = {
     STORY(replicas_leave_and_return, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     STORY(a_returned_replica_is_silent, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     {"removals_by_an_old_report", 5, 1, 1, 2, 500, 30000, false, prepare_two, removals_by_an_old_report},
-    STORY(a_taken_group_moves, 3, 3, POLICY_HEAL_NEVER, prepare_changing),
     STORY(idle_groups_share_heartbeats, 3, 3, POLICY_HEAL_NEVER, prepare_idle),
     STORY(trap_1_late_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),
     STORY(trap_2_unconfirmed_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),

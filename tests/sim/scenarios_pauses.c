@@ -171,7 +171,7 @@ static bool rests(const struct cluster *c, size_t partitions)
 static void expect_short_pauses(struct cluster *c)
 {
     if (c->whole->longest_us > PAUSE_US_MAX) {
-        cluster_fail(c, "a client has waited for %" PRIu64 " ms", c->whole->longest_us / 1000);
+        cluster_fail(c, "rule 12 of whole.h: a client has waited for %" PRIu64 " ms", c->whole->longest_us / 1000);
     }
 }
 

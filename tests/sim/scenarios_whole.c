@@ -197,7 +197,7 @@ static void watchers_come_and_go(struct cluster *c)
     begin(c);
     for (size_t i = 0; i < NODES && !c->failed; i++) {
         struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
-        m->stream = REQUEST_ID(0, 1); /* that client rests */
+        m->stream = REQUEST_ID(CLUSTER_RESTING_CLIENT, 1);
         m->key = bytes_copy(view_of("", 1));
         m->range_end = bytes_copy(view_of("", 1));
         m->no_put = m->no_delete = true;
@@ -280,6 +280,9 @@ static bool coordinator_has_stopped(const struct cluster *c, size_t unused)
 static void coordinators_pause(struct cluster *c)
 {
     c->whole->timeout_us = 4 * CHANGE_SILENT_US;
+    for (size_t i = 0; i < NODES; i++) {
+        c->machines[i].config.request_timeout_ms = 4 * CHANGE_SILENT_US / 1000;
+    }
     begin(c);
     for (size_t i = 0; i < 4; i++) {
         c->story.sent = stop_after_take;
@@ -331,6 +334,31 @@ static void decider_is_merged(struct cluster *c)
     stage_expect(c, c->whole->figures.merges == 1, "the groups are merged");
 }
 
+static void two_groups_change(struct cluster *c)
+{
+    static const uint32_t weights[WHOLE_KINDS] = {[WHOLE_TXN] = 1};
+    whole_use(c, 2);
+    memcpy(c->whole->weights, weights, sizeof(weights));
+    c->whole->think_us_max = 20000;
+}
+
+static bool have_spanned(const struct cluster *c, size_t count)
+{
+    return c->whole->spanning_answers >= count;
+}
+
+/* A node turns from a host to its own replica while its changes hold the group. Their outcomes must not wait for that. */
+static void a_taken_group_moves(struct cluster *c)
+{
+    begin(c);
+    for (size_t i = 0; i < 6 && !c->failed; i++) {
+        placements_move(c, 1, 1, 1U << i % 3);
+        for (uint64_t end_us = runner_now_us(c->runner) + 3000000; runner_now_us(c->runner) < end_us && !c->failed;) {
+            stage_wait(c, have_spanned, c->whole->spanning_answers + 1, 1000, "changes go on during a move");
+        }
+    }
+}
+
 struct late_step {
     struct actor *to;
     uint32_t group;
@@ -343,7 +371,7 @@ static void call_step(void *context, uint64_t argument)
     struct late_step *late = (struct late_step *)(uintptr_t)argument; /* owned by this one call */
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     m->group = late->group;
-    m->request_id = REQUEST_ID(0, ++c->story.count); /* that client rests */
+    m->request_id = REQUEST_ID(CLUSTER_RESTING_CLIENT, ++c->story.count);
     m->deadline_us = runner_node_clock_us(c->runner, runner_node_of(late->to)) + REPEAT_US_MAX;
     m->command = late->command;
     ACTOR_SEND(late->to, m);
@@ -472,6 +500,7 @@ static void power_fails_in_each_phase(struct cluster *c)
 
 const struct scenario scenarios_whole[] = {
     {"keys_return_to_a_group", SETTING, back_and_forth, watchers_come_and_go},
+    {"a_taken_group_moves", SETTING, two_groups_change, a_taken_group_moves},
     {"leases_end_during_transfers", SETTING, leases_travel, slow_transfers},
     {"trap_09_reads_at_the_least_revision", SETTING, changes, slow_parts},
     {"trap_11_headers_never_go_back", SETTING, changes, leaders_are_cut_off},

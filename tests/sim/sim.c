@@ -56,7 +56,7 @@ struct outcome {
     uint64_t versions_seeds;
     struct versions_figures versions;
     struct members_figures members;
-    struct rights_figures rights;
+    uint64_t rights_changes, allowed, refused, watchers_ended;
     struct net_figures net;
     uint64_t injected, snapshots_installed;
     struct whole_figures whole;
@@ -161,7 +161,6 @@ static void note_outcome(const struct cluster *c, struct outcome *out)
         .machines = c->figures,
         .members_change = c->plan.on,
         .members = c->members,
-        .rights = users_figures(c),
         .versions_mixed = c->versions.on,
         .versions = c->version_figures,
         .replicas_dropped = c->groups != NULL ? c->groups->placements.dropped : 0,
@@ -172,6 +171,10 @@ static void note_outcome(const struct cluster *c, struct outcome *out)
         out->done = c->whole->answered;
         out->watch_events = c->whole->events;
         out->whole = whole_figures(c);
+        out->rights_changes = c->whole->rights.revision - 1;
+        out->allowed = c->whole->rights.allowed;
+        out->refused = c->whole->rights.refused;
+        out->watchers_ended = c->whole->rights.watchers_ended;
         out->complete_seeds = out->whole.splits > 0 && out->whole.merges > 0 && out->whole.moves > 0 &&
                               out->whole.stale > 0 && out->whole.spanning > 0;
     }
@@ -216,11 +219,10 @@ static void run_seed(uint64_t seed, struct outcome *out)
         }
         runner_at(c->runner, at_us, call_start, c, i);
     }
-    if (opt.users) {
-        users_begin(c);
-    } else if (opt.whole) {
-        whole_draw(c);
+    if (opt.whole) {
+        whole_draw(c, opt.users);
         scenarios_tls_draw(c);
+        versions_draw(c);
     } else if (opt.groups) {
         groups_use(c, 2);
     } else {
@@ -424,11 +426,14 @@ static void add(struct outcome *sum, const struct outcome *o)
     sum->versions.refused_starts += o->versions.refused_starts;
     sum->versions.agreed += o->versions.agreed;
     sum->versions.drains += o->versions.drains;
-    sum->rights.changes += o->rights.changes;
-    sum->rights.allowed += o->rights.allowed;
-    sum->rights.refused += o->rights.refused;
-    sum->rights.refused_in_log += o->rights.refused_in_log;
-    sum->rights.watchers_ended += o->rights.watchers_ended;
+    sum->rights_changes += o->rights_changes;
+    sum->allowed += o->allowed;
+    sum->refused += o->refused;
+    sum->watchers_ended += o->watchers_ended;
+    sum->whole.notes += o->whole.notes;
+    sum->whole.resumed += o->whole.resumed;
+    sum->whole.relayed += o->whole.relayed;
+    sum->whole.unhealthy += o->whole.unhealthy;
     sum->net.sent += o->net.sent;
     sum->net.lost += o->net.lost;
     sum->net.connections += o->net.connections;
@@ -469,12 +474,6 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
            ", levels raised %" PRIu64 ", drains requested %" PRIu64 "\n",
            sum->versions_seeds, sum->versions.exchanged, sum->versions.refused_starts, sum->versions.agreed,
            sum->versions.drains);
-    if (opt.users) {
-        printf("  changes of rights %" PRIu64 "; calls allowed %" PRIu64 ", refused %" PRIu64
-               "; entries with an old check %" PRIu64 "; watchers ended %" PRIu64 "\n",
-               sum->rights.changes, sum->rights.allowed, sum->rights.refused, sum->rights.refused_in_log,
-               sum->rights.watchers_ended);
-    }
     printf("  replicas given up %" PRIu64 ", probes answered by other nodes %" PRIu64 "\n", sum->replicas_dropped,
            sum->relayed);
     printf("  messages %" PRIu64 ", lost %" PRIu64 ", connections %" PRIu64 ", events %" PRIu64 "\n", sum->net.sent,
@@ -484,6 +483,12 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
                ", transactions across partitions %" PRIu64 "; seeds with all five %" PRIu64 "\n",
                sum->whole.splits, sum->whole.merges, sum->whole.moves, sum->whole.stale, sum->whole.spanning,
                sum->complete_seeds);
+        printf("  relayed calls %" PRIu64 "; progress notes %" PRIu64 ", watchers resumed %" PRIu64
+               "; /health failed %" PRIu64 "\n",
+               sum->whole.relayed, sum->whole.notes, sum->whole.resumed, sum->whole.unhealthy);
+        printf("  changes of rights %" PRIu64 "; with authentication: calls allowed %" PRIu64 ", refused %" PRIu64
+               ", watchers ended %" PRIu64 "\n",
+               sum->rights_changes, sum->allowed, sum->refused, sum->watchers_ended);
     }
 }
 
@@ -583,7 +588,8 @@ static void usage(void)
     fprintf(stderr, "sim [--seeds N|FROM-TO] [--scenario NAME|all] [--length VIRTUAL_SECONDS] "
                     "[--nodes 3|5] [--jobs N]\n"
                     "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--groups] [--users] [-v]\n"
-                    "--whole: one store in groups that are split and merged\n"
+                    "--whole: whole nodes, with users and with groups that are split and merged\n"
+                    "--users: whole nodes with users and one group\n"
                     "--groups: several Raft groups, which move between the nodes\n"
                     "--fixed: members never change\n");
     exit(64);
@@ -601,7 +607,7 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--no-fork") == 0) {
             opt.no_fork = true;
         } else if (strcmp(argv[i], "--users") == 0) {
-            opt.users = true;
+            opt.users = opt.whole = true;
         } else if (strcmp(argv[i], "--whole") == 0) {
             opt.whole = true;
         } else if (strcmp(argv[i], "--fixed") == 0) {

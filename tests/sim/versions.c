@@ -12,7 +12,6 @@
 #define UNNOTICED_US \
     10000000 /* a dead connection is closed after four election timeouts, and the longest timeout is 3 s */
 #define HEALED_US     300000
-#define OLD_LEVEL     FEATURE_LEVEL_0_1
 #define REQUEST_PARTS 3 /* one in so many turns of the operator drains a member */
 
 static uint64_t draw(struct cluster *c, uint64_t least, uint64_t most)
@@ -35,6 +34,7 @@ void versions_draw(struct cluster *c)
     uint64_t random = c->seed ^ UINT64_C(0x76657273696f6e73);
     c->versions.on = random_below(&random, 3) == 0;
     c->versions.random = random;
+    c->versions.old_level = c->whole != NULL ? FEATURE_LEVEL_PARTITIONS : FEATURE_LEVEL_0_1;
     uint32_t wait_s = (uint32_t)(draw(c, 0, 1) * draw(c, 1, 15));
     for (size_t i = 0; c->versions.on && i < c->node_count; i++) {
         c->machines[i].has_old = draw(c, 0, 3) != 0;
@@ -114,8 +114,8 @@ void versions_heal(struct cluster *c)
 
 void versions_starts(struct cluster *c, size_t node, const struct node_stores *stores)
 {
-    bool refuses = stores->meta.configuration.feature_level > OLD_LEVEL ||
-                   stores->recovered.configuration.feature_level > OLD_LEVEL;
+    bool refuses = stores->meta.configuration.feature_level > c->versions.old_level ||
+                   stores->recovered.configuration.feature_level > c->versions.old_level;
     struct machine *m = &c->machines[node];
     if (m->has_old && refuses) {
         c->version_figures.refused_starts++;
@@ -128,7 +128,7 @@ void versions_starts(struct cluster *c, size_t node, const struct node_stores *s
 void versions_hello(const struct cluster *c, size_t node, struct peer_hello *hello)
 {
     if (c->machines[node].runs_old) {
-        hello->feature_level = OLD_LEVEL;
+        hello->feature_level = c->versions.old_level;
         hello->release[0] = '\0';
     }
 }
@@ -161,7 +161,7 @@ void versions_ran(struct cluster *c, size_t node)
         return;
     }
     const struct configuration *now = raft_configuration(core);
-    if (c->machines[node].runs_old && now->feature_level > OLD_LEVEL) { /* Rule 1 */
+    if (c->machines[node].runs_old && now->feature_level > c->versions.old_level) { /* Rule 1 */
         cluster_fail(
             c, "n%zu breaks rule 1 of versions.h: it runs the old version, but has a configuration of feature level %u",
             node + 1, now->feature_level);

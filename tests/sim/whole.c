@@ -42,7 +42,15 @@ void whole_use(struct cluster *c, size_t partitions)
                                .timeout_us = 2000000,
                                .watch_us_max = 400000,
                                .partitions_most = 5,
-                               .cancels_one_in = 30};
+                               .cancels_one_in = 30,
+                               .written_keys = WHOLE_KEYS,
+                               .asks_progress = true,
+                               .anonymous_one_in = 10,
+                               .disables_of_100 = 1,
+                               .random = c->seed ^ UINT64_C(0x77686f6c65)};
+    ports_begin(c);
+    rights_history_start(&c->whole->rights, &c->checks);
+    whole_health_begin(c);
     groups_use(c, WHOLE_GROUPS);
     make_map(&c->groups->map, partitions);
     for (size_t i = 0; i <= WHOLE_GROUPS; i++) {
@@ -58,15 +66,55 @@ void whole_use(struct cluster *c, size_t partitions)
     }
 }
 
-void whole_draw(struct cluster *c)
+uint32_t whole_draw_below(struct whole *w, uint64_t bound)
 {
-    whole_use(c, (size_t)random_below(&c->random, 5));
-    c->whole->think_us_max = 100000 + random_below(&c->random, 600000);
-    c->whole->cancels_one_in = 8;
-    c->whole->timeout_us *= random_below(&c->random, 4) == 0 ? 3 : 1; /* longer than a taken group waits */
+    return (uint32_t)random_below(&w->random, bound);
+}
+
+int64_t whole_draw_revision(struct whole *w)
+{
+    int64_t revision = w->floor - (int64_t)whole_draw_below(w, 2) * whole_draw_below(w, 300);
+    return revision > 1 ? revision : 1;
+}
+
+void whole_use_users(struct cluster *c)
+{
+    c->whole->weights[WHOLE_RIGHTS] = 20;
+    c->whole->weights[WHOLE_LOCAL_READ] = 10;
+    c->whole->weights[WHOLE_LOG_IN] = 1;
+}
+
+static void call_use_users(void *context, uint64_t unused)
+{
+    UNUSED(unused);
+    whole_use_users(context);
+}
+
+void whole_draw(struct cluster *c, bool users_in_one_group)
+{
+    whole_use(c, users_in_one_group ? 0 : (size_t)random_below(&c->random, 5));
+    struct whole *w = c->whole;
+    w->think_us_max = 100000 + whole_draw_below(w, users_in_one_group ? 100000 : 600000);
+    w->cancels_one_in = 8;
+    w->timeout_us *= whole_draw_below(w, 4) == 0 ? 3 : 1; /* longer than a taken group waits */
     for (size_t i = 0; i < WHOLE_KINDS; i++) {
-        c->whole->weights[i] *= (uint32_t)random_below(&c->random, 3) + (i == WHOLE_RESHAPE || i == WHOLE_TXN ? 1 : 0);
+        w->weights[i] *= whole_draw_below(w, 3) + (i == WHOLE_RESHAPE || i == WHOLE_TXN ? 1 : 0);
     }
+    if (users_in_one_group) {
+        w->weights[WHOLE_RESHAPE] = 0;
+        w->watch_us_max = 100000;
+        whole_use_users(c);
+    } else if (whole_draw_below(w, 2) == 0) {
+        runner_at(c->runner, whole_draw_below(w, 20000000), call_use_users, c, 0);
+    }
+}
+
+void whole_node_starts(struct cluster *c, size_t node)
+{
+    c->whole->rights_at_start[node] = c->whole->rights.revision;
+    whole_clients_start(c, node);
+    whole_watchers_start(c, node);
+    whole_health_start(c, node);
 }
 
 void whole_free(struct cluster *c)
@@ -78,6 +126,9 @@ void whole_free(struct cluster *c)
     for (size_t i = 0; i < w->watch_count; i++) {
         mem_free(w->watches[i].events);
     }
+    ports_free(c);
+    rights_history_free(&w->rights);
+    mem_free(w->streams);
     mem_free(w->watches);
     mem_free(w->rows);
     mem_free(w->ops);
@@ -141,6 +192,9 @@ void whole_sent(struct cluster *c, const struct msg *m)
         const struct client_reply *reply = (const struct client_reply *)m;
         w->figures.stale += reply->error == OK && reply->result != NULL && reply->result->error == ERR_MOVED &&
                             strstr(runner_name_of(m->from), "/apply") != NULL;
+    } else if (w != NULL && m->kind == CLIENT_AUTH && ((const struct client_auth *)m)->all == NULL) {
+        rights_history_applied(&w->rights, apply_actor_kv(runner_private_of(m->from)),
+                               bytes_view(&((const struct client_auth *)m)->change));
     } else if (w != NULL && m->kind == GROUPS_MAP) {
         const struct partition_map *map = &((const struct groups_map *)m)->map;
         if (map->version > w->map.version) {
@@ -207,16 +261,43 @@ static bool transfer_is_over(const struct cluster *c, size_t unused)
     return c->whole->map.transfer.phase == TRANSFER_NONE;
 }
 
-static bool all_rest(const struct cluster *c, size_t with_clients)
+/* Whether this holds for all nodes that are not out. */
+static bool all_nodes(const struct cluster *c, bool (*holds)(const struct cluster *c, size_t node))
 {
     for (size_t i = 0; i < c->node_count; i++) {
-        if (!ending_is_out(c, i) &&
-            (!node_rests(c, i, false) ||
-             (with_clients != 0 && !whole_client_reached(c->whole->clients[i], c->whole->last_revision)))) {
+        if (!ending_is_out(c, i) && !holds(c, i)) {
             return false;
         }
     }
-    return transfer_is_over(c, 0);
+    return true;
+}
+
+static bool rests(const struct cluster *c, size_t node)
+{
+    return node_rests(c, node, false);
+}
+
+static bool has_read(const struct cluster *c, size_t node)
+{
+    bool read = true;
+    for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
+        read = read && c->whole->slots[node][i].read_revision >= c->whole->last_revision;
+    }
+    return read;
+}
+
+static bool is_healthy(const struct cluster *c, size_t node)
+{
+    return c->whole->health[node].healthy;
+}
+
+enum goal { GOAL_REST, GOAL_READ, GOAL_WATCHED, GOAL_HEALTHY };
+
+/* Each goal includes those before it. */
+static bool has_reached(const struct cluster *c, size_t goal)
+{
+    return transfer_is_over(c, 0) && all_nodes(c, rests) && (goal < GOAL_READ || all_nodes(c, has_read)) &&
+           (goal < GOAL_WATCHED || whole_watchers_reached(c)) && (goal < GOAL_HEALTHY || all_nodes(c, is_healthy));
 }
 
 static void check_replica(struct cluster *c, size_t node, const struct group_actors *group)
@@ -240,8 +321,10 @@ void whole_end(struct cluster *c)
     }
     stage_pass(c, 3000); /* requests under way end */
     stage_wait(c, transfer_is_over, 0, REST_MS_MAX, "the last split or merge is over");
-    stage_wait(c, all_rest, 0, REST_MS_MAX, "all leases and changes have ended on all nodes");
-    stage_wait(c, all_rest, 1, REST_MS_MAX, "each client has read and watched everything");
+    stage_wait(c, has_reached, GOAL_REST, REST_MS_MAX, "all leases and changes have ended on all nodes");
+    stage_wait(c, has_reached, GOAL_READ, REST_MS_MAX, "each client has read everything");
+    stage_wait(c, has_reached, GOAL_WATCHED, REST_MS_MAX, "each watcher has all events, or has ended with its right");
+    stage_wait(c, has_reached, GOAL_HEALTHY, REST_MS_MAX, "all nodes are healthy (rule 11 of whole.h)");
     for (size_t i = 0; i < c->node_count && c->failed; i++) {
         (void)(ending_is_out(c, i) || node_rests(c, i, true));
     }

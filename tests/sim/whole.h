@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * whole.h: a cluster with partitions, judged as one store. Clients write, read, watch, use leases and compact over all
- * keys, while they also split and merge the partitions. Each group still has the checks of Raft, and equal replicas.
+ * whole.h: whole nodes, judged as one store from the side of their clients. Clients write, read, watch, use leases, compact
+ * and log in through the real client actors (ports.h). Meanwhile operators split and merge the partitions, and change the
+ * rights. Each group still has the checks of Raft, and equal replicas.
  *
  *   whole.c           the setting, the rows that nodes write to kv.db, and the end of a run
- *   whole_clients.c   one client on each node
- *   whole_judge.c     compares all answers with those rows
+ *   whole_clients.c   the calls of clients, one at a time at each port
+ *   whole_watchers.c  streams of watchers, which resume as those of etcd's Go client do
+ *   whole_users.c     log-ins, and changes of users and roles; rights_history.h has their rules
+ *   whole_health.c    asks /health
+ *   whole_judge.c     compares all answers with the rows
  *
  * Rules
  *  1. A change number has one content in all groups. The rows of a key are one chain, whose versions count up.
@@ -16,11 +20,18 @@
  *  6. No key outlives its lease, or gets one that was revoked. A lease that was renewed keeps its keys for its time.
  *  7. In the end each group serves the keys that the map says, and no transfer or change is unfinished.
  *  8. The map of a running node never goes back.
+ *  9. Progress never goes below an event or a progress note that the watcher has had.
+ * 10. A watcher that has missed nothing is not cancelled.
+ * 11. /health fails while a partition has no leader, and succeeds after all faults.
+ * 12. A call for the keys of partitions that have a majority gets its answer within a bound. Stories set the bound.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
 #define HOLDFAST_SIM_WHOLE_H
 
 #include "cluster.h"
+#include "rights_history.h"
+
+#include "auth/token.h"
 
 #define WHOLE_KEYS   12 /* named as in model.h. Clients delete only the first half */
 #define WHOLE_GROUPS 40 /* that may begin in a run */
@@ -37,6 +48,9 @@ enum whole_kind {
     WHOLE_REVOKE,
     WHOLE_COMPACT,
     WHOLE_RESHAPE,
+    WHOLE_LOCAL_READ, /* serializable */
+    WHOLE_LOG_IN,
+    WHOLE_RIGHTS,
     WHOLE_KINDS
 };
 
@@ -59,6 +73,20 @@ struct whole_op {
     bool succeeded, spans;
     int64_t revision, count;
     uint64_t values[WHOLE_KEYS];
+    struct rights_call rights;
+    uint64_t rights_since; /* the revision of the rights when it was asked; for a serializable read that in its node's log */
+};
+
+/* The place of one call. */
+struct whole_slot {
+    struct port_call call;
+    struct cluster *cluster;
+    struct port *port;
+    size_t op;
+    uint64_t since_us;         /* whole.insists: the first question without an answer; 0: none */
+    int64_t known[WHOLE_KEYS]; /* revisions of the keys, as last seen */
+    int64_t read_revision;     /* of the last read of all keys */
+    struct whole_op told;      /* whole_ask */
 };
 
 struct whole_event {
@@ -72,13 +100,19 @@ struct whole_watch {
     int64_t from, through; /* 0: not known yet */
     struct whole_event *events;
     size_t count, capacity;
+    int64_t compacted; /* it was cancelled for this compaction, although its stream had served it from its start on */
 };
+
+struct whole_stream;
 
 struct whole_figures {
     uint64_t splits, merges;
     uint64_t moves;    /* a group other than 0 got other voters */
     uint64_t stale;    /* requests that a group refused, because their node's map did not fit its keys */
     uint64_t spanning; /* transactions that succeeded in several partitions */
+    uint64_t notes, resumed; /* of watchers */
+    uint64_t relayed;        /* calls */
+    uint64_t unhealthy;      /* answers of /health */
 };
 
 struct whole {
@@ -87,6 +121,11 @@ struct whole {
     uint64_t watch_us_max;   /* between two requests about a watcher */
     size_t partitions_most;  /* clients split no further */
     uint64_t cancels_one_in; /* of the operator's turns during a transfer */
+    uint32_t written_keys;   /* clients write only the first so many keys */
+    bool asks_progress;      /* watchers do */
+    bool spares_watchers;    /* rule 10 holds, because no node is cut off for long. Otherwise it cannot know */
+    uint64_t anonymous_one_in, disables_of_100;
+    uint64_t random;
     struct whole_row *rows;
     size_t row_count, row_capacity;
     struct map places; /* change -> place in rows */
@@ -99,16 +138,33 @@ struct whole {
     int64_t leases[3];        /* granted last */
     int64_t last_revision;    /* of all rows */
     struct partition_map map; /* the newest one */
-    uint64_t answered, events, switched;
-    bool insists;                 /* clients ask again after an error, and no earlier than a client actor would */
+    uint64_t answered, spanning_answers, events, switched;
+    bool insists;                 /* clients ask again after an error ... */
+    uint32_t dead_keys;           /* ... unless their call has one of these keys; bit i is key i */
     uint64_t longest_us;          /* from the first question of such a client to its answer */
     struct whole_figures figures; /* without moves */
-    struct actor *clients[CLUSTER_NODES_MAX];
+    struct whole_slot slots[CLUSTER_NODES_MAX][CLUSTER_CLIENTS + 1]; /* the last one is for whole_ask */
+    struct whole_stream *streams;
+    struct rights_history rights;
+    uint64_t rights_at_start[CLUSTER_NODES_MAX];
+    struct {
+        char token[TOKEN_MAX];
+        uint64_t revision; /* 0: there is no token */
+    } logins[RIGHTS_USERS];
+    uint64_t led_us[WHOLE_GROUPS + 1]; /* when the group last had a leader; 0: it has not been in the map */
+    struct {
+        uint64_t asked_us;
+        bool healthy; /* the last answer */
+    } health[CLUSTER_NODES_MAX];
 };
 
 /* Call one of them before a node runs. partitions 0: the cluster begins without. */
 void whole_use(struct cluster *c, size_t partitions);
-void whole_draw(struct cluster *c);
+void whole_draw(struct cluster *c, bool users_in_one_group);
+/* From now on an operator creates users, turns authentication on, and changes the rights. */
+void whole_use_users(struct cluster *c);
+/* The node starts, and has its ports. */
+void whole_node_starts(struct cluster *c, size_t node);
 void whole_free(struct cluster *c);
 void whole_sent(struct cluster *c, const struct msg *m);
 /* After all faults: wait until the cluster rests, and judge the run. */
@@ -116,9 +172,39 @@ void whole_end(struct cluster *c);
 void whole_judge(struct cluster *c);
 struct whole_figures whole_figures(const struct cluster *c);
 
-struct actor *whole_client_create(struct cluster *c, size_t node, const struct client_settings *settings,
-                                  struct actor *span);
-/* The client has read all keys, and its watcher has come so far, at this revision or later. */
-bool whole_client_reached(const struct actor *client, int64_t revision);
+/* A number below the bound. */
+uint32_t whole_draw_below(struct whole *w, uint64_t bound);
+/* A revision that an answer has had, or one a little before it. */
+int64_t whole_draw_revision(struct whole *w);
+
+/* ---- whole_clients.c --------------------------------------------------------------------------------- */
+
+void whole_clients_start(struct cluster *c, size_t node);
+/* For stories: a further client of the node makes this call, as root. Only kind, keys and `named` count. */
+void whole_ask(struct cluster *c, size_t node, const struct whole_op *op);
+/* Sends the request of the slot's operation. */
+void whole_call(struct whole_slot *slot, enum method_kind method, const ProtobufCMessage *request);
+
+/* ---- whole_watchers.c -------------------------------------------------------------------------------- */
+
+void whole_watchers_start(struct cluster *c, size_t node);
+/* Each open watcher has all rows of its keys, and none is open without its right. */
+bool whole_watchers_reached(const struct cluster *c);
+
+/* ---- whole_users.c ----------------------------------------------------------------------------------- */
+
+/* The token of call->user, or now and then none. Sets call->login_revision. */
+const char *whole_token(struct whole *w, struct rights_call *call);
+/* Whether the error says that the user lacks a right. The clients drop a token that is refused. */
+bool whole_is_refusal(struct whole *w, const struct rights_call *call, enum err error);
+bool whole_lacks_token(const struct whole *w, uint32_t user);
+void whole_log_in(struct whole_slot *slot, uint32_t user);
+void whole_logged_in(struct whole *w, uint32_t user, uint64_t revision, struct view answer);
+void whole_change_rights(struct whole *w, struct whole_slot *slot);
+
+/* ---- whole_health.c ---------------------------------------------------------------------------------- */
+
+void whole_health_begin(struct cluster *c);
+void whole_health_start(struct cluster *c, size_t node);
 
 #endif

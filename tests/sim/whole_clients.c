@@ -1,513 +1,427 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* whole_clients.c: see whole.h. A client has a few requests under way, and one watcher. It routes as a client actor does. */
+/* whole_clients.c: see whole.h. Each port has a client that makes one call after the other. */
 #include "whole.h"
 
 #include "node/span/route.h"
 #include "placement.h"
+#include "rpc.pb-c.h"
 
 #include <inttypes.h>
 
-#define SLOTS         2
 #define LAST_READS_US 2000000 /* between reads at the end of a run */
+#define CLOSED_US     20000   /* until a client tries a port again that does not serve */
 
-struct slot {
-    uint64_t request_id; /* 0: idle */
-    uint64_t at_us;
-    size_t op;
-    uint32_t group;       /* of a write */
-    uint64_t map_version; /* by which it was routed */
-    uint64_t since_us;    /* whole.insists: the first question without an answer; 0: none */
-};
+static port_fn act;
 
-struct client {
-    struct cluster *cluster;
-    struct whole *whole;
-    const struct node_actors *actors;
-    struct actor *span, *watch_actor;
-    size_t index;
-    uint64_t random, counter;
-    bool listed; /* the configuration has partitions, so the client waits for the map */
-    struct client_groups *groups;
-    struct slot slots[SLOTS];
-    int64_t known[WHOLE_KEYS]; /* revisions of the keys, as last seen */
-    int64_t read_revision;     /* of the last read of all keys */
-    uint64_t stream;           /* 0: none */
-    size_t watch;
-    uint64_t watch_at_us;
-};
-
-static uint32_t draw(struct client *c, uint64_t count)
+static struct whole_op *op_of(const struct whole_slot *slot)
 {
-    return (uint32_t)random_below(&c->random, count);
+    return &slot->cluster->whole->ops[slot->op];
 }
 
-static struct view key_text(uint32_t key, char room[8])
+static ProtobufCBinaryData key_of(uint32_t key, char room[8])
 {
-    return view_of(room, model_key_text(key, room, 8));
-}
-
-static bool has_map(const struct client *c)
-{
-    return c->groups != NULL && c->groups->map.count > 0;
-}
-
-static struct actor *raft_of(const struct client *c, uint32_t group)
-{
-    for (size_t i = 0; has_map(c) && i < c->groups->count; i++) {
-        if (c->groups->items[i].group == group) {
-            return c->groups->items[i].raft;
-        }
-    }
-    return has_map(c) ? c->span : c->actors->raft;
-}
-
-/* A revision that an answer has had, or one a little before it. */
-static int64_t draw_revision(struct client *c)
-{
-    int64_t revision = c->whole->floor - (int64_t)draw(c, 2) * draw(c, 300);
-    return revision > 1 ? revision : 1;
+    return (ProtobufCBinaryData){model_key_text(key, room, 8), (uint8_t *)room};
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
 
-static void propose(struct client *c, struct slot *slot, const struct command *command)
+void whole_call(struct whole_slot *slot, enum method_kind method, const ProtobufCMessage *request)
 {
-    struct whole_op *op = &c->whole->ops[slot->op];
-    struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
-    if (has_map(c)) {
-        op->spans = route_of_command(&c->groups->map, command) == ROUTE_SPAN;
-        m->group = op->kind <= WHOLE_TXN && op->lease != 0 ? ROUTE_SPAN : route_of_command(&c->groups->map, command);
+    struct whole *w = slot->cluster->whole;
+    const char *token = whole_token(w, &op_of(slot)->rights);
+    if (port_open(slot->port, &slot->call, method, token, w->timeout_us)) {
+        port_send(&slot->call, request);
     }
-    slot->group = m->group;
-    m->request_id = slot->request_id;
-    m->deadline_us = slot->at_us;
-    m->command = (struct bytes){.data = mem_alloc(command_size(command)), .size = command_size(command)};
-    command_encode(command, m->command.data);
-    struct actor *to = raft_of(c, m->group);
-    ACTOR_SEND(to, m);
 }
 
-static void send_read(struct client *c, const struct slot *slot, const struct query *q)
-{
-    struct read_request *m = MSG_NEW(struct read_request, RAFT_READ, release_read_request);
-    m->group = has_map(c) ? route_of_query(&c->groups->map, q) : GROUP_DEFAULT;
-    m->request_id = slot->request_id;
-    m->deadline_us = slot->at_us;
-    m->query = query_create(q);
-    struct actor *to = raft_of(c, m->group);
-    ACTOR_SEND(to, m);
-}
-
-static void encode_txn(const struct whole_op *op, struct view value, struct buffer *out)
+/* A put, or a transaction that puts the first, the middle and the last key. */
+static void call_write(struct whole_slot *slot, const struct whole_op *op)
 {
     const uint32_t keys[] = {op->first, (op->first + op->last) / 2, op->last};
     char names[ARRAY_COUNT(keys)][8];
-    struct txn_op puts[ARRAY_COUNT(keys)];
-    size_t count = 0;
+    Etcdserverpb__PutRequest puts[ARRAY_COUNT(keys)];
+    Etcdserverpb__RequestOp ops[ARRAY_COUNT(keys)], *success[ARRAY_COUNT(keys)];
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares = &compare;
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    struct buffer value = {0};
+    buffer_u64(&value, slot->op + 1);
     for (size_t i = 0; i < ARRAY_COUNT(keys); i++) {
+        size_t at = txn.n_success;
         if (i == 0 || keys[i] != keys[i - 1]) {
-            puts[count++] = (struct txn_op){
-                .kind = TXN_PUT, .key = key_text(keys[i], names[i]), .value = value, .lease = op->lease};
+            etcdserverpb__put_request__init(&puts[at]);
+            etcdserverpb__request_op__init(&ops[at]);
+            puts[at].key = compare.key = key_of(keys[i], names[i]);
+            puts[at].value = (ProtobufCBinaryData){value.size, value.data};
+            puts[at].lease = op->lease;
+            ops[at].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+            ops[at].request_put = &puts[at];
+            success[txn.n_success++] = &ops[at];
         }
     }
-    struct txn_compare compare = {.key = puts[count - 1].key, .target = TXN_MOD, .number = op->named};
-    txn_body_encode(
-        &(struct txn_body){.compares = &compare, .compare_count = 1, .success = puts, .success_count = count}, out);
+    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    compare.mod_revision = op->named;
+    txn.n_compare = 1;
+    txn.compare = &compares;
+    txn.success = success;
+    whole_call(slot, op->kind == WHOLE_PUT ? METHOD_PUT : METHOD_TXN,
+               op->kind == WHOLE_PUT ? &puts[0].base : &txn.base);
+    buffer_free(&value);
+}
+
+static void call_range(struct whole_slot *slot, const struct whole_op *op)
+{
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    char names[2][8];
+    range.key = deletion.key = key_of(op->first, names[0]);
+    deletion.range_end = key_of(op->last + 1, names[1]);
+    range.range_end = op->first == op->last ? range.range_end : deletion.range_end;
+    range.revision = op->kind == WHOLE_PAST ? op->named : 0;
+    range.serializable = op->kind == WHOLE_LOCAL_READ;
+    whole_call(slot, op->kind == WHOLE_DELETE ? METHOD_DELETE_RANGE : METHOD_RANGE,
+               op->kind == WHOLE_DELETE ? &deletion.base : &range.base);
 }
 
 /* As an operator: the first map, a split, a merge, or now and then a cancellation. False: not now. */
-static bool draw_map(struct client *c, struct partition_map *map)
+static bool draw_map(struct cluster *c, struct partition_map *map)
 {
+    struct whole *w = c->whole;
     char problem[PARTITION_PROBLEM_MAX];
     char name[8];
     struct partition fresh = {.group = 0};
-    if (!has_map(c)) {
+    if (w->map.count == 0) {
         partition_map_begin(map, "main");
-        return c->whole->answered > 50;
+        return w->answered > 50;
     }
-    partition_map_copy(&c->groups->map, map);
+    partition_map_copy(&w->map, map);
     if (map->transfer.phase != TRANSFER_NONE) {
-        return draw(c, c->whole->cancels_one_in) == 0 && partition_map_cancel(map, problem) == OK;
+        return whole_draw_below(w, w->cancels_one_in) == 0 && partition_map_cancel(map, problem) == OK;
     }
-    if (draw(c, c->whole->partitions_most - 1) + 1 < map->count) {
-        size_t at = draw(c, map->count - 1);
-        size_t side = draw(c, 2);
+    if (whole_draw_below(w, w->partitions_most - 1) + 1 < map->count) {
+        size_t at = whole_draw_below(w, map->count - 1);
+        size_t side = whole_draw_below(w, 2);
         return partition_map_merge(map, map->items[at + side].group, map->items[at + 1 - side].group, problem) == OK;
     }
-    placement_found(&fresh, &c->cluster->checks.settled);
-    bool lower = draw(c, 2) == 0;
-    return map->next_group <= WHOLE_GROUPS &&
-           partition_map_split(map, key_text(draw(c, WHOLE_KEYS), name), lower, &fresh, problem) == OK;
+    placement_found(&fresh, &c->checks.settled);
+    bool lower = whole_draw_below(w, 2) == 0;
+    struct view at = view_of(name, model_key_text(whole_draw_below(w, WHOLE_KEYS), name, sizeof(name)));
+    return map->next_group <= WHOLE_GROUPS && partition_map_split(map, at, lower, &fresh, problem) == OK;
 }
 
-static void reshape(struct client *c, struct slot *slot)
+/* The map goes to the leader without the checks of the operator's command, so that groups also get keys at bad moments. */
+static void call_reshape(void *context, uint64_t unused)
 {
     struct partition_map map = {0};
-    struct buffer encoded = {0};
-    if (draw_map(c, &map)) {
-        partition_map_encode(&map, &encoded);
-        propose(c, slot,
-                &(struct command){.op = COMMAND_MAP,
-                                  .version = (int64_t)map.version - 1,
-                                  .map = view_of(encoded.data, encoded.size)});
-    } else {
-        slot->at_us -= c->whole->timeout_us;
+    UNUSED(unused);
+    if (draw_map(context, &map)) {
+        placements_propose(context, &map);
     }
-    buffer_free(&encoded);
     partition_map_free(&map);
 }
 
-static struct whole_op draw_op(struct client *c)
+static void think(struct whole_slot *slot)
 {
-    struct whole *w = c->whole;
-    struct whole_op op = {.kind = WHOLE_READ,
-                          .last = WHOLE_KEYS - 1,
-                          .floor = w->floor,
-                          .asked_us = runner_exact_us(c->cluster->runner),
-                          .error = ERR_TIMEOUT};
+    struct cluster *c = slot->cluster;
+    uint64_t most_us = c->load.finishing ? LAST_READS_US : c->whole->think_us_max;
+    slot->since_us = 0;
+    port_later(slot->port, 1 + whole_draw_below(c->whole, most_us), act);
+}
+
+static void send_request(struct whole_slot *slot, const struct whole_op *op)
+{
+    Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    Etcdserverpb__LeaseKeepAliveRequest renew = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    Etcdserverpb__CompactionRequest compact = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    struct cluster *c = slot->cluster;
+    grant.id = (int64_t)slot->op + 1;
+    grant.ttl = WHOLE_TTL_S;
+    renew.id = revoke.id = op->lease;
+    compact.revision = op->named;
+    switch (op->kind) {
+    case WHOLE_PUT:
+    case WHOLE_TXN:
+        call_write(slot, op);
+        break;
+    case WHOLE_DELETE:
+    case WHOLE_READ:
+    case WHOLE_PAST:
+    case WHOLE_LOCAL_READ:
+        call_range(slot, op);
+        break;
+    case WHOLE_GRANT:
+        whole_call(slot, METHOD_LEASE_GRANT, &grant.base);
+        break;
+    case WHOLE_RENEW:
+        whole_call(slot, METHOD_LEASE_KEEPALIVE, &renew.base);
+        break;
+    case WHOLE_REVOKE:
+        whole_call(slot, METHOD_LEASE_REVOKE, &revoke.base);
+        break;
+    case WHOLE_COMPACT:
+        whole_call(slot, METHOD_COMPACT, &compact.base);
+        break;
+    case WHOLE_LOG_IN:
+        whole_log_in(slot, op->rights.user);
+        break;
+    case WHOLE_RIGHTS:
+        whole_change_rights(c->whole, slot);
+        break;
+    case WHOLE_RESHAPE:
+    case WHOLE_KINDS:
+        runner_at(c->runner, runner_exact_us(c->runner), call_reshape, c, 0);
+        think(slot);
+        break;
+    }
+}
+
+static bool is_read(enum whole_kind kind)
+{
+    return kind == WHOLE_READ || kind == WHOLE_PAST || kind == WHOLE_LOCAL_READ;
+}
+
+/* Only root uses leases, whose rights depend on their keys. */
+static struct rights_call draw_user(struct whole *w, const struct whole_op *op)
+{
+    struct rights_call call = {.needs_root = op->kind > WHOLE_DELETE ? !is_read(op->kind) : op->lease != 0};
+    call.user = call.needs_root && op->kind != WHOLE_LOG_IN ? 0 : whole_draw_below(w, RIGHTS_USERS);
+    rights_need(&call, op->first, op->last, is_read(op->kind) ? AUTH_READ : AUTH_WRITE);
+    if (op->kind == WHOLE_TXN) {
+        rights_need(&call, op->last, op->last, AUTH_READ);
+    }
+    return call;
+}
+
+static struct whole_op draw_op(const struct whole_slot *slot)
+{
+    struct whole *w = slot->cluster->whole;
+    struct whole_op op = {.kind = WHOLE_READ, .last = WHOLE_KEYS - 1, .rights.needs_root = true};
     uint32_t sum = 0;
-    if (c->cluster->load.finishing) {
+    if (slot->cluster->load.finishing) {
         return op;
     }
     for (size_t i = 0; i < WHOLE_KINDS; i++) {
         sum += w->weights[i];
-        op.kind = sum > 0 && draw(c, sum) < w->weights[i] ? (enum whole_kind)i : op.kind;
+        op.kind = sum > 0 && whole_draw_below(w, sum) < w->weights[i] ? (enum whole_kind)i : op.kind;
     }
-    uint32_t keys = op.kind == WHOLE_DELETE ? WHOLE_KEYS / 2 : WHOLE_KEYS;
-    op.first = draw(c, keys);
-    op.last = op.kind == WHOLE_PUT ? op.first : op.first + draw(c, keys - op.first);
-    op.lease = op.kind <= WHOLE_TXN && draw(c, 2) == 0 ? 0 : w->leases[draw(c, ARRAY_COUNT(w->leases))];
-    op.named = op.kind == WHOLE_TXN ? c->known[op.last] : op.kind == WHOLE_READ ? 0 : draw_revision(c);
-    w->compacted = op.kind == WHOLE_COMPACT && op.named > w->compacted ? op.named : w->compacted;
+    uint32_t keys = is_read(op.kind) ? WHOLE_KEYS : w->written_keys;
+    keys = op.kind == WHOLE_DELETE && keys > WHOLE_KEYS / 2 ? WHOLE_KEYS / 2 : keys;
+    op.first = whole_draw_below(w, keys);
+    op.last = op.kind == WHOLE_PUT ? op.first : op.first + whole_draw_below(w, keys - op.first);
+    bool leased = op.kind <= WHOLE_TXN ? whole_draw_below(w, 2) != 0 : op.kind != WHOLE_DELETE;
+    op.lease = leased ? w->leases[whole_draw_below(w, ARRAY_COUNT(w->leases))] : 0;
+    op.named = op.kind == WHOLE_TXN ? slot->known[op.last] : op.kind == WHOLE_READ ? 0 : whole_draw_revision(w);
+    op.rights = draw_user(w, &op);
     return op;
 }
 
-static struct whole_op same_op(const struct client *c, const struct whole_op *failed)
+static uint32_t keys_of(const struct whole_op *op)
 {
-    struct whole_op op = *failed;
-    op.floor = c->whole->floor;
-    op.asked_us = runner_exact_us(c->cluster->runner);
-    op.error = ERR_TIMEOUT;
-    return op;
+    return (2U << op->last) - (1U << op->first);
 }
 
-static void ask(struct client *c, struct slot *slot, uint64_t now_us)
+static bool spans_groups(const struct whole *w, const struct whole_op *op)
 {
-    struct whole *w = c->whole;
-    const struct whole_op op = slot->since_us != 0 ? same_op(c, &w->ops[slot->op]) : draw_op(c);
-    uint64_t since_us = slot->since_us == 0 && w->insists ? now_us : slot->since_us;
     char names[2][8];
-    struct view key = key_text(op.first, names[0]);
-    struct view end = key_text(op.last + 1, names[1]);
-    struct buffer number = {0};
-    struct buffer body = {0};
-    ARRAY_RESERVE(w->ops, w->op_capacity, w->op_count + 1);
-    w->ops[w->op_count] = op;
-    *slot = (struct slot){.request_id = REQUEST_ID(c->index, ++c->counter),
-                          .at_us = now_us + w->timeout_us,
-                          .op = w->op_count++,
-                          .group = ROUTE_SPAN,
-                          .map_version = has_map(c) ? c->groups->map.version : 0,
-                          .since_us = since_us};
-    buffer_u64(&number, op.kind == WHOLE_RENEW ? (uint64_t)op.lease : w->op_count);
-    struct view value = view_of(number.data, number.size);
-    switch (op.kind) {
-    case WHOLE_PUT:
-        propose(c, slot, &(struct command){.op = COMMAND_PUT, .key = key, .value = value, .lease = op.lease});
-        break;
-    case WHOLE_TXN:
-        encode_txn(&op, value, &body);
-        propose(c, slot, &(struct command){.op = COMMAND_TXN, .body = view_of(body.data, body.size)});
-        break;
-    case WHOLE_DELETE:
-        propose(c, slot, &(struct command){.op = COMMAND_DELETE_RANGE, .key = key, .range_end = end});
-        break;
-    case WHOLE_READ:
-    case WHOLE_PAST:
-        send_read(c, slot,
-                  &(struct query){
-                      .key = key, .range_end = op.first == op.last ? view_of(NULL, 0) : end, .revision = op.named});
-        break;
-    case WHOLE_GRANT:
-        propose(c, slot,
-                &(struct command){.op = COMMAND_LEASE_GRANT, .lease_id = (int64_t)w->op_count, .ttl_s = WHOLE_TTL_S});
-        break;
-    case WHOLE_RENEW:
-        propose(c, slot, &(struct command){.op = COMMAND_LEASE_KEEPALIVE, .ids = value});
-        break;
-    case WHOLE_REVOKE:
-        propose(c, slot, &(struct command){.op = COMMAND_LEASE_REVOKE, .lease_id = op.lease});
-        break;
-    case WHOLE_COMPACT:
-        propose(c, slot, &(struct command){.op = COMMAND_COMPACT, .revision = op.named});
-        break;
-    case WHOLE_RESHAPE:
-    case WHOLE_KINDS:
-        reshape(c, slot);
-        break;
+    struct view key = view_of(names[0], model_key_text(op->first, names[0], 8));
+    struct view end = view_of(names[1], model_key_text(op->last + 1, names[1], 8));
+    return w->map.count > 0 && route_of_range(&w->map, key, end) == ROUTE_SPAN;
+}
+
+static void begin(struct whole_slot *slot, const struct whole_op *drawn)
+{
+    struct cluster *c = slot->cluster;
+    struct whole *w = c->whole;
+    struct whole_op op = {.kind = whole_lacks_token(w, drawn->rights.user) && whole_draw_below(w, 2) == 0
+                                      ? WHOLE_LOG_IN
+                                      : drawn->kind,
+                          .first = drawn->first,
+                          .last = drawn->last,
+                          .lease = drawn->lease,
+                          .named = drawn->named,
+                          .floor = w->floor,
+                          .asked_us = runner_exact_us(c->runner),
+                          .error = ERR_TIMEOUT,
+                          .spans = spans_groups(w, drawn),
+                          .rights = drawn->rights};
+    op.rights_since = op.kind == WHOLE_LOCAL_READ ? port_facts(slot->port).logged_revision : w->rights.revision;
+    w->compacted = op.kind == WHOLE_COMPACT && op.named > w->compacted ? op.named : w->compacted;
+    if (slot->since_us == 0 && w->insists && (keys_of(&op) & w->dead_keys) == 0) {
+        slot->since_us = op.asked_us;
     }
-    buffer_free(&number);
-    buffer_free(&body);
+    ARRAY_RESERVE(w->ops, w->op_capacity, w->op_count + 1);
+    slot->op = w->op_count++;
+    w->ops[slot->op] = op;
+    send_request(slot, &op);
+}
+
+static struct whole_slot *slots_at(const struct port_facts *at)
+{
+    return at->cluster->whole->slots[at->node];
+}
+
+static void act(struct port *port)
+{
+    const struct port_facts at = port_facts(port);
+    struct whole_slot *slot = &slots_at(&at)[at.index];
+    if (!at.serves) {
+        port_later(port, CLOSED_US, act);
+        return;
+    }
+    const struct whole_op op = slot->since_us != 0 ? *op_of(slot) : draw_op(slot);
+    begin(slot, &op);
+}
+
+static void act_as_told(struct port *port)
+{
+    const struct port_facts at = port_facts(port);
+    struct whole_slot *slot = &slots_at(&at)[CLUSTER_CLIENTS];
+    ASSERT(at.serves && slot->call.port == NULL);
+    begin(slot, &slot->told);
+}
+
+void whole_ask(struct cluster *c, size_t node, const struct whole_op *op)
+{
+    struct whole_slot *slot = &c->whole->slots[node][CLUSTER_CLIENTS];
+    slot->told = *op;
+    slot->told.rights.needs_root = true;
+    port_later(slot->port, 0, act_as_told);
 }
 
 /* ---- answers ----------------------------------------------------------------------------------------- */
 
-/* True: the slot asks the same again, at once or with the next map. */
-static bool insists(struct client *c, struct slot *slot, uint64_t now_us)
+static void take_range(struct whole_slot *slot, struct whole_op *op, const Etcdserverpb__RangeResponse *r)
 {
-    struct whole *w = c->whole;
+    op->count = r->count;
+    for (uint32_t key = op->first; op->kind == WHOLE_READ && key <= op->last; key++) {
+        slot->known[key] = 0;
+    }
+    for (size_t i = 0; i < r->n_kvs; i++) {
+        uint32_t key = 0;
+        if (model_key_of(view_of(r->kvs[i]->key.data, r->kvs[i]->key.len), &key)) {
+            op->values[key] = model_value_of(view_of(r->kvs[i]->value.data, r->kvs[i]->value.len));
+            slot->known[key] = r->kvs[i]->mod_revision;
+        }
+    }
+    if (op->kind == WHOLE_READ && op->last - op->first + 1 == WHOLE_KEYS) {
+        slot->read_revision = r->header->revision;
+    }
+}
+
+static void ended(struct port_call *call, enum err error);
+
+static void take_message(struct port_call *call, struct view message)
+{
+    struct whole_slot *slot = (struct whole_slot *)call;
+    struct whole *w = slot->cluster->whole;
+    struct whole_op *op = op_of(slot);
+    /* Each response begins with a header, and so can be read as one that has nothing else. */
+    const ProtobufCMessageDescriptor *form = is_read(op->kind)          ? &etcdserverpb__range_response__descriptor
+                                             : op->kind == WHOLE_TXN    ? &etcdserverpb__txn_response__descriptor
+                                             : op->kind == WHOLE_DELETE ? &etcdserverpb__delete_range_response__descriptor
+                                             : op->kind == WHOLE_RENEW
+                                                 ? &etcdserverpb__lease_keep_alive_response__descriptor
+                                                 : &etcdserverpb__compaction_response__descriptor;
+    ProtobufCMessage *r = protobuf_c_message_unpack(form, NULL, message.size, message.data);
+    ASSERT(r != NULL);
+    op->revision = ((const Etcdserverpb__CompactionResponse *)r)->header->revision;
+    op->succeeded = op->kind == WHOLE_TXN     ? ((const Etcdserverpb__TxnResponse *)r)->succeeded
+                    : op->kind == WHOLE_RENEW ? ((const Etcdserverpb__LeaseKeepAliveResponse *)r)->ttl > 0
+                                              : true;
+    if (is_read(op->kind)) {
+        take_range(slot, op, (const Etcdserverpb__RangeResponse *)r);
+    } else if (op->kind == WHOLE_DELETE) {
+        op->count = ((const Etcdserverpb__DeleteRangeResponse *)r)->deleted;
+    } else if (op->kind == WHOLE_GRANT) {
+        w->leases[whole_draw_below(w, ARRAY_COUNT(w->leases))] = (int64_t)slot->op + 1;
+    } else if (op->kind == WHOLE_LOG_IN) {
+        whole_logged_in(w, op->rights.user, call->login_revision, message);
+    } else if (op->kind == WHOLE_RENEW) {
+        port_leave(call);
+        ended(call, OK);
+    }
+    protobuf_c_message_free_unpacked(r, NULL);
+}
+
+static void judge_rights(const struct whole_slot *slot, const struct whole_op *op)
+{
+    struct whole *w = slot->cluster->whole;
+    struct rights_history *h = &w->rights;
+    bool allowed = op->error == OK;
+    if (op->kind == WHOLE_LOG_IN || (!whole_is_refusal(w, &op->rights, op->error) && !allowed)) {
+        return;
+    }
+    h->allowed += allowed && rights_now(h)->enabled;
+    h->refused += !allowed;
+    if (op->kind != WHOLE_LOCAL_READ) {
+        rights_expect(h, &op->rights, op->rights_since, allowed, 1);
+    } else if (allowed) {
+        rights_expect(h, &op->rights, op->rights_since, true, 2);
+    }
+    if (allowed && slot->call.relayed) {
+        rights_expect(h, &op->rights, w->rights_at_start[port_facts(slot->port).node], true, 3);
+    }
+    if (allowed && is_read(op->kind) && w->map.count == 0) {
+        rights_shown(h, &op->rights, op->revision);
+    }
+}
+
+/* True: the client asks the same again. */
+static bool insists(struct whole_slot *slot, const struct whole_op *op)
+{
+    struct whole *w = slot->cluster->whole;
+    uint64_t waited_us = runner_exact_us(slot->cluster->runner) - slot->since_us;
     if (!w->insists || slot->since_us == 0) {
         return false;
     }
-    const struct whole_op *op = &w->ops[slot->op];
-    if (now_us - slot->since_us > w->longest_us) {
-        w->longest_us = now_us - slot->since_us;
+    if (waited_us > w->longest_us) {
+        w->longest_us = waited_us;
         log_event(LOG_INFO, "longest call", "ms=%" PRIu64 " kind=%d first=%" PRIu32 " last=%" PRIu32 " error=\"%s\"",
                   w->longest_us / 1000, (int)op->kind, op->first, op->last, err_text(op->error));
     }
-    slot->request_id = 0;
-    slot->at_us = op->error == ERR_MOVED && slot->map_version == c->groups->map.version ? slot->at_us : now_us;
     return op->error != OK && op->error != ERR_LEASE_NOT_FOUND;
 }
 
-static void idle(struct client *c, struct slot *slot, uint64_t now_us)
+static void ended(struct port_call *call, enum err error)
 {
-    if (insists(c, slot, now_us)) {
+    struct whole_slot *slot = (struct whole_slot *)call;
+    struct whole *w = slot->cluster->whole;
+    struct whole_op *op = op_of(slot);
+    if (error == ERR_CLOSED) {
         return;
     }
-    *slot = (struct slot){.at_us = now_us + 1 +
-                                   draw(c, c->cluster->load.finishing ? LAST_READS_US : c->whole->think_us_max)};
+    op->error = error;
+    if (error == OK) {
+        w->answered++;
+        w->spanning_answers += op->spans;
+        w->figures.spanning += op->kind == WHOLE_TXN && op->spans && op->succeeded;
+        w->figures.relayed += call->relayed;
+        w->floor = op->revision > w->floor ? op->revision : w->floor;
+    } else if (error == ERR_COMPACTED ? op->kind == WHOLE_READ || op->named > w->compacted
+                                      : error == ERR_FUTURE_REVISION) {
+        cluster_fail(slot->cluster, "rule 4 of whole.h: a request for revision %" PRId64 " is refused: %s", op->named,
+                     err_text(error));
+    }
+    judge_rights(slot, op);
+    if (slot == &w->slots[port_facts(slot->port).node][CLUSTER_CLIENTS]) {
+        slot->since_us = 0;
+    } else if (insists(slot, op)) {
+        port_later(slot->port, 1000, act);
+    } else {
+        think(slot);
+    }
 }
 
-static void take_result(struct client *c, struct whole_op *op, const struct result *result)
+void whole_clients_start(struct cluster *c, size_t node)
 {
-    struct whole *w = c->whole;
-    w->answered++;
-    op->revision = result->revision;
-    op->count = result->count;
-    op->succeeded = op->kind == WHOLE_RENEW ? result->leases[0].ttl_s > 0 : op->kind != WHOLE_TXN || result->succeeded;
-    w->figures.spanning += op->kind == WHOLE_TXN && op->spans && op->succeeded;
-    w->floor = result->revision > w->floor ? result->revision : w->floor;
-    for (uint32_t key = op->first; op->kind == WHOLE_READ && key <= op->last; key++) {
-        c->known[key] = 0;
-    }
-    for (size_t i = 0; i < result->kv_count; i++) {
-        uint32_t key = 0;
-        if (model_key_of(result->kvs[i].key, &key)) {
-            op->values[key] = model_value_of(result->kvs[i].value);
-            c->known[key] = result->kvs[i].mod_revision;
+    static const struct port_handlers handlers = {.message = take_message, .ended = ended};
+    for (size_t i = 0; i <= CLUSTER_CLIENTS; i++) {
+        struct whole_slot *slot = &c->whole->slots[node][i];
+        *slot = (struct whole_slot){
+            .call.handlers = &handlers, .cluster = c, .port = port_of(c, node, i % CLUSTER_CLIENTS)};
+        if (i < CLUSTER_CLIENTS) {
+            port_later(slot->port, 0, act);
         }
     }
-    if (op->kind == WHOLE_GRANT) {
-        w->leases[draw(c, ARRAY_COUNT(w->leases))] = op - w->ops + 1;
-    } else if (op->kind == WHOLE_READ && op->last - op->first + 1 == WHOLE_KEYS) {
-        c->read_revision = result->revision;
-    }
-}
-
-static void take_reply(struct client *c, struct slot *slot, const struct client_reply *reply)
-{
-    struct whole_op *op = &c->whole->ops[slot->op];
-    op->error = reply->error != OK ? reply->error : reply->result->error;
-    if (op->error == OK) {
-        take_result(c, op, reply->result);
-    } else if (op->error == ERR_FUTURE_REVISION ||
-               (op->error == ERR_COMPACTED && (op->named == 0 || op->named > c->whole->compacted))) {
-        cluster_fail(c->cluster, "rule 4 of whole.h: a request for revision %" PRId64 " is refused: %s", op->named,
-                     err_text(op->error));
-    }
-}
-
-/* ---- the watcher ------------------------------------------------------------------------------------- */
-
-static void watch_request(struct client *c, uint32_t kind)
-{
-    struct watch_request *m = MSG_NEW(struct watch_request, kind, NULL);
-    m->stream = c->stream;
-    ACTOR_SEND(c->watch_actor, m);
-    c->stream = kind == WATCH_STREAM_CLOSED ? 0 : c->stream;
-}
-
-static void watch_act(struct client *c)
-{
-    struct whole *w = c->whole;
-    char name[8];
-    if (c->stream != 0) {
-        watch_request(c, !c->cluster->load.finishing && draw(c, 15) == 0 ? WATCH_STREAM_CLOSED : WATCH_PROGRESS);
-        return;
-    }
-    struct whole_watch watch = {.first = draw(c, WHOLE_KEYS)};
-    watch.last = watch.first + draw(c, WHOLE_KEYS - watch.first);
-    watch.from = draw(c, 3) == 0 ? 0 : draw_revision(c);
-    ARRAY_RESERVE(w->watches, w->watch_capacity, w->watch_count + 1);
-    c->watch = w->watch_count++;
-    w->watches[c->watch] = watch;
-    struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
-    m->stream = c->stream = REQUEST_ID(c->index, ++c->counter);
-    m->key = bytes_copy(key_text(watch.first, name));
-    m->range_end = bytes_copy(key_text(watch.last + 1, name));
-    m->start_revision = watch.from;
-    m->prev_kv = true;
-    ACTOR_SEND(c->watch_actor, m);
-}
-
-static void take_events(struct client *c, struct whole_watch *watch, const struct watch_batch *b,
-                        const struct watch_response *r)
-{
-    for (size_t i = 0; i < r->ref_count; i++) {
-        uint32_t at = b->refs[r->ref_first + i];
-        struct key_value pair = event_pair(&b->events, at);
-        struct whole_event e = {.revision = pair.mod_revision,
-                                .value = b->events.items[at].deleted ? 0 : model_value_of(pair.value),
-                                .previous = pair.mod_revision <= c->whole->compacted ? UINT64_MAX : 0};
-        if (b->previous_of[at] < b->previous.count) {
-            e.previous = model_value_of(event_pair(&b->previous, b->previous_of[at]).value);
-        }
-        if (!model_key_of(pair.key, &e.key) || e.revision < watch->through + (i == 0 ? 1 : 0)) {
-            cluster_fail(c->cluster, "rule 5 of whole.h: revision %" PRId64 " comes after %" PRId64, e.revision,
-                         watch->through);
-        }
-        watch->through = e.revision;
-        ARRAY_RESERVE(watch->events, watch->capacity, watch->count + 1);
-        watch->events[watch->count++] = e;
-        c->whole->events++;
-    }
-}
-
-static void take_response(struct client *c, const struct watch_batch *b, const struct watch_response *r)
-{
-    struct whole_watch *watch = &c->whole->watches[c->watch];
-    if (r->cost > 0) {
-        struct watch_ack *ack = msg_new(sizeof(*ack) + sizeof(ack->items[0]), WATCH_ACK, NULL);
-        ack->count = 1;
-        ack->items[0] = (struct watch_acked){.stream = c->stream, .cost = r->cost};
-        ACTOR_SEND(c->watch_actor, ack);
-    }
-    if (r->kind == WATCH_RESPONSE_CREATED && watch->from == 0) {
-        watch->from = r->revision + 1;
-    } else if (r->kind == WATCH_RESPONSE_EVENTS) {
-        take_events(c, watch, b, r);
-    } else if (r->kind == WATCH_RESPONSE_PROGRESS && r->revision > watch->through) {
-        watch->through = r->revision;
-    } else if (r->kind == WATCH_RESPONSE_CANCELED || r->kind == WATCH_RESPONSE_REFUSED) {
-        if (r->compact_revision <= watch->from || r->compact_revision <= watch->through) {
-            cluster_fail(c->cluster,
-                         "rule 5 of whole.h: a watcher at revision %" PRId64 " is cancelled; compacted is %" PRId64,
-                         watch->through, r->compact_revision);
-        }
-        watch_request(c, WATCH_STREAM_CLOSED);
-    }
-}
-
-/* ---- handlers ---------------------------------------------------------------------------------------- */
-
-/* A client actor asks again after these messages. */
-static void take_news(struct client *c, struct slot *slot, const struct msg *m, uint64_t now_us)
-{
-    if (slot->request_id == 0) {
-        slot->at_us = m->kind == CLIENT_GROUPS ? now_us : slot->at_us;
-    } else if (m->kind == CLIENT_BARRIER || m->kind == CLIENT_UNKNOWN) {
-        const struct client_barrier *through = (const struct client_barrier *)m;
-        if (through->group == slot->group && through->request_id >= slot->request_id) {
-            c->whole->ops[slot->op].error = m->kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT;
-            idle(c, slot, now_us);
-        }
-    }
-}
-
-static void handle(void *self, struct msg *m, uint64_t now_us)
-{
-    struct client *c = self;
-    for (size_t i = 0; i < SLOTS; i++) {
-        if (c->slots[i].since_us != 0) {
-            take_news(c, &c->slots[i], m, now_us);
-        }
-    }
-    if (m->kind == CLIENT_GROUPS) {
-        MSG_FREE(c->groups);
-        c->groups = (struct client_groups *)m;
-        return;
-    }
-    for (size_t i = 0; m->kind == CLIENT_REPLY && i < SLOTS; i++) {
-        const struct client_reply *reply = (const struct client_reply *)m;
-        if (reply->request_id == c->slots[i].request_id) {
-            take_reply(c, &c->slots[i], reply);
-            idle(c, &c->slots[i], now_us);
-        }
-    }
-    const struct watch_batch *b = m->kind == CLIENT_WATCH ? ((const struct client_watch *)m)->batch : NULL;
-    for (size_t i = 0; b != NULL && i < b->response_count; i++) {
-        if (b->responses[i].stream == c->stream) {
-            take_response(c, b, &b->responses[i]);
-        }
-    }
-    msg_free_base(&m);
-}
-
-static void expired(void *self, uint64_t now_us)
-{
-    struct client *c = self;
-    for (size_t i = 0; i < SLOTS; i++) {
-        struct slot *slot = &c->slots[i];
-        if (slot->at_us <= now_us && (slot->request_id != 0 || (c->listed && !has_map(c)))) {
-            idle(c, slot, now_us);
-        } else if (slot->at_us <= now_us) {
-            ask(c, slot, now_us);
-        }
-    }
-    if (c->watch_at_us <= now_us) {
-        watch_act(c);
-        c->watch_at_us = now_us + 1 + draw(c, c->whole->watch_us_max);
-    }
-}
-
-static void flush(void *self, uint64_t now_us)
-{
-    const struct client *c = self;
-    uint64_t at_us = c->watch_at_us;
-    for (size_t i = 0; i < SLOTS; i++) {
-        at_us = c->slots[i].at_us < at_us ? c->slots[i].at_us : at_us;
-    }
-    actor_set_deadline(actor_self(), at_us > now_us ? at_us : now_us);
-}
-
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self());
-}
-
-static void destroy(void *self)
-{
-    struct client *c = self;
-    MSG_FREE(c->groups);
-    mem_free(c);
-}
-
-struct actor *whole_client_create(struct cluster *c, size_t node, const struct client_settings *settings,
-                                  struct actor *span)
-{
-    static const struct actor_ops ops = {
-        .started = flush, .handle = handle, .flush = flush, .expired = expired, .stop = stop, .destroy = destroy};
-    const struct machine *m = &c->machines[node];
-    struct client *client = mem_alloc(sizeof(*client));
-    bool listed = m->config.partitions != NULL;
-    *client = (struct client){.cluster = c,
-                              .whole = c->whole,
-                              .actors = m->actors,
-                              .span = span,
-                              .watch_actor = listed ? span : m->actors->watch,
-                              .index = settings->client_index,
-                              .random = settings->seed,
-                              .listed = listed};
-    c->whole->clients[node] = actor_create(&ops, client, "client-whole");
-    return c->whole->clients[node];
-}
-
-bool whole_client_reached(const struct actor *client, int64_t revision)
-{
-    const struct client *c = runner_private_of(client);
-    const struct whole_watch *watch = c->stream != 0 ? &c->whole->watches[c->watch] : NULL;
-    return c->read_revision >= revision && watch != NULL && (watch->through >= revision || watch->from > revision);
 }

@@ -129,7 +129,7 @@ static bool lease_is_gone(const struct whole *w, const struct whole_op *op)
 /* The rule that the answer breaks; 0: none. */
 static int broken_rule(const struct whole *w, const struct whole_op *op)
 {
-    if (op->error == OK && op->kind != WHOLE_RENEW && op->kind != WHOLE_RESHAPE && op->revision < op->floor) {
+    if (op->error == OK && op->kind != WHOLE_RENEW && op->kind < WHOLE_RESHAPE && op->revision < op->floor) {
         return 2;
     }
     if (op->kind == WHOLE_PUT || op->kind == WHOLE_TXN) {
@@ -146,10 +146,13 @@ static void judge_watch(struct cluster *c, const struct whole_watch *watch)
     const struct whole *w = c->whole;
     size_t first = 0;
     size_t count = 0;
+    bool missed = false;
     for (size_t i = 0; watch->from != 0 && i < w->row_count; i++) {
         const struct whole_row *row = &w->rows[i];
         int64_t revision = change_revision(row->change);
-        if (revision < watch->from || revision > watch->through || row->key < watch->first || row->key > watch->last) {
+        bool watched = revision >= watch->from && row->key >= watch->first && row->key <= watch->last;
+        missed = missed || (watched && revision > watch->through && revision < watch->compacted);
+        if (!watched || revision > watch->through) {
             continue;
         }
         while (first < watch->count && watch->events[first].revision < revision) {
@@ -170,6 +173,10 @@ static void judge_watch(struct cluster *c, const struct whole_watch *watch)
     }
     if (count != watch->count) {
         cluster_fail(c, "rule 5 of whole.h: a watcher has %zu events instead of %zu", watch->count, count);
+    }
+    if (watch->compacted != 0 && !missed) {
+        cluster_fail(c, "rule 10 of whole.h: watch %td has missed nothing, but ends at the compaction %" PRId64,
+                     watch - w->watches, watch->compacted);
     }
 }
 
