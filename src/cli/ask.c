@@ -135,6 +135,7 @@ void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, si
     asking->questions = questions;
     asking->count = count;
     asking->timeout_ms = timeout_ms;
+    asking->patient = false;
     asking->end_ms = grpc_channel_clock_ms() + timeout_ms;
     if (looked_up_fd < 0) {
         looked_up_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -177,9 +178,14 @@ static void work_question(struct cli_asking *asking, struct cli_question *q, uin
     if (q->channel != NULL) {
         work(q, now_ms, due_ms);
     }
-    if (!q->done && now_ms >= asking->end_ms) {
+    if (q->done || (asking->patient && q->channel != NULL && grpc_channel_is_connected(q->channel))) {
+        return;
+    }
+    if (now_ms >= asking->end_ms) {
         grpc_channel_close(&q->channel);
         fail(q, "no answer in time");
+    } else if (asking->end_ms < *due_ms) {
+        *due_ms = asking->end_ms;
     }
 }
 
@@ -212,7 +218,7 @@ bool cli_ask_wait(struct cli_asking *asking, uint32_t wait_ms, enum cli_ask_goal
     struct pollfd *ready = mem_zalloc((asking->count + 1) * sizeof(*ready));
     size_t open = 0;
     for (;;) {
-        uint64_t due_ms = asking->end_ms < until_ms ? asking->end_ms : until_ms;
+        uint64_t due_ms = until_ms;
         open = work_all(asking, ready, &due_ms);
         uint64_t now_ms = grpc_channel_clock_ms();
         if (open == 0 || now_ms >= until_ms || is_reached(asking, goal)) {

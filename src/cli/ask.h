@@ -28,6 +28,8 @@ struct cli_asking {
     size_t count;
     uint64_t end_ms; /* deadline for all questions */
     uint32_t timeout_ms;
+    /* The caller sets it after cli_ask_start for long work: the deadline does not hold for a server that answers pings. */
+    bool patient;
 };
 
 enum cli_ask_goal {

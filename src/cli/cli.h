@@ -23,6 +23,7 @@
 #define ENDPOINTS_MAX     16
 #define TABLE_COLUMNS_MAX 16
 #define TIMEOUT_MS_MAX    (3600 * 1000)
+#define CLI_PROGRESS_MS   5000 /* long work is reported so often */
 
 #define CLI_CONFIG_DEFAULT "/etc/holdfast/holdfast.conf"
 #define CLI_PERMISSIONS    "read|write|readwrite" /* in the order of authpb.Permission.Type */

@@ -282,7 +282,7 @@ static const struct usage_command commands[] = {
      .run = command_watch,
      .text = "Print changes as they happen, or run COMMAND for each",
      .options = {"prefix", "from-key", "rev=From this revision on: history first, then live", "from-now", "prev-kv",
-                 "progress-notify", "no-put", "no-delete", "exec"},
+                 "progress-notify", "no-put", "no-delete", "exec", "value-only"},
      .details =
          "Every event is reported once and in order, also when the watch moves to another endpoint.\n\n"
          "COMMAND gets the value as its standard input, and in its environment HOLDFAST_WATCH_EVENT_TYPE (PUT or "
@@ -498,7 +498,8 @@ static const struct usage_command commands[] = {
      .arguments = "FILE",
      .run = command_snapshot_save,
      .text = "Copy the store of one member into FILE while it runs",
-     .details = "FILE is replaced when the copy is complete and its SHA-256 is right. sqlite3 opens it.",
+     .details = "FILE is replaced when the copy is complete and its SHA-256 is right. sqlite3 opens it. "
+                "Standard output (-), a pipe or a device gets the bytes as they come; trust them only after exit code 0.",
      .example = "holdfastctl snapshot save backup.db"},
     {.group = STORE,
      .name = "snapshot salvage",
@@ -700,7 +701,7 @@ static const struct usage_command commands[] = {
      .run = command_bench,
      .text = "Put load on a cluster and print rates and latencies",
      .options = {"connections", "streams", "requests", "duration", "warm-up", "rate", "key-count", "value-size", "seed",
-                 "operations", "watchers", "prefix=watch: all watchers see all puts", "hold",
+                 "operations", "watchers", "prefix=watch: all watchers see all puts", "hold", "serializable",
                  "ttl=grant, keep-alive: TTL of the leases", "file=Write the time and latency of each call there"},
      .details = "It writes to the store that it is pointed at.",
      .example = "holdfastctl bench put\n"
@@ -745,6 +746,8 @@ const struct usage_program cli_program = {
     .command_count = ARRAY_COUNT(commands),
     .options = options,
     .option_count = ARRAY_COUNT(options),
+    .harmless = "serializable|max-staleness|force|physical|detail|interactive|prev-kv|keys-only|value-only|order|sort-by|"
+                "progress-notify|from-now|exec",
     .exits = exits,
     .environment = environment,
     .also = "holdfastd(8), holdfast.conf(5), sqlite3(1)",

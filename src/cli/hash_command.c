@@ -58,7 +58,16 @@ static void ask_all(const struct cli_arguments *arguments, struct member_hash *a
         questions[i].request = view_of(packed.data, packed.size);
     }
     cli_ask_start(&asking, questions, count, arguments->timeout_ms);
-    (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
+    asking.patient = true;
+    for (uint64_t waited_ms = CLI_PROGRESS_MS; !cli_ask_wait(&asking, CLI_PROGRESS_MS, ASK_ALL); waited_ms += CLI_PROGRESS_MS) {
+        fprintf(stderr, "holdfastctl: waiting for the hash of");
+        for (size_t i = 0; i < count; i++) {
+            if (!questions[i].done) {
+                fprintf(stderr, " %s,", all[i].name);
+            }
+        }
+        fprintf(stderr, " %" PRIu64 " s so far\n", waited_ms / 1000);
+    }
     for (size_t i = 0; i < count; i++) {
         read_answer(&questions[i], &all[i]);
     }

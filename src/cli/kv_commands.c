@@ -70,19 +70,8 @@ int command_put(const struct cli_arguments *arguments)
 
 /* ---- del ------------------------------------------------------------------------------------------- */
 
-/* Options of get that select fewer keys. del refuses them, because ignoring them would delete too many keys. */
-static bool narrows_range(const struct cli_arguments *a)
-{
-    return a->limit > 0 || a->revision > 0 || a->min_mod_revision > 0 || a->max_mod_revision > 0 ||
-           a->min_create_revision > 0 || a->max_create_revision > 0;
-}
-
 int command_del(const struct cli_arguments *arguments)
 {
-    if (narrows_range(arguments)) {
-        return cli_misuse(arguments,
-                          "cannot leave out keys by --limit, --rev, --min-... or --max-...; nothing was deleted");
-    }
     struct view key;
     struct bytes end = {0};
     enum cli_exit code = cli_key_range(arguments, &key, &end);

@@ -131,6 +131,9 @@ int command_snapshot_salvage(const struct cli_arguments *arguments)
     if (path[0] == '\0') {
         return cli_misuse(arguments, "FILE is empty");
     }
+    if (strcmp(path, "-") == 0) {
+        return cli_misuse(arguments, "cannot write to standard output; expected the name of a new file");
+    }
     struct config *config = mem_zalloc(sizeof(*config));
     struct salvage s = {0};
     char problem[PROBLEM_TEXT_MAX] = "";

@@ -2,15 +2,14 @@
 /*
  * snapshot_command.c: snapshot save FILE and snapshot status FILE.
  *
- * save streams the database of one member into FILE.part beside FILE, checks the SHA-256 that ends the stream
- * against all bytes before it, syncs, and renames. FILE is either whole or untouched. As with etcdctl the
- * digest stays at the end of the file, so that `status` can check it later. SQLite and etcd's restore accept the file
- * with it.
+ * save streams the database of one member into FILE (backup_file.h), and checks the SHA-256 that ends the stream against all
+ * bytes before it. As with etcdctl the digest stays at the end of the file, so that `status` can check it later. SQLite and
+ * etcd's restore accept the file with it.
  *
- * Invariants
- *  1. FILE is replaced only by a stream with a correct digest that is already on the disk.
- *  2. FILE.part is always removed at the end.
+ * A node copies its whole store before it sends the first byte. Until then save waits for as long as the node answers the
+ * pings of the channel. Afterwards --timeout limits each pause.
  */
+#include "backup_file.h"
 #include "loop.h"
 
 #include "base/sha256.h"
@@ -19,15 +18,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define FILE_READ_BYTES  (256 * 1024)
 #define PROBLEM_TEXT_MAX 1024
-#define FILE_MODE        0600 /* it contains all keys and values */
 
 /* A digest of all added bytes except the last SHA256_BYTES, which are kept for comparison. */
 struct tail_digest {
@@ -82,12 +77,10 @@ struct save {
     const struct cli_arguments *arguments;
     struct cli_loop loop;
     struct grpc_call *call;
-    const char *path;
-    char part_path[PATH_MAX];
-    int fd;
+    struct backup_file file;
     struct tail_digest digest;
-    uint64_t heard_ms;
-    bool complete; /* the stream ended without an error and its digest is correct */
+    uint64_t remaining_bytes;
+    uint64_t began_ms, heard_ms, reported_ms;
 };
 
 static enum cli_exit file_problem(const char *path, const char *what)
@@ -96,23 +89,9 @@ static enum cli_exit file_problem(const char *path, const char *what)
     return CLI_FAILED;
 }
 
-static bool write_all(int fd, struct view bytes)
-{
-    while (bytes.size > 0) {
-        ssize_t count = write(fd, bytes.data, bytes.size);
-        if (count <= 0 && errno != EINTR) {
-            return false;
-        }
-        size_t done = count > 0 ? (size_t)count : 0;
-        bytes = view_of(bytes.data + done, bytes.size - done);
-    }
-    return true;
-}
-
 static void on_message(void *context, struct view message)
 {
     struct save *save = context;
-    save->heard_ms = save->loop.now_ms;
     Etcdserverpb__SnapshotResponse *response =
         etcdserverpb__snapshot_response__unpack(NULL, message.size, message.data);
     if (response == NULL) {
@@ -123,10 +102,12 @@ static void on_message(void *context, struct view message)
     struct view blob = cli_view(&response->blob);
     if (blob.size > 0) {
         tail_add(&save->digest, blob);
-        if (!write_all(save->fd, blob)) {
-            cli_loop_stop(&save->loop, file_problem(save->part_path, "cannot be written"));
+        save->remaining_bytes = response->remaining_bytes;
+        if (!backup_file_write(&save->file, blob)) {
+            cli_loop_stop(&save->loop, CLI_FAILED);
             grpc_call_cancel(&save->call);
         }
+        save->heard_ms = grpc_channel_clock_ms(); /* the write may have waited for a slow reader */
     }
     etcdserverpb__snapshot_response__free_unpacked(response, NULL);
 }
@@ -146,7 +127,6 @@ static void on_done(void *context, const struct grpc_answer *answer)
                 cli_loop_endpoint(&save->loop));
         cli_loop_stop(&save->loop, CLI_FAILED);
     } else {
-        save->complete = true;
         cli_loop_stop(&save->loop, CLI_OK);
     }
 }
@@ -154,12 +134,12 @@ static void on_done(void *context, const struct grpc_answer *answer)
 static void on_up(void *context)
 {
     struct save *save = context;
-    if (ftruncate(save->fd, 0) != 0 || lseek(save->fd, 0, SEEK_SET) != 0) {
-        cli_loop_stop(&save->loop, file_problem(save->part_path, "cannot be emptied"));
+    if (!backup_file_rewind(&save->file)) {
+        cli_loop_stop(&save->loop, CLI_FAILED);
         return;
     }
     tail_start(&save->digest);
-    save->heard_ms = save->loop.now_ms;
+    save->began_ms = save->reported_ms = save->loop.now_ms;
     struct grpc_stream_settings settings = {
         .path = method_path(METHOD_SNAPSHOT), .message = on_message, .done = on_done, .context = save};
     save->call = grpc_channel_stream(save->loop.channel, &settings);
@@ -180,56 +160,48 @@ static void on_signal(void *context, int number, bool from_terminal)
     cli_loop_stop(&save->loop, CLI_FAILED);
 }
 
+static uint64_t silence_ends_ms(const struct save *save)
+{
+    return save->file.bytes == 0 ? UINT64_MAX : save->heard_ms + save->arguments->timeout_ms;
+}
+
 static uint64_t on_due(void *context)
 {
     const struct save *save = context;
-    return save->call == NULL ? UINT64_MAX : save->heard_ms + save->arguments->timeout_ms;
+    uint64_t report_ms = save->reported_ms + CLI_PROGRESS_MS;
+    if (save->call == NULL) {
+        return UINT64_MAX;
+    }
+    return report_ms < silence_ends_ms(save) ? report_ms : silence_ends_ms(save);
 }
 
 static void on_tick(void *context, uint64_t now_ms)
 {
     struct save *save = context;
-    if (save->call != NULL && now_ms >= on_due(save)) {
+    const char *endpoint = cli_loop_endpoint(&save->loop);
+    save->reported_ms = now_ms;
+    if (now_ms >= silence_ends_ms(save)) {
         grpc_call_cancel(&save->call);
         cli_loop_break(&save->loop, "no more data arrived in time");
-    }
-}
-
-/* Sync the directory, because it has the new name. */
-static bool sync_folder_of(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    char folder[PATH_MAX];
-    (void)snprintf(folder, sizeof(folder), "%.*s", slash == NULL ? 1 : (int)(slash - path) + 1,
-                   slash == NULL ? "." : path);
-    int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool synced = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return synced;
-}
-
-static enum cli_exit put_in_place(struct save *save)
-{
-    if (fsync(save->fd) != 0) {
-        return file_problem(save->part_path, "cannot be synced");
-    }
-    if (rename(save->part_path, save->path) != 0) {
-        return file_problem(save->path, "cannot be put in place");
-    }
-    save->part_path[0] = '\0';
-    if (!sync_folder_of(save->path)) {
-        return file_problem(save->path, "its folder cannot be synced");
-    }
-    if (save->arguments->output == OUTPUT_JSON) {
-        printf("{\"bytes\":%" PRIu64 ",", save->digest.summed_bytes);
-        print_json_text(stdout, "endpoint", view_of_text(cli_loop_endpoint(&save->loop)));
-        printf("}\n");
+    } else if (save->file.bytes == 0) {
+        fprintf(stderr, "holdfastctl: waiting for %s to copy its store, %" PRIu64 " s so far\n", endpoint,
+                (now_ms - save->began_ms) / 1000);
     } else {
-        printf("Snapshot saved at %s\n", save->path);
+        fprintf(stderr, "holdfastctl: %s has sent %" PRIu64 " of %" PRIu64 " MiB\n", endpoint, save->file.bytes >> 20,
+                (save->file.bytes + save->remaining_bytes) >> 20);
     }
-    return CLI_OK;
+}
+
+static void print_saved(const struct save *save, const char *path)
+{
+    FILE *out = save->file.is_stdout ? stderr : stdout;
+    if (save->arguments->output == OUTPUT_JSON) {
+        fprintf(out, "{\"bytes\":%" PRIu64 ",", save->digest.summed_bytes);
+        print_json_text(out, "endpoint", view_of_text(cli_loop_endpoint(&save->loop)));
+        fprintf(out, "}\n");
+    } else {
+        fprintf(out, "Snapshot saved at %s\n", save->file.is_stdout ? save->file.path : path);
+    }
 }
 
 int command_snapshot_save(const struct cli_arguments *arguments)
@@ -240,29 +212,19 @@ int command_snapshot_save(const struct cli_arguments *arguments)
     }
     static const struct cli_loop_user loop_user = {
         .up = on_up, .down = on_down, .signal = on_signal, .due_ms = on_due, .tick = on_tick};
-    struct save save = {.arguments = arguments, .path = path};
-    int size = snprintf(save.part_path, sizeof(save.part_path), "%s.part", path);
-    if (size < 0 || (size_t)size >= sizeof(save.part_path)) {
-        fprintf(stderr, "holdfastctl: %s: the name is too long\n", path);
-        return CLI_USAGE;
-    }
+    struct save save = {.arguments = arguments};
+    (void)signal(SIGPIPE, SIG_IGN);
     cli_loop_start(&save.loop, arguments, &loop_user, &save); /* from here on a signal also removes FILE.part */
-    save.fd = open(save.part_path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
-    if (save.fd < 0) {
-        const char *what = errno == EEXIST ? "is another one being saved? if not, remove it" : "cannot be created";
-        cli_loop_end(&save.loop);
-        return file_problem(save.part_path, what);
+    enum cli_exit code = backup_file_open(&save.file, path, &save.loop.mask_before) ? cli_loop_run(&save.loop) : CLI_FAILED;
+    if (code == CLI_OK && !backup_file_finish(&save.file)) {
+        code = CLI_FAILED;
     }
-    enum cli_exit code = cli_loop_run(&save.loop);
     if (code == CLI_OK) {
-        code = put_in_place(&save);
+        print_saved(&save, path);
     }
+    backup_file_close(&save.file);
     cli_loop_end(&save.loop);
     sha256_drop(&save.digest.sum);
-    (void)close(save.fd);
-    if (save.part_path[0] != '\0') {
-        (void)unlink(save.part_path);
-    }
     return code;
 }
 
@@ -331,6 +293,9 @@ int command_snapshot_status(const struct cli_arguments *arguments)
     struct backup *store = NULL; /* NULL if the file is not from holdfast */
     if (path[0] == '\0') {
         return cli_misuse(arguments, "FILE is empty");
+    }
+    if (!backup_file_check_source(path)) {
+        return CLI_FAILED;
     }
     tail_start(&digest);
     enum cli_exit code = read_whole(path, &digest, &kind);

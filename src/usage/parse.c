@@ -229,13 +229,19 @@ static bool takes_option(const struct usage_program *program, const struct usage
     return option->everywhere;
 }
 
-/* Warn about options that the command does not use: they are harmless, but the user may expect an effect. */
-static void name_unused_options(const struct parse *p)
+/* An option that the command does not use is a mistake, because the user expects an effect. A harmless one gets a warning. */
+static void check_unused_options(struct parse *p)
 {
-    for (size_t i = 0; i < p->program->option_count; i++) {
+    const char *command = p->line->command->name;
+    for (size_t i = 0; p->problem[0] == '\0' && i < p->program->option_count; i++) {
         const struct usage_option *option = &p->program->options[i];
-        if (p->given[i] && !takes_option(p->program, p->line->command, option)) {
-            fprintf(stderr, "%s: %s does not use --%s\n", p->program->name, p->line->command->name, option->name);
+        if (!p->given[i] || takes_option(p->program, p->line->command, option)) {
+            continue;
+        }
+        if (p->program->harmless != NULL && usage_choice(option->name, p->program->harmless) >= 0) {
+            fprintf(stderr, "%s: %s does not use --%s\n", p->program->name, command, option->name);
+        } else {
+            (void)snprintf(p->problem, sizeof(p->problem), "does not use --%s; nothing was done", option->name);
         }
     }
 }
@@ -331,6 +337,7 @@ static int check_line(struct parse *p)
         }
     } else if (line->command != NULL) {
         check_words(p);
+        check_unused_options(p);
     } else if (line->word_count > 0) {
         usage_unknown_command(p->program, line->words[0], line->word_count > 1 ? line->words[1] : NULL);
         return EXIT_CODE_USAGE;
@@ -367,9 +374,5 @@ int usage_parse(const struct usage_program *program, int argc, char **argv, void
     if (out->command == NULL || !out->command->offline) {
         take_environment(&p);
     }
-    code = check_line(&p);
-    if (code == USAGE_GO_ON && out->command != NULL) {
-        name_unused_options(&p);
-    }
-    return code;
+    return check_line(&p);
 }

@@ -91,6 +91,8 @@ struct usage_program {
     size_t command_count; /* 0: the program has options only */
     const struct usage_option *options;
     size_t option_count;
+    /* Options that a command may ignore, because they cannot change its result: "force|detail". Others are refused. May be NULL. */
+    const char *harmless;
     const struct usage_exit *exits;               /* the last has no text; may be NULL */
     const struct usage_term *environment, *files; /* the last has no name; may be NULL */
     const char *example;

@@ -2,13 +2,17 @@
 """
 holdfastctl compact, hash and snapshot, and the reading options that came with them.
 """
+import fcntl
+import gzip
 import hashlib
 import json
 import os
+import pathlib
 import shutil
 import signal
 import sqlite3
 import stat
+import subprocess
 import tempfile
 import threading
 
@@ -202,18 +206,83 @@ class Maintenance(CtlTest):
         self.fails(REFUSED, "cannot be opened", "snapshot", "status", self.file)
         self.fails(REFUSED, "cannot be read", "snapshot", "status", self.directory)
         os.mkdir(self.file)
-        self.fails(REFUSED, "cannot be put in place", "snapshot", "save", self.file)
+        self.fails(REFUSED, "is a directory", "snapshot", "save", self.file)
         self.assertEqual(os.listdir(self.directory), ["backup.db"])
         os.rmdir(self.file)
-        with open(self.file + ".part", "w", encoding="ascii"):
-            pass
-        self.fails(REFUSED, "is another one being saved", "snapshot", "save", self.file)
+        with open(self.file + ".part", "w", encoding="ascii") as part:
+            fcntl.flock(part, fcntl.LOCK_EX)
+            self.fails(REFUSED, "is another one being saved", "snapshot", "save", self.file)
         os.unlink(self.file + ".part")
         for words in ((), ("save",), ("status",), ("restore",), ("bring back", "x"), ("save", "a", "b"), ("save", "")):
             self.fails(USAGE, "usage", "snapshot", *words)
         self.fails(UNREACHABLE, "no endpoint", "snapshot", "save", self.file, endpoints=f"127.0.0.1:{e2e.free_port()}")
         self.fails(REFUSED, "does not have that call", "snapshot", "save", self.file, endpoints=self.fake({}).address)
         self.assertEqual(os.listdir(self.directory), [])
+
+    def test_a_part_without_a_holder_is_replaced(self):
+        part = pathlib.Path(self.file + ".part")
+        part.write_text("of a killed run", encoding="ascii")
+        part.chmod(0o666)
+        self.ok("snapshot", "save", self.file)
+        self.assertEqual((os.listdir(self.directory), stat.S_IMODE(os.stat(self.file).st_mode)), (["backup.db"], 0o600))
+
+    def test_streams_and_links_are_written_through(self):
+        whole = b"data" + hashlib.sha256(b"data").digest()
+        source, broken = self.snapshots([whole]), self.snapshots([b"da"], "UNAVAILABLE")
+        pipe, link = os.path.join(self.directory, "pipe"), os.path.join(self.directory, "link")
+
+        def save(target, endpoints=source):
+            done = subprocess.run([e2e.HOLDFASTCTL, "-e", endpoints, "snapshot", "save", target], capture_output=True,
+                                  cwd=self.directory, timeout=e2e.LIMIT_S, check=False)
+            return done.returncode, done.stdout
+
+        os.symlink("/proc/self/fd/1", link)
+        self.assertEqual([save("-"), save(link), save("-", f"{broken},{source}")], [(OK, whole), (OK, whole), (REFUSED, b"da")])
+        os.mkfifo(pipe)
+        with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+            self.assertEqual((save(pipe)[0], reader.read()), (OK, whole))
+        self.fails(REFUSED, "cannot be read from a pipe", "snapshot", "status", pipe)
+        os.unlink(link)
+        os.symlink("backup.db", link)
+        self.fails(REFUSED, "is a link that cannot be followed", "snapshot", "save", link)
+        pathlib.Path(self.file).touch()
+        self.assertEqual((save(link)[0], os.path.islink(link), pathlib.Path(self.file).read_bytes()), (OK, True, whole))
+        self.assertEqual(sorted(os.listdir(self.directory)), ["backup.db", "link", "pipe"])
+
+    def test_a_compressed_backup_is_named(self):
+        pathlib.Path(self.file).write_bytes(gzip.compress(b"SQLite format 3"))
+        self.fails(REFUSED, "is compressed with gzip", "snapshot", "status", self.file)
+        self.fails(REFUSED, "is compressed with gzip", "snapshot", "restore", self.file, "--prefix", "a")
+
+    def test_no_option_is_ignored(self):
+        for words in (("snapshot", "save", self.file, "--rev", "2"), ("snapshot", "save", self.file, "--prefix"),
+                      ("put", "a", "b", "--ttl", "5"), ("del", "a", "--plan"), ("del", "a", "--count-only")):
+            self.fails(USAGE, "does not use --", *words)
+        self.assertEqual(os.listdir(self.directory), [])
+
+    def test_long_work_outlasts_the_timeout(self):
+        """The server answers only after both commands have said that they wait, which is later than their --timeout."""
+        messages = __import__("rpc").proto("rpc")
+        done = threading.Event()
+        self.addCleanup(done.set)
+
+        def late(answer):
+            def serve(_requests, _context):
+                done.wait()
+                yield answer.SerializeToString()
+            return serve
+
+        def members(_requests, _context):
+            yield messages.MemberListResponse(members=[{"ID": 1, "name": "m1", "clientURLs": [server.address]}]).SerializeToString()
+
+        server = self.fake({"/etcdserverpb.Maintenance/Snapshot": late(messages.SnapshotResponse(blob=hashlib.sha256().digest())),
+                            "/etcdserverpb.Maintenance/HashKV": late(messages.HashKVResponse(hash=1)),
+                            "/etcdserverpb.Cluster/MemberList": members})
+        commands = [self.begin("--timeout", "4s", *words, endpoints=server.address) for words in (("snapshot", "save", self.file), ("hash",))]
+        commands[0].wait_err("to copy its store")
+        commands[1].wait_err("waiting for the hash of m1")
+        done.set()
+        self.assertEqual([command.wait() for command in commands], [OK, OK])
 
     def test_silent_and_interrupted(self):
         way = self.proxy()

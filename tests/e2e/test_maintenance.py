@@ -104,7 +104,7 @@ class Maintenance(e2e.ClusterTest):
                 last = None
                 with rpc.Client(node.client_address) as client, open(path, "wb") as file:
                     for message in _snapshot(client):
-                        if last is not None:
+                        if last is not None and last.blob:
                             digest.update(last.blob)
                             file.write(last.blob)
                             if message.remaining_bytes:
@@ -130,7 +130,7 @@ class Maintenance(e2e.ClusterTest):
                 client.put(f"large/{i}", os.urandom(1 << 20))
         with rpc.Client(node.client_address) as lazy:
             stream = _snapshot(lazy)
-            next(stream)  # and never again: what it may have in flight is bounded
+            next(m for m in stream if m.blob)  # and never again: what it may have in flight is bounded
             with rpc.Client(node.client_address) as client:
                 self.assertGreater(len(list(_snapshot(client))), 10)
                 client.put("beside", "it")

@@ -71,6 +71,7 @@ static const struct usage_program tool = {
     .command_count = ARRAY_COUNT(commands),
     .options = options,
     .option_count = ARRAY_COUNT(options),
+    .harmless = "count|order|path",
 };
 
 static struct values values;
@@ -218,8 +219,9 @@ static void words_behind_dashes(void)
 
 static void unused_options_are_named(void)
 {
-    CU_ASSERT_EQUAL(parse("put a --count 2"), USAGE_GO_ON);
-    CU_ASSERT_STRING_EQUAL(printed, "tool: put does not use --count\n");
+    assert_refused("run a --limit 2", "does not use --limit; nothing was done");
+    CU_ASSERT_EQUAL(parse("put a --order up"), USAGE_GO_ON);
+    CU_ASSERT_STRING_EQUAL(printed, "tool: put does not use --order\n");
 }
 
 static void help_is_about_what_was_asked(void)

@@ -7,6 +7,9 @@
  * snapshot are acknowledged when the socket has taken them. So a client that does not read uses at most
  * CLIENT_SNAPSHOT_WINDOW_BYTES (snapshot_actor.c).
  *
+ * The first chunk comes when the whole copy is made. Until then the client gets messages without bytes, so that neither it nor a
+ * proxy takes the stream for dead.
+ *
  * In a partitioned cluster the requests go to the span actor, which asks all groups. If this actor does not know of the partitions
  * yet, group 0 refuses with ERR_MOVED. The request then waits for the map, but no longer than the request timeout.
  */
@@ -15,6 +18,7 @@
 #include "api/rpc_maintenance.h"
 
 #define SNAPSHOT_DRAIN_BYTES ((uint64_t)64 * 1024)
+#define SNAPSHOT_ALIVE_US    UINT64_C(1000000)
 
 struct snapshot_state {
     bool snapshot; /* false: a hash */
@@ -149,7 +153,19 @@ static void snapshot_message(struct client_actor *a, struct client_call *call, s
         return;
     }
     call_begin(a, call);
+    call_set_timer(a, call, a->now_us + SNAPSHOT_ALIVE_US);
     ask(a, call, true, 0);
+}
+
+static void snapshot_show_life(struct client_actor *a, struct client_call *call)
+{
+    const struct view nothing = view_of("", 0);
+    const uint64_t remaining = 1; /* the size is not known yet, and some clients take 0 for the end */
+    if (call_queued_bytes(call) == 0) {
+        rpc_snapshot_write(nothing, remaining, call_reserve(a, call, rpc_snapshot_size(nothing, remaining)));
+        call_commit(a, call);
+    }
+    call_set_timer(a, call, a->now_us + SNAPSHOT_ALIVE_US);
 }
 
 static void snapshot_chunk(struct client_actor *a, struct client_call *call, const struct client_snapshot *m)
@@ -159,6 +175,7 @@ static void snapshot_chunk(struct client_actor *a, struct client_call *call, con
         take_refusal(a, call, m->error);
         return;
     }
+    call_set_timer(a, call, UINT64_MAX);
     struct view blob = bytes_view(&m->content);
     rpc_snapshot_write(blob, m->remaining, call_reserve(a, call, rpc_snapshot_size(blob, m->remaining)));
     call_commit(a, call);
@@ -182,6 +199,7 @@ static void snapshot_drained(struct client_actor *a, struct client_call *call)
 const struct call_ops client_snapshot_ops = {.long_lived = true,
                                              .message = snapshot_message,
                                              .new_map = send_request,
+                                             .timer = snapshot_show_life,
                                              .snapshot = snapshot_chunk,
                                              .drained = snapshot_drained,
                                              .closed = snapshot_closed};
