@@ -6,6 +6,8 @@
  */
 #include "restore_command.h"
 
+#include "backup_file.h"
+
 #include <string.h>
 #include <sys/stat.h>
 
@@ -178,6 +180,9 @@ int command_snapshot_restore(const struct cli_arguments *arguments)
     const char *path = arguments->words[file_at];
     if (path[0] == '\0') {
         return cli_misuse(arguments, "FILE is empty");
+    }
+    if (!backup_file_check_source(path)) {
+        return CLI_FAILED;
     }
     if (!arguments->prefix) {
         return arguments->exact || arguments->revision > 0 ? cli_misuse(arguments, needs_prefix)
