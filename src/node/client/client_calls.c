@@ -202,6 +202,9 @@ enum err call_no_room(const struct client_actor *a, uint64_t bytes)
 void call_transfer_charge(struct client_call *call, uint64_t waiting)
 {
     struct client_connection *c = call->connection;
+    if (call->stranger.queue != NULL) {
+        return; /* the charge would leave the share of such calls */
+    }
     uint64_t more = waiting > c->held_bytes ? waiting - c->held_bytes : 0;
     uint64_t left = more < call->bytes_held ? more : call->bytes_held;
     call->bytes_held -= left;
