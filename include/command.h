@@ -22,7 +22,7 @@
  *   TXN                   2       0         first key (1)  body, txn_body.h
  *   COMPACT               2       revision  empty          empty
  *   LEASE_GRANT           2       lease id  empty          stamp u64, ttl_s i64
- *   LEASE_REVOKE          2       lease id  empty          empty
+ *   LEASE_REVOKE          2       lease id  empty          empty (4)
  *   LEASE_KEEPALIVE       2       0         empty          stamp u64, lease ids i64 each, at least one
  *   LEASE_EXPIRE          2       lease id  empty          stamp u64, deadline_us u64
  *   CLOCK                 2       0         empty          stamp u64
@@ -38,11 +38,12 @@
  *   LEASE_JOIN            4       lease id  empty          group u32 (3)
  *   LEASE_COUNT           4       lease id  empty          revision of JOIN u64 (3)
  *   DONE                  4       change    empty          empty (3)
- *   AUTH                  4       0         empty          a change of users or roles, auth.h
+ *   AUTH                  4       0         empty          a change of users or roles, auth.h (4)
  *   CHECKED               4       revision  empty          an encoded command (2)
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
  *   (2) of any operation but AT and CHECKED, with its own stamp
  *   (3) for work of several groups; always inside AT
+ *   (4) with COMMAND_FORM_0_3 the format is 5, and a revocation has the keys that it may delete (key_spans.h)
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
@@ -101,7 +102,8 @@ enum command_flag {
     COMMAND_IGNORE_LEASE = 4, /* put: keep the old lease (the key must exist) */
     COMMAND_PHYSICAL = 8,     /* compact: answer when the rows are gone from this node's file */
     COMMAND_GROWS = 16,       /* take, decide: the change may make the store larger (command_grows) */
-    COMMAND_WIDE = 32, /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
+    COMMAND_WIDE = 32,     /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
+    COMMAND_FORM_0_3 = 64, /* revoke, auth: the second field has the form of holdfast 0.3, and the format is 5 */
 };
 
 /* A wide command has so many revisions, which end with that of its AT. No other write or read gets one of them. */
@@ -128,6 +130,7 @@ struct command {
         struct view ids;       /* keepalive: 8 bytes each, command_id_at */
         struct view inner;     /* at: an encoded command */
         struct view map;       /* map */
+        struct view within;    /* revoke with COMMAND_FORM_0_3 */
     };
     uint64_t cluster_time_us; /* grant, keepalive, expire, clock: the stamp; 0: not stamped yet */
     int64_t ttl_s;            /* grant */

@@ -59,10 +59,16 @@ static const struct shape shapes[COMMAND_OP_LAST + 1] = {
     [COMMAND_CHECKED] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
 };
 
-static const struct shape *shape_of(enum command_op op)
+static const struct shape *shape_of(enum command_op op, uint16_t flags)
 {
+    static const struct shape revoke = {
+        .format = 5, .flags = COMMAND_FORM_0_3 | COMMAND_WIDE, .number = true, .bytes = true};
+    static const struct shape auth = {.format = 5, .flags = COMMAND_FORM_0_3, .bytes = true};
     ASSERT(op >= COMMAND_PUT);
     ASSERT(op <= COMMAND_OP_LAST);
+    if ((flags & COMMAND_FORM_0_3) != 0 && (op == COMMAND_LEASE_REVOKE || op == COMMAND_AUTH)) {
+        return op == COMMAND_AUTH ? &auth : &revoke;
+    }
     return &shapes[op];
 }
 
@@ -87,7 +93,7 @@ static size_t key_size_of(const struct command *c, const struct shape *shape)
 
 size_t command_size(const struct command *c)
 {
-    const struct shape *shape = shape_of(c->op);
+    const struct shape *shape = shape_of(c->op, c->flags);
     return COMMAND_HEADER_BYTES + key_size_of(c, shape) + second_size(c, shape);
 }
 
@@ -107,7 +113,7 @@ static uint8_t *append_u64(uint8_t *out, uint64_t value)
 
 void command_encode(const struct command *c, uint8_t *out)
 {
-    const struct shape *shape = shape_of(c->op);
+    const struct shape *shape = shape_of(c->op, c->flags);
     size_t second = second_size(c, shape);
     size_t key_size = key_size_of(c, shape);
     ASSERT(key_size <= UINT32_MAX);
@@ -210,7 +216,7 @@ enum err command_decode(struct view in, struct command *out)
     if (r.size > expected || op < COMMAND_PUT || op > COMMAND_OP_LAST) {
         return ERR_MALFORMED;
     }
-    const struct shape *shape = &shapes[op];
+    const struct shape *shape = shape_of((enum command_op)op, flags);
     if (in.data[0] != shape->format || (flags & ~shape->flags) != 0 || (!shape->number && number != 0) ||
         (shape->number_not_0 && number == 0) || (!shape->key && key_size > 0)) {
         return ERR_MALFORMED;
