@@ -16,6 +16,8 @@
 #define SESSION_DIGEST_BYTES 32
 #define AUTH_ROOT            "root" /* a user, and the role that may do everything */
 #define AUTH_FIRST_REVISION  1
+#define AUTH_SIGNER_BYTES    32  /* a public key of Ed25519 */
+#define AUTH_SIGNERS_MAX     128 /* then a new one replaces the oldest */
 
 /* Every client actor has a copy, and each change of a role writes the whole role. auth_change_fits says what counts. */
 #define AUTH_BYTES_MAX      ((size_t)16 << 20)
@@ -58,13 +60,21 @@ struct auth {
     uint64_t enabled_revision;    /* a log-in before this revision no longer counts */
     uint64_t restricted_revision; /* of the last change that may have taken a right away */
     struct auth_list users, roles;
+    uint64_t changes; /* made to this copy. A new signer counts here, but has no revision */
+
+    /* The keys that check simple tokens (auth/token.h), oldest first. A node has a new one after each start. */
+    uint8_t signers[AUTH_SIGNERS_MAX][AUTH_SIGNER_BYTES];
+    size_t signer_count;
+    bool signed_only;          /* a simple token needs a signer ... */
+    uint64_t unsigned_until_s; /* ... if it expires after this time */
 };
 
 /* A user has shown the right password. Tokens say this. */
 struct auth_login {
     char user[AUTH_NAME_MAX + 1];
     uint64_t revision;  /* of users and roles at that time */
-    uint64_t expires_s; /* seconds since 1970 */
+    uint64_t expires_s; /* the last second in which it counts, since 1970 */
+    uint64_t begins_s;  /* the first one */
 };
 
 /* ---- the state (auth_state.c) ---------------------------------------------------------------------- */
@@ -77,6 +87,8 @@ void auth_free(struct auth **auth);
 struct auth_user *auth_user(const struct auth *auth, const char *name);
 struct auth_role *auth_role(const struct auth *auth, const char *name);
 bool auth_has_role(const struct auth_user *user, const char *role);
+/* The key of the signer that begins with these bytes. NULL: there is none. */
+const uint8_t *auth_signer(const struct auth *auth, struct view start);
 /* Copies a name, which may be empty. False: it is too long, no UTF-8, or has a zero byte. */
 MUST_USE bool auth_name_copy(struct view name, char out[AUTH_NAME_MAX + 1]);
 
@@ -95,6 +107,7 @@ enum auth_change_kind {
     AUTH_ROLE_DELETE = 9,
     AUTH_ROLE_GRANT = 10,
     AUTH_ROLE_REVOKE = 11,
+    AUTH_SIGNER = 12, /* adds `key` to the signers; needs form_0_3 */
 };
 
 /* Fields that a kind does not use are empty. */
@@ -105,11 +118,13 @@ struct auth_change {
     char hash[AUTH_HASH_SIZE + 1];
     enum auth_access access;
     struct view key, range_end;
+    bool form_0_3;             /* all members understand FEATURE_LEVEL_0_3, so the change may write its rows */
+    uint64_t unsigned_until_s; /* AUTH_SIGNER: counts if it is the first */
     uint64_t checked_revision; /* of the users and roles that allowed it; 0: authentication was off */
 };
 
-/* Appends: u8 kind, u8 access, then user, role, hash, key and range_end, each as a u32 size and its bytes, then u64
- * checked_revision. */
+/* Appends: u8 kind (plus 128 with form_0_3), u8 access, then user, role, hash, key and range_end, each as a u32 size and
+ * its bytes, then u64 unsigned_until_s (only AUTH_SIGNER) and u64 checked_revision. */
 void auth_change_encode(const struct auth_change *change, struct buffer *out);
 /* Replaces checked_revision in bytes that end with an encoded change. */
 void auth_change_stamp(struct bytes *encoded, uint64_t checked_revision);

@@ -11,15 +11,20 @@
 #define NAMED_BYTES ((size_t)384) /* a user or role */
 #define ITEM_BYTES  ((size_t)64)  /* a permission, or a role of a user */
 
+#define KIND_FORM_0_3 128U
+
 void auth_change_encode(const struct auth_change *change, struct buffer *out)
 {
-    buffer_u8(out, (uint8_t)change->kind);
+    buffer_u8(out, (uint8_t)(change->kind | (change->form_0_3 ? KIND_FORM_0_3 : 0)));
     buffer_u8(out, (uint8_t)change->access);
     buffer_view(out, view_of_text(change->user));
     buffer_view(out, view_of_text(change->role));
     buffer_view(out, view_of_text(change->hash));
     buffer_view(out, change->key);
     buffer_view(out, change->range_end);
+    if (change->kind == AUTH_SIGNER) {
+        buffer_u64(out, change->unsigned_until_s);
+    }
     buffer_u64(out, change->checked_revision);
 }
 
@@ -35,14 +40,19 @@ enum err auth_change_decode(struct view in, struct auth_change *out)
     struct reader r = {.data = in.data, .size = in.size};
     struct auth_change c = {0};
     char hash[AUTH_NAME_MAX + 1];
-    uint8_t kind = reader_u8(&r);
+    unsigned kind = reader_u8(&r);
+    c.form_0_3 = (kind & KIND_FORM_0_3) != 0;
+    kind &= ~KIND_FORM_0_3;
     uint8_t access = reader_u8(&r);
     bool texts = auth_name_copy(reader_view(&r), c.user) && auth_name_copy(reader_view(&r), c.role) &&
                  auth_name_copy(reader_view(&r), hash) && strlen(hash) <= AUTH_HASH_SIZE;
     c.key = reader_view(&r);
     c.range_end = reader_view(&r);
+    c.unsigned_until_s = kind == AUTH_SIGNER ? reader_u64(&r) : 0;
     c.checked_revision = reader_u64(&r);
-    if (!texts || r.failed || r.size > 0 || kind < AUTH_ENABLE || kind > AUTH_ROLE_REVOKE || access > AUTH_READ_WRITE) {
+    bool known = kind == AUTH_SIGNER ? c.form_0_3 && c.key.size == AUTH_SIGNER_BYTES && c.unsigned_until_s <= INT64_MAX
+                                     : kind >= AUTH_ENABLE && kind <= AUTH_ROLE_REVOKE;
+    if (!texts || r.failed || r.size > 0 || !known || access > AUTH_READ_WRITE) {
         return ERR_MALFORMED;
     }
     c.kind = (enum auth_change_kind)kind;
@@ -57,7 +67,7 @@ static bool is_root(const char *name)
     return strcmp(name, AUTH_ROOT) == 0;
 }
 
-static enum err enable(struct auth *auth)
+static enum err enable(struct auth *auth, const struct auth_change *c, const struct auth_writer *writer)
 {
     const struct auth_user *root = auth_user(auth, AUTH_ROOT);
     if (root == NULL) {
@@ -68,7 +78,22 @@ static enum err enable(struct auth *auth)
     }
     auth->enabled = true;
     auth->enabled_revision = auth->revision + 1;
+    if (c->form_0_3) { /* no earlier token counts any more */
+        auth->signed_only = true;
+        auth->unsigned_until_s = 0;
+        auth_rows_write_signers(auth, writer);
+    }
     return OK;
+}
+
+static void add_signer(struct auth *auth, const struct auth_change *c, const struct auth_writer *writer)
+{
+    if (!auth->signed_only) {
+        auth->signed_only = true;
+        auth->unsigned_until_s = c->unsigned_until_s;
+    }
+    auth_signer_add(auth, c->key.data);
+    auth_rows_write_signers(auth, writer);
 }
 
 /* ---- users ---------------------------------------------------------------------------------------- */
@@ -178,6 +203,9 @@ static bool is_done_already(const struct auth *auth, const struct auth_change *c
         const struct auth_user *user = auth_user(auth, c->user);
         return user != NULL && auth_has_role(user, c->role);
     }
+    if (c->kind == AUTH_SIGNER) {
+        return auth_signer(auth, c->key) != NULL;
+    }
     return c->kind == (auth->enabled ? AUTH_ENABLE : AUTH_DISABLE);
 }
 
@@ -186,7 +214,10 @@ static enum err carry_out(struct auth *auth, const struct auth_change *c, const 
     enum err error = OK;
     switch (c->kind) {
     case AUTH_ENABLE:
-        return enable(auth);
+        return enable(auth, c, writer);
+    case AUTH_SIGNER:
+        add_signer(auth, c, writer);
+        break;
     case AUTH_DISABLE:
         auth->enabled = false;
         break;
@@ -235,7 +266,7 @@ bool auth_change_fits(const struct auth *auth, const struct auth_change *change)
 {
     const struct auth_role *role = change->kind == AUTH_ROLE_GRANT ? auth_role(auth, change->role) : NULL;
     size_t bytes = NAMED_BYTES + change->key.size + change->range_end.size;
-    if (may_take_a_right(auth, change)) {
+    if (change->kind == AUTH_SIGNER || may_take_a_right(auth, change)) {
         return true;
     }
     if (role != NULL && role_bytes(role) + bytes > AUTH_ROLE_BYTES_MAX) {
@@ -261,7 +292,8 @@ enum err auth_change_apply(struct auth *auth, const struct auth_change *change, 
     }
     bool restricts = may_take_a_right(auth, change);
     enum err error = carry_out(auth, change, writer);
-    if (error == OK) {
+    auth->changes += error == OK ? 1 : 0;
+    if (error == OK && change->kind != AUTH_SIGNER) {
         auth->revision++;
         if (restricts) {
             auth->restricted_revision = auth->revision;

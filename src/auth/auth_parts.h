@@ -18,9 +18,11 @@ unsigned auth_role_access(const struct auth_role *role, struct view key, struct 
 void auth_role_grant(struct auth_role *role, enum auth_access access, struct view key, struct view range_end);
 /* False: the role has no permission for exactly these keys. */
 bool auth_role_revoke(struct auth_role *role, struct view key, struct view range_end);
+void auth_signer_add(struct auth *auth, const uint8_t key[AUTH_SIGNER_BYTES]);
 
 /* auth_rows.c. Each writes a row as it is in the state, or removes it. writer may be NULL. */
 void auth_rows_write_head(const struct auth *auth, const struct auth_writer *writer);
+void auth_rows_write_signers(const struct auth *auth, const struct auth_writer *writer);
 void auth_rows_write_user(const struct auth *auth, const char *name, const struct auth_writer *writer);
 void auth_rows_write_role(const struct auth *auth, const char *name, const struct auth_writer *writer);
 

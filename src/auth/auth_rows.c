@@ -5,6 +5,7 @@
  *   auth            {"enabled":true,"enabled_revision":4,"restricted_revision":7,"revision":9}
  *   auth/user/NAME  {"hash":"$2b$10$...","password_revision":2,"roles":["web"]}
  *   auth/role/NAME  [{"access":3,"key":"app/","range_end":"app0"}]
+ *   auth/signers    {"keys":[[215,90,...]],"unsigned_until_s":0}
  *
  * A key that is no text is a list of its bytes: [0,255].
  */
@@ -18,6 +19,7 @@
 
 #define USER_PREFIX AUTH_ROW_PREFIX "/user/"
 #define ROLE_PREFIX AUTH_ROW_PREFIX "/role/"
+#define SIGNERS_ROW AUTH_ROW_PREFIX "/signers"
 
 /* ---- writing -------------------------------------------------------------------------------------- */
 
@@ -48,17 +50,17 @@ static void append(json_t *list, json_t *item)
     ASSERT(failed == 0);
 }
 
-static json_t *json_of_key(const struct bytes *key)
+static json_t *json_of_key(struct view key)
 {
-    if (key->size == 0) {
+    if (key.size == 0) {
         return json_string("");
     }
-    if (memchr(key->data, 0, key->size) == NULL && utf8_valid(bytes_view(key))) {
-        return json_stringn((const char *)key->data, key->size);
+    if (memchr(key.data, 0, key.size) == NULL && utf8_valid(key)) {
+        return json_stringn((const char *)key.data, key.size);
     }
     json_t *list = json_array();
-    for (size_t i = 0; i < key->size; i++) {
-        append(list, json_integer(key->data[i]));
+    for (size_t i = 0; i < key.size; i++) {
+        append(list, json_integer(key.data[i]));
     }
     return list;
 }
@@ -78,8 +80,8 @@ static json_t *json_of_role(const struct auth_role *role)
     json_t *list = made(json_array());
     for (size_t i = 0; i < role->count; i++) {
         const struct auth_permission *p = &role->permissions[i];
-        append(list, json_pack("{s:i, s:o, s:o}", "access", (int)p->access, "key", json_of_key(&p->key), "range_end",
-                               json_of_key(&p->range_end)));
+        append(list, json_pack("{s:i, s:o, s:o}", "access", (int)p->access, "key", json_of_key(bytes_view(&p->key)),
+                               "range_end", json_of_key(bytes_view(&p->range_end))));
     }
     return list;
 }
@@ -91,6 +93,18 @@ void auth_rows_write_head(const struct auth *auth, const struct auth_writer *wri
                   made(json_pack("{s:b, s:I, s:I, s:I}", "enabled", auth->enabled, "enabled_revision",
                                  (json_int_t)auth->enabled_revision, "restricted_revision",
                                  (json_int_t)auth->restricted_revision, "revision", (json_int_t)auth->revision)));
+    }
+}
+
+void auth_rows_write_signers(const struct auth *auth, const struct auth_writer *writer)
+{
+    if (writer != NULL) {
+        json_t *keys = json_array();
+        for (size_t i = 0; i < auth->signer_count; i++) {
+            append(keys, json_of_key(view_of(auth->signers[i], AUTH_SIGNER_BYTES)));
+        }
+        write_row(writer, SIGNERS_ROW, "",
+                  made(json_pack("{s:o, s:I}", "keys", keys, "unsigned_until_s", (json_int_t)auth->unsigned_until_s)));
     }
 }
 
@@ -182,6 +196,24 @@ static bool load_role(struct auth_role *role, const json_t *value)
     return good;
 }
 
+static bool load_signers(struct auth *auth, json_t *value)
+{
+    struct buffer key = {0};
+    json_t *keys = NULL;
+    json_int_t until_s = 0;
+    bool good = json_unpack(value, "{s:o, s:I}", "keys", &keys, "unsigned_until_s", &until_s) == 0;
+    for (size_t i = 0; good && i < json_array_size(keys); i++) {
+        good = load_key(json_array_get(keys, i), &key) && key.size == AUTH_SIGNER_BYTES;
+        if (good) {
+            auth_signer_add(auth, key.data);
+        }
+    }
+    auth->signed_only = true;
+    auth->unsigned_until_s = (uint64_t)until_s;
+    buffer_free(&key);
+    return good;
+}
+
 static bool name_after(const char *prefix, struct view row, char out[AUTH_NAME_MAX + 1])
 {
     size_t size = strlen(prefix);
@@ -201,6 +233,8 @@ enum err auth_rows_load(struct auth *auth, struct view name, struct view value)
         good = load_user(auth_user_add(auth, own), json);
     } else if (name_after(ROLE_PREFIX, name, own)) {
         good = load_role(auth_role_add(auth, own), json);
+    } else if (view_equal(name, view_of_text(SIGNERS_ROW))) {
+        good = load_signers(auth, json);
     } else if (view_equal(name, view_of_text(AUTH_ROW_PREFIX))) {
         good = load_head(auth, json);
     }

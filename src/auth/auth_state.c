@@ -197,6 +197,27 @@ bool auth_role_revoke(struct auth_role *role, struct view key, struct view range
     return true;
 }
 
+/* ---- signers -------------------------------------------------------------------------------------- */
+
+const uint8_t *auth_signer(const struct auth *auth, struct view start)
+{
+    ASSERT(start.size <= AUTH_SIGNER_BYTES);
+    for (size_t i = auth->signer_count; i > 0; i--) {
+        if (memcmp(auth->signers[i - 1], start.data, start.size) == 0) {
+            return auth->signers[i - 1];
+        }
+    }
+    return NULL;
+}
+
+void auth_signer_add(struct auth *auth, const uint8_t key[AUTH_SIGNER_BYTES])
+{
+    if (auth->signer_count == AUTH_SIGNERS_MAX) {
+        memmove(auth->signers, auth->signers + 1, --auth->signer_count * AUTH_SIGNER_BYTES);
+    }
+    memcpy(auth->signers[auth->signer_count++], key, AUTH_SIGNER_BYTES);
+}
+
 /* ---- the whole ------------------------------------------------------------------------------------ */
 
 struct auth *auth_create(void)

@@ -12,8 +12,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SIGNATURE_BYTES ((size_t)16)
-#define SIGNATURE_SIZE  (2 * SIGNATURE_BYTES)
+#define MAC_BYTES       ((size_t)16)
+#define MAC_SIZE        (2 * MAC_BYTES)
+#define SIGNER_ID_BYTES ((size_t)8)
+#define SIGNATURE_BYTES ((size_t)64)
 
 /* ---- simple tokens -------------------------------------------------------------------------------- */
 
@@ -23,50 +25,107 @@ static void write_hex(struct view bytes, char *out, size_t out_size)
     ASSERT(done == 1);
 }
 
-static void sign(const char *text, const char *hash, char out[SIGNATURE_SIZE + 1])
+/* Reads exactly `size` bytes from the beginning of a text. */
+static bool read_hex(const char *text, uint8_t *out, size_t size)
+{
+    char digits[2 * AUTH_NAME_MAX + 1];
+    size_t done = 0;
+    if (size > AUTH_NAME_MAX || strcspn(text, ".") != 2 * size) {
+        return false;
+    }
+    memcpy(digits, text, 2 * size);
+    digits[2 * size] = '\0';
+    return OPENSSL_hexstr2buf_ex(out, size, &done, digits, '\0') == 1;
+}
+
+static void write_mac(const char *text, const char *hash, char out[MAC_SIZE + 1])
 {
     uint8_t mac[SHA256_BYTES];
     const uint8_t *done = HMAC(EVP_sha256(), hash, (int)strlen(hash), (const uint8_t *)text, strlen(text), mac, NULL);
     ASSERT(done != NULL);
-    write_hex(view_of(mac, SIGNATURE_BYTES), out, SIGNATURE_SIZE + 1);
+    write_hex(view_of(mac, MAC_BYTES), out, MAC_SIZE + 1);
 }
 
-static char *make_simple(const struct auth_login *claims, const char *hash)
+/* Free the private key with EVP_PKEY_free. */
+static EVP_PKEY *key_pair(const struct token_keys *keys, uint8_t signer[AUTH_SIGNER_BYTES])
+{
+    size_t size = AUTH_SIGNER_BYTES;
+    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, keys->signing, AUTH_SIGNER_BYTES);
+    bool made = key != NULL && EVP_PKEY_get_raw_public_key(key, signer, &size) == 1;
+    ASSERT(made);
+    return key;
+}
+
+void token_signer(const struct token_keys *keys, uint8_t out[AUTH_SIGNER_BYTES])
+{
+    EVP_PKEY_free(key_pair(keys, out));
+}
+
+static char *make_simple(const struct token_keys *keys, const struct auth_login *claims, const char *hash)
 {
     char user[2 * AUTH_NAME_MAX + 1];
+    char id[2 * SIGNER_ID_BYTES + 1];
     char token[TOKEN_MAX];
-    char *rest = token + SIGNATURE_SIZE + 1;
+    uint8_t signer[AUTH_SIGNER_BYTES];
+    uint8_t signature[SIGNATURE_BYTES];
+    size_t signature_size = sizeof(signature);
+    char *rest = token + MAC_SIZE + 1;
+    EVP_PKEY *key = key_pair(keys, signer);
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
     write_hex(view_of_text(claims->user), user, sizeof(user));
-    (void)snprintf(rest, sizeof(token) - SIGNATURE_SIZE - 1, "%s.%" PRIu64 ".%" PRIu64, user, claims->revision,
-                   claims->expires_s);
-    sign(rest, hash, token);
-    token[SIGNATURE_SIZE] = '.';
+    write_hex(view_of(signer, SIGNER_ID_BYTES), id, sizeof(id));
+    size_t size = (size_t)snprintf(rest, sizeof(token) - MAC_SIZE - 1, "%s.%" PRIu64 ".%" PRIu64 ".%s.", user,
+                                   claims->revision, claims->expires_s, id);
+    bool made = EVP_DigestSignInit(context, NULL, NULL, NULL, key) == 1 &&
+                EVP_DigestSign(context, signature, &signature_size, (const uint8_t *)rest, size) == 1;
+    ASSERT(made);
+    EVP_MD_CTX_free(context);
+    EVP_PKEY_free(key);
+    write_hex(view_of(signature, sizeof(signature)), rest + size, 2 * SIGNATURE_BYTES + 1);
+    write_mac(rest, hash, token);
+    token[MAC_SIZE] = '.';
     return mem_strdup(token);
 }
 
-static bool read_simple(const struct auth *auth, char *token, struct auth_login *out)
+/* rest: the token from USER on. end: the end of EXPIRY in it. */
+static bool is_signed(const struct auth *auth, const char *rest, const char *end)
+{
+    uint8_t id[SIGNER_ID_BYTES];
+    uint8_t signature[SIGNATURE_BYTES];
+    const uint8_t *signer =
+        *end == '.' && read_hex(end + 1, id, sizeof(id)) ? auth_signer(auth, view_of(id, sizeof(id))) : NULL;
+    const char *dot = signer != NULL ? strchr(end + 1, '.') : NULL;
+    if (dot == NULL || !read_hex(dot + 1, signature, sizeof(signature))) {
+        return false;
+    }
+    EVP_PKEY *key = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, signer, AUTH_SIGNER_BYTES);
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    bool good =
+        key != NULL && EVP_DigestVerifyInit(context, NULL, NULL, NULL, key) == 1 &&
+        EVP_DigestVerify(context, signature, sizeof(signature), (const uint8_t *)rest, (size_t)(dot + 1 - rest)) == 1;
+    EVP_MD_CTX_free(context);
+    EVP_PKEY_free(key);
+    return good;
+}
+
+static bool read_simple(const struct auth *auth, const char *token, struct auth_login *out)
 {
     uint8_t name[AUTH_NAME_MAX];
-    size_t name_size = 0;
-    char signature[SIGNATURE_SIZE + 1];
-    char *rest = token + SIGNATURE_SIZE + 1;
+    char mac[MAC_SIZE + 1];
+    const char *rest = token + MAC_SIZE + 1;
     char *dot = strchr(token, '.') == rest - 1 ? strchr(rest, '.') : NULL;
-    if (dot == NULL) {
-        return false;
-    }
-    *dot = '\0';
-    bool named = OPENSSL_hexstr2buf_ex(name, sizeof(name), &name_size, rest, '\0') == 1 &&
-                 auth_name_copy(view_of(name, name_size), out->user);
-    *dot = '.';
+    size_t name_size = dot != NULL ? (size_t)(dot - rest) / 2 : 0;
+    bool named =
+        name_size > 0 && read_hex(rest, name, name_size) && auth_name_copy(view_of(name, name_size), out->user);
     const struct auth_user *user = named ? auth_user(auth, out->user) : NULL;
-    if (user == NULL ||
-        user->hash[0] == '\0') { /* without a password the key would be empty, and any client could sign */
+    if (user == NULL || user->hash[0] == '\0') { /* without a password the key of the MAC would be empty */
         return false;
     }
-    sign(rest, user->hash, signature);
+    write_mac(rest, user->hash, mac);
     out->revision = strtoull(dot + 1, &dot, 10);
-    out->expires_s = *dot == '.' ? strtoull(dot + 1, NULL, 10) : 0;
-    return CRYPTO_memcmp(signature, token, SIGNATURE_SIZE) == 0;
+    out->expires_s = *dot == '.' ? strtoull(dot + 1, &dot, 10) : 0;
+    return CRYPTO_memcmp(mac, token, MAC_SIZE) == 0 &&
+           (!auth->signed_only || out->expires_s <= auth->unsigned_until_s || is_signed(auth, rest, dot));
 }
 
 /* ---- JSON Web Tokens ------------------------------------------------------------------------------ */
@@ -120,7 +179,7 @@ static bool read_jwt(const struct token_keys *keys, const char *token, struct au
 
 char *token_make(const struct token_keys *keys, const struct auth_login *claims, const char *hash)
 {
-    return keys->kind == TOKEN_SIMPLE ? make_simple(claims, hash) : make_jwt(keys, claims);
+    return keys->kind == TOKEN_SIMPLE ? make_simple(keys, claims, hash) : make_jwt(keys, claims);
 }
 
 bool token_read(const struct token_keys *keys, const struct auth *auth, struct view token, struct auth_login *out)

@@ -2,9 +2,13 @@
 /*
  * token.h: the tokens that a client gets for its password. Every node can check them, and none has to store them.
  *
- * A simple token is SIGNATURE.USER.REVISION.EXPIRY, the first two in hexadecimal. The signature is an HMAC-SHA-256 of the
- * rest. Its key is the hash of the user's password, which has a random salt and never leaves the nodes. A JSON Web Token
- * has etcd's claims: username, revision and exp.
+ * A simple token is MAC.USER.REVISION.EXPIRY.SIGNER.SIGNATURE, with all but the two numbers in hexadecimal.
+ *  - SIGNATURE is an Ed25519 signature of USER to SIGNER. A node draws the private key at its start, and keeps it only in
+ *    memory. So no file and no backup can make a token. SIGNER is the beginning of the public key (struct auth).
+ *  - MAC is an HMAC-SHA-256 of the rest, with the hash of the user's password as its key. It refuses wrong tokens cheaply.
+ * Holdfast 0.2 ends its tokens after EXPIRY, and checks only the MAC. So both versions accept each other's tokens.
+ *
+ * A JSON Web Token has etcd's claims: username, revision and exp.
  */
 #ifndef HOLDFAST_AUTH_TOKEN_H
 #define HOLDFAST_AUTH_TOKEN_H
@@ -16,7 +20,7 @@
 
 enum token_kind { TOKEN_SIMPLE, TOKEN_RS256, TOKEN_ES256, TOKEN_HS256 };
 
-/* Has no pointers, so each actor keeps a copy. Zero-initialised: simple tokens. */
+/* Has no pointers, so each actor keeps a copy. Zero-initialised: simple tokens with a fixed key, for tests. */
 struct token_keys {
     enum token_kind kind;
     size_t signing_size, checking_size;
@@ -24,7 +28,7 @@ struct token_keys {
 };
 
 /*
- * Reads the key for a kind of tokens.
+ * Reads the key for a kind of tokens, or draws one for simple tokens.
  *
  * kind     as in the configuration; "" is "simple"
  * path     a private key in PEM, or the secret of HS256; "" for simple tokens
@@ -33,9 +37,11 @@ struct token_keys {
 MUST_USE enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, char *problem,
                                   size_t problem_size);
 
+/* The public key that checks the simple tokens of these keys. */
+void token_signer(const struct token_keys *keys, uint8_t out[AUTH_SIGNER_BYTES]);
 /* hash: of the user's password. Free the token with mem_free. */
 char *token_make(const struct token_keys *keys, const struct auth_login *claims, const char *hash);
-/* True if the signature is right. The caller checks revision and expiry. */
+/* True if the signature is right. The caller checks the revision and the times. */
 MUST_USE bool token_read(const struct token_keys *keys, const struct auth *auth, struct view token,
                          struct auth_login *out);
 

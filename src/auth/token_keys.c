@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/rand.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -88,6 +89,8 @@ enum err token_keys_load(const char *kind, const char *path, struct token_keys *
     const char *wrong = NULL;
     if (keys.kind == TOKEN_SIMPLE) {
         wrong = path[0] != '\0' ? "simple tokens use no key; set auth.token to RS256, ES256 or HS256" : NULL;
+        int drawn = RAND_priv_bytes(keys.signing, AUTH_SIGNER_BYTES);
+        ASSERT(drawn == 1);
     } else {
         wrong = path[0] != '\0' ? read_key(path, &keys) : "expected the file of the key that signs tokens";
         wrong = wrong != NULL ? wrong : derive_checking_key(&keys);

@@ -418,12 +418,12 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             uint64_t leases_before = kv_lease_count(a->kv);
             uint64_t expired_before = kv_leases_expired_together(a->kv);
             uint64_t renewed_before = kv_leases_renewed(a->kv);
-            uint64_t auth_before = kv_auth(a->kv)->revision;
+            uint64_t auth_before = kv_auth(a->kv)->changes;
             enum err error = kv_apply(a->kv, e, now_us, ours, &result);
             if (error != OK) {
                 apply_fail(error, "apply");
             }
-            if (kv_auth(a->kv)->revision != auth_before) {
+            if (kv_auth(a->kv)->changes != auth_before) {
                 auth_report_change(e, a->links);
             }
             count_command(a, e, revision_before, leases_before, expired_before);

@@ -248,6 +248,7 @@ static void flush(void *self, uint64_t now_us)
     struct client_actor *a = self;
     a->now_us = now_us;
     keepalives_flush(a);
+    access_signer_flush(a);
     connections_flush(&a->shared, now_us);
     watches_flush(a);
     if (a->stopping) {
@@ -340,6 +341,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
     a->state = settings->state;
     a->random = settings->seed;
     a->token_keys = settings->token_keys;
+    token_signer(&a->token_keys, a->signer);
     a->connections = settings->connections;
     a->requests = settings->requests;
     a->streams = settings->streams;

@@ -227,6 +227,8 @@ struct client_actor {
     struct sessions sessions;
     struct strangers strangers;
     struct token_keys token_keys;
+    uint8_t signer[AUTH_SIGNER_BYTES]; /* their public key, if tokens are simple */
+    bool signer_under_way;
     uint64_t wall_offset_us; /* as in CLIENT_WALL_CLOCK */
 };
 

@@ -6,6 +6,7 @@
  *   access_check.c     the check itself, and what it may have to wait for
  *   access_identity.c  finds the user: by token, password or certificate
  *   access_methods.c   what each method needs; holds a call's messages while its check waits
+ *   access_signer.c    announces the key that checks this node's tokens
  *   access_audit.c     lines for the audit log
  *   strangers.c        limits for calls without a proven user
  *   sessions.c         tokens and passwords that were found to be right
@@ -78,6 +79,12 @@ void access_check_password(struct client_actor *a, struct client_call *call, str
 /* The job has made a token. This node then accepts it without checking its signature. */
 void access_take_token(struct client_actor *a, const struct password_job *job);
 
+/* As call_propose, in the form that the cluster understands. */
+void access_propose_change(struct client_actor *a, struct client_call *call, const struct auth_change *change);
+/* Whether other nodes could not check a token that this node makes. access_signer_propose is the step that changes that. */
+bool access_signer_is_missing(const struct client_actor *a);
+void access_signer_propose(struct client_actor *a, struct client_call *call);
+
 #define AUDIT_UNKNOWN "unknown" /* the result of a change whose call has ended before it */
 
 /* Write a line to the audit log, if there is one. key: the first key of the call; may be empty. */
@@ -102,6 +109,8 @@ void access_forget(struct client_actor *a, struct client_call *call);
 /* The call ends with this result, for the audit log. */
 void access_ended(struct client_actor *a, struct client_call *call, const char *result);
 void access_free(struct client_call *call);
+/* At the end of each round. */
+void access_signer_flush(struct client_actor *a);
 
 /* The messages CLIENT_AUTH, whose contents move, and CLIENT_SESSION. */
 void access_take_auth(struct client_actor *a, struct client_auth *m);

@@ -11,7 +11,8 @@
 #include <strings.h>
 
 /* A simple token that is in use gets this fraction of auth.token_ttl_s on top, so that not each call has to renew it. */
-#define RENEWAL_SHARE 8
+#define RENEWAL_SHARE  8
+#define CLOCKS_APART_S 60 /* a new token may come from a node whose clock is ahead by this and that fraction */
 
 /* libjwt needs about 0.6 ms for an RSA or ECDSA signature, on the thread that serves all clients. After this many wrong ones
  * in a second, the actor refuses tokens that it does not know yet with ERR_OVERLOAD. */
@@ -22,6 +23,12 @@ _Static_assert(SESSION_DIGEST_BYTES == SHA256_BYTES, "a session is found by a SH
 static uint64_t wall_s(const struct client_actor *a)
 {
     return (a->now_us + a->wall_offset_us) / US_PER_SECOND;
+}
+
+uint64_t access_expiry_max_s(const struct client_actor *a)
+{
+    uint64_t ttl_s = a->config.auth.token_ttl_s;
+    return wall_s(a) + ttl_s + ttl_s / RENEWAL_SHARE + CLOCKS_APART_S;
 }
 
 /* ---- the caller of a call ------------------------------------------------------------------------- */
@@ -156,7 +163,8 @@ static enum err read_token(struct client_actor *a, struct caller *caller, const 
     if (s->wrong_count == WRONG_SIGNATURES_MAX) {
         return ERR_OVERLOAD;
     }
-    if (token_read(&a->token_keys, a->auth, bytes_view(&caller->credentials), &caller->login)) {
+    if (token_read(&a->token_keys, a->auth, bytes_view(&caller->credentials), &caller->login) &&
+        (a->token_keys.kind != TOKEN_SIMPLE || caller->login.expires_s <= access_expiry_max_s(a))) {
         sessions_put(s, digest, &caller->login);
         return OK;
     }
@@ -184,7 +192,7 @@ static enum err find_login(struct client_actor *a, struct caller *caller)
     }
     uint64_t now_s = wall_s(a);
     uint64_t ttl_s = a->config.auth.token_ttl_s;
-    if (caller->login.expires_s < now_s) {
+    if (caller->login.expires_s < now_s || caller->login.begins_s > now_s) {
         return ERR_TOKEN_INVALID;
     }
     if (is_token && a->token_keys.kind == TOKEN_SIMPLE && caller->login.expires_s < now_s + ttl_s) {

@@ -17,6 +17,7 @@ struct auth_call {
     struct bytes message;
     struct auth_request request; /* points into the message */
     int64_t revision;            /* of the store, for the answer's header */
+    bool announced;              /* the log-in has proposed the node's key */
 };
 
 static void auth_closed(struct client_actor *a, struct client_call *call)
@@ -48,15 +49,6 @@ static const struct auth_request *take_request(struct client_actor *a, struct cl
 
 /* ---- changes -------------------------------------------------------------------------------------- */
 
-static void propose(struct client_actor *a, struct client_call *call, const struct auth_change *change)
-{
-    struct buffer encoded = {0};
-    auth_change_encode(change, &encoded);
-    const struct command command = {.op = COMMAND_AUTH, .second = view_of(encoded.data, encoded.size)};
-    call_propose(a, call, &command);
-    buffer_free(&encoded);
-}
-
 static void change_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     const struct auth_request *request = take_request(a, call, message);
@@ -64,7 +56,7 @@ static void change_message(struct client_actor *a, struct client_call *call, str
         return;
     }
     if (!request->needs_hash) {
-        propose(a, call, &request->change);
+        access_propose_change(a, call, &request->change);
         return;
     }
     if (request->password.size == 0) { /* for example after a mistyped field in JSON */
@@ -92,7 +84,7 @@ static void change_hashed(struct client_actor *a, struct client_call *call, cons
         return;
     }
     memcpy(state->request.change.hash, job->hash, sizeof(job->hash));
-    propose(a, call, &state->request.change);
+    access_propose_change(a, call, &state->request.change);
 }
 
 const struct call_ops client_auth_change_ops = {
@@ -167,6 +159,11 @@ static void login_reply(struct client_actor *a, struct client_call *call, const 
     struct auth_call *state = call->state;
     if (!a->auth->enabled) {
         call_fail_with(a, call, ERR_AUTH_OFF);
+        return;
+    }
+    if (!state->announced && !call->went_without_leader && access_signer_is_missing(a)) {
+        state->announced = true;
+        access_signer_propose(a, call);
         return;
     }
     state->revision = result->revision;
