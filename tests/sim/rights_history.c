@@ -104,6 +104,12 @@ static bool reaches_store(void *context, const struct entry *e, struct command *
     const struct rights *now = &h->states[h->revision - 1];
     const uint64_t *at = map_get(&h->by_request, e->origin, e->request_id);
     uint64_t checked_revision = 0;
+    struct command inner;
+    struct auth_change change;
+    if (command_decode(command_innermost(e->data), &inner) == OK && inner.op == COMMAND_AUTH &&
+        auth_change_decode(inner.second, &change) == OK && change.kind == AUTH_SIGNER) {
+        return false; /* a node announces the key of its tokens, which changes no right */
+    }
     if (at == NULL) {
         ASSERT(e->request_id == 0); /* the leader has written it */
         return true;
