@@ -4,6 +4,7 @@
 
 #include "base/sha256.h"
 
+#include <jansson.h>
 #include <jwt.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
@@ -138,7 +139,7 @@ static char *make_jwt(const struct token_keys *keys, const struct auth_login *cl
     jwt_t *jwt = NULL;
     bool built = jwt_new(&jwt) == 0 && jwt_add_grant(jwt, "username", claims->user) == 0 &&
                  jwt_add_grant_int(jwt, "revision", (long)claims->revision) == 0 &&
-                 jwt_add_grant_int(jwt, "exp", (long)claims->expires_s) == 0 &&
+                 jwt_add_grant_int(jwt, "exp", (long)claims->expires_s + 1) == 0 &&
                  jwt_set_alg(jwt, algorithms[keys->kind], keys->signing, (int)keys->signing_size) == 0;
     char *text = built ? jwt_encode_str(jwt) : NULL;
     ASSERT(text != NULL); /* token_keys_load has checked the key */
@@ -158,6 +159,40 @@ static bool names_algorithm(const char *token, jwt_alg_t algorithm)
     return named;
 }
 
+/* Frees the text. */
+static json_t *parsed(char *text)
+{
+    json_t *value = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    free(text);
+    return value;
+}
+
+/* The first whole second that is not before a NumericDate (RFC 7519 §2), which may have a fraction. */
+static uint64_t second_of(const json_t *date)
+{
+    const double last_s = 1e15;
+    double seconds = json_number_value(date);
+    if (seconds <= 0 || seconds >= last_s) {
+        return seconds <= 0 ? 0 : (uint64_t)last_s;
+    }
+    uint64_t whole_s = (uint64_t)seconds;
+    return (double)whole_s < seconds ? whole_s + 1 : whole_s;
+}
+
+static bool read_claims(const json_t *claims, struct auth_login *out)
+{
+    const char *user = json_string_value(json_object_get(claims, "username"));
+    json_int_t revision = json_integer_value(json_object_get(claims, "revision"));
+    uint64_t end_s = second_of(json_object_get(claims, "exp"));
+    const json_t *begin = json_object_get(claims, "nbf");
+    out->revision = (uint64_t)revision;
+    out->expires_s = end_s - 1;
+    out->begins_s = second_of(begin);
+    /* A node has no name that an audience could mean (RFC 7519 §4.1.3). */
+    return user != NULL && revision > 0 && end_s > 0 && (begin == NULL || json_is_number(begin)) &&
+           json_object_get(claims, "aud") == NULL && auth_name_copy(view_of_text(user), out->user);
+}
+
 static bool read_jwt(const struct token_keys *keys, const char *token, struct auth_login *out)
 {
     jwt_t *jwt = NULL;
@@ -165,12 +200,12 @@ static bool read_jwt(const struct token_keys *keys, const char *token, struct au
         jwt_decode(&jwt, token, keys->checking, (int)keys->checking_size) != 0) {
         return false;
     }
-    const char *user = jwt_get_grant(jwt, "username");
-    long revision = jwt_get_grant_int(jwt, "revision");
-    long expires_s = jwt_get_grant_int(jwt, "exp");
-    bool good = user != NULL && revision > 0 && expires_s > 0 && auth_name_copy(view_of_text(user), out->user);
-    out->revision = (uint64_t)revision;
-    out->expires_s = (uint64_t)expires_s;
+    json_t *header = parsed(jwt_get_headers_json(jwt, NULL));
+    json_t *claims = parsed(jwt_get_grants_json(jwt, NULL));
+    /* A node understands no extension (RFC 7515 §4.1.11). */
+    bool good = header != NULL && json_object_get(header, "crit") == NULL && read_claims(claims, out);
+    json_decref(header);
+    json_decref(claims);
     jwt_free(jwt);
     return good;
 }

@@ -48,6 +48,10 @@ class Tokens(OneNode):
                                 (jwt.encode({"username": "root", "revision": claims["revision"]}, private, kind), BAD_TOKEN),
                                 *[(web.b64(head).rstrip("=") + root.token[root.token.index("."):], BAD_TOKEN)
                                   for head in ("{}", "[]", '{"alg":5}', f'{{"alg":"{kind}","typ":5}}', "[" * 2500, "")],
+                                *[(jwt.encode({**claims, **more}, private, kind), BAD_TOKEN)
+                                  for more in ({"nbf": 2**40}, {"nbf": "0"}, {"nbf": 1e300}, {"aud": "another service"})],
+                                (jwt.encode(claims, private, kind, headers={"crit": ["x"], "x": 1}), BAD_TOKEN),
+                                (jwt.encode({**claims, "nbf": 1000.5, "exp": claims["exp"] + 0.5}, private, kind), None),
                                 (jwt.encode(claims, private, kind), None)]:
             root.token = token
             self.assertEqual(refusal(root.put, "k", "v"), expected, token)
