@@ -11,6 +11,9 @@ VERSION := $(shell sed -n '1p' VERSION 2>/dev/null || echo 0.0.0)
 PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd libxxhash libssl libcrypto libxcrypt libjwt zlib
 PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lhttp_parser
+ifeq ($(shell pkg-config --atleast-version=2 libjwt 2>/dev/null && echo newer),newer)
+$(error holdfast needs libjwt 1.x: with libjwt $(shell pkg-config --modversion libjwt) it would refuse every JSON Web Token)
+endif
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wredundant-decls -Wvla -Wcast-qual -Wformat=2 -Wundef -Wwrite-strings \
