@@ -19,7 +19,7 @@
 #define AUTH_SIGNER_BYTES    32  /* a public key of Ed25519 */
 #define AUTH_SIGNERS_MAX     128 /* then a new one replaces the oldest */
 
-/* Every client actor has a copy, and each change of a role writes the whole role. auth_change_fits says what counts. */
+/* Every client actor has a copy. auth_parts.h says what counts. */
 #define AUTH_BYTES_MAX      ((size_t)16 << 20)
 #define AUTH_ROLE_BYTES_MAX ((size_t)1 << 20)
 
@@ -27,6 +27,7 @@ enum auth_access { AUTH_READ = 1, AUTH_WRITE = 2, AUTH_READ_WRITE = 3 };
 
 struct auth_permission {
     enum auth_access access;
+    bool own_row;                /* it is not in the row of its role (auth_rows.c) */
     struct bytes key, range_end; /* as in etcd's requests */
 };
 
@@ -40,6 +41,7 @@ struct auth_role {
     char name[AUTH_NAME_MAX + 1];
     struct auth_permission *permissions; /* ordered by key, then by range_end */
     size_t count, capacity;
+    size_t bytes; /* for AUTH_ROLE_BYTES_MAX */
 };
 
 struct auth_user {
@@ -60,6 +62,7 @@ struct auth {
     uint64_t enabled_revision;    /* a log-in before this revision no longer counts */
     uint64_t restricted_revision; /* of the last change that may have taken a right away */
     struct auth_list users, roles;
+    size_t bytes;     /* for AUTH_BYTES_MAX */
     uint64_t changes; /* made to this copy. A new signer counts here, but has no revision */
 
     /* The keys that check simple tokens (auth/token.h), oldest first. A node has a new one after each start. */

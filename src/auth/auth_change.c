@@ -7,11 +7,8 @@
 #include <endian.h>
 #include <string.h>
 
-/* About the memory of each item beside its keys. Not sizeof, because all nodes must count the same. */
-#define NAMED_BYTES ((size_t)384) /* a user or role */
-#define ITEM_BYTES  ((size_t)64)  /* a permission, or a role of a user */
-
-#define KIND_FORM_0_3 128U
+#define ROLE_ROW_BYTES ((size_t)2048) /* from this size of a role on, each new permission gets a row of its own */
+#define KIND_FORM_0_3  128U
 
 void auth_change_encode(const struct auth_change *change, struct buffer *out)
 {
@@ -130,19 +127,19 @@ static enum err change_user(struct auth *auth, const struct auth_change *c)
         if (!is_root(c->role) && auth_role(auth, c->role) == NULL) {
             return ERR_ROLE_NOT_FOUND;
         }
-        auth_user_grant(user, c->role);
+        auth_user_grant(auth, user, c->role);
     } else {
         if (!auth_has_role(user, c->role)) {
             return ERR_ROLE_NOT_GRANTED;
         }
-        auth_user_revoke(user, c->role);
+        auth_user_revoke(auth, user, c->role);
     }
     return OK;
 }
 
 /* ---- roles ---------------------------------------------------------------------------------------- */
 
-static enum err add_role(struct auth *auth, const struct auth_change *c)
+static enum err add_role(struct auth *auth, const struct auth_change *c, const struct auth_writer *writer)
 {
     if (c->role[0] == '\0') {
         return ERR_ROLE_EMPTY;
@@ -151,16 +148,24 @@ static enum err add_role(struct auth *auth, const struct auth_change *c)
         return ERR_ROLE_EXISTS;
     }
     (void)auth_role_add(auth, c->role);
+    auth_rows_write_role(auth, c->role, writer);
     return OK;
 }
 
 static void delete_role(struct auth *auth, const char *name, const struct auth_writer *writer)
 {
+    const struct auth_role *role = auth_role(auth, name);
+    for (size_t i = 0; i < role->count; i++) {
+        if (role->permissions[i].own_row) {
+            auth_rows_write_permission(name, &role->permissions[i], true, writer);
+        }
+    }
     auth_role_remove(auth, name);
+    auth_rows_write_role(auth, name, writer);
     for (size_t i = 0; i < auth->users.count; i++) {
         struct auth_user *user = auth->users.items[i];
         if (auth_has_role(user, name)) {
-            auth_user_revoke(user, name);
+            auth_user_revoke(auth, user, name);
             auth_rows_write_user(auth, user->name, writer);
         }
     }
@@ -174,10 +179,26 @@ static enum err change_role(struct auth *auth, const struct auth_change *c, cons
     }
     if (c->kind == AUTH_ROLE_DELETE) {
         delete_role(auth, c->role, writer);
-    } else if (c->kind == AUTH_ROLE_GRANT) {
-        auth_role_grant(role, c->access, c->key, c->range_end);
-    } else if (!auth_role_revoke(role, c->key, c->range_end)) {
+        return OK;
+    }
+    struct auth_permission *p = auth_role_find(role, c->key, c->range_end);
+    bool revokes = c->kind == AUTH_ROLE_REVOKE;
+    if (revokes && p == NULL) {
         return ERR_PERMISSION_NOT_GRANTED;
+    }
+    bool own_row = p != NULL ? p->own_row : c->form_0_3 && role->bytes >= ROLE_ROW_BYTES;
+    if (!revokes) {
+        p = auth_role_grant(auth, role, c->access, c->key, c->range_end);
+        p->own_row = own_row;
+    }
+    if (own_row) {
+        auth_rows_write_permission(c->role, p, revokes, writer);
+    }
+    if (revokes) {
+        auth_role_revoke(auth, role, p);
+    }
+    if (!own_row) {
+        auth_rows_write_role(auth, c->role, writer);
     }
     return OK;
 }
@@ -235,10 +256,7 @@ static enum err carry_out(struct auth *auth, const struct auth_change *c, const 
     case AUTH_ROLE_DELETE:
     case AUTH_ROLE_GRANT:
     case AUTH_ROLE_REVOKE:
-        error = c->kind == AUTH_ROLE_ADD ? add_role(auth, c) : change_role(auth, c, writer);
-        if (error == OK) {
-            auth_rows_write_role(auth, c->role, writer);
-        }
+        error = c->kind == AUTH_ROLE_ADD ? add_role(auth, c, writer) : change_role(auth, c, writer);
         break;
     }
     return error;
@@ -248,18 +266,10 @@ static bool may_take_a_right(const struct auth *auth, const struct auth_change *
 {
     if (c->kind == AUTH_ROLE_GRANT) { /* it may replace a wider permission */
         const struct auth_role *role = auth_role(auth, c->role);
-        return role != NULL && (auth_role_access(role, c->key, c->range_end) & ~(unsigned)c->access) != 0;
+        const struct auth_permission *p = role != NULL ? auth_role_find(role, c->key, c->range_end) : NULL;
+        return p != NULL && (p->access & ~(unsigned)c->access) != 0;
     }
     return c->kind != AUTH_USER_ADD && c->kind != AUTH_ROLE_ADD && c->kind != AUTH_USER_GRANT;
-}
-
-static size_t role_bytes(const struct auth_role *role)
-{
-    size_t bytes = NAMED_BYTES;
-    for (size_t i = 0; i < role->count; i++) {
-        bytes += ITEM_BYTES + role->permissions[i].key.size + role->permissions[i].range_end.size;
-    }
-    return bytes;
 }
 
 bool auth_change_fits(const struct auth *auth, const struct auth_change *change)
@@ -269,17 +279,7 @@ bool auth_change_fits(const struct auth *auth, const struct auth_change *change)
     if (change->kind == AUTH_SIGNER || may_take_a_right(auth, change)) {
         return true;
     }
-    if (role != NULL && role_bytes(role) + bytes > AUTH_ROLE_BYTES_MAX) {
-        return false;
-    }
-    for (size_t i = 0; i < auth->users.count; i++) {
-        const struct auth_user *user = auth->users.items[i];
-        bytes += NAMED_BYTES + user->roles.count * ITEM_BYTES;
-    }
-    for (size_t i = 0; i < auth->roles.count; i++) {
-        bytes += role_bytes(auth->roles.items[i]);
-    }
-    return bytes <= AUTH_BYTES_MAX;
+    return (role == NULL || role->bytes + bytes <= AUTH_ROLE_BYTES_MAX) && auth->bytes + bytes <= AUTH_BYTES_MAX;
 }
 
 enum err auth_change_apply(struct auth *auth, const struct auth_change *change, const struct auth_writer *writer)

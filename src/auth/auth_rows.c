@@ -5,21 +5,26 @@
  *   auth            {"enabled":true,"enabled_revision":4,"restricted_revision":7,"revision":9}
  *   auth/user/NAME  {"hash":"$2b$10$...","password_revision":2,"roles":["web"]}
  *   auth/role/NAME  [{"access":3,"key":"app/","range_end":"app0"}]
+ *   auth/rule/NAME/DIGEST  the same list with one further permission of a large role, so that a grant writes little
  *   auth/signers    {"keys":[[215,90,...]],"unsigned_until_s":0}
  *
  * A key that is no text is a list of its bytes: [0,255].
  */
 #include "auth_parts.h"
 
+#include "base/sha256.h"
 #include "text.h"
 
 #include <jansson.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define USER_PREFIX AUTH_ROW_PREFIX "/user/"
-#define ROLE_PREFIX AUTH_ROW_PREFIX "/role/"
-#define SIGNERS_ROW AUTH_ROW_PREFIX "/signers"
+#define USER_PREFIX   AUTH_ROW_PREFIX "/user/"
+#define ROLE_PREFIX   AUTH_ROW_PREFIX "/role/"
+#define RULE_PREFIX   AUTH_ROW_PREFIX "/rule/"       /* sorts after the roles, so it is loaded after them */
+#define RULE_END_SIZE (1 + 2 * (size_t)SHA256_BYTES) /* "/DIGEST" */
+#define SIGNERS_ROW   AUTH_ROW_PREFIX "/signers"
 
 /* ---- writing -------------------------------------------------------------------------------------- */
 
@@ -75,13 +80,19 @@ static json_t *json_of_user(const struct auth_user *user)
                           (json_int_t)user->password_revision, "roles", roles));
 }
 
+static json_t *json_of_permission(const struct auth_permission *p)
+{
+    return json_pack("{s:i, s:o, s:o}", "access", (int)p->access, "key", json_of_key(bytes_view(&p->key)), "range_end",
+                     json_of_key(bytes_view(&p->range_end)));
+}
+
 static json_t *json_of_role(const struct auth_role *role)
 {
     json_t *list = made(json_array());
     for (size_t i = 0; i < role->count; i++) {
-        const struct auth_permission *p = &role->permissions[i];
-        append(list, json_pack("{s:i, s:o, s:o}", "access", (int)p->access, "key", json_of_key(bytes_view(&p->key)),
-                               "range_end", json_of_key(bytes_view(&p->range_end))));
+        if (!role->permissions[i].own_row) {
+            append(list, json_of_permission(&role->permissions[i]));
+        }
     }
     return list;
 }
@@ -124,6 +135,29 @@ void auth_rows_write_role(const struct auth *auth, const char *name, const struc
     }
 }
 
+void auth_rows_write_permission(const char *role, const struct auth_permission *p, bool removed,
+                                const struct auth_writer *writer)
+{
+    char name[AUTH_NAME_MAX + RULE_END_SIZE + 1];
+    uint8_t digest[SHA256_BYTES];
+    struct buffer keys = {0};
+    struct sha256 s;
+    if (writer == NULL) {
+        return;
+    }
+    buffer_view(&keys, bytes_view(&p->key));
+    buffer_view(&keys, bytes_view(&p->range_end));
+    sha256_start(&s);
+    sha256_add(&s, view_of(keys.data, keys.size));
+    sha256_finish(&s, digest);
+    buffer_free(&keys);
+    size_t size = (size_t)snprintf(name, sizeof(name), "%s/", role);
+    for (size_t i = 0; i < sizeof(digest); i++, size += 2) {
+        (void)snprintf(name + size, sizeof(name) - size, "%02x", digest[i]);
+    }
+    write_row(writer, RULE_PREFIX, name, removed ? NULL : made(json_pack("[o]", json_of_permission(p))));
+}
+
 /* ---- loading -------------------------------------------------------------------------------------- */
 
 static bool load_head(struct auth *auth, json_t *value)
@@ -143,7 +177,7 @@ static bool load_head(struct auth *auth, json_t *value)
     return since >= 0 && restricted >= since && revision >= restricted;
 }
 
-static bool load_user(struct auth_user *user, json_t *value)
+static bool load_user(struct auth *auth, struct auth_user *user, json_t *value)
 {
     const char *hash = "";
     json_int_t revision = 0;
@@ -159,7 +193,7 @@ static bool load_user(struct auth_user *user, json_t *value)
         if (role == NULL || auth_has_role(user, role)) {
             return false;
         }
-        auth_user_grant(user, role);
+        auth_user_grant(auth, user, role);
     }
     return json_is_array(roles);
 }
@@ -177,18 +211,20 @@ static bool load_key(const json_t *value, struct buffer *out)
     return json_is_array(value);
 }
 
-static bool load_role(struct auth_role *role, const json_t *value)
+static bool load_permissions(struct auth *auth, struct auth_role *role, bool own_row, const json_t *value)
 {
     struct buffer key = {0};
     struct buffer end = {0};
-    bool good = json_is_array(value);
+    bool good = role != NULL && json_is_array(value);
     for (size_t i = 0; good && i < json_array_size(value); i++) {
         const json_t *p = json_array_get(value, i);
         json_int_t access = json_integer_value(json_object_get(p, "access"));
         good = access >= AUTH_READ && access <= AUTH_READ_WRITE && load_key(json_object_get(p, "key"), &key) &&
                load_key(json_object_get(p, "range_end"), &end);
         if (good) {
-            auth_role_grant(role, (enum auth_access)access, view_of(key.data, key.size), view_of(end.data, end.size));
+            auth_role_grant(auth, role, (enum auth_access)access, view_of(key.data, key.size),
+                            view_of(end.data, end.size))
+                ->own_row = own_row;
         }
     }
     buffer_free(&key);
@@ -230,9 +266,12 @@ enum err auth_rows_load(struct auth *auth, struct view name, struct view value)
         return ERR_CORRUPT;
     }
     if (name_after(USER_PREFIX, name, own)) {
-        good = load_user(auth_user_add(auth, own), json);
+        good = load_user(auth, auth_user_add(auth, own), json);
     } else if (name_after(ROLE_PREFIX, name, own)) {
-        good = load_role(auth_role_add(auth, own), json);
+        good = load_permissions(auth, auth_role_add(auth, own), false, json);
+    } else if (name.size > RULE_END_SIZE &&
+               name_after(RULE_PREFIX, view_of(name.data, name.size - RULE_END_SIZE), own)) {
+        good = load_permissions(auth, auth_role(auth, own), true, json);
     } else if (view_equal(name, view_of_text(SIGNERS_ROW))) {
         good = load_signers(auth, json);
     } else if (view_equal(name, view_of_text(AUTH_ROW_PREFIX))) {

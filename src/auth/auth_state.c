@@ -92,12 +92,15 @@ struct auth_user *auth_user(const struct auth *auth, const char *name)
 
 struct auth_user *auth_user_add(struct auth *auth, const char *name)
 {
+    auth->bytes += NAMED_BYTES;
     return list_add(&auth->users, name, sizeof(struct auth_user));
 }
 
 void auth_user_remove(struct auth *auth, const char *name)
 {
-    user_free(list_take(&auth->users, name));
+    struct auth_user *user = list_take(&auth->users, name);
+    auth->bytes -= NAMED_BYTES + user->roles.count * ITEM_BYTES;
+    user_free(user);
 }
 
 bool auth_has_role(const struct auth_user *user, const char *role)
@@ -105,13 +108,15 @@ bool auth_has_role(const struct auth_user *user, const char *role)
     return list_find(&user->roles, role) != NULL;
 }
 
-void auth_user_grant(struct auth_user *user, const char *role)
+void auth_user_grant(struct auth *auth, struct auth_user *user, const char *role)
 {
+    auth->bytes += ITEM_BYTES;
     (void)list_add(&user->roles, role, strlen(role) + 1);
 }
 
-void auth_user_revoke(struct auth_user *user, const char *role)
+void auth_user_revoke(struct auth *auth, struct auth_user *user, const char *role)
 {
+    auth->bytes -= ITEM_BYTES;
     mem_free(list_take(&user->roles, role));
 }
 
@@ -140,61 +145,72 @@ struct auth_role *auth_role(const struct auth *auth, const char *name)
 
 struct auth_role *auth_role_add(struct auth *auth, const char *name)
 {
-    return list_add(&auth->roles, name, sizeof(struct auth_role));
+    struct auth_role *role = list_add(&auth->roles, name, sizeof(struct auth_role));
+    role->bytes = NAMED_BYTES;
+    auth->bytes += NAMED_BYTES;
+    return role;
 }
 
 void auth_role_remove(struct auth *auth, const char *name)
 {
-    role_free(list_take(&auth->roles, name));
+    struct auth_role *role = list_take(&auth->roles, name);
+    auth->bytes -= role->bytes;
+    role_free(role);
 }
 
-/* True: *at is the permission for these keys. False: it belongs there. The search begins at the end, because copies and
- * rows add their permissions in order. */
+/* True: *at is the permission for these keys. False: it belongs there. */
 static bool permission_find(const struct auth_role *role, struct view key, struct view range_end, size_t *at)
 {
-    for (*at = role->count; *at > 0; --*at) {
-        const struct auth_permission *p = &role->permissions[*at - 1];
+    size_t high = role->count;
+    for (*at = 0; *at < high;) {
+        size_t middle = *at + (high - *at) / 2;
+        const struct auth_permission *p = &role->permissions[middle];
         int order = view_compare(bytes_view(&p->key), key);
         order = order != 0 ? order : view_compare(bytes_view(&p->range_end), range_end);
         if (order == 0) {
-            --*at;
+            *at = middle;
             return true;
         }
         if (order < 0) {
-            break;
+            *at = middle + 1;
+        } else {
+            high = middle;
         }
     }
     return false;
 }
 
-unsigned auth_role_access(const struct auth_role *role, struct view key, struct view range_end)
+struct auth_permission *auth_role_find(const struct auth_role *role, struct view key, struct view range_end)
 {
     size_t at = 0;
-    return permission_find(role, key, range_end, &at) ? role->permissions[at].access : 0;
+    return permission_find(role, key, range_end, &at) ? &role->permissions[at] : NULL;
 }
 
-void auth_role_grant(struct auth_role *role, enum auth_access access, struct view key, struct view range_end)
+struct auth_permission *auth_role_grant(struct auth *auth, struct auth_role *role, enum auth_access access,
+                                        struct view key, struct view range_end)
 {
     size_t at = 0;
     if (!permission_find(role, key, range_end, &at)) {
+        size_t bytes = ITEM_BYTES + key.size + range_end.size;
         ARRAY_RESERVE(role->permissions, role->capacity, role->count + 1);
         memmove(&role->permissions[at + 1], &role->permissions[at], (role->count - at) * sizeof(role->permissions[0]));
         role->permissions[at] = (struct auth_permission){.key = bytes_copy(key), .range_end = bytes_copy(range_end)};
         role->count++;
+        role->bytes += bytes;
+        auth->bytes += bytes;
     }
     role->permissions[at].access = access;
+    return &role->permissions[at];
 }
 
-bool auth_role_revoke(struct auth_role *role, struct view key, struct view range_end)
+void auth_role_revoke(struct auth *auth, struct auth_role *role, struct auth_permission *permission)
 {
-    size_t at = 0;
-    if (!permission_find(role, key, range_end, &at)) {
-        return false;
-    }
-    permission_free(&role->permissions[at]);
+    size_t bytes = ITEM_BYTES + permission->key.size + permission->range_end.size;
+    role->bytes -= bytes;
+    auth->bytes -= bytes;
     role->count--;
-    memmove(&role->permissions[at], &role->permissions[at + 1], (role->count - at) * sizeof(role->permissions[0]));
-    return true;
+    permission_free(permission);
+    memmove(permission, permission + 1, (size_t)(role->permissions + role->count - permission) * sizeof(*permission));
 }
 
 /* ---- signers -------------------------------------------------------------------------------------- */
@@ -231,13 +247,14 @@ struct auth *auth_copy(const struct auth *auth)
 {
     struct auth *copy = mem_dup(auth, sizeof(*auth));
     copy->users = copy->roles = (struct auth_list){0};
+    copy->bytes = 0;
     for (size_t i = 0; i < auth->users.count; i++) {
         const struct auth_user *from = auth->users.items[i];
         struct auth_user *to = auth_user_add(copy, from->name);
         *to = *from;
         to->roles = (struct auth_list){0};
         for (size_t k = 0; k < from->roles.count; k++) {
-            auth_user_grant(to, from->roles.items[k]);
+            auth_user_grant(copy, to, from->roles.items[k]);
         }
     }
     for (size_t i = 0; i < auth->roles.count; i++) {
@@ -245,7 +262,7 @@ struct auth *auth_copy(const struct auth *auth)
         struct auth_role *to = auth_role_add(copy, from->name);
         for (size_t k = 0; k < from->count; k++) {
             const struct auth_permission *p = &from->permissions[k];
-            auth_role_grant(to, p->access, bytes_view(&p->key), bytes_view(&p->range_end));
+            auth_role_grant(copy, to, p->access, bytes_view(&p->key), bytes_view(&p->range_end))->own_row = p->own_row;
         }
     }
     return copy;

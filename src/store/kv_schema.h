@@ -175,8 +175,20 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
     " AND name < CAST('range0' AS BLOB)"                                   \
     " ORDER BY name;"
 
-/* From format 4 to 5, with feature level 3: the tables stay as they are. */
-#define KV_UPGRADE_4 ""
+/* From format 4 to 5, with feature level 3: a permission of a large role has a row of its own (auth_rows.c). */
+#define KV_UPGRADE_4 \
+    "DROP VIEW roles_readable;" \
+    "CREATE VIEW roles_readable AS" \
+    " SELECT " SQL_PRINTABLE("s.role") " AS name," \
+    " CASE json_extract(p.value, '$.access') WHEN 1 THEN 'read'" \
+    "  WHEN 2 THEN 'write' WHEN 3 THEN 'readwrite' END AS access," \
+    " json_quote(json_extract(p.value, '$.key')) AS key," \
+    " json_quote(json_extract(p.value, '$.range_end')) AS range_end" \
+    " FROM (SELECT substr(name, 11) AS role, value FROM system" \
+    "  WHERE substr(name, 1, 10) = CAST('auth/role/' AS BLOB)" \
+    "  UNION ALL SELECT substr(name, 11, length(name) - 75), value FROM system" \
+    "  WHERE substr(name, 1, 10) = CAST('auth/rule/' AS BLOB)) s" \
+    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p;"
 
 #define KV_SCHEMA                                                                                \
     "CREATE TABLE meta("                                                                         \
