@@ -119,7 +119,12 @@ struct change_outcome {
 struct change_lease {
     int64_t id;
     uint64_t deadline_us; /* the deadline that has come; 0: a client revokes the lease */
+    struct view within;   /* the keys that this client may delete (key_spans.h); empty: all */
 };
+
+/* From feature level 3 on: in a body, this stands for the deadline 0, and `within` follows as a u32 size and its bytes. */
+#define CHANGE_LEASE_WITHIN UINT64_MAX
+#define CHANGE_LEASE_DENIED 2 /* in the path of a decision: the lease has other keys, and stays */
 
 /* The number that names the change. */
 static inline uint64_t change_name(const struct change_decide *d)

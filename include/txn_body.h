@@ -56,7 +56,9 @@ struct query {
     bool count_only;
     bool want_keys; /* lease ttl */
     int64_t lease;
-    struct view body; /* txn: encoded */
+    /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key outside of
+     * the spans, and the lease 0 stands for all leases. Holdfast 0.2 ignores the spans. */
+    struct view body;
     /* The leader's cluster time when the read was confirmed; the raft actor sets it. 0 (serializable): use the latest
      * time that this node's state machine knows. */
     uint64_t cluster_time_us;

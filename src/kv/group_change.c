@@ -150,6 +150,9 @@ static enum err take(struct kv *kv, struct view second, struct result *result, e
     }
     enum err error = body == NULL ? group_lease_count_keys(kv, take.part.body, &facts.changes)
                                   : txn_examine(kv, body, CHANGE_CHANGES_MAX, &compares, &ops, &facts.changes);
+    if (error == OK && body == NULL) {
+        group_lease_examine(kv, take.part.body, &ops);
+    }
     if (error == OK) {
         *refusal = changes_take(kv->changes, (uint64_t)number_of(kv), &take);
     }

@@ -95,7 +95,12 @@ static bool is_switching(const struct kv *kv, const struct list *list)
 
 void group_lease_name_groups(const struct kv *kv, int64_t id, struct result *result)
 {
-    const struct list list = list_of(kv, id);
+    struct list list = list_of(kv, id);
+    for (size_t i = 0; id == 0 && i < kv->cluster.map.count; i++) {
+        if (kv->cluster.map.items[i].group != 0) {
+            list.groups[list.count++] = kv->cluster.map.items[i].group;
+        }
+    }
     for (size_t i = 0; i < list.count; i++) {
         result_add_lease(result, &(struct lease_info){.id = list.groups[i]});
     }
@@ -169,6 +174,11 @@ static bool next_lease(struct reader *in, struct change_lease *out)
 {
     out->id = (int64_t)reader_u64(in);
     out->deadline_us = reader_u64(in);
+    out->within = view_of(NULL, 0);
+    if (out->deadline_us == CHANGE_LEASE_WITHIN) {
+        out->deadline_us = 0;
+        out->within = reader_view(in);
+    }
     return !in->failed;
 }
 
@@ -183,6 +193,20 @@ enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out)
         *out += lease != NULL ? lease->key_count : 0;
     }
     return error;
+}
+
+void group_lease_examine(const struct kv *kv, struct view body, struct buffer *ops)
+{
+    struct reader in = {.data = body.data, .size = body.size};
+    struct change_lease named;
+    for (size_t i = 0; next_lease(&in, &named); i++) {
+        if (lease_has_key_outside(kv, named.id, named.within)) {
+            while (ops->size <= i) {
+                buffer_u8(ops, 0);
+            }
+            ops->data[i] = 1;
+        }
+    }
 }
 
 static bool may_end(const struct kv *kv, const struct change_decide *d, const struct change_lease *named)
@@ -207,8 +231,12 @@ void group_lease_choose(const struct kv *kv, const struct change_decide *d, stru
 {
     struct reader in = {.data = d->part.body.data, .size = d->part.body.size};
     struct change_lease named;
-    while (next_lease(&in, &named)) {
-        buffer_u8(path, may_end(kv, d, &named) ? 1 : 0);
+    for (size_t i = 0; next_lease(&in, &named); i++) {
+        if ((i < d->facts.ops.size && d->facts.ops.data[i] != 0) || lease_has_key_outside(kv, named.id, named.within)) {
+            buffer_u8(path, CHANGE_LEASE_DENIED);
+        } else {
+            buffer_u8(path, may_end(kv, d, &named) ? 1 : 0);
+        }
     }
 }
 
@@ -267,14 +295,14 @@ void group_lease_give(struct kv *kv)
 {
     struct lease_line *lines = lease_table_lines(&kv->leases);
     for (size_t i = 0; i < kv->leases.leases.count; i++) {
-        const struct lease_key *next = lease_table_find(&kv->leases, lines[i].id)->keys;
-        while (next != NULL) {
-            struct view key = view_of(next->bytes, next->size);
-            next = next->next;
-            if (!ranges_have(kv, key, view_of(NULL, 0))) {
-                lease_detach(kv, lines[i].id, key);
+        const struct lease *lease = lease_table_find(&kv->leases, lines[i].id);
+        struct view *keys = lease_table_keys(lease);
+        for (size_t k = lease->key_count; k > 0; k--) {
+            if (!ranges_have(kv, keys[k - 1], view_of(NULL, 0))) {
+                lease_detach(kv, lines[i].id, keys[k - 1]);
             }
         }
+        mem_free(keys);
     }
     mem_free(lines);
 }

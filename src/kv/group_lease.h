@@ -27,7 +27,7 @@ bool group_lease_has_records(const struct kv *kv);
 enum err group_lease_missing(const struct kv *kv);
 /* Applies JOIN or COUNT, and returns the refusal. ERR_LEASE_NOT_FOUND; ERR_GIVEN_UP: join again. */
 enum err group_lease_apply(struct kv *kv, const struct command *c);
-/* Adds a lease to the result for each listed group, with the group as its id. */
+/* Adds a lease to the result for each listed group, with the group as its id. The id 0 lists all other groups. */
 void group_lease_name_groups(const struct kv *kv, int64_t id, struct result *result);
 /* Whether this group alone may end the lease. ERR_LEASE_ELSEWHERE: the result, if not NULL, names the groups. ERR_MOVED:
  * its keys may be switching to another group. */
@@ -39,7 +39,9 @@ void group_lease_remove(struct kv *kv, struct lease **lease);
 
 /* How many keys of these leases the group has. */
 MUST_USE enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out);
-/* In group 0: appends a byte for each lease, 1 if it ends. */
+/* In a taken group, after that: the fact of a lease is 1 if it has a key here that its revocation may not delete. */
+void group_lease_examine(const struct kv *kv, struct view body, struct buffer *ops);
+/* In group 0: appends a byte for each lease: 1 if it ends, 0 or CHANGE_LEASE_DENIED if not. */
 void group_lease_choose(const struct kv *kv, const struct change_decide *d, struct buffer *path);
 /* Ends the chosen leases here. */
 MUST_USE enum err group_lease_end(struct kv *kv, const struct change_part *part, struct view path, uint64_t first_sub);

@@ -9,6 +9,7 @@
  *     that needs COMMAND_WIDE. Without it the command is refused, and has no effect.)
  *  4. An expiry has no effect unless the lease has exactly the deadline that the expiry names, and that time has come.
  *  5. "Now" is the greatest time stamp of an applied entry. It advances before the entry takes effect.
+ *  6. A revoke that names the keys which it may delete is refused if the lease has another one.
  *
  * write.c attaches keys to leases and detaches them.
  */
@@ -167,6 +168,10 @@ static enum err end_alone(struct kv *kv, const struct command *c, struct lease *
     if (error != OK) {
         return error;
     }
+    if ((c->flags & COMMAND_FORM_0_3) != 0 && lease_has_key_outside(kv, lease->id, c->within)) {
+        *refusal = ERR_PERMISSION_DENIED;
+        return OK;
+    }
     if (kv->at && lease->key_count > lease_keys_max(kv, wide)) {
         *refusal = wide ? ERR_TOO_MANY_OPS : ERR_LEASE_ELSEWHERE;
         return OK;
@@ -246,6 +251,26 @@ bool lease_exists(const struct kv *kv, int64_t id)
     return lease_table_find(&kv->leases, id) != NULL;
 }
 
+/* The id 0 stands for all leases. Empty: there is no such key. */
+static struct view key_outside(const struct kv *kv, int64_t id, struct view within)
+{
+    struct key_spans spans = key_spans_decode(within);
+    const struct lease *lease = lease_table_find(&kv->leases, id);
+    struct view key = {0};
+    if (id == 0) {
+        key = lease_table_any_key_outside(&kv->leases, &spans);
+    } else if (lease != NULL) {
+        key = lease_table_key_outside(lease, &spans);
+    }
+    mem_free(spans.items);
+    return key;
+}
+
+bool lease_has_key_outside(const struct kv *kv, int64_t id, struct view within)
+{
+    return id != 0 && within.size > 0 && key_outside(kv, id, within).size > 0;
+}
+
 void lease_attach(struct kv *kv, int64_t id, struct view key)
 {
     struct lease *lease = lease_table_find(&kv->leases, id);
@@ -272,8 +297,16 @@ void lease_time_to_live(const struct kv *kv, const struct query *q, struct resul
 {
     const struct lease *lease = lease_table_find(&kv->leases, q->lease);
     struct lease_info info = {.id = q->lease, .ttl_s = -1};
+    bool checks = q->want_keys && q->body.size > 0;
+    struct view outside = checks ? key_outside(kv, q->lease, q->body) : view_of(NULL, 0);
+    if (outside.size > 0) {
+        range_answer_add(result, &(struct key_value){.key = outside}, true);
+    }
     if (lease == NULL) {
         result_add_lease(result, &info);
+        if (checks && q->count_only && q->lease == 0) {
+            group_lease_name_groups(kv, 0, result);
+        }
         return;
     }
     uint64_t now_us = kv->cluster_time_us;
@@ -286,7 +319,7 @@ void lease_time_to_live(const struct kv *kv, const struct query *q, struct resul
     if (q->count_only) {
         group_lease_name_groups(kv, lease->id, result);
     }
-    if (q->want_keys) {
+    if (q->want_keys && !checks) {
         struct view *keys = lease_table_keys(lease);
         for (size_t i = 0; i < lease->key_count; i++) {
             range_answer_add(result, &(struct key_value){.key = keys[i]}, true);

@@ -16,7 +16,8 @@
  *
  * result   NULL: no client waits on this node. Grant: the lease. Keepalive: one lease_info for each id, in order
  * refusal  ERR_INVALID (an id of 0, a TTL below 1, a time out of bounds), ERR_LEASE_EXISTS, ERR_LEASE_NOT_FOUND,
- *          ERR_OVERLOAD (LEASES_MAX); ERR_LEASE_ELSEWHERE, which names no group if only COMMAND_WIDE is missing
+ *          ERR_PERMISSION_DENIED, ERR_OVERLOAD (LEASES_MAX);
+ *          ERR_LEASE_ELSEWHERE, which names no group if only COMMAND_WIDE is missing
  *
  * Returns OK or a fatal store error.
  */
@@ -30,6 +31,8 @@ uint64_t lease_keys_max(const struct kv *kv, bool wide);
 MUST_USE enum err lease_end_wide(struct kv *kv, struct lease *lease, uint64_t skipped);
 
 bool lease_exists(const struct kv *kv, int64_t id);
+/* Whether the lease has a key that is not among these (key_spans.h; empty: all keys). */
+bool lease_has_key_outside(const struct kv *kv, int64_t id, struct view within);
 /* The key was written with this lease. The lease exists, and the key is attached to no lease at the moment. */
 void lease_attach(struct kv *kv, int64_t id, struct view key);
 /* The key was attached to this lease, and was deleted or written without it. */

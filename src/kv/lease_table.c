@@ -286,29 +286,63 @@ static size_t key_bytes(size_t size)
     return sizeof(struct lease_key) + size + sizeof(struct lease_link *);
 }
 
-static void key_unlist(struct lease_key *key)
+static struct view view_of_key(const struct lease_key *key)
 {
-    struct lease *lease = key->lease;
-    if (key->previous != NULL) {
-        key->previous->next = key->next;
-    } else {
-        lease->keys = key->next;
-    }
-    if (key->next != NULL) {
-        key->next->previous = key->previous;
-    }
-    lease->key_count--;
+    return view_of(key->bytes, key->size);
 }
 
+static bool key_before(const struct lease_key *a, const struct lease_key *b)
+{
+    return view_compare(view_of_key(a), view_of_key(b)) < 0;
+}
+
+/* Joins the key's two subtrees in its place. */
+static void key_unlist(struct lease_key *key)
+{
+    struct lease_key **at = &key->lease->keys;
+    struct lease_key *left = key->left;
+    struct lease_key *right = key->right;
+    while (*at != key) {
+        at = key_before(key, *at) ? &(*at)->left : &(*at)->right;
+    }
+    while (left != NULL && right != NULL) {
+        if (left->hash >= right->hash) {
+            *at = left;
+            at = &left->right;
+            left = left->right;
+        } else {
+            *at = right;
+            at = &right->left;
+            right = right->left;
+        }
+    }
+    *at = left != NULL ? left : right;
+    key->lease->key_count--;
+}
+
+/* Finds the key's place by its hash, and splits the subtree that is there into its two subtrees. */
 static void key_list(struct lease_key *key, struct lease *lease)
 {
-    key->lease = lease;
-    key->previous = NULL;
-    key->next = lease->keys;
-    if (key->next != NULL) {
-        key->next->previous = key;
+    struct lease_key **at = &lease->keys;
+    struct lease_key **left = &key->left;
+    struct lease_key **right = &key->right;
+    while (*at != NULL && (*at)->hash > key->hash) {
+        at = key_before(key, *at) ? &(*at)->left : &(*at)->right;
     }
-    lease->keys = key;
+    for (struct lease_key *rest = *at; rest != NULL;) {
+        if (key_before(rest, key)) {
+            *left = rest;
+            left = &rest->right;
+            rest = rest->right;
+        } else {
+            *right = rest;
+            right = &rest->left;
+            rest = rest->left;
+        }
+    }
+    *left = *right = NULL;
+    *at = key;
+    key->lease = lease;
     lease->key_count++;
 }
 
@@ -381,21 +415,60 @@ struct lease *lease_table_of_key(const struct lease_table *t, struct view key)
     return found != NULL ? found->lease : NULL;
 }
 
-static int compare_views(const void *a, const void *b)
-{
-    return view_compare(*(const struct view *)a, *(const struct view *)b);
-}
-
 struct view *lease_table_keys(const struct lease *lease)
 {
     struct view *keys = mem_alloc(lease->key_count * sizeof(*keys));
+    const struct lease_key **above = NULL; /* keys whose left subtree is being read */
+    size_t depth = 0;
+    size_t capacity = 0;
     size_t count = 0;
-    for (const struct lease_key *key = lease->keys; key != NULL; key = key->next) {
-        keys[count++] = view_of(key->bytes, key->size);
+    for (const struct lease_key *key = lease->keys; key != NULL || depth > 0;) {
+        if (key != NULL) {
+            ARRAY_RESERVE(above, capacity, depth + 1);
+            above[depth++] = key;
+            key = key->left;
+        } else {
+            key = above[--depth];
+            keys[count++] = view_of_key(key);
+            key = key->right;
+        }
     }
     ASSERT(count == lease->key_count);
-    qsort(keys, count, sizeof(*keys), compare_views);
+    mem_free(above);
     return keys;
+}
+
+/* The first key of the lease that is not before `from`. NULL: there is none. */
+static const struct lease_key *key_from(const struct lease *lease, struct view from)
+{
+    const struct lease_key *found = NULL;
+    for (const struct lease_key *key = lease->keys; key != NULL;) {
+        bool before = view_compare(view_of_key(key), from) < 0;
+        found = before ? found : key;
+        key = before ? key->right : key->left;
+    }
+    return found;
+}
+
+struct view lease_table_key_outside(const struct lease *lease, const struct key_spans *spans)
+{
+    for (const struct lease_key *key = key_from(lease, view_of(NULL, 0)); key != NULL;) {
+        const struct key_span *span = key_spans_find(spans, view_of_key(key));
+        if (span == NULL) {
+            return view_of_key(key);
+        }
+        key = span->to.size > 0 ? key_from(lease, span->to) : NULL;
+    }
+    return view_of(NULL, 0);
+}
+
+struct view lease_table_any_key_outside(const struct lease_table *t, const struct key_spans *spans)
+{
+    struct view key = {0};
+    for (size_t i = 0; key.size == 0 && i < t->heap_count + t->taken_count; i++) {
+        key = lease_table_key_outside(i < t->heap_count ? t->heap[i].lease : t->taken[i - t->heap_count], spans);
+    }
+    return key;
 }
 
 /* ---- lists ------------------------------------------------------------------------------------------ */
@@ -484,8 +557,9 @@ void lease_table_check(const struct lease_table *t)
         for (const struct lease_link *link = t->keys.buckets[i]; link != NULL; link = link->next) {
             const struct lease_key *key = (const struct lease_key *)link;
             ASSERT(lease_table_find(t, key->lease->id) == key->lease);
-            ASSERT(key->previous != NULL ? key->previous->next == key : key->lease->keys == key);
-            ASSERT(key->next == NULL || key->next->previous == key);
+            ASSERT(key_from(key->lease, view_of_key(key)) == key);
+            ASSERT(key->left == NULL || key->left->hash <= key->hash);
+            ASSERT(key->right == NULL || key->right->hash <= key->hash);
         }
     }
 }

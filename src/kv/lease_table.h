@@ -15,13 +15,13 @@
  *  1. A lease is either in the heap or *taken*: returned as due, and not yet ended or renewed. Whether a lease is taken
  *     concerns only this node and changes nothing that clients or other nodes can see.
  *  2. The heap's time for a lease is never later than its deadline.
- *  3. A key is in the hash exactly if it is in the list of the one lease that it refers to.
+ *  3. A key is in the hash exactly if it is in the tree of the one lease that it refers to.
  *  4. `changed` contains every lease whose row in kv.db may differ from the table.
  */
 #ifndef HOLDFAST_KV_LEASE_TABLE_H
 #define HOLDFAST_KV_LEASE_TABLE_H
 
-#include "base.h"
+#include "key_spans.h"
 
 /* Links of the hashes; the first member of each hashed struct. */
 struct lease_link {
@@ -40,7 +40,7 @@ struct lease_hash {
 struct lease_key {
     struct lease_link link;
     struct lease *lease;
-    struct lease_key *previous, *next; /* the lease's other keys, in no order */
+    struct lease_key *left, *right; /* the keys of a lease are a treap: ordered by key, and a heap by `hash` */
     uint32_t hash;
     uint32_t size;
     uint8_t bytes[];
@@ -51,9 +51,9 @@ struct lease {
     struct lease_link link;
     int64_t id;
     int64_t ttl_s;
-    uint64_t deadline_us; /* cluster time */
-    uint64_t granted_us;  /* cluster time, for operators */
-    struct lease_key *keys;
+    uint64_t deadline_us;   /* cluster time */
+    uint64_t granted_us;    /* cluster time, for operators */
+    struct lease_key *keys; /* the root */
     size_t key_count;
     uint32_t place; /* index in the heap, or among the taken leases */
     bool taken;
@@ -100,6 +100,11 @@ struct lease *lease_table_of_key(const struct lease_table *t, struct view key);
 /* The key_count keys of a lease, in key order. The caller frees the array with mem_free. The views are borrowed until
  * the lease's keys change. */
 struct view *lease_table_keys(const struct lease *lease);
+/* The first key of the lease that is in none of the spans; empty: there is none. Borrowed as above. It takes one search for
+ * each span that has keys of the lease. */
+struct view lease_table_key_outside(const struct lease *lease, const struct key_spans *spans);
+/* The same for any lease. */
+struct view lease_table_any_key_outside(const struct lease_table *t, const struct key_spans *spans);
 
 /*
  * Takes leases out of the queue whose deadline is at or before time_us.
