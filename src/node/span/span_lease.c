@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #define BATCH_LEASES_MAX 512
+#define BATCH_BYTES_MAX  16384
 
 struct lease_groups {
     size_t count;
@@ -95,7 +96,7 @@ static void ask(struct span_actor *a, void *job, enum err error)
     struct command command = span_command_of(e->request);
     UNUSED(error);
     command.deadline_us = e->lease.deadline_us;
-    command.flags = e->wide ? COMMAND_WIDE : 0;
+    command.flags = (uint16_t)((command.flags & COMMAND_FORM_0_3) | (e->wide ? COMMAND_WIDE : 0));
     e->due_again = false;
     span_job_propose(a, &e->job, GROUP_DEFAULT, &command,
                      e->request->request_id == 0 ? span_timeout_us(a) : e->request->deadline_us, asked);
@@ -113,7 +114,8 @@ void span_lease_end(struct span_actor *a, struct raft_propose *request)
     }
     e = span_job_create(a, sizeof(*e), request);
     e->request = request;
-    e->lease = (struct change_lease){.id = command.lease_id, .deadline_us = command.deadline_us};
+    e->lease =
+        (struct change_lease){.id = command.lease_id, .deadline_us = command.deadline_us, .within = command.within};
     if (request->request_id == 0) {
         pending_add(&a->expiries, (uint64_t)command.lease_id, e);
     }
@@ -144,6 +146,8 @@ static void batch_decided(struct span_actor *a, void *job, enum err error)
             e->job.result = result_create();
             e->job.result->revision = decision.revision;
             conclude(a, e, OK);
+        } else if (i < decision.path.size && decision.path.data[i] == CHANGE_LEASE_DENIED) {
+            conclude(a, e, ERR_PERMISSION_DENIED);
         } else {
             ask(a, e, OK);
         }
@@ -203,8 +207,14 @@ static void batch_propose(struct span_actor *a, void *job, enum err error)
     }
     b->proposed = 0;
     for (const struct lease_end *e = b->first; e != NULL && b->proposed < b->most && !is_repeated(b, e); e = e->next) {
+        if (b->proposed > 0 && body.size + e->lease.within.size > BATCH_BYTES_MAX) {
+            break;
+        }
         buffer_u64(&body, (uint64_t)e->lease.id);
-        buffer_u64(&body, e->lease.deadline_us);
+        buffer_u64(&body, e->lease.within.size > 0 ? CHANGE_LEASE_WITHIN : e->lease.deadline_us);
+        if (e->lease.within.size > 0) {
+            buffer_view(&body, e->lease.within);
+        }
         b->proposed++;
     }
     struct change_decide d = {
