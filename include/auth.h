@@ -159,17 +159,26 @@ MUST_USE enum err auth_rows_load(struct auth *auth, struct view name, struct vie
 bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
                  struct view range_end);
 
-/* The leases whose keys a write reaches without naming them. Zero-initialised is empty; free `ids` with mem_free. */
+/* Appends the keys to which the user has this access, which is AUTH_READ or AUTH_WRITE (key_spans.h). */
+void auth_spans(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct buffer *out);
+/* Whether those are all keys. */
+bool auth_allows_all(const struct auth *auth, const struct auth_user *user, enum auth_access access);
+
+/* The leases whose keys a request reaches without naming them. Zero-initialised is empty; free `ids` with mem_free. */
 struct auth_leases {
     int64_t *ids;
     size_t count, capacity;
 };
 
+/* Adds the lease, unless the user may write all keys. */
+void auth_leases_add(const struct auth *auth, const struct auth_user *user, int64_t id, struct auth_leases *leases);
+
 /* Whether the user has the rights for all keys that the request names, in both branches of a transaction. The caller must
  * also check the keys of the leases that are added to *leases. */
 bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command,
                          struct auth_leases *leases);
-/* The same for a read. The caller must also check the keys in the answer to QUERY_LEASE_TTL. */
+/* The same for a read. The caller must also check the keys in the answer to QUERY_LEASE_TTL, and those of all leases for
+ * QUERY_LEASES. */
 bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query);
 
 #endif

@@ -3,6 +3,9 @@
 #include "auth_parts.h"
 
 #include "base/txn_walk.h"
+#include "key_spans.h"
+
+#include <string.h>
 
 /* ---- ranges --------------------------------------------------------------------------------------- */
 
@@ -82,6 +85,45 @@ bool auth_allows(const struct auth *auth, const struct auth_user *user, enum aut
             ((access & AUTH_WRITE) == 0 || covers(auth, user, AUTH_WRITE, key, range_end)));
 }
 
+bool auth_allows_all(const struct auth *auth, const struct auth_user *user, enum auth_access access)
+{
+    return auth_allows(auth, user, access, view_of("", 1), view_of("", 1));
+}
+
+void auth_spans(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct buffer *out)
+{
+    struct key_span *spans = NULL;
+    size_t count = 0;
+    size_t capacity = 0;
+    size_t bytes = 0;
+    for (size_t i = 0; i < user->roles.count; i++) {
+        const struct auth_role *role = auth_role(auth, user->roles.items[i]);
+        bytes += role != NULL ? role->bytes : 0;
+    }
+    uint8_t *ends = mem_zalloc(bytes + 1); /* of single keys: the key and a zero byte */
+    uint8_t *next_end = ends;
+    for (size_t i = 0; i < user->roles.count; i++) {
+        const struct auth_role *role = auth_role(auth, user->roles.items[i]);
+        for (size_t k = 0; role != NULL && k < role->count; k++) {
+            const struct auth_permission *p = &role->permissions[k];
+            struct key_span span = {.from = bytes_view(&p->key), .to = bytes_view(&p->range_end)};
+            if (span.to.size == 0) {
+                span.to = view_of(memcpy(next_end, p->key.data, p->key.size), p->key.size + 1);
+                next_end += span.to.size;
+            } else if (auth_is_open_end(span.to)) {
+                span.to = view_of(NULL, 0);
+            }
+            if ((p->access & access) != 0) {
+                ARRAY_RESERVE(spans, capacity, count + 1);
+                spans[count++] = span;
+            }
+        }
+    }
+    key_spans_encode(spans, count, out);
+    mem_free(spans);
+    mem_free(ends);
+}
+
 /* ---- requests ------------------------------------------------------------------------------------- */
 
 struct check {
@@ -90,11 +132,9 @@ struct check {
     struct auth_leases *leases; /* NULL for a read */
 };
 
-static void add_lease(const struct check *c, int64_t id)
+void auth_leases_add(const struct auth *auth, const struct auth_user *user, int64_t id, struct auth_leases *leases)
 {
-    const struct view all = view_of("", 1);
-    struct auth_leases *leases = c->leases;
-    if (id == 0 || leases == NULL || auth_allows(c->auth, c->user, AUTH_WRITE, all, all)) {
+    if (id == 0 || leases == NULL || auth_allows_all(auth, user, AUTH_WRITE)) {
         return;
     }
     for (size_t i = 0; i < leases->count; i++) {
@@ -119,7 +159,7 @@ static bool may_write(const struct check *c, uint16_t flags, struct view key, st
 /* A user who adds a key to the lease of another could keep that user from revoking it. So its other keys count, too. */
 static bool may_put(const struct check *c, uint16_t flags, struct view key, int64_t lease)
 {
-    add_lease(c, lease);
+    auth_leases_add(c->auth, c->user, lease, c->leases);
     return may_write(c, flags, key, view_of(NULL, 0));
 }
 
@@ -182,7 +222,7 @@ bool auth_allows_command(const struct auth *auth, const struct auth_user *user, 
     case COMMAND_TXN:
         return may_run_txn(&c, command->body);
     case COMMAND_LEASE_REVOKE:
-        add_lease(&c, command->lease_id);
+        auth_leases_add(auth, user, command->lease_id, leases);
         return true;
     case COMMAND_LEASE_GRANT:
         return true;

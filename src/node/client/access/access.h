@@ -31,6 +31,7 @@ enum need_kind {
     NEED_ROOT,    /* the role root */
     NEED_CLUSTER, /* the same, for a change that the state machine does not check */
     NEED_KEYS,    /* the right to read key and range_end */
+    NEED_LEASE,   /* the right to write the keys of `lease`, to renew it */
     NEED_COMMAND, /* the rights for call->command */
     NEED_QUERY,   /* the rights for query */
 };
@@ -40,7 +41,9 @@ struct need {
     enum need_kind kind;
     struct view key, range_end;
     const struct query *query;
-    bool with_leader; /* NEED_USER, NEED_ROOT: the call cannot succeed without a leader, so a refusal waits for one */
+    int64_t lease;
+    bool
+        with_leader; /* NEED_USER, NEED_ROOT, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for one */
 };
 
 typedef void access_resume_fn(struct client_actor *a, struct client_call *call);
@@ -59,7 +62,8 @@ void access_require_still(struct client_actor *a, struct client_call *call, cons
 /* Checks the keys that only the answer to an allowed query names: those of a lease. */
 MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call *call, const struct query *query,
                                       const struct result *result);
-/* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. */
+/* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. If it revokes a
+ * lease, it gets the keys that its user may delete. */
 void access_stamp(const struct client_actor *a, struct client_call *call);
 /* Whether the error says that the user is unknown or lacks a right. */
 bool access_is_refusal(enum err error);

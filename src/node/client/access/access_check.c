@@ -4,7 +4,7 @@
  * Otherwise a *helper*, which is an internal call, finds out what is missing, and the check runs again:
  *  - it lets this node catch up, with a linearizable read of nothing,
  *  - it lets the password actor check Basic credentials,
- *  - it reads the keys of a lease.
+ *  - it asks for a key of a lease that is outside of the user's rights.
  */
 #include "access_parts.h"
 
@@ -64,8 +64,18 @@ static enum err refusal_of_keys(const struct client_actor *a, const struct clien
 
 static void lease_read(struct client_actor *a, struct client_call *helper, const struct result *result)
 {
-    check_of(helper)->leases_checked++;
-    helper_done(a, helper, refusal_of_keys(a, helper->state, AUTH_WRITE, result));
+    struct check_state *check = check_of(helper);
+    check->leases_checked++;
+    helper_done(a, helper, refusal_of_keys(a, helper->state, check->leases_access, result));
+}
+
+/* As lease_read, after a read of this node's own state. */
+static void lease_read_here(struct client_actor *a, struct client_call *helper, const struct result *result)
+{
+    struct check_state *check = check_of(helper);
+    check->lease_in_doubt = refusal_of_keys(a, helper->state, check->leases_access, result) != OK;
+    check->leases_checked += check->lease_in_doubt ? 0 : 1;
+    helper_done(a, helper, OK);
 }
 
 static const struct call_ops catch_up_ops = {
@@ -74,6 +84,8 @@ static const struct call_ops password_ops = {
     .password = password_checked, .closed = helper_closed, .stopping = call_goes_on};
 static const struct call_ops lease_ops = {
     .reply = lease_read, .refused = helper_done, .closed = helper_closed, .stopping = call_goes_on};
+static const struct call_ops lease_here_ops = {
+    .reply = lease_read_here, .refused = helper_done, .closed = helper_closed, .stopping = call_goes_on};
 
 static struct client_call *helper_create(struct client_actor *a, struct client_call *call, const struct call_ops *ops)
 {
@@ -106,10 +118,47 @@ struct command access_command(const struct client_call *call)
     return command;
 }
 
+/* The keys to which the call's user has this access. They stay out if they are too large for a request. */
+static struct buffer spans_of(const struct client_actor *a, const struct client_call *call, enum auth_access access)
+{
+    struct buffer spans = {0};
+    auth_spans(a->auth, access_user(a, call), access, &spans);
+    if (spans.size > a->config.request_bytes_max) {
+        buffer_free(&spans);
+    }
+    return spans;
+}
+
+/* Another user may attach a key to the lease after the check. So the state machine checks again. */
+static void stamp_revocation(const struct client_actor *a, struct client_call *call, int64_t id)
+{
+    struct buffer encoded = {0};
+    bool limited = a->auth->enabled && !auth_allows_all(a->auth, access_user(a, call), AUTH_WRITE);
+    struct buffer spans = limited ? spans_of(a, call, AUTH_WRITE) : (struct buffer){0};
+    const struct command revoke = {.op = COMMAND_LEASE_REVOKE,
+                                   .flags = spans.size > 0 ? COMMAND_FORM_0_3 : 0,
+                                   .lease_id = id,
+                                   .within = view_of(spans.data, spans.size)};
+    command_encode(&revoke, buffer_extend(&encoded, command_size(&revoke)));
+    const struct command at = {.op = COMMAND_AT, .inner = view_of(encoded.data, encoded.size)};
+    const struct command *whole = command_takes_revision(bytes_view(&call->command)) ? &at : &revoke;
+    bytes_free(&call->command);
+    call->command = (struct bytes){.data = mem_alloc(command_size(whole)), .size = command_size(whole)};
+    command_encode(whole, call->command.data);
+    buffer_free(&encoded);
+    buffer_free(&spans);
+}
+
 void access_stamp(const struct client_actor *a, struct client_call *call)
 {
-    if (a->auth->enabled && access_command(call).op == COMMAND_AUTH) {
+    if (!a->auth->enabled && call->access == NULL) {
+        return;
+    }
+    const struct command command = access_command(call);
+    if (a->auth->enabled && command.op == COMMAND_AUTH) {
         auth_change_stamp(&call->command, a->auth->revision);
+    } else if (command.op == COMMAND_LEASE_REVOKE && !call->trusted && a->state.feature_level >= FEATURE_LEVEL_0_3) {
+        stamp_revocation(a, call, command.lease_id);
     }
 }
 
@@ -135,6 +184,9 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
     case NEED_KEYS:
         allowed = auth_allows(a->auth, user, AUTH_READ, need->key, need->range_end);
         break;
+    case NEED_LEASE:
+        auth_leases_add(a->auth, user, need->lease, leases);
+        return OK;
     case NEED_COMMAND: {
         struct command command = access_command(call);
         allowed = auth_allows_command(a->auth, user, &command, leases);
@@ -175,6 +227,38 @@ static bool needs_newest_rights(const struct client_actor *a, const struct clien
     return !of_keys || !a->auth_confirmed || has_root(a);
 }
 
+/* Whether the request lists all leases, and its user may not read all keys. */
+static bool reaches_all_leases(const struct client_actor *a, const struct client_call *call, const struct need *need)
+{
+    return a->auth->enabled && need->kind == NEED_QUERY && need->query->kind == QUERY_LEASES &&
+           !auth_allows_all(a->auth, access_user(a, call), AUTH_READ);
+}
+
+/*
+ * The id 0 stands for all leases. Renewals come often, and must go on while a partition elects a leader. So this node's own state
+ * allows them, except the first one of a stream in a cluster with one group.
+ */
+static enum err ask_about_lease(struct client_actor *a, struct client_call *call, const struct need *need, int64_t id)
+{
+    struct check_state *check = &call->access->check;
+    bool here = need->kind == NEED_LEASE && !check->lease_in_doubt && (call->access->asked_to_renew || a->span != NULL);
+    call->access->asked_to_renew = need->kind == NEED_LEASE;
+    check->leases_access = id == 0 ? AUTH_READ : AUTH_WRITE;
+    struct buffer spans =
+        spans_of(a, call, check->leases_access); /* without them the answer has all keys of the lease */
+    if (spans.size == 0 && id == 0) {
+        return ERR_TOO_LARGE;
+    }
+    const struct query keys = {.kind = QUERY_LEASE_TTL,
+                               .serializable = here,
+                               .lease = id,
+                               .want_keys = true,
+                               .body = view_of(spans.data, spans.size)};
+    call_query(a, helper_create(a, call, here ? &lease_here_ops : &lease_ops), &keys);
+    buffer_free(&spans);
+    return OK;
+}
+
 /* The result counts only if no helper was created. */
 static enum err check_or_ask(struct client_actor *a, struct client_call *call, const struct need *need)
 {
@@ -191,9 +275,9 @@ static enum err check_or_ask(struct client_actor *a, struct client_call *call, c
     } else if (error == ERR_LOGIN_FAILED) {
         access_basic_ask(a, &call->access->caller, helper_create(a, call, &password_ops));
     } else if (error == OK && check->leases_checked < leases.count) {
-        const struct query keys = {
-            .kind = QUERY_LEASE_TTL, .lease = leases.ids[check->leases_checked], .want_keys = true};
-        call_query(a, helper_create(a, call, &lease_ops), &keys);
+        error = ask_about_lease(a, call, need, leases.ids[check->leases_checked]);
+    } else if (error == OK && check->leases_checked == 0 && reaches_all_leases(a, call, need)) {
+        error = ask_about_lease(a, call, need, 0);
     }
     mem_free(leases.ids);
     return error;

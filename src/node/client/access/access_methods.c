@@ -5,6 +5,7 @@
  */
 #include "access_parts.h"
 
+#include "api/rpc_lease.h"
 #include "api/rpc_watch.h"
 #include "node/client/client_methods.h"
 
@@ -21,6 +22,7 @@ enum rule {
     RULE_STATUS, /* any user if auth.status is set, else nothing */
     RULE_STEPS,  /* nothing but what its steps need */
     RULE_WATCH,  /* the right to read the keys of each watcher */
+    RULE_RENEW,  /* the right to write the keys of each lease */
     RULE_OPEN,   /* nothing: clients call these before they log in */
 };
 
@@ -42,7 +44,7 @@ static const enum rule rules[METHOD_COUNT] = {
     [METHOD_LOCK] = RULE_STEPS,
     [METHOD_OBSERVE] = RULE_STEPS,
     [METHOD_WATCH] = RULE_WATCH,
-    [METHOD_LEASE_KEEPALIVE] = RULE_USER,
+    [METHOD_LEASE_KEEPALIVE] = RULE_RENEW,
     [METHOD_WATCH_STATUS] = RULE_USER,
     [METHOD_GET_CLUSTER] = RULE_USER,
     [METHOD_GET_PARTITIONS] = RULE_USER,
@@ -105,8 +107,7 @@ void access_begin(struct client_actor *a, struct client_call *call, const struct
 static bool need_of(const struct client_actor *a, const struct client_call *call, struct view message, struct need *out)
 {
     struct watch_call request;
-    bool with_leader = call->ops == &client_auth_change_ops || call->ops == &client_auth_question_ops ||
-                       call->ops == &client_lease_keepalive_ops;
+    bool with_leader = call->ops == &client_auth_change_ops || call->ops == &client_auth_question_ops;
     switch (rule_of(a, call)) {
     case RULE_CLUSTER:
         *out = (struct need){.kind = NEED_CLUSTER};
@@ -120,6 +121,12 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
     case RULE_USER:
     case RULE_STATUS:
         *out = (struct need){.kind = NEED_USER, .with_leader = with_leader};
+        return true;
+    case RULE_RENEW:
+        *out = (struct need){.kind = NEED_LEASE, .with_leader = true};
+        if (a->auth->enabled && rpc_lease_keepalive_decode(message, &out->lease) != OK) {
+            out->lease = 0; /* the ops refuse the message */
+        }
         return true;
     case RULE_WATCH:
         if (rpc_watch_decode(message, &request) != OK || request.kind != WATCH_CALL_CREATE) {

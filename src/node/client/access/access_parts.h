@@ -27,7 +27,9 @@ struct check_state {
     bool caught_up;
     size_t leases_checked;
     uint64_t leases_revision; /* of the users and roles when the first lease was checked */
-    enum err error;           /* of the helper */
+    enum auth_access leases_access;
+    bool lease_in_doubt; /* this node's own state has refused a renewal, so ask for the newest */
+    enum err error;      /* of the helper */
 };
 
 /* A call has it only if it came with credentials, needs a check, or may get into the audit log. */
@@ -37,6 +39,7 @@ struct call_access {
     struct buffer held; /* messages that wait for the check, each with its size (buffer_view) */
     size_t held_at;
     bool half_close_held;
+    bool asked_to_renew;  /* the keys of a lease were read for a renewal */
     bool changes_cluster; /* its end goes into the audit log */
 };
 
