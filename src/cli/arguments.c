@@ -132,15 +132,21 @@ static const char *after_colon(const char *text)
 
 void cli_arguments_take_passwords(struct cli_arguments *a)
 {
-    take_password(a->user, after_colon(a->user), "HOLDFASTCTL_USER", &a->password);
+    /* As in etcdctl, a colon belongs to the name if the password has an option of its own. */
+    a->user_is_name = (a->password_option != NULL && a->password_option != getenv("HOLDFASTCTL_PASSWORD")) ||
+                      (a->password_file != NULL && a->password_file != getenv("HOLDFASTCTL_PASSWORD_FILE"));
+    a->user_is_name = a->user_is_name && a->user != getenv("HOLDFASTCTL_USER");
+    const char *in_user = a->user_is_name ? NULL : after_colon(a->user);
+    take_password(a->user, in_user, "HOLDFASTCTL_USER", &a->password);
     take_password(a->password_option, a->password_option, "HOLDFASTCTL_PASSWORD", &a->password);
     /* The command line goes before the environment. */
-    const char *inherited = after_colon(a->user) != NULL ? after_colon(a->user) : a->password_option;
+    const char *inherited = in_user != NULL ? in_user : a->password_option;
     bool file_given = a->password_file != NULL && a->password_file != getenv("HOLDFASTCTL_PASSWORD_FILE");
     if (a->password == NULL && inherited != NULL && !file_given) {
         a->password = mem_strdup(inherited);
     }
-    if (a->usage->run == command_user_add) {
+    if (a->usage->run == command_user_add && !a->no_password && a->new_password_option == NULL &&
+        a->new_password_file == NULL) {
         take_password(a->words[2], after_colon(a->words[2]), NULL, &a->new_password);
     }
     take_password(a->new_password_option, a->new_password_option, NULL, &a->new_password);

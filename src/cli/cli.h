@@ -80,6 +80,7 @@ struct cli_arguments {
     const char *password_option, *password_file, *new_password_option, *new_password_file;
     char *password, *new_password; /* from cli_arguments_take_passwords */
     bool no_password, detail;
+    bool user_is_name; /* `user` has no password after a colon */
 
     /* certs */
     const char *certs_dir, *install_dir, *hosts;

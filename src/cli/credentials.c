@@ -47,7 +47,7 @@ static enum cli_exit load_user(const struct cli_arguments *a)
         return stray ? cli_misuse(a, "a password is given, but no user; expected --user NAME") : CLI_OK;
     }
     own.user = mem_strdup(a->user);
-    own.user[strcspn(own.user, ":")] = '\0';
+    own.user[strcspn(own.user, a->user_is_name ? "" : ":")] = '\0';
     if (a->password != NULL) {
         own.password = mem_strdup(a->password);
     } else if (a->password_file != NULL) {
