@@ -3,9 +3,39 @@
 #include "cli.h"
 #include "password.h"
 
+#include "text.h"
+
 #include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
+
+#define SENTENCE_MAX 1024 /* with two names */
+
+/* ---- names and keys ------------------------------------------------------------------------------------- */
+
+/* Writes control characters, and bytes that are no UTF-8, as \xNN. So a name cannot add a line or steer the terminal. */
+static void print_escaped(FILE *out, struct view text)
+{
+    while (text.size > 0) {
+        uint32_t code = 0;
+        size_t size = utf8_next(text, &code);
+        bool plain = size > 0 && code >= 0x20 && (code < 0x7f || code >= 0xa0);
+        size = plain ? size : 1;
+        if (plain) {
+            (void)fwrite(text.data, 1, size, out);
+        } else {
+            fprintf(out, "\\x%02x", text.data[0]);
+        }
+        text = view_of(text.data + size, text.size - size);
+    }
+}
+
+static void print_name(const char *before, const char *name, const char *after)
+{
+    fputs(before, stdout);
+    print_escaped(stdout, view_of_text(name));
+    fputs(after, stdout);
+}
 
 /* ---- calls ----------------------------------------------------------------------------------------------- */
 
@@ -36,11 +66,12 @@ static enum cli_exit change(const struct cli_arguments *a, enum method_kind meth
     if (code == CLI_OK && a->output == OUTPUT_JSON) {
         puts("{}");
     } else if (code == CLI_OK) {
+        char sentence[SENTENCE_MAX];
         va_list arguments;
         va_start(arguments, format);
-        (void)vprintf(format, arguments);
+        (void)vsnprintf(sentence, sizeof(sentence), format, arguments);
         va_end(arguments);
-        putchar('\n');
+        print_name("", sentence, "\n");
     }
     return code;
 }
@@ -73,7 +104,7 @@ static void print_names(const struct cli_arguments *a, char *const *names, size_
             print_json_text(stdout, "name", view_of_text(names[i]));
             putchar('}');
         } else {
-            puts(names[i]);
+            print_name("", names[i], "\n");
         }
     }
     fputs(json ? "]\n" : "", stdout);
@@ -115,17 +146,17 @@ static void print_range(struct view key, struct view end)
 {
     const struct view zero = view_of("", 1);
     fputs(end.size > 0 ? "\t[" : "\t", stdout);
-    print_bytes(end.size > 0 && view_equal(key, zero) ? view_of("", 0) : key);
+    print_escaped(stdout, end.size > 0 && view_equal(key, zero) ? view_of("", 0) : key);
     if (view_equal(end, zero)) {
         printf(", <open ended>");
     } else if (end.size > 0) {
         struct bytes prefix_end = {0};
         printf(", ");
-        print_bytes(end);
+        print_escaped(stdout, end);
         putchar(')');
         if (cli_key_end(&key, NULL, true, false, &prefix_end) == NULL && view_equal(bytes_view(&prefix_end), end)) {
             printf(" (prefix ");
-            print_bytes(key);
+            print_escaped(stdout, key);
             putchar(')');
         }
         bytes_free(&prefix_end);
@@ -153,7 +184,7 @@ static void print_ranges(const char *title, const Etcdserverpb__AuthRoleGetRespo
 static void print_role(const struct cli_arguments *a, const char *name, const Etcdserverpb__AuthRoleGetResponse *role)
 {
     if (a->output != OUTPUT_JSON) {
-        printf("Role %s\n", name);
+        print_name("Role ", name, "\n");
         if (role != NULL) {
             print_ranges("KV Read:", role, AUTHPB__PERMISSION__TYPE__READ);
             print_ranges("KV Write:", role, AUTHPB__PERMISSION__TYPE__WRITE);
@@ -284,13 +315,17 @@ int command_user_add(const struct cli_arguments *a)
     options.no_password = a->no_password;
     request.options = &options;
     request.name = mem_strdup(a->words[2]);
-    request.name[strcspn(request.name, ":")] = '\0';
+    if (!a->no_password && a->new_password_option == NULL && a->new_password_file == NULL) {
+        request.name[strcspn(request.name, ":")] = '\0'; /* NAME:PASSWORD */
+    }
     request.password = a->no_password ? mem_strdup("") : new_password(a, request.name);
     enum cli_exit code = request.password == NULL
                              ? CLI_USAGE
                              : change(a, METHOD_AUTH_USER_ADD, &request.base, "User %s created", request.name);
     if (code == CLI_OK && a->no_password && a->cert_file == NULL) {
-        fprintf(stderr, "holdfastctl: %s cannot get a password later, and needs a client certificate%s\n", request.name,
+        fputs("holdfastctl: ", stderr);
+        print_escaped(stderr, view_of_text(request.name));
+        fprintf(stderr, " cannot get a password later, and needs a client certificate%s\n",
                 strcmp(request.name, "root") == 0 ? "; without one, auth enable locks you out" : "");
     }
     password_free(&request.password);
@@ -375,11 +410,11 @@ int command_user_get(const struct cli_arguments *a)
         print_json_text(stdout, "name", view_of_text(a->words[2]));
         printf(",\"roles\":[");
     } else {
-        printf("User: %s\n%s", a->words[2], a->detail ? "" : "Roles:");
+        print_name("User: ", a->words[2], a->detail ? "\n" : "\nRoles:");
     }
     for (size_t i = 0; code == CLI_OK && i < user->n_roles; i++) {
         if (!json && !a->detail) {
-            printf(" %s", user->roles[i]);
+            print_name(" ", user->roles[i], "");
             continue;
         }
         fputs(!json ? "\n" : i > 0 ? "," : "", stdout);
