@@ -6,6 +6,7 @@
  *   access_check.c     the check itself, and what it may have to wait for
  *   access_identity.c  finds the user: by token, password or certificate
  *   access_methods.c   what each method needs; holds a call's messages while its check waits
+ *   access_signer.c    announces the key that checks this node's tokens
  *   access_audit.c     lines for the audit log
  *   strangers.c        limits for calls without a proven user
  *   sessions.c         tokens and passwords that were found to be right
@@ -30,6 +31,7 @@ enum need_kind {
     NEED_ROOT,    /* the role root */
     NEED_CLUSTER, /* the same, for a change that the state machine does not check */
     NEED_KEYS,    /* the right to read key and range_end */
+    NEED_LEASE,   /* the right to write the keys of `lease`, to renew it */
     NEED_COMMAND, /* the rights for call->command */
     NEED_QUERY,   /* the rights for query */
 };
@@ -39,7 +41,9 @@ struct need {
     enum need_kind kind;
     struct view key, range_end;
     const struct query *query;
-    bool with_leader; /* NEED_USER, NEED_ROOT: the call cannot succeed without a leader, so a refusal waits for one */
+    int64_t lease;
+    bool
+        with_leader; /* NEED_USER, NEED_ROOT, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for one */
 };
 
 typedef void access_resume_fn(struct client_actor *a, struct client_call *call);
@@ -58,7 +62,8 @@ void access_require_still(struct client_actor *a, struct client_call *call, cons
 /* Checks the keys that only the answer to an allowed query names: those of a lease. */
 MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call *call, const struct query *query,
                                       const struct result *result);
-/* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. */
+/* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. If it revokes a
+ * lease, it gets the keys that its user may delete. */
 void access_stamp(const struct client_actor *a, struct client_call *call);
 /* Whether the error says that the user is unknown or lacks a right. */
 bool access_is_refusal(enum err error);
@@ -77,6 +82,12 @@ void access_check_password(struct client_actor *a, struct client_call *call, str
                            bool want_token);
 /* The job has made a token. This node then accepts it without checking its signature. */
 void access_take_token(struct client_actor *a, const struct password_job *job);
+
+/* As call_propose, in the form that the cluster understands. */
+void access_propose_change(struct client_actor *a, struct client_call *call, const struct auth_change *change);
+/* Whether other nodes could not check a token that this node makes. access_signer_propose is the step that changes that. */
+bool access_signer_is_missing(const struct client_actor *a);
+void access_signer_propose(struct client_actor *a, struct client_call *call);
 
 #define AUDIT_UNKNOWN "unknown" /* the result of a change whose call has ended before it */
 
@@ -102,6 +113,8 @@ void access_forget(struct client_actor *a, struct client_call *call);
 /* The call ends with this result, for the audit log. */
 void access_ended(struct client_actor *a, struct client_call *call, const char *result);
 void access_free(struct client_call *call);
+/* At the end of each round. */
+void access_signer_flush(struct client_actor *a);
 
 /* The messages CLIENT_AUTH, whose contents move, and CLIENT_SESSION. */
 void access_take_auth(struct client_actor *a, struct client_auth *m);
