@@ -315,6 +315,7 @@ struct group_reported {
 struct group_board {
     struct msg base;
     struct outages outages;
+    struct rooms rooms; /* of the other nodes */
     size_t count;
     struct group_report reports[];
 };
@@ -893,6 +894,7 @@ struct client_state {
     unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
     struct outages outages;
+    struct rooms rooms;
 };
 
 /* snapshot -> client: a hash, or the next chunk of a copy of kv.db. */
