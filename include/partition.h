@@ -142,7 +142,8 @@ const char *partition_bound_text(struct view bound, char *out);
  * PARTITION_RANGE_TEXT_MAX bytes; returns out. */
 const char *partition_range_text(struct view from, struct view to, char *out);
 
-#define PARTITION_OUTAGE_TEXT_MAX 384
+#define PARTITION_OUTAGE_TEXT_MAX  384
+#define PARTITION_OUTAGES_TEXT_MAX 1984 /* several of them */
 
 /* `partition b (the keys from "m/" on) has no leader`. If `cause` is another group: `... is held, waits for a`. The map must
  * run `group`. out has PARTITION_OUTAGE_TEXT_MAX bytes; returns out. */

@@ -86,4 +86,26 @@ struct outages {
 /* NULL: the group is not in the list. */
 const struct outage *outages_find(const struct outages *outages, uint32_t group);
 
+/* ---- disk space ------------------------------------------------------------------------------------- */
+
+/* The *room* of a node: how many bytes it can still write before it is short of space. Nodes of 0.2 do not tell it. */
+struct rooms {
+    size_t count;
+    struct room {
+        uint64_t id, bytes;
+    } items[MEMBERS_MAX];
+};
+
+/* NULL: it is not known. */
+const struct room *rooms_find(const struct rooms *rooms, uint64_t id);
+/* Notes the room of a node, unless it is nearly as before. True: the list has changed. */
+bool rooms_note(struct rooms *rooms, uint64_t id, uint64_t bytes);
+/* The room that a split or merge needs on each host of its target. The rows also pass through the log. */
+uint64_t placement_transfer_bytes(uint64_t row_bytes, uint64_t log_keep_bytes);
+/* A host of the partition that is known to have less room than `bytes`; NULL: none. Members of `except` do not count; it may be
+ * NULL. */
+const struct member *placement_lacks_room(const struct partition *p, const struct configuration *cluster,
+                                          const struct configuration *except, const struct rooms *rooms,
+                                          uint64_t bytes);
+
 #endif

@@ -10,6 +10,7 @@ struct space;
 struct space_facts {
     uint64_t free_bytes;    /* on the file system of the data directory, for this process */
     uint64_t reserve_bytes; /* held by the reserve file in addition */
+    uint64_t room_bytes;    /* can be written before `low` begins */
     bool low;               /* writes that need room must wait */
 };
 

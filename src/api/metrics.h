@@ -17,7 +17,7 @@ struct process_metrics {
     int64_t resident_bytes, virtual_bytes, open_fds, max_fds;
 };
 
-/* What the client actor knows about the keys of the whole cluster. */
+/* The keys and partitions of the whole cluster, as the client actor knows them. */
 struct metrics_keys {
     bool known; /* their count */
     uint64_t count;

@@ -301,6 +301,8 @@ uint8_t *rpc_get_cluster_encode(const struct response_header *header, const stru
     response.wish = &wish;
     response.leader_id = facts->leader_id;
     response.leader_client = leader;
+    char outage[sizeof(facts->outage)];
+    response.outage = memcpy(outage, facts->outage, sizeof(outage));
     response.from_leader = facts->report->leads;
     response.configuration_index = facts->configuration_index;
     response.change_pending = facts->change_pending;

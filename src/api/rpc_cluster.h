@@ -9,6 +9,7 @@
 #include "certificate_facts.h"
 #include "feature.h"
 #include "member_request.h"
+#include "partition.h"
 #include "pilot.h"
 #include "rpc_kv.h"
 
@@ -25,6 +26,7 @@ struct cluster_facts {
     uint64_t configuration_index, last_log_index;
     bool change_pending;
     uint64_t leader_id; /* 0: unknown */
+    char outage[PARTITION_OUTAGES_TEXT_MAX];
     const struct cluster_report *report;
     const struct upgrade_report *upgrade;
     struct certificate_facts certificates;

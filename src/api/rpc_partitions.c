@@ -42,6 +42,7 @@ static void describe(struct partition *p, const struct partition_facts *facts, s
     m->here = facts->here;
     m->transferring = facts->transferring;
     m->progress = out->facts.progress;
+    m->outage = out->facts.outage;
     m->leader_id = facts->leader_id;
     m->leader = out->facts.leader;
     m->raft_term = facts->term;

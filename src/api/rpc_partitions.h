@@ -15,6 +15,7 @@ struct partition_facts {
     bool here; /* this node uses a replica of its own */
     bool transferring;
     char progress[PARTITION_PROBLEM_MAX];
+    char outage[PARTITION_NAME_MAX + 32];
     /* The rest is 0 if this node reaches no replica. */
     uint64_t leader_id;
     char leader[MEMBER_NAME_MAX + 1];

@@ -261,6 +261,8 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
         putchar('}');
     }
     if (has_partitions(c)) {
+        putchar(',');
+        print_json_text(stdout, "outage", view_of_text(c->outage));
         printf(",\"groups\":");
         code = cli_print_groups(session, true);
         printf("%s", code == CLI_OK ? "" : "null");
@@ -269,7 +271,8 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
     return code;
 }
 
-static enum cli_exit print_cluster(struct cli_session *session)
+/* judges: fail if a partition is down. A command that has made its change does not. */
+static enum cli_exit print_cluster(struct cli_session *session, bool judges)
 {
     Holdfast__V1__GetClusterResponse *cluster = NULL;
     enum cli_exit code = fetch(session, &cluster);
@@ -283,8 +286,9 @@ static enum cli_exit print_cluster(struct cli_session *session)
         print_policy(cluster);
         print_upgrade(cluster);
         code = has_partitions(cluster) ? cli_print_groups(session, false) : CLI_OK;
+        printf("%s%s", cluster->outage, cluster->outage[0] != '\0' ? "\n" : "");
     }
-    code = cluster->leader_id != 0 ? code : CLI_FAILED;
+    code = cluster->leader_id != 0 && (!judges || cluster->outage[0] == '\0') ? code : CLI_FAILED;
     release(cluster);
     return code;
 }
@@ -292,7 +296,7 @@ static enum cli_exit print_cluster(struct cli_session *session)
 int command_cluster_status(const struct cli_arguments *arguments)
 {
     struct cli_session session = {.arguments = arguments};
-    enum cli_exit code = print_cluster(&session);
+    enum cli_exit code = print_cluster(&session, true);
     cli_session_close(&session);
     return code;
 }
@@ -311,7 +315,7 @@ int command_cluster_scale(const struct cli_arguments *arguments)
     policy.voters = (uint32_t)voters;
     enum cli_exit code = set_policy(&session, &policy);
     if (code == CLI_OK) {
-        code = print_cluster(&session);
+        code = print_cluster(&session, false);
     }
     cli_session_close(&session);
     return code;
@@ -335,7 +339,7 @@ int command_cluster_replace(const struct cli_arguments *arguments)
     struct cli_session session = {.arguments = arguments};
     enum cli_exit code = replace(&session, 0, arguments->words[2]);
     if (code == CLI_OK) {
-        code = print_cluster(&session);
+        code = print_cluster(&session, false);
     }
     cli_session_close(&session);
     return code;
@@ -352,7 +356,7 @@ static int drain(const struct cli_arguments *arguments, bool undo)
     request.undo = undo;
     enum cli_exit code = change(&session, method_path(METHOD_DRAIN), &request.base);
     if (code == CLI_OK) {
-        code = print_cluster(&session);
+        code = print_cluster(&session, false);
     }
     cli_session_close(&session);
     return code;

@@ -43,6 +43,24 @@ static int change_end(struct change *c, enum cli_exit code)
 
 /* ---- waiting ------------------------------------------------------------------------------------- */
 
+/* A split or merge waits for both of its groups. */
+static void say_progress(struct change *c, const Holdfast__V1__GetPartitionsResponse *response,
+                         const Holdfast__V1__Partition *p)
+{
+    const char *text = p->progress;
+    for (size_t i = 0; p->transferring && i < response->n_partitions; i++) {
+        if (response->partitions[i]->transferring && response->partitions[i]->outage[0] != '\0') {
+            p = response->partitions[i];
+            text = p->outage;
+        }
+    }
+    if (c->says && strcmp(c->said, text) != 0) {
+        (void)snprintf(c->said, sizeof(c->said), "%s", text);
+        printf("  %s: %s\n", p->name, text);
+        (void)fflush(stdout);
+    }
+}
+
 /* Reads the map. *busy: it is older than the last request, keys are being moved, or the partition `placed` ("": none, NULL: any) is
  * not on its members yet. */
 static enum cli_exit look(struct change *c, const char *placed, bool *busy)
@@ -62,10 +80,8 @@ static enum cli_exit look(struct change *c, const char *placed, bool *busy)
     for (size_t i = 0; i < response->n_partitions && !*busy; i++) {
         const Holdfast__V1__Partition *p = response->partitions[i];
         *busy = p->progress[0] != '\0' && (p->transferring || placed == NULL || strcmp(p->name, placed) == 0);
-        if (*busy && c->says && strcmp(c->said, p->progress) != 0) {
-            (void)snprintf(c->said, sizeof(c->said), "%s", p->progress);
-            printf("  %s: %s\n", p->name, p->progress);
-            (void)fflush(stdout);
+        if (*busy) {
+            say_progress(c, response, p);
         }
     }
     partitions_release(response);
@@ -135,7 +151,9 @@ static enum cli_exit carry_out(struct change *c, const struct partition_request 
     }
     code = wait_for_rest(c, r->action == PARTITION_MOVE ? r->partition.name : "");
     if (code == CLI_OK && was_cancelled(r, &c->map)) {
-        fprintf(stderr, "holdfastctl: the step was cancelled; its keys are where they were\n");
+        fprintf(stderr,
+                "holdfastctl: the step was cancelled; its keys are where they were\n"
+                "  the cluster cancels it when a disk is about to be short of space; the leader's log says so\n");
         return CLI_FAILED;
     }
     return code;

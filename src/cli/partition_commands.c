@@ -39,7 +39,7 @@ static enum cli_exit fetch(const struct cli_arguments *arguments, Holdfast__V1__
 
 static const char *leader_text(const Holdfast__V1__Partition *p)
 {
-    return p->raft_term == 0 ? "?" : p->leader[0] != '\0' ? p->leader : "-";
+    return p->leader[0] != '\0' ? p->leader : p->raft_term == 0 && p->outage[0] == '\0' ? "?" : "-";
 }
 
 static void bound_cell(struct table *t, const ProtobufCBinaryData *bound)
@@ -86,8 +86,13 @@ static void print_list(const Holdfast__V1__GetPartitionsResponse *response)
     }
     table_print(&t, stdout);
     for (size_t i = 0; i < response->n_partitions; i++) {
-        if (response->partitions[i]->progress[0] != '\0') {
-            printf("%s: %s\n", response->partitions[i]->name, response->partitions[i]->progress);
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        const char *name = p->name[0] != '\0' ? p->name : "the only group";
+        if (p->outage[0] != '\0') {
+            printf("%s: %s\n", name, p->outage);
+        }
+        if (p->progress[0] != '\0' && (p->outage[0] == '\0' || p->transferring)) {
+            printf("%s: %s\n", name, p->progress);
         }
     }
     if (response->version == 0) {
@@ -108,6 +113,8 @@ static void print_json_list(const Holdfast__V1__GetPartitionsResponse *response)
         print_json_text(stdout, "to", cli_view(&p->to));
         printf(",\"group\":%u,\"voters\":%u,", p->group, p->voters);
         print_json_text(stdout, "progress", view_of_text(p->progress));
+        putchar(',');
+        print_json_text(stdout, "outage", view_of_text(p->outage));
         print_json_names("nodes", p->nodes, p->n_nodes);
         if (p->raft_term != 0) {
             print_json_names("voting", p->voting, p->n_voting);
@@ -135,8 +142,11 @@ int command_partition_list(const struct cli_arguments *arguments)
     } else {
         print_list(response);
     }
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        code = response->partitions[i]->outage[0] != '\0' ? CLI_FAILED : code;
+    }
     partitions_release(response);
-    return CLI_OK;
+    return code;
 }
 
 /* ---- groups -------------------------------------------------------------------------------------- */

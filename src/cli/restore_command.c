@@ -19,7 +19,7 @@ static struct membership_policy policy_of(const struct config *config)
     struct membership_policy policy = {.voters = config->voters, .heal_after_s = config->heal_after_s};
     if (config->voters == CONFIG_VOTERS_LISTED) {
         bool others_join = config->bootstrap || config->join_count > 0 || config->discovery_srv[0] != '\0';
-        policy.voters = others_join ? POLICY_VOTERS_AUTO : (uint32_t)config->member_count;
+        policy.voters = others_join || config->member_count == 1 ? POLICY_VOTERS_AUTO : (uint32_t)config->member_count;
     }
     return policy;
 }

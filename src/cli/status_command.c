@@ -5,9 +5,11 @@
  */
 #include "ask.h"
 #include "certificate_facts.h"
+#include "feature.h"
 #include "holdfast.pb-c.h"
 #include "listing.h"
 #include "net/grpc.h"
+#include "partition.h"
 
 #include <string.h>
 
@@ -23,6 +25,8 @@ struct member_status {
     struct certificate_fact certificate;  /* the one that expires first; expires_s 0: it has none */
     bool certificate_files_invalid;
     bool listed;
+    char outage[PARTITION_OUTAGES_TEXT_MAX]; /* the partitions that it knows to be down */
+    bool may_have_partitions;
 };
 
 struct status {
@@ -30,8 +34,7 @@ struct status {
     Etcdserverpb__MemberListResponse *members;
     struct member_status *all; /* in the order of the members */
     struct cli_question *questions;
-    uint64_t committed; /* the highest commit index of all members */
-    bool leader_known;
+    uint64_t committed;      /* the highest commit index of all members */
     bool shows_certificates; /* the table has that column */
 };
 
@@ -87,6 +90,9 @@ static void read_version(struct member_status *of)
         holdfast__v1__get_cluster_response__unpack(NULL, q->answer.body.size, q->answer.body.data);
     if (cluster != NULL) {
         (void)snprintf(of->version, sizeof(of->version), "%s", cluster->version);
+        (void)snprintf(of->outage, sizeof(of->outage), "%s", cluster->outage);
+        of->may_have_partitions =
+            cluster->upgrade != NULL && cluster->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
         of->certificate_files_invalid = cluster->certificate_files_invalid;
         for (size_t i = 0; i < cluster->n_certificates; i++) {
             const Holdfast__V1__Certificate *c = cluster->certificates[i];
@@ -118,7 +124,90 @@ static void read_answers(struct status *s)
         }
         read_version(of);
         s->committed = of->status->raftindex > s->committed ? of->status->raftindex : s->committed;
-        s->leader_known = s->leader_known || of->status->leader != 0;
+    }
+}
+
+/* The leader, or else a member that knows one. NULL: there is none. */
+static const struct member_status *best_informed(const struct status *s)
+{
+    const struct member_status *best = NULL;
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        const struct member_status *of = &s->all[i];
+        if (of->status != NULL && of->status->leader != 0 && (best == NULL || of->status->leader == of->member->id)) {
+            best = of;
+        }
+    }
+    return best;
+}
+
+/* ---- how many failures the cluster survives ------------------------------------------------------------------ */
+
+struct margin {
+    size_t voters, answering;
+    char partition[PARTITION_NAME_MAX + 1]; /* "": these are the voters of the cluster */
+};
+
+static int failures_of(const struct margin *m)
+{
+    return (int)m->answering - (int)(m->voters / 2 + 1);
+}
+
+static bool answers(const struct status *s, const char *name)
+{
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        if (strcmp(s->all[i].member->name, name) == 0) {
+            return s->all[i].status != NULL;
+        }
+    }
+    return false;
+}
+
+/* Replaces *least if a partition survives fewer failures. */
+static void look_at_partitions(const struct status *s, const char *address, struct margin *least)
+{
+    struct cli_question q = {.address = address, .path = method_path(METHOD_GET_PARTITIONS), .request = view_of("", 0)};
+    struct cli_asking asking;
+    Holdfast__V1__GetPartitionsResponse *response = NULL;
+    cli_ask_start(&asking, &q, 1, s->arguments->timeout_ms);
+    (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
+    if (cli_ask_found(&asking) != NULL) {
+        response = holdfast__v1__get_partitions_response__unpack(NULL, q.answer.body.size, q.answer.body.data);
+    }
+    cli_ask_end(&asking);
+    if (response == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        struct margin m = {.voters = p->n_voting};
+        for (size_t k = 0; k < p->n_voting; k++) {
+            m.answering += answers(s, p->voting[k]) ? 1 : 0;
+        }
+        (void)snprintf(m.partition, sizeof(m.partition), "%s", p->name);
+        *least = m.voters > 0 && failures_of(&m) < failures_of(least) ? m : *least;
+    }
+    holdfast__v1__get_partitions_response__free_unpacked(response, NULL);
+}
+
+/* In JSON only a warning is printed, to stderr. */
+static void print_margin(const struct status *s, const struct member_status *informed, bool json)
+{
+    struct margin m = {0};
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        m.voters += s->all[i].member->islearner ? 0 : 1;
+        m.answering += !s->all[i].member->islearner && s->all[i].status != NULL ? 1 : 0;
+    }
+    bool could_vote = m.voters < 3 && s->members->n_members >= 3;
+    if (informed->may_have_partitions) {
+        look_at_partitions(s, informed->address, &m);
+    }
+    int failures = failures_of(&m);
+    if (failures <= 0) {
+        fprintf(json ? stderr : stdout, "warning: %s%s survives no failure: %zu of %zu voters answer%s\n",
+                m.partition[0] != '\0' ? "partition " : "the cluster", m.partition, m.answering, m.voters,
+                could_vote ? "; 'holdfastctl cluster scale auto' lets more members vote" : "");
+    } else if (!json) {
+        printf("the cluster survives %d failure%s\n", failures, failures > 1 ? "s" : "");
     }
 }
 
@@ -289,7 +378,13 @@ int command_status(const struct cli_arguments *arguments)
             print_table(&s, &asking);
         }
         cli_ask_end(&asking);
-        code = s.leader_known ? CLI_OK : CLI_FAILED;
+        const struct member_status *informed = best_informed(&s);
+        code = informed != NULL && informed->outage[0] == '\0' ? CLI_OK : CLI_FAILED;
+        if (code == CLI_OK) {
+            print_margin(&s, informed, arguments->output == OUTPUT_JSON);
+        } else if (informed != NULL) {
+            fprintf(arguments->output == OUTPUT_JSON ? stderr : stdout, "%s\n", informed->outage);
+        }
         release(&s);
     }
     etcdserverpb__member_list_response__free_unpacked(s.members, NULL);

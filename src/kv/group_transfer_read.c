@@ -13,6 +13,7 @@
 #define STEP_BYTES_MAX ((size_t)2048)
 #endif
 #define STEP_LOOK_BYTES_MAX ((size_t)4 << 20)
+#define SAMPLES             512
 
 /* Replicas differ in how many compacted rows they have removed. So a row is sent only if no compaction so far removes it. */
 static enum err survives(struct kv *kv, const struct kv_history *row, bool *out)
@@ -115,7 +116,43 @@ static enum err read_window(struct kv *kv, struct transfer_step *s, struct resul
     return error;
 }
 
-/* The middle key, or better the beginning of its outermost "directory" that leaves a quarter of the keys before it. */
+/* Takes the key at each of SAMPLES equal steps through the bytes. A key with a long history is taken many times. */
+static enum err read_sizes(struct kv *kv, struct transfer_step *s, struct result *result)
+{
+    uint64_t file_bytes = 0;
+    uint64_t used_bytes = 0;
+    kv_reader_sizes(kv->reader, &file_bytes, &used_bytes);
+    if (used_bytes <= s->id || kv->transfer.role != TRANSFER_OVER || kv->hurried_number != 0) {
+        return OK; /* during a transfer kv.db has rows of other groups */
+    }
+    uint64_t share = used_bytes / SAMPLES + 1, until = s->through + STEP_LOOK_BYTES_MAX;
+    enum err error = kv_reader_history_start(kv->reader, s->after + 1);
+    if (error != OK) {
+        return error;
+    }
+    for (size_t i = 0; i < STEP_ROWS_MAX && s->through < until; i++) {
+        struct kv_history row;
+        error = kv_reader_history_next(kv->reader, &row);
+        if (error != OK) {
+            break;
+        }
+        uint64_t shares_before = s->through / share;
+        s->through += row.key.size + row.value.size + TRANSFER_ROW_BYTES;
+        s->after = row.change;
+        const struct key_value sample = {
+            .key = view_of(row.key.data, row.key.size < PARTITION_BOUND_MAX ? row.key.size : PARTITION_BOUND_MAX),
+            .version = (int64_t)((s->through / share - shares_before) * share)};
+        if (sample.version > 0) {
+            result_add(result, &sample, true);
+        }
+    }
+    kv_reader_history_end(kv->reader);
+    s->last = error == ERR_NOT_FOUND;
+    answer(s, result);
+    return s->last ? OK : error;
+}
+
+/* Until all members run 0.3: the middle key, or better the beginning of its outermost "directory" that leaves a quarter of the keys before it. */
 static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *result)
 {
     struct buffer quarter = {0};
@@ -155,6 +192,9 @@ enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *
     result->error = transfer_step_decode(encoded, &s);
     if (result->error != OK) {
         return OK;
+    }
+    if (s.kind == TRANSFER_READ_SIZES) {
+        return read_sizes(kv, &s, result);
     }
     if (s.kind == TRANSFER_READ_MIDDLE) {
         return read_middle(kv, s.after, result);

@@ -208,3 +208,54 @@ void placement_decide(const struct pilot_view *view, const struct partition *p, 
         }
     }
 }
+
+/* ---- disk space --------------------------------------------------------------------------------------- */
+
+#define ROOM_CHANGE_PART 32                   /* a change by less than this part of the room is no news */
+#define LOG_SLACK_BYTES  (UINT64_C(64) << 20) /* write-ahead logs, and entries that wait for kv.db or to be trimmed */
+
+const struct room *rooms_find(const struct rooms *rooms, uint64_t id)
+{
+    for (size_t i = 0; i < rooms->count; i++) {
+        if (rooms->items[i].id == id) {
+            return &rooms->items[i];
+        }
+    }
+    return NULL;
+}
+
+/* The newest entry is the last one, so a full list forgets the node whose room has not changed for the longest time. */
+bool rooms_note(struct rooms *rooms, uint64_t id, uint64_t bytes)
+{
+    const struct room *known = rooms_find(rooms, id);
+    if (known != NULL &&
+        (known->bytes > bytes ? known->bytes - bytes : bytes - known->bytes) <= known->bytes / ROOM_CHANGE_PART) {
+        return false;
+    }
+    if (known != NULL || rooms->count == MEMBERS_MAX) {
+        size_t at = known != NULL ? (size_t)(known - rooms->items) : 0;
+        memmove(&rooms->items[at], &rooms->items[at + 1], (--rooms->count - at) * sizeof(rooms->items[0]));
+    }
+    rooms->items[rooms->count++] = (struct room){.id = id, .bytes = bytes};
+    return true;
+}
+
+uint64_t placement_transfer_bytes(uint64_t row_bytes, uint64_t log_keep_bytes)
+{
+    uint64_t log_bytes = log_keep_bytes + LOG_SLACK_BYTES;
+    return row_bytes + (2 * row_bytes < log_bytes ? 2 * row_bytes : log_bytes);
+}
+
+const struct member *placement_lacks_room(const struct partition *p, const struct configuration *cluster,
+                                          const struct configuration *except, const struct rooms *rooms, uint64_t bytes)
+{
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct member *m = &cluster->members[i];
+        const struct room *room = rooms_find(rooms, m->id);
+        if (room != NULL && room->bytes < bytes && placement_is_host(p, m->name) &&
+            (except == NULL || configuration_find(except, m->id) < 0)) {
+            return m;
+        }
+    }
+    return NULL;
+}

@@ -113,6 +113,7 @@ enum err space_look(struct space *s, bool starting, struct space_facts *out)
     uint64_t least = s->low_space_bytes + (s->low ? s->low_space_bytes / LOW_END_PART : 0);
     s->low = now.reserve_bytes < s->reserve_bytes || now.free_bytes < least;
     now.low = s->low;
+    now.room_bytes = s->low ? 0 : now.free_bytes - least;
     *out = now;
     return OK;
 }

@@ -85,6 +85,9 @@ function outageNote() {
     if (outage()) {
         return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`, linksToMembers());
     }
+    if (cluster?.leader_id && cluster.outage) {
+        return h("p.problem", {}, `Some keys cannot be read or written: ${cluster.outage}.`);
+    }
     return cluster && !cluster.leader_id && h("p.note", {}, "The cluster has no leader. Reads and changes of keys wait for one.");
 }
 

@@ -49,6 +49,11 @@ extern const struct call_ops client_watch_status_ops;
 /* client_partitions.c */
 extern const struct call_ops client_get_partitions_ops;
 extern const struct call_ops client_change_partitions_ops;
+/* Names the partitions whose keys cannot be written, as many as fit. "": this node knows none. */
+void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGES_TEXT_MAX]);
+/* A step: read a key of each of these partitions of the map. It needs all that a write needs: a leader with a majority, a
+ * revision from group 0, and no transaction that holds the group. */
+void client_probe_partitions(struct client_actor *a, struct client_call *call, size_t first, size_t last);
 
 /* client_snapshot.c */
 extern const struct call_ops client_hash_ops, client_hash_kv_ops, client_snapshot_ops;

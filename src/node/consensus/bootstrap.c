@@ -110,6 +110,6 @@ void bootstrap_configuration(const struct config *config, const struct peer_hell
     }
     out->feature_level = founders_level(config, own, peers);
     if (config->voters == CONFIG_VOTERS_LISTED) {
-        out->policy.voters = config->bootstrap ? POLICY_VOTERS_AUTO : (uint32_t)out->count;
+        out->policy.voters = out->count == 1 ? POLICY_VOTERS_AUTO : (uint32_t)out->count;
     }
 }

@@ -367,6 +367,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case RAFT_SPACE:
         a->space = ((const struct raft_space *)m)->facts;
+        raft_placement_take_space(a);
         event.type = RAFT_EVENT_SPACE;
         event.low_space = a->space.low;
         raft_actor_step(a, &event);

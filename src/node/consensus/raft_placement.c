@@ -23,8 +23,28 @@ void raft_placement_take_board(struct raft_actor *a, struct group_board *board)
                          : board->outages.count > 0) {
         a->effects.state_changed = true;
     }
+    for (size_t i = 0; i < board->rooms.count; i++) {
+        if (rooms_note(&a->rooms, board->rooms.items[i].id, board->rooms.items[i].bytes)) {
+            a->effects.state_changed = true;
+        }
+    }
     MSG_FREE(a->board);
     a->board = board;
+}
+
+void raft_placement_take_space(struct raft_actor *a)
+{
+    if (raft_actor_follows(a)) {
+        return;
+    }
+    if (rooms_note(&a->rooms, a->own.member_id, a->space.room_bytes)) {
+        a->effects.state_changed = true;
+    }
+    if (a->board != NULL) { /* the courier runs */
+        struct raft_space *m = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
+        m->facts = a->space;
+        ACTOR_SEND(a->to.courier, m);
+    }
 }
 
 static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *view, size_t at)
@@ -94,10 +114,29 @@ static bool loses_two(const struct group_report *report, const struct configurat
     return earlier && now;
 }
 
+/* Whether the change removes a member that may have a replica of the group. */
+static bool loses_replica(const struct group_report *report, const struct configuration *before,
+                          const struct configuration *after)
+{
+    bool loses = report->term == 0;
+    for (size_t i = 0; i < report->count; i++) {
+        loses =
+            loses || (configuration_find(before, report->ids[i]) >= 0 && configuration_find(after, report->ids[i]) < 0);
+    }
+    return loses;
+}
+
 enum err raft_placement_allows(const struct raft_actor *a, const struct configuration *cluster)
 {
     for (size_t i = 0; a->board != NULL && i < a->board->count; i++) {
         const struct group_report *report = &a->board->reports[i];
+        const struct outage *outage = outages_find(&a->board->outages, report->group);
+        if (report->group != GROUP_DEFAULT && outage != NULL && outage->cause == report->group) {
+            if (loses_replica(report, raft_configuration(a->core), cluster)) {
+                return ERR_MEMBER_NEEDED; /* the group cannot change its members, and needs each replica to return */
+            }
+            continue;
+        }
         if (report->group != GROUP_DEFAULT && loses_two(report, raft_configuration(a->core), cluster)) {
             return ERR_CHANGE_PENDING;
         }

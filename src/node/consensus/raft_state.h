@@ -116,6 +116,7 @@ struct raft_actor {
     struct raft_revisions revisions;
     struct group_links groups; /* of this node, as the raft actor of group 0 knows them */
     struct group_board *board; /* group 0: the reports of all groups; NULL: none yet */
+    struct rooms rooms;        /* group 0: of all nodes */
     struct {
         struct partition partition; /* without bounds */
         bool known;
@@ -218,6 +219,8 @@ void raft_placement_flush(struct raft_actor *a, const struct raft_status *status
 /* If this node leads one of several groups, tell all nodes about the replicas. */
 /* RAFT_BOARD; the message moves. */
 void raft_placement_take_board(struct raft_actor *a, struct group_board *board);
+/* a->space is new. */
+void raft_placement_take_space(struct raft_actor *a);
 void raft_placement_report(const struct raft_actor *a);
 /* The leader has reported members without this node. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);

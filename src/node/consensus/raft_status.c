@@ -30,6 +30,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->list_ignored = a->list_ignored;
     state->feature_level = a->seen.feature_level;
     state->configuration = *raft_configuration(a->core);
+    state->rooms = a->rooms;
     if (a->board != NULL) {
         state->outages = a->board->outages;
     }

@@ -19,14 +19,14 @@
 #define SILENT_TICKS 4
 #define TICK_MIN_US  UINT64_C(1000000)
 
-enum line_kind { LINE_MESSAGE = 1, LINE_REPORT = 2 };
+enum line_kind { LINE_MESSAGE = 1, LINE_REPORT = 2, LINE_ROOM = 3 };
 
 struct destination {
     uint64_t member_id; /* 0: not connected */
     struct buffer bundle;
 };
 
-/* What changes too often for the board. */
+/* These facts about a group change too often for the board. */
 struct pulse {
     uint32_t silent_ticks; /* since the group's last report */
     uint32_t decider;      /* in that report */
@@ -43,6 +43,7 @@ struct courier {
     size_t board_count;
     bool board_changed;
     struct outages outages;
+    struct rooms rooms;
     uint64_t spread_at_us, tick_at_us;
 };
 
@@ -69,6 +70,15 @@ static void add_line(struct courier *a, size_t at, enum line_kind kind, uint32_t
     buffer_view(bundle, view_of(a->body.data, a->body.size));
     if (bundle->size >= BUNDLE_BYTES_FULL) {
         send_bundle(a, at);
+    }
+}
+
+static void add_line_for_all(struct courier *a, enum line_kind kind, uint32_t group)
+{
+    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+        if (a->destinations[i].member_id != 0) {
+            add_line(a, i, kind, group);
+        }
     }
 }
 
@@ -194,6 +204,7 @@ static void tell_board(const struct courier *a, struct actor *to)
 {
     struct group_board *m = msg_new(sizeof(*m) + a->board_count * sizeof(m->reports[0]), RAFT_BOARD, NULL);
     m->outages = a->outages;
+    m->rooms = a->rooms;
     m->count = a->board_count;
     memcpy(m->reports, a->board, m->count * sizeof(m->reports[0]));
     ACTOR_SEND(to, m);
@@ -212,11 +223,14 @@ static void take_own_report(struct courier *a, const struct group_reported *m)
         buffer_u8(&a->body, r->flags[i]);
     }
     buffer_u32(&a->body, m->decider);
-    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
-        if (a->destinations[i].member_id != 0) {
-            add_line(a, i, LINE_REPORT, r->group);
-        }
-    }
+    add_line_for_all(a, LINE_REPORT, r->group);
+}
+
+static void take_own_room(struct courier *a, const struct raft_space *m)
+{
+    a->body.size = 0;
+    buffer_u64(&a->body, m->facts.room_bytes);
+    add_line_for_all(a, LINE_ROOM, GROUP_DEFAULT);
 }
 
 static void spread(const struct courier *a, uint64_t now_us)
@@ -261,6 +275,15 @@ static void read_report(struct courier *a, uint64_t from, uint32_t group, struct
     }
 }
 
+static void read_room(struct courier *a, uint64_t from, struct view body)
+{
+    struct reader in = {.data = body.data, .size = body.size};
+    uint64_t bytes = reader_u64(&in);
+    if (!in.failed && rooms_note(&a->rooms, from, bytes)) {
+        a->board_changed = true;
+    }
+}
+
 static void read_message(const struct courier *a, uint64_t from, uint32_t group, struct view body)
 {
     const struct group_actors *own = client_groups_find(a->groups, group);
@@ -287,6 +310,8 @@ static void take_bundle(struct courier *a, const struct raft_message *m)
             read_message(a, m->from, group, body);
         } else if (!in.failed && kind == LINE_REPORT) {
             read_report(a, m->from, group, body);
+        } else if (!in.failed && kind == LINE_ROOM) {
+            read_room(a, m->from, body);
         }
     }
 }
@@ -297,6 +322,7 @@ static void take_bundle(struct courier *a, const struct raft_message *m)
 enum courier_input {
     IN_SEND = PEER_SEND,
     IN_REPORT = COURIER_REPORT,
+    IN_SPACE = RAFT_SPACE,
     IN_RECEIVED = RAFT_RECEIVED,
     IN_PEER_UP = RAFT_PEER_UP,
     IN_PEER_DOWN = RAFT_PEER_DOWN,
@@ -314,6 +340,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case IN_REPORT:
         take_own_report(a, (const struct group_reported *)m);
+        break;
+    case IN_SPACE:
+        take_own_room(a, (const struct raft_space *)m);
         break;
     case IN_RECEIVED:
         take_bundle(a, &((const struct raft_received *)m)->message);

@@ -7,9 +7,9 @@
  *
  * The courier also tells all nodes the reports of this node's leaders (placement.h), and keeps the newest report of each group
  * on its *board*. From the board it spreads the leaders over the members. A group whose reports have stopped has no leader. So
- * every node knows the *outages*, also those of groups of which it has no replica.
+ * every node knows the *outages*, also those of groups of which it has no replica. The nodes also tell each other the room on their disks.
  *
- * In    from the raft actors: PEER_SEND, COURIER_REPORT; from that of group 0 also RAFT_PEER_UP and RAFT_PEER_DOWN
+ * In    from the raft actors: PEER_SEND, COURIER_REPORT; from that of group 0 also RAFT_PEER_UP, RAFT_PEER_DOWN and RAFT_SPACE
  *       from relay: PEER_SEND
  *       from the peers: RAFT_RECEIVED with a bundle
  *       from groups: CLIENT_GROUPS

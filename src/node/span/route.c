@@ -129,9 +129,10 @@ uint32_t route_of_query(const struct partition_map *map, const struct query *que
         return route_of_txn(map, query->body);
     case QUERY_LEASE_TTL:
         return query->want_keys ? ROUTE_SPAN : GROUP_DEFAULT;
+    case QUERY_TRANSFER:
+        return route_of_range(map, query->key, view_of(NULL, 0));
     case QUERY_LEASES:
     case QUERY_REVISION:
-    case QUERY_TRANSFER:
         break;
     }
     return GROUP_DEFAULT;

@@ -14,6 +14,7 @@
 #define TRANSFER_POLL_US       UINT64_C(5000)    /* the group is writing kv.db */
 #define TRANSFER_STEP_US       UINT64_C(2000000) /* a step without an answer is repeated */
 #define TRANSFER_PROGRESS_US   UINT64_C(2000000) /* between two reports in the map */
+#define TRANSFER_MARGIN_PART   16                /* of the bytes so far; so much room must stay */
 #define TRANSFER_WARN_TIMEOUTS 4                 /* fewer are usual while a new group elects its first leader */
 /* The source keeps its rows so long after the switch, for reads and watchers that have begun there. Slower ones begin again. */
 #define TRANSFER_LINGER_US UINT64_C(1000000)
@@ -27,6 +28,7 @@ struct span_transfer {
     struct transfer_state source, target; /* id 0: not known. Without views */
     bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
     uint64_t timeouts;                    /* in this phase */
+    struct rooms rooms;                   /* as first heard, plus what the rows copied until then had taken */
 };
 
 static span_job_fn work;
@@ -143,9 +145,47 @@ static void report(struct span_actor *a, struct span_transfer *t, bool advances)
 
 /* ---- phases ------------------------------------------------------------------------------------------ */
 
+/*
+ * A host of the target that is about to be short of space; NULL: none. Copying is faster than the news about free space, so
+ * the rows are counted against the room that the host had before. Clients fill the disk too, so its present room also counts.
+ */
+static const struct member *lacks_room(const struct span_actor *a, struct span_transfer *t,
+                                       const struct partition_transfer *plan)
+{
+    const struct rooms *now = &a->state->rooms;
+    const struct configuration *cluster = &a->state->configuration;
+    const struct partition *target = partition_map_running(&a->groups->map, plan->target);
+    uint64_t taken =
+        placement_transfer_bytes(t->target.bytes + t->target.rows * TRANSFER_ROW_BYTES, a->config.raft.log_keep_bytes);
+    for (size_t i = 0; i < now->count; i++) {
+        if (rooms_find(&t->rooms, now->items[i].id) == NULL) {
+            (void)rooms_note(&t->rooms, now->items[i].id, now->items[i].bytes + taken);
+        }
+    }
+    const struct member *m = placement_lacks_room(target, cluster, NULL, &t->rooms, taken);
+    return m != NULL ? m : placement_lacks_room(target, cluster, NULL, now, taken / TRANSFER_MARGIN_PART);
+}
+
+static void give_up(struct span_actor *a, struct span_transfer *t, const char *member)
+{
+    char problem[PARTITION_PROBLEM_MAX];
+    struct partition_map map;
+    partition_map_copy(&a->groups->map, &map);
+    enum err error = partition_map_cancel(&map, problem);
+    ASSERT(error == OK); /* it is copying */
+    log_event(LOG_WARNING, "split or merge is given up",
+              "reason=\"a disk is about to be short of space\" member=%s next=\"free disk space, and begin again\"",
+              member);
+    t->proposed_version = map.version;
+    span_job_propose_map(a, &t->job, &map, map_changed);
+}
+
 static void copy(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
 {
-    if (t->caught_up || a->now_us - t->since_us >= TRANSFER_PROGRESS_US) {
+    const struct member *full = lacks_room(a, t, plan);
+    if (full != NULL) {
+        give_up(a, t, full->name);
+    } else if (t->caught_up || a->now_us - t->since_us >= TRANSFER_PROGRESS_US) {
         report(a, t, t->caught_up);
     } else {
         read_step(a, t, plan->source, TRANSFER_READ_ROWS, t->target.imported);
@@ -206,6 +246,7 @@ static void enter_phase(struct span_actor *a, struct span_transfer *t, const str
         t->id = plan->id;
         t->source = t->target = (struct transfer_state){.id = 0};
         t->caught_up = false;
+        t->rooms.count = 0;
     }
     t->phase = plan->phase;
     t->since_us = a->now_us;
@@ -227,8 +268,10 @@ static void work(struct span_actor *a, void *job, enum err error)
     if (plan->id != t->id || plan->phase != t->phase) {
         enter_phase(a, t, plan);
     }
-    if (a->groups->map.version < t->proposed_version || (plan->phase == TRANSFER_COPYING && a->state->low_space)) {
+    if (a->groups->map.version < t->proposed_version) {
         span_job_wait(a, &t->job, SPAN_JOB_PAUSE_US, work);
+    } else if (plan->phase == TRANSFER_COPYING && a->state->low_space) {
+        give_up(a, t, "unknown"); /* a voter of 0.2 tells only this */
     } else if (plan->phase == TRANSFER_CANCELLING) {
         cancel(a, t, plan);
     } else if (t->target.id == 0) {

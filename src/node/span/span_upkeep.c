@@ -7,6 +7,7 @@
  *  2. The leader of group 0 compacts what is old enough, and lets all groups follow group 0.
  *  3. It asks one group for its size, and splits the partition if it is above kv.split_bytes.
  */
+#include "key_sizes.h"
 #include "placement.h"
 #include "span_job.h"
 #include "transfer.h"
@@ -14,15 +15,22 @@
 #include <inttypes.h>
 
 #define UPKEEP_ROUND_US UINT64_C(1000000)
+/* Step 3 reads all rows of a large partition. If no split follows, the partition rests for so many times as long, and at least for
+ * UPKEEP_SKIP_US. */
+#define UPKEEP_SKIP_FACTOR 100
+#define UPKEEP_SKIP_US     UINT64_C(60000000)
 
 struct upkeep {
     struct span_job job;
-    bool present;           /* step 1 asks for the present revision */
-    int64_t compacted;      /* group 0, as last read */
-    int64_t wanted;         /* what step 2 proposes ... */
-    uint32_t wanted_groups; /* ... and next_group of the map at that time */
-    bool followed;          /* no group has failed to do it */
-    uint32_t measured;      /* the group of step 3 */
+    bool present;                           /* step 1 asks for the present revision */
+    int64_t compacted;                      /* group 0, as last read */
+    int64_t wanted;                         /* what step 2 proposes ... */
+    uint32_t wanted_groups;                 /* ... and next_group of the map at that time */
+    bool followed;                          /* no group has failed to do it */
+    uint32_t measured;                      /* the group of step 3 */
+    uint64_t measured_us;                   /* when it began */
+    struct key_sizes sizes;                 /* while a question is under way, job.kept owns its samples */
+    uint64_t skip_until_us[PARTITIONS_MAX]; /* by the group's number, which wraps around */
 };
 
 static span_job_fn begin_round;
@@ -34,48 +42,104 @@ static void rest(struct span_actor *a, void *job, enum err error)
     span_job_wait(a, job, tick_us < UPKEEP_ROUND_US ? tick_us : UPKEEP_ROUND_US, begin_round);
 }
 
-/* The new partition gets the voters and nodes of the old one. */
-static void split(struct span_actor *a, void *job, enum err error)
+static void skip(struct span_actor *a, struct upkeep *u, const struct partition *p, const char *reason,
+                 const char *next)
 {
-    struct upkeep *u = job;
+    uint64_t skip_us = UPKEEP_SKIP_FACTOR * (a->now_us - u->measured_us);
+    uint64_t *until_us = &u->skip_until_us[p->group % PARTITIONS_MAX];
+    log_event(*until_us == 0 ? LOG_WARNING : LOG_INFO, "large partition is not split",
+              "partition=%s reason=\"%s\" next=\"%s\"", p->name, reason, next);
+    *until_us = a->now_us + (skip_us > UPKEEP_SKIP_US ? skip_us : UPKEEP_SKIP_US);
+}
+
+/* The new partition gets the voters and nodes of the old one. False: nothing is proposed. */
+static bool split(struct span_actor *a, struct upkeep *u, const struct partition *old, struct view at)
+{
     char problem[PARTITION_PROBLEM_MAX];
     struct partition_map map;
-    const struct partition *old = partition_map_of_group(&a->groups->map, u->measured);
-    if (error != OK || u->job.result->kv_count == 0 || old == NULL ||
-        !partition_has(old, u->job.result->kvs[0].value)) {
-        rest(a, u, OK);
-        return;
-    }
     struct partition fresh = *old;
+    uint64_t bytes =
+        placement_transfer_bytes(key_sizes_between(&u->sizes, at, bytes_view(&old->to)), a->config.raft.log_keep_bytes);
+    if (placement_lacks_room(old, &a->state->configuration, NULL, &a->state->rooms, bytes) != NULL) {
+        skip(a, u, old, "a disk has no room for a second copy of half of its rows", "free disk space");
+        return false;
+    }
     fresh.name[0] = '\0';
     fresh.founder_count = 0;
     placement_found(&fresh, &a->state->configuration);
     partition_map_copy(&a->groups->map, &map);
-    if (fresh.founder_count == 0 ||
-        partition_map_split(&map, u->job.result->kvs[0].value, false, &fresh, problem) != OK) {
+    if (fresh.founder_count == 0 || !partition_has(old, at) ||
+        partition_map_split(&map, at, false, &fresh, problem) != OK) {
         partition_map_free(&map);
-        rest(a, u, OK);
-        return;
+        return false;
     }
     log_event(LOG_NOTICE, "partition is split because of its size", "partition=%s split_bytes=%" PRIu64, old->name,
               a->config.kv.split_bytes);
     span_job_propose_map(a, &u->job, &map, rest);
+    return true;
+}
+
+static void take_middle(struct span_actor *a, void *job, enum err error)
+{
+    struct upkeep *u = job;
+    const struct partition *old = partition_map_of_group(&a->groups->map, u->measured);
+    if (error != OK || u->job.result->kv_count == 0 || old == NULL || !split(a, u, old, u->job.result->kvs[0].value)) {
+        rest(a, u, OK);
+    }
+}
+
+static span_job_fn take_sizes;
+
+static void ask_sizes(struct span_actor *a, struct upkeep *u)
+{
+    struct buffer body = {0};
+    const struct query q = key_sizes_question(&u->sizes, view_of(NULL, 0), a->config.kv.split_bytes, &body);
+    u->job.kept = u->sizes.samples;
+    span_job_read(a, &u->job, u->measured, &q, span_timeout_us(a), take_sizes);
+    buffer_free(&body);
+}
+
+static void take_sizes(struct span_actor *a, void *job, enum err error)
+{
+    struct upkeep *u = job;
+    const struct partition *old = partition_map_of_group(&a->groups->map, u->measured);
+    bool large = error == OK && u->job.result->kv_count > 0 && old != NULL;
+    u->job.kept = NULL;
+    if (large && key_sizes_take(&u->sizes, u->job.result)) {
+        ask_sizes(a, u);
+        return;
+    }
+    struct view at = key_sizes_middle(&u->sizes);
+    if (large && at.size == 0) {
+        skip(a, u, old, "one key and its history have nearly all of its bytes", "compact more often");
+    }
+    if (!large || at.size == 0 || !split(a, u, old, at)) {
+        rest(a, u, OK);
+    }
+    key_sizes_free(&u->sizes);
 }
 
 static void measure(struct span_actor *a, struct upkeep *u)
 {
     const struct partition_map *map = &a->groups->map;
     struct buffer body = {0};
+    u->measured = span_group_after(a, u->measured);
+    u->measured_us = a->now_us;
     if (a->config.kv.split_bytes == 0 || map->transfer.phase != TRANSFER_NONE || map->count == PARTITIONS_MAX ||
-        map->next_group >= GROUP_NUMBERS || a->state->low_space) {
+        map->next_group >= GROUP_NUMBERS || a->state->low_space ||
+        a->now_us < u->skip_until_us[u->measured % PARTITIONS_MAX] ||
+        outages_find(&a->state->outages, u->measured) != NULL) {
         rest(a, u, OK);
         return;
     }
-    u->measured = span_group_after(a, u->measured);
+    if (a->state->feature_level >= FEATURE_LEVEL_0_3) {
+        ask_sizes(a, u);
+        return;
+    }
     transfer_step_encode(&(struct transfer_step){.kind = TRANSFER_READ_MIDDLE, .after = a->config.kv.split_bytes},
                          &body);
     const struct query q = {.kind = QUERY_TRANSFER, .body = view_of(body.data, body.size)};
-    span_job_read(a, &u->job, u->measured, &q, span_timeout_us(a), split);
+    span_job_read(a, &u->job, u->measured, &q, span_timeout_us(a), take_middle);
     buffer_free(&body);
 }
 

@@ -12,7 +12,7 @@ import {address, badge, card, problem, row, table} from "./widgets.js";
 
 /**
  * @typedef {{name?: string, from?: string, to?: string, group?: number, leader?: string, leader_id?: string,
- *     progress?: string, size_bytes?: string, writes_per_second?: string}} Partition
+ *     progress?: string, outage?: string, size_bytes?: string, writes_per_second?: string}} Partition
  */
 
 const COLOURS = 3;
@@ -65,7 +65,7 @@ export function partitionsCard({signal, draw}) {
                 key: part.name,
                 cells: [
                     row(h(`a.swatch.series-${i % COLOURS}`, {href: address("keys", {from: part.from || undefined})}, part.name),
-                        part.progress && badge(part.progress, "accent")),
+                        part.outage && badge(part.outage, "bad"), part.progress && badge(part.progress, "accent")),
                     part.from ? h("code", {}, part.from) : h("span.quiet", {}, "the start"),
                     part.to ? h("code", {}, part.to) : h("span.quiet", {}, "the end"),
                     size(part.bytes), rate(part.writes), part.leader ?? badge("none", "bad"),

@@ -21,7 +21,8 @@ const COMMANDS = [
 function verdict() {
     const tones = members().map(member => healthOf(member)[1]);
     const [text, tone] = outage() ? ["Unknown", "warn"] : !cluster?.leader_id ? ["No leader", "bad"] :
-        tones.includes("bad") ? ["Degraded", "warn"] : tones.every(one => one === "good") ? ["Healthy", "good"] : ["Has a leader", ""];
+        cluster.outage ? ["Partly down", "bad"] : tones.includes("bad") ? ["Degraded", "warn"] :
+            tones.every(one => one === "good") ? ["Healthy", "good"] : ["Has a leader", ""];
     return h(`span.verdict.${tone}`, {role: "status"}, text);
 }
 

@@ -6,6 +6,7 @@
 #include "client_web.h"
 
 #include "node/client/access/access.h"
+#include "node/client/client_methods.h"
 #include "process_metrics.h"
 
 #include "api/web_routes.h"
@@ -16,7 +17,8 @@
 /* The key that health checks read. Its value does not matter. */
 #define HEALTH_KEY "health"
 
-#define HEALTH_REASON_MAX (WEB_HEALTH_BODY_MAX - 64)
+#define HEALTH_REASON_MAX PARTITION_OUTAGES_TEXT_MAX
+_Static_assert(HEALTH_REASON_MAX + 64 <= WEB_HEALTH_BODY_MAX, "the reason fits into the answer");
 
 #define METRICS_COUNT_US UINT64_C(1000000) /* for counting the keys; Prometheus waits ten seconds by default */
 
@@ -64,32 +66,15 @@ static void health_fail(struct client_actor *a, struct client_call *call, struct
     web_answer_call(a, call, &answer);
 }
 
-/* Names the partitions whose keys cannot be written, as many as fit. False: this node knows none. */
+/* False: this node knows no outage. */
 static bool outage_reason(const struct client_actor *a, char reason[HEALTH_REASON_MAX])
 {
-    size_t used = 0, unnamed = 0;
-    for (size_t i = 0; a->groups != NULL && i < a->state.outages.count; i++) {
-        const struct partition_map *map = &a->groups->map;
-        const struct outage *outage = &a->state.outages.items[i];
-        char text[PARTITION_OUTAGE_TEXT_MAX];
-        bool gets_keys = map->transfer.phase == TRANSFER_SWITCHING && map->transfer.target == outage->group;
-        if (outage->cause == GROUP_DEFAULT || (partition_map_of_group(map, outage->group) == NULL && !gets_keys)) {
-            continue; /* a->state has newer news about group 0 */
-        }
-        if (used + sizeof(text) + sizeof("; and 512 more") >= HEALTH_REASON_MAX) {
-            unnamed++;
-            continue;
-        }
-        used += (size_t)snprintf(reason + used, HEALTH_REASON_MAX - used, "%s%s", used > 0 ? "; " : "",
-                                 partition_outage_text(map, outage->group, outage->cause, text));
+    client_outages_text(a, reason);
+    for (char *c = reason; *c != '\0';
+         c++) { /* the quotes around bounds; bounds themselves have none, and no backslash */
+        *c = (char)(*c == '"' ? '\'' : *c);
     }
-    if (unnamed > 0) {
-        (void)snprintf(reason + used, HEALTH_REASON_MAX - used, "; and %zu more", unnamed);
-    }
-    for (size_t i = 0; i < used; i++) { /* the quotes around bounds; bounds themselves have none, and no backslash */
-        reason[i] = (char)(reason[i] == '"' ? '\'' : reason[i]);
-    }
-    return used > 0;
+    return reason[0] != '\0';
 }
 
 /* The outage may have become known while the read waited. */
@@ -105,30 +90,15 @@ static void health_of_all_fail(struct client_actor *a, struct client_call *call,
     web_answer_call(a, call, &answer);
 }
 
-/* Read the first key of each partition. This needs all that a write needs: a leader with a majority, a revision from group 0,
- * and no transaction that holds the group. */
 static void ask_all_partitions(struct client_actor *a, struct client_call *call)
 {
     if (route_expects_map(a)) {
         call_wait_for_map(a, call);
-        return;
-    }
-    if (a->span == NULL) {
+    } else if (a->span == NULL) {
         ask(a, call, false);
-        return;
+    } else {
+        client_probe_partitions(a, call, 0, a->groups->map.count - 1);
     }
-    const struct partition_map *map = &a->groups->map;
-    const struct txn_body body = {.success = mem_zalloc(map->count * sizeof(struct txn_op)),
-                                  .success_count = map->count};
-    struct buffer encoded = {0};
-    for (size_t i = 0; i < map->count; i++) {
-        struct view key = i == 0 ? view_of("", 1) : bytes_view(&map->items[i].from);
-        body.success[i] = (struct txn_op){.kind = TXN_RANGE, .range = {.key = key, .count_only = true}};
-    }
-    txn_body_encode(&body, &encoded);
-    call_query(a, call, &(struct query){.kind = QUERY_TXN, .body = view_of(encoded.data, encoded.size)});
-    buffer_free(&encoded);
-    mem_free(body.success);
 }
 
 static const struct call_ops health_ops = {.open = true, .reply = health_reply, .new_map = ask_all_partitions};

@@ -11,6 +11,8 @@
 #include "api/rpc_maintenance.h"
 #include "api/rpc_members.h"
 
+#include <stdio.h>
+
 static void free_state(struct client_actor *a, struct client_call *call)
 {
     UNUSED(a);
@@ -102,12 +104,27 @@ static void member_add_answer(struct client_actor *a, struct client_call *call, 
 const struct call_ops client_member_add_ops = {
     .message = member_add_message, .status = member_add_answer, .closed = free_state};
 
+/* The leader also refuses to remove a replica of a group that has lost its majority already. The usual advice does not help then. */
+static void removal_refused(struct client_actor *a, struct client_call *call, enum err error)
+{
+    char outages[PARTITION_OUTAGES_TEXT_MAX], text[PARTITION_OUTAGES_TEXT_MAX + 128];
+    client_outages_text(a, outages);
+    if (error != ERR_MEMBER_NEEDED || outages[0] == '\0') {
+        call_fail_with(a, call, error);
+        return;
+    }
+    (void)snprintf(text, sizeof(text), "holdfast: the member stays, because %s; start a majority of its voters first",
+                   outages);
+    call_fail(a, call, (struct rpc_error){.code = GRPC_FAILED_PRECONDITION, .text = text});
+}
+
 static void member_remove_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     change(a, call, message, rpc_member_remove_decode);
 }
 
-const struct call_ops client_member_remove_ops = {.message = member_remove_message, .status = member_list_answer};
+const struct call_ops client_member_remove_ops = {
+    .message = member_remove_message, .status = member_list_answer, .refused = removal_refused};
 
 static void member_update_message(struct client_actor *a, struct client_call *call, struct view message)
 {
@@ -180,6 +197,7 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         .report = &status->report,
         .upgrade = &status->upgrade,
     };
+    client_outages_text(a, out->outage);
     certificates_describe(&a->shared.certificates, a->now_us, &out->certificates);
 }
 
@@ -264,5 +282,6 @@ static void replace_answer(struct client_actor *a, struct client_call *call, con
     call_answer_encoded(a, call, &message, size);
 }
 
-const struct call_ops client_replace_ops = {.message = replace_message, .status = replace_answer};
+const struct call_ops client_replace_ops = {
+    .message = replace_message, .status = replace_answer, .refused = removal_refused};
 const struct call_ops client_drain_ops = {.message = drain_message, .status = replace_answer};

@@ -2,14 +2,72 @@
 /*
  * client_partitions.c: GetPartitions of holdfast.v1.Cluster. The node asks a replica of each group in turn for its
  * state, and answers with the map of partitions. ChangePartitions proposes the next version of the map.
+ *
+ * A split or merge blocks all others until both of its groups have done their part, and its rows need disk space. So these checks
+ * come before the proposal:
+ *
+ *  1. A read shows that the groups work. Not for a move, which blocks nothing.
+ *  2. The status of the source has its size and its members.
+ *  3. If a disk has no room for the whole source, a split measures the keys that it takes.
  */
 #include "node/client/client_methods.h"
 
 #include "api/rpc_partitions.h"
 #include "node/group_links.h"
+#include "node/span/key_sizes.h"
 
 #include <stdio.h>
 #include <string.h>
+
+/* ---- outages ------------------------------------------------------------------------------------- */
+
+/* NULL: the group can write. The state of this node has newer news about group 0 than the list of outages. */
+static const struct outage *outage_of(const struct client_actor *a, uint32_t group)
+{
+    const struct outage *outage = outages_find(&a->state.outages, group);
+    return outage != NULL && (outage->cause != GROUP_DEFAULT || a->state.leader_id == 0) ? outage : NULL;
+}
+
+void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGES_TEXT_MAX])
+{
+    size_t used = 0, unnamed = 0;
+    out[0] = '\0';
+    for (size_t i = 0; a->groups != NULL && i < partition_map_group_count(&a->groups->map); i++) {
+        const struct partition_map *map = &a->groups->map;
+        const struct outage *outage = outage_of(a, partition_map_group_at(map, i)->group);
+        char text[PARTITION_OUTAGE_TEXT_MAX];
+        if (outage == NULL || (i == map->count && map->transfer.phase != TRANSFER_SWITCHING)) {
+            continue; /* requests wait for the spare group only while the keys switch to it */
+        }
+        if (used + sizeof(text) + sizeof("; and 512 more") >= PARTITION_OUTAGES_TEXT_MAX) {
+            unnamed++;
+            continue;
+        }
+        used += (size_t)snprintf(out + used, PARTITION_OUTAGES_TEXT_MAX - used, "%s%s", used > 0 ? "; " : "",
+                                 partition_outage_text(map, outage->group, outage->cause, text));
+    }
+    if (unnamed > 0) {
+        (void)snprintf(out + used, PARTITION_OUTAGES_TEXT_MAX - used, "; and %zu more", unnamed);
+    }
+}
+
+void client_probe_partitions(struct client_actor *a, struct client_call *call, size_t first, size_t last)
+{
+    struct txn_body body = {.success = mem_zalloc((last - first + 1) * sizeof(struct txn_op))};
+    struct buffer encoded = {0};
+    for (size_t i = first; i <= last; i++) {
+        struct view key = i == 0 ? view_of("", 1) : bytes_view(&a->groups->map.items[i].from);
+        body.success[body.success_count++] =
+            (struct txn_op){.kind = TXN_RANGE, .range = {.key = key, .count_only = true}};
+    }
+    txn_body_encode(&body, &encoded);
+    call->uncounted = true;
+    call_query(a, call, &(struct query){.kind = QUERY_TXN, .body = view_of(encoded.data, encoded.size)});
+    buffer_free(&encoded);
+    mem_free(body.success);
+}
+
+/* ---- GetPartitions ------------------------------------------------------------------------------- */
 
 struct look {
     struct partition_map map; /* as it was when the call came */
@@ -28,6 +86,20 @@ static void describe_transfer(const struct partition_map *map, char out[PARTITIO
                    (double)t->copied_bytes / (1 << 20));
 }
 
+static void describe_outage(const struct client_actor *a, const struct partition_map *map, uint32_t group,
+                            struct partition_facts *facts)
+{
+    const struct outage *outage = outage_of(a, group);
+    const struct partition *cause = outage != NULL ? partition_map_running(map, outage->cause) : NULL;
+    if (group == GROUP_DEFAULT ? a->state.leader_id == 0 : cause != NULL && cause->group == group) {
+        (void)snprintf(facts->outage, sizeof(facts->outage), "has no leader");
+        facts->leader_id = 0; /* a replica without a vote remembers the last one */
+        facts->leader[0] = '\0';
+    } else if (cause != NULL) {
+        (void)snprintf(facts->outage, sizeof(facts->outage), "held, waits for %s", cause->name);
+    }
+}
+
 static void answer(struct client_actor *a, struct client_call *call)
 {
     struct look *look = call->state;
@@ -35,6 +107,7 @@ static void answer(struct client_actor *a, struct client_call *call)
     for (size_t i = 0; i < look->map.count; i++) {
         struct partition_facts *facts = &look->facts[i];
         uint32_t group = look->map.items[i].group;
+        describe_outage(a, &look->map, group, facts);
         facts->transferring = t->phase != TRANSFER_NONE && (group == t->source || group == t->target);
         if (facts->transferring) {
             describe_transfer(&look->map, facts->progress);
@@ -139,17 +212,198 @@ const struct call_ops client_get_partitions_ops = {.message = get_partitions_mes
 
 /* ---- ChangePartitions ---------------------------------------------------------------------------- */
 
+enum change_stage { CHANGE_NEW, CHANGE_PROBING, CHANGE_MEASURING, CHANGE_CHECKED };
+
 struct change {
     struct partition_request request;
     uint64_t version; /* of the map that was proposed last */
+    enum change_stage stage;
+    struct partition_map next; /* for the checks */
+    struct key_sizes sizes;
 };
 
-static void refuse(struct client_actor *a, struct client_call *call, const char *problem)
+static void refuse_as(struct client_actor *a, struct client_call *call, uint8_t code, const char *problem)
 {
     char text[PARTITION_PROBLEM_MAX + 16];
     (void)snprintf(text, sizeof(text), "holdfast: %s", problem);
-    call_fail(a, call, (struct rpc_error){.code = GRPC_INVALID_ARGUMENT, .text = text});
+    call_fail(a, call, (struct rpc_error){.code = code, .text = text});
 }
+
+static void refuse(struct client_actor *a, struct client_call *call, const char *problem)
+{
+    refuse_as(a, call, GRPC_INVALID_ARGUMENT, problem);
+}
+
+static void propose_change(struct client_actor *a, struct client_call *call);
+
+/* ---- checks before a split, merge or move --------------------------------------------------------- */
+
+static const struct partition *source_of(const struct change *c)
+{
+    return c->request.action == PARTITION_MOVE ? partition_map_named(&c->next, c->request.partition.name)
+                                               : partition_map_of_group(&c->next, c->next.transfer.source);
+}
+
+static const struct partition *target_of(const struct change *c)
+{
+    return c->request.action == PARTITION_MOVE ? source_of(c)
+                                               : partition_map_running(&c->next, c->next.transfer.target);
+}
+
+static void checks_end(struct client_actor *a, struct client_call *call)
+{
+    struct change *c = call->state;
+    c->stage = CHANGE_CHECKED;
+    call_set_timer(a, call, UINT64_MAX);
+    propose_change(a, call);
+}
+
+/* True: the call has failed. */
+static bool refuse_outage(struct client_actor *a, struct client_call *call)
+{
+    const struct change *c = call->state;
+    const struct outage *outage = outage_of(a, source_of(c)->group);
+    char text[PARTITION_OUTAGE_TEXT_MAX], problem[PARTITION_PROBLEM_MAX];
+    outage = outage != NULL ? outage : outage_of(a, target_of(c)->group);
+    if (outage == NULL) {
+        return false;
+    }
+    (void)snprintf(problem, sizeof(problem), "%s; nothing was changed",
+                   partition_outage_text(&c->next, outage->group, outage->cause, text));
+    refuse_as(a, call, GRPC_FAILED_PRECONDITION, problem);
+    return true;
+}
+
+static void refuse_silence(struct client_actor *a, struct client_call *call)
+{
+    const struct change *c = call->state;
+    bool two = c->request.action == PARTITION_MERGE;
+    char problem[PARTITION_PROBLEM_MAX];
+    if (!refuse_outage(a, call)) {
+        (void)snprintf(problem, sizeof(problem),
+                       "partition %s%s%s does not answer and may have no leader; nothing was changed",
+                       source_of(c)->name, two ? " or " : "", two ? target_of(c)->name : "");
+        refuse_as(a, call, GRPC_FAILED_PRECONDITION, problem);
+    }
+}
+
+static void refuse_size(struct client_actor *a, struct client_call *call, const struct member *m, uint64_t bytes)
+{
+    char problem[PARTITION_PROBLEM_MAX];
+    (void)snprintf(
+        problem, sizeof(problem),
+        "this needs about %.1f MiB on %s, which has %.1f MiB until it is short of space; free disk space, compact, "
+        "or choose fewer keys or other nodes",
+        (double)bytes / (1 << 20), m->name, (double)rooms_find(&a->state.rooms, m->id)->bytes / (1 << 20));
+    refuse_as(a, call, GRPC_FAILED_PRECONDITION, problem);
+}
+
+static void ask_sizes(struct client_actor *a, struct client_call *call)
+{
+    const struct change *c = call->state;
+    struct buffer body = {0};
+    const struct query q = key_sizes_question(&c->sizes, view_of(c->request.at, c->request.at_size), 0, &body);
+    call->uncounted = true;
+    call_query(a, call, &q);
+    buffer_free(&body);
+}
+
+static void take_sizes(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct change *c = call->state;
+    const struct partition_transfer *t = &c->next.transfer;
+    if (key_sizes_take(&c->sizes, result)) {
+        ask_sizes(a, call);
+        return;
+    }
+    uint64_t bytes = placement_transfer_bytes(key_sizes_between(&c->sizes, bytes_view(&t->from), bytes_view(&t->to)),
+                                              a->config.raft.log_keep_bytes);
+    const struct member *full =
+        placement_lacks_room(target_of(c), &a->state.configuration, NULL, &a->state.rooms, bytes);
+    if (full != NULL) {
+        refuse_size(a, call, full, bytes);
+    } else {
+        checks_end(a, call);
+    }
+}
+
+/* In a move each new replica receives a copy of kv.db, which the leader first makes on its own disk. */
+static const struct member *move_lacks_room(const struct client_actor *a, const struct partition *p,
+                                            const struct node_status *group)
+{
+    const struct configuration *cluster = &a->state.configuration;
+    const struct room *room = rooms_find(&a->state.rooms, group->raft.leader);
+    int leader = configuration_find(cluster, group->raft.leader);
+    bool copies = false;
+    for (size_t i = 0; i < cluster->count; i++) {
+        copies = copies || (placement_is_host(p, cluster->members[i].name) &&
+                            configuration_find(&group->configuration, cluster->members[i].id) < 0);
+    }
+    if (copies && leader >= 0 && room != NULL && room->bytes < group->db_used_bytes) {
+        return &cluster->members[leader];
+    }
+    return placement_lacks_room(p, cluster, &group->configuration, &a->state.rooms, group->db_used_bytes);
+}
+
+static void change_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
+{
+    const struct change *c = call->state;
+    bool moves = c->request.action == PARTITION_MOVE;
+    uint64_t bytes =
+        moves ? status->db_used_bytes : placement_transfer_bytes(status->db_used_bytes, a->config.raft.log_keep_bytes);
+    const struct member *full =
+        moves ? move_lacks_room(a, target_of(c), status)
+              : placement_lacks_room(target_of(c), &a->state.configuration, NULL, &a->state.rooms, bytes);
+    if (full == NULL) {
+        checks_end(a, call);
+    } else if (c->request.action == PARTITION_SPLIT) {
+        ask_sizes(a, call);
+    } else {
+        refuse_size(a, call, full, bytes);
+    }
+}
+
+static void measure(struct client_actor *a, struct client_call *call)
+{
+    struct change *c = call->state;
+    c->stage = CHANGE_MEASURING;
+    if (!call_group_status(a, call, source_of(c)->group)) {
+        checks_end(a, call);
+    }
+}
+
+/* The checks get two thirds of the call's time. */
+static void checks_begin(struct client_actor *a, struct client_call *call)
+{
+    struct change *c = call->state;
+    uint64_t until_us = call->deadline.at_us > a->now_us ? call->deadline.at_us : a->now_us;
+    if (refuse_outage(a, call)) {
+        return;
+    }
+    call_set_timer(a, call, a->now_us + (until_us - a->now_us) / 3 * 2);
+    if (c->request.action == PARTITION_MOVE || a->span == NULL) {
+        measure(a, call);
+        return;
+    }
+    size_t source = (size_t)(source_of(c) - c->next.items);
+    size_t other = c->request.action == PARTITION_MERGE ? (size_t)(target_of(c) - c->next.items) : source;
+    c->stage = CHANGE_PROBING;
+    client_probe_partitions(a, call, source < other ? source : other, source < other ? other : source);
+}
+
+/* Without a size the change begins anyway. A split or merge gives up by itself if a disk fills (span_transfer.c). */
+static void check_failed(struct client_actor *a, struct client_call *call)
+{
+    const struct change *c = call->state;
+    call_forget_step(a, call);
+    if (c->stage == CHANGE_PROBING) {
+        refuse_silence(a, call);
+    } else {
+        checks_end(a, call);
+    }
+}
+
+/* ---- the proposal --------------------------------------------------------------------------------- */
 
 static enum err next_map(const struct configuration *cluster, const struct partition_request *r,
                          struct partition_map *map, char *problem)
@@ -193,7 +447,11 @@ static void propose_change(struct client_actor *a, struct client_call *call)
     partition_map_copy(version == 0 ? &present : &a->groups->map, &next);
     if (next_map(&a->state.configuration, &change->request, &next, problem) != OK) {
         refuse(a, call, problem);
+    } else if (change->stage == CHANGE_NEW && change->request.action <= PARTITION_MOVE) {
+        partition_map_copy(&next, &change->next);
+        checks_begin(a, call);
     } else {
+        change->stage = CHANGE_CHECKED;
         partition_map_encode(version == 0 ? &present : &next, &encoded);
         const struct command command = {
             .op = COMMAND_MAP, .version = (int64_t)version, .map = view_of(encoded.data, encoded.size)};
@@ -224,18 +482,24 @@ static void change_reply(struct client_actor *a, struct client_call *call, const
     const struct change *change = call->state;
     struct response_header header = call_header(a, 0);
     size_t size = 0;
-    UNUSED(result);
-    if (change->version == 1) {
+    if (change->stage == CHANGE_PROBING) {
+        measure(a, call);
+    } else if (change->stage == CHANGE_MEASURING) {
+        take_sizes(a, call, result);
+    } else if (change->version == 1) {
         propose_change(a, call);
-        return;
+    } else {
+        uint8_t *message = rpc_change_partitions_encode(&header, change->version, &size);
+        call_answer_encoded(a, call, &message, size);
     }
-    uint8_t *message = rpc_change_partitions_encode(&header, change->version, &size);
-    call_answer_encoded(a, call, &message, size);
 }
 
 static void change_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
-    if (error == ERR_NOT_FOUND) { /* another change was faster */
+    const struct change *change = call->state;
+    if (change->stage != CHANGE_CHECKED) {
+        check_failed(a, call);
+    } else if (error == ERR_NOT_FOUND) { /* another change was faster */
         propose_change(a, call);
     } else {
         call_fail_with(a, call, error);
@@ -244,13 +508,20 @@ static void change_refused(struct client_actor *a, struct client_call *call, enu
 
 static void change_closed(struct client_actor *a, struct client_call *call)
 {
+    struct change *change = call->state;
     UNUSED(a);
-    mem_free(call->state);
+    if (change != NULL) {
+        partition_map_free(&change->next);
+        key_sizes_free(&change->sizes);
+    }
+    mem_free(change);
     call->state = NULL;
 }
 
 const struct call_ops client_change_partitions_ops = {.message = change_message,
                                                       .reply = change_reply,
                                                       .refused = change_refused,
+                                                      .status = change_status,
+                                                      .timer = check_failed,
                                                       .new_map = propose_change,
                                                       .closed = change_closed};
