@@ -47,8 +47,8 @@
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
- * own. The revision is 0 until the group's leader appends the entry. Like the stamp, the leader writes it without
- * decoding.
+ * own. The group's leader writes the revision when it appends the entry, like the stamp without decoding. Until then
+ * the number is the proposer's checked_index, as in struct query.
  *
  * Each operation has its own format number. A node that is too old for an operation then refuses it as written by a
  * newer version, instead of applying something else than the other nodes. The stamp is the leader's cluster time when
@@ -162,6 +162,10 @@ void command_stamp(uint8_t *encoded, size_t size, uint64_t cluster_time_us);
 struct view command_innermost(struct view in);
 /* Whether only clients send this operation. While authentication is on, it must be inside CHECKED or AT. */
 bool command_needs_rights(enum command_op op);
+/* An encoded command inside AT, for a proposal. */
+struct bytes command_at(struct view inner, uint64_t checked_index);
+/* The checked_index of a proposal that has no revision yet; 0 if it is no AT. */
+uint64_t command_checked_index(struct view in);
 /* Whether the leader must give a revision to this encoded command: it is AT. */
 bool command_takes_revision(struct view in);
 /* How many it takes: 0, 1 or COMMAND_WIDE_REVISIONS. */
@@ -218,6 +222,7 @@ struct result {
     int64_t compact_revision;  /* for ERR_COMPACTED; 0 otherwise */
     uint64_t map_version;      /* the partition map with which the group's keys have changed last; 0: no partitions */
     int64_t physical_revision; /* compact: answer once kv.db has no rows below this revision; 0: at once */
+    uint64_t applied_index;    /* QUERY_REVISION of a replica on this node */
     int64_t count;             /* query: keys in the range; delete: keys deleted */
     bool more;
     bool partial;          /* range in parts (kv.h): another part follows */

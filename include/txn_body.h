@@ -70,6 +70,9 @@ struct query {
     /* If a compaction has passed at_revision, read at the store's own revision instead, which is later. Otherwise such
      * a read is refused with ERR_COMPACTED. */
     bool may_be_later;
+    /* In a cluster with partitions: the user's rights were checked with the log of group 0 up to this index. If they may have
+     * changed after it, a linearizable read is refused with ERR_RIGHTS_CHANGED. 0: it is not refused. */
+    uint64_t checked_index;
 };
 
 /* A copy in one allocation, with views that point into it; free with mem_free. */

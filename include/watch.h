@@ -71,6 +71,18 @@ struct watch_response {
     uint64_t cost; /* bytes charged to the stream's credit; WATCH_ACK returns them */
 };
 
+#define WATCH_RESPONSE_COST 64
+#define WATCH_EVENT_COST    48 /* in addition to key and value */
+
+/* A stream may always have this much in flight, even if all streams together have too much. */
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define WATCH_STREAM_SHARE (16 * 1024)
+#else
+#define WATCH_STREAM_SHARE 500
+#endif
+/* A client actor acknowledges when its client has read this much. */
+#define WATCH_ACK_BYTES (WATCH_STREAM_SHARE / 2)
+
 /* Set in the numbers of the span actor's own streams. It is the highest bit of the counter of a request id. */
 #define WATCH_STREAM_OF_SPAN (UINT64_C(1) << 55)
 

@@ -298,6 +298,23 @@ bool command_takes_revision(struct view in)
     return in.size >= COMMAND_HEADER_BYTES && in.data[0] == shapes[COMMAND_AT].format && in.data[1] == COMMAND_AT;
 }
 
+struct bytes command_at(struct view inner, uint64_t checked_index)
+{
+    const struct command at = {.op = COMMAND_AT, .number = (int64_t)checked_index, .inner = inner};
+    struct bytes out = {.data = mem_alloc(command_size(&at)), .size = command_size(&at)};
+    command_encode(&at, out.data);
+    return out;
+}
+
+uint64_t command_checked_index(struct view in)
+{
+    if (!command_takes_revision(in)) {
+        return 0;
+    }
+    struct reader number = {.data = in.data + COMMAND_NUMBER_AT, .size = in.size - COMMAND_NUMBER_AT};
+    return reader_u64(&number);
+}
+
 uint32_t command_revision_count(struct view in)
 {
     if (!command_takes_revision(in)) {

@@ -199,6 +199,7 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         return true;
     case QUERY_REVISION:
         result->count = kv->revision;
+        result->applied_index = kv->applied_index;
         result->compact_revision = group_transfer_compacted(kv);
         return false;
     case QUERY_TRANSFER: /* kv_read_step answers it */

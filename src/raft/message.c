@@ -7,6 +7,8 @@
  * `fields`, a chunk or a u8 refusal where the type has one, then the entries if the flag says so. One table says which
  * type has which field, so encoding and decoding cannot differ.
  *
+ * Format 2 has the u64 rights_index after `term`. It needs FEATURE_LEVEL_0_3, and is used only if that field is not 0.
+ *
  * Invariants
  *  1. A field that the type does not have is not sent, and is 0 after decoding.
  *  2. Nothing may follow the last field. A longer input is malformed.
@@ -15,7 +17,7 @@
 
 /* terms rise by one for each election, so no cluster reaches this; greater terms could overflow */
 #define TERM_MAX       (UINT64_MAX / 2)
-#define MESSAGE_FORMAT 1
+#define MESSAGE_FORMAT 2
 
 enum {
     FLAG_GRANTED = 1,
@@ -80,22 +82,23 @@ static const struct {
      TYPE(RAFT_MEMBERS_REPLY))
 
 /* Errors have their own numbers in the protocol. An unknown number comes from a newer version and means: ask again. */
-enum { REFUSAL_NOT_LEADER = 1, REFUSAL_OVERLOAD = 2, REFUSAL_LEADER_CHANGED = 3, REFUSAL_NOT_AGREED = 4 };
+static const enum err refusals[] = {
+    [1] = ERR_NOT_LEADER, [2] = ERR_OVERLOAD, [3] = ERR_LEADER_CHANGED, [4] = ERR_NOT_AGREED, [5] = ERR_RIGHTS_CHANGED};
+#define REFUSAL_OTHER 3
 
 static uint8_t refusal_code(enum err error)
 {
-    return error == ERR_NOT_LEADER   ? REFUSAL_NOT_LEADER
-           : error == ERR_OVERLOAD   ? REFUSAL_OVERLOAD
-           : error == ERR_NOT_AGREED ? REFUSAL_NOT_AGREED
-                                     : REFUSAL_LEADER_CHANGED;
+    for (size_t code = 1; code < ARRAY_COUNT(refusals); code++) {
+        if (refusals[code] == error) {
+            return (uint8_t)code;
+        }
+    }
+    return REFUSAL_OTHER;
 }
 
 static enum err refusal_of(uint8_t code)
 {
-    return code == REFUSAL_NOT_LEADER   ? ERR_NOT_LEADER
-           : code == REFUSAL_OVERLOAD   ? ERR_OVERLOAD
-           : code == REFUSAL_NOT_AGREED ? ERR_NOT_AGREED
-                                        : ERR_LEADER_CHANGED;
+    return refusals[code >= 1 && code < ARRAY_COUNT(refusals) ? code : REFUSAL_OTHER];
 }
 
 void raft_message_free(struct raft_message *m)
@@ -111,12 +114,15 @@ void raft_message_encode(const struct raft_message *m, struct buffer *out)
                      (m->voting_suspended ? FLAG_VOTING_SUSPENDED : 0U) | (m->flag_removed ? FLAG_REMOVED : 0U) |
                      (m->done ? FLAG_DONE : 0U) | (m->flag_low_space ? FLAG_LOW_SPACE : 0U) |
                      (m->entries != NULL ? FLAG_ENTRIES : 0U);
-    buffer_u8(out, MESSAGE_FORMAT);
+    buffer_u8(out, m->rights_index != 0 ? MESSAGE_FORMAT : 1);
     buffer_u8(out, (uint8_t)m->type);
     buffer_u8(out, (uint8_t)flags);
     buffer_u64(out, m->from);
     buffer_u64(out, m->to);
     buffer_u64(out, m->term);
+    if (m->rights_index != 0) {
+        buffer_u64(out, m->rights_index);
+    }
     for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
         if ((fields[i].types & TYPE(m->type)) != 0) {
             uint64_t value = 0;
@@ -146,13 +152,14 @@ enum err raft_message_decode(struct view in, struct raft_message *out)
     m.from = reader_u64(&reader);
     m.to = reader_u64(&reader);
     m.term = reader_u64(&reader);
+    m.rights_index = format == MESSAGE_FORMAT ? reader_u64(&reader) : 0;
     if (format > MESSAGE_FORMAT) {
         return ERR_NEWER_FORMAT;
     }
     if (reader.failed) {
         return ERR_TRUNCATED;
     }
-    if (m.term > TERM_MAX) {
+    if (m.term > TERM_MAX || (format == MESSAGE_FORMAT && m.rights_index == 0)) {
         return ERR_MALFORMED;
     }
     if (format == 0 || type > RAFT_RELAY || (TYPE(type) & TYPES_KNOWN) == 0) {

@@ -378,6 +378,9 @@ void ports_create(struct cluster *c, size_t node)
     struct client_actor_settings settings = {
         .config = c->machines[node].config, .state.port = PORT_PROBES, .actors = actors};
     settings.connections = settings.requests = settings.streams = settings.bytes = ports->credits;
+    for (size_t i = 0; i < AUTH_SIGNER_BYTES; i++) {
+        settings.token_keys.signing[i] = (uint8_t)random_next(&c->random);
+    }
     for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
         settings.client_index = i;
         settings.seed = random_next(&c->random);

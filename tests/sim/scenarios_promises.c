@@ -256,13 +256,15 @@ static void all_end_just_after_enable(struct cluster *c)
 static void a_node_relays_after_its_start(struct cluster *c)
 {
     begin(c, NODES);
-    size_t host = stage_leader_of(c, GROUP_DEFAULT) == 0 ? 1 : 0;
+    stage_crash(c, LAST);
+    stage_wait(c, stage_leads_another, LAST, WAIT_MS, "group 0 has a leader");
+    size_t host = cluster_leader(c) == 0 ? 1 : 0;
+    stage_start(c, LAST, 1);
     place(c, 3, 1U << host);
     stage_crash(c, LAST);
     enable(c);
     only_local_reads(c);
-    cluster_move_leader(c, 2, 2);
-    stage_wait(c, stage_leads, 2, WAIT_MS, "n3 leads group 0");
+    stage_expect(c, cluster_leader(c) != host, "the host does not lead group 0");
     for (size_t i = 0; i < LAST; i++) {
         if (i != host) {
             stage_cut(c, i, LAST);

@@ -166,6 +166,7 @@ struct client_call {
     /* for access/ */
     bool trusted;               /* its steps are not checked */
     bool waits_for_access;      /* the current step was not sent, because its check waits */
+    bool rights_outdated;       /* a group has refused the current step with ERR_RIGHTS_CHANGED */
     bool leader_optional;       /* as given to call_catch_up */
     bool went_without_leader;   /* ... and this node has not caught up */
     uint64_t rights_revision;   /* of the users and roles, at the last check */
@@ -220,8 +221,7 @@ struct client_actor {
 
     /* for access/ */
     struct auth *auth;        /* NULL until the first CLIENT_AUTH; until then sockets wait in `early` */
-    bool auth_confirmed;      /* this actor has caught up since the last change of the leader */
-    bool auth_ever_confirmed; /* ... since the start */
+    uint64_t checked_index;   /* `auth` has the log of group 0 up to here, at least; 0: this actor has never caught up */
     struct client_socket **early;
     size_t early_count, early_capacity;
     struct sessions sessions;
@@ -278,7 +278,8 @@ void call_want_drained(struct client_actor *a, struct client_call *call, uint64_
 void call_propose(struct client_actor *a, struct client_call *call, const struct command *command);
 /* Read from the store: linearizably, or from this node's own state if query->serializable. *query is copied. */
 void call_query(struct client_actor *a, struct client_call *call, const struct query *query);
-/* Read nothing, linearizably. leader_optional: if there is no leader, now or while the step waits, ops->reply follows anyway. */
+/* Read nothing, linearizably. leader_optional: ops->reply also follows if calls_do_without_leader, now or while the step
+ * waits. */
 void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional);
 /*
  * As call_query, for a range whose answer may be large. While the result that ops->reply gets is `partial`, there is more.
@@ -406,7 +407,12 @@ void call_send_again(struct client_actor *a, struct client_call *call);
 
 /* Set the deadline to the earliest of those of the client, the step and the message. */
 void call_arm_deadline(struct client_actor *a, struct client_call *call);
-/* This node knows no leader any more: see call_catch_up. */
+/* This node knows no leader, and has no reason to doubt its users and roles. */
+static inline bool calls_do_without_leader(const struct client_actor *a)
+{
+    return a->state.leader_id == 0 && !a->state.rights_in_doubt;
+}
+/* That has become true: see call_catch_up. */
 void calls_go_without_leader(struct client_actor *a);
 /* The current step got no reply in time. */
 void call_step_timed_out(struct client_actor *a, struct client_call *call);

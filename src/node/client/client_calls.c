@@ -544,13 +544,15 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
 {
     struct msg base = a->state.base;
     bool had_leader = a->state.leader_id != 0;
-    a->auth_confirmed = a->auth_confirmed && state->leader_id == a->state.leader_id;
+    bool did_without_leader = calls_do_without_leader(a);
     a->state = *state;
     a->state.base = base;
+    if (!did_without_leader && calls_do_without_leader(a)) {
+        calls_go_without_leader(a);
+    }
     if (a->state.leader_id != 0) {
         deadlines_clear(&a->deadlines, &a->leaderless);
     } else if (had_leader) {
-        calls_go_without_leader(a);
         deadlines_set(&a->deadlines, &a->leaderless,
                       a->now_us + (uint64_t)LEADERLESS_ELECTION_TIMEOUTS * a->config.raft.election_timeout_ms * 1000);
     }

@@ -26,6 +26,7 @@ static void drop_command(struct client_call *call)
 {
     call->step_is_write = false;
     call->needs_lease = false;
+    call->rights_outdated = false;
     call->waits_for_map = false;
     bytes_free(&call->command);
     if (call->kept != NULL) {
@@ -112,12 +113,17 @@ static bool step_allowed(struct client_actor *a, struct client_call *call, const
     return error == OK && !call->waits_for_access;
 }
 
-/* The call's command as it goes into the log. */
+/* The call's command as it goes into the log. In a partitioned cluster the leader writes a revision into the entry. Renewals
+ * of leases come often, and their clients do not need the present revision. */
 static struct bytes proposal_of(const struct client_actor *a, const struct client_call *call)
 {
     const struct command checked = {
         .op = COMMAND_CHECKED, .revision = (int64_t)a->auth->revision, .inner = bytes_view(&call->command)};
-    return a->auth->enabled && a->span == NULL ? encoded(&checked) : bytes_copy(checked.inner);
+    if (a->span == NULL) {
+        return a->auth->enabled ? encoded(&checked) : bytes_copy(checked.inner);
+    }
+    return call->command.data[1] != COMMAND_LEASE_KEEPALIVE ? command_at(checked.inner, access_checked_index(a, call))
+                                                             : bytes_copy(checked.inner);
 }
 
 static void send_proposal(struct client_actor *a, struct client_call *call)
@@ -149,14 +155,6 @@ void call_propose(struct client_actor *a, struct client_call *call, const struct
 {
     ASSERT(!call->step_is_write);
     call->command = encoded(command);
-    /* In a partitioned cluster the leader writes a revision into the entry. Renewals of leases come often, and their
-     * clients do not need the present revision. */
-    if (a->span != NULL && command->op != COMMAND_LEASE_KEEPALIVE) {
-        const struct command at = {.op = COMMAND_AT, .inner = bytes_view(&call->command)};
-        struct bytes wrapped = encoded(&at);
-        bytes_free(&call->command);
-        call->command = wrapped;
-    }
     call->step_is_write = true;
     call->step_grows = a->state.low_space && command_grows(command);
     send_proposal(a, call);
@@ -194,6 +192,9 @@ static void send_read(struct client_actor *a, struct client_call *call, const st
     bool range = query != NULL && query->kind == QUERY_RANGE;
     m->max_staleness_us = range ? call->max_staleness_us : 0;
     m->query = query != NULL ? query_create(query) : NULL;
+    if (query != NULL && !serializable && m->max_staleness_us == 0) {
+        m->query->checked_index = access_checked_index(a, call);
+    }
     if (parts != NULL) {
         m->parts = *parts;
     }
@@ -249,7 +250,7 @@ void call_catch_up(struct client_actor *a, struct client_call *call, bool leader
 {
     call->uncounted = true;
     call->leader_optional = leader_optional;
-    call->went_without_leader = leader_optional && a->state.leader_id == 0;
+    call->went_without_leader = leader_optional && calls_do_without_leader(a);
     call_query(a, call, &(struct query){.kind = QUERY_REVISION, .serializable = call->went_without_leader});
 }
 
@@ -504,6 +505,7 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
     if (error == OK && reply->result != NULL) {
         error = reply->result->error;
     }
+    call->rights_outdated = call->rights_outdated || error == ERR_RIGHTS_CHANGED;
     bool no_effect = error == ERR_TAKEN || error == ERR_RIGHTS_CHANGED || error == ERR_LEASE_UNKNOWN_HERE;
     if (no_effect && call->step_is_write) {
         call->needs_lease = call->needs_lease || error == ERR_LEASE_UNKNOWN_HERE;
@@ -520,8 +522,8 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
         read_elsewhere(a, call);
         return;
     }
-    if (call->kept != NULL && !call->trusted && a->auth->enabled &&
-        a->auth->restricted_revision > call->rights_revision) {
+    bool restricted = a->auth->enabled && a->auth->restricted_revision > call->rights_revision;
+    if (call->kept != NULL && !call->trusted && (restricted || error == ERR_RIGHTS_CHANGED)) {
         read_again(a, call, reply);
         return;
     }

@@ -17,9 +17,6 @@
 /* Requests of one call that the watch actor has not answered. With more than that the call fails with "too many
  * requests". */
 #define WATCH_REQUESTS_MAX 4096
-/* Bytes that a stream's client may have read before the watch actor gets an acknowledgement. Less than
- * WATCH_STREAM_SHARE. */
-#define WATCH_ACK_BYTES (8 * 1024)
 
 /* The watches of one call. Ready when zero-initialised. */
 struct call_watches {

@@ -37,6 +37,7 @@ static void started(void *self, uint64_t now_us)
     a->boot.now_us = now_us;
     a->boot.configuration = &a->boot_configuration;
     a->boot.term_runs = a->boot_term_runs;
+    raft_rights_init(a, now_us);
     a->core = raft_create(&a->boot);
     a->boot.tail = NULL;
     mem_free(a->boot_term_runs);
@@ -351,6 +352,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         event.cluster_time_us = ((const struct raft_index *)m)->cluster_time_us;
         if (m->kind == RAFT_APPLIED) {
             a->lease_count = ((const struct raft_index *)m)->lease_count;
+            a->rights.applied_index = event.index;
             event.has_leases = a->lease_count > 0;
             a->revisions.applied_revision = ((const struct raft_index *)m)->revision;
             a->placement.decider = ((const struct raft_index *)m)->decider;
@@ -413,7 +415,8 @@ static void step_and_carry_out_once(struct raft_actor *a, uint64_t now_us)
     raft_status(a->core, &status);
     stage_times_note(&a->stage_times, &status, now_us);
     raft_status_note_rate(a, &status, now_us);
-    if (raft_port_flush(a, &status, now_us)) {
+    bool doubt_changed = raft_rights_flush(a, &status, now_us);
+    if (raft_port_flush(a, &status, now_us) || doubt_changed) {
         a->effects.state_changed = true;
     }
     raft_majority_flush(a, &status, now_us);

@@ -90,6 +90,9 @@ static uint64_t next_deadline(const struct raft_actor *a, const struct raft_stat
     if (raft_actor_is_blank(a) && !a->quiet_seen) {
         earliest(&at_us, a->quiet_at_us);
     }
+    if (a->rights.in_doubt) {
+        earliest(&at_us, a->rights.leader_due_us);
+    }
     if (!a->port_confirmed) {
         earliest(&at_us, a->port_confirm_by_us);
     }

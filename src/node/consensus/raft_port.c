@@ -5,7 +5,8 @@
  * client port (enum client_port) depends on whether this node is a member of its cluster:
  *
  *   serves   while a configuration that the node knows includes it
- *   probes   before that. In a cluster with partitions the node also waits until it knows their map (raft_map.c). After a
+ *   probes   before that. A node that joins waits until it has applied its own admission, and so the users of that time.
+ *            In a cluster with partitions the node also waits until it knows their map (raft_map.c). After a
  *            start it also waits until it has heard from the cluster, because it may have been removed while it was off.
  *            The first member that it calls tells it so. If no member answers within an election timeout, the node
  *            answers what it can without the others.
@@ -32,8 +33,7 @@ bool raft_port_flush(struct raft_actor *a, const struct raft_status *status, uin
     }
     enum client_port before = a->port;
     a->port_confirmed = a->port_confirmed || now_us >= a->port_confirm_by_us || hears_cluster(a, status);
-    a->port = status->removed                                      ? PORT_CLOSED
-              : is_member(a) && a->port_confirmed && !a->map_waits ? PORT_SERVES
-                                                                   : PORT_PROBES;
+    a->joins = !is_member(a) || (a->joins && a->rights.applied_index < status->configuration_index);
+    a->port = status->removed ? PORT_CLOSED : !a->joins && a->port_confirmed && !a->map_waits ? PORT_SERVES : PORT_PROBES;
     return a->port != before;
 }

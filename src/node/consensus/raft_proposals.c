@@ -43,7 +43,7 @@ void raft_proposals_hold(struct raft_actor *a, struct raft_propose *propose)
         MSG_FREE(propose);
         return;
     }
-    raft_revisions_wrap(a, &propose->command);
+    raft_revisions_wrap(a, propose);
     enum err error = may_use(a, command_feature_level(bytes_view(&propose->command)), a->now_us);
     if (error != OK) {
         raft_actor_refuse(a, propose->request_id, error);
@@ -187,7 +187,7 @@ void raft_proposals_give_back(struct raft_actor *a, uint64_t to, uint64_t term, 
     raft_actor_send(a, &refused);
 }
 
-static void add_next(struct entries *block, const struct entry *e)
+void raft_proposals_add(struct entries *block, const struct entry *e)
 {
     struct entry next = *e;
     next.index = block->count + 1;
@@ -218,7 +218,7 @@ void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, 
         }
         enum err use = leads ? may_use(a, command_feature_level(e->data), now_us) : OK;
         newer_refusal = use != OK ? use : newer_refusal;
-        add_next(use == OK ? fresh : newer, e);
+        raft_proposals_add(use == OK ? fresh : newer, e);
     }
     if (newer->count > 0) {
         raft_proposals_give_back(a, message->from, message->term, &newer, newer_refusal);
@@ -236,7 +236,7 @@ void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, 
 /* The error that the client gets for a command that the leader gave back. */
 static enum err refusal_of(enum err refusal)
 {
-    return refusal == ERR_OVERLOAD || refusal == ERR_NOT_AGREED ? refusal : ERR_LEADER_CHANGED;
+    return refusal == ERR_OVERLOAD || refusal == ERR_NOT_AGREED || refusal == ERR_RIGHTS_CHANGED ? refusal : ERR_LEADER_CHANGED;
 }
 
 void raft_proposals_refused(struct raft_actor *a, const struct raft_message *message, uint64_t now_us)
@@ -261,7 +261,7 @@ void raft_proposals_refused(struct raft_actor *a, const struct raft_message *mes
     for (size_t i = 0; i < message->entries->count; i++) {
         const struct entry *e = &message->entries->items[i];
         if (e->origin == a->own.boot_id) {
-            a->proposals_failed++;
+            a->proposals_failed += message->refusal != ERR_RIGHTS_CHANGED;
             raft_actor_refuse(a, e->request_id, refusal_of(message->refusal));
         }
     }

@@ -94,6 +94,10 @@ static void pass_on(struct raft_actor *a, struct read_request *request, uint64_t
         refuse(a, request, ERR_TOO_FAR_BEHIND);
         return;
     }
+    if (request->query != NULL && raft_revisions_outdate(a, request->query->checked_index)) {
+        refuse(a, request, ERR_RIGHTS_CHANGED);
+        return;
+    }
     request->read_index = index;
     if (request->query != NULL && revision != 0) {
         request->query->at_revision = revision;

@@ -13,6 +13,9 @@
  *   3. The leader answers with the present revision and the last index of its log.
  *   4. When the index is committed, the reads go to apply, which reads as of the revision.
  *
+ * Only group 0 knows the users. So each answer of the sequencer also says up to which entry of group 0 they have changed
+ * (raft_rights.c). A write or read that its node has checked with older rights is refused with ERR_RIGHTS_CHANGED.
+ *
  * A taken group refuses writes (change.h). If their nodes proposed them again, the next TAKE could come first each time. So
  * after a TAKE the leader keeps such commands in a *line*, and lets them follow the OUTCOME in their order. This is only for
  * fairness. If the outcome is late or the line is long, all pass and are refused. Then no TAKE stays whose coordinator is gone.
@@ -77,18 +80,27 @@ static bool takes_revision(const struct command *c)
     }
 }
 
-void raft_revisions_wrap(const struct raft_actor *a, struct bytes *command)
+void raft_revisions_wrap(const struct raft_actor *a, struct raft_propose *propose)
 {
     struct command inner;
-    if (!a->revisions.on || command_decode(bytes_view(command), &inner) != OK || !takes_revision(&inner)) {
-        return;
+    /* A client actor without the map has not said with which rights it has checked. The state machine sends it to the map. */
+    bool checks = propose->request_id != 0 && REQUEST_CLIENT_OF(propose->request_id) < a->to.checking_count;
+    if (a->revisions.on && !checks && command_decode(bytes_view(&propose->command), &inner) == OK &&
+        takes_revision(&inner)) {
+        struct bytes wrapped = command_at(bytes_view(&propose->command), 0);
+        bytes_free(&propose->command);
+        propose->command = wrapped;
     }
-    const struct command at = {.op = COMMAND_AT, .inner = bytes_view(command)};
-    struct bytes wrapped = {.size = command_size(&at)};
-    wrapped.data = mem_alloc(wrapped.size);
-    command_encode(&at, wrapped.data);
-    bytes_free(command);
-    *command = wrapped;
+}
+
+bool raft_revisions_outdate(const struct raft_actor *a, uint64_t checked_index)
+{
+    return checked_index != 0 && (a->revisions.rights_index == 0 || checked_index < a->revisions.rights_index);
+}
+
+static void note_rights(struct raft_revisions *r, uint64_t rights_index)
+{
+    r->rights_index = rights_index > r->rights_index ? rights_index : r->rights_index;
 }
 
 static uint32_t revisions_of(const struct entries *block)
@@ -108,7 +120,7 @@ static void refuse_write(struct raft_actor *a, struct held_write *write, enum er
         return;
     }
     for (size_t i = 0; i < write->block->count; i++) {
-        a->proposals_failed++;
+        a->proposals_failed += error != ERR_RIGHTS_CHANGED;
         raft_actor_refuse(a, write->block->items[i].request_id, error == ERR_NOT_LEADER ? ERR_LEADER_CHANGED : error);
     }
     entries_free(&write->block);
@@ -245,9 +257,32 @@ enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint6
     return OK;
 }
 
+/* Refuses the commands that were checked with old rights. The block keeps the others. */
+static void refuse_outdated(struct raft_actor *a, struct held_write *write)
+{
+    const struct entries *all = write->block;
+    size_t first = 0;
+    while (first < all->count && !raft_revisions_outdate(a, command_checked_index(all->items[first].data))) {
+        first++;
+    }
+    if (first == all->count) {
+        return;
+    }
+    struct held_write outdated = {.block = entries_create(all->count, all->bytes), .from = write->from};
+    struct entries *rest = entries_create(all->count, all->bytes);
+    for (size_t i = 0; i < all->count; i++) {
+        bool old = raft_revisions_outdate(a, command_checked_index(all->items[i].data));
+        raft_proposals_add(old ? outdated.block : rest, &all->items[i]);
+    }
+    entries_free(&write->block);
+    write->block = rest;
+    refuse_write(a, &outdated, ERR_RIGHTS_CHANGED);
+}
+
 /* Append the commands with the revisions after this one. Returns the last one that was used. */
 static int64_t append_write(struct raft_actor *a, struct held_write *write, int64_t revision, uint64_t now_us)
 {
+    refuse_outdated(a, write);
     for (size_t i = 0; i < write->block->count; i++) {
         struct view data = write->block->items[i].data;
         if (command_takes_revision(data)) {
@@ -255,7 +290,7 @@ static int64_t append_write(struct raft_actor *a, struct held_write *write, int6
             command_set_revision(entries_data(write->block, i), data.size, revision);
         }
     }
-    enum err error = raft_proposals_append(a, write->block, now_us);
+    enum err error = write->block->count > 0 ? raft_proposals_append(a, write->block, now_us) : OK;
     if (error != OK) {
         refuse_write(a, write, error);
     }
@@ -292,7 +327,8 @@ static void answer_read(struct raft_actor *a, const struct held_read *read, uint
                                  .term = term,
                                  .read_id = read->number,
                                  .read_index = index,
-                                 .revision = (uint64_t)revision};
+                                 .revision = (uint64_t)revision,
+.rights_index = a->revisions.rights_index};
     raft_actor_send(a, &reply);
 }
 
@@ -379,7 +415,7 @@ static void append_writes(struct raft_actor *a, const struct asker_grant *grant,
     r->write_count = left;
 }
 
-void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t now_us)
+void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t rights_index, uint64_t now_us)
 {
     struct raft_revisions *r = &a->revisions;
     struct raft_status status;
@@ -389,6 +425,7 @@ void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *a
     if (!asker_answer(&r->asker, answer, &grant)) {
         return;
     }
+    note_rights(r, rights_index);
     answer_reads(a, &grant, status.last_log_index);
     append_writes(a, &grant, now_us);
 }
@@ -408,10 +445,11 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
     if (m->type == RAFT_SEQUENCE_REPLY) {
         const struct sequence_answer answer = {
             .term = m->group_term, .number = m->read_id, .revision = (int64_t)m->revision};
-        raft_revisions_answer(a, &answer, now_us);
+        raft_revisions_answer(a, &answer, m->rights_index, now_us);
         return;
     }
     if (m->type == RAFT_READ_REVISION_REPLY) {
+        note_rights(&a->revisions, m->rights_index);
         read_points_answer(&a->revisions.points, m->term, m->read_id, m->read_index, (int64_t)m->revision);
         return;
     }

@@ -134,7 +134,7 @@ static void append_entries(struct raft_actor *a, uint64_t now_us)
 static void send_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t now_us)
 {
     if (answer->group == GROUP_DEFAULT) {
-        raft_revisions_answer(a, answer, now_us);
+        raft_revisions_answer(a, answer, raft_rights_told(a), now_us);
         return;
     }
     struct raft_message reply = {.type = RAFT_SEQUENCE_REPLY,
@@ -144,7 +144,8 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
                                  .read_id = answer->number,
                                  .group = answer->group,
                                  .group_term = answer->term,
-                                 .revision = (uint64_t)answer->revision};
+                                 .revision = (uint64_t)answer->revision,
+.rights_index = raft_rights_told(a)};
     if (answer->asker != a->own.member_id) {
         raft_peers_send_to(&a->peers, answer->group, &reply);
         return;

@@ -16,6 +16,7 @@
  *   raft_pilot.c      runs the autopilot, which decides which members vote
  *   raft_features.c   raises the feature level after an upgrade
  *   raft_snapshots.c  sends and receives snapshots
+ *   raft_rights.c     whether the log has users and roles that the client actors do not know
  *   raft_port.c       whether clients may use this node
  *   raft_groups.c     group 0 decides who is a member, the other groups of the node follow
  *   raft_placement.c  the members of a group other than 0
@@ -57,6 +58,14 @@ struct raft_majority {
     uint64_t look_at_us;            /* when the next line is due */
 };
 
+/* raft_rights.c; only in group 0 */
+struct raft_rights {
+    uint64_t index;         /* the rights index */
+    uint64_t applied_index; /* as apply has said. The core takes a snapshot as applied before apply has it */
+    uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: no longer */
+    bool in_doubt;
+};
+
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per group, so fields are ordered by topic */
 struct raft_actor {
     struct raft *core;
@@ -77,6 +86,7 @@ struct raft_actor {
     struct raft_members members;
     struct raft_pilot pilot;
     struct raft_majority majority;
+    struct raft_rights rights;
     struct member_starts starts; /* the newest starts of other members that this node knows of */
     bool renewing;               /* this process is about to restart as another member */
     bool stopping;
@@ -146,6 +156,7 @@ struct raft_actor {
     uint64_t armed_at_us, timer_generation;
     struct raft_status seen; /* as last logged and told to clients */
     enum client_port port;
+    bool joins;                  /* this node has not applied the entry that makes it a member */
     bool port_confirmed;         /* this node has heard from its cluster since its start, or waited long enough ... */
     uint64_t port_confirm_by_us; /* ... which is until this time */
     uint64_t leader_changes;     /* changes to a known leader, counted as etcd does */
@@ -240,6 +251,15 @@ void raft_map_take(struct raft_actor *a, const struct raft_map *m);
 /* Call it after the core's FLUSH. */
 void raft_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 
+/* ---- raft_rights.c ------------------------------------------------------------------------------------- */
+
+/* Call it before the core gets the tail of the log. */
+void raft_rights_init(struct raft_actor *a, uint64_t now_us);
+/* Call it after the core's FLUSH, before its effects are carried out. True: rights.in_doubt has changed. */
+bool raft_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+/* The rights index for an answer of the sequencer. 0: a member may be too old to read it. */
+uint64_t raft_rights_told(const struct raft_actor *a);
+
 /* ---- raft_port.c --------------------------------------------------------------------------------------- */
 
 /* Decide what the client port accepts. True: it has changed. */
@@ -307,6 +327,8 @@ void raft_proposals_refused(struct raft_actor *a, const struct raft_message *mes
 enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint64_t now_us);
 /* Append a command of this node, which no client waits for. ... or the errors of raft_features_raise */
 enum err raft_proposals_append_own(struct raft_actor *a, const struct command *command, uint64_t now_us);
+/* Copy a command to the end of a block that is not in the log yet. */
+void raft_proposals_add(struct entries *block, const struct entry *e);
 /* Send commands that `to` forwarded in this term back to it. Takes the block. */
 void raft_proposals_give_back(struct raft_actor *a, uint64_t to, uint64_t term, struct entries **block,
                               enum err refusal);
@@ -335,7 +357,9 @@ void raft_revisions_init(struct raft_actor *a);
 void raft_revisions_free(struct raft_actor *a);
 /* Clients wrap their commands, so that the leader can write a revision into them (COMMAND_AT). The state machine does
  * not, for example when a lease ends. Wrap such a command if the cluster is partitioned. */
-void raft_revisions_wrap(const struct raft_actor *a, struct bytes *command);
+void raft_revisions_wrap(const struct raft_actor *a, struct raft_propose *propose);
+/* Whether users or roles may have changed since a request was checked. checked_index: as in struct query. */
+bool raft_revisions_outdate(const struct raft_actor *a, uint64_t checked_index);
 /* Whether the block has commands that need revisions. */
 bool raft_revisions_wanted(const struct entries *block);
 /* Hold a block until it has revisions. from: the member that forwarded it, 0: this node. Takes the block, and gives it
@@ -343,8 +367,9 @@ bool raft_revisions_wanted(const struct entries *block);
 MUST_USE enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint64_t from);
 /* A message of another node, or of another group on this node. */
 void raft_revisions_received(struct raft_actor *a, const struct raft_message *m, uint64_t now_us);
-/* The sequencer answered. */
-void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t now_us);
+/* The sequencer answered. rights_index: raft_rights_told. */
+void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t rights_index,
+                           uint64_t now_us);
 /* Call it before the core's FLUSH, after proposals and reads. */
 void raft_revisions_flush(struct raft_actor *a, uint64_t now_us);
 /* Call it after the core's FLUSH: answer the reads whose index is committed. */

@@ -27,6 +27,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->voting_suspended = a->seen.voting_suspended;
     state->low_space = a->seen.cluster_low_space;
     state->port = a->port;
+    state->rights_in_doubt = a->rights.in_doubt;
     state->list_ignored = a->list_ignored;
     state->feature_level = a->seen.feature_level;
     state->configuration = *raft_configuration(a->core);

@@ -228,8 +228,25 @@ static void turn_to_own(struct relay_actor *a, struct relay_route *route, const 
     }
 }
 
+/* Invariant 4. False: it asks, unless a question is under way. */
+static bool has_caught_up(struct relay_actor *a)
+{
+    const struct group_actors *first = client_groups_find(a->replicas, GROUP_DEFAULT);
+    if (!a->caught_up && first != NULL && a->now_us >= a->catch_up_until_us) {
+        a->catch_up_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
+        a->catch_up_id = relay_ask_revision(a, first, false, a->catch_up_until_us);
+    }
+    return a->caught_up;
+}
+
 bool routes_take_reply(struct relay_actor *a, const struct client_reply *reply)
 {
+    if (reply->request_id == a->catch_up_id) {
+        a->reconsider = true;
+        a->caught_up = reply->error == OK && reply->result->error == OK;
+        a->catch_up_until_us = a->now_us + a->beat_us;
+        return true;
+    }
     for (struct relay_route *route = a->routes; route != NULL; route = route->next) {
         if (route->proof_id != reply->request_id) {
             continue;
@@ -267,7 +284,7 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     }
     route->proof_id = route->proof_until_us = 0;
     uint64_t host = next_host(a, route, report);
-    if (host != 0 && a->now_us >= route->retry_at_us &&
+    if (has_caught_up(a) && host != 0 && a->now_us >= route->retry_at_us &&
         (route->session == NULL || !can_host(a, report, route->session->stream.member))) {
         session_leave(a, route);
         session_begin(a, route, host);

@@ -18,6 +18,8 @@
  *     that revision, so this one first makes a linearizable read.
  *  3. No write is at a host when the clients begin to use this node's replica. The replica's next CLIENT_BARRIER would tell the
  *     client that this write was lost, and the client would repeat it.
+ *  4. No session begins before this node has caught up with group 0 once. Until then its client actors may have the users
+ *     from before its start, and a host would give them the keys of today.
  */
 #ifndef HOLDFAST_RELAY_STATE_H
 #define HOLDFAST_RELAY_STATE_H
@@ -80,6 +82,8 @@ struct relay_actor {
     struct pending calls; /* struct relay_call by the client's id */
     struct relay_guest *guests;
     struct pending visits; /* struct visit by its id on this node */
+    bool caught_up;                     /* invariant 4 */
+    uint64_t catch_up_id, catch_up_until_us;
     bool stopping;
     uint64_t stop_at_us;
 };

@@ -38,6 +38,13 @@ static uint64_t number(struct codec *c, uint64_t value)
 
 #define FIELD(c, field) ((field) = (__typeof__(field))number((c), (uint64_t)(field)))
 
+/* The last field of a message, which holdfast 0.2 does not know. It is left out if it is 0, and needs FEATURE_LEVEL_0_3
+ * otherwise. */
+static uint64_t last_number(struct codec *c, uint64_t value)
+{
+    return (c->out != NULL ? value != 0 : c->in.size > 0) ? number(c, value) : 0;
+}
+
 static void require(struct codec *c, bool holds)
 {
     c->in.failed = c->in.failed || (c->out == NULL && !holds);
@@ -137,6 +144,7 @@ static void code_query(struct codec *c, struct query *q)
     FIELD(c, q->cluster_time_us);
     FIELD(c, q->at_revision);
     FIELD(c, q->may_be_later);
+    q->checked_index = last_number(c, q->checked_index);
 }
 
 static void code_read(struct codec *c, struct msg *base)

@@ -149,13 +149,14 @@ static void answer(struct span_actor *a, struct span_change *c)
 /* ---- commands ------------------------------------------------------------------------------------------------ */
 
 /* The command inside AT, as every command that needs a number. */
-static struct bytes command_of(struct coordinator_command *from)
+static struct bytes command_of(const struct span_change *c, struct coordinator_command *from)
 {
+    bool checks = from->op == COMMAND_TAKE && c->request != NULL;
     struct command command = {.op = from->op, .flags = from->flags, .number = from->number};
     if (from->second.size > 0) {
         command.second = view_of(from->second.data, from->second.size);
     }
-    struct bytes out = span_command(&command);
+    struct bytes out = span_command(&command, checks ? command_checked_index(bytes_view(&c->request->command)) : 0);
     buffer_free(&from->second);
     return out;
 }
@@ -228,7 +229,7 @@ static void propose_next(struct span_actor *a, struct span_change *c)
         step->next = c->steps;
         c->steps = step;
         bool later = command.again;
-        step->command = command_of(&command);
+        step->command = command_of(c, &command);
         if (c->settled_change != 0 && command.op == COMMAND_OUTCOME && !later &&
             coordinator_is_committed(c->coordinator)) {
             /* Only the first OUTCOME gets the results. The coordinator may live, and its client may need them. */

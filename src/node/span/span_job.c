@@ -28,19 +28,12 @@ uint32_t span_group_after(const struct span_actor *a, uint32_t group)
     return next;
 }
 
-static struct bytes encoded(const struct command *command)
+struct bytes span_command(const struct command *command, uint64_t checked_index)
 {
-    struct bytes out = {.size = command_size(command)};
-    out.data = mem_alloc(out.size);
-    command_encode(command, out.data);
-    return out;
-}
-
-struct bytes span_command(const struct command *command)
-{
-    struct bytes inner = encoded(command);
-    struct bytes out = encoded(&(struct command){.op = COMMAND_AT, .inner = bytes_view(&inner)});
-    bytes_free(&inner);
+    struct buffer inner = {0};
+    command_encode(command, buffer_extend(&inner, command_size(command)));
+    struct bytes out = command_at(view_of(inner.data, inner.size), checked_index);
+    buffer_free(&inner);
     return out;
 }
 
@@ -114,6 +107,7 @@ static void take_reply(struct span_actor *a, struct span_asker *asker, uint64_t 
     } else if (unheard && (job->query != NULL || job->command.size > 0)) {
         deadlines_set(&a->deadlines, &job->deadline, a->now_us + JOB_AGAIN_US);
     } else {
+        job->checked_index = reply->result != NULL ? 0 : job->checked_index;
         job->result = reply->result;
         reply->result = NULL;
         go_on(a, job, error);
@@ -154,7 +148,7 @@ static void prepare(struct span_job *job, uint32_t group, uint64_t until_us, spa
 void span_job_propose(struct span_actor *a, struct span_job *job, uint32_t group, const struct command *command,
                       uint64_t until_us, span_job_fn *then)
 {
-    job->command = span_command(command);
+    job->command = span_command(command, job->checked_index);
     prepare(job, group, until_us, then);
     send_question(a, job);
 }
@@ -230,6 +224,9 @@ void *span_job_create(struct span_actor *a, size_t size, void *request)
     job->asker = (struct span_asker){.reply = take_reply, .is_long = take_is_long};
     job->deadline = (struct deadline){.place = DEADLINE_NONE, .kind = SPAN_DEADLINE_JOB};
     job->request = request;
+    if (request != NULL && job->request->kind == RAFT_PROPOSE) {
+        job->checked_index = command_checked_index(bytes_view(&((const struct raft_propose *)request)->command));
+    }
     job->next = a->jobs;
     if (a->jobs != NULL) {
         a->jobs->previous = job;

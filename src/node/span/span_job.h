@@ -31,6 +31,7 @@ struct span_job {
     struct span_asker asker;
     struct deadline deadline;
     struct span_job *next, *previous;
+    uint64_t checked_index; /* of the request, until a group has accepted it with a first command */
     struct msg *request;    /* of its client; owned, may be NULL */
     struct result *result;  /* the last answer; NULL: it had none. Take it to keep it */
     struct result *kept;    /* for the owner; freed with the job */
@@ -73,7 +74,7 @@ bool span_leads(const struct span_actor *a);
 /* The group of the map with the next higher number; GROUP_DEFAULT: there is none. */
 uint32_t span_group_after(const struct span_actor *a, uint32_t group);
 /* The command inside AT, encoded. */
-struct bytes span_command(const struct command *command);
+struct bytes span_command(const struct command *command, uint64_t checked_index);
 /* The command of a request, without AT. Views are borrowed. */
 struct command span_command_of(const struct raft_propose *request);
 

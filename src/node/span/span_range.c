@@ -317,7 +317,7 @@ static void read_begin(struct span_actor *a, struct span_range *r)
 
 static void ask_revisions(struct span_actor *a, struct span_range *r)
 {
-    const struct query q = {.kind = QUERY_REVISION};
+    const struct query q = {.kind = QUERY_REVISION, .checked_index = r->request->query->checked_index};
     r->phase = PHASE_ASKS;
     r->waiting = r->piece_count;
     r->revision = INT64_MAX;

@@ -270,6 +270,7 @@ static void ask_all(struct span_actor *a, struct span_txn *t, enum phase phase)
         struct txn_part *p = &t->parts[i];
         struct buffer body = {0};
         struct query q = {.kind = phase == PHASE_ASKS ? QUERY_REVISION : QUERY_TXN, .serializable = true};
+        q.checked_index = t->request->query->checked_index;
         MSG_FREE(p->reply);
         if (phase == PHASE_COMPARES) {
             compares_encode(t, p->partition, &body);

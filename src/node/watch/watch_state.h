@@ -54,16 +54,6 @@
 #define WATCH_UNPARK_MAX    64        /* watchers of one stream that continue in a round */
 #define WATCH_BATCH_BYTES   (1 << 20) /* a client actor's batch is sent when it has this size ... */
 #define WATCH_BATCH_COUNT   8192      /* ... or this many responses */
-#define WATCH_RESPONSE_COST 64
-#define WATCH_EVENT_COST    48 /* in addition to key and value */
-
-/* A stream may always have this much in flight, even if all streams together have too much. It is more than a client
- * actor receives before it acknowledges (WATCH_ACK_BYTES). */
-#ifndef HOLDFAST_SMALL_BOUNDS
-#define WATCH_STREAM_SHARE (16 * 1024)
-#else
-#define WATCH_STREAM_SHARE 500
-#endif
 #define WATCH_BUSY_RETRY_US (50 * UINT64_C(1000)) /* kv.db is locked by another process */
 
 struct watch_actor;

@@ -19,7 +19,12 @@
  *  2. A write names the revision of the copy (COMMAND_CHECKED). If a right was taken away since, the state machine refuses
  *     it, and the client actor checks it again.
  *  3. CLIENT_AUTH arrives before any answer or event from a later state. A read is then checked and sent again.
- *  4. Other groups than 0 and changes of members have no such order. For them the node catches up first.
+ *  4. Other groups than 0 have no such order. A step names how far its node had applied group 0 (access_checked_index). The
+ *     group refuses it if users or roles have changed since, and the node catches up. The node does that first for the first
+ *     watcher of a stream, and while a member runs holdfast 0.2.
+ *  5. Changes of members have no such order either. For them the node always catches up first.
+ *  6. A call that works without a leader may be allowed by an old copy. But the node catches up once after its start if it
+ *     knows a leader. And it waits for a leader while its rights are in doubt (consensus/raft_rights.c).
  */
 #ifndef HOLDFAST_CLIENT_ACCESS_H
 #define HOLDFAST_CLIENT_ACCESS_H
@@ -65,6 +70,8 @@ MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call
 /* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. If it revokes a
  * lease, it gets the keys that its user may delete. */
 void access_stamp(const struct client_actor *a, struct client_call *call);
+/* For a step that was allowed just now: its checked_index, as in struct query. */
+uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call);
 /* Whether the error says that the user is unknown or lacks a right. */
 bool access_is_refusal(enum err error);
 

@@ -32,10 +32,10 @@ static void helper_done(struct client_actor *a, struct client_call *helper, enum
 
 static void caught_up(struct client_actor *a, struct client_call *helper, const struct result *result)
 {
-    UNUSED(result);
-    check_of(helper)->caught_up = true;
     if (!helper->went_without_leader) {
-        a->auth_confirmed = a->auth_ever_confirmed = true;
+        check_of(helper)->caught_up = true;
+        ((struct client_call *)helper->state)->access->has_caught_up = true;
+        a->checked_index = result->applied_index > a->checked_index ? result->applied_index : a->checked_index;
     }
     helper_done(a, helper, OK);
 }
@@ -113,7 +113,7 @@ void access_forget(struct client_actor *a, struct client_call *call)
 struct command access_command(const struct client_call *call)
 {
     struct command command;
-    enum err error = command_decode(command_innermost(bytes_view(&call->command)), &command);
+    enum err error = command_decode(bytes_view(&call->command), &command);
     ASSERT(error == OK); /* call_propose has encoded it */
     return command;
 }
@@ -132,20 +132,15 @@ static struct buffer spans_of(const struct client_actor *a, const struct client_
 /* Another user may attach a key to the lease after the check. So the state machine checks again. */
 static void stamp_revocation(const struct client_actor *a, struct client_call *call, int64_t id)
 {
-    struct buffer encoded = {0};
     bool limited = a->auth->enabled && !auth_allows_all(a->auth, access_user(a, call), AUTH_WRITE);
     struct buffer spans = limited ? spans_of(a, call, AUTH_WRITE) : (struct buffer){0};
     const struct command revoke = {.op = COMMAND_LEASE_REVOKE,
                                    .flags = spans.size > 0 ? COMMAND_FORM_0_3 : 0,
                                    .lease_id = id,
                                    .within = view_of(spans.data, spans.size)};
-    command_encode(&revoke, buffer_extend(&encoded, command_size(&revoke)));
-    const struct command at = {.op = COMMAND_AT, .inner = view_of(encoded.data, encoded.size)};
-    const struct command *whole = command_takes_revision(bytes_view(&call->command)) ? &at : &revoke;
     bytes_free(&call->command);
-    call->command = (struct bytes){.data = mem_alloc(command_size(whole)), .size = command_size(whole)};
-    command_encode(whole, call->command.data);
-    buffer_free(&encoded);
+    call->command = (struct bytes){.data = mem_alloc(command_size(&revoke)), .size = command_size(&revoke)};
+    command_encode(&revoke, call->command.data);
     buffer_free(&spans);
 }
 
@@ -199,32 +194,33 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
     return allowed ? OK : ERR_PERMISSION_DENIED;
 }
 
-/* Whether authentication is on, or may be on soon. */
-static bool has_root(const struct client_actor *a)
-{
-    return auth_user(a->auth, AUTH_ROOT) != NULL;
-}
-
 static bool needs_leader(const struct client_call *call, const struct need *need)
 {
     if (need->kind == NEED_QUERY) {
-        return !need->query->serializable && call->max_staleness_us == 0;
+        return !need->query->serializable && (call->max_staleness_us == 0 || need->query->kind != QUERY_RANGE);
     }
     return need->kind == NEED_COMMAND || need->kind == NEED_CLUSTER || need->with_leader;
 }
 
-/* Whether an old copy could allow the call without any actor noticing (access.h, 4). */
+uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call)
+{
+    bool groups_check = a->span != NULL && a->state.feature_level >= FEATURE_LEVEL_0_3;
+    return groups_check && !call->trusted && !call->rights_outdated ? a->checked_index : 0;
+}
+
+/* Whether an old copy could allow the call without any actor noticing (access.h, 4 to 6). */
 static bool needs_newest_rights(const struct client_actor *a, const struct client_call *call, const struct need *need)
 {
-    bool of_keys = need->kind == NEED_KEYS || need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
-    if ((need->kind != NEED_CLUSTER && !(of_keys && a->span != NULL)) || a->index >= a->links->checking_count) {
+    if (a->index >= a->links->checking_count) {
         return false;
     }
-    if (!needs_leader(call, need)) { /* a new node may get the keys of a group before it gets the users */
-        return !a->auth_ever_confirmed;
+    if (!needs_leader(call, need)) {
+        bool first_watcher =
+            need->kind == NEED_KEYS && a->span != NULL && (call->access == NULL || !call->access->has_caught_up);
+        return a->state.rights_in_doubt || (a->checked_index == 0 && need->kind != NEED_USER) || first_watcher;
     }
-    /* Without the user root, calls for keys pay only once after each change of the leader. */
-    return !of_keys || !a->auth_confirmed || has_root(a);
+    bool is_step = need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
+    return need->kind == NEED_CLUSTER || (is_step && a->span != NULL && access_checked_index(a, call) == 0);
 }
 
 /* Whether the request lists all leases, and its user may not read all keys. */
@@ -270,7 +266,7 @@ static enum err check_or_ask(struct client_actor *a, struct client_call *call, c
         check->leases_revision = a->auth->revision;
         check->leases_checked = 0;
     }
-    if (in_doubt && !check->caught_up && (a->state.leader_id != 0 || needs_leader(call, need))) {
+    if (in_doubt && !check->caught_up && (!calls_do_without_leader(a) || needs_leader(call, need))) {
         call_catch_up(a, helper_create(a, call, &catch_up_ops), !needs_leader(call, need));
     } else if (error == ERR_LOGIN_FAILED) {
         access_basic_ask(a, &call->access->caller, helper_create(a, call, &password_ops));

@@ -39,6 +39,7 @@ struct call_access {
     struct buffer held; /* messages that wait for the check, each with its size (buffer_view) */
     size_t held_at;
     bool half_close_held;
+    bool has_caught_up;   /* for any check of this call */
     bool asked_to_renew;  /* the keys of a lease were read for a renewal */
     bool changes_cluster; /* its end goes into the audit log */
 };
@@ -54,7 +55,7 @@ uint64_t access_expiry_max_s(const struct client_actor *a);
 void access_basic_ask(struct client_actor *a, const struct caller *caller, struct client_call *helper);
 void access_basic_take(struct client_actor *a, struct caller *caller, const struct password_job *job);
 
-/* access_check.c: the command of the current step, without AT. */
+/* access_check.c: the command of the current step. */
 struct command access_command(const struct client_call *call);
 
 #endif
