@@ -814,6 +814,7 @@ enum client_kind {
 struct client_socket {
     struct msg base;
     int fd;
+    bool metrics_port; /* it came to listen_metrics */
 };
 
 /* apply -> client, raft -> client: the answer to a request. The client actor drops answers to requests that have timed
