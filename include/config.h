@@ -41,7 +41,8 @@ struct config_tls {
     char mode_word[CONFIG_MODE_MAX + 1];                                                        /* as in the file ... */
     enum tls_mode mode;                                                                         /* ... and parsed */
     char cert_file[PATH_TEXT_MAX + 1], key_file[PATH_TEXT_MAX + 1], ca_file[PATH_TEXT_MAX + 1]; /* "": not given */
-    char client_certificates_word[CONFIG_MODE_MAX + 1];                                         /* only client_tls */
+    char crl_file[PATH_TEXT_MAX + 1];
+    char client_certificates_word[CONFIG_MODE_MAX + 1]; /* only client_tls */
     enum tls_mode client_certificates;
 };
 
@@ -51,6 +52,7 @@ struct config {
     char data_dir[PATH_TEXT_MAX + 1];
     char listen_client[MEMBER_ADDRESS_MAX + 1];
     char listen_peer[MEMBER_ADDRESS_MAX + 1];
+    char listen_metrics[MEMBER_ADDRESS_MAX + 1]; /* "": none */
     size_t member_count;
     struct config_member members[MEMBERS_MAX]; /* in the file's order */
     size_t node_index;                         /* this process in `members` */

@@ -87,7 +87,7 @@ static bool is_text(const struct config_key *key)
 static bool may_be_missing(const struct config_key *key)
 {
     return key->type == CONFIG_WORDS || key->type == CONFIG_BOUND || key->type == CONFIG_HEX ||
-           key->type == CONFIG_NODES || (key->type == CONFIG_PATH && key->least == 0);
+           key->type == CONFIG_NODES || (is_text(key) && key->least == 0);
 }
 
 static void number_store(const struct config_key *key, void *owner, uint64_t value)
@@ -220,7 +220,7 @@ static enum err read_text(const struct config_key *key, const config_setting_t *
     if (strlen(text) > key->most) {
         return config_refuse(at, line, "%s has %zu bytes; expected %" PRIu64 " at most", name, strlen(text), key->most);
     }
-    const char *fault = text_fault(key->type, text);
+    const char *fault = text[0] != '\0' ? text_fault(key->type, text) : NULL;
     if (fault != NULL) {
         return config_refuse(at, line, "%s \"%s\" is malformed; expected %s", name, text, fault);
     }

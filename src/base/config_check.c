@@ -163,6 +163,11 @@ static enum err check_tls(struct config_tls *tls, bool peers, const struct confi
         return config_refuse(problem, line_of(lines, group, "mode"), "%s.mode is \"%s\"; %s", group, tls->mode_word,
                              expected);
     }
+    if (tls->crl_file[0] != '\0' && !peers && tls->mode != TLS_OFF && tls->client_certificates == TLS_OFF) {
+        return config_refuse(
+            problem, line_of(lines, group, "crl_file"),
+            "client_tls.crl_file has no effect, because clients are not asked for certificates; expected a ca_file, and client_certificates");
+    }
     const char *missing = NULL;
     if (tls->cert_file[0] == '\0') {
         missing = "cert_file";
@@ -328,6 +333,10 @@ enum err config_check(struct config *c, const struct config_lines *lines, const 
     if (strcmp(c->listen_client, c->listen_peer) == 0) {
         return config_refuse(problem, line_of(lines, "", "listen_peer"),
                              "listen_peer is the address of listen_client; expected another port");
+    }
+    if (strcmp(c->listen_metrics, c->listen_client) == 0 || strcmp(c->listen_metrics, c->listen_peer) == 0) {
+        return config_refuse(problem, line_of(lines, "", "listen_metrics"),
+                             "listen_metrics is the address of listen_client or listen_peer; expected another port");
     }
     enum err error = check_members(c, lines, problem);
     if (error == OK) {

@@ -41,6 +41,8 @@
       "address to accept clients on")                                                                                  \
     X("", "listen_peer", CONFIG_ADDRESS, struct config, listen_peer, "host:port", 3, MEMBER_ADDRESS_MAX, 0,            \
       "address to accept other nodes on")                                                                              \
+    X("", "listen_metrics", CONFIG_ADDRESS, struct config, listen_metrics, "host:port", 0, MEMBER_ADDRESS_MAX, 0,      \
+      "address for health, version and metrics in plain HTTP; empty: none")                                            \
                                                                                                                        \
     X("", "bootstrap", CONFIG_FLAG, struct config, bootstrap, "", 0, 1, 0,                                             \
       "true: an empty node creates the cluster alone, and others join it")                                             \
@@ -87,6 +89,8 @@
       "PEM file with the key of that certificate")                                                                     \
     X("client_tls", "ca_file", CONFIG_PATH, struct config, client_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,                \
       "PEM file with the CAs that sign the certificates of clients")                                                   \
+    X("client_tls", "crl_file", CONFIG_PATH, struct config, client_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,              \
+      "file with lists of revoked certificates of clients")                                                            \
     X("client_tls", "client_certificates", CONFIG_WORDS, struct config, client_tls.client_certificates_word, "", 0,    \
       CONFIG_MODE_MAX, 0, "certificates of clients: off, accept or require; empty: require if there is a ca_file")     \
                                                                                                                        \
@@ -98,6 +102,8 @@
       "PEM file with the key of that certificate")                                                                     \
     X("peer_tls", "ca_file", CONFIG_PATH, struct config, peer_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,                    \
       "PEM file with the CAs that sign the certificates of other nodes")                                               \
+    X("peer_tls", "crl_file", CONFIG_PATH, struct config, peer_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,                  \
+      "file with lists of revoked certificates of other nodes")                                                        \
                                                                                                                        \
     X("raft", "election_timeout_ms", CONFIG_U32, struct config, raft.election_timeout_ms, "ms", 50, 60000, 1000,       \
       "silence of the leader after which a follower starts an election")                                               \

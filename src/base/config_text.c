@@ -10,6 +10,8 @@
  *    configuration, so @include is refused.
  *  - A comma after the last element of a list is an error. So that comma is left out.
  *
+ * The bound of a partition must be the key that the operator sees in the file. So it must be UTF-8, with known escapes only.
+ *
  * All other errors are left to libconfig.
  */
 #include "config_internal.h"
@@ -25,7 +27,8 @@ struct scan {
     const char *text;
     size_t size, at;
     unsigned line;
-    size_t comma; /* after the last one in `out`, if only blanks and comments followed; 0: none */
+    size_t comma;  /* after the last one in `out`, if only blanks and comments followed; 0: none */
+    bool in_bound; /* the last word was `from` or `to` */
     struct buffer *out;
     const struct config_problem *problem;
 };
@@ -54,6 +57,9 @@ static void copy_line_comment(struct scan *s)
     while (s->at < s->size && peek(s, 0) != '\n' && peek(s, 0) != '\r') {
         copy(s, 1);
     }
+    if (s->at == s->size) {
+        buffer_u8(s->out, '\n'); /* libconfig refuses a comment without its line end */
+    }
 }
 
 static enum err copy_block_comment(struct scan *s)
@@ -70,18 +76,55 @@ static enum err copy_block_comment(struct scan *s)
     return config_refuse(s->problem, line, "comment is not closed; expected */");
 }
 
+/* Check the escape that begins here. libconfig leaves out \x00, and its versions differ in the escapes that they know. */
+static enum err check_escape(const struct scan *s)
+{
+    char kind = peek(s, 1);
+    bool hex =
+        (kind == 'x' || kind == 'X') && isxdigit((unsigned char)peek(s, 2)) && isxdigit((unsigned char)peek(s, 3));
+    if (hex && peek(s, 2) == '0' && peek(s, 3) == '0') {
+        return config_refuse(s->problem, s->line, "a text cannot have the zero byte \\x00; expected %s",
+                             s->in_bound ? "from_hex or to_hex for such a bound" : "other characters");
+    }
+    if (s->in_bound && !hex && strchr("\\\"fnrt", kind) == NULL) {
+        return config_refuse(s->problem, s->line,
+                             "a bound has an unknown escape; expected \\\\, \\\", \\xNN, or from_hex and to_hex");
+    }
+    return OK;
+}
+
 static enum err copy_text(struct scan *s)
 {
     unsigned line = s->line;
+    bool line_ends = false;
     copy(s, 1);
-    while (s->at < s->size) {
-        char byte = peek(s, 0);
-        copy(s, byte == '\\' ? 2 : 1);
-        if (byte == '"') {
-            return OK;
+    while (s->at < s->size && peek(s, 0) != '"') {
+        uint32_t code = 0;
+        struct view rest = view_of(s->text + s->at, s->size - s->at);
+        size_t size = utf8_next(rest, &code);
+        if (size == 0 && s->in_bound) {
+            char stray[TEXT_STRAY_MAX];
+            text_name_stray(rest, stray);
+            return config_refuse(s->problem, s->line, "%s; expected from_hex or to_hex for a bound that is no text",
+                                 stray);
         }
+        if (size > 0 && code == 0) {
+            return config_refuse(s->problem, s->line, "zero byte; expected text");
+        }
+        if (code == '\\' && check_escape(s) != OK) {
+            return ERR_CONFIG;
+        }
+        line_ends = line_ends || code == '\n' || code == '\r';
+        copy(s, code == '\\' ? 2 : size > 0 ? size : 1);
     }
-    return config_refuse(s->problem, line, "text is not closed; expected \"");
+    if (s->at == s->size) {
+        return config_refuse(s->problem, line, "text is not closed; expected \"");
+    }
+    if (line_ends && s->in_bound) { /* its bytes would depend on the editor */
+        return config_refuse(s->problem, line, "a bound goes on in the next line; expected \" at its end, or \\n");
+    }
+    copy(s, 1);
+    return OK;
 }
 
 static bool is_word(char byte)
@@ -92,9 +135,12 @@ static bool is_word(char byte)
 /* Copies the name of a setting, or true or false. Digits in it are no numbers. */
 static void copy_word(struct scan *s)
 {
+    size_t start = s->at;
     while (is_word(peek(s, 0))) {
         copy(s, 1);
     }
+    struct view word = view_of(s->text + start, s->at - start);
+    s->in_bound = view_equal(word, view_of_text("from")) || view_equal(word, view_of_text("to"));
 }
 
 static enum err copy_number(struct scan *s)

@@ -729,6 +729,19 @@ static void partitions_with_mistakes_are_refused(void)
 
 /* ---- addresses ---------------------------------------------------------------------------------- */
 
+static void bounds_that_would_become_other_keys_are_refused(void)
+{
+    CU_ASSERT_TRUE(refused("partitions = ( { to = \"ab\\x00c\"; } );", 1, "zero byte \\x00; expected from_hex"));
+    CU_ASSERT_TRUE(refused("\ndata_dir = \"a\\X00\";", 2, "zero byte"));
+    CU_ASSERT_TRUE(refused("partitions = ( { from = \"a\" \"m\xfcller\"; } );", 1, "byte 0xfc is no UTF-8"));
+    CU_ASSERT_TRUE(refused("partitions = ( { to = \"m\\u00fc\"; } );", 1, "unknown escape"));
+    CU_ASSERT_TRUE(refused("partitions = ( { to = \"a\\0\"; } );", 1, "unknown escape"));
+    CU_ASSERT_TRUE(refused("partitions = ( { to = \"a\r\nb\"; } );", 1, "next line"));
+    /* These texts pass, and only the rest of the file is missing. */
+    CU_ASSERT_TRUE(refused("partitions = ( { to = \"m\xc3\xbc\\xfc\\\\x00\"; } ); data_dir = \"\xfc\"; # \xfc", 1,
+                           "cluster is missing"));
+}
+
 static void addresses_are_taken_apart(void)
 {
     char host[MEMBER_ADDRESS_MAX + 1];
@@ -759,6 +772,6 @@ SUITE("base config", TEST(least_file_gets_the_defaults), TEST(defaults_lie_in_th
       TEST(zero_byte_is_refused), TEST(unknown_keys_are_refused_at_every_depth), TEST(missing_keys_are_refused),
       TEST(wrong_types_are_refused), TEST(numbers_out_of_range_are_refused), TEST(bad_names_are_refused),
       TEST(bad_addresses_are_refused), TEST(relations_are_refused), TEST(sizes_that_contradict_are_refused),
-      TEST(too_many_members_are_refused), TEST(addresses_are_taken_apart), TEST(words_are_read),
-      TEST(discovery_srv_is_the_name_of_a_service), TEST(partitions_are_read_in_any_order),
-      TEST(partitions_with_mistakes_are_refused))
+      TEST(too_many_members_are_refused), TEST(bounds_that_would_become_other_keys_are_refused),
+      TEST(addresses_are_taken_apart), TEST(words_are_read), TEST(discovery_srv_is_the_name_of_a_service),
+      TEST(partitions_are_read_in_any_order), TEST(partitions_with_mistakes_are_refused))
