@@ -76,6 +76,7 @@ static bool take_endpoint(const char *text, size_t size, char *out, enum endpoin
 bool cli_take_endpoints(const char *value, void *values, char *problem)
 {
     struct cli_arguments *a = values;
+    a->endpoints_given = a->endpoint_count > 0; /* the first value is the default */
     a->endpoint_count = 0;
     while (*value != '\0') {
         value += strspn(value, ENDPOINT_BLANKS);

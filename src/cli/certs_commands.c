@@ -5,6 +5,7 @@
  */
 #include "certificate_facts.h"
 #include "certs_files.h"
+#include "certs_revoked.h"
 #include "listing.h"
 
 #include <stdlib.h>
@@ -17,6 +18,7 @@ struct authority {
     const struct cli_arguments *arguments;
     struct certs_place place;
     struct certs_pair pair;
+    X509_CRL *revoked; /* NULL: there is no list yet */
     size_t renewed;
 };
 
@@ -75,7 +77,7 @@ static bool open_ca(struct authority *ca, const char *cluster, bool with_key)
             fprintf(stderr, "holdfastctl: %s is not the certificate of a CA\n", ca->place.certificate);
             return false;
         }
-        return good;
+        return good && certs_read_list(ca->place.folder, &ca->revoked);
     }
     if (cluster == NULL) {
         fprintf(
@@ -107,14 +109,17 @@ static bool outlast(struct authority *ca, uint32_t days)
     return write_ca(ca, "renewed");
 }
 
-static bool issue(struct authority *ca, const struct certs_place *place, GENERAL_NAMES *hosts)
+/* old: the certificate that is there, or NULL. */
+static bool issue(struct authority *ca, const struct certs_place *place, GENERAL_NAMES *hosts, X509 *old)
 {
-    if (!check_name(place->name) || !outlast(ca, ca->arguments->days)) {
+    if (!check_name(place->name) || !outlast(ca, ca->arguments->days) ||
+        (old != NULL && !certs_keep_replaced(ca->place.folder, old))) {
         return false;
     }
     const char *what = exists(place->certificate) ? "renewed" : "created";
     struct certs_pair made = certs_issue(place->kind, place->name, hosts, ca->arguments->days, &ca->pair);
-    bool good = certs_write(place, &made, ca->place.certificate);
+    bool good = certs_write(place, &made, ca->place.certificate) &&
+                (place->kind != CERTS_NODE || ca->revoked == NULL || certs_write_list(place->folder, ca->revoked));
     if (good) {
         report(what, place, made.certificate);
     }
@@ -126,12 +131,13 @@ static bool issue(struct authority *ca, const struct certs_place *place, GENERAL
 static bool is_current(const struct authority *ca, const struct certs_place *place, X509 *certificate)
 {
     return certificate != NULL && exists(place->key) && X509_verify(certificate, ca->pair.key) == 1 &&
-           expires_s(certificate) > x509_seconds(NULL);
+           expires_s(certificate) > x509_seconds(NULL) && !certs_revoked_has(ca->revoked, certificate);
 }
 
 static int finish(struct authority *ca, bool good)
 {
     certs_pair_free(&ca->pair);
+    X509_CRL_free(ca->revoked);
     return good ? CLI_OK : CLI_FAILED;
 }
 
@@ -196,7 +202,7 @@ static bool create_node(struct authority *ca, const struct config *config, const
     if (good && sk_GENERAL_NAME_num(hosts) == before && is_current(ca, &place, old.certificate)) {
         report("kept", &place, old.certificate);
     } else if (good) {
-        good = issue(ca, &place, hosts);
+        good = issue(ca, &place, hosts, old.certificate);
     }
     GENERAL_NAMES_free(hosts);
     certs_pair_free(&old);
@@ -277,7 +283,7 @@ int command_certs_client(const struct cli_arguments *arguments)
     if (good && is_current(&ca, &place, old.certificate)) {
         report("kept", &place, old.certificate);
     } else if (good) {
-        good = issue(&ca, &place, NULL);
+        good = issue(&ca, &place, NULL, old.certificate);
     }
     if (good) {
         print_export("CACERT", place.ca);
@@ -288,7 +294,7 @@ int command_certs_client(const struct cli_arguments *arguments)
     return finish(&ca, good);
 }
 
-/* ---- renew, list ----------------------------------------------------------------------------------------- */
+/* ---- renew, revoke, list --------------------------------------------------------------------------------- */
 
 static bool renew(void *context, const struct certs_place *place)
 {
@@ -299,7 +305,11 @@ static bool renew(void *context, const struct certs_place *place)
     }
     bool good = certs_read(place, false, &old);
     GENERAL_NAMES *hosts = hosts_of(old.certificate);
-    good = good && issue(ca, place, hosts);
+    if (good && ca->arguments->word_count == 2 && certs_revoked_has(ca->revoked, old.certificate)) {
+        fprintf(stderr, "left out %s, which is revoked\n", place->certificate);
+    } else {
+        good = good && issue(ca, place, hosts, old.certificate);
+    }
     ca->renewed++;
     GENERAL_NAMES_free(hosts);
     certs_pair_free(&old);
@@ -318,9 +328,93 @@ int command_certs_renew(const struct cli_arguments *arguments)
     return finish(&ca, good);
 }
 
+struct search {
+    const char *name;
+    STACK_OF(X509) * found;
+};
+
+static bool collect(void *context, const struct certs_place *place)
+{
+    struct search *search = context;
+    struct certs_pair pair = {0};
+    return strcmp(place->name, search->name) != 0 ||
+           (certs_read(place, false, &pair) && sk_X509_push(search->found, pair.certificate) > 0);
+}
+
+/* Revoke all certificates of this CA for a name, or the first one in a file. */
+static bool revoke_all(struct authority *ca, const char *word)
+{
+    bool is_file = strchr(word, '/') != NULL;
+    struct search search = {.name = word, .found = is_file ? certs_read_all(word) : sk_X509_new_null()};
+    bool good = is_file ? search.found != NULL
+                        : certs_visit(ca->place.folder, collect, &search) &&
+                              certs_read_replaced(ca->place.folder, search.found);
+    size_t count = 0;
+    for (int i = 0; good && i < (is_file ? 1 : sk_X509_num(search.found)); i++) {
+        char date[X509_DATE_SIZE];
+        X509 *certificate = sk_X509_value(search.found, i);
+        char *name = x509_common_name(certificate);
+        if ((is_file || (name != NULL && strcmp(name, word) == 0)) && X509_verify(certificate, ca->pair.key) == 1 &&
+            X509_cmp(certificate, ca->pair.certificate) != 0) {
+            if (!certs_revoked_has(ca->revoked, certificate)) {
+                certs_revoked_add(ca->revoked, certificate);
+            }
+            fprintf(stderr, "revoked the certificate of %s that ends on %s\n", name != NULL ? name : word,
+                    x509_date(expires_s(certificate), date));
+            count++;
+        }
+        mem_free(name);
+    }
+    if (good && count == 0) {
+        fprintf(
+            stderr,
+            "holdfastctl: the CA in %s has signed no certificate \"%s\"; expected a name from certs list, or a path with a /\n",
+            ca->place.folder, word);
+    }
+    x509_free_all(search.found);
+    return good && count > 0;
+}
+
+static bool hand_out_list(void *context, const struct certs_place *place)
+{
+    const struct authority *ca = context;
+    return place->kind != CERTS_NODE || certs_write_list(place->folder, ca->revoked);
+}
+
+int command_certs_revoke(const struct cli_arguments *arguments)
+{
+    struct authority ca = {.arguments = arguments};
+    if (!open_ca(&ca, NULL, true)) {
+        return finish(&ca, false);
+    }
+    if (ca.revoked != NULL && X509_CRL_verify(ca.revoked, ca.pair.key) != 1) {
+        fprintf(stderr, "holdfastctl: %s/ca.crl is the list of another CA; move it away\n", ca.place.folder);
+        return finish(&ca, false);
+    }
+    ca.revoked = ca.revoked != NULL ? ca.revoked : certs_revoked_create(&ca.pair);
+    if (arguments->word_count > 2 && !revoke_all(&ca, arguments->words[2])) {
+        return finish(&ca, false);
+    }
+    certs_revoked_sign(ca.revoked, &ca.pair);
+    bool good = certs_write_list(ca.place.folder, ca.revoked) && certs_visit(ca.place.folder, hand_out_list, &ca);
+    if (good) {
+        fprintf(stderr,
+                "wrote %s/ca.crl, and a copy for each node. It counts at a node when you have copied it there,\n"
+                "and crl_file names it in client_tls and peer_tls.\n",
+                ca.place.folder);
+    }
+    return finish(&ca, good);
+}
+
+struct overview {
+    struct listing listing;
+    X509_CRL *revoked;
+};
+
 static bool list(void *context, const struct certs_place *place)
 {
-    struct listing *l = context;
+    struct overview *overview = context;
+    struct listing *l = &overview->listing;
     struct certs_pair pair = {0};
     char date[X509_DATE_SIZE];
     bool good = certs_read(place, false, &pair);
@@ -331,6 +425,7 @@ static bool list(void *context, const struct certs_place *place)
         listing_text(l, "name", "NAME", name != NULL ? name : "");
         listing_text(l, "expires", "EXPIRES", x509_date(expires_s(pair.certificate), date));
         listing_value(l, "days", "DAYS", "%" PRId64, (expires_s(pair.certificate) - x509_seconds(NULL)) / DAY_S);
+        listing_flag(l, "revoked", "REVOKED", certs_revoked_has(overview->revoked, pair.certificate));
         listing_text(l, "file", "FILE", place->certificate);
         mem_free(name);
     }
@@ -341,14 +436,14 @@ static bool list(void *context, const struct certs_place *place)
 int command_certs_list(const struct cli_arguments *arguments)
 {
     struct authority ca = {.arguments = arguments};
-    struct listing l;
     if (!open_ca(&ca, NULL, false)) {
         return finish(&ca, false);
     }
-    listing_start(&l, arguments->output == OUTPUT_JSON);
-    bool good = list(&l, &ca.place) && certs_visit(arguments->certs_dir, list, &l);
-    listing_end(&l);
-    if (l.json) {
+    struct overview all = {.revoked = ca.revoked};
+    listing_start(&all.listing, arguments->output == OUTPUT_JSON);
+    bool good = list(&all, &ca.place) && certs_visit(arguments->certs_dir, list, &all);
+    listing_end(&all.listing);
+    if (all.listing.json) {
         putchar('\n');
     }
     return finish(&ca, good);

@@ -53,22 +53,34 @@ static bool read_files(struct tls_files *files)
     return true;
 }
 
+STACK_OF(X509) * certs_read_all(const char *path)
+{
+    const char *why = NULL;
+    struct tls_files files = {.paths = {path}};
+    STACK_OF(X509) *all = read_files(&files) ? x509_read_all(bytes_view(&files.contents[TLS_CERT_FILE]), &why) : NULL;
+    tls_files_free(&files);
+    if (why != NULL) {
+        (void)fail(path, why);
+    }
+    return all;
+}
+
 bool certs_read(const struct certs_place *place, bool with_key, struct certs_pair *out)
 {
-    struct tls_files files = {.paths = {place->certificate, with_key ? place->key : NULL}};
-    bool good = read_files(&files);
-    STACK_OF(X509) *all = x509_read_all(bytes_view(&files.contents[TLS_CERT_FILE]));
-    out->certificate = all != NULL ? sk_X509_shift(all) : NULL;
-    out->key = with_key ? x509_read_key(bytes_view(&files.contents[TLS_KEY_FILE])) : NULL;
+    STACK_OF(X509) *all = certs_read_all(place->certificate);
+    *out = (struct certs_pair){.certificate = all != NULL ? sk_X509_shift(all) : NULL};
     x509_free_all(all);
+    if (out->certificate == NULL || !with_key) {
+        return out->certificate != NULL;
+    }
+    const char *why = NULL;
+    struct tls_files files = {.paths = {[TLS_KEY_FILE] = place->key}};
+    out->key = read_files(&files) ? x509_read_key(bytes_view(&files.contents[TLS_KEY_FILE]), &why) : NULL;
     tls_files_free(&files);
-    if (good && out->certificate == NULL) {
-        return fail(place->certificate, "has no certificate; expected PEM");
+    if (out->key != NULL && X509_check_private_key(out->certificate, out->key) != 1) {
+        why = "is not the key of the certificate beside it";
     }
-    if (good && with_key && (out->key == NULL || X509_check_private_key(out->certificate, out->key) != 1)) {
-        return fail(place->key, "is not the key of the certificate beside it; expected PEM without a pass phrase");
-    }
-    return good;
+    return why != NULL ? fail(place->key, why) : out->key != NULL;
 }
 
 static bool make_folders(const char *folder)
@@ -118,15 +130,37 @@ static struct view content_of(BIO *memory)
 static void append_other_cas(const char *path, BIO *out)
 {
     char problem[TLS_PROBLEM_MAX];
+    const char *why = NULL;
     struct tls_files old = {.paths = {path}};
     STACK_OF(X509) *all =
-        tls_files_read(&old, problem) == OK ? x509_read_all(bytes_view(&old.contents[TLS_CERT_FILE])) : NULL;
+        tls_files_read(&old, problem) == OK ? x509_read_all(bytes_view(&old.contents[TLS_CERT_FILE]), &why) : NULL;
     for (int i = 1; i < sk_X509_num(all); i++) {
         int written = PEM_write_bio_X509(out, sk_X509_value(all, i));
         ASSERT(written == 1);
     }
     x509_free_all(all);
     tls_files_free(&old);
+}
+
+/* A client that trusts only the root needs all CAs between it and the certificate. They may be in any order in the CA's file. */
+static void append_chain(X509 *certificate, struct view ca_file, BIO *out)
+{
+    const char *why = NULL;
+    STACK_OF(X509) *cas = x509_read_all(ca_file, &why);
+    X509 *last = certificate;
+    for (int left = sk_X509_num(cas); left > 0; left--) {
+        int i = 0;
+        while (i < sk_X509_num(cas) && X509_check_issued(sk_X509_value(cas, i), last) != X509_V_OK) {
+            i++;
+        }
+        last = sk_X509_value(cas, i);
+        if (last == NULL || X509_self_signed(last, 0) == 1) {
+            break;
+        }
+        int written = PEM_write_bio_X509(out, last);
+        ASSERT(written == 1);
+    }
+    x509_free_all(cas);
 }
 
 bool certs_write(const struct certs_place *place, const struct certs_pair *pair, const char *ca_path)
@@ -139,13 +173,88 @@ bool certs_write(const struct certs_place *place, const struct certs_pair *pair,
     if (place->kind == CERTS_CA) {
         append_other_cas(place->certificate, certificate);
     }
-    bool good = read_files(&ca) && make_folders(place->folder) &&
-                (ca_path == NULL || replace(place->ca, bytes_view(&ca.contents[TLS_CA_FILE]), CERTIFICATE_MODE)) &&
-                replace(place->key, content_of(key), KEY_MODE) &&
-                replace(place->certificate, content_of(certificate), CERTIFICATE_MODE);
+    bool good = read_files(&ca);
+    if (good && ca_path != NULL) {
+        append_chain(pair->certificate, bytes_view(&ca.contents[TLS_CA_FILE]), certificate);
+    }
+    good = good && make_folders(place->folder) &&
+           (ca_path == NULL || replace(place->ca, bytes_view(&ca.contents[TLS_CA_FILE]), CERTIFICATE_MODE)) &&
+           replace(place->key, content_of(key), KEY_MODE) &&
+           replace(place->certificate, content_of(certificate), CERTIFICATE_MODE);
     BIO_free(key);
     BIO_free(certificate);
     tls_files_free(&ca);
+    return good;
+}
+
+bool certs_keep_replaced(const char *directory, X509 *certificate)
+{
+    char folder[CERTS_FOLDER_SIZE], path[CERTS_PATH_SIZE + 32];
+    const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
+    (void)snprintf(folder, sizeof(folder), "%s/replaced", directory);
+    (void)snprintf(path, sizeof(path), "%s/%016" PRIx64 ".crt", folder,
+                   checksum64(view_of(ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial))));
+    BIO *pem = BIO_new(BIO_s_mem());
+    bool encoded = pem != NULL && PEM_write_bio_X509(pem, certificate) == 1;
+    ASSERT(encoded);
+    bool good = make_folders(folder) && replace(path, content_of(pem), CERTIFICATE_MODE);
+    BIO_free(pem);
+    return good;
+}
+
+bool certs_read_replaced(const char *directory, STACK_OF(X509) * out)
+{
+    char folder[CERTS_FOLDER_SIZE], path[CERTS_FOLDER_SIZE + NAME_MAX + 2];
+    (void)snprintf(folder, sizeof(folder), "%s/replaced", directory);
+    DIR *dir = opendir(folder);
+    if (dir == NULL) {
+        return errno == ENOENT || fail(folder, strerror(errno));
+    }
+    bool good = true;
+    for (const struct dirent *e; good && (e = readdir(dir)) != NULL;) {
+        const char *ending = strrchr(e->d_name, '.');
+        if (ending != NULL && strcmp(ending, ".crt") == 0) {
+            (void)snprintf(path, sizeof(path), "%s/%s", folder, e->d_name);
+            STACK_OF(X509) *all = certs_read_all(path);
+            good = all != NULL && sk_X509_push(out, sk_X509_shift(all)) > 0;
+            x509_free_all(all);
+        }
+    }
+    (void)closedir(dir);
+    return good;
+}
+
+bool certs_read_list(const char *folder, X509_CRL **out)
+{
+    char path[CERTS_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/ca.crl", folder);
+    *out = NULL;
+    if (access(path, F_OK) != 0) {
+        return true;
+    }
+    const char *why = NULL;
+    struct tls_files files = {.paths = {[TLS_CRL_FILE] = path}};
+    STACK_OF(X509_CRL) *all =
+        read_files(&files) ? x509_read_lists(bytes_view(&files.contents[TLS_CRL_FILE]), &why) : NULL;
+    if (sk_X509_CRL_num(all) > 1) {
+        why = "has several lists; expected only that of this CA";
+    } else if (all != NULL) {
+        *out = sk_X509_CRL_shift(all);
+    }
+    x509_free_lists(all);
+    tls_files_free(&files);
+    return why != NULL ? fail(path, why) : *out != NULL;
+}
+
+bool certs_write_list(const char *folder, X509_CRL *list)
+{
+    char path[CERTS_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/ca.crl", folder);
+    BIO *pem = BIO_new(BIO_s_mem());
+    bool encoded = pem != NULL && PEM_write_bio_X509_CRL(pem, list) == 1;
+    ASSERT(encoded);
+    bool good = replace(path, content_of(pem), CERTIFICATE_MODE);
+    BIO_free(pem);
     return good;
 }
 

@@ -2,9 +2,10 @@
 /*
  * certs_files.h: the directory of `holdfastctl certs`. Each folder in it has all that one machine or client needs.
  *
- *   ca.crt  ca.key
- *   nodes/NAME/    ca.crt  node.crt    node.key
+ *   ca.crt  ca.key  [ca.crl]
+ *   nodes/NAME/    ca.crt  node.crt    node.key  [ca.crl]
  *   clients/NAME/  ca.crt  client.crt  client.key
+ *   replaced/      *.crt: certificates that were renewed. They are still valid, so `certs revoke` needs them
  *
  * A file is replaced in one step, and keeps its owner and group. Functions that fail have printed why.
  */
@@ -31,8 +32,19 @@ void certs_locate(const char *directory, enum certs_kind kind, const char *name,
 
 /* Read the first certificate of the file, and its key if that is wanted. Free *out in any case. */
 MUST_USE bool certs_read(const struct certs_place *place, bool with_key, struct certs_pair *out);
-/* Write key and certificate. ca_path: the file to copy beside them; NULL for the CA itself. */
+/* Write key and certificate, the latter with the intermediate CAs above it. ca_path: the file to copy beside them; NULL for the CA itself. */
 MUST_USE bool certs_write(const struct certs_place *place, const struct certs_pair *pair, const char *ca_path);
+
+/* Read all certificates of a file. NULL: an error. */
+STACK_OF(X509) * certs_read_all(const char *path);
+/* Copy a certificate to replaced/. */
+MUST_USE bool certs_keep_replaced(const char *directory, X509 *certificate);
+/* Append all of replaced/. */
+MUST_USE bool certs_read_replaced(const char *directory, STACK_OF(X509) * out);
+/* Read ca.crl in the folder of the CA. *out is NULL if there is none. */
+MUST_USE bool certs_read_list(const char *folder, X509_CRL **out);
+/* Write ca.crl into a folder. */
+MUST_USE bool certs_write_list(const char *folder, X509_CRL *list);
 
 /* Call `visit` for all nodes and then all clients, in the order of their names. False: a call has returned false. */
 MUST_USE bool certs_visit(const char *directory, bool (*visit)(void *context, const struct certs_place *place),

@@ -7,7 +7,6 @@
 #include <openssl/ec.h>
 #include <string.h>
 
-#define BACKDATE_S  3600 /* for machines whose clock is behind */
 #define SERIAL_BITS 127
 
 bool certs_add_host(GENERAL_NAMES *hosts, const char *host)
@@ -41,7 +40,7 @@ static void sign(X509 *certificate, uint32_t days, EVP_PKEY *key)
     BIGNUM *serial = BN_new();
     bool done = serial != NULL && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
                 BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL &&
-                X509_gmtime_adj(X509_getm_notBefore(certificate), -BACKDATE_S) != NULL &&
+                X509_gmtime_adj(X509_getm_notBefore(certificate), -CERTS_BACKDATE_S) != NULL &&
                 X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, NULL) != NULL &&
                 X509_sign(certificate, key, NULL) > 0; /* the key's usual digest: SHA-256 */
     ASSERT(done);

@@ -5,7 +5,8 @@
 
 #include "net/x509.h"
 
-#define CERTS_NAME_MAX 64 /* bytes of a common name (RFC 5280, ub-common-name) */
+#define CERTS_NAME_MAX   64   /* bytes of a common name (RFC 5280, ub-common-name) */
+#define CERTS_BACKDATE_S 3600 /* for machines whose clock is behind */
 
 enum certs_kind { CERTS_CA, CERTS_NODE, CERTS_CLIENT };
 

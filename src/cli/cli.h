@@ -48,6 +48,7 @@ enum endpoint_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
 
 struct cli_arguments {
     size_t endpoint_count;
+    bool endpoints_given; /* by an option or a variable */
     char endpoints[ENDPOINTS_MAX][MEMBER_ADDRESS_MAX + 1];
     enum endpoint_scheme schemes[ENDPOINTS_MAX];
     enum output_format output;
@@ -77,6 +78,7 @@ struct cli_arguments {
 
     /* TLS and users; NULL: not given */
     const char *ca_file, *cert_file, *key_file;
+    const char *node_config;
     const char *user; /* the name ends at a colon */
     const char *password_option, *password_file, *new_password_option, *new_password_file;
     char *password, *new_password; /* from cli_arguments_take_passwords */
@@ -188,6 +190,7 @@ int command_hash(const struct cli_arguments *arguments);
 int command_certs_create(const struct cli_arguments *arguments); /* offline */
 int command_certs_client(const struct cli_arguments *arguments); /* offline */
 int command_certs_renew(const struct cli_arguments *arguments);  /* offline */
+int command_certs_revoke(const struct cli_arguments *arguments); /* offline */
 int command_certs_list(const struct cli_arguments *arguments);   /* offline */
 int command_auth_enable(const struct cli_arguments *arguments);
 int command_auth_disable(const struct cli_arguments *arguments);
@@ -209,6 +212,8 @@ int command_bench(const struct cli_arguments *arguments);
 
 /* The members, sorted by name, from the first endpoint that answers. Free them with free_unpacked. */
 enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out);
+/* For `auth enable`: warn if the members talk to each other without TLS. */
+void cli_warn_of_plain_peers(const struct cli_arguments *arguments);
 /* A member's client address as "host:port", or "" if it has announced none. out_size bytes. */
 void cli_member_address(const Etcdserverpb__Member *member, char *out, size_t out_size);
 

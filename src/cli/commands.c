@@ -80,6 +80,8 @@ static const struct usage_option options[] = {
                "Use TLS, and trust these CAs instead of the system's"),
     CREDENTIAL("cert", USAGE_FILE, cert_file, "FILE", "HOLDFASTCTL_CERT", "Use TLS, and show this client certificate"),
     CREDENTIAL("key", USAGE_FILE, key_file, "FILE", "HOLDFASTCTL_KEY", "The key of --cert"),
+    CREDENTIAL("node-config", USAGE_FILE, node_config, "FILE", "HOLDFASTCTL_NODE_CONFIG",
+               "Take endpoint and TLS files that are not given from this configuration of a node"),
     CREDENTIAL("user", USAGE_TEXT, user, "NAME", "HOLDFASTCTL_USER", "Log in as this user; NAME:PASSWORD works too"),
     CREDENTIAL("password-file", USAGE_FILE, password_file, "FILE", "HOLDFASTCTL_PASSWORD_FILE",
                "Its first line is the password of --user; - is standard input"),
@@ -498,8 +500,9 @@ static const struct usage_command commands[] = {
      .arguments = "FILE",
      .run = command_snapshot_save,
      .text = "Copy the store of one member into FILE while it runs",
-     .details = "FILE is replaced when the copy is complete and its SHA-256 is right. sqlite3 opens it. "
-                "Standard output (-), a pipe or a device gets the bytes as they come; trust them only after exit code 0.",
+     .details =
+         "FILE is replaced when the copy is complete and its SHA-256 is right. sqlite3 opens it. "
+         "Standard output (-), a pipe or a device gets the bytes as they come; trust them only after exit code 0.",
      .example = "holdfastctl snapshot save backup.db"},
     {.group = STORE,
      .name = "snapshot salvage",
@@ -579,6 +582,17 @@ static const struct usage_command commands[] = {
      .details =
          "Names and hosts stay. Nodes use copied files without a restart. The old certificates remain valid until they expire.",
      .example = "holdfastctl certs renew"},
+    {.group = CERTS,
+     .name = "certs revoke",
+     .arguments = "[NAME]",
+     .run = command_certs_revoke,
+     .offline = true,
+     .text = "Put all certificates of a node or client on the revocation list ca.crl",
+     .options = {"dir"},
+     .details =
+         "A NAME with a / is the file of one certificate. Without NAME the list is only written, also if it is empty. "
+         "Copy it to the nodes, as the crl_file of client_tls and peer_tls.",
+     .example = "holdfastctl certs revoke alice"},
     {.group = CERTS,
      .name = "certs list",
      .arguments = "",
@@ -725,6 +739,7 @@ static const struct usage_term environment[] = {
     {"HOLDFASTCTL_CACERT", "Used when --cacert is not given"},
     {"HOLDFASTCTL_CERT", "Used when --cert is not given"},
     {"HOLDFASTCTL_KEY", "Used when --key is not given"},
+    {"HOLDFASTCTL_NODE_CONFIG", "Used when --node-config is not given"},
     {"HOLDFASTCTL_USER", "Used when --user is not given"},
     {"HOLDFASTCTL_PASSWORD_FILE", "Used when --password-file is not given"},
     {"HOLDFASTCTL_PASSWORD", "Used when --password is not given"},
@@ -740,14 +755,16 @@ const struct usage_program cli_program = {
         "Endpoints are tried in their order. A read goes on to the next one after any failure. A write goes on only if "
         "it was certainly not carried out; otherwise its outcome is unknown, and the exit code says so. Commands that "
         "stay (watch, lease keep-alive, lock, elect) go on at another endpoint when a connection breaks.\n\n"
+        "Without endpoints, " CLI_CONFIG_DEFAULT " counts as --node-config if its node requires TLS.\n\n"
         "With -o json each answer or event is one JSON value in a line. Keys and values that are not UTF-8 are called "
         "key_base64 and value_base64.",
     .commands = commands,
     .command_count = ARRAY_COUNT(commands),
     .options = options,
     .option_count = ARRAY_COUNT(options),
-    .harmless = "serializable|max-staleness|force|physical|detail|interactive|prev-kv|keys-only|value-only|order|sort-by|"
-                "progress-notify|from-now|exec",
+    .harmless =
+        "serializable|max-staleness|force|physical|detail|interactive|prev-kv|keys-only|value-only|order|sort-by|"
+        "progress-notify|from-now|exec",
     .exits = exits,
     .environment = environment,
     .also = "holdfastd(8), holdfast.conf(5), sqlite3(1)",

@@ -6,12 +6,81 @@
 #include "password.h"
 
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 static struct {
     const struct cli_arguments *arguments;
+    struct config *node; /* of --node-config, or NULL */
     struct tls_context tls;
+    uint64_t files_checksum;   /* of the files that `tls` was made from */
+    uint64_t problem_checksum; /* of the last problem that was printed about them */
     char *user, *password, *token;
+    uint64_t logins;
 } own;
+
+/* On the machine of a node, its configuration says how to reach it. Options that are given go first. */
+static enum cli_exit load_node(struct cli_arguments *a)
+{
+    char problem[TLS_PROBLEM_MAX];
+    bool named = a->node_config != NULL;
+    if (!named && (a->endpoints_given || access(CLI_CONFIG_DEFAULT, R_OK) != 0)) {
+        return CLI_OK;
+    }
+    own.node = mem_zalloc(sizeof(*own.node));
+    if (config_load(named ? a->node_config : CLI_CONFIG_DEFAULT, own.node, problem, sizeof(problem)) != OK) {
+        return named ? (enum cli_exit)cli_misuse(a, problem) : CLI_OK;
+    }
+    const struct config_tls *tls = &own.node->client_tls;
+    if (!a->endpoints_given && (named || tls->mode == TLS_REQUIRE)) {
+        memcpy(a->endpoints[0], own.node->members[own.node->node_index].client, sizeof(a->endpoints[0]));
+    }
+    if (tls->mode != TLS_REQUIRE) {
+        return CLI_OK;
+    }
+    for (size_t i = 0; i < a->endpoint_count; i++) {
+        a->schemes[i] = a->schemes[i] == SCHEME_NONE ? SCHEME_HTTPS : a->schemes[i];
+    }
+    const char *ca_file = tls->ca_file[0] != '\0' ? tls->ca_file : own.node->peer_tls.ca_file;
+    if (a->ca_file == NULL && ca_file[0] != '\0') {
+        a->ca_file = ca_file;
+    }
+    if (a->cert_file == NULL && a->key_file == NULL && tls->client_certificates == TLS_REQUIRE &&
+        access(tls->key_file, R_OK) == 0) {
+        a->cert_file = tls->cert_file;
+        a->key_file = tls->key_file;
+    }
+    return CLI_OK;
+}
+
+/* Make a context, unless the files are those of the present one. */
+static bool read_tls(char problem[TLS_PROBLEM_MAX])
+{
+    const struct cli_arguments *a = own.arguments;
+    struct tls_files files = {.paths = {a->cert_file, a->key_file, a->ca_file}};
+    struct tls_context context = {0};
+    bool good = tls_files_read(&files, problem) == OK;
+    if (good && (own.tls.ssl == NULL || tls_files_checksum(&files) != own.files_checksum)) {
+        good = tls_context_create(&files, TLS_FOR_CALLING, TLS_OFF, &context, problem) == OK;
+    }
+    if (context.ssl != NULL) {
+        tls_context_free(&own.tls);
+        own.tls = context;
+        own.files_checksum = tls_files_checksum(&files);
+    }
+    tls_files_free(&files);
+    return good;
+}
+
+void credentials_refresh(void)
+{
+    char problem[TLS_PROBLEM_MAX];
+    uint64_t checksum = own.tls.ssl == NULL || read_tls(problem) ? 0 : checksum64(view_of_text(problem));
+    if (checksum != 0 && checksum != own.problem_checksum) {
+        fprintf(stderr, "holdfastctl: %s; the files stay in use as they were\n", problem);
+    }
+    own.problem_checksum = checksum;
+}
 
 static enum cli_exit load_tls(const struct cli_arguments *a)
 {
@@ -30,10 +99,7 @@ static enum cli_exit load_tls(const struct cli_arguments *a)
         return cli_misuse(a, "--cert and --key go together, as do HOLDFASTCTL_CERT and HOLDFASTCTL_KEY");
     }
     char problem[TLS_PROBLEM_MAX];
-    struct tls_files files = {.paths = {a->cert_file, a->key_file, a->ca_file}};
-    bool good = !used || (tls_files_read(&files, problem) == OK &&
-                          tls_context_create(&files, TLS_FOR_CALLING, TLS_OFF, &own.tls, problem) == OK);
-    tls_files_free(&files);
+    bool good = !used || read_tls(problem);
     if (!good) {
         fprintf(stderr, "holdfastctl: %s\n", problem);
     }
@@ -61,10 +127,11 @@ static enum cli_exit load_user(const struct cli_arguments *a)
     return own.password != NULL ? CLI_OK : CLI_USAGE;
 }
 
-enum cli_exit credentials_begin(const struct cli_arguments *arguments)
+enum cli_exit credentials_begin(struct cli_arguments *arguments)
 {
     own.arguments = arguments;
-    enum cli_exit code = load_tls(arguments);
+    enum cli_exit code = load_node(arguments);
+    code = code == CLI_OK ? load_tls(arguments) : code;
     return code == CLI_OK ? load_user(arguments) : code;
 }
 
@@ -75,6 +142,11 @@ void credentials_end(void)
     password_free(&own.token);
     mem_free(own.user);
     own.user = NULL;
+    if (own.node != NULL) {
+        config_free(own.node);
+        mem_free(own.node);
+        own.node = NULL;
+    }
 }
 
 const struct tls_context *credentials_tls(const char *address)
@@ -100,8 +172,24 @@ bool credentials_have_user(void)
     return own.user != NULL;
 }
 
+/* The password in a file may have changed since the last log-in. Standard input and pipes can be read only once. */
+static void refresh_password(void)
+{
+    struct stat facts;
+    const char *path = own.arguments->password == NULL ? own.arguments->password_file : NULL;
+    if (own.logins++ > 0 && path != NULL && strcmp(path, "-") != 0 && stat(path, &facts) == 0 &&
+        S_ISREG(facts.st_mode)) {
+        char *password = password_from_file(path);
+        if (password != NULL) {
+            password_free(&own.password);
+            own.password = password;
+        }
+    }
+}
+
 void credentials_request(struct buffer *out)
 {
+    refresh_password();
     Etcdserverpb__AuthenticateRequest request;
     etcdserverpb__authenticate_request__init(&request);
     request.name = own.user;

@@ -10,10 +10,15 @@
 
 #include "net/tls_context.h"
 
-/* Read the files and the password. `arguments` is borrowed until credentials_end. An error has been printed. */
-enum cli_exit credentials_begin(const struct cli_arguments *arguments);
+/*
+ * Read the files and the password. `arguments` is borrowed until credentials_end, and gets what --node-config adds. An error
+ * has been printed.
+ */
+enum cli_exit credentials_begin(struct cli_arguments *arguments);
 void credentials_end(void);
 
+/* Before a new connection: use the TLS files as they are now. While they are invalid, the old ones stay in use. */
+void credentials_refresh(void);
 /* The context for "host:port"; NULL: plain text. */
 const struct tls_context *credentials_tls(const char *address);
 

@@ -345,6 +345,7 @@ static void start_tls(struct grpc_channel *channel)
 {
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port = 0;
+    credentials_refresh();
     const struct tls_context *context = credentials_tls(channel->address);
     if (context != NULL) {
         enum err error = address_split(channel->address, host, sizeof(host), &port);

@@ -59,7 +59,8 @@ static void ask_all(const struct cli_arguments *arguments, struct member_hash *a
     }
     cli_ask_start(&asking, questions, count, arguments->timeout_ms);
     asking.patient = true;
-    for (uint64_t waited_ms = CLI_PROGRESS_MS; !cli_ask_wait(&asking, CLI_PROGRESS_MS, ASK_ALL); waited_ms += CLI_PROGRESS_MS) {
+    for (uint64_t waited_ms = CLI_PROGRESS_MS; !cli_ask_wait(&asking, CLI_PROGRESS_MS, ASK_ALL);
+         waited_ms += CLI_PROGRESS_MS) {
         fprintf(stderr, "holdfastctl: waiting for the hash of");
         for (size_t i = 0; i < count; i++) {
             if (!questions[i].done) {

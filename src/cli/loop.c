@@ -70,6 +70,21 @@ static uint64_t pause_ms(const struct cli_loop *loop)
     return rounds == 0 ? 0 : ms < RETRY_MS_MAX ? ms : RETRY_MS_MAX;
 }
 
+static bool is_news(struct cli_loop *loop, const char *problem)
+{
+    uint64_t checksum = checksum64(view_of_text(problem));
+    for (size_t i = 0; i < loop->reason_count; i++) {
+        if (loop->reasons[i] == checksum) {
+            return false;
+        }
+    }
+    if (loop->reason_count == LOOP_REASONS_MAX) {
+        return false;
+    }
+    loop->reasons[loop->reason_count++] = checksum;
+    return true;
+}
+
 static void endpoint_failed(struct cli_loop *loop, const char *problem)
 {
     size_t count = loop->arguments->endpoint_count;
@@ -80,7 +95,7 @@ static void endpoint_failed(struct cli_loop *loop, const char *problem)
     }
     if (!loop->has_been_good) {
         fprintf(stderr, "holdfastctl: %s; trying the next endpoint\n", problem);
-    } else if (loop->failures == 1) {
+    } else if (is_news(loop, problem)) {
         fprintf(stderr, "holdfastctl: %s; continuing as soon as an endpoint answers\n", problem);
     }
     loop->at = (loop->at + 1) % count;
@@ -133,6 +148,7 @@ void cli_loop_good(struct cli_loop *loop)
     }
     loop->has_been_good = true;
     loop->failures = 0;
+    loop->reason_count = 0;
 }
 
 void cli_loop_break(struct cli_loop *loop, const char *why)

@@ -7,7 +7,7 @@
  * The user makes the gRPC calls: it starts them in `up` and forgets them in `down`.
  *
  * Giving up: until an endpoint has worked (cli_loop_good), the loop tries every endpoint once and then ends with
- * CLI_UNREACHABLE. Afterwards it tries them in turn without end, with growing pauses.
+ * CLI_UNREACHABLE. Afterwards it tries them in turn without end, with growing pauses. It prints each reason once.
  *
  * Invariants
  *  1. The user's functions run from cli_loop_run only, one at a time.
@@ -24,6 +24,7 @@
 #include <sys/types.h>
 
 #define LOOP_PROBLEM_MAX 511
+#define LOOP_REASONS_MAX 64 /* printed while no endpoint works */
 
 struct cli_loop_user {
     void (*up)(void *context);
@@ -47,7 +48,9 @@ struct cli_loop {
     /* private to loop.c */
     bool is_up, has_been_good, paused, stopped, break_asked;
     enum cli_exit code;
-    uint32_t failures; /* consecutive endpoints that failed */
+    uint32_t failures;                  /* consecutive endpoints that failed */
+    uint64_t reasons[LOOP_REASONS_MAX]; /* checksums of the problems that were printed for them */
+    size_t reason_count;
     uint64_t dial_at_ms;
     char problem[LOOP_PROBLEM_MAX + 1];
     int signal_fd;

@@ -74,6 +74,24 @@ void cli_member_address(const Etcdserverpb__Member *member, char *out, size_t ou
     address_of_url(member->n_clienturls > 0 ? member->clienturls[0] : "", out, out_size);
 }
 
+void cli_warn_of_plain_peers(const struct cli_arguments *arguments)
+{
+    Etcdserverpb__MemberListResponse *members = NULL;
+    if (cli_fetch_members(arguments, &members) != CLI_OK) {
+        return;
+    }
+    for (size_t i = 0; i < members->n_members; i++) {
+        const Etcdserverpb__Member *m = members->members[i];
+        if (m->n_peerurls > 0 && strncmp(m->peerurls[0], "http://", strlen("http://")) == 0) {
+            fprintf(stderr,
+                    "holdfastctl: warning: the peer port is plain: every program that reaches it can join and read all "
+                    "data, without a user\n  set up peer_tls, or let only members reach the port\n");
+            break;
+        }
+    }
+    etcdserverpb__member_list_response__free_unpacked(members, NULL);
+}
+
 static void print_member(const struct cli_arguments *arguments, struct listing *l, const Etcdserverpb__Member *m)
 {
     char peer[MEMBER_ADDRESS_MAX + 1] = "";

@@ -215,7 +215,8 @@ int command_snapshot_save(const struct cli_arguments *arguments)
     struct save save = {.arguments = arguments};
     (void)signal(SIGPIPE, SIG_IGN);
     cli_loop_start(&save.loop, arguments, &loop_user, &save); /* from here on a signal also removes FILE.part */
-    enum cli_exit code = backup_file_open(&save.file, path, &save.loop.mask_before) ? cli_loop_run(&save.loop) : CLI_FAILED;
+    enum cli_exit code =
+        backup_file_open(&save.file, path, &save.loop.mask_before) ? cli_loop_run(&save.loop) : CLI_FAILED;
     if (code == CLI_OK && !backup_file_finish(&save.file)) {
         code = CLI_FAILED;
     }

@@ -25,7 +25,7 @@ struct tls {
     BIO_METHOD *method;
     enum tls_use use;
     enum err failed;
-    bool established, heard, answered, only_http1;
+    bool established, heard, answered, only_http1, revokes;
     struct bytes first; /* from tls_accept */
     struct view in;     /* encrypted bytes, during tls_read */
     struct buffer out;  /* encrypted bytes that wait for the socket */
@@ -88,6 +88,10 @@ static int judge_certificate(int good, X509_STORE_CTX *check)
         X509_STORE_CTX_set_error(check, X509_V_ERR_INVALID_PURPOSE);
         good = 0;
     }
+    if (good == 1 && t->revokes && x509_is_revoked(X509_STORE_CTX_get0_store(check), certificate)) {
+        X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REVOKED);
+        good = 0;
+    }
     if (good != 1 && t->reason == NULL) {
         t->reason = mem_alloc(TLS_REASON_MAX);
         x509_explain(certificate, X509_STORE_CTX_get_error(check), t->reason, TLS_REASON_MAX);
@@ -124,6 +128,7 @@ static struct tls *create(const struct tls_context *context)
 {
     struct tls *t = mem_zalloc(sizeof(*t));
     t->use = context->use;
+    t->revokes = context->revokes;
     t->ssl = SSL_new(context->ssl);
     t->method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "memory");
     ASSERT(t->ssl != NULL);
@@ -221,6 +226,8 @@ static const char *failure_text(const struct tls *t, unsigned long code)
         return "the other side does not trust the CA of our certificate";
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
         return "the other side says that our certificate has expired";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+        return "the other side says that our certificate is revoked";
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
         return "the other side says that our certificate is made for another use";
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
@@ -384,6 +391,30 @@ bool tls_names_node(const struct tls *t, const char *node)
 {
     const X509 *certificate = SSL_get0_peer_certificate(t->ssl);
     return t->established && certificate != NULL && x509_names_node(certificate, node);
+}
+
+bool tls_fits_node(const struct tls *t, const char *node, const char *address)
+{
+    X509 *certificate = SSL_get0_peer_certificate(t->ssl);
+    return t->established && certificate != NULL && x509_fits_node(certificate, node, address);
+}
+
+bool tls_must_end(const struct tls *t, const struct tls_context *context)
+{
+    if (t == NULL || !context->revokes || SSL_get_SSL_CTX(t->ssl) == context->ssl) {
+        return false;
+    }
+    if (!t->established) {
+        return true;
+    }
+    X509_STORE *store = SSL_CTX_get_cert_store(context->ssl);
+    X509 *certificate = SSL_get0_peer_certificate(t->ssl);
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(t->ssl); /* a resumed session has none */
+    bool revoked = certificate != NULL && x509_is_revoked(store, certificate);
+    for (int i = 1; !revoked && i < sk_X509_num(chain); i++) {
+        revoked = x509_is_revoked(store, sk_X509_value(chain, i));
+    }
+    return revoked;
 }
 
 void tls_subject(const struct tls *t, char *out, size_t out_size)

@@ -65,7 +65,14 @@ const char *tls_reason(const struct tls *t);
 const char *tls_common_name(const struct tls *t);
 /* Does the other side's verified certificate name this node? */
 bool tls_names_node(const struct tls *t, const char *node);
-/* The subject of that certificate, for messages. */
+/* Is it valid for that node as a host (x509_fits_node)? */
+bool tls_fits_node(const struct tls *t, const char *node, const char *address);
+/*
+ * The port has a new context. Do its lists revoke the other side's certificate? A handshake that is under way with older lists
+ * must end, too. False for NULL.
+ */
+bool tls_must_end(const struct tls *t, const struct tls_context *context);
+/* The subject of the other side's certificate, for messages. */
 void tls_subject(const struct tls *t, char *out, size_t out_size);
 
 /* Only for tls_context_create. */

@@ -2,6 +2,7 @@
 /* tls_context.c: see tls_context.h. */
 #include "tls_context.h"
 
+#include "pem.h"
 #include "tls.h"
 #include "x509.h"
 
@@ -13,7 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FILE_BYTES_MAX (1024 * 1024)
+#define FILE_BYTES_MAX     (1024 * 1024)
+#define CA_NAMES_BYTES_MAX 16000 /* some clients refuse a larger handshake message */
 /* Forward secrecy and authenticated encryption only, as HTTP/2 demands (RFC 9113 §9.2.2). */
 #define CIPHERS_1_2 "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20"
 #define CIPHERS_1_3 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
@@ -75,10 +77,7 @@ uint64_t tls_files_checksum(const struct tls_files *files)
 void tls_files_free(struct tls_files *files)
 {
     for (size_t i = 0; i < TLS_FILES; i++) {
-        if (files->contents[i].size > 0) {
-            explicit_bzero(files->contents[i].data, files->contents[i].size);
-        }
-        bytes_free(&files->contents[i]);
+        pem_free(&files->contents[i]);
     }
 }
 
@@ -86,11 +85,10 @@ void tls_files_free(struct tls_files *files)
 
 static STACK_OF(X509) * certificates_of(const struct tls_files *files, enum tls_file which, char *problem)
 {
-    STACK_OF(X509) *all = x509_read_all(bytes_view(&files->contents[which]));
+    const char *why = NULL;
+    STACK_OF(X509) *all = x509_read_all(bytes_view(&files->contents[which]), &why);
     if (all == NULL) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX,
-                       "%s has no certificate, or a damaged one; expected PEM: -----BEGIN CERTIFICATE-----",
-                       files->paths[which]);
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s %s", files->paths[which], why);
     }
     return all;
 }
@@ -101,17 +99,12 @@ static enum err use_certificate(struct tls_context *context, const struct tls_fi
     if (chain == NULL) {
         return ERR_CONFIG;
     }
-    context->expires_s = INT64_MAX;
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        int64_t expires_s = x509_seconds(X509_get0_notAfter(sk_X509_value(chain, i)));
-        context->expires_s = expires_s < context->expires_s ? expires_s : context->expires_s;
-    }
     enum err error = ERR_CONFIG;
+    const char *why = NULL;
     X509 *own = sk_X509_shift(chain);
-    EVP_PKEY *key = x509_read_key(bytes_view(&files->contents[TLS_KEY_FILE]));
+    EVP_PKEY *key = x509_read_key(bytes_view(&files->contents[TLS_KEY_FILE]), &why);
     if (key == NULL) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s has no private key; expected PEM without a pass phrase",
-                       files->paths[TLS_KEY_FILE]);
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s %s", files->paths[TLS_KEY_FILE], why);
     } else if (X509_check_private_key(own, key) != 1) {
         (void)snprintf(problem, TLS_PROBLEM_MAX, "%s is not the key of the first certificate in %s",
                        files->paths[TLS_KEY_FILE], files->paths[TLS_CERT_FILE]);
@@ -126,6 +119,44 @@ static enum err use_certificate(struct tls_context *context, const struct tls_fi
     X509_free(own);
     x509_free_all(chain);
     return error;
+}
+
+/* The request for a certificate names the CAs, so that a client with several certificates chooses the right one. */
+static void name_cas(struct tls_context *context, STACK_OF(X509) * all)
+{
+    int bytes = 0;
+    for (int i = 0; i < sk_X509_num(all); i++) {
+        bytes += 2 + i2d_X509_NAME(X509_get_subject_name(sk_X509_value(all, i)), NULL);
+    }
+    for (int i = 0; bytes <= CA_NAMES_BYTES_MAX && i < sk_X509_num(all); i++) { /* without names any CA may do */
+        int added = SSL_CTX_add_client_CA(context->ssl, sk_X509_value(all, i));
+        ASSERT(added == 1);
+    }
+}
+
+/* The lists come from the operator, as the CAs do. So they count without a signature of a known CA, too. */
+static enum err use_lists(struct tls_context *context, const struct tls_files *files, STACK_OF(X509) * cas,
+                          char *problem)
+{
+    const char *why = NULL;
+    STACK_OF(X509_CRL) *lists = x509_read_lists(bytes_view(&files->contents[TLS_CRL_FILE]), &why);
+    if (lists == NULL) {
+        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s %s", files->paths[TLS_CRL_FILE], why);
+        return ERR_CONFIG;
+    }
+    for (int i = 0; i < sk_X509_CRL_num(lists); i++) {
+        X509_CRL *list = sk_X509_CRL_value(lists, i);
+        bool known = false;
+        for (int k = 0; !known && k < sk_X509_num(cas); k++) {
+            known = X509_CRL_verify(list, X509_get0_pubkey(sk_X509_value(cas, k))) == 1;
+        }
+        context->has_foreign_list = context->has_foreign_list || !known;
+        sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(list)); /* else the first search would, while other threads read */
+        (void)X509_STORE_add_crl(SSL_CTX_get_cert_store(context->ssl), list);
+    }
+    context->revokes = true;
+    x509_free_lists(lists);
+    return OK;
 }
 
 static enum err trust(struct tls_context *context, const struct tls_files *files, char *problem)
@@ -146,8 +177,12 @@ static enum err trust(struct tls_context *context, const struct tls_files *files
     context->ca_expires_s = signer_s != 0 ? signer_s : any_s;
     /* Every certificate in the file is trusted, also an intermediate CA without its root. */
     (void)X509_STORE_set_flags(SSL_CTX_get_cert_store(context->ssl), X509_V_FLAG_PARTIAL_CHAIN);
+    if (context->use == TLS_FOR_CLIENT_PORT) {
+        name_cas(context, all);
+    }
+    enum err error = has(files, TLS_CRL_FILE) ? use_lists(context, files, all, problem) : OK;
     x509_free_all(all);
-    return OK;
+    return error;
 }
 
 /* A resumed session skips the check of the client's certificate. So a ticket must end with the certificate. */
@@ -174,6 +209,9 @@ static void set_options(SSL_CTX *ssl, enum tls_use use, enum tls_mode client_cer
     static const int verify[] = {[TLS_OFF] = SSL_VERIFY_NONE,
                                  [TLS_ACCEPT] = SSL_VERIFY_PEER,
                                  [TLS_REQUIRE] = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT};
+    enum tls_mode other_side = use == TLS_FOR_CLIENT_PORT ? client_certificates
+                               : use == TLS_FOR_PROBING   ? TLS_OFF
+                                                          : TLS_REQUIRE;
     bool set = SSL_CTX_set_min_proto_version(ssl, use == TLS_FOR_PEERS ? TLS1_3_VERSION : TLS1_2_VERSION) == 1 &&
                SSL_CTX_set_cipher_list(ssl, CIPHERS_1_2) == 1 && SSL_CTX_set_ciphersuites(ssl, CIPHERS_1_3) == 1 &&
                SSL_CTX_set_session_id_context(ssl, session_name, sizeof(session_name)) == 1 &&
@@ -184,7 +222,59 @@ static void set_options(SSL_CTX *ssl, enum tls_use use, enum tls_mode client_cer
                               SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     (void)SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN | (use == TLS_FOR_CLIENT_PORT ? SSL_MODE_RELEASE_BUFFERS : 0));
     (void)SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF); /* tickets need no memory in the node */
-    SSL_CTX_set_verify(ssl, verify[use == TLS_FOR_CLIENT_PORT ? client_certificates : TLS_REQUIRE], NULL);
+    SSL_CTX_set_verify(ssl, verify[other_side], NULL);
+}
+
+/* Verify the context's own certificate as the other side would. */
+static bool verifies(const struct tls_context *context, X509_STORE *trusted, int purpose, char why[TLS_REASON_MAX])
+{
+    STACK_OF(X509) *chain = NULL;
+    if (trusted == SSL_CTX_get_cert_store(context->ssl)) { /* else it is checked alone */
+        (void)SSL_CTX_get0_chain_certs(context->ssl, &chain);
+    }
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    bool ready = check != NULL &&
+                 X509_STORE_CTX_init(check, trusted, SSL_CTX_get0_certificate(context->ssl), chain) == 1 &&
+                 X509_STORE_CTX_set_purpose(check, purpose) == 1;
+    ASSERT(ready);
+    X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN);
+    bool good = X509_verify_cert(check) == 1;
+    if (!good) {
+        x509_explain(X509_STORE_CTX_get_current_cert(check), X509_STORE_CTX_get_error(check), why, TLS_REASON_MAX);
+    }
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return good;
+}
+
+/*
+ * A chain may end with an expired cross-certificate, which clients with a newer root do not need. So an expired CA in the file
+ * counts only if it has signed the certificate itself, and nothing else can take its place.
+ */
+static void find_expiry(struct tls_context *context)
+{
+    char why[TLS_REASON_MAX];
+    X509 *own = SSL_CTX_get0_certificate(context->ssl);
+    STACK_OF(X509) *chain = NULL;
+    (void)SSL_CTX_get0_chain_certs(context->ssl, &chain);
+    int64_t signer_s = 0; /* the latest end of a signer */
+    context->expires_s = x509_seconds(X509_get0_notAfter(own));
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509 *ca = sk_X509_value(chain, i);
+        int64_t expires_s = x509_seconds(X509_get0_notAfter(ca));
+        if (X509_check_issued(ca, own) == X509_V_OK && expires_s > signer_s) {
+            signer_s = expires_s;
+        }
+        if (expires_s <= x509_seconds(NULL)) {
+            context->has_expired_extra = true;
+        } else if (expires_s < context->expires_s) {
+            context->expires_s = expires_s;
+        }
+    }
+    if (signer_s != 0 && signer_s < context->expires_s &&
+        !verifies(context, SSL_CTX_get_cert_store(context->ssl), X509_PURPOSE_SSL_SERVER, why)) {
+        context->expires_s = signer_s;
+    }
 }
 
 enum err tls_context_create(const struct tls_files *files, enum tls_use use, enum tls_mode client_certificates,
@@ -203,6 +293,9 @@ enum err tls_context_create(const struct tls_files *files, enum tls_use use, enu
     } else if (error == OK && use == TLS_FOR_CALLING) {
         (void)SSL_CTX_set_default_verify_paths(context.ssl);
     }
+    if (error == OK && has(files, TLS_CERT_FILE)) {
+        find_expiry(&context);
+    }
     ERR_clear_error();
     if (error != OK) {
         tls_context_free(&context);
@@ -210,26 +303,6 @@ enum err tls_context_create(const struct tls_files *files, enum tls_use use, enu
     }
     *out = context;
     return OK;
-}
-
-/* Verify the context's own certificate as the other side would. */
-static bool verifies(const struct tls_context *context, X509_STORE *trusted, int purpose, char why[TLS_REASON_MAX])
-{
-    STACK_OF(X509) *chain = NULL;
-    (void)SSL_CTX_get0_chain_certs(context->ssl, &chain);
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    bool ready = check != NULL &&
-                 X509_STORE_CTX_init(check, trusted, SSL_CTX_get0_certificate(context->ssl), chain) == 1 &&
-                 X509_STORE_CTX_set_purpose(check, purpose) == 1;
-    ASSERT(ready);
-    X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN);
-    bool good = X509_verify_cert(check) == 1;
-    if (!good) {
-        x509_explain(X509_STORE_CTX_get_current_cert(check), X509_STORE_CTX_get_error(check), why, TLS_REASON_MAX);
-    }
-    X509_STORE_CTX_free(check);
-    ERR_clear_error();
-    return good;
 }
 
 /* The node does not know which CAs its clients trust. So it checks the certificate without them. */
@@ -243,12 +316,12 @@ static bool verifies_alone(const struct tls_context *context, char why[TLS_REASO
     return good;
 }
 
-enum err tls_context_check(const struct tls_context *context, const struct tls_files *files, const char *node,
-                           char *problem)
+enum err tls_context_check(const struct tls_context *context, const struct tls_files *files,
+                           const struct config_member *node, char *problem)
 {
     char why[TLS_REASON_MAX];
     const char *path = files->paths[TLS_CERT_FILE];
-    const X509 *own = SSL_CTX_get0_certificate(context->ssl);
+    X509 *own = SSL_CTX_get0_certificate(context->ssl);
     X509_STORE *trusted = SSL_CTX_get_cert_store(context->ssl);
     bool peers = context->use == TLS_FOR_PEERS;
     bool good = peers ? verifies(context, trusted, X509_PURPOSE_SSL_SERVER, why) &&
@@ -256,13 +329,13 @@ enum err tls_context_check(const struct tls_context *context, const struct tls_f
                       : verifies_alone(context, why);
     if (!good) {
         (void)snprintf(problem, TLS_PROBLEM_MAX, "%s: %s", path, why);
-    } else if (peers && !x509_names_node(own, node)) {
+    } else if (peers && !x509_names_node(own, node->name) && !x509_fits_node(own, node->name, node->peer)) {
         x509_subject(own, why, sizeof(why));
         (void)snprintf(
             problem, TLS_PROBLEM_MAX,
             "%s: certificate '%s' does not name this node; expected '%s' as its common name or as a DNS name", path,
-            why, node);
-    } else if (context->expires_s < x509_seconds(NULL)) {
+            why, node->name);
+    } else if (context->expires_s <= x509_seconds(NULL)) {
         (void)snprintf(problem, TLS_PROBLEM_MAX, "%s: an intermediate CA expired on %s", path,
                        x509_date(context->expires_s, why));
     } else if (context->ca_expires_s != 0 && context->ca_expires_s < x509_seconds(NULL)) {

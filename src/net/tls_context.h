@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tls_context.h: a certificate, its key and the trusted CAs, ready for connections (tls.h).
+ * tls_context.h: a certificate, its key, the trusted CAs and their revocation lists, ready for connections (tls.h).
  *
  * A context never changes: new files make a new context. Each holder has its own copy. Copies and connections refer to
  * one object of OpenSSL, which counts its references and may be used by several threads. So a session ticket from one
@@ -17,9 +17,10 @@ enum tls_use {
     TLS_FOR_CLIENT_PORT, /* accepts clients */
     TLS_FOR_PEERS,       /* accepts and dials nodes; both sides need a certificate */
     TLS_FOR_CALLING,     /* dials a client port; without a CA file it trusts the system's CAs */
+    TLS_FOR_PROBING,     /* dials the own node with HTTP/1, and sends no secret; it accepts any certificate */
 };
 
-enum tls_file { TLS_CERT_FILE, TLS_KEY_FILE, TLS_CA_FILE, TLS_FILES };
+enum tls_file { TLS_CERT_FILE, TLS_KEY_FILE, TLS_CA_FILE, TLS_CRL_FILE, TLS_FILES };
 
 /* PEM files as they were read at one time. */
 struct tls_files {
@@ -37,8 +38,11 @@ void tls_files_free(struct tls_files *files);
 struct tls_context {
     struct ssl_ctx_st *ssl; /* NULL: there is no context */
     enum tls_use use;
-    int64_t expires_s;    /* the earliest end in the certificate file, in seconds since 1970; 0: no certificate */
-    int64_t ca_expires_s; /* the end of the CA that signed it, or else the latest end in the CA file; 0: no CA file */
+    int64_t expires_s;      /* the earliest end in the certificate file, in seconds since 1970; 0: no certificate */
+    int64_t ca_expires_s;   /* the end of the CA that signed it, or else the latest end in the CA file; 0: no CA file */
+    bool has_expired_extra; /* the certificate file has an expired CA that may be needless; expires_s leaves it out */
+    bool revokes;           /* it has revocation lists */
+    bool has_foreign_list;  /* one of them is not signed by a CA in the CA file */
 };
 
 /*
@@ -52,8 +56,8 @@ MUST_USE enum err tls_context_create(const struct tls_files *files, enum tls_use
  * Would the other side accept the certificate today? It must be valid and made for a server. For TLS_FOR_PEERS it must
  * also be made for a client, come from a CA of the context, and name `node`. ERR_CONFIG.
  */
-MUST_USE enum err tls_context_check(const struct tls_context *context, const struct tls_files *files, const char *node,
-                                    char *problem);
+MUST_USE enum err tls_context_check(const struct tls_context *context, const struct tls_files *files,
+                                    const struct config_member *node, char *problem);
 /* Is the certificate valid for this host name or IP address? */
 bool tls_context_has_host(const struct tls_context *context, const char *host);
 

@@ -2,9 +2,13 @@
 /* x509.c: see x509.h. */
 #include "x509.h"
 
+#include "config.h"
+#include "pem.h"
+
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #define NAME_TEXT_SIZE 100
@@ -17,22 +21,59 @@ static BIO *open_bytes(struct view pem)
     return in;
 }
 
-STACK_OF(X509) * x509_read_all(struct view pem)
+/* Say what a file has in the place of a certificate, key or list. */
+static const char *name_other(struct view pem, const char *otherwise)
+{
+    static const char *const kinds[][2] = {
+        {"CERTIFICATE REQUEST", "has a request for a certificate, which a CA must sign first"},
+        {"OPENSSH PRIVATE KEY", "has a key in the form of OpenSSH; expected PEM as openssl writes it"},
+        {"PUBLIC KEY", "has only a public key"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
+        if (pem_has(pem, kinds[i][0])) {
+            return kinds[i][1];
+        }
+    }
+    return otherwise;
+}
+
+static bool ended_well(void)
+{
+    return ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+}
+
+static void close_bytes(BIO *in, struct bytes *pem)
+{
+    ERR_clear_error();
+    BIO_free(in);
+    pem_free(pem);
+}
+
+STACK_OF(X509) * x509_read_all(struct view file, const char **why)
 {
     char no_password[] = ""; /* with NULL OpenSSL would ask at the terminal */
-    BIO *in = open_bytes(pem);
+    struct bytes pem;
+    *why = pem_tidy(file, &pem);
+    BIO *in = open_bytes(bytes_view(&pem));
     STACK_OF(X509) *all = sk_X509_new_null();
     X509 *one = NULL;
-    while ((one = PEM_read_bio_X509_AUX(in, NULL, NULL, no_password)) != NULL) {
+    while (*why == NULL && (one = PEM_read_bio_X509_AUX(in, NULL, NULL, no_password)) != NULL) {
         int count = sk_X509_push(all, one);
         ASSERT(count > 0);
     }
-    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE || sk_X509_num(all) == 0) {
+    if (*why == NULL && !ended_well()) {
+        *why = "has a damaged certificate";
+    } else if (*why == NULL && sk_X509_num(all) == 0) {
+        *why = file.size == 0 ? "has no certificate: it is empty"
+               : pem_has(bytes_view(&pem), "PRIVATE KEY")
+                   ? "has no certificate, but a private key"
+                   : name_other(bytes_view(&pem), "has no certificate; expected PEM: -----BEGIN CERTIFICATE-----");
+    }
+    if (*why != NULL) {
         x509_free_all(all);
         all = NULL;
     }
-    ERR_clear_error();
-    BIO_free(in);
+    close_bytes(in, &pem);
     return all;
 }
 
@@ -41,14 +82,75 @@ void x509_free_all(STACK_OF(X509) * all)
     sk_X509_pop_free(all, X509_free);
 }
 
-EVP_PKEY *x509_read_key(struct view pem)
+EVP_PKEY *x509_read_key(struct view file, const char **why)
 {
     char no_password[] = "";
-    BIO *in = open_bytes(pem);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, no_password);
-    ERR_clear_error();
-    BIO_free(in);
+    struct bytes pem;
+    *why = pem_tidy(file, &pem);
+    struct view blocks = bytes_view(&pem);
+    BIO *in = open_bytes(blocks);
+    EVP_PKEY *key = *why == NULL ? PEM_read_bio_PrivateKey(in, NULL, NULL, no_password) : NULL;
+    if (key == NULL && *why == NULL) {
+        *why = file.size == 0                             ? "has no private key: it is empty"
+               : pem_has(blocks, "ENCRYPTED PRIVATE KEY") ? "has an encrypted key; expected PEM without a pass phrase"
+               : pem_has(blocks, "PRIVATE KEY")           ? name_other(blocks, "has a damaged key")
+               : pem_has(blocks, "CERTIFICATE")           ? "has no private key, but a certificate"
+                                                          : name_other(blocks, "has no private key; expected PEM");
+    }
+    close_bytes(in, &pem);
     return key;
+}
+
+STACK_OF(X509_CRL) * x509_read_lists(struct view file, const char **why)
+{
+    char no_password[] = "";
+    STACK_OF(X509_CRL) *all = sk_X509_CRL_new_null();
+    const uint8_t *end = file.data;
+    X509_CRL *one = file.size > 0 ? d2i_X509_CRL(NULL, &end, (long)file.size) : NULL;
+    *why = NULL;
+    if (one != NULL && end == file.data + file.size) {
+        int count = sk_X509_CRL_push(all, one);
+        ASSERT(count > 0);
+        return all;
+    }
+    X509_CRL_free(one);
+    struct bytes pem;
+    *why = pem_tidy(file, &pem);
+    BIO *in = open_bytes(bytes_view(&pem));
+    while (*why == NULL && (one = PEM_read_bio_X509_CRL(in, NULL, NULL, no_password)) != NULL) {
+        int count = sk_X509_CRL_push(all, one);
+        ASSERT(count > 0);
+    }
+    if (*why == NULL && (!ended_well() || sk_X509_CRL_num(all) == 0)) {
+        *why = "has no revocation list, or a damaged one; expected PEM: -----BEGIN X509 CRL-----";
+    }
+    if (*why != NULL) {
+        x509_free_lists(all);
+        all = NULL;
+    }
+    close_bytes(in, &pem);
+    return all;
+}
+
+void x509_free_lists(STACK_OF(X509_CRL) * all)
+{
+    sk_X509_CRL_pop_free(all, X509_CRL_free);
+}
+
+bool x509_is_revoked(X509_STORE *store, X509 *certificate)
+{
+    X509_STORE_CTX *search = X509_STORE_CTX_new();
+    bool ready = search != NULL && X509_STORE_CTX_init(search, store, NULL, NULL) == 1;
+    ASSERT(ready);
+    STACK_OF(X509_CRL) *lists = X509_STORE_CTX_get1_crls(search, X509_get_issuer_name(certificate));
+    bool revoked = false;
+    for (int i = 0; i < sk_X509_CRL_num(lists); i++) {
+        X509_REVOKED *entry = NULL;
+        revoked = revoked || X509_CRL_get0_by_cert(sk_X509_CRL_value(lists, i), &entry, certificate) == 1;
+    }
+    x509_free_lists(lists);
+    X509_STORE_CTX_free(search);
+    return revoked;
 }
 
 int64_t x509_seconds(const ASN1_TIME *time)
@@ -107,6 +209,27 @@ bool x509_names_node(const X509 *certificate, const char *node)
     return found;
 }
 
+static bool fits_host(X509 *certificate, const char *host)
+{
+    size_t size = strlen(host);
+    size -= size > 1 && host[size - 1] == '.';
+    /* To OpenSSL a dot at the start means any host of that domain. */
+    if (size == 0 || host[0] == '.' || (size == strlen("localhost") && strncasecmp(host, "localhost", size) == 0)) {
+        return false;
+    }
+    return X509_check_host(certificate, host, size, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1;
+}
+
+bool x509_fits_node(X509 *certificate, const char *node, const char *address)
+{
+    char host[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port = 0;
+    size_t size = strlen(node);
+    bool qualified = address_split(address, host, sizeof(host), &port) == OK && strncasecmp(host, node, size) == 0 &&
+                     host[size] == '.';
+    return fits_host(certificate, node) || (qualified && fits_host(certificate, host));
+}
+
 static void name_text(const X509_NAME *name, char *out, size_t out_size)
 {
     if (X509_NAME_oneline(name, out, (int)out_size) == NULL) { /* writes bytes outside of printable ASCII as \xNN */
@@ -139,6 +262,9 @@ void x509_explain(const X509 *certificate, int error, char *out, size_t out_size
     case X509_V_ERR_CERT_NOT_YET_VALID:
         (void)snprintf(out, out_size, "certificate '%s' is not valid before %s; check the clocks", subject,
                        x509_date(x509_seconds(X509_get0_notBefore(certificate)), date));
+        break;
+    case X509_V_ERR_CERT_REVOKED:
+        (void)snprintf(out, out_size, "certificate '%s' is revoked", subject);
         break;
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
         (void)snprintf(out, out_size, "certificate '%s' is self-signed; expected one from a trusted CA", subject);

@@ -9,11 +9,17 @@
 
 #define X509_DATE_SIZE sizeof("2030-01-31 23:59:59 UTC")
 
-/* All certificates of a file; free them with x509_free_all. NULL: there is none, or one is damaged. */
-STACK_OF(X509) * x509_read_all(struct view pem);
+/* The readers return NULL after an error. *why then has words that follow the name of the file, as from pem_tidy. */
+
+/* All certificates of a file, at least one; free them with x509_free_all. */
+STACK_OF(X509) * x509_read_all(struct view file, const char **why);
 void x509_free_all(STACK_OF(X509) * all);
-/* NULL: there is no key, or it is encrypted. */
-EVP_PKEY *x509_read_key(struct view pem);
+EVP_PKEY *x509_read_key(struct view file, const char **why);
+/* All revocation lists of a file, at least one. A single list may be DER. Free them with x509_free_lists. */
+STACK_OF(X509_CRL) * x509_read_lists(struct view file, const char **why);
+void x509_free_lists(STACK_OF(X509_CRL) * all);
+/* Does a list in the store name the certificate? A list counts also after its date for the next update. */
+bool x509_is_revoked(X509_STORE *store, X509 *certificate);
 
 /* Seconds since 1970. NULL: now. */
 int64_t x509_seconds(const ASN1_TIME *time);
@@ -25,6 +31,11 @@ char *x509_common_name(const X509 *certificate);
 bool x509_names_node(const X509 *certificate, const char *node);
 /* The same for only the alternative names, which may be NULL. */
 bool x509_hosts_name_node(const GENERAL_NAMES *hosts, const char *node);
+/*
+ * Is the certificate valid for the node as TLS matches hosts: in any case of letters, and with wildcards (RFC 9525 §6.3)? The
+ * host is the node's name, or the host of its peer address if that is the name with a domain: "n1.example.org:2380" for n1.
+ */
+bool x509_fits_node(X509 *certificate, const char *node, const char *address);
 /* The subject, for messages: "/CN=n1". It has no double quotes and no control characters. */
 void x509_subject(const X509 *certificate, char *out, size_t out_size);
 /* Say why OpenSSL did not accept a certificate. error: X509_V_ERR_... */

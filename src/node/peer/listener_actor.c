@@ -2,7 +2,8 @@
 /*
  * listener_actor.c: accepts connections. listener_actor.h has the messages.
  *
- * Each client connection goes to a client actor, in turn. On a peer connection the listener reads the HELLO, checks it
+ * Each connection at the client port or the metrics port goes to a client actor, in turn.
+ * On a peer connection the listener reads the HELLO, checks it
  * (net/peer_handshake.h) and answers WELCOME or REFUSED. Then the socket goes to the actor of that peer, with all bytes
  * that were read after the HELLO. If no actor talks to a node of that name, the socket goes to raft.
  *
@@ -27,6 +28,7 @@
 #include "node/service/certificates_actor.h"
 #include "peer_certificate.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -78,7 +80,7 @@ struct listener {
     struct node_actors actors; /* a copy, made in `started` */
     struct peer_hello own;
     struct configuration configuration;
-    struct port clients, peers;
+    struct port clients, peers, metrics;
     struct tls_context tls;
     size_t peer_count;
     char peer_names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1]; /* by the actor's place; "": no target */
@@ -175,7 +177,7 @@ static void forget_tls_failures(struct listener *l)
 
 static const char *port_name(const struct listener *l, const struct port *d)
 {
-    return d == &l->clients ? "client" : "peer";
+    return d == &l->clients ? "client" : d == &l->peers ? "peer" : "metrics";
 }
 
 static void port_open(struct port *d)
@@ -211,7 +213,7 @@ static void port_look(struct listener *l, struct port *d, uint64_t now_us)
         log_event(LOG_NOTICE, "connections are accepted again", "port=%s", port_name(l, d));
         return;
     }
-    bool place = d != &l->clients || credits_left(l->settings.connections) > 0;
+    bool place = d == &l->peers || credits_left(l->settings.connections) > 0;
     if (place && socket_descriptor_is_free(d->fd) && socket_resume(d->fd)) {
         d->paused = false;
         d->again_us = now_us + PAUSE_OVER_US;
@@ -249,21 +251,22 @@ static bool port_accept(struct listener *l, struct port *d, uint64_t now_us, int
     return false;
 }
 
-static void accept_clients(struct listener *l, uint64_t now_us)
+static void accept_clients(struct listener *l, struct port *d, uint64_t now_us)
 {
     int fd = -1;
     for (int i = 0; i < ACCEPT_BATCH_MAX; i++) {
         if (!credits_take(l->settings.connections, 1)) { /* pause before another connection comes */
-            port_pause(l, &l->clients, "client.connections_max is reached", now_us);
+            port_pause(l, d, "client.connections_max is reached", now_us);
             return;
         }
-        if (!port_accept(l, &l->clients, now_us, &fd)) {
+        if (!port_accept(l, d, now_us, &fd)) {
             credits_give(l->settings.connections, 1);
             return;
         }
         socket_tune_client(fd);
         struct client_socket *m = MSG_NEW(struct client_socket, CLIENT_SOCKET, release_client_socket);
         m->fd = fd;
+        m->metrics_port = d == &l->metrics;
         struct actor *client = l->actors.clients[l->client_next % l->client_count];
         l->client_next++;
         ACTOR_SEND(client, m);
@@ -412,9 +415,17 @@ static void greeting_judge(struct listener *l, struct greeting *g, const struct 
     uint16_t version = 0;
     struct peer_refusal why;
     if (peer_handshake_check_mode(l->settings.tls_mode, g->tls != NULL, l->own.name, &why) != OK ||
-        !peer_certificate_names(g->tls, l->own.name, greeting->hello.name, &why) ||
+        !peer_certificate_names(g->tls, &l->configuration, l->own.name, greeting->hello.name, greeting->hello.peer,
+                                &why) ||
         peer_handshake_check(&facts, greeting, &version, &why) != OK) {
         log_refusal(l, g, greeting, &why, now_us);
+        if (why.error == ERR_CLUSTER_MISMATCH && strcmp(l->own.cluster, greeting->hello.cluster) != 0) {
+            /* Without TLS the cluster's name is all that a node needs to join. So only the own log has it. */
+            (void)snprintf(
+                why.sentence, sizeof(why.sentence),
+                "node '%s' is configured for cluster '%s', node '%s' for another one; correct 'cluster' or the addresses in 'members' of one of them",
+                greeting->hello.name, greeting->hello.cluster, l->own.name);
+        }
         greeting_refuse(g, &why, now_us);
         return;
     }
@@ -529,6 +540,7 @@ static void listener_started(void *self, uint64_t now_us)
     certificates_subscribe(&l->actors, LISTENER_CERTIFICATES);
     port_open(&l->clients);
     port_open(&l->peers);
+    port_open(&l->metrics);
 }
 
 static void listener_handle(void *self, struct msg *m, uint64_t now_us)
@@ -552,11 +564,17 @@ static void listener_handle(void *self, struct msg *m, uint64_t now_us)
     }
     case LISTENER_CERTIFICATES:
         tls_context_copy(&l->tls, &((struct certificates_changed *)m)->certificates.ports[TLS_PEER_PORT]);
+        for (size_t i = 0; i < GREETINGS_MAX; i++) {
+            if (tls_must_end(l->greetings[i].tls, &l->tls)) {
+                greeting_close(&l->greetings[i]);
+            }
+        }
         msg_free_base(&m);
         return;
     case LISTENER_STATE:
         if (((const struct client_state *)m)->port == PORT_CLOSED) {
             port_close(&l->clients);
+            port_close(&l->metrics);
         }
         msg_free_base(&m);
         return;
@@ -569,8 +587,8 @@ static void listener_ready(void *self, int fd, void *tag, uint32_t events, uint6
     struct listener *l = self;
     UNUSED(fd);
     UNUSED(events);
-    if (tag == &l->clients) {
-        accept_clients(l, now_us);
+    if (tag == &l->clients || tag == &l->metrics) {
+        accept_clients(l, tag, now_us);
     } else if (tag == &l->peers) {
         accept_peers(l, now_us);
     } else {
@@ -602,6 +620,7 @@ static void listener_expired(void *self, uint64_t now_us)
     }
     port_look(l, &l->clients, now_us);
     port_look(l, &l->peers, now_us);
+    port_look(l, &l->metrics, now_us);
 }
 
 static void listener_flush(void *self, uint64_t now_us)
@@ -609,7 +628,7 @@ static void listener_flush(void *self, uint64_t now_us)
     struct listener *l = self;
     UNUSED(now_us);
     uint64_t at_us = UINT64_MAX;
-    const struct port *ports[] = {&l->clients, &l->peers};
+    const struct port *ports[] = {&l->clients, &l->peers, &l->metrics};
     for (size_t i = 0; i < ARRAY_COUNT(ports); i++) {
         if (ports[i]->fd >= 0 && ports[i]->logged && ports[i]->again_us < at_us) {
             at_us = ports[i]->again_us;
@@ -629,6 +648,7 @@ static void listener_stop(void *self, uint64_t now_us)
     UNUSED(now_us);
     port_close(&l->clients);
     port_close(&l->peers);
+    port_close(&l->metrics);
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
         if (l->greetings[i].fd >= 0) {
             greeting_close(&l->greetings[i]);
@@ -641,7 +661,7 @@ static void listener_stop(void *self, uint64_t now_us)
 static void listener_destroy(void *self)
 {
     struct listener *l = self;
-    const struct port *ports[] = {&l->clients, &l->peers};
+    const struct port *ports[] = {&l->clients, &l->peers, &l->metrics};
     for (size_t i = 0; i < ARRAY_COUNT(ports); i++) {
         if (ports[i]->fd >= 0) {
             (void)close(ports[i]->fd);
@@ -676,6 +696,7 @@ struct actor *listener_actor_create(const struct listener_actor_settings *settin
     l->configuration = settings->configuration;
     l->clients.fd = settings->client_fd;
     l->peers.fd = settings->peer_fd;
+    l->metrics.fd = settings->has_metrics_port ? settings->metrics_fd : -1;
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
         l->greetings[i].fd = -1;
     }

@@ -2,7 +2,7 @@
 /*
  * listener_actor.h: the listener accepts the connections of clients and of other nodes.
  *
- * In    connections at the client port and the peer port
+ * In    connections at the client port, the peer port and the metrics port
  *       from raft: LISTENER_IDENTITY, LISTENER_PEERS, LISTENER_STATE
  *       from certificates: LISTENER_CERTIFICATES
  * Out   to clients, in turn: CLIENT_SOCKET
@@ -17,6 +17,8 @@
 
 struct listener_actor_settings {
     int client_fd, peer_fd; /* listening sockets, moved in */
+    bool has_metrics_port;
+    int metrics_fd;         /* the same, for listen_metrics */
     enum tls_mode tls_mode; /* of the peer port */
     struct tls_context tls; /* copied */
     struct peer_hello hello;

@@ -175,6 +175,8 @@ void peer_outbound_retarget(struct peer *p, uint64_t now_us);
 /* A hello has come on the inbound connection. If it is of another start of the peer, the outbound connection is closed.
  * Else raft gets the news. */
 void peer_outbound_heard(struct peer *p, const struct peer_hello *hello, enum peer_finding finding, uint64_t now_us);
+/* p->tls has changed: end the connection if the peer's certificate is revoked. */
+void peer_outbound_certificates(struct peer *p, uint64_t now_us);
 void peer_outbound_stop(struct peer *p, uint64_t now_us);
 
 /* ---- peer_lookup.c ------------------------------------------------------------------------------ */

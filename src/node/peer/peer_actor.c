@@ -183,6 +183,10 @@ static void peer_handle(void *self, struct msg *m, uint64_t now_us)
         return;
     case PEER_CERTIFICATES:
         tls_context_copy(&p->tls, &((struct certificates_changed *)m)->certificates.ports[TLS_PEER_PORT]);
+        peer_outbound_certificates(p, now_us);
+        if (tls_must_end(p->in.tls, &p->tls)) {
+            peer_inbound_close(p, "its certificate is revoked");
+        }
         msg_free_base(&m);
         return;
     case PEER_TARGET:

@@ -392,8 +392,9 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
 {
     struct outbound *out = &p->out;
     struct peer_refusal why;
-    if (!peer_certificate_names(out->tls, p->own.name, greeting->hello.name, &why) || !peer_judge(p, greeting, &why) ||
-        peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
+    if (!peer_certificate_names(out->tls, &p->configuration, p->own.name, greeting->hello.name, greeting->hello.peer,
+                                &why) ||
+        !peer_judge(p, greeting, &why) || peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
         outbound_refuse(p, now_us, &why);
         return;
     }
@@ -440,7 +441,8 @@ static void outbound_frame(struct peer *p, const struct peer_frame *frame, uint6
 static void outbound_secured(struct peer *p, uint64_t now_us)
 {
     struct peer_refusal why;
-    if (p->settings.name[0] != '\0' && !peer_certificate_names(p->out.tls, p->own.name, p->settings.name, &why)) {
+    if (p->settings.name[0] != '\0' && !peer_certificate_names(p->out.tls, &p->configuration, p->own.name,
+                                                               p->settings.name, p->settings.address, &why)) {
         outbound_refuse(p, now_us, &why);
         return;
     }
@@ -693,6 +695,15 @@ void peer_outbound_heard(struct peer *p, const struct peer_hello *hello, enum pe
         outbound_fail(p, now_us, "the peer has restarted");
     } else if (finding == PEER_NEWS) {
         peer_report_up(p);
+    }
+}
+
+void peer_outbound_certificates(struct peer *p, uint64_t now_us)
+{
+    if (tls_must_end(p->out.tls, &p->tls)) {
+        outbound_fail(p, now_us,
+                      tls_in_handshake(p->out.tls) ? "the certificate files have changed"
+                                                   : "its certificate is revoked");
     }
 }
 

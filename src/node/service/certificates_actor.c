@@ -29,7 +29,7 @@ static const struct config_tls *settings_of(const struct config *config, enum tl
 static enum err read_files(const struct config *config, enum tls_port port, struct tls_files *out, char *problem)
 {
     const struct config_tls *tls = settings_of(config, port);
-    *out = (struct tls_files){.paths = {tls->cert_file, tls->key_file, tls->ca_file}};
+    *out = (struct tls_files){.paths = {tls->cert_file, tls->key_file, tls->ca_file, tls->crl_file}};
     return tls_files_read(out, problem);
 }
 
@@ -49,6 +49,16 @@ static void warn_of_flaws(const struct config *config, const struct tls_files *f
         log_event(LOG_WARNING, "all users of this machine have access to a key", "file=%s next=\"chmod o-rw\"",
                   files->paths[TLS_KEY_FILE]);
     }
+    if (context->has_expired_extra) {
+        log_event(LOG_WARNING, "certificate file has an expired CA",
+                  "file=%s next=\"remove or renew it; clients that need it refuse the node\"",
+                  files->paths[TLS_CERT_FILE]);
+    }
+    if (context->has_foreign_list) {
+        log_event(LOG_WARNING, "revocation list is from a CA that is not in ca_file",
+                  "file=%s next=\"check that it is the list of an intermediate CA in use\"",
+                  files->paths[TLS_CRL_FILE]);
+    }
     if (context->use == TLS_FOR_CLIENT_PORT &&
         address_split(config->members[config->node_index].client, host, sizeof(host), &number) == OK &&
         !tls_context_has_host(context, host)) {
@@ -65,7 +75,7 @@ static enum err load_first(const struct config *config, enum tls_port port, cons
     if (error != OK) {
         return error;
     }
-    if (tls_context_check(out, files, config->node, problem) != OK) {
+    if (tls_context_check(out, files, &config->members[config->node_index], problem) != OK) {
         if (strict) {
             return ERR_CONFIG;
         }
@@ -191,7 +201,7 @@ static enum err replace(struct certificates_actor *a, enum tls_port port, const 
     struct tls_context context = {0};
     enum err error = create_context(&a->config, port, files, &context, problem);
     if (error == OK) {
-        error = tls_context_check(&context, files, a->config.node, problem);
+        error = tls_context_check(&context, files, &a->config.members[a->config.node_index], problem);
     }
     if (error == OK) {
         warn_of_flaws(&a->config, files, &context);
