@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* exposure.c: see exposure.h. */
+#include "exposure.h"
+
+#include "api/web_policy.h"
+
+static void warn_of_ports(const struct config *c)
+{
+    if (c->client_tls.mode != TLS_REQUIRE && !web_is_loopback(c->listen_client)) {
+        log_event(LOG_WARNING, "clients are served without encryption beyond this machine",
+                  "client=%s next=\"trust the network, or set client_tls.mode to require\"", c->listen_client);
+    }
+    if (c->peer_tls.mode == TLS_ACCEPT) {
+        log_event(LOG_WARNING, "nodes without a certificate are accepted",
+                  "peer=%s next=\"set peer_tls.mode to require when no member has off\"", c->listen_peer);
+    }
+}
+
+/* Does the configuration show that users are meant to be on? */
+static bool expects_users(const struct config *c)
+{
+    return c->auth.metrics || c->auth.jwt_key[0] != '\0' || c->auth.audit_log[0] != '\0';
+}
+
+void exposure_warn(const struct config *config, enum exposure_moment moment)
+{
+    const struct config_tls *client = &config->client_tls;
+    bool checks = moment == EXPOSURE_CHECK;
+    bool first = checks || moment == EXPOSURE_START;
+    if (first) {
+        warn_of_ports(config);
+    }
+    bool known_at_start = client->mode != TLS_OFF || !web_is_loopback(config->listen_peer);
+    bool matters = known_at_start ? first : moment == EXPOSURE_AUTH_ON || (checks && expects_users(config));
+    if (config->peer_tls.mode == TLS_OFF && matters) {
+        log_event(LOG_WARNING,
+                  "the peer port is plain: every program that reaches it can join and read all data, without a user",
+                  "peer=%s next=\"set up peer_tls, or let only members reach the port\"", config->listen_peer);
+    }
+    bool optional =
+        client->mode == TLS_ACCEPT || (client->mode == TLS_REQUIRE && client->client_certificates != TLS_REQUIRE);
+    if (optional && (checks || moment == EXPOSURE_AUTH_OFF)) {
+        log_event(
+            LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",
+            "client=%s next=\"holdfastctl auth enable, or require client certificates and give probes listen_metrics\"",
+            config->listen_client);
+    }
+}
