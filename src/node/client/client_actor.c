@@ -22,6 +22,7 @@
 #include "client_lease.h"
 #include "client_watch.h"
 #include "http/client_web.h"
+#include "node/exposure.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -87,7 +88,7 @@ static void take_socket(struct client_actor *a, struct client_socket *socket, ui
         return;
     }
     if (!a->stopping && a->state.port != PORT_CLOSED) {
-        (void)connection_open(&a->shared, socket->fd, now_us);
+        connection_open(&a->shared, socket->fd, now_us)->metrics_port = socket->metrics_port;
         socket->fd = -1;
     } else {
         credits_give(a->connections, 1);
@@ -97,7 +98,12 @@ static void take_socket(struct client_actor *a, struct client_socket *socket, ui
 
 static void take_auth(struct client_actor *a, struct client_auth *m)
 {
+    bool known = a->auth != NULL;
+    bool was_enabled = known && a->auth->enabled;
     access_take_auth(a, m);
+    if (a->index == 0 && (!known || a->auth->enabled != was_enabled)) {
+        exposure_warn(&a->config, a->auth->enabled ? EXPOSURE_AUTH_ON : EXPOSURE_AUTH_OFF);
+    }
     while (a->early_count > 0) {
         take_socket(a, a->early[--a->early_count], a->now_us);
     }
@@ -141,6 +147,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         return;
     case CLIENT_CERTIFICATES:
         certificates_copy(&a->shared.certificates, &((struct certificates_changed *)m)->certificates);
+        connections_close_revoked(&a->shared, now_us);
         break;
     case CLIENT_SNAPSHOT:
         take_snapshot(a, (const struct client_snapshot *)m);

@@ -314,7 +314,7 @@ static void feed(struct client_connection *c, struct view in, uint64_t now_us)
 static bool sniff(struct client_connection *c, struct view in)
 {
     size_t size = in.size < SNIFF_BYTES ? in.size : SNIFF_BYTES;
-    if (memcmp(in.data, HTTP2_PREFACE, size) != 0) {
+    if (c->metrics_port || memcmp(in.data, HTTP2_PREFACE, size) != 0) {
         c->protocol = PROTOCOL_HTTP1;
         c->http1 = http1_create(c->shared->http1_callbacks, c, &c->out);
     } else if (size == SNIFF_BYTES && c->shared->probes_only) {
@@ -403,7 +403,7 @@ static enum err read_input(struct client_connection *c, size_t *done, uint64_t n
         return read_handshake(c, done, now_us);
     }
     enum err error = tls_read(c->lingering ? NULL : c->tls, c->fd, shared->input, CONNECTION_INPUT_BYTES, done);
-    if (c->plain || c->tls != NULL || c->lingering || *done == 0) {
+    if (c->plain || c->metrics_port || c->tls != NULL || c->lingering || *done == 0) {
         return error;
     }
     bool wants_tls = tls_sniff(view_of(shared->input, 1)); /* no HTTP method begins with that byte */
@@ -541,6 +541,20 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
     }
     update_stall(c, now_us);
     watch(c);
+}
+
+void connections_close_revoked(struct connection_shared *shared, uint64_t now_us)
+{
+    struct client_connection *next = NULL;
+    for (struct client_connection *c = shared->all; c != NULL; c = next) {
+        next = c->next;
+        if (tls_must_end(c->tls, &shared->certificates.ports[TLS_CLIENT_PORT])) {
+            if (!tls_in_handshake(c->tls)) {
+                log_refusal(c, "client closed", "its certificate is revoked", now_us);
+            }
+            connection_close(c);
+        }
+    }
 }
 
 void connections_add_metrics(const struct connection_shared *shared, struct metrics_tls *sum, uint64_t now_us)

@@ -105,7 +105,8 @@ struct client_connection {
     bool draining;  /* no new requests; close when those under way are answered */
     bool lingering; /* all output is sent; input is discarded until the client closes */
     bool input_ended;
-    bool plain; /* its first byte has come, and it is served without TLS */
+    bool metrics_port; /* it came to listen_metrics: plain HTTP/1, and only health, version and metrics */
+    bool plain;        /* its first byte has come, and it is served without TLS */
     enum connection_protocol protocol;
     int fd; /* -1: closed */
     uint32_t watched;
@@ -162,6 +163,8 @@ void connection_drain(struct client_connection *c);
 /* Close the connection now. The engines call `closed` for its streams. */
 void connection_close(struct client_connection *c);
 
+/* shared->certificates have changed: close the connections that must not go on with them. */
+void connections_close_revoked(struct connection_shared *shared, uint64_t now_us);
 void connections_add_metrics(const struct connection_shared *shared, struct metrics_tls *sum, uint64_t now_us);
 /* At the end of a round: send the output of all touched connections, and free the closed ones. */
 void connections_flush(struct connection_shared *shared, uint64_t now_us);

@@ -114,6 +114,11 @@ static void take_request(struct client_actor *a, const struct web_request *reque
     if (handle_health_request(a, request)) {
         return;
     }
+    if (request->connection->metrics_port) {
+        answer = web_not_found();
+        web_answer_request(request, &answer);
+        return;
+    }
     if (a->state.port != PORT_SERVES && request->stream == NULL) {
         http1_hang_up(request->connection->http1); /* a client that got an answer would not try the next node */
         connection_touch(request->connection);
