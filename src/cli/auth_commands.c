@@ -413,6 +413,7 @@ int command_auth_enable(const struct cli_arguments *a)
         }
         return code;
     }
+    cli_warn_of_plain_peers(a);
     Etcdserverpb__AuthEnableRequest request;
     etcdserverpb__auth_enable_request__init(&request);
     return change(a, METHOD_AUTH_ENABLE, &request.base, "Authentication Enabled");
