@@ -15,7 +15,7 @@ RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
     libsqlite3-0 sqlite3 libconfig9 libnghttp2-14 libhttp-parser2.9 libprotobuf-c1 libjansson4 \
     libc-ares2 libsystemd0 libxxhash0 libssl3 libjwt0 zlib1g && rm -rf /var/lib/apt/lists/* && \
     useradd --system --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast && \
-    install -d -o holdfast -g holdfast -m 0750 /var/lib/holdfast
+    install -d -o holdfast -g holdfast -m 0750 /var/lib/holdfast /var/log/holdfast
 COPY --from=build /image/usr/bin/ /usr/bin/
 COPY etc/holdfast.conf /usr/share/doc/holdfast/holdfast.conf
 USER holdfast
@@ -24,6 +24,6 @@ EXPOSE 2379 2380
 # A node is healthy if it answers, also without a leader. Otherwise a supervisor would restart the surviving nodes, and
 # nodes that wait for the first start.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=10s \
-    CMD ["/bin/bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/2379 && printf 'GET /livez HTTP/1.0\\r\\n\\r\\n' >&3 && head -n 1 <&3 | grep -q ' 200 '"]
+    CMD ["/usr/bin/holdfastd", "--check-health", "-c", "/etc/holdfast/holdfast.conf"]
 ENTRYPOINT ["/usr/bin/holdfastd"]
 CMD ["-c", "/etc/holdfast/holdfast.conf"]

@@ -36,12 +36,15 @@ struct recover_found {
 
 /*
  * Locks data_dir/holdfast.lock for the life of the process. make: create the directory if its parent exists.
+ * From then on, other users have no access to files that the process creates, nor to the databases.
  *
  * problem  on error: one sentence (problem_size bytes)
  *
  * ERR_BUSY_FILE: another process has the lock; ERR_IO.
  */
 MUST_USE enum err data_dir_take(const char *data_dir, bool make, char *problem, size_t problem_size);
+/* ERR_INVALID: the directory has the data of etcd, and none of holdfast. */
+MUST_USE enum err data_dir_check_origin(const char *data_dir, char *problem, size_t problem_size);
 
 /*
  * Reads the data directory.

@@ -19,7 +19,8 @@
 #include "node/groups/groups_actor.h"
 #include "node/relay/relay_actor.h"
 #include "api/rpc_kv.h"
-#include "api/web_policy.h"
+#include "node/exposure.h"
+#include "node/health_check.h"
 #include "node/node.h"
 #include "node/service/audit_actor.h"
 #include "node/service/password_actor.h"
@@ -123,7 +124,7 @@ struct daemon {
     struct actor *logger;
     struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
-    int client_fd, peer_fd;
+    int client_fd, peer_fd, metrics_fd;
     uint64_t boot_id;
     bool accept_damaged_log;
     const char *config_path;
@@ -262,6 +263,8 @@ static void build(struct daemon *d)
     struct listener_actor_settings listener = {
         .client_fd = d->client_fd,
         .peer_fd = d->peer_fd,
+        .has_metrics_port = d->metrics_fd >= 0,
+        .metrics_fd = d->metrics_fd,
         .tls_mode = d->config.peer_tls.mode,
         .tls = d->certificates.ports[TLS_PEER_PORT],
         .hello = d->hello,
@@ -448,6 +451,14 @@ static void leave_at_once(int number)
     _exit(EXIT_CODE_FAILURE);
 }
 
+/* Other programs send these after they have replaced a certificate or a log. The node notices both by itself. */
+static void add_ignored_signals(sigset_t *set)
+{
+    sigaddset(set, SIGHUP);
+    sigaddset(set, SIGUSR1);
+    sigaddset(set, SIGUSR2);
+}
+
 static void block_signals(sigset_t *stopping)
 {
     sigemptyset(stopping);
@@ -461,7 +472,15 @@ static int wait_for_signal(const sigset_t *stopping, const struct node_actors *a
 {
     int number = 0;
     const struct timespec interval = {.tv_sec = WALL_CLOCK_S};
-    while ((number = sigtimedwait(stopping, NULL, &interval)) < 0) {
+    sigset_t awaited = *stopping;
+    add_ignored_signals(&awaited);
+    while ((number = sigtimedwait(&awaited, NULL, &interval)) < 0 || sigismember(stopping, number) != 1) {
+        if (number > 0) {
+            log_event(LOG_NOTICE, "signal ignored",
+                      "signal=SIG%s next=\"new certificates and a rotated audit log need "
+                      "no signal; a new configuration needs a restart\"",
+                      sigabbrev_np(number));
+        }
         tell_wall_clock(actors);
     }
     struct sigaction second = {.sa_handler = leave_at_once};
@@ -585,6 +604,10 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, ch
 static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping)
 {
     char problem[PROBLEM_TEXT_MAX] = "";
+    if (data_dir_check_origin(d->config.data_dir, problem, sizeof(problem)) != OK) {
+        fprintf(stderr, "holdfastd: %s\n", problem);
+        return EXIT_CODE_DATA_FORMAT;
+    }
     enum err taken = data_dir_take(d->config.data_dir, true, problem, sizeof(problem));
     if (taken != OK) {
         fprintf(stderr, "holdfastd: %s\n", problem);
@@ -598,7 +621,7 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
             return EXIT_CODE_CONFIG;
         }
     }
-    d->client_fd = d->peer_fd = -1;
+    d->client_fd = d->peer_fd = d->metrics_fd = -1;
     enum exit_code code = open_stores(d, stopping, problem, sizeof(problem));
     if (code != EXIT_CODE_OK) {
         fprintf(stderr, "holdfastd: %s\n", problem);
@@ -613,7 +636,12 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
         return code;
     }
     code = listen_on(d->config.listen_client, stopping, &d->client_fd);
-    if (code == EXIT_CODE_OK && d->client_fd >= 0) {
+    bool listens = code == EXIT_CODE_OK && d->client_fd >= 0;
+    if (listens && d->config.listen_metrics[0] != '\0') {
+        code = listen_on(d->config.listen_metrics, stopping, &d->metrics_fd);
+        listens = code == EXIT_CODE_OK && d->metrics_fd >= 0;
+    }
+    if (listens) {
         code = listen_on(d->config.listen_peer, stopping, &d->peer_fd);
     }
     if (code != EXIT_CODE_OK || d->peer_fd < 0) {
@@ -638,14 +666,7 @@ static enum exit_code run(struct daemon *d)
               " client=%s peer=%s",
               d->config.cluster, d->config.node, d->stores.identity.member_id, d->stores.identity.boot_number,
               d->config.listen_client, d->config.listen_peer);
-    if (d->config.client_tls.mode != TLS_REQUIRE && !web_is_loopback(d->config.listen_client)) {
-        log_event(LOG_WARNING, "clients are served without encryption beyond this machine",
-                  "client=%s next=\"trust the network, or set client_tls.mode to require\"", d->config.listen_client);
-    }
-    if (d->config.peer_tls.mode == TLS_ACCEPT) {
-        log_event(LOG_WARNING, "nodes without a certificate are accepted",
-                  "peer=%s next=\"set peer_tls.mode to require when no member has off\"", d->config.listen_peer);
-    }
+    exposure_warn(&d->config, EXPOSURE_START);
     d->spare_descriptors = apply_limits(&d->config, &d->limits);
     build(d);
     start(d);
@@ -671,10 +692,28 @@ static void print_config(const struct config *config)
     buffer_free(&text);
 }
 
+/* --check-config, after the configuration and the files that it names were read. */
+static enum exit_code finish_check(const struct config *config, const char *path)
+{
+    char problem[PROBLEM_TEXT_MAX] = "";
+    if (data_dir_check_origin(config->data_dir, problem, sizeof(problem)) != OK ||
+        audit_check_path(config, problem, sizeof(problem)) != OK) {
+        fprintf(stderr, "holdfastd: %s: %s\n", path, problem);
+        return EXIT_CODE_CONFIG;
+    }
+    exposure_warn(config, EXPOSURE_CHECK);
+    printf("%s: ok: node %s of %zu members of cluster %s\n", path, config->node, config->member_count, config->cluster);
+    return EXIT_CODE_OK;
+}
+
 int main(int argc, char **argv)
 {
     struct daemon_arguments arguments = {0};
     struct usage_line line;
+    sigset_t ignored;
+    sigemptyset(&ignored);
+    add_ignored_signals(&ignored);
+    (void)sigprocmask(SIG_BLOCK, &ignored, NULL); /* until wait_for_signal takes them */
     int code = usage_parse(&daemon_program, argc, argv, &arguments, &line);
     if (code != USAGE_GO_ON) {
         return code;
@@ -686,6 +725,11 @@ int main(int argc, char **argv)
     if (error != OK) {
         fprintf(stderr, "holdfastd: %s\n", problem);
         return EXIT_CODE_CONFIG;
+    }
+    if (arguments.check_health) {
+        bool alive = health_check(&daemon.config, problem);
+        fprintf(alive ? stdout : stderr, "holdfastd: %s\n", problem);
+        return alive ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
     }
     if (token_keys_load(daemon.config.auth.token, daemon.config.auth.jwt_key, &daemon.token_keys, problem,
                         sizeof(problem)) != OK) {
@@ -700,9 +744,7 @@ int main(int argc, char **argv)
         return EXIT_CODE_CONFIG;
     }
     if (arguments.check_path != NULL) {
-        printf("%s: ok: node %s of %zu members of cluster %s\n", config_path, daemon.config.node,
-               daemon.config.member_count, daemon.config.cluster);
-        return EXIT_CODE_OK;
+        return (int)finish_check(&daemon.config, config_path);
     }
     if (arguments.print_config) {
         print_config(&daemon.config);

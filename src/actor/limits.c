@@ -141,7 +141,7 @@ void limits_log(const struct limits *limits, uint64_t allowed)
 {
     for (size_t i = 0; i < limits->count; i++) {
         const struct limit_line *line = &limits->lines[i];
-        log_event(LOG_INFO, "limit", "holder=%s bytes=%" PRIu64 " messages=%" PRIu64 " what=\"%s\" through=\"%s\"",
+        log_event(LOG_DEBUG, "limit", "holder=%s bytes=%" PRIu64 " messages=%" PRIu64 " what=\"%s\" through=\"%s\"",
                   line->holder, line->bytes, line->messages, line->what, line->through);
     }
     limits_log_sum(limits, 1);

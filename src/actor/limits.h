@@ -61,7 +61,7 @@ void limits_compute(const struct config *config, const struct limits_fixed *fixe
  * is left after all other needs. If that is too little, clients get half of the descriptors. */
 uint64_t limits_connections(const struct limits *limits, uint64_t allowed);
 
-/* Logs a line per holder (info) and the sum (notice). Logs a notice if `allowed` descriptors limit the number of
+/* Logs a line per holder (debug) and the sum (notice). Logs a notice if `allowed` descriptors limit the number of
  * clients. */
 void limits_log(const struct limits *limits, uint64_t allowed);
 

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * data_dir.c: allows one process per data directory, with a POSIX lock on holdfast.lock. A POSIX lock can be asked
+ * data_dir.c: creates the data directory, and keeps other users of the machine out of its files.
+ *
+ * It allows one process per data directory, with a POSIX lock on holdfast.lock. A POSIX lock can be asked
  * which process holds it. Closing any descriptor of the file would release the lock, so the file is opened once and
  * never closed (trap 57 is the same rule for database files).
  */
 #include "recover.h"
 
+#include "host_files.h"
+
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,16 +20,101 @@
 
 #define DATA_DIR_MODE  0750
 #define LOCK_FILE_MODE 0640
+#define FILES_UMASK    0027 /* the files have all keys, and the hashes of passwords */
 #define LOCK_PATH_MAX  4096
+#define LOCK           "holdfast.lock"
+
+static bool has(const char *data_dir, const char *name)
+{
+    char path[LOCK_PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/%s", data_dir, name);
+    return access(path, F_OK) == 0;
+}
+
+enum err data_dir_check_origin(const char *data_dir, char *problem, size_t problem_size)
+{
+    static const char *const of_etcd[] = {"member/snap", "member/wal", "snap/db"};
+    for (size_t i = 0; i < ARRAY_COUNT(of_etcd); i++) {
+        if (!has(data_dir, of_etcd[i])) {
+            continue;
+        }
+        if (has(data_dir, "raft.db")) { /* an earlier version has made its store here */
+            log_event(LOG_WARNING, "the data directory also has files of etcd, whose keys are not served",
+                      "data_dir=%s found=%s", data_dir, of_etcd[i]);
+            return OK;
+        }
+        (void)snprintf(
+            problem, problem_size,
+            "data_dir %s is a data directory of etcd (it has %s), which holdfast cannot open. Give holdfast an empty "
+            "data_dir, and copy the keys from the running etcd: see \"Moving from etcd\" in install.md",
+            data_dir, of_etcd[i]);
+        return ERR_INVALID;
+    }
+    return OK;
+}
+
+/*
+ * Create the directory if it is missing, and make its name durable. If root creates it, it gets the owner of its parent: the
+ * user of the service. False: errno says why.
+ */
+static bool make_directory(const char *data_dir)
+{
+    char parent[LOCK_PATH_MAX];
+    struct stat facts;
+    (void)snprintf(parent, sizeof(parent), "%s/..", data_dir);
+    bool made = mkdir(data_dir, DATA_DIR_MODE) == 0;
+    if (!made && errno != EEXIST) {
+        return false;
+    }
+    if (has(data_dir, LOCK)) {
+        return true;
+    }
+    int fd = openat(AT_FDCWD, data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC | (made ? O_NOFOLLOW : 0));
+    if (fd < 0) {
+        return !made; /* opening the lock reports it */
+    }
+    if (made && geteuid() == 0 && fstatat(fd, "..", &facts, 0) == 0 && facts.st_uid != 0 &&
+        fchown(fd, facts.st_uid, facts.st_gid) != 0) {
+        log_event(LOG_WARNING, "the data directory stays with root", "data_dir=%s reason=\"%s\"", data_dir,
+                  strerrordesc_np(errno));
+    }
+    /* A parent that this user may not read cannot be synced by itself. */
+    bool synced = host_folder_sync(parent) == OK || syncfs(fd) == 0;
+    int number = errno;
+    (void)close(fd);
+    errno = number;
+    return synced;
+}
+
+/* Take all rights of other users from the files that an earlier version or a copy has left. It opens none of them. */
+static void close_to_others(const char *data_dir)
+{
+    DIR *dir = opendir(data_dir);
+    if (dir == NULL) {
+        return;
+    }
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+        struct stat facts;
+        bool ours =
+            strncmp(e->d_name, "raft.", strlen("raft.")) == 0 || strncmp(e->d_name, "group-", strlen("group-")) == 0;
+        if (ours && fstatat(dirfd(dir), e->d_name, &facts, 0) == 0 && (facts.st_mode & S_IRWXO) != 0 &&
+            fchmodat(dirfd(dir), e->d_name, facts.st_mode & ALLPERMS & ~(mode_t)S_IRWXO, 0) != 0) {
+            log_event(LOG_WARNING, "all users of this machine have access to data", "file=%s/%s next=\"chmod o-rwx\"",
+                      data_dir, e->d_name);
+        }
+    }
+    (void)closedir(dir);
+}
 
 enum err data_dir_take(const char *data_dir, bool make, char *problem, size_t problem_size)
 {
-    if (make && mkdir(data_dir, DATA_DIR_MODE) != 0 && errno != EEXIST) {
+    (void)umask(umask(FILES_UMASK) | FILES_UMASK);
+    if (make && !make_directory(data_dir)) {
         (void)snprintf(problem, problem_size, "data_dir %s cannot be made: %s", data_dir, strerrordesc_np(errno));
         return ERR_IO;
     }
     char path[LOCK_PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/holdfast.lock", data_dir);
+    (void)snprintf(path, sizeof(path), "%s/" LOCK, data_dir);
     int flags = O_RDWR | O_CLOEXEC | (make ? O_CREAT : 0);
     int fd = openat(AT_FDCWD, path, flags, LOCK_FILE_MODE);
     if (fd < 0) {
@@ -33,6 +123,7 @@ enum err data_dir_take(const char *data_dir, bool make, char *problem, size_t pr
     }
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     if (fcntl(fd, F_SETLK, &lock) == 0) {
+        close_to_others(data_dir);
         return OK;
     }
     struct flock holder = {.l_type = F_WRLCK, .l_whence = SEEK_SET};

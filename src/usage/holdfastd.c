@@ -15,6 +15,10 @@ static const struct usage_option options[] = {
      .offset = offsetof(struct daemon_arguments, check_path),
      .value = "FILE",
      .text = "Check FILE, print what is wrong with it, and exit"},
+    {.name = "check-health",
+     .kind = USAGE_FLAG,
+     .offset = offsetof(struct daemon_arguments, check_health),
+     .text = "Ask the running node of the configuration whether it is alive, and exit with 0 if it is"},
     {.name = "print-config",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, print_config),
@@ -31,7 +35,7 @@ static const struct usage_exit exits[] = {
     {EXIT_CODE_OK, "stopped in order"},
     {EXIT_CODE_FAILURE, "failure that a restart may heal, such as a port in use"},
     {EXIT_CODE_USAGE, "the command line makes no sense"},
-    {EXIT_CODE_DATA_FORMAT, "the data directory has a newer format, or is damaged beyond repair"},
+    {EXIT_CODE_DATA_FORMAT, "the data directory has a newer format or that of etcd, or is damaged beyond repair"},
     {EXIT_CODE_IDENTITY, "the data directory belongs to another member or cluster"},
     {EXIT_CODE_BUG, "a bug: an assertion failed"},
     {EXIT_CODE_IN_USE, "another process uses the data directory"},
@@ -56,7 +60,8 @@ const struct usage_program daemon_program = {
         "A node keeps the cluster's replicated log and its keys in SQLite files under data_dir. Clients of etcd's v3 API "
         "and of HTTP talk to any node. The configuration is read once, at the start.\n\n"
         "SIGTERM and SIGINT stop the node in order: a leader hands over first, and requests under way are answered. A "
-        "second signal ends it at once; acknowledged writes are on the disk by then.",
+        "second signal ends it at once; acknowledged writes are on the disk by then. SIGHUP, SIGUSR1 and SIGUSR2 "
+        "are logged and ignored.",
     .options = options,
     .option_count = ARRAY_COUNT(options),
     .exits = exits,

@@ -8,7 +8,7 @@
 struct daemon_arguments {
     const char *config_path;
     const char *check_path; /* NULL: run the daemon */
-    bool print_config, accept_damaged_log;
+    bool print_config, check_health, accept_damaged_log;
 };
 
 extern const struct usage_program daemon_program;

@@ -278,7 +278,8 @@ class Maintenance(CtlTest):
         server = self.fake({"/etcdserverpb.Maintenance/Snapshot": late(messages.SnapshotResponse(blob=hashlib.sha256().digest())),
                             "/etcdserverpb.Maintenance/HashKV": late(messages.HashKVResponse(hash=1)),
                             "/etcdserverpb.Cluster/MemberList": members})
-        commands = [self.begin("--timeout", "4s", *words, endpoints=server.address) for words in (("snapshot", "save", self.file), ("hash",))]
+        commands = [self.begin("--timeout", "4s", *words, endpoints=server.address)
+                    for words in (("snapshot", "save", self.file), ("hash",))]
         commands[0].wait_err("to copy its store")
         commands[1].wait_err("waiting for the hash of m1")
         done.set()

@@ -9,6 +9,7 @@
 #define HOLDFAST_AUDIT_ACTOR_H
 
 #include "actor.h"
+#include "config.h"
 
 #define AUDIT_BYTES_MAX ((uint64_t)16 << 20)
 
@@ -23,5 +24,8 @@ struct audit {
 const struct audit *audit_actor_create(const char *path);
 /* Copies the line, which ends with a newline. Never waits. */
 void audit_write(const struct audit *audit, struct view line);
+
+/* For --check-config: warn of a place in which the log will be lost or cannot be written. ERR_CONFIG: it is a directory. */
+MUST_USE enum err audit_check_path(const struct config *config, char *problem, size_t problem_size);
 
 #endif

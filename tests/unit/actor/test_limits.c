@@ -141,7 +141,7 @@ static void lines_sum_and_missing_descriptors_are_logged(void)
     memset(&seen, 0, sizeof(seen));
     log_set_sink(count_lines, NULL);
     limits_log(&l, l.descriptors);
-    CU_ASSERT_EQUAL(seen.infos, l.count);
+    CU_ASSERT_EQUAL(seen.infos, 0);
     CU_ASSERT_EQUAL(seen.notices, 1);
     CU_ASSERT_PTR_NOT_NULL(strstr(seen.notice, "sum of all limits bytes="));
     limits_log(&l, 30);

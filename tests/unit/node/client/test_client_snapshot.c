@@ -20,7 +20,8 @@ static void messages_without_bytes_come_until_the_first_chunk(void)
         port_wait(&p, p.now_us + SECOND);
         caller_run(&c);
         CU_ASSERT_TRUE_FATAL(body->size > at);
-        Etcdserverpb__SnapshotResponse *r = etcdserverpb__snapshot_response__unpack(NULL, body->size - at, body->data + at);
+        Etcdserverpb__SnapshotResponse *r =
+            etcdserverpb__snapshot_response__unpack(NULL, body->size - at, body->data + at);
         CU_ASSERT_TRUE(r != NULL && r->blob.len == 0 && r->remaining_bytes > 0);
         etcdserverpb__snapshot_response__free_unpacked(r, NULL);
     }

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * health_check.c: see health_check.h. If the client port requires certificates, the check shows the node's own. The port may
+ * refuse that one, for example because it is made only for a server. Such a refusal also shows that the node is alive.
+ */
+#include "health_check.h"
+
+#include "net/socket.h"
+#include "net/tls.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PATIENCE_MS 10000 /* for each step */
+#define REQUEST     "GET /livez HTTP/1.0\r\n\r\n"
+#define HEALTHY     "HTTP/1.1 200"
+
+static bool wait_for(int fd, short events)
+{
+    struct pollfd ready = {.fd = fd, .events = events};
+    errno = ETIMEDOUT;
+    return poll(&ready, 1, PATIENCE_MS) == 1;
+}
+
+/* Linux connects to this machine if the address is that of all interfaces. -1: *why says why. */
+static int dial(const char *address, const char **why)
+{
+    char host[MEMBER_ADDRESS_MAX + 1];
+    char service[8];
+    uint16_t port = 0;
+    enum err error = address_split(address, host, sizeof(host), &port);
+    ASSERT(error == OK); /* config_load has checked it */
+    (void)snprintf(service, sizeof(service), "%u", port);
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct addrinfo *found = NULL;
+    int code = getaddrinfo(host, service, &hints, &found);
+    if (code != 0) {
+        *why = gai_strerror(code);
+        return -1;
+    }
+    int fd = -1;
+    for (const struct addrinfo *info = found; fd < 0 && info != NULL; info = info->ai_next) {
+        struct socket_address to = {.size = info->ai_addrlen};
+        memcpy(&to.any, info->ai_addr, info->ai_addrlen);
+        int number = 0;
+        if (socket_connect_start(&to, &fd) != OK) {
+            *why = strerrordesc_np(errno);
+            fd = -1;
+        } else if (!wait_for(fd, POLLOUT) || socket_connect_finish(fd, &number) != SOCKET_CONNECTED) {
+            *why = strerrordesc_np(number != 0 ? number : ETIMEDOUT);
+            (void)close(fd);
+            fd = -1;
+        }
+    }
+    freeaddrinfo(found);
+    return fd;
+}
+
+/* NULL: the node is alive. Else why not. */
+static const char *ask(struct tls *tls, int fd)
+{
+    char answer[TLS_READ_BYTES + sizeof(HEALTHY)];
+    size_t sent = 0, got = 0;
+    while (got < strlen(HEALTHY)) {
+        size_t done = 0;
+        enum err broken = tls_write(tls, fd, &REQUEST[sent], strlen(REQUEST) - sent, &done);
+        UNUSED(broken); /* the read reports it */
+        sent += done;
+        if (!wait_for(fd, tls_is_blocked(tls) ? POLLIN | POLLOUT : POLLIN)) {
+            return "no answer in time";
+        }
+        done = 0;
+        enum err error = tls_read(tls, fd, answer + got, TLS_READ_BYTES, &done);
+        if (error == ERR_PROTOCOL && tls != NULL) {
+            return tls_was_answered(tls) ? NULL : "it does not speak TLS";
+        }
+        if (error != OK) {
+            return "it has closed the connection";
+        }
+        got += done;
+    }
+    return memcmp(answer, HEALTHY, strlen(HEALTHY)) == 0 ? NULL : "/livez fails";
+}
+
+bool health_check(const struct config *config, char *said)
+{
+    const struct config_tls *port = &config->client_tls;
+    bool has_metrics_port = config->listen_metrics[0] != '\0';
+    const char *address = has_metrics_port ? config->listen_metrics : config->listen_client;
+    struct tls_context context = {0};
+    if (!has_metrics_port && port->mode == TLS_REQUIRE) {
+        /* The node goes on with its old certificate while the files are invalid. Then the check shows none. */
+        struct tls_files own = {.paths = {port->cert_file, port->key_file}}, none = {0};
+        bool made = (port->client_certificates == TLS_REQUIRE && tls_files_read(&own, said) == OK &&
+                     tls_context_create(&own, TLS_FOR_PROBING, TLS_OFF, &context, said) == OK) ||
+                    tls_context_create(&none, TLS_FOR_PROBING, TLS_OFF, &context, said) == OK;
+        tls_files_free(&own);
+        if (!made) {
+            return false;
+        }
+    }
+    const char *why = NULL;
+    int fd = dial(address, &why);
+    if (fd >= 0) {
+        struct tls *tls = context.ssl != NULL ? tls_connect(&context, NULL) : NULL;
+        why = ask(tls, fd);
+        tls_free(&tls);
+        (void)close(fd);
+    }
+    tls_context_free(&context);
+    (void)snprintf(said, TLS_PROBLEM_MAX, "%s: %s", address, why != NULL ? why : "alive");
+    return why == NULL;
+}

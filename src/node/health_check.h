@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* health_check.h: holdfastd --check-health, for container engines. It runs in a process of its own, beside the node. */
+#ifndef HOLDFAST_NODE_HEALTH_CHECK_H
+#define HOLDFAST_NODE_HEALTH_CHECK_H
+
+#include "config.h"
+
+/*
+ * Ask the node of this configuration for /livez: at listen_metrics, or else at listen_client. It waits for the answer.
+ *
+ * said  gets the finding; TLS_PROBLEM_MAX bytes
+ */
+bool health_check(const struct config *config, char *said);
+
+#endif
