@@ -347,8 +347,9 @@ static void refusals(void)
             CU_ASSERT_EQUAL(r.error, cases[i].error);
             CU_ASSERT_PTR_NOT_NULL(strstr(r.sentence, cases[i].part));
         }
-        /* Told once, however often it tries, and in the same words. */
-        CU_ASSERT_EQUAL(log_catch_count(&rig.log, r.sentence), 1);
+        /* Told once, however often it tries, and in the same words. Only the log has the name of this cluster. */
+        CU_ASSERT_EQUAL(log_catch_count(&rig.log, i == 1 ? "node 'n1' for cluster 'prod'" : r.sentence), 1);
+        CU_ASSERT_TRUE(i != 1 || strstr(r.sentence, "prod") == NULL);
     }
     CU_ASSERT_EQUAL(log_catch_count(&rig.log, "peer refused"), ARRAY_COUNT(cases));
     tear_down(&rig);
