@@ -226,7 +226,8 @@ enum err access_identify(struct client_actor *a, struct caller *caller)
 
 bool access_is_stranger(struct client_actor *a, struct client_call *call)
 {
-    return a->auth->enabled && access_identify(a, &access_of(call)->caller) != OK;
+    bool logs_in = call->method != NULL && call->method->kind == METHOD_AUTHENTICATE; /* often with its old token */
+    return a->auth->enabled && (logs_in || access_identify(a, &access_of(call)->caller) != OK);
 }
 
 /* ---- passwords ------------------------------------------------------------------------------------ */
