@@ -290,7 +290,10 @@ enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bo
     if (error != OK) {
         return error;
     }
-    if (!read->begun && read->query->kind == QUERY_LEASE_TTL && read->query->want_keys && kv_has_work(kv)) {
+    /* The check of a renewal must not wait. If it finds a key, it asks again linearizably. */
+    bool for_renewal = read->query->serializable && read->query->body.size > 0;
+    if (!read->begun && read->query->kind == QUERY_LEASE_TTL && read->query->want_keys && !for_renewal &&
+        kv_has_work(kv)) {
         *done = false; /* keys that a large deletion has ended are still attached to the lease */
         return OK;
     }
