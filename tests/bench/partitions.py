@@ -128,7 +128,7 @@ def idle() -> None:
 def rates() -> None:
     head("groups", "puts/s", "processor µs per put", "reads/s", "processor µs per read", "largest difference of turns, %")
     with contextlib.ExitStack() as stack:
-        clusters = {"1, holdfast 0.1": stack.enter_context(running([], str(released.programs() / "holdfastd")))}
+        clusters = {"1, holdfast 0.1": stack.enter_context(running([], str(released.programs(optimized=True) / "holdfastd")))}
         clusters.update({str(count): stack.enter_context(running(even_bounds(count))) for count in (1, 2, 4, 8)})
         runs: dict[tuple[str, str], list[dict[str, float]]] = {}
         for kind in ("put", "get") * TURNS:

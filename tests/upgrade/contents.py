@@ -10,7 +10,9 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 import rpc  # noqa: E402
+import users  # noqa: E402
 
+PARTITIONS = 'partitions = ({ name = "a"; to = "ann/m"; }, { name = "b"; from = "ann/m"; to = "text/08"; }, { name = "c"; from = "text/08"; });'
 A_YEAR_S = 365 * 86400
 BINARY_KEYS = [b"\0", b"\0\0", b"\x7f", b"\x80\xff\xfe", b"\xff", b"\xff\xff", b"line\nbreak", b"nul\0inside", "größe".encode()]
 
@@ -58,3 +60,12 @@ def write(client: rpc.Client) -> int:
     for number in range(12, 24):
         client.put(f"text/{number}", "after the compaction")
     return compacted
+
+
+def add_users(client: users.User) -> None:
+    """Enables authentication. Afterwards the client calls as root."""
+    client.enable().add("ann")
+    client.auth("UserAdd", name="web", options={"no_password": True})
+    client.auth("RoleGrantPermission", name="ann", perm={"permType": users.READ, "key": BINARY_KEYS[3]})
+    for number in range(40):
+        client.grant("ann", f"tenant/{number:02d}/", users.WRITE)

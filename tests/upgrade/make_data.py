@@ -1,13 +1,15 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """
-make_data.py: writes the files under data/ with the released holdfast 0.1.0: data directories as an upgraded node may
+make_data.py VERSION: writes the files under data/ with a released holdfast: data directories as an upgraded node may
 find them, and what the released version answered from them. test_data.py opens them with today's version.
 
-    one.tar.xz    a node alone, killed with kill -9 right after its last write, so that its log is to be replayed
-    three.tar.xz  three nodes after a change of members, stopped in order
+    0.1.0  one.tar.xz             a node alone, killed with kill -9 right after its last write, so that its log is to be replayed
+           three.tar.xz           three nodes after a change of members, stopped in order
+    0.2.0  0.2-one.tar.xz         as one.tar.xz, and a backup
+           0.2-partitions.tar.xz  the same with three partitions and users
 
-Each holds NAME.data per node and expected.json: the answers, and the rows of kv.db. Run it again only to add another
+Each holds NAME.data per node and expected.json: the answers, and of 0.1.0 the rows of kv.db. Run it again only to add another
 released version.
 """
 from __future__ import annotations
@@ -24,18 +26,21 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import released  # noqa: E402
 
-os.environ["HOLDFAST_BIN"] = str(released.programs())  # before cluster.py looks at it
+RELEASE = {release.version: release for release in (released.V0_1, released.V0_2)}[sys.argv[1]]
+os.environ["HOLDFAST_BIN"] = str(released.programs(RELEASE))  # before cluster.py looks at it
 
 import stored  # noqa: E402
-from contents import write  # noqa: E402
+from contents import PARTITIONS, add_users, write  # noqa: E402
 
 import cluster as e2e  # noqa: E402
+from users import User, password  # noqa: E402
 
 DATA = pathlib.Path(__file__).resolve().parent / "data"
 NO_RESERVE = "store = { reserve_bytes = 0; };"
 
 
-def keep(name: str, directories: dict[str, pathlib.Path], expected: dict[str, object]) -> None:
+def keep(name: str, directories: dict[str, pathlib.Path], expected: dict[str, object],
+         backup: pathlib.Path | None = None) -> None:
     """directories: by the name of the node."""
     DATA.mkdir(exist_ok=True)
     with tarfile.open(DATA / f"{name}.tar.xz", "w:xz", preset=9) as archive:  # type: ignore[call-arg]
@@ -43,6 +48,8 @@ def keep(name: str, directories: dict[str, pathlib.Path], expected: dict[str, ob
             for file in sorted(directory.rglob("*")):
                 if file.is_file() and not file.name.endswith("-shm"):
                     archive.add(file, arcname=f"{node}.data/{file.relative_to(directory)}", recursive=False)
+        if backup is not None:
+            archive.add(backup, arcname="backup.db")
         text = json.dumps(expected, indent=1).encode()
         entry = tarfile.TarInfo("expected.json")
         entry.size = len(text)
@@ -106,8 +113,31 @@ def make_three() -> None:
     cluster.close()
 
 
+def make_with_backup(name: str, partitions_and_users: bool) -> None:
+    extra = "auth = { bcrypt_cost = 4; };" + PARTITIONS if partitions_and_users else ""
+    cluster = e2e.Cluster(1, name="kept", extra=NO_RESERVE + extra)
+    node = cluster.start()["n1"]
+    backup = pathlib.Path(cluster.directory) / "backup.db"
+    with User(node.client_address) as client:
+        compacted = write(client)
+        if partitions_and_users:
+            add_users(client)
+        client.put("last", "written before kill -9")
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, "-e", node.client_address, "--user", "root:" + password("root"),
+                                "snapshot", "save", str(backup)])
+        assert code == 0, err
+        expected = {"compacted": compacted, "answers": stored.answers(client, compacted), "rights": stored.rights(client)}
+    node.kill9()
+    keep(name, {node.name: pathlib.Path(node.data_dir)}, expected, backup)
+    cluster.close()
+
+
 if __name__ == "__main__":
-    make_one()
-    make_three()
+    if RELEASE == released.V0_1:
+        make_one()
+        make_three()
+    else:
+        make_with_backup("0.2-one", False)
+        make_with_backup("0.2-partitions", True)
     for made in sorted(DATA.iterdir()):
         print(f"{made.stat().st_size:8d} {made.name}")

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-released.py: the programs of the released holdfast 0.1.0, built from the repository's history and kept under build/.
+released.py: the programs of a released holdfast, built from the repository's history and kept under build/.
 
 Without the commit (a shallow clone, an unpacked archive) there is nothing to build from: programs() then raises
-unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN names a directory that has
-the programs already.
+unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0) and
+HOLDFAST_OLD_BIN_0_2 name directories that have the programs already.
 """
 from __future__ import annotations
 
@@ -15,46 +15,58 @@ import shutil
 import subprocess
 import tempfile
 import unittest
+from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-COMMIT = "6d09a45"
 PROGRAMS = ("holdfastd", "holdfastctl")
 
 
-def _commit_is_here() -> bool:
+class Release(NamedTuple):
+    version: str
+    commit: str
+    variable: str
+
+
+V0_1 = Release("0.1.0", "6d09a45", "HOLDFAST_OLD_BIN")
+V0_2 = Release("0.2.0", "1a11426", "HOLDFAST_OLD_BIN_0_2")
+
+
+def _commit_is_here(commit: str) -> bool:
     """git itself may be missing, too."""
     if shutil.which("git") is None:
         return False
-    asked = ["git", "-C", str(ROOT), "cat-file", "-e", f"{COMMIT}^{{commit}}"]
+    asked = ["git", "-C", str(ROOT), "cat-file", "-e", f"{commit}^{{commit}}"]
     return subprocess.run(asked, stderr=subprocess.DEVNULL, check=False).returncode == 0
 
 
-def _build(place: pathlib.Path) -> None:
+def _build(commit: str, place: pathlib.Path, optimized: bool) -> None:
     with tempfile.TemporaryDirectory(prefix="holdfast-released-") as source:
-        archive = subprocess.run(["git", "-C", str(ROOT), "archive", COMMIT], stdout=subprocess.PIPE, check=True)
+        archive = subprocess.run(["git", "-C", str(ROOT), "archive", commit], stdout=subprocess.PIPE, check=True)
         subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
         # The caller may be make itself: its variables are for this tree, not for that one.
         environment = {k: v for k, v in os.environ.items() if not k.startswith(("MAKE", "MFLAGS", "HOLDFAST"))}
-        subprocess.run(["make", "-s", "-j2", "BUILD=build", "MODE=release", "all"], cwd=source, env=environment,
-                       check=True)
+        # Newer compilers and libraries warn about old code, and those versions make warnings errors.
+        options = ["CFLAGS=-w"] + ([] if optimized else ["LTO=", "MODE_release=-O0"])
+        subprocess.run(["make", "-s", "-j2", "BUILD=build", "MODE=release", *options, *(f"build/release/{p}" for p in PROGRAMS)],
+                       cwd=source, env=environment, check=True)
         for program in PROGRAMS:
             built = place / f"{program}.new"
             shutil.copy2(pathlib.Path(source) / "build" / "release" / program, built)
             built.rename(place / program)
 
 
-def programs() -> pathlib.Path:
-    """The directory with holdfastd and holdfastctl of the released version."""
-    given = os.environ.get("HOLDFAST_OLD_BIN")
+def programs(release: Release = V0_1, optimized: bool = False) -> pathlib.Path:
+    """The directory with holdfastd and holdfastctl of the release. An optimized build takes much longer."""
+    given = os.environ.get(release.variable)
     if given is not None:
         return pathlib.Path(given).resolve()
-    place = ROOT / "build" / "upgrade" / COMMIT
+    place = ROOT / "build" / "upgrade" / (release.commit + ("" if optimized else "-quick"))
     place.mkdir(parents=True, exist_ok=True)
     with open(place / "lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # tests may run side by side
         if not all((place / program).exists() for program in PROGRAMS):
-            if not _commit_is_here():
-                raise unittest.SkipTest(f"commit {COMMIT} (holdfast 0.1.0) is not in this clone: fetch the whole history "
-                                        "(git fetch --unshallow), or set HOLDFAST_OLD_BIN")
-            _build(place)
+            if not _commit_is_here(release.commit):
+                raise unittest.SkipTest(f"commit {release.commit} (holdfast {release.version}) is not in this clone: fetch the "
+                                        f"whole history (git fetch --unshallow), or set {release.variable}")
+            _build(release.commit, place, optimized)
     return place

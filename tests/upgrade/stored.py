@@ -15,6 +15,7 @@ from typing import Any
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 import rpc  # noqa: E402
+import users  # noqa: E402
 
 ALL = b"\0"
 LEFT_OUT: dict[str, set[str]] = {
@@ -48,6 +49,12 @@ def answers(client: rpc.Client, compacted: int) -> dict[str, Any]:
         leases.append([lease, told.grantedTTL, [key.hex() for key in told.keys]])
     members = sorted([m.ID, m.name, m.isLearner] for m in client.members().members)
     return {"revisions": revisions, "leases": leases, "members": members}
+
+
+def rights(root: users.User) -> dict[str, Any]:
+    return {"users": {name: list(root.auth("UserGet", name=name).roles) for name in root.auth("UserList").users},
+            "roles": {name: [[p.permType, p.key.hex(), p.range_end.hex()] for p in root.auth("RoleGet", role=name).perm]
+                      for name in root.auth("RoleList").roles}}
 
 
 def rows(data_dir: pathlib.Path, like: dict[str, list[list[object]]] | None = None) -> dict[str, list[list[object]]]:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-Data directories that the released holdfast 0.1.0 wrote (make_data.py, data/) open with today's version: clients are
-answered the same at every revision, and every row of kv.db is still there after a stop.
+Data directories that released versions wrote (make_data.py, data/) open with today's version: clients are
+answered the same at every revision. Every row of 0.1.0 is still there after a stop, and the backups of 0.2.0 can be restored.
 """
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
+import contents  # noqa: E402
 import stored  # noqa: E402
 
 import cluster as e2e  # noqa: E402
+from users import DENIED, NO_USER, User, refusal  # noqa: E402
 
 DATA = pathlib.Path(__file__).resolve().parent / "data"
 
@@ -23,8 +25,8 @@ DATA = pathlib.Path(__file__).resolve().parent / "data"
 class KeptData(unittest.TestCase):
     maxDiff = 4000
 
-    def open(self, name: str, count: int) -> tuple[e2e.Cluster, dict[str, object]]:
-        cluster = e2e.Cluster(count, name="kept")
+    def open(self, name: str, count: int, extra: str = "") -> tuple[e2e.Cluster, dict[str, object]]:
+        cluster = e2e.Cluster(count, name="kept", extra=extra)
         self.addCleanup(cluster.close)
         with tarfile.open(DATA / f"{name}.tar.xz") as archive:
             archive.extractall(cluster.directory)
@@ -53,6 +55,43 @@ class KeptData(unittest.TestCase):
 
     def test_three_nodes(self) -> None:
         self.check(*self.open("three", 3))
+
+    def check_answers(self, node: e2e.Node, expected: dict[str, object], restored: bool) -> None:
+        with User(node.client_address) as root, User(node.client_address) as ann:
+            if expected["rights"]["users"]:
+                self.assertEqual(refusal(root.range, "last"), NO_USER)
+                root.log_in("root")
+                self.assertEqual((refusal(ann.log_in("ann").range, "ann/k"), refusal(ann.range, "last")), (None, DENIED))
+            self.assertEqual(stored.rights(root), expected["rights"])
+            answers = stored.answers(root, expected["compacted"])
+            for revision, keys in expected["answers"]["revisions"].items():
+                self.assertEqual(answers["revisions"][revision], keys, revision)
+            self.assertEqual(answers["leases"], expected["answers"]["leases"])
+            self.assertEqual(answers["members"] == expected["answers"]["members"], not restored)
+
+    def check_with_backup(self, name: str, extra: str) -> None:
+        """The first start keeps the old formats. The second one finishes the upgrade."""
+        cluster, expected = self.open(name, 1, extra)
+        node = cluster["n1"]
+        self.check_answers(node, expected, False)
+        node.terminate()
+        node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
+        cluster.start()
+        e2e.wait_until(lambda: "\nholdfast_feature_level 3\n" in e2e.http_get(node.client_address, "/metrics")[1], "feature level 3")
+        self.check_answers(node, expected, False)
+        node.terminate()
+        node.wipe()
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", f"{cluster.directory}/backup.db", "-f", node.config_path])
+        self.assertEqual(code, 0, err)
+        cluster.start()
+        self.check_answers(node, expected, True)
+        cluster.check_logs()
+
+    def test_one_group_of_0_2(self) -> None:
+        self.check_with_backup("0.2-one", "")
+
+    def test_partitions_and_users_of_0_2(self) -> None:
+        self.check_with_backup("0.2-partitions", contents.PARTITIONS)
 
 
 if __name__ == "__main__":

@@ -111,7 +111,7 @@ static void each_field_is_checked(void)
         uint8_t put_value, delete_value;
         enum err error;
     } changes[] = {
-        {0, 5, 5, ERR_NEWER_FORMAT},    {0, 0, 0, ERR_MALFORMED}, {0, 2, 2, ERR_MALFORMED},
+        {0, 6, 6, ERR_NEWER_FORMAT},    {0, 0, 0, ERR_MALFORMED}, {0, 2, 2, ERR_MALFORMED},
         {1, 0, 0, ERR_MALFORMED},       {1, 3, 3, ERR_MALFORMED}, {1, 14, 14, ERR_MALFORMED},
         {2, 8, 2, ERR_MALFORMED}, /* flags that the operation does not allow */
         {3, 1, 1, ERR_MALFORMED},       {4, 4, 2, ERR_TRUNCATED}, {4, 2, 0, ERR_MALFORMED},
@@ -411,7 +411,7 @@ static void the_inner_command_of_at_is_checked(void)
     CU_ASSERT_EQUAL(command_feature_level(view_of(bytes, size)), 2);
     bytes[COMMAND_HEADER_BYTES] = COMMAND_FORMAT + 1;
     CU_ASSERT_EQUAL(decode_exactly(bytes, size), ERR_NEWER_FORMAT);
-    CU_ASSERT_EQUAL(command_feature_level(view_of(bytes, size)), 3);
+    CU_ASSERT_EQUAL(command_feature_level(view_of(bytes, size)), COMMAND_FORMAT + 1 - COMMAND_FORMAT_0_1);
     bytes[COMMAND_HEADER_BYTES] = 4;
     bytes[COMMAND_HEADER_BYTES + 1] = COMMAND_AT; /* AT inside AT */
     CU_ASSERT_EQUAL(decode_exactly(bytes, size), ERR_MALFORMED);
@@ -424,10 +424,30 @@ static void the_inner_command_of_at_is_checked(void)
     CU_ASSERT_EQUAL(memcmp(torn, untouched, sizeof(torn)), 0);
 }
 
+/* Holdfast 0.2 would apply these differently, so the leader must wait for feature level 3. */
+static void the_forms_of_0_3_need_their_level(void)
+{
+    static const enum command_op ops[] = {COMMAND_LEASE_REVOKE, COMMAND_AUTH};
+    uint8_t bytes[128];
+    for (size_t i = 0; i < ARRAY_COUNT(ops); i++) {
+        struct command c = {.op = ops[i], .second = view_of_text("second")};
+        struct command back;
+        CU_ASSERT_TRUE(command_feature_level(view_of(bytes, encode(&c, bytes, sizeof(bytes)))) < 3);
+        c.flags = COMMAND_FORM_0_3;
+        CU_ASSERT_EQUAL(command_feature_level(view_of(bytes, encode_at(&c, 7, bytes, sizeof(bytes)))), 3);
+        size_t size = encode(&c, bytes, sizeof(bytes));
+        CU_ASSERT_EQUAL_FATAL(command_decode(view_of(bytes, size), &back), OK);
+        CU_ASSERT_TRUE(view_equal(back.second, c.second));
+        bytes[0] = 4;
+        CU_ASSERT_EQUAL(decode_exactly(bytes, size), ERR_MALFORMED);
+    }
+}
+
 SUITE("base command", TEST(encoding_is_the_documented_one), TEST(commands_go_there_and_back),
       TEST(every_cut_and_every_tail_is_refused), TEST(each_field_is_checked),
       TEST(newer_format_is_named_before_anything_else), TEST(newer_operations_go_there_and_back),
       TEST(ids_of_a_keepalive), TEST(what_an_operation_does_not_have_is_refused),
       TEST(the_stamp_is_written_where_there_is_room_for_one), TEST(what_may_need_room),
       TEST(operations_of_partitions_go_there_and_back), TEST(a_command_in_at_gets_revision_and_stamp),
-      TEST(at_shows_its_inner_command), TEST(the_inner_command_of_at_is_checked))
+      TEST(at_shows_its_inner_command), TEST(the_inner_command_of_at_is_checked),
+      TEST(the_forms_of_0_3_need_their_level))

@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+"""
+Three nodes of the released holdfast 0.2.0, with partitions and users, are upgraded one after the other. A client that has logged
+in before writes, renews its lease and watches at every node all the while. It never logs in again, and misses no event.
+"""
+from __future__ import annotations
+
+import itertools
+import pathlib
+import sys
+import threading
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+
+import contents  # noqa: E402
+import released  # noqa: E402
+
+import cluster as e2e  # noqa: E402
+import rpc  # noqa: E402
+import watching  # noqa: E402
+from rpc import grpc  # noqa: E402
+from users import DENIED, User, refusal  # noqa: E402
+
+KEYS = ("ann/a", "ann/z")  # in two partitions
+WRITES_PER_STEP = 12
+PAUSE_S = 0.01
+TRANSIENT = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED)
+
+
+class Client:
+    """Uses one token at all nodes. A watcher whose stream ends resumes after its last event."""
+
+    def __init__(self, cluster: e2e.Cluster, token: str, lease: int, revision: int) -> None:
+        self.users = [User(node.client_address, token) for node in cluster]
+        self.lease = lease
+        self.stop = threading.Event()
+        self.problems: list[str] = []
+        self.written: list[int] = []
+        self.seen: list[list[tuple[int, bytes, int]]] = [[] for _ in self.users]
+        self.streams: dict[int, watching.Stream] = {}
+        for user in self.users:
+            user.channel.subscribe(lambda state: None, try_to_connect=True)  # so that it dials a restarted node
+        self.threads = [threading.Thread(target=self.write, daemon=True)]
+        self.threads += [threading.Thread(target=self.watch, args=(at, revision), daemon=True) for at in range(len(self.users))]
+        for thread in self.threads:
+            thread.start()
+
+    def note(self, error: grpc.RpcError | None) -> None:
+        if error is not None and error.code() not in TRANSIENT:
+            self.problems.append(f"{error.code()}: {error.details()}")
+
+    def write(self) -> None:
+        for user, key in zip(itertools.cycle(self.users), itertools.cycle(KEYS)):
+            if self.stop.wait(PAUSE_S):
+                return
+            put = user.channel.unary_unary("/etcdserverpb.KV/Put", response_deserializer=user.rpc.PutResponse.FromString)
+            try:
+                request = user.rpc.PutRequest(key=key.encode(), lease=self.lease).SerializeToString()
+                self.written.append(put(request, timeout=5, metadata=user.metadata).header.revision)
+                renew = user.channel.unary_stream("/etcdserverpb.Lease/LeaseKeepAlive")
+                list(renew(user.rpc.LeaseKeepAliveRequest(ID=self.lease).SerializeToString(), timeout=5, metadata=user.metadata))
+            except grpc.RpcError as error:
+                self.note(error)
+
+    def watch(self, at: int, revision: int) -> None:
+        user, seen = self.users[at], self.seen[at]
+        while not self.stop.wait(PAUSE_S):
+            stream = self.streams[at] = watching.Stream(user, user.metadata)
+            stream.send_create("ann/", rpc.prefix_end(b"ann/"), start_revision=(seen[-1][0] if seen else revision) + 1)
+            for response in iter(stream.responses.get, None):
+                if response.canceled:
+                    self.problems.append(f"a watcher was cancelled: {response.cancel_reason}")
+                seen += [(event.kv.mod_revision, event.kv.key, event.kv.version) for event in response.events]
+            stream.half_close()
+            self.note(stream.error)
+
+    def goes_on(self, what: str) -> None:
+        """More writes succeed, and every watcher gets them."""
+        count = len(self.written) + WRITES_PER_STEP
+        e2e.wait_until(lambda: self.problems or len(self.written) >= count, f"writes go on: {what}")
+        newest = self.written[-1]
+        e2e.wait_until(lambda: self.problems or all(s and s[-1][0] >= newest for s in self.seen), f"watchers go on: {what}")
+        assert not self.problems, f"{what}: {self.problems[:3]}"
+
+    def end(self) -> None:
+        self.stop.set()
+        for stream in self.streams.values():
+            stream.close()
+        self.threads[0].join(e2e.LIMIT_S)
+        for user in self.users:
+            user.close()
+
+
+class RollingWithUsers(unittest.TestCase):
+    def setUp(self) -> None:
+        self.old = str(released.programs(released.V0_2) / "holdfastd")
+        self.cluster = e2e.Cluster(3, extra="auth = { bcrypt_cost = 4; token_ttl_s = 3600; };\n" + contents.PARTITIONS)
+        self.addCleanup(self.cluster.close)
+        for node in self.cluster:
+            node.program = self.old
+        self.cluster.start()
+        self.root = self.enterContext(User(self.cluster["n1"].client_address)).enable()
+        self.root.add("ann")
+        self.root.add("bob")
+
+    def exchange(self, node: e2e.Node, program: str) -> None:
+        self.assertEqual(node.terminate(), 0)
+        node.program = program
+        node.start()
+        node.wait_healthy()
+
+    def level(self, node: e2e.Node) -> int:
+        lines = e2e.http_get(node.client_address, "/metrics")[1].splitlines()
+        return next(int(line.split()[1]) for line in lines if line.startswith("holdfast_feature_level "))
+
+    def log_ins_count_everywhere(self) -> None:
+        for first in self.cluster:
+            token = self.enterContext(User(first.client_address)).log_in("bob").token
+            for node in self.cluster:
+                with User(node.client_address, token) as bob:
+                    lease = bob.ask("Lease", "LeaseGrant", TTL=600).ID
+                    bob.put("bob/k", "v", lease=lease)
+                    bob.ask("Lease", "LeaseRevoke", ID=lease)
+                    self.assertEqual((bob.range("bob/k").count, refusal(bob.range, "ann/a")), (0, DENIED))
+
+    def upgrade(self, client: Client) -> None:
+        n1, n2, n3 = self.cluster
+        client.goes_on("three nodes of the old version")
+        for node, program in ((n1, e2e.HOLDFASTD), (n2, e2e.HOLDFASTD), (n1, self.old)):
+            self.exchange(node, program)
+            client.goes_on(f"{node.name} runs {program}")
+            self.log_ins_count_everywhere()
+        self.assertEqual(self.level(n2), 2)
+        for node in (n1, n3, n2):
+            node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
+            self.exchange(node, e2e.HOLDFASTD)
+            client.goes_on(f"{node.name} is upgraded")
+        e2e.wait_until(lambda: all(self.level(node) == 3 for node in self.cluster), "feature level 3")
+        self.log_ins_count_everywhere()
+        self.exchange(n1, e2e.HOLDFASTD)  # it forgets the tokens that it has seen
+        client.goes_on("feature level 3")
+
+    def test_a_client_goes_on_with_its_token(self) -> None:
+        ann = self.enterContext(User(self.cluster["n2"].client_address)).log_in("ann")
+        granted = ann.ask("Lease", "LeaseGrant", TTL=3600)
+        client = Client(self.cluster, ann.token, granted.ID, ann.range("ann/").header.revision)
+        try:
+            self.upgrade(client)
+            written = set(client.written)
+            client.goes_on("at the end")
+        finally:
+            client.end()
+        for seen in client.seen:
+            self.assertLessEqual(written, {revision for revision, _, _ in seen})
+            self.assertEqual(seen, sorted(set(seen)))
+            for key in KEYS:
+                versions = [version for _, of, version in seen if of == key.encode()]
+                self.assertEqual(versions, list(range(1, len(versions) + 1)))
+        self.cluster.check_logs()
+
+
+if __name__ == "__main__":
+    e2e.main()
