@@ -66,6 +66,11 @@ class Stricter:
             yield from (("auth-txn", probe) for probe in self._in_txn(op.request, False))
         elif op.kind == "LeaseTimeToLive" and op.request.keys:
             yield from (("auth-lease", _reads(key)) for key in self._keys(op.request.ID))
+        elif op.kind == "LeaseKeepAlive":
+            yield from (("auth-renew", _writes(key)) for lease in op.detail["ids"] for key in self._keys(lease))
+        elif op.kind == "LeaseLeases":
+            leases = self._ask(("LeaseLeases", pb.LeaseLeasesRequest()), "root").message.leases
+            yield from (("auth-renew", _reads(key)) for lease in leases for key in self._keys(lease.ID))
         elif op.kind in ("Lock", "Campaign", "Proclaim"):
             lease = op.request.leader.lease if op.kind == "Proclaim" else op.request.lease
             yield from (("auth-txn", _writes(key)) for key in self._keys(lease))

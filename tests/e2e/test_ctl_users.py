@@ -121,6 +121,19 @@ class Enabled(unittest.TestCase):
             self.assertEqual(found, code, f"{words}: {err}")
             self.assertIn(said, err)
 
+    def test_any_name_is_taken_and_printed_as_text(self):
+        must(*self.root, "user", "add", "system:node:n1", "--no-password")
+        must(*self.root, "user", "add", "system:b", "--new-user-password", "p")
+        self.assertIn("User: system:b\n", must(*self.anonymous, "--user", "system:b", "--password", "p", "user", "get", "system:b"))
+        odd, shown = "x\nroot\x1b[2J\x9bö", r"x\x0aroot\x1b[2J\xc2\x9bö"
+        for words in (("user", "add", odd, "--no-password"), ("role", "add", odd), ("user", "grant-role", odd, odd),
+                      ("role", "grant-permission", odd, "read", odd), ("user", "list"), ("role", "list"), ("user", "get", odd),
+                      ("user", "get", odd, "--detail")):
+            out = must(*self.root, *words)
+            self.assertIn(shown, out)
+            self.assertNotIn("\x1b", out)
+        self.assertIn("system:node:n1", must(*self.root, "user", "list").splitlines())
+
     def test_status_needs_no_user(self):
         self.assertRegex(must(*self.anonymous, "status"), "(?s)leader.*n1: version and certificates are unknown: .*user name is empty")
 

@@ -220,7 +220,8 @@ class Lists(unittest.TestCase):
         self.assertEqual((parts[-1].count, parts[-1].more), (self.COUNT, True))
         parts = ask(count_only=True)
         self.assertEqual([(len(p.kvs), p.count) for p in parts], [(0, self.COUNT)])
-        for more, words in (({"sort_order": 2}, "sort orders"), ({"min_mod_revision": 5}, "revision filters")):
+        for more, words in (({"sort_order": 2}, "sort orders"), ({"sort_target": 3}, "sort orders"),
+                            ({"min_mod_revision": 5}, "revision filters")):
             with self.assertRaises(grpc.RpcError) as refused:
                 ask(**more)
             self.assertEqual(refused.exception.code(), grpc.StatusCode.UNIMPLEMENTED)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rights are checked on every way to the keys, on every node, with and without partitions."""
 import base64
+import hmac
 import os
 import re
 import sys
@@ -135,9 +136,41 @@ class Rights(e2e.ClusterTest):
         self.assertEqual(refusal(leo.put, "leo/k", "v", lease=lease), DENIED)
         self.assertEqual(refusal(leo.ask, "Lease", "LeaseRevoke", ID=lease), DENIED)
         self.assertEqual(refusal(leo.ask, "Lease", "LeaseTimeToLive", ID=lease, keys=True), DENIED)
+        self.assertEqual((refusal(leo.renew, lease), refusal(leo.ask, "Lease", "LeaseLeases")), (DENIED, DENIED))
+        own = leo.ask("Lease", "LeaseGrant", TTL=600).ID
+        self.assertEqual((lea.renew(lease, lease), refusal(leo.renew, own, own, lease)), ([600, 600], DENIED))
+        self.root.auth("RoleGrantPermission", name="leo", perm={"permType": READ, "key": b"a", "range_end": b"zz"})
+        self.assertIn(lease, [found.ID for found in leo.ask("Lease", "LeaseLeases").leases])
+        self.assertEqual(refusal(leo.renew, lease), DENIED)
         self.assertEqual(lea.ask("Lease", "LeaseTimeToLive", ID=lease, keys=True).keys, [b"lea/k"])
         lea.ask("Lease", "LeaseRevoke", ID=lease)
         self.assertEqual(lea.range("lea/k").count, 0)
+
+    def test_a_revocation_never_deletes_a_key_that_has_just_come(self):
+        """The node checks the revocation while the put is under way."""
+        rex = self.user("rex")
+        for _ in range(10):
+            lease = rex.ask("Lease", "LeaseGrant", TTL=600).ID
+            rex.put("rex/k", "v", lease=lease)
+            self.node.pause()
+            try:
+                revoke = rex.begin("/etcdserverpb.Lease/LeaseRevoke", rex.rpc.LeaseRevokeRequest(ID=lease), rex.rpc.LeaseRevokeResponse)
+                token, rex.token = rex.token, self.root.token
+                put = rex.begin("/etcdserverpb.KV/Put", rex.rpc.PutRequest(key=b"root/k", lease=lease), rex.rpc.PutResponse)
+                rex.token = token
+            finally:
+                self.node.resume()
+            self.assertIn((refusal(put.result), refusal(revoke.result)), [(None, DENIED), ("etcdserver: requested lease not found", None)])
+            self.root.delete("root/k")
+
+    def test_a_hash_makes_no_token(self):
+        self.root.auth("UserAdd", name="hash", hashedPassword=base64.b64encode(HASH_OF_HUGO))
+        real = self.root.auth("Authenticate", name="hash", password=password("hugo")).token.split(".")
+        later = str(int(real[3]) + 1)
+        for parts, expected in ((real[1:], None), (real[1:4], BAD_TOKEN), ([*real[1:3], later, *real[4:]], BAD_TOKEN)):
+            rest = ".".join(parts)
+            with User(self.address, hmac.new(HASH_OF_HUGO, rest.encode(), "sha256").hexdigest()[:32].upper() + "." + rest) as user:
+                self.assertEqual(refusal(user.auth, "UserGet", name="hash"), expected)
 
     def test_a_waiter_that_loses_its_right_leaves_the_queue(self):
         kim, lock = self.user("kim"), rpc.proto("lock")
@@ -288,6 +321,8 @@ class Lifetime(unittest.TestCase):
         root = self.enterContext(User(node.client_address)).enable()
         root.add("ann")
         root.put("ann/k", "v")
+        for number in range(40):  # the later ones have rows of their own
+            root.grant("ann", f"t/{number}/")
         node.kill9()
         cluster.start()
         self.assertEqual(refusal(node.client.range, "ann/k"), NO_USER)
@@ -299,7 +334,7 @@ class Lifetime(unittest.TestCase):
         shown = e2e.run(["sqlite3", os.path.join(node.group_dir, "kv.db"),
                          "SELECT * FROM users_readable; SELECT * FROM roles_readable; SELECT * FROM system_readable"])[1]
         shown += e2e.run(["sqlite3", os.path.join(node.data_dir, "raft.db"), "SELECT op, key FROM log_readable"])[1]
-        for line in ('ann|["ann"]|1', 'ann|readwrite|"ann/"|"ann0"', "auth|", "put|ann/k"):
+        for line in ('ann|["ann"]|1', 'ann|readwrite|"ann/"|"ann0"', 'ann|readwrite|"t/39/"|"t/390"', "auth|", "put|ann/k"):
             self.assertIn(line, shown.splitlines())
         self.assertNotRegex(shown + node.log_text(), r"\$2b\$|secret of|" + root.token)
 
@@ -308,7 +343,7 @@ class Lifetime(unittest.TestCase):
         self.assertEqual(code, 0, err)
         cluster.start()
         ann = self.enterContext(User(node.client_address)).log_in("ann")
-        self.assertEqual((ann.range("ann/k").count, refusal(ann.range, "k")), (1, DENIED))
+        self.assertEqual((ann.range("ann/k").count, ann.range("t/39/k").count, refusal(ann.range, "k")), (1, 0, DENIED))
 
 
 if __name__ == "__main__":

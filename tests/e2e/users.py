@@ -55,6 +55,12 @@ class User(rpc.Client):
     def auth(self, method: str, **fields: Any) -> Any:
         return self.ask("Auth", method, **fields)
 
+    def renew(self, *leases: int) -> list[int]:
+        """The new times to live, from one stream."""
+        requests = (self.rpc.LeaseKeepAliveRequest(ID=lease).SerializeToString() for lease in leases)
+        answers = self.channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")(requests, timeout=60, metadata=self.metadata)
+        return [self.rpc.LeaseKeepAliveResponse.FromString(answer).TTL for answer in answers]
+
     def log_in(self, name: str) -> User:
         self.token = self.auth("Authenticate", name=name, password=password(name)).token
         return self

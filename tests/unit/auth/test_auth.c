@@ -3,6 +3,7 @@
 #include "suite.h"
 
 #include "auth.h"
+#include "key_spans.h"
 
 #define CHANGE(auth, ...) auth_change_apply(auth, &(struct auth_change){.kind = __VA_ARGS__}, NULL)
 
@@ -129,13 +130,66 @@ static void a_range_is_allowed_exactly_if_each_of_its_keys_is(void)
     }
 }
 
+static void spans_have_exactly_the_allowed_keys(void)
+{
+    for (uint64_t seed = 0; seed < 300; seed++) {
+        uint64_t random = seed;
+        struct auth *a = auth_create();
+        struct auth *loaded = fill(a, &random);
+        struct buffer encoded = {0};
+        auth_spans(a, auth_user(a, "u"), AUTH_WRITE, &encoded);
+        struct key_spans spans = key_spans_decode(view_of(encoded.data, encoded.size));
+        for (uint64_t k = 1; k < ALL_KEYS; k++) {
+            CU_ASSERT_EQUAL(key_spans_find(&spans, key_of(k)) != NULL, (access_to(a, key_of(k)) & AUTH_WRITE) != 0);
+        }
+        CU_ASSERT_EQUAL(key_spans_decode(view_of(encoded.data, 3)).count, 0);
+        CU_ASSERT_EQUAL(loaded->bytes, a->bytes);
+        mem_free(spans.items);
+        buffer_free(&encoded);
+        auth_free(&a);
+        auth_free(&loaded);
+    }
+}
+
+struct written {
+    size_t bytes, removed;
+};
+
+static void count_row(void *context, struct view name, struct view value)
+{
+    struct written *written = context;
+    written->bytes += name.size + value.size;
+    written->removed += value.size == 0 ? 1 : 0;
+}
+
+static void a_change_of_a_large_role_writes_little(void)
+{
+    struct auth *a = auth_create();
+    struct written written = {0};
+    const struct auth_writer writer = {.write = count_row, .context = &written};
+    char key[16];
+    struct auth_change change = {.kind = AUTH_ROLE_GRANT, .role = "r", .access = AUTH_READ, .form_0_3 = true};
+    CU_ASSERT_EQUAL(CHANGE(a, AUTH_ROLE_ADD, .role = "r"), OK);
+    for (unsigned i = 0; i <= 1000; i++) {
+        (void)snprintf(key, sizeof(key), "%u", i < 1000 ? i : 500);
+        change.kind = i < 1000 ? AUTH_ROLE_GRANT : AUTH_ROLE_REVOKE;
+        change.key = view_of_text(key);
+        written = (struct written){0};
+        CU_ASSERT_EQUAL(auth_change_apply(a, &change, &writer), OK);
+        CU_ASSERT(written.bytes < 2000 && written.removed == (i < 1000 ? 0 : 1));
+    }
+    change.kind = AUTH_ROLE_DELETE;
+    CU_ASSERT_EQUAL(auth_change_apply(a, &change, &writer), OK);
+    CU_ASSERT(written.removed > 900 && a->bytes == 0);
+    auth_free(&a);
+}
+
 static void damaged_rows_are_refused(void)
 {
-    static const char *const rows[][2] = {{"auth", "{"},
-                                          {"auth", "{}"},
-                                          {"auth/other", "[]"},
-                                          {"auth/user/a", "[]"},
-                                          {"auth/role/a", "[{\"access\":4,\"key\":\"\",\"range_end\":\"\"}]"}};
+    static const char *const rows[][2] = {
+        {"auth", "{"},         {"auth", "{}"},
+        {"auth/other", "[]"},  {"auth/signers", "{\"keys\":[[1]],\"unsigned_until_s\":0}"},
+        {"auth/user/a", "[]"}, {"auth/role/a", "[{\"access\":4,\"key\":\"\",\"range_end\":\"\"}]"}};
     struct auth *a = auth_create();
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
         CU_ASSERT_EQUAL(auth_rows_load(a, view_of_text(rows[i][0]), view_of_text(rows[i][1])), ERR_CORRUPT);
@@ -177,4 +231,5 @@ static void roles_have_a_limit_each_and_together(void)
 
 SUITE("auth", TEST(only_a_narrower_permission_restricts), TEST(roles_have_a_limit_each_and_together),
       TEST(root_cannot_be_locked_out), TEST(a_range_is_allowed_exactly_if_each_of_its_keys_is),
+      TEST(spans_have_exactly_the_allowed_keys), TEST(a_change_of_a_large_role_writes_little),
       TEST(damaged_rows_are_refused))

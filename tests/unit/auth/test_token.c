@@ -38,6 +38,48 @@ static void a_simple_token_needs_the_hash_of_its_user(void)
     auth_free(&a);
 }
 
+static bool counts(const struct auth *auth, const struct token_keys *keys, uint64_t expires_s)
+{
+    struct auth_login login = {.user = "u", .revision = 2, .expires_s = expires_s};
+    char *token = token_make(keys, &login, "h");
+    bool taken = token_read(&simple, auth, view_of_text(token), &login);
+    mem_free(token);
+    return taken;
+}
+
+static void add_signer(struct auth *auth, const struct token_keys *keys, uint64_t unsigned_until_s)
+{
+    uint8_t key[AUTH_SIGNER_BYTES];
+    token_signer(keys, key);
+    const struct auth_change change = {
+        .kind = AUTH_SIGNER, .form_0_3 = true, .key = view_of(key, sizeof(key)), .unsigned_until_s = unsigned_until_s};
+    CU_ASSERT_EQUAL(auth_change_apply(auth, &change, NULL), OK);
+}
+
+/* A token of an unknown key is what holdfast 0.2 makes, or a reader of the hash. */
+static void after_the_first_signer_a_hash_makes_no_new_token(void)
+{
+    static struct token_keys known, unknown;
+    char problem[128];
+    struct auth *a = auth_create();
+    CU_ASSERT_EQUAL(token_keys_load("", "", &known, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL(token_keys_load("", "", &unknown, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL(auth_change_apply(a, &(struct auth_change){.kind = AUTH_USER_ADD, .user = "u", .hash = "h"}, NULL),
+                    OK);
+    CU_ASSERT_TRUE(counts(a, &unknown, 5000));
+    add_signer(a, &known, 1000);
+    add_signer(a, &simple, 9000);
+    CU_ASSERT_EQUAL(a->revision, 2);
+    CU_ASSERT(counts(a, &unknown, 1000) && !counts(a, &unknown, 1001) && counts(a, &known, 1001));
+    for (unsigned i = 1; i < AUTH_SIGNERS_MAX; i++) {
+        CU_ASSERT_TRUE(counts(a, &known, 1001));
+        unknown.signing[0] = (uint8_t)i;
+        add_signer(a, &unknown, 0);
+    }
+    CU_ASSERT(!counts(a, &known, 1001) && counts(a, &simple, 1001));
+    auth_free(&a);
+}
+
 static void passwords_are_salted_and_count_whole(void)
 {
     char first[AUTH_HASH_SIZE + 1];
@@ -58,4 +100,5 @@ static void passwords_are_salted_and_count_whole(void)
     CU_ASSERT_FALSE(password_is_hash(first));
 }
 
-SUITE("auth tokens", TEST(a_simple_token_needs_the_hash_of_its_user), TEST(passwords_are_salted_and_count_whole))
+SUITE("auth tokens", TEST(a_simple_token_needs_the_hash_of_its_user),
+      TEST(after_the_first_signer_a_hash_makes_no_new_token), TEST(passwords_are_salted_and_count_whole))

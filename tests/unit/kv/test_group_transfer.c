@@ -5,6 +5,7 @@
  */
 #include "change.h"
 #include "fixture.h"
+#include "key_spans.h"
 #include "partition.h"
 #include "transfer.h"
 
@@ -343,6 +344,67 @@ static void trap_36_a_renewal_before_the_decision_wins(void)
     tear_down();
 }
 
+/* A user who may write the keys from "b" to "x" revokes the lease. Returns the byte of the decision's path. */
+static uint8_t revoke_as_user(struct view within)
+{
+    struct buffer body = {0};
+    struct buffer bytes = {0};
+    struct change_decide d = {.taken_count = 1, .taken = {{.group = 1}}};
+    struct change_decision decision;
+    struct change_outcome outcome;
+    buffer_u64(&body, 7);
+    buffer_u64(&body, CHANGE_LEASE_WITHIN);
+    buffer_view(&body, within);
+    d.part = (struct change_part){.kind = CHANGE_LEASES, .body = view_of(body.data, body.size)};
+    change_take_encode(&(struct change_take){.part = d.part}, &bytes);
+    struct result *taken = fixture_apply_at(
+        &one, &(struct command){.op = COMMAND_TAKE, .second = view_of(bytes.data, bytes.size)}, ++revision);
+    CU_ASSERT_EQUAL_FATAL(change_taken_decode(taken->kvs[0].value, &d.taken[0].number, &d.facts), OK);
+    bytes.size = 0;
+    change_decide_encode(&d, &bytes);
+    struct result *decided = fixture_apply_at(
+        &zero, &(struct command){.op = COMMAND_DECIDE, .second = view_of(bytes.data, bytes.size)}, ++revision);
+    CU_ASSERT_EQUAL_FATAL(change_decision_decode(decided->kvs[0].value, &decision), OK);
+    uint8_t path = decision.path.data[0];
+    bytes.size = 0;
+    change_outcome_of(&decision, 1, d.taken[0].number, &outcome);
+    change_outcome_encode(&outcome, &bytes);
+    CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_OUTCOME}, &bytes), OK);
+    result_free(&taken);
+    result_free(&decided);
+    buffer_free(&body);
+    return path;
+}
+
+static void a_revocation_deletes_no_key_outside_of_its_spans(void)
+{
+    struct buffer spans = {0};
+    char value[64];
+    key_spans_encode(&(struct key_span){.from = view_of_text("b"), .to = view_of_text("x")}, 1, &spans);
+    const struct command revoke = {.op = COMMAND_LEASE_REVOKE,
+                                   .flags = COMMAND_FORM_0_3,
+                                   .lease_id = 7,
+                                   .within = view_of(spans.data, spans.size)};
+    set_up();
+    CU_ASSERT_EQUAL(apply(&zero, (struct command){.op = COMMAND_LEASE_GRANT, .lease_id = 7, .ttl_s = 1}, NULL), OK);
+    CU_ASSERT_EQUAL(put(&zero, "a", 7), OK);
+    CU_ASSERT_EQUAL(apply(&zero, revoke, NULL), ERR_PERMISSION_DENIED);
+    CU_ASSERT_EQUAL(put(&zero, "a", 0), OK);
+    CU_ASSERT_EQUAL(apply(&zero, revoke, NULL), OK);
+
+    CU_ASSERT_EQUAL(count(grant_and_join()), OK);
+    CU_ASSERT(put(&one, "n", 7) == OK && put(&one, "x", 7) == OK);
+    CU_ASSERT_EQUAL(revoke_as_user(revoke.within), CHANGE_LEASE_DENIED);
+    CU_ASSERT(put(&one, "x", 0) == OK && put(&zero, "a", 7) == OK);
+    CU_ASSERT_EQUAL(revoke_as_user(revoke.within), CHANGE_LEASE_DENIED);
+    CU_ASSERT_STRING_EQUAL(fixture_get(&one, "n", 0, value), "v");
+    CU_ASSERT_EQUAL(put(&zero, "a", 0), OK);
+    CU_ASSERT_EQUAL(revoke_as_user(revoke.within), 1);
+    CU_ASSERT_STRING_EQUAL(fixture_get(&one, "n", 0, value), "(none)");
+    buffer_free(&spans);
+    tear_down();
+}
+
 static void no_lease_ends_while_its_keys_switch(void)
 {
     char problem[PARTITION_PROBLEM_MAX];
@@ -365,4 +427,4 @@ SUITE("kv: transfers and leases of two groups", TEST(a_compaction_waits_so_that_
       TEST(late_and_wrong_steps_change_nothing), TEST(trap_32_a_group_ends_only_after_its_decisions),
       TEST(impossible_requests_leave_the_map_alone), TEST(trap_34_a_late_yes_makes_no_record),
       TEST(a_lease_with_too_many_keys_ends_whole_or_not_at_all), TEST(trap_36_a_renewal_before_the_decision_wins),
-      TEST(no_lease_ends_while_its_keys_switch))
+      TEST(no_lease_ends_while_its_keys_switch), TEST(a_revocation_deletes_no_key_outside_of_its_spans))

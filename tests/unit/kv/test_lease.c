@@ -550,10 +550,39 @@ static void a_very_large_lease_needs_a_wide_command(void)
     fixture_end(&f);
 }
 
+/* The check of a user's rights must not cost more with each key of the lease. */
+static void a_query_with_spans_gets_only_a_key_outside_of_them(void)
+{
+    struct fixture f;
+    struct buffer spans = {0};
+    char text[256];
+    struct key_span items[] = {{view_of_text("z"), {0}}, {view_of_text("a/"), view_of_text("a0")}};
+    key_spans_encode(items, ARRAY_COUNT(items), &spans);
+    struct query q = {.kind = QUERY_LEASE_TTL, .want_keys = true, .body = view_of(spans.data, spans.size)};
+    fixture_start(&f);
+    granted(&f, 7, 10, 0);
+    granted(&f, 8, 10, 0);
+    for (unsigned i = 0; i < 50; i++) {
+        (void)snprintf(text, sizeof(text), "%c/%u", i % 2 == 0 ? 'a' : 'z', i);
+        CU_ASSERT_EQUAL(put_with(&f, text, 7 + i % 3 / 2, 0), OK);
+    }
+    CU_ASSERT(put_with(&f, "m", 8, 0) == OK && put_with(&f, "a0", 8, 0) == OK);
+    static const int64_t leases[] = {7, 9, 8, 0};
+    for (size_t i = 0; i < ARRAY_COUNT(leases); i++) {
+        q.lease = leases[i];
+        struct result *result = fixture_query(&f, &q);
+        CU_ASSERT_EQUAL_FATAL(result->kv_count, i / 2);
+        CU_ASSERT(i < 2 || fixture_view_is(result->kvs[0].key, "a0"));
+        result_free(&result);
+    }
+    buffer_free(&spans);
+    fixture_end(&f);
+}
+
 SUITE("kv: leases", TEST(grants_and_their_refusals), TEST(a_revoked_lease_takes_its_keys_in_one_revision),
       TEST(puts_attach_move_and_detach), TEST(time_is_the_greatest_stamp), TEST(time_to_live),
       TEST(a_keepalive_is_a_batch), TEST(an_expiry_ends_the_lease_it_names),
       TEST(an_expiry_of_an_older_renewal_is_void), TEST(nothing_ends_by_time_alone),
       TEST(leases_are_listed_by_their_end), TEST(a_list_is_of_one_moment), TEST(a_restart_brings_leases_back),
       TEST(the_hash_covers_leases), TEST(rows_that_make_no_sense_are_corruption),
-      TEST(a_very_large_lease_needs_a_wide_command))
+      TEST(a_very_large_lease_needs_a_wide_command), TEST(a_query_with_spans_gets_only_a_key_outside_of_them))

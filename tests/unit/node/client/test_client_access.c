@@ -48,6 +48,7 @@ static void begin_without_users(enum token_kind kind)
     port_prepare(&p);
     p.settings->client_index = 0;
     p.settings->config.auth.token_ttl_s = TTL_S;
+    p.settings->config.client_requests_in_flight_max = p.settings->config.client_streams_max = PORT_CREDITS;
     p.settings->token_keys.kind = kind;
     p.actors.checking_count = 2;
     p.actors.clients[1] = sibling = hand_receiver();
@@ -151,6 +152,30 @@ static void an_unused_token_expires_unless_another_actor_has_renewed_it(void)
     expect_wrong_token();
     actor_send_base(p.client, &renewal);
     port_run(&p);
+    expect_token_works();
+    end();
+}
+
+static void a_simple_token_that_would_outlive_its_time_is_refused(void)
+{
+    begin(TOKEN_SIMPLE);
+    set_clock(START_S - 2 * TTL_S);
+    expect_wrong_token();
+    set_clock(START_S - TTL_S / 2); /* the clock of its node is ahead */
+    expect_token_works();
+    end();
+}
+
+/* Each call announces a message of 100,000 bytes, and sends none of it. */
+static void calls_without_a_user_get_a_share_of_the_bytes(void)
+{
+    begin(TOKEN_SIMPLE);
+    for (size_t i = 0; i < 40; i++) {
+        http2_client_data(c.client, http2_client_request(c.client, PUT, NULL, false, false), VIEW("\0\0\x01\x86\xa0"),
+                          false);
+    }
+    caller_run(&c);
+    CU_ASSERT_TRUE(credits_left(p.bytes) > PORT_BYTES - PORT_BYTES / 8);
     expect_token_works();
     end();
 }
@@ -306,6 +331,7 @@ static void clients_leave_while_their_checks_wait(void)
 
 SUITE("client access", TEST(a_simple_token_lives_while_it_is_used),
       TEST(an_unused_token_expires_unless_another_actor_has_renewed_it),
+      TEST(a_simple_token_that_would_outlive_its_time_is_refused), TEST(calls_without_a_user_get_a_share_of_the_bytes),
       TEST(wrong_signatures_are_checked_once_and_only_some_in_a_second),
       TEST(a_full_table_drops_sessions_that_expire_early), TEST(an_old_copy_denies_no_write_during_an_election),
       TEST(some_calls_go_on_when_the_leader_is_lost), TEST(a_node_that_has_missed_all_users_changes_no_member),
