@@ -41,6 +41,8 @@ struct call_transport {
     /* Call call_drained(a, call) once when at most `mark` bytes are queued: at the earliest in the next flush, never
      * from inside this function. */
     void (*want_drained)(struct client_actor *a, struct client_call *call, uint64_t mark);
+    /* call->paused has ended: let the client send again. NULL: only credits limit the messages that wait. */
+    void (*resume)(struct client_call *call);
     /* The call is about to be freed: free call->carrier. NULL: there is none. */
     void (*release)(struct client_call *call);
 };

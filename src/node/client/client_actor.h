@@ -129,6 +129,7 @@ struct client_call {
     bool has_leader; /* end the call when the cluster has had no leader for a while (metadata hasleader) */
     bool dispatched; /* its one message has arrived (not client-streaming) */
     bool half_closed;
+    bool paused; /* set by the ops of a stream: further messages wait until call_resume */
     bool begun;
     bool answered;      /* finished or failed */
     bool closed_told;   /* ops->closed was called */
@@ -266,6 +267,9 @@ void call_answer_encoded(struct client_actor *a, struct client_call *call, uint8
 void call_answer_bare(struct client_actor *a, struct client_call *call, int64_t revision);
 /* For ops->reply: answer with only a header, which has the result's revision. */
 void call_reply_bare(struct client_actor *a, struct client_call *call, const struct result *result);
+
+/* Ends call->paused, and passes the waiting messages to the ops. May free the call. */
+void call_resume(struct client_actor *a, struct client_call *call);
 
 /* Call ops->drained once when at most `mark` bytes of output are queued, never from inside this function. Messages of
  * long-lived calls are not charged, so a call that sends without being asked must limit its queue by this. */

@@ -353,6 +353,15 @@ void call_dispatch(struct client_actor *a, struct client_call *call, struct view
     access_dispatch(a, call, message);
 }
 
+void call_resume(struct client_actor *a, struct client_call *call)
+{
+    call->paused = false;
+    if (call->transport->resume != NULL) {
+        call->transport->resume(call);
+    }
+    access_resume(a, call);
+}
+
 void call_arm_deadline(struct client_actor *a, struct client_call *call)
 {
     uint64_t at_us = call->client_until_us;

@@ -9,7 +9,7 @@
  * Invariants
  *  1. A call lives as long as its stream: not finish or fail, but the stream's `closed` frees it.
  *  2. If a client does not read the answers on a stream, it can send at most one more window of requests: the window
- *     opens again when the answers have drained.
+ *     opens again when the answers have drained. The same holds while the call is paused.
  */
 #include "client_grpc.h"
 
@@ -119,10 +119,11 @@ static void arm_drained(struct client_call *call)
     if (call->drain_wanted) {
         mark = (size_t)call->drain_mark;
     }
-    if (call->unread > 0 && mark < STREAM_QUEUED_BYTES_MAX) {
+    bool opens = call->unread > 0 && !call->paused;
+    if (opens && mark < STREAM_QUEUED_BYTES_MAX) {
         mark = STREAM_QUEUED_BYTES_MAX;
     }
-    if (call->drain_wanted || call->unread > 0) {
+    if (call->drain_wanted || opens) {
         http2_want_drained(call->stream, mark);
         connection_touch(call->connection);
     }
@@ -143,6 +144,7 @@ const struct call_transport grpc_transport = {
     .finish = grpc_finish,
     .fail = grpc_fail,
     .want_drained = grpc_want_drained,
+    .resume = arm_drained,
 };
 
 /* ---- requests ------------------------------------------------------------------------------------- */
@@ -339,9 +341,9 @@ static void take_data(struct client_actor *a, struct client_call *call, struct v
         }
     }
     if (call->long_lived && !call->answered) {
-        call_partial(a, call, !grpc_reader_is_empty(&call->reader));
+        call_partial(a, call, !call->paused && !grpc_reader_is_empty(&call->reader));
     }
-    if (call->long_lived && !call->answered && s->queued_bytes > STREAM_QUEUED_BYTES_MAX) {
+    if (call->long_lived && !call->answered && (call->paused || s->queued_bytes > STREAM_QUEUED_BYTES_MAX)) {
         call->unread += size;
         arm_drained(call);
     } else {
@@ -415,7 +417,7 @@ static void on_drained(void *context, struct http2_stream *s)
 {
     struct client_connection *c = context;
     struct client_call *call = s->owner;
-    if (call->unread > 0 && s->queued_bytes <= STREAM_QUEUED_BYTES_MAX) {
+    if (call->unread > 0 && !call->paused && s->queued_bytes <= STREAM_QUEUED_BYTES_MAX) {
         http2_consume(s, call->unread);
         call->unread = 0;
     }

@@ -79,13 +79,9 @@ static void send_create(struct client_actor *a, uint64_t stream, const struct wa
     ACTOR_SEND(a->watch, m);
 }
 
-bool call_watch(struct client_actor *a, struct client_call *call, struct call_watches *w,
+void call_watch(struct client_actor *a, struct client_call *call, struct call_watches *w,
                 const struct watch_call *request)
 {
-    if (w->requests >= WATCH_REQUESTS_MAX) {
-        call_fail_with(a, call, ERR_OVERLOAD);
-        return false;
-    }
     w->requests++;
     w->stream = call_stream_number(a, call);
     switch (request->kind) {
@@ -102,7 +98,6 @@ bool call_watch(struct client_actor *a, struct client_call *call, struct call_wa
         ASSERT(request->kind != WATCH_CALL_NONE);
         break;
     }
-    return true;
 }
 
 void call_watch_close(struct client_actor *a, struct call_watches *w)
@@ -351,7 +346,9 @@ static void pass_on(struct client_actor *a, struct client_call *call, const stru
                     enum err refusal)
 {
     struct watch_state *state = state_of(a, call);
-    if (call_watch(a, call, &state->watches, request) && state->checked && request->kind == WATCH_CALL_CREATE) {
+    call_watch(a, call, &state->watches, request);
+    call->paused = state->watches.requests >= WATCH_REQUESTS_MAX;
+    if (state->checked && request->kind == WATCH_CALL_CREATE) {
         watched_ask(&state->watched, request->key, request->range_end, refusal);
     }
 }
@@ -363,17 +360,19 @@ static void watch_denied(struct client_actor *a, struct client_call *call, enum 
     pass_on(a, call, &impossible, refusal);
 }
 
-/* Cancel the watcher if its user may no longer read its keys. False: the call has failed. */
-static bool check_again(struct client_actor *a, struct client_call *call, struct watched_range *range)
+/* Cancel the watcher if its user may no longer read its keys. */
+static void check_again(struct client_actor *a, struct client_call *call, struct watched_range *range)
 {
     const struct need need = {
         .kind = NEED_KEYS, .key = bytes_view(&range->key), .range_end = bytes_view(&range->range_end)};
     const struct watch_call cancel = {.kind = WATCH_CALL_CANCEL, .watch_id = range->id};
     if (range->refusal != OK) {
-        return true;
+        return;
     }
     range->refusal = access_check_again(a, call, &need);
-    return range->refusal == OK || call_watch(a, call, &state_of(a, call)->watches, &cancel);
+    if (range->refusal != OK) {
+        call_watch(a, call, &state_of(a, call)->watches, &cancel);
+    }
 }
 
 static void watch_rights_changed(struct client_actor *a, struct client_call *call)
@@ -385,20 +384,19 @@ static void watch_rights_changed(struct client_actor *a, struct client_call *cal
         return;
     }
     for (size_t i = 0; state != NULL && i < state->watched.open_count; i++) {
-        if (!check_again(a, call, &state->watched.open[i])) {
-            return;
-        }
+        check_again(a, call, &state->watched.open[i]);
     }
 }
 
-/* Applies the user's rights to a response. False: send nothing; the call may have failed. */
+/* Applies the user's rights to a response. False: send nothing. */
 static bool may_send(struct client_actor *a, struct client_call *call, const struct watch_response *response,
                      struct watch_answer *answer)
 {
     struct watch_state *state = call->state;
     enum err refusal = watched_take(&state->watched, response);
     if (response->kind == WATCH_RESPONSE_CREATED) {
-        return check_again(a, call, watched_find(&state->watched, response->watch_id));
+        check_again(a, call, watched_find(&state->watched, response->watch_id));
+        return true;
     }
     if (refusal == OK) {
         return true;
@@ -424,7 +422,7 @@ static void watch_message(struct client_actor *a, struct client_call *call, stru
     }
 }
 
-static void watch_response(struct client_actor *a, struct client_call *call, const struct client_watch *m,
+static void send_response(struct client_actor *a, struct client_call *call, const struct client_watch *m,
                            const struct watch_response *response)
 {
     struct watch_state *state = call->state;
@@ -461,6 +459,15 @@ static void watch_response(struct client_actor *a, struct client_call *call, con
         sent = send_answer(a, call, &answer, NULL, 0, 0, false);
     }
     call_watch_sent(a, call, w, response, sent);
+}
+
+static void watch_response(struct client_actor *a, struct client_call *call, const struct client_watch *m,
+                           const struct watch_response *response)
+{
+    send_response(a, call, m, response);
+    if (call->paused && state_of(a, call)->watches.requests <= WATCH_REQUESTS_MAX / 2) {
+        call_resume(a, call);
+    }
 }
 
 static void watch_drained(struct client_actor *a, struct client_call *call)

@@ -14,8 +14,7 @@
 
 #include "watch.h"
 
-/* Requests of one call that the watch actor has not answered. With more than that the call fails with "too many
- * requests". */
+/* Requests of a stream that the watch actor has not answered. Further ones wait, and the node stops reading the stream. */
 #define WATCH_REQUESTS_MAX 4096
 
 /* The watches of one call. Ready when zero-initialised. */
@@ -29,9 +28,8 @@ struct call_watches {
 
 struct watch_call;
 
-/* Send a request, whose kind is not NONE. False: too many requests are unanswered, and the call has failed. */
-MUST_USE bool call_watch(struct client_actor *a, struct client_call *call, struct call_watches *w,
-                         const struct watch_call *request);
+/* Send a request, whose kind is not NONE. */
+void call_watch(struct client_actor *a, struct client_call *call, struct call_watches *w, const struct watch_call *request);
 /* Call it first in ops->watch: it counts answered requests. False: the response has nothing for the call. */
 MUST_USE bool call_watch_taken(struct call_watches *w, const struct watch_response *response);
 /* The response was sent to the client as `bytes` bytes. ops->drained must call call_watch_drained. */

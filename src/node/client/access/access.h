@@ -113,6 +113,8 @@ void access_begin(struct client_actor *a, struct client_call *call, const struct
 bool access_is_stranger(struct client_actor *a, struct client_call *call);
 /* Passes the message to the ops if the user may call the method, now or later. May free the call. */
 void access_dispatch(struct client_actor *a, struct client_call *call, struct view message);
+/* The call is no longer paused. May free it. */
+void access_resume(struct client_actor *a, struct client_call *call);
 /* True: messages are held, and call_half_close is called again after them. */
 bool access_holds_half_close(struct client_call *call);
 /* A check that waits is given up. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * access_methods.c: what a user needs to call each method, and the check before each message of a call. While a check
- * waits, the call's messages wait here in their order, charged as bytes in flight.
+ * waits or the call is paused, the call's messages wait here in their order, charged as bytes in flight.
  */
 #include "access_parts.h"
 
@@ -178,7 +178,7 @@ static void dispatch_held(struct client_actor *a, struct client_call *call)
         struct reader in = {.data = access->held.data + access->held_at, .size = access->held.size - access->held_at};
         struct view first = reader_view(&in);
         enum err error = OK;
-        if (!check_message(a, call, first, &error)) {
+        if (call->paused || !check_message(a, call, first, &error)) {
             return;
         }
         struct bytes message = bytes_copy(first); /* the ops may free the call */
@@ -205,12 +205,19 @@ static void dispatch_held(struct client_actor *a, struct client_call *call)
 void access_dispatch(struct client_actor *a, struct client_call *call, struct view message)
 {
     enum err error = OK;
-    if (!holds(call) && check_message(a, call, message, &error)) {
+    if (!holds(call) && !call->paused && check_message(a, call, message, &error)) {
         deliver(a, call, message, error);
     } else if (call_charge(a, call, HELD_BYTES + message.size)) {
-        buffer_view(&call->access->held, message);
+        buffer_view(&access_of(call)->held, message);
     } else {
         call_fail_with(a, call, ERR_OVERLOAD);
+    }
+}
+
+void access_resume(struct client_actor *a, struct client_call *call)
+{
+    if (holds(call) && call->access->check.helper == NULL) {
+        dispatch_held(a, call);
     }
 }
 

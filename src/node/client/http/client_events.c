@@ -66,8 +66,9 @@ static void events_watch(struct client_actor *a, struct client_call *call)
                                      .key = need.key,
                                      .range_end = need.range_end,
                                      .start_revision = carrier->start_revision};
-    bool sent = access_require(a, call, &need, events_watch) && call_watch(a, call, &carrier->watches, &watch);
-    UNUSED(sent); /* otherwise the call waits or has failed */
+    if (access_require(a, call, &need, events_watch)) {
+        call_watch(a, call, &carrier->watches, &watch);
+    }
 }
 
 static void events_rights_changed(struct client_actor *a, struct client_call *call)

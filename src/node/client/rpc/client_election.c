@@ -191,8 +191,7 @@ static void observe_reply(struct client_actor *a, struct client_call *call, cons
         tell_head(a, call, result->revision, head);
     }
     o->watching = true;
-    bool watching = call_watch(a, call, &o->watches, &request);
-    UNUSED(watching); /* otherwise the call has failed */
+    call_watch(a, call, &o->watches, &request);
 }
 
 /* The current watch has served its purpose: look at the queue again, and create another one. */
@@ -200,8 +199,8 @@ static void observe_again(struct client_actor *a, struct client_call *call, bool
 {
     struct observer *o = call->state;
     struct watch_call request = {.kind = WATCH_CALL_CANCEL, .watch_id = o->watch_id};
-    if (cancel && !call_watch(a, call, &o->watches, &request)) {
-        return;
+    if (cancel) {
+        call_watch(a, call, &o->watches, &request);
     }
     observe_look(a, call);
 }

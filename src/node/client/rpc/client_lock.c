@@ -324,12 +324,11 @@ static struct rpc_error expired_error(const struct lock_waiter *w)
     return w->kind == WAITER_LOCK ? rpc_error_lock_expired : rpc_error_campaign_expired;
 }
 
-/* False: the worker has ended. */
-static bool watch_key(struct client_actor *a, struct lock_waiter *w, struct view key, int64_t revision)
+static void watch_key(struct client_actor *a, struct lock_waiter *w, struct view key, int64_t revision)
 {
     struct watch_call request = {
         .kind = WATCH_CALL_CREATE, .key = key, .start_revision = revision, .watch_id = ++w->watch_id, .no_put = true};
-    return call_watch(a, w->worker, &w->watches, &request);
+    call_watch(a, w->worker, &w->watches, &request);
 }
 
 static void looked(struct client_actor *a, struct lock_waiter *w, const struct result *result)
@@ -349,21 +348,17 @@ static void looked(struct client_actor *a, struct lock_waiter *w, const struct r
     w->stage = WAITER_WAITING;
     if (w->own_watch_id == 0) {
         w->own_watch_id = w->watch_id + 1;
-        if (!watch_key(a, w, bytes_view(&w->key), result->revision + 1)) {
-            return;
-        }
+        watch_key(a, w, bytes_view(&w->key), result->revision + 1);
     }
-    bool watching = watch_key(a, w, before->kvs[0].key, result->revision + 1);
-    UNUSED(watching); /* otherwise the worker has ended and the waiter is freed */
+    watch_key(a, w, before->kvs[0].key, result->revision + 1);
 }
 
 /* The key before ours was deleted, or a watch has to be created again: look again. */
 static void look_again(struct client_actor *a, struct lock_waiter *w)
 {
     struct watch_call request = {.kind = WATCH_CALL_CANCEL, .watch_id = w->watch_id};
-    if (call_watch(a, w->worker, &w->watches, &request)) {
-        look(a, w);
-    }
+    call_watch(a, w->worker, &w->watches, &request);
+    look(a, w);
 }
 
 static void worker_watch(struct client_actor *a, struct client_call *worker, const struct client_watch *m,
