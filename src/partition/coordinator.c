@@ -46,6 +46,7 @@ struct coordinator {
     bool want_all;
     bool settles; /* it has no client */
     bool stopped;
+    bool decide_proposed;
 
     enum err refusal; /* why the change should not happen; the client gets it once that is certain */
     bool answered;
@@ -197,6 +198,7 @@ bool coordinator_next(struct coordinator *c, struct coordinator_command *out)
         break;
     }
     case PHASE_DECIDE:
+        c->decide_proposed = true;
         out->op = COMMAND_DECIDE;
         out->flags = m->part.kind == CHANGE_WIDE_LEASE ? COMMAND_WIDE : c->flags;
         decide_encode(c, &out->second);
@@ -440,7 +442,7 @@ void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, s
 void coordinator_stop(struct coordinator *c)
 {
     c->stopped = true;
-    if (c->phase == PHASE_TAKE && !c->members[c->next].proposed) {
+    if ((c->phase == PHASE_TAKE && !c->members[c->next].proposed) || coordinator_decides_next(c)) {
         give_up(c, ERR_GIVEN_UP);
     } else if (c->phase == PHASE_DECIDE && !c->members[0].proposed) {
         c->phase = PHASE_ASK;
@@ -471,6 +473,22 @@ struct result *coordinator_result(const struct coordinator *c, size_t part)
 {
     ASSERT(part < c->count);
     return c->members[part].result;
+}
+
+bool coordinator_decides_next(const struct coordinator *c)
+{
+    return c->phase == PHASE_DECIDE && !c->decide_proposed;
+}
+
+size_t coordinator_group_count(const struct coordinator *c)
+{
+    return c->count;
+}
+
+uint32_t coordinator_group(const struct coordinator *c, size_t part)
+{
+    ASSERT(part < c->count);
+    return c->members[part].group;
 }
 
 bool coordinator_is_committed(const struct coordinator *c)

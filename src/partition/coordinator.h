@@ -70,6 +70,11 @@ enum err coordinator_error(const struct coordinator *c);
 int64_t coordinator_revision(const struct coordinator *c);
 /* The answer of one part. Without want_all, only the decider's is there for certain; else NULL. Borrowed. */
 struct result *coordinator_result(const struct coordinator *c, size_t part);
+/* The next command is the first DECIDE. Until it is proposed, coordinator_stop frees the groups without the decider. */
+bool coordinator_decides_next(const struct coordinator *c);
+/* The groups in ascending order; part 0 decides. */
+size_t coordinator_group_count(const struct coordinator *c);
+uint32_t coordinator_group(const struct coordinator *c, size_t part);
 /* The decider has said that the change happens. */
 bool coordinator_is_committed(const struct coordinator *c);
 bool coordinator_is_over(const struct coordinator *c);

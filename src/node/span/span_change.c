@@ -7,6 +7,12 @@
  *
  * A change that was given up had no effect, so it begins again until its client has timed out. Changes that another node
  * has left unfinished are ended here, too (CLIENT_SETTLE).
+ *
+ * A change holds its higher groups while it waits for a lower one. Once DECIDE is proposed, only the decider can free them.
+ * So a lower group without a majority would stop healthy groups. *Probes* prevent that:
+ *  1. Before the first TAKE, each lower group commits an entry without effect. That shows that it has a majority. It also
+ *     answers a read, which shows that no older change holds it for good. Group 0 needs no probe: no TAKE works without it.
+ *  2. If the TAKEs were slow, the decider commits another such entry before DECIDE. If it does not, the groups are freed.
  */
 #include "span_state.h"
 
@@ -16,14 +22,16 @@
 
 #define CHANGE_AGAIN_US UINT64_C(10000) /* before a command that was refused is proposed again */
 
-/* A command of the coordinator in one group. */
+#define PLACE_PROBE UINT32_MAX
+
+/* A command of the coordinator in one group, or a probe. */
 struct change_step {
     struct span_asker asker; /* first, see step_of */
     struct span_change *change;
     struct change_step *next;
     uint32_t group, place;
     uint64_t number; /* of the step; 0: it waits for the change's deadline `again` */
-    struct bytes command;
+    struct bytes command; /* empty: it is a read */
     uint64_t until_us; /* the command or its answer was lost if no reply has come by then. Unsent: it waits so long */
 };
 
@@ -35,6 +43,9 @@ struct span_change {
     struct coordinator *coordinator;
     struct change_step *steps;
     uint64_t settled_change, settled_take; /* of CLIENT_SETTLE */
+    size_t probes;                         /* among the steps */
+    uint64_t probed_us;                    /* when the decider has answered its last probe */
+    uint64_t probe_until_us;               /* the groups are freed if probes are left then; 0: none is held */
 
     /* A transaction; a range delete is one with a single operation. Without a body: the DECIDE of an end of leases. */
     struct buffer encoded;
@@ -68,16 +79,22 @@ static struct span_change *change_create(struct span_actor *a)
     return c;
 }
 
+static void step_free(struct span_actor *a, struct change_step **at)
+{
+    struct change_step *step = *at;
+    *at = step->next;
+    if (step->number != 0) {
+        span_forget(a, step->number);
+    }
+    step->change->probes -= step->place == PLACE_PROBE ? 1 : 0;
+    bytes_free(&step->command);
+    mem_free(step);
+}
+
 static void change_free(struct span_actor *a, struct span_change *c)
 {
     while (c->steps != NULL) {
-        struct change_step *step = c->steps;
-        c->steps = step->next;
-        if (step->number != 0) {
-            span_forget(a, step->number);
-        }
-        bytes_free(&step->command);
-        mem_free(step);
+        step_free(a, &c->steps);
     }
     deadlines_clear(&a->deadlines, &c->until);
     deadlines_clear(&a->deadlines, &c->again);
@@ -161,18 +178,34 @@ static struct bytes command_of(const struct span_change *c, struct coordinator_c
     return out;
 }
 
+static void again_at(struct span_actor *a, struct span_change *c, uint64_t at_us)
+{
+    if (c->again.place == DEADLINE_NONE || at_us < c->again.at_us) {
+        deadlines_set(&a->deadlines, &c->again, at_us);
+    }
+}
+
 static void step_end(struct span_actor *a, struct change_step *step, enum err error, struct result **result)
 {
     struct span_change *c = step->change;
     struct change_step **at = &c->steps;
     uint32_t place = step->place;
+    if (place == PLACE_PROBE && error != OK && error != ERR_NOT_FOUND) {
+        step->number = step->until_us = 0;
+        again_at(a, c, a->now_us + CHANGE_AGAIN_US);
+        return;
+    }
+    if (place == PLACE_PROBE && step->group == coordinator_group(c->coordinator, 0) && step->command.size > 0) {
+        c->probed_us = a->now_us;
+    }
     while (*at != step) {
         at = &(*at)->next;
     }
-    *at = step->next;
-    bytes_free(&step->command);
-    mem_free(step);
-    coordinator_answer(c->coordinator, place, error, result);
+    step_free(a, at);
+    if (place != PLACE_PROBE) {
+        coordinator_answer(c->coordinator, place, error, result);
+    }
+    result_free(result);
     change_continue(a, c);
 }
 
@@ -183,18 +216,11 @@ static void take_reply(struct span_actor *a, struct span_asker *asker, uint64_t 
     UNUSED(number);
     reply->result = NULL;
     if (error == OK && result != NULL && result->error != OK) {
-        error = result->error;
+        error = step_of(asker)->place == PLACE_PROBE ? OK : result->error;
         result_free(&result);
     }
     MSG_FREE(reply);
     step_end(a, step_of(asker), error, &result);
-}
-
-static void again_at(struct span_actor *a, struct span_change *c, uint64_t at_us)
-{
-    if (c->again.place == DEADLINE_NONE || at_us < c->again.at_us) {
-        deadlines_set(&a->deadlines, &c->again, at_us);
-    }
 }
 
 /* False: the group does not run here. */
@@ -204,9 +230,13 @@ static bool step_send(struct span_actor *a, struct change_step *step)
     if (group == NULL) {
         return false;
     }
-    step->number = span_step(a, &step->asker);
     step->until_us = span_timeout_us(a);
     again_at(a, step->change, step->until_us);
+    if (step->command.size == 0) {
+        step->number = span_ask(a, &step->asker, group, true, &(struct query){.kind = QUERY_REVISION}, NULL, step->until_us);
+        return true;
+    }
+    step->number = span_step(a, &step->asker);
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     m->group = step->group;
     m->request_id = step->number;
@@ -216,18 +246,53 @@ static bool step_send(struct span_actor *a, struct change_step *step)
     return true;
 }
 
+static struct change_step *step_create(struct span_change *c, uint32_t group, uint32_t place)
+{
+    struct change_step *step = mem_alloc(sizeof(*step));
+    *step = (struct change_step){.asker.reply = take_reply, .change = c, .next = c->steps, .group = group, .place = place};
+    c->steps = step;
+    return step;
+}
+
+static void probe(struct span_actor *a, struct span_change *c, uint32_t group, bool writes)
+{
+    const struct command nothing = {.op = COMMAND_CLOCK};
+    if (group == GROUP_DEFAULT) {
+        return;
+    }
+    struct change_step *step = step_create(c, group, PLACE_PROBE);
+    c->probes++;
+    if (writes) {
+        step->command = (struct bytes){.data = mem_alloc(command_size(&nothing)), .size = command_size(&nothing)};
+        command_encode(&nothing, step->command.data);
+    }
+    if (!step_send(a, step)) {
+        again_at(a, c, a->now_us + CHANGE_AGAIN_US);
+    }
+}
+
+/* What is not decided is given up. */
+static void change_stop(struct span_actor *a, struct span_change *c)
+{
+    while (c->probes > 0) { /* then there is no other step */
+        step_free(a, &c->steps);
+    }
+    coordinator_stop(c->coordinator);
+    change_continue(a, c);
+}
+
 /* Propose what the coordinator wants next. */
 static void propose_next(struct span_actor *a, struct span_change *c)
 {
     struct coordinator_command command;
-    while (coordinator_next(c->coordinator, &command)) {
-        struct change_step *step = mem_zalloc(sizeof(*step));
-        step->asker.reply = take_reply;
-        step->change = c;
-        step->group = command.group;
-        step->place = command.place;
-        step->next = c->steps;
-        c->steps = step;
+    if (c->probes == 0 && coordinator_decides_next(c->coordinator) &&
+        a->now_us > c->probed_us + a->config.raft.heartbeat_ms * UINT64_C(1000)) {
+        probe(a, c, coordinator_group(c->coordinator, 0), true);
+        c->probe_until_us = a->now_us + a->config.raft.election_timeout_ms * UINT64_C(1000);
+        again_at(a, c, c->probe_until_us);
+    }
+    while (c->probes == 0 && coordinator_next(c->coordinator, &command)) {
+        struct change_step *step = step_create(c, command.group, command.place);
         bool later = command.again;
         step->command = command_of(c, &command);
         if (c->settled_change != 0 && command.op == COMMAND_OUTCOME && !later &&
@@ -245,6 +310,13 @@ void span_change_again(struct span_actor *a, struct deadline *d)
 {
     uint8_t *at = (void *)d;
     struct span_change *c = (void *)(at - offsetof(struct span_change, again));
+    if (c->probes > 0 && c->probe_until_us != 0) {
+        if (c->probe_until_us <= a->now_us) {
+            change_stop(a, c);
+            return;
+        }
+        again_at(a, c, c->probe_until_us);
+    }
     for (struct change_step *step = c->steps; step != NULL; step = step->next) {
         bool ended = a->groups != NULL && partition_map_has_ended(&a->groups->map, step->group);
         if (ended || (step->number != 0 && step->until_us <= a->now_us)) {
@@ -369,6 +441,11 @@ static bool coordinate_leases(struct span_change *c, const struct partition_map 
 static void change_begin(struct span_actor *a, struct span_change *c)
 {
     if (c->body == NULL ? coordinate_leases(c, &a->groups->map) : coordinate(c, &a->groups->map)) {
+        c->probe_until_us = 0;
+        for (size_t i = 0; i + 1 < coordinator_group_count(c->coordinator); i++) {
+            probe(a, c, coordinator_group(c->coordinator, i), true);
+            probe(a, c, coordinator_group(c->coordinator, i), false);
+        }
         propose_next(a, c);
         return;
     }
@@ -427,8 +504,7 @@ void span_change_expired(struct span_actor *a, struct deadline *d)
     uint8_t *at = (void *)d;
     struct span_change *c = (void *)(at - offsetof(struct span_change, until));
     MSG_FREE(c->request);
-    coordinator_stop(c->coordinator);
-    change_continue(a, c);
+    change_stop(a, c);
 }
 
 void span_settle(struct span_actor *a, const struct client_settle *m)
@@ -455,7 +531,7 @@ static struct change_step *find_step(const struct span_actor *a, const struct cl
 {
     for (struct span_change *c = a->changes; c != NULL; c = c->next) {
         for (struct change_step *step = c->steps; step != NULL; step = step->next) {
-            if (step->group == through->group && step->number != 0 && step->number <= through->request_id) {
+            if (step->group == through->group && step->command.size > 0 && step->number != 0 && step->number <= through->request_id) {
                 return step;
             }
         }

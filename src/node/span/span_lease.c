@@ -40,7 +40,6 @@ struct lease_batch {
     struct lease_end *first, **last;
     size_t proposed; /* the first so many are in the change that is under way */
     size_t most;     /* in one change */
-    size_t probed;   /* groups that have answered a read since the last change */
     bool wide;       /* the first lease ends alone, in several revisions */
 };
 
@@ -152,7 +151,6 @@ static void batch_decided(struct span_actor *a, void *job, enum err error)
             ask(a, e, OK);
         }
     }
-    b->probed = 0;
     b->wide = false;
     b->most = BATCH_LEASES_MAX;
     if (b->first != NULL) {
@@ -177,34 +175,12 @@ static bool is_repeated(const struct lease_batch *b, const struct lease_end *e)
     return other != e;
 }
 
-static void batch_probed(struct span_actor *a, void *job, enum err error)
-{
-    struct lease_batch *b = job;
-    if (error == OK) {
-        b->probed++;
-        batch_propose(a, b, OK);
-        return;
-    }
-    b->proposed = 0;
-    for (const struct lease_end *e = b->first; e != NULL; e = e->next) {
-        b->proposed++;
-    }
-    batch_decided(a, b, error);
-}
-
 static void batch_propose(struct span_actor *a, void *job, enum err error)
 {
     struct lease_batch *b = job;
     struct buffer body = {0};
     struct buffer second = {0};
     UNUSED(error);
-    /* A change holds the higher groups while it waits for a lower one. Expiries would do that again and again if the lower
-     * one had no leader. So it has to answer a read first. */
-    if (b->probed + 1 < b->groups.count) {
-        span_job_read(a, &b->job, b->groups.items[b->probed], &(struct query){.kind = QUERY_REVISION},
-                      span_timeout_us(a), batch_probed);
-        return;
-    }
     b->proposed = 0;
     for (const struct lease_end *e = b->first; e != NULL && b->proposed < b->most && !is_repeated(b, e); e = e->next) {
         if (b->proposed > 0 && body.size + e->lease.within.size > BATCH_BYTES_MAX) {

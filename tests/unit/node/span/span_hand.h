@@ -115,6 +115,8 @@ static inline void hand_open(struct span_hand *h, uint64_t seed)
     h->now_us = SECOND_US;
     h->revision = 1;
     h->config.request_timeout_ms = 7000;
+    h->config.raft.election_timeout_ms = 1000;
+    h->config.raft.heartbeat_ms = 100;
     static const struct partition_map listed;
     h->config.partitions = &listed;
     h->config.watchers_max = 1000;
