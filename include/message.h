@@ -635,6 +635,7 @@ struct watch_changes {
     uint64_t epoch;
     int64_t from_revision, revision;
     int64_t compact_revision;
+    int64_t kept_revision;      /* not 0: history is still whole from here on (node/apply/compaction_grace.h) */
     int64_t committed_revision; /* kv.db holds everything up to this revision */
     struct event_block events;  /* owned */
     bool unrecorded;            /* no events: all changes since from_revision are deletions in this range: */
@@ -657,6 +658,7 @@ struct watch_create {
     struct bytes key, range_end;
     int64_t start_revision; /* 0: from now on */
     bool no_put, no_delete, prev_kv, progress_notify, fragment;
+    bool resumes; /* span -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
     /* watch -> span, when a cluster gets partitions: the client has this watcher already. With start_revision 0 the
      * message is about the stream: watch_id is its next id, and the client has yet to acknowledge `in_flight`. */
     bool handed_over;

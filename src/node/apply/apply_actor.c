@@ -18,6 +18,7 @@
 #include "auth_report.h"
 #include "auto_compact.h"
 #include "batch_size.h"
+#include "compaction_grace.h"
 #include "lease_expiry.h"
 #include "map_report.h"
 #include "node/install.h"
@@ -76,6 +77,7 @@ struct apply_actor {
     int64_t compacted_revision; /* rows that compaction up to this revision removes are deleted from kv.db */
 
     struct auto_compact auto_compact;
+    struct compaction_grace grace;
     struct lease_expiry leases;
     struct map_report map;
     struct silent_change silent_change;
@@ -125,10 +127,13 @@ static bool snapshot_waits(const struct apply_actor *a)
     return a->snapshot_count > 0 && a->sealed_index < a->snapshots[a->snapshot_count - 1].index;
 }
 
-/* Tell flush which revision reads still need. Called before each batch, because a batch may compact that revision. */
+/* Tell flush which revision reads and watchers still need. Called before each batch, because a batch may compact that revision. */
 static void hold_rows(struct apply_actor *a)
 {
     int64_t held = kv_held_revision(a->kv);
+    if (compaction_grace_kept(&a->grace, a->kv) != 0 && a->grace.held < held) {
+        held = a->grace.held;
+    }
     if (held >= kv_compact_revision(a->kv)) {
         held = INT64_MAX; /* it is not compacted, so flush keeps its rows anyway */
     }
@@ -182,6 +187,7 @@ static struct watch_changes *changes_until(struct apply_actor *a, int64_t revisi
     m->from_revision = a->watch_revision;
     m->revision = a->watch_revision = revision;
     m->compact_revision = a->watch_compacted = kv_compact_revision(a->kv);
+    m->kept_revision = compaction_grace_kept(&a->grace, a->kv);
     m->committed_revision = a->watch_committed = kv_committed_revision(a->kv);
     return m;
 }
@@ -193,6 +199,8 @@ static void send_changes(struct apply_actor *a, int64_t revision)
     kv_events_take(a->kv, &m->events);
     m->bytes = sizeof(*m) + event_block_bytes(&m->events);
     a->watch_bytes += m->bytes;
+    a->grace.told_bytes = a->grace.told != m->kept_revision ? a->watch_bytes : a->grace.told_bytes;
+    a->grace.told = m->kept_revision;
     a->watch_paused = a->watch_bytes > WATCH_CHANGES_BYTES_MAX;
     m->paused = a->watch_paused;
     if (a->watch_paused) {
@@ -233,7 +241,7 @@ static void update_watch(struct apply_actor *a)
 {
     if (a->watch_epoch == 0 || a->watch_paused ||
         (kv_revision(a->kv) == a->watch_revision && kv_compact_revision(a->kv) == a->watch_compacted &&
-         kv_committed_revision(a->kv) == a->watch_committed)) {
+         kv_committed_revision(a->kv) == a->watch_committed && a->grace.kept == a->grace.told)) {
         return;
     }
     send_changes(a, kv_revision(a->kv));
@@ -266,7 +274,7 @@ static void take_watch(struct apply_actor *a, const struct apply_watch *m)
 {
     if (m->epoch != a->watch_epoch) {
         a->watch_epoch = m->epoch;
-        a->watch_bytes = 0;
+        a->watch_bytes = a->grace.told_bytes = 0;
         if (m->epoch != 0) {
             kv_events_want(a->kv, false); /* drops what was recorded for an older epoch */
             start_recording(a);
@@ -278,6 +286,7 @@ static void take_watch(struct apply_actor *a, const struct apply_watch *m)
     }
     ASSERT(m->taken_bytes <= a->watch_bytes);
     a->watch_bytes -= m->taken_bytes;
+    a->grace.told_bytes -= m->taken_bytes < a->grace.told_bytes ? m->taken_bytes : a->grace.told_bytes;
     if (a->watch_paused && a->watch_bytes < WATCH_CHANGES_BYTES_MAX / 2) {
         start_recording(a);
     }
@@ -559,6 +568,7 @@ static void take_installed(struct apply_actor *a, struct install *m)
     kv_destroy(&a->kv);
     a->kv = kv_create(&m->reader, &m->meta, &limits);
     auth_report_all(a->kv, a->links);
+    a->grace = (struct compaction_grace){.wait_us = a->grace.wait_us};
     a->installing = false;
     a->facts_told = false;
     reads_go_on(&a->reads);
@@ -754,6 +764,9 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
     if (a->auto_compact.next_us < at_us) {
         at_us = a->auto_compact.next_us;
     }
+    if (a->grace.next_us != 0 && a->grace.next_us < at_us) {
+        at_us = a->grace.next_us;
+    }
     uint64_t read_us = reads_deadline_us(&a->reads, now_us);
     return read_us < at_us ? read_us : at_us;
 }
@@ -794,6 +807,7 @@ static void flush(void *self, uint64_t now_us)
         lease_expiry_applied(&a->leases, a->kv, a->raft);
     }
     map_report_look(&a->map, a->kv, a->links);
+    compaction_grace_step(&a->grace, a->kv, now_us, a->compaction_count > 0, a->watch_epoch != 0);
     update_watch(a); /* a flush or a compaction may be new */
     seal_if_due(a, now_us);
     if (!a->installing) {
@@ -882,6 +896,8 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     a->adapts_changes = config != NULL && config->kv.flush_changes_max == 0;
     adapt_batches(a, 0, 0, 0);
     a->held_revision = INT64_MAX;
+    a->grace.wait_us = config != NULL ? COMPACTION_GRACE_TIMEOUTS * UINT64_C(1000) * config->raft.election_timeout_ms : 0;
+    (void)compaction_grace_kept(&a->grace, kv);
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;
     a->reads.hold_max_us = config != NULL ? (uint64_t)config->kv.read_hold_s * 1000000 : UINT64_MAX;
     return group_actor_create(actors, GROUP_APPLY, &apply_actor_ops, a, "apply");

@@ -182,6 +182,7 @@ static void code_watch_create(struct codec *c, struct msg *base)
     FIELD(c, m->prev_kv);
     FIELD(c, m->progress_notify);
     FIELD(c, m->fragment);
+    m->resumes = last_number(c, m->resumes) != 0;
 }
 
 static void code_watch_request(struct codec *c, struct msg *base)

@@ -84,6 +84,7 @@ static void take_changes(struct watch_actor *a, struct watch_changes *m)
         return;
     }
     a->taken_bytes += m->bytes;
+    a->kept_revision = m->kept_revision;
     if (a->source == SOURCE_ASKED) {
         source_begin(a, m);
     } else if (m->from_revision != a->ring.revision) {
@@ -153,7 +154,12 @@ static void take_create(struct watch_actor *a, const struct watch_create *m)
     struct watcher *w = watcher_create(a, s, id, m);
     deliver_plain(a, s, WATCH_RESPONSE_CREATED, id, a->ring.revision, NULL);
     w->next_revision = m->start_revision != 0 ? m->start_revision : a->ring.revision + 1;
-    if (!moved_cancel(a, w)) {
+    if (moved_cancel(a, w)) {
+        return;
+    }
+    if (w->next_revision < a->compact_revision && !m->resumes) {
+        deliver_compacted(a, w);
+    } else {
         catch_up_add(a, w);
     }
 }
@@ -312,6 +318,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         kv_reader_close(&a->reader);
         a->reader = install->watch_reader;
         install->watch_reader = NULL;
+        a->kept_revision = 0;
         msg_free_base(&m);
         return;
     }

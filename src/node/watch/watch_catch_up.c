@@ -63,7 +63,7 @@ static void scan_end(struct watch_scan *s)
 void catch_up_add(struct watch_actor *a, struct watcher *w)
 {
     ASSERT(w->place == WATCHER_NOWHERE);
-    if (w->next_revision < a->compact_revision) {
+    if (w->next_revision < watch_first_revision(a)) {
         deliver_compacted(a, w);
         return;
     }
@@ -159,13 +159,13 @@ void catch_up_unrecorded(struct watch_actor *a, struct view key, struct view ran
 /* Cancel the watchers of the scan that need compacted revisions. The scan continues after these revisions. */
 static void scan_drop_compacted(struct watch_actor *a, struct watch_scan *scan)
 {
-    if (scan->next >= a->compact_revision) {
+    if (scan->next >= watch_first_revision(a)) {
         return;
     }
     struct watch_index old = scan->index;
     int64_t next = scan->next;
     scan->index = (struct watch_index){0};
-    scan->next = a->compact_revision;
+    scan->next = watch_first_revision(a);
     struct watch_entry *e = NULL;
     while ((e = watch_index_any(&old)) != NULL) {
         struct watcher *w = watcher_of(e);
@@ -174,7 +174,7 @@ static void scan_drop_compacted(struct watch_actor *a, struct watch_scan *scan)
         w->stream->behind_count--;
         w->place = WATCHER_NOWHERE;
         w->next_revision = w->next_revision > next ? w->next_revision : next;
-        if (w->next_revision < a->compact_revision) {
+        if (w->next_revision < watch_first_revision(a)) {
             deliver_compacted(a, w);
         } else {
             watcher_place_behind(a, w, scan);

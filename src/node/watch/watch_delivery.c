@@ -203,7 +203,7 @@ static enum err previous_find(struct watch_actor *a, struct watch_batch *b, size
     int64_t revision = change_revision(e->change);
     uint64_t change = e->previous_change;
     struct kv_history row = {0};
-    if (revision - 1 < a->compact_revision || (!e->deleted && e->create_revision == revision)) {
+    if (revision - 1 < watch_first_revision(a) || (!e->deleted && e->create_revision == revision)) {
         change = 0;
     }
     while (change != 0) { /* skips changes of the same revision, which are few */

@@ -166,7 +166,7 @@ struct watch_actor {
     size_t deferred_count, deferred_capacity;
     uint64_t taken_bytes; /* of changes that were processed, not yet reported to apply */
     struct watch_ring ring;
-    int64_t compact_revision, committed_revision;
+    int64_t compact_revision, kept_revision, committed_revision; /* as in struct watch_changes */
     uint64_t off_at_us; /* when recording ends; UINT64_MAX: there are watchers */
 
     struct watch_index live;
@@ -194,6 +194,12 @@ struct watch_actor {
     uint64_t history_rows; /* read from kv.db for watchers */
     uint64_t events_sent;  /* to all watchers together */
 };
+
+/* A watcher that lacks an earlier revision than this one is cancelled. */
+static inline int64_t watch_first_revision(const struct watch_actor *a)
+{
+    return a->kept_revision != 0 && a->kept_revision < a->compact_revision ? a->kept_revision : a->compact_revision;
+}
 
 /* ---- watch_streams.c -------------------------------------------------------------------------------- */
 

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* compaction_grace.c: see compaction_grace.h. */
+#include "compaction_grace.h"
+
+static int64_t first_revision(const struct kv *kv)
+{
+    return kv_compact_revision(kv) > 1 ? kv_compact_revision(kv) : 1;
+}
+
+int64_t compaction_grace_kept(struct compaction_grace *g, const struct kv *kv)
+{
+    if (kv_served(kv).map_version != g->map_version) {
+        g->map_version = kv_served(kv).map_version;
+        g->kept = first_revision(kv);
+        g->held = g->held == 0 ? g->kept : g->held;
+        g->next_us = 0;
+    }
+    return g->kept;
+}
+
+void compaction_grace_step(struct compaction_grace *g, const struct kv *kv, uint64_t now_us, bool hurry, bool watched)
+{
+    if (compaction_grace_kept(g, kv) == 0) {
+        return;
+    }
+    if (hurry || (g->next_us != 0 && g->next_us <= now_us)) {
+        g->kept = hurry ? first_revision(kv) : g->next;
+        g->next_us = 0;
+    }
+    if (g->next_us == 0 && g->kept < first_revision(kv)) {
+        g->next = first_revision(kv);
+        g->next_us = now_us + g->wait_us;
+    }
+    if (!watched || (g->told == g->kept && g->told_bytes == 0)) {
+        g->held = g->kept;
+    }
+}

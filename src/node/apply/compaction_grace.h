@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * compaction_grace.h: a replica of a partition keeps compacted history for a few seconds. Only watchers that are under way
+ * use it. Reads and new watchers are refused at once.
+ *
+ *  1. Node A has no replica. Its watcher is served by node B, and has had no event for long.
+ *  2. A client compacts. B dies before A has learned that the watcher has missed nothing.
+ *  3. A begins the watcher again at node C, after its last known revision. C still has the rows, so the watcher goes on.
+ *
+ * The watch actor reads kv.db on its own thread. So rows may go only when it has heard that they are no longer kept.
+ */
+#ifndef HOLDFAST_NODE_COMPACTION_GRACE_H
+#define HOLDFAST_NODE_COMPACTION_GRACE_H
+
+#include "kv.h"
+
+/* Election timeouts, at least. A relay leaves a silent host after two. */
+#define COMPACTION_GRACE_TIMEOUTS 5
+
+/* Zero-initialised apart from wait_us: the group is no partition. Invariant: held <= kept. */
+struct compaction_grace {
+    uint64_t wait_us;
+    uint64_t map_version; /* of the keys that `kept` is about */
+    int64_t kept;         /* watchers may begin again at this revision; 0: only at the compacted one */
+    int64_t held;         /* flush keeps the rows from this revision on; 0: none */
+    int64_t next;         /* `kept` becomes this ... */
+    uint64_t next_us;     /* ... at this time; 0: no compaction waits */
+    int64_t told;         /* to the watch actor, ... */
+    uint64_t told_bytes;  /* ... which has heard it when it has returned so many bytes of changes */
+};
+
+/* The present value of `kept`. A group that has got other keys has only their history after the compaction. */
+int64_t compaction_grace_kept(struct compaction_grace *g, const struct kv *kv);
+/*
+ * Lets time pass.
+ *
+ * hurry    a client waits until the rows are gone
+ * watched  the watch actor has watchers
+ */
+void compaction_grace_step(struct compaction_grace *g, const struct kv *kv, uint64_t now_us, bool hurry, bool watched);
+
+#endif
