@@ -100,6 +100,7 @@ struct watch_batch {
     size_t response_count, response_capacity;
 };
 
+struct watch_batch *watch_batch_copy(const struct watch_batch *b);
 void watch_batch_free(struct watch_batch **b);
 
 /* Fixed texts of etcd's API. */

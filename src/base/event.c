@@ -81,6 +81,31 @@ void event_block_free(struct event_block *b)
     *b = (struct event_block){0};
 }
 
+static struct event_block block_copy(const struct event_block *from)
+{
+    struct event_block copy = {0};
+    for (size_t i = 0; i < from->count; i++) {
+        event_block_copy(&copy, from, i);
+    }
+    return copy;
+}
+
+struct watch_batch *watch_batch_copy(const struct watch_batch *b)
+{
+    const struct watch_batch copy = {.events = block_copy(&b->events),
+                                     .previous_of =
+                                         mem_dup(b->previous_of, b->events.count * sizeof(b->previous_of[0])),
+                                     .previous_of_capacity = b->events.count,
+                                     .previous = block_copy(&b->previous),
+                                     .refs = mem_dup(b->refs, b->ref_count * sizeof(b->refs[0])),
+                                     .ref_count = b->ref_count,
+                                     .ref_capacity = b->ref_count,
+                                     .responses = mem_dup(b->responses, b->response_count * sizeof(b->responses[0])),
+                                     .response_count = b->response_count,
+                                     .response_capacity = b->response_count};
+    return mem_dup(&copy, sizeof(copy));
+}
+
 void watch_batch_free(struct watch_batch **b)
 {
     struct watch_batch *freed = *b;

@@ -16,22 +16,27 @@ const struct group_actors *span_group(const struct span_actor *a, uint32_t group
     return NULL;
 }
 
-size_t span_place(struct span_actor *a, uint32_t group)
+static bool is_unused(const struct span_actor *a, const struct span_closer *c)
 {
-    size_t free = a->closer_count;
+    return c->step == 0 && !c->wanted && c->ack_count == 0 && span_group(a, c->group) == NULL;
+}
+
+struct span_closer *span_closer(struct span_actor *a, uint32_t group)
+{
     for (size_t i = 0; i < a->closer_count; i++) {
-        const struct span_closer *c = &a->closers[i];
-        if (c->group == group) {
-            return i;
+        if (a->closers[i].group == group) {
+            return &a->closers[i];
         }
-        if (c->step == 0 && !c->wanted && a->acks[i].count == 0 && span_group(a, c->group) == NULL) {
-            free = i; /* that group is gone */
-        }
+    }
+    size_t free = 0;
+    while (free < a->closer_count && !is_unused(a, &a->closers[free])) {
+        free++;
     }
     ASSERT(free < SPAN_PLACES_MAX);
     a->closer_count += free == a->closer_count ? 1 : 0;
+    mem_free(a->closers[free].acks);
     a->closers[free] = (struct span_closer){.group = group};
-    return free;
+    return &a->closers[free];
 }
 
 uint64_t span_step(struct span_actor *a, struct span_asker *asker)
@@ -350,6 +355,9 @@ static void expired(void *self, uint64_t now_us)
         case SPAN_DEADLINE_PROGRESS:
             span_watch_tick(a);
             break;
+        case SPAN_DEADLINE_LIMITS:
+            span_watch_end_limits(a);
+            break;
         case SPAN_DEADLINE_POINT:
             span_point_expired(a, d);
             break;
@@ -421,6 +429,9 @@ struct actor *span_actor_create(size_t client_index, const struct config *config
     a->armed_us = UINT64_MAX;
     a->retry = (struct deadline){.place = DEADLINE_NONE, .kind = SPAN_DEADLINE_RETRY};
     a->progress = (struct deadline){.place = DEADLINE_NONE, .kind = SPAN_DEADLINE_PROGRESS};
+    a->limits_end = (struct deadline){.place = DEADLINE_NONE, .kind = SPAN_DEADLINE_LIMITS};
+    TAILQ_INIT(&a->due);
+    TAILQ_INIT(&a->ready);
     return actor_create(&span_ops, a, "span");
 }
 
@@ -433,6 +444,7 @@ void span_actor_metrics(const void *self, struct span_metrics *out)
         .hashes = a->hashes.count + a->hash_parts.count,
         .streams = a->streams.count,
         .watchers = a->watcher_count,
+        .parts = a->parts.count,
         .held_bytes = span_watch_held_bytes(a),
     };
 }

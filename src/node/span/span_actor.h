@@ -27,6 +27,7 @@ struct span_metrics {
     size_t steps;  /* questions to groups without a reply */
     size_t hashes; /* without an answer */
     size_t streams, watchers;
+    size_t parts;        /* watchers in the groups */
     uint64_t held_bytes; /* events that wait for other groups */
 };
 

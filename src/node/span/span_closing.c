@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * span_closing.c: asks groups for closed revisions while watchers wait for them, and tells clients the progress of their
- * watches. Read span_watch.h first.
+ * span_closing.c: asks groups for closed revisions while feeds wait for them. Read span_watch.h first.
  *
- * Each question has a turn. A watcher that waits remembers the present turn, and needs an answer to a later question. So
- * one question serves all watchers, and an answer that is too old for a watcher is never used for it.
+ * Each question has a turn. A feed that waits remembers the present turn, and needs an answer to a later question. So
+ * one question serves all feeds, and an answer that is too old for a feed is never used for it. An answer visits only the
+ * parts that wait for its group, and a feed goes on when the last of its parts has one.
  */
 #include "span_watch.h"
 
@@ -23,63 +23,30 @@ void span_retry_soon(struct span_actor *a)
     retry_at(a, a->now_us + CLOSING_RETRY_US);
 }
 
-void watcher_set_waiting(struct span_actor *a, struct span_watcher *w, bool waits)
-{
-    if (waits == w->waits) {
-        return;
-    }
-    w->waits = waits;
-    if (waits) {
-        w->waits_previous = NULL;
-        w->waits_next = a->waiting;
-        if (w->waits_next != NULL) {
-            w->waits_next->waits_previous = w;
-        }
-        a->waiting = w;
-        return;
-    }
-    if (w->waits_previous != NULL) {
-        w->waits_previous->waits_next = w->waits_next;
-    } else {
-        a->waiting = w->waits_next;
-    }
-    if (w->waits_next != NULL) {
-        w->waits_next->waits_previous = w->waits_previous;
-    }
-}
-
 /* ---- asking groups ------------------------------------------------------------------------------------ */
 
 static void take_revision(struct span_actor *a, struct span_asker *asker, uint64_t step, struct client_reply *reply);
 
-static struct span_closer *closer_of(struct span_actor *a, uint32_t group)
-{
-    size_t i = span_place(a, group);
-    struct span_closer *c = &a->closers[i];
-    c->asker.reply = take_revision;
-    return c;
-}
-
 static void closer_ask(struct span_actor *a, struct span_closer *c)
 {
-    const struct group_actors *group = span_group(a, c->group);
     const struct query q = {.kind = QUERY_REVISION};
     if (!c->wanted || c->step != 0) {
         return;
     }
+    const struct group_actors *group = span_group(a, c->group);
     if (group == NULL) {
-        c->wanted = false; /* the watchers ask again when the groups change */
+        c->wanted = false; /* the feeds ask again when the groups change */
         return;
     }
+    c->asker.reply = take_revision;
     c->turn = ++a->turn;
     c->until_us = a->now_us + CLOSING_TIMEOUT_US;
     c->step = span_ask(a, &c->asker, group, true, &q, NULL, c->until_us);
     retry_at(a, c->until_us + 1);
 }
 
-static void closer_want(struct span_actor *a, uint32_t group, uint64_t since)
+static void closer_want(struct span_actor *a, struct span_closer *c, uint64_t since)
 {
-    struct span_closer *c = closer_of(a, group);
     if (c->step != 0 && c->turn > since) {
         return; /* the answer under way will do */
     }
@@ -88,9 +55,40 @@ static void closer_want(struct span_actor *a, uint32_t group, uint64_t since)
     closer_ask(a, c);
 }
 
+/* Group 0 is asked, so that a partition without a leader does not delay the other requests of the stream. */
+bool stream_knows_present(struct span_actor *a, struct span_stream *s, uint64_t turn)
+{
+    if (a->answered_turn > turn) {
+        return true;
+    }
+    if (!s->begins) {
+        s->begins = true;
+        LIST_INSERT_HEAD(&a->beginning, s, of_beginning);
+    }
+    closer_want(a, span_closer(a, GROUP_DEFAULT), turn);
+    return false;
+}
+
 /* ---- parts --------------------------------------------------------------------------------------------- */
 
-void part_check_closing(struct span_part *p, int64_t revision)
+void part_set_awaited(struct span_actor *a, struct span_part *p, bool awaited)
+{
+    if (awaited == p->awaited) {
+        return;
+    }
+    p->awaited = awaited;
+    if (awaited) {
+        LIST_INSERT_HEAD(&p->closer->parts, p, of_closer);
+        p->feed->awaited++;
+        return;
+    }
+    LIST_REMOVE(p, of_closer);
+    if (--p->feed->awaited == 0) {
+        feed_set_due(a, p->feed);
+    }
+}
+
+void part_check_closing(struct span_actor *a, struct span_part *p, int64_t revision)
 {
     const struct closing *c = &p->closing;
     if (c->turn == 0 || revision < c->own) {
@@ -101,157 +99,72 @@ void part_check_closing(struct span_part *p, int64_t revision)
     p->closed_turn = c->turn;
     p->closing = (struct closing){0};
     p->retry = false;
+    part_set_awaited(a, p, false);
 }
 
 /* The group was closed at this revision. */
 static void part_close(struct span_actor *a, struct span_part *p, const struct closing *closing)
 {
-    if (p->number == 0 || closing->turn <= p->begun_turn || !part_is_settled(a, p)) {
+    if (closing->turn <= p->begun_turn || !p->settled) {
         return; /* it says nothing about these keys (trap 13 of partitions) */
     }
     p->closing = *closing;
-    part_check_closing(p, p->through);
+    part_check_closing(a, p, p->through);
     if (p->closing.turn != 0 && !p->asked) {
         part_ask_progress(p);
     }
 }
 
-/* ---- watchers ------------------------------------------------------------------------------------------ */
+/* ---- feeds --------------------------------------------------------------------------------------------- */
 
-/* All parts have answers to questions after this turn. *revision: the least of them. */
-static bool watcher_is_closed(const struct span_watcher *w, uint64_t since, int64_t *revision)
+void feed_set_waiting(struct span_actor *a, struct span_feed *f, bool waits)
 {
-    for (size_t i = 0; i < w->part_count; i++) {
-        if (w->parts[i]->closed_turn <= since) {
-            return false;
-        }
-        *revision = w->parts[i]->closed < *revision ? w->parts[i]->closed : *revision;
+    if (waits && !f->waits) {
+        LIST_INSERT_HEAD(&a->waiting, f, of_waiting);
+    } else if (!waits && f->waits) {
+        LIST_REMOVE(f, of_waiting);
     }
-    return true;
+    f->waits = waits;
 }
 
-static void tell_progress(struct span_actor *a, struct span_stream *s, int64_t watch_id, int64_t revision)
+void feed_need(struct span_actor *a, struct span_feed *f, int64_t revision)
 {
-    if (stream_may_tell(a, s)) {
-        struct watch_response *r = span_respond(a, s, WATCH_RESPONSE_PROGRESS, watch_id, revision);
-        r->cost = sizeof(*r);
-        stream_owes(s, 0, GROUP_DEFAULT, r->cost);
+    f->needed = revision > f->needed ? revision : f->needed;
+    f->since = a->turn;
+    feed_set_due(a, f);
+}
+
+void feed_want_turn(struct span_actor *a, struct span_feed *f, uint64_t turn)
+{
+    f->fresh_turn = turn > f->fresh_turn ? turn : f->fresh_turn;
+    if (turn != 0) {
+        feed_set_due(a, f);
     }
 }
 
-void watcher_advance(struct span_actor *a, struct span_watcher *w)
+void feed_ask_groups(struct span_actor *a, struct span_feed *f)
 {
-    if (!w->begun) {
-        closer_want(a, w->parts[0]->group, w->since);
-        return;
-    }
-    const struct span_stream *s = w->stream;
-    int64_t revision = INT64_MAX;
-    watcher_deliver(a, w);
-    int64_t held = watcher_held(w);
-    held = w->needed > held ? w->needed : held;
-    if (w->progress && watcher_is_closed(w, w->progress_since, &revision)) {
-        w->progress = false;
-        if (w->from <= revision + 1) {
-            tell_progress(a, w->stream, w->id, revision);
-        }
-    }
+    int64_t held = feed_held(f);
+    int64_t needed = f->needed > held ? f->needed : held;
     bool waits = false;
-    for (size_t i = 0; i < w->part_count; i++) {
-        const struct span_part *p = w->parts[i];
-        bool closes = (w->progress && p->closed_turn <= w->progress_since) ||
-                      (s->progress && p->closed_turn <= s->progress_since);
-        uint64_t since = p->through < held ? w->since : 0;
-        since = w->progress && w->progress_since > since ? w->progress_since : since;
-        since = s->progress && s->progress_since > since ? s->progress_since : since;
+    for (size_t i = 0; i < f->part_count; i++) {
+        struct span_part *p = f->parts[i];
+        bool stale = p->closed_turn < f->fresh_turn;
+        uint64_t since = p->through < needed ? f->since : 0;
+        since = stale && f->fresh_turn - 1 > since ? f->fresh_turn - 1 : since;
         since = p->begun_turn > since ? p->begun_turn : since;
-        if (p->number == 0 || !part_is_settled(a, p)) {
-            waits = true; /* for the next map, or until its group cancels it */
-        } else if (p->through < held || closes) {
-            waits = true;
-            if (p->closing.turn <= since) { /* otherwise only its watch actor is behind */
-                closer_want(a, p->group, since);
-            }
+        bool placed = p->number != 0 && p->settled; /* otherwise it waits for a map, or until its group cancels it */
+        bool awaited = placed && (p->through < needed || stale);
+        part_set_awaited(a, p, awaited);
+        if (awaited && p->closing.turn <= since) { /* otherwise only its watch actor is behind */
+            closer_want(a, p->closer, since);
         }
+        waits = waits || awaited || !placed;
     }
-    watcher_set_waiting(a, w, waits);
-}
-
-/* Tell the progress of all watchers of the stream, once it is known. */
-void stream_advance(struct span_actor *a, struct span_stream *s)
-{
-    int64_t revision = INT64_MAX;
-    if (!s->progress) {
-        return;
-    }
-    for (const struct span_watcher *w = s->watchers; w != NULL; w = w->next) {
-        if (w->begun && !watcher_is_closed(w, s->progress_since, &revision)) {
-            return;
-        }
-    }
-    bool begun = revision != INT64_MAX;
-    for (const struct span_watcher *w = s->watchers; w != NULL; w = w->next) {
-        begun = begun && (!w->begun || w->from <= revision + 1);
-    }
-    s->progress = false;
-    if (begun) {
-        tell_progress(a, s, -1, revision);
-    }
-    if (s->progress_again) {
-        s->progress_again = false;
-        stream_want_progress(a, s);
-    }
-}
-
-void stream_want_progress(struct span_actor *a, struct span_stream *s)
-{
-    if (s->progress) {
-        s->progress_again = true;
-        return;
-    }
-    s->progress = s->watchers != NULL;
-    s->progress_since = a->turn;
-    for (struct span_watcher *w = s->watchers; w != NULL; w = w->next) {
-        watcher_advance(a, w);
-    }
+    feed_set_waiting(a, f, waits);
 }
 
 /* ---- answers of groups --------------------------------------------------------------------------------- */
-
-static bool reaches_all_groups(const struct span_actor *a, const struct span_watcher *w)
-{
-    for (size_t i = 0; i < w->part_count; i++) {
-        if (span_group(a, w->parts[i]->group) == NULL) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Use the answer for all watchers that wait. None is destroyed meanwhile: requests that could do that wait for the end of
- * the round. */
-static void use_closing(struct span_actor *a, uint32_t group, const struct closing *closing)
-{
-    struct span_watcher *next = NULL;
-    for (struct span_watcher *w = a->waiting; w != NULL; w = next) {
-        next = w->waits_next;
-        if (!w->begun) {
-            int64_t from = w->request->start_revision != 0 ? w->request->start_revision : closing->revision + 1;
-            if (w->parts[0]->group != group || closing->turn <= w->since || !reaches_all_groups(a, w)) {
-                continue;
-            }
-            watcher_begin(a, w, from);
-        } else {
-            for (size_t i = 0; i < w->part_count; i++) {
-                if (w->parts[i]->group == group) {
-                    part_close(a, w->parts[i], closing);
-                }
-            }
-        }
-        watcher_advance(a, w);
-        stream_set_ready(a, w->stream);
-    }
-}
 
 static void take_revision(struct span_actor *a, struct span_asker *asker, uint64_t step, struct client_reply *reply)
 {
@@ -267,18 +180,32 @@ static void take_revision(struct span_actor *a, struct span_asker *asker, uint64
     const struct closing closing = {.revision = reply->result->revision, .own = reply->result->count, .turn = c->turn};
     MSG_FREE(reply);
     a->known = closing.revision > a->known ? closing.revision : a->known;
+    a->answered_turn = c->turn > a->answered_turn ? c->turn : a->answered_turn;
     c->wanted = c->wanted && c->turn <= c->since;
-    use_closing(a, c->group, &closing);
+    for (struct span_part *p = LIST_FIRST(&c->parts), *next = NULL; p != NULL; p = next) {
+        next = LIST_NEXT(p, of_closer);
+        part_close(a, p, &closing);
+    }
+    for (struct span_stream *s; (s = LIST_FIRST(&a->beginning)) != NULL;) {
+        LIST_REMOVE(s, of_beginning);
+        s->begins = false;
+        stream_set_ready(a, s);
+    }
     closer_ask(a, c);
 }
 
 void span_watch_retry(struct span_actor *a)
 {
-    struct span_watcher *next = NULL;
-    for (struct span_watcher *w = a->waiting; w != NULL; w = next) {
-        next = w->waits_next;
-        watcher_place(a, w);
-        watcher_advance(a, w);
+    struct span_feed *f = NULL;
+    LIST_FOREACH (f, &a->waiting, of_waiting) {
+        feed_place(a, f);
+        feed_set_due(a, f);
+        for (size_t i = 0; i < f->part_count; i++) {
+            if (f->parts[i]->retry) {
+                f->parts[i]->retry = false;
+                part_ask_progress(f->parts[i]);
+            }
+        }
     }
     for (size_t i = 0; i < a->closer_count; i++) {
         struct span_closer *c = &a->closers[i];
@@ -287,43 +214,18 @@ void span_watch_retry(struct span_actor *a)
             c->step = 0;
             c->wanted = true;
         }
-        c->wanted = c->wanted && a->waiting != NULL;
+        c->wanted = c->wanted && (!LIST_EMPTY(&c->parts) || (c->group == GROUP_DEFAULT && !LIST_EMPTY(&a->beginning)));
         closer_ask(a, c);
         if (c->step != 0) {
             retry_at(a, c->until_us + 1);
         }
     }
-    for (struct span_watcher *w = a->waiting; w != NULL; w = w->waits_next) {
-        for (size_t i = 0; i < w->part_count; i++) {
-            struct span_part *p = w->parts[i];
-            if (p->retry) {
-                p->retry = false;
-                part_ask_progress(p);
-            }
-        }
-    }
 }
 
-void span_progress_later(struct span_actor *a)
+void span_watch_reach(struct span_actor *a, int64_t revision)
 {
-    deadlines_set(&a->deadlines, &a->progress, a->now_us + (uint64_t)a->config.watch.progress_interval_ms * 1000);
-}
-
-/* As in etcd, tell the progress of watchers that have had no event for a while and asked for that. */
-void span_watch_tick(struct span_actor *a)
-{
-    for (size_t i = 0; i < a->streams.capacity; i++) {
-        struct span_stream *s = a->streams.slots[i].id != 0 ? a->streams.slots[i].call : NULL;
-        for (struct span_watcher *w = s != NULL ? s->watchers : NULL; w != NULL; w = w->next) {
-            if (w->begun && w->request->progress_notify && w->quiet && !w->progress) {
-                w->progress = true;
-                w->progress_since = a->turn;
-                watcher_advance(a, w);
-            }
-            w->quiet = true;
-        }
-    }
-    if (a->notified_count > 0) {
-        span_progress_later(a);
+    struct span_feed *f = NULL;
+    LIST_FOREACH (f, &a->feeds, of_all) {
+        feed_need(a, f, revision);
     }
 }

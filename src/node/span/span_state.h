@@ -5,7 +5,7 @@
  *   span_actor.c  messages, time, and questions to groups
  *   span_range.c  ranges over several groups
  *   span_txn.c    transactions over several groups that only read
- *   span_watch.h  watches, with three files
+ *   span_watch.h  watches, with five files
  *   span_point.c  a revision as of which all groups can be read
  *   span_hash.c   hashes of all keys
  *   span_change.c transactions and range deletes over several groups
@@ -25,6 +25,8 @@
 #include "node/client/deadlines.h"
 #include "node/client/pending.h"
 #include "node/apply/auto_compact.h"
+
+#include <sys/queue.h>
 
 struct span_actor;
 struct span_change;
@@ -47,11 +49,12 @@ enum span_deadline {
     SPAN_DEADLINE_CHANGE_AGAIN,
     SPAN_DEADLINE_RETRY,
     SPAN_DEADLINE_PROGRESS,
+    SPAN_DEADLINE_LIMITS,
     SPAN_DEADLINE_POINT,
     SPAN_DEADLINE_JOB,
 };
 
-/* Asks one group for closed revisions, one question at a time, for all watchers (span_closing.c). */
+/* Asks one group for closed revisions, one question at a time, for all feeds (span_closing.c). */
 struct span_closer {
     struct span_asker asker;
     uint32_t group;
@@ -59,7 +62,17 @@ struct span_closer {
     uint64_t until_us; /* after this time no reply comes */
     uint64_t turn;     /* of the question under way */
     bool wanted;
-    uint64_t since; /* the wanted answer belongs to a question after this turn */
+    uint64_t since;               /* the wanted answer belongs to a question after this turn */
+    LIST_HEAD(, span_part) parts; /* that wait for an answer */
+    struct watch_acked *acks;     /* for the group's watch actor, at the end of the round */
+    size_t ack_count, ack_capacity;
+};
+
+/* The responses that a client actor gets next. */
+struct span_output {
+    struct watch_batch *batch; /* NULL: none */
+    uint64_t chunk_number;     /* the chunk that was copied into it last, ... */
+    size_t chunk_ref;          /* ... and the place of its first ref */
 };
 
 struct span_actor {
@@ -80,23 +93,24 @@ struct span_actor {
     struct pending hashes;     /* struct span_hash by the number of the client's call */
     struct pending hash_parts; /* struct span_hash by the numbers of the questions to its groups */
 
-    struct pending streams;       /* struct span_stream by number */
-    struct pending parts;         /* struct span_part by the number of its stream */
-    struct span_watcher *waiting; /* see span_watch.h */
-    struct span_stream *ready;
+    struct pending streams;                /* struct span_stream by number */
+    struct pending parts;                  /* struct span_part by the number of its stream */
+    LIST_HEAD(, span_feed) feeds, waiting; /* see span_watch.h */
+    TAILQ_HEAD(, span_feed) due;
+    void *shared; /* a tree of tsearch with one feed of each range that has several parts */
+    TAILQ_HEAD(, span_stream) ready;
+    LIST_HEAD(, span_stream) beginning;
+    uint64_t in_flight, chunk_bytes; /* of all streams, and of all feeds */
     size_t watcher_count;
     uint64_t watcher_bytes; /* of their ranges */
     size_t notified_count;  /* watchers with progress_notify */
     uint64_t turn;          /* counts questions for closed revisions */
+    uint64_t answered_turn; /* the last one that has an answer */
     int64_t known;          /* the newest revision that this actor has heard of */
     struct span_closer closers[SPAN_PLACES_MAX];
     size_t closer_count;
-    struct deadline retry, progress;
-    struct watch_batch *outputs[CLIENTS_MAX]; /* responses for each client actor; NULL: none */
-    struct {
-        struct watch_acked *items;
-        size_t count, capacity;
-    } acks[SPAN_PLACES_MAX]; /* by the place of the group in `closers` */
+    struct deadline retry, progress, limits_end;
+    struct span_output outputs[CLIENTS_MAX];
     struct span_change *changes;
     size_t change_count;
 
@@ -112,8 +126,8 @@ struct span_actor {
 
 /* ---- span_actor.c ------------------------------------------------------------------------------------- */
 
-/* The place of a group in `closers` and `acks`. */
-size_t span_place(struct span_actor *a, uint32_t group);
+/* It stays at its place while the group runs here. */
+struct span_closer *span_closer(struct span_actor *a, uint32_t group);
 /* The actors of the group on this node; NULL: it does not run here. */
 const struct group_actors *span_group(const struct span_actor *a, uint32_t group);
 /* Give a question a number, which its reply will have. Send the questions to a group in the order of their numbers. */
@@ -209,6 +223,7 @@ void span_watch_groups(struct span_actor *a);
 void span_watch_reach(struct span_actor *a, int64_t revision);
 void span_watch_retry(struct span_actor *a);
 void span_watch_tick(struct span_actor *a);
+void span_watch_end_limits(struct span_actor *a);
 /* At the end of a round: send responses and acknowledgements. */
 void span_watch_flush(struct span_actor *a);
 uint64_t span_watch_held_bytes(const struct span_actor *a);
