@@ -23,7 +23,7 @@ from compare import Difference
 from differences import Known, may_have_older_header
 from ops import METHODS, Op, pb
 from ranks import raise_headers
-from sides import Answer, BadHeader
+from sides import Answer, BadHeader, etcd
 from stricter import Stricter
 from watches import Pair, Watching
 
@@ -297,6 +297,8 @@ class Run:
         return Answer(0, "", None)
 
     def watch_progress(self, number: int, op: Op) -> None:
+        if not etcd.is_3_4():
+            return None  # etcd 3.5 drops some of these requests, so there is no answer to wait for
         slot = op.detail["slot"]
         pair = self.watching.pairs[slot]
         self._freshen(pair.node)

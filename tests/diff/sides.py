@@ -166,7 +166,7 @@ class Side:
                 for name in ("cluster_id", "member_id", "raft_term"):
                     if name in header:
                         header[name] = "1"
-        return Answer(response.status, "", value)
+        return Answer(response.status, "", value if self.cluster else etcd.with_error_field(value))
 
     # ---- where an answer comes from
 

@@ -6,15 +6,28 @@ compared with. It ends with this process, or with close().
 from __future__ import annotations
 
 import atexit
+import functools
 import os
 import shutil
 import signal
 import subprocess
 import tempfile
+from typing import Any
 
 import cluster as e2e
 
 ETCD = shutil.which("etcd")
+
+
+@functools.cache
+def is_3_4() -> bool:
+    """Debian 12 has etcd 3.4, and Debian 13 has 3.5."""
+    return "Version: 3.4." in e2e.run(["etcd", "--version"])[1]
+
+
+def with_error_field(body: Any) -> Any:
+    """etcd 3.5 of Debian 13 has the text of a JSON error only in `message`. Older versions and holdfast repeat it in `error`."""
+    return {"error": body["message"], **body} if isinstance(body, dict) and set(body) == {"code", "message"} else body
 
 
 class Etcd:

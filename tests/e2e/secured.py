@@ -20,6 +20,13 @@ def must(*words: str) -> str:
     return out
 
 
+def validity(days: int) -> list[str]:
+    """Options of `openssl x509`. days -1: expired. OpenSSL 3.4 and later refuse that number, and take dates instead."""
+    if days < 0 and "-not_after" in "".join(e2e.run(["openssl", "x509", "-help"])[1:]):
+        return ["-not_before", "20200101000000Z", "-not_after", "20200102000000Z"]
+    return ["-days", str(days)]
+
+
 class Files:
     """A certificate, its key and the trusted CA."""
 
@@ -108,7 +115,7 @@ class Cluster(e2e.Cluster):
         kind = ["rsa:2048"] if rsa else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
         must("openssl", "req", "-new", "-newkey", *kind, "-nodes", "-subj", subject, "-keyout", files.key, "-out", request)
         signing = ["-CA", signer.cert, "-CAkey", signer.key] if signer else ["-key", files.key]
-        must("openssl", "x509", "-req", "-in", request, *signing, "-days", str(days), "-extfile", extensions, "-out", files.cert)
+        must("openssl", "x509", "-req", "-in", request, *signing, *validity(days), "-extfile", extensions, "-out", files.cert)
         return files
 
     def ctl(self, *words: str, files: Files | None = None) -> tuple[int, str, str]:

@@ -86,6 +86,7 @@ class Json(unittest.TestCase):
     def same(self, path, body):
         """POST to both; the same status and body. holdfast's answer."""
         theirs = post(self.oracle.address, path, body)
+        theirs = theirs[0], etcd.with_error_field(theirs[1])
         if theirs[0] == 412:
             theirs = 400, theirs[1]  # etcd 3.4 for FAILED_PRECONDITION; newer ones and holdfast say 400
         mine = post(self.node(), path, body)
@@ -227,7 +228,7 @@ class Json(unittest.TestCase):
                 self.assertTrue(mine[1]["error"])
         for address in (self.oracle.address, self.node()):
             _, out, _ = curl("-o", "/dev/null", "-w", "%{http_code}", f"http://{address}/v3/kv/range")
-            self.assertEqual(out, "405")
+            self.assertIn(out, ("405", "501") if address == self.oracle.address else ("405",))  # etcd 3.5 of Debian 13 says 501
 
     @shows("curl, plain", "/health, /version", "names of fields are the same as etcd's")
     def test_plain(self):

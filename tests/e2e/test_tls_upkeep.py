@@ -32,7 +32,7 @@ class Chains(WithCluster):
 
     def test_an_expired_ca_is_refused_only_if_it_is_needed(self):
         expired, old = secured.Files(self.cluster.certs_dir, "cross"), self.cluster.ca
-        must("openssl", "x509", "-in", self.top.cert, "-CA", old.cert, "-CAkey", old.key, "-days", "-1", "-out", expired.cert)
+        must("openssl", "x509", "-in", self.top.cert, "-CA", old.cert, "-CAkey", old.key, *secured.validity(-1), "-out", expired.cert)
         expired.key = self.top.key
         for signer, chain, code, said in ((self.middle, [self.middle, expired], 0, "has an expired CA"),
                                           (expired, [expired], e2e.EXIT_CONFIG, "an intermediate CA expired")):
@@ -105,7 +105,7 @@ class Members(WithCluster):
         must(*get)
         pathlib.Path(cluster.certs_dir, "nodes", "n1", "ca.crl").write_text("")
         self.node.wait_log("has no revocation list")
-        self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "certs", "revoke", "nobody", "--dir", cluster.certs_dir])[0], 1)
+        self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "certs", "revoke", "unknown", "--dir", cluster.certs_dir])[0], 1)
 
 
 class Tools(WithCluster):

@@ -191,6 +191,14 @@ SCRIPT = [
 ]
 
 
+def as_etcd_3_4(text):
+    """The gateway of Debian 13's etcd writes blanks after commas, and errors with other fields."""
+    value = json.loads(text)
+    if set(value) == {"code", "message"}:
+        return json.dumps({"error": value["message"], "message": value["message"], "code": value["code"]}, separators=(",", ":"))
+    return text.replace(', "', ',"').replace(", {", ",{")
+
+
 class SameAsEtcd(HttpTest):
     @unittest.skipUnless(web.ETCD, "Debian's etcd-server is not installed")
     def test_same_answers(self):
@@ -202,12 +210,12 @@ class SameAsEtcd(HttpTest):
                     theirs = post(etcd.address, "/v3/" + path, message)
                     status = 400 if theirs.status == 412 else theirs.status  # Debian's gateway is an old one
                     self.assertEqual(ours.status, status, (ours, theirs))
-                    self.assertEqual(NORMAL.sub("", ours.text), NORMAL.sub("", theirs.text))
+                    self.assertEqual(NORMAL.sub("", ours.text), NORMAL.sub("", as_etcd_3_4(theirs.text)))
             for path, body in [("watch", {"create_request": {"key": b64("foo"), "start_revision": "4"}})]:
                 with web.Stream(self.addresses()[0], "POST", "/v3/" + path, json.dumps(body)) as ours, \
                         web.Stream(etcd.address, "POST", "/v3/" + path, json.dumps(body)) as theirs:
                     for _ in range(2):
-                        self.assertEqual(NORMAL.sub("", ours.line()), NORMAL.sub("", theirs.line()))
+                        self.assertEqual(NORMAL.sub("", ours.line()), NORMAL.sub("", as_etcd_3_4(theirs.line())))
         finally:
             etcd.close()
 
