@@ -135,7 +135,9 @@ void cli_arguments_take_passwords(struct cli_arguments *a)
     /* As in etcdctl, a colon belongs to the name if the password has an option of its own. */
     a->user_is_name = (a->password_option != NULL && a->password_option != getenv("HOLDFASTCTL_PASSWORD")) ||
                       (a->password_file != NULL && a->password_file != getenv("HOLDFASTCTL_PASSWORD_FILE"));
-    a->user_is_name = a->user_is_name && a->user != getenv("HOLDFASTCTL_USER");
+    bool repeats = after_colon(a->user) != NULL && a->password_option != NULL &&
+                   strcmp(after_colon(a->user), a->password_option) == 0;
+    a->user_is_name = a->user_is_name && !repeats && a->user != getenv("HOLDFASTCTL_USER");
     const char *in_user = a->user_is_name ? NULL : after_colon(a->user);
     take_password(a->user, in_user, "HOLDFASTCTL_USER", &a->password);
     take_password(a->password_option, a->password_option, "HOLDFASTCTL_PASSWORD", &a->password);
