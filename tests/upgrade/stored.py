@@ -33,14 +33,17 @@ def _key_value(kv: Any) -> list[object]:
     return [kv.key.hex(), kv.value.hex(), kv.create_revision, kv.mod_revision, kv.version, kv.lease]
 
 
-def answers(client: rpc.Client, compacted: int) -> dict[str, Any]:
-    """What a client is told: the keys at every revision from `compacted` on, leases and members."""
+def keys(client: rpc.Client, revision: int = 0) -> list[list[object]]:
+    return [_key_value(kv) for kv in client.range(ALL, ALL, revision=revision).kvs]
+
+
+def answers(client: rpc.Client, compacted: int, last: int | None = None) -> dict[str, Any]:
+    """What a client is told: the keys at every revision from `compacted` to `last` or the newest, leases and members."""
     types = client.rpc
     newest = client.range(ALL, ALL)
     revisions = {}
-    for revision in range(compacted, newest.header.revision + 1):
-        found = client.range(ALL, ALL, revision=revision)
-        revisions[str(revision)] = [_key_value(kv) for kv in found.kvs]
+    for revision in range(compacted, (last or newest.header.revision) + 1):
+        revisions[str(revision)] = keys(client, revision)
     leases = []
     listed = client.call("/etcdserverpb.Lease/LeaseLeases", types.LeaseLeasesRequest(), types.LeaseLeasesResponse)
     for lease in sorted(found.ID for found in listed.leases):

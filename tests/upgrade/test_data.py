@@ -56,16 +56,17 @@ class KeptData(unittest.TestCase):
     def test_three_nodes(self) -> None:
         self.check(*self.open("three", 3))
 
-    def check_answers(self, node: e2e.Node, expected: dict[str, object], restored: bool) -> None:
+    def check_answers(self, node: e2e.Node, expected: dict[str, object], restored: bool, history: bool = True) -> None:
         with User(node.client_address) as root, User(node.client_address) as ann:
             if expected["rights"]["users"]:
                 self.assertEqual(refusal(root.range, "last"), NO_USER)
                 root.log_in("root")
                 self.assertEqual((refusal(ann.log_in("ann").range, "ann/k"), refusal(ann.range, "last")), (None, DENIED))
             self.assertEqual(stored.rights(root), expected["rights"])
-            answers = stored.answers(root, expected["compacted"])
-            for revision, keys in expected["answers"]["revisions"].items():
-                self.assertEqual(answers["revisions"][revision], keys, revision)
+            last = max(map(int, expected["answers"]["revisions"]))  # with partitions, a start skips many revisions
+            answers = stored.answers(root, expected["compacted"] if history else last + 1, last)
+            self.assertEqual(answers["revisions"], expected["answers"]["revisions"] if history else {})
+            self.assertEqual(stored.keys(root), expected["answers"]["revisions"][str(last)])
             self.assertEqual(answers["leases"], expected["answers"]["leases"])
             self.assertEqual(answers["members"] == expected["answers"]["members"], not restored)
 
@@ -84,7 +85,7 @@ class KeptData(unittest.TestCase):
         code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", f"{cluster.directory}/backup.db", "-f", node.config_path])
         self.assertEqual(code, 0, err)
         cluster.start()
-        self.check_answers(node, expected, True)
+        self.check_answers(node, expected, True, history=not extra)  # a backup of partitions has none
         cluster.check_logs()
 
     def test_one_group_of_0_2(self) -> None:
