@@ -73,7 +73,8 @@ class LostPassword(unittest.TestCase):
         must(e2e.HOLDFASTCTL, "certs", "create", "-f", node.config_path, "--dir", folder)
         must(e2e.HOLDFASTCTL, "certs", "client", "root", "--dir", folder)
         node.terminate()
-        node.write_config(extra=secured.Files(f"{folder}/nodes/n1", "node").group("client_tls", "accept", 'client_certificates = "accept";'))
+        files = secured.Files(f"{folder}/nodes/n1", "node")
+        node.write_config(extra=files.group("client_tls", "accept", 'client_certificates = "accept";'))
         node.start()
         node.wait_healthy()
         must(e2e.HOLDFASTCTL, "--timeout=50s", "-e", node.client_address, *secured.Files(f"{folder}/clients/root", "client").options,

@@ -235,6 +235,19 @@ class RightsWithPartitions(Rights):
     extra = FAST + 'partitions = ({ name = "low"; to = "e"; }, { name = "high"; from = "e"; });'
 
 
+class WithoutAReplica(e2e.ClusterTest):
+    extra = FAST + 'partitions = ({ name = "low"; to = "e"; }, { name = "high"; from = "e"; voters = 1; nodes = ("n1"); });'
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.root = User(cls.cluster["n1"].client_address).enable()
+        cls.address = cls.cluster["n3"].client_address
+
+    user = Rights.user
+    test_leases = Rights.test_a_lease_does_not_reach_the_keys_of_others
+
+
 class Clients(unittest.TestCase):
     def test_python_etcd3_with_a_user(self):
         """Its gRPC library sends a token only over TLS."""

@@ -12,7 +12,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import rpc  # noqa: E402
 import users  # noqa: E402
 
-PARTITIONS = 'partitions = ({ name = "a"; to = "ann/m"; }, { name = "b"; from = "ann/m"; to = "text/08"; }, { name = "c"; from = "text/08"; });'
+PARTITIONS = """partitions = ({ name = "a"; to = "ann/m"; }, { name = "b"; from = "ann/m"; to = "text/08"; },
+                              { name = "c"; from = "text/08"; });"""
 A_YEAR_S = 365 * 86400
 BINARY_KEYS = [b"\0", b"\0\0", b"\x7f", b"\x80\xff\xfe", b"\xff", b"\xff\xff", b"line\nbreak", b"nul\0inside", "größe".encode()]
 

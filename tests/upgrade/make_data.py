@@ -118,7 +118,8 @@ def make_with_backup(name: str, partitions_and_users: bool) -> None:
     cluster = e2e.Cluster(1, name="kept", extra=NO_RESERVE + extra)
     node = cluster.start()["n1"]
     backup = pathlib.Path(cluster.directory) / "backup.db"
-    with User(node.client_address) as client:
+    client = User(node.client_address)
+    with client:
         compacted = write(client)
         if partitions_and_users:
             add_users(client)
