@@ -60,6 +60,8 @@ static bool change_rights(struct rights *r, uint64_t revision, const struct auth
             r->users[i].login_revision_min = r->restricted_revision = revision;
         }
         return set(&r->enabled, c->kind == AUTH_ENABLE);
+    case AUTH_SIGNER:
+        return false;
     case AUTH_USER_ADD:
         return set(&user->exists, true);
     case AUTH_ROLE_ADD:
