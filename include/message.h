@@ -635,6 +635,7 @@ struct watch_changes {
     uint64_t epoch;
     int64_t from_revision, revision;
     int64_t compact_revision;
+    int64_t events_from;        /* kv_events_from */
     int64_t committed_revision; /* kv.db holds everything up to this revision */
     struct event_block events;  /* owned */
     bool unrecorded;            /* no events: all changes since from_revision are deletions in this range: */
