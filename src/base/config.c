@@ -486,6 +486,19 @@ static enum err read_partitions(const config_setting_t *root, struct config_part
     return OK;
 }
 
+static enum err read_map(const config_setting_t *root, struct config *c, const struct config_problem *at)
+{
+    unsigned key_lines[CONFIG_KEYS_MAX] = {0};
+    struct config_partition *listed = NULL;
+    size_t count = 0;
+    enum err error = read_partitions(root, &listed, &count, key_lines, at);
+    if (error == OK && count > 0) {
+        error = config_partitions_make(c, listed, count, at);
+    }
+    mem_free(listed);
+    return error;
+}
+
 static bool is_list(const char *group)
 {
     return strcmp(group, CONFIG_MEMBERS) == 0 || strcmp(group, CONFIG_PARTITIONS) == 0;
@@ -521,17 +534,7 @@ static enum err read_root(const config_setting_t *root, struct config *c, const 
         }
     }
     error = config_check(c, &lines, at);
-    if (error != OK) {
-        return error;
-    }
-    struct config_partition *listed = NULL;
-    size_t count = 0;
-    error = read_partitions(root, &listed, &count, key_lines, at);
-    if (error == OK && count > 0) {
-        error = config_partitions_make(c, listed, count, at);
-    }
-    mem_free(listed);
-    return error;
+    return error == OK ? read_map(root, c, at) : error;
 }
 
 /* ---- file --------------------------------------------------------------------------------------- */
@@ -569,7 +572,7 @@ out:
     return error;
 }
 
-enum err config_load(const char *path, struct config *out, char *problem, size_t problem_size)
+static enum err load(const char *path, bool declared, struct config *out, char *problem, size_t problem_size)
 {
     const struct config_problem at = {.path = path, .text = problem, .text_size = problem_size};
     struct buffer text = {0}, prepared = {0};
@@ -591,7 +594,9 @@ enum err config_load(const char *path, struct config *out, char *problem, size_t
                               "%s; expected key = value; { group } or ( list )", config_error_text(&file));
         goto out;
     }
-    error = read_root(config_root_setting(&file), &loaded, &at);
+    const config_setting_t *root = config_root_setting(&file);
+    bool only_map = declared && config_setting_length(root) == 1 && config_lookup(&file, CONFIG_PARTITIONS) != NULL;
+    error = only_map ? read_map(root, &loaded, &at) : read_root(root, &loaded, &at);
     if (error == OK) {
         *out = loaded;
     }
@@ -600,6 +605,16 @@ out:
     buffer_free(&prepared);
     buffer_free(&text);
     return error;
+}
+
+enum err config_load(const char *path, struct config *out, char *problem, size_t problem_size)
+{
+    return load(path, false, out, problem, problem_size);
+}
+
+enum err config_load_declared(const char *path, struct config *out, char *problem, size_t problem_size)
+{
+    return load(path, true, out, problem, problem_size);
 }
 
 void config_free(struct config *c)

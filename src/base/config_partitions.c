@@ -49,7 +49,7 @@ static enum err check_listed(const struct config *c, const struct config_partiti
         }
     }
     for (size_t i = 0; i < MEMBERS_MAX && p->nodes[i][0] != '\0'; i++) {
-        if (!is_member(c, p->nodes[i])) {
+        if (c->member_count > 0 && !is_member(c, p->nodes[i])) {
             return config_refuse(at, p->line,
                                  "node \"%s\" of partition \"%s\" is unknown; expected the name of a member",
                                  p->nodes[i], p->name);
