@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -54,6 +55,34 @@ static bool is_there(const char *dir, const char *name)
     return there;
 }
 
+/* The path of made[i] for another group than 0. NULL: it is no file of a group. */
+static char *path_of_group(const char *dir, size_t i, uint32_t group)
+{
+    char name[64];
+    if (strncmp(made[i], "group-0", strlen("group-0")) != 0) {
+        return NULL;
+    }
+    (void)snprintf(name, sizeof(name), "group-%" PRIu32 "%s", group, made[i] + strlen("group-0"));
+    return path_in(dir, name);
+}
+
+/* Removes the files of the groups of a backup with partitions, or gives them to the owner of `folder` if that is not NULL. */
+static enum err change_groups(const char *data_dir, const struct stat *folder)
+{
+    enum err error = OK;
+    for (uint32_t group = 1; group < PARTITIONS_MAX; group++) {
+        for (size_t i = 0; error == OK && i < ARRAY_COUNT(made); i++) {
+            char *path = path_of_group(data_dir, i, group);
+            if (path != NULL && (folder != NULL ? lchown(path, folder->st_uid, folder->st_gid) : remove(path)) != 0 &&
+                errno != ENOENT) {
+                error = ERR_IO;
+            }
+            mem_free(path);
+        }
+    }
+    return error;
+}
+
 /* ---- the directory ------------------------------------------------------------------------------- */
 
 static bool is_made(const char *name)
@@ -63,7 +92,7 @@ static bool is_made(const char *name)
             return true;
         }
     }
-    return false;
+    return fnmatch("group-+([0-9])", name, FNM_EXTMATCH) == 0;
 }
 
 /* Accepts files without data, and the files that an interrupted restore left. */
@@ -112,7 +141,7 @@ enum err restore_look(const char *data_dir, char *problem, size_t problem_size)
 
 enum err restore_folder_clear(const char *data_dir)
 {
-    enum err error = OK;
+    enum err error = change_groups(data_dir, NULL);
     for (size_t i = 0; error == OK && i < ARRAY_COUNT(made); i++) {
         bool is_marker = i + 1 == ARRAY_COUNT(made);
         char *path = path_in(data_dir, made[i]);
@@ -136,7 +165,7 @@ enum err restore_folder_give_to_owner(const char *data_dir)
     if (fstatat(AT_FDCWD, data_dir, &folder, 0) != 0) {
         return ERR_IO;
     }
-    enum err error = OK;
+    enum err error = change_groups(data_dir, &folder);
     for (size_t i = 0; error == OK && i <= ARRAY_COUNT(made); i++) {
         char *path = path_in(data_dir, i < ARRAY_COUNT(made) ? made[i] : LOCK);
         if (lchown(path, folder.st_uid, folder.st_gid) != 0 && errno != ENOENT) {
