@@ -161,7 +161,8 @@ struct view command_innermost(struct view in);
 bool command_needs_rights(enum command_op op);
 /* Whether the leader must give a revision to this encoded command: it is AT. */
 bool command_takes_revision(struct view in);
-/* How many it takes: 0, 1 or COMMAND_WIDE_REVISIONS. */
+/* How many it takes: 0, 1 or COMMAND_WIDE_REVISIONS. A compaction changes no key, so it takes none. Its AT names the next
+ * revision, which the next write still gets. */
 uint32_t command_revision_count(struct view in);
 /* Writes the revision into such a command; other commands stay unchanged. For the leader, as command_stamp. */
 void command_set_revision(uint8_t *encoded, size_t size, int64_t revision);

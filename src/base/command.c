@@ -299,7 +299,10 @@ uint32_t command_revision_count(struct view in)
     }
     struct view inner = command_innermost(in);
     struct reader r = {.data = inner.data, .size = inner.size};
-    (void)reader_u16(&r); /* format and operation */
+    (void)reader_u8(&r); /* the format */
+    if (reader_u8(&r) == COMMAND_COMPACT) {
+        return 0;
+    }
     return (reader_u16(&r) & COMMAND_WIDE) != 0 ? COMMAND_WIDE_REVISIONS : 1;
 }
 

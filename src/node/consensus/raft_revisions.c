@@ -117,7 +117,8 @@ static void refuse_write(struct raft_actor *a, struct held_write *write, enum er
 /* The next question to the sequencer includes these commands. */
 static void admit(struct raft_revisions *r, struct held_write write)
 {
-    write.ticket = asker_write(&r->asker, revisions_of(write.block));
+    uint32_t count = revisions_of(write.block); /* 0: compactions, which need only the present revision */
+    write.ticket = count > 0 ? asker_write(&r->asker, count) : asker_read(&r->asker);
     ARRAY_RESERVE(r->writes, r->write_capacity, r->write_count + 1);
     r->writes[r->write_count++] = write;
     r->write_bytes += write.block->bytes;
@@ -217,7 +218,12 @@ static void follow(struct raft_actor *a, const struct raft_status *status)
 
 bool raft_revisions_wanted(const struct entries *block)
 {
-    return revisions_of(block) > 0;
+    for (size_t i = 0; i < block->count; i++) {
+        if (command_takes_revision(block->items[i].data)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint64_t from)
@@ -251,8 +257,9 @@ static int64_t append_write(struct raft_actor *a, struct held_write *write, int6
     for (size_t i = 0; i < write->block->count; i++) {
         struct view data = write->block->items[i].data;
         if (command_takes_revision(data)) {
-            revision += command_revision_count(data);
-            command_set_revision(entries_data(write->block, i), data.size, revision);
+            uint32_t count = command_revision_count(data);
+            revision += count;
+            command_set_revision(entries_data(write->block, i), data.size, count > 0 ? revision : revision + 1);
         }
     }
     enum err error = raft_proposals_append(a, write->block, now_us);
