@@ -13,7 +13,7 @@
  * question when it continues (trap 9). There are two exceptions: a candidate that the leader has asked to take over
  * (transfer.c), and a node that is the only voter.
  *
- * In a cluster with partitions nearly every node leads a group, so a broken connection to the leader starts an *early
+ * The kernel closes the connections of a process that dies. So a broken connection to the leader starts an *early
  * election*. It still needs the pre-votes of a majority, which has then lost the leader too. A node that takes part
  * promises nothing for a leader's lease (leader_lease.c).
  *
@@ -43,7 +43,7 @@ static void change_role(struct raft *r, enum raft_role to)
 
 static bool elects_early(const struct raft *r)
 {
-    return r->partitioned && !r->leader_lease;
+    return !r->leader_lease;
 }
 
 /* Early attempts end after an election timeout, because the disks or the network may be too slow for them. */
@@ -74,7 +74,7 @@ static uint64_t next_deadline_us(const struct raft *r)
 
 void election_peer_down(struct raft *r, uint64_t peer)
 {
-    if (!r->partitioned || (is_hurried(r) && r->leader != 0 && peer != r->leader)) {
+    if (is_hurried(r) && r->leader != 0 && peer != r->leader) {
         return;
     }
     r->lost_peer = peer;
