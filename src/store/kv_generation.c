@@ -10,20 +10,20 @@
  * but not recorded yet.
  */
 #include "db.h"
-#include "host_files.h"
 #include "kv_schema.h"
 #include "kv_table.h"
 #include "vfs_file.h"
 
+#include <dirent.h>
+#include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
-#define KV_NAME_MAX        64
-#define KV_CONNECT_BUSY_MS 250
-#ifndef HOLDFAST_SMALL_BOUNDS
-#define KV_GENERATIONS_SEARCHED 16384 /* a node gets a new number only when it was away for long, so this takes years */
-#else
-#define KV_GENERATIONS_SEARCHED 256 /* the simulator starts many empty nodes, and lets them live for minutes */
-#endif
+#define KV_NAME_MAX          64
+#define KV_CONNECT_BUSY_MS   250
+#define KV_GENERATIONS_TRIED 256 /* in the simulator, whose VFS cannot list a folder */
 
 static enum err file_path(const char *data_dir, uint32_t group, uint64_t generation, const char *suffix, char **out)
 {
@@ -90,29 +90,55 @@ static enum err is_whole(const char *data_dir, uint32_t group, uint64_t generati
     return error;
 }
 
+static enum err take_if_newer(const char *data_dir, uint32_t group, uint64_t generation, uint64_t *newest)
+{
+    bool whole = false;
+    enum err error = generation > *newest ? is_whole(data_dir, group, generation, &whole) : OK;
+    *newest = whole ? generation : *newest;
+    return error;
+}
+
+static enum err search_folder(const char *data_dir, uint32_t group, uint64_t *out)
+{
+    char name[KV_NAME_MAX];
+    char *folder = NULL;
+    (void)snprintf(name, sizeof(name), "group-%" PRIu32, group);
+    enum err error = vfs_path(data_dir, name, &folder);
+    if (error != OK) {
+        return error;
+    }
+    DIR *listing = opendir(folder);
+    error = listing != NULL || errno == ENOENT ? OK : ERR_IO;
+    mem_free(folder);
+    if (listing == NULL) {
+        return error;
+    }
+    while (error == OK) {
+        errno = 0;
+        const struct dirent *file = readdir(listing);
+        if (file == NULL) {
+            error = errno == 0 ? OK : ERR_IO;
+            break;
+        }
+        if (fnmatch("kv-+([0-9]).db", file->d_name, FNM_EXTMATCH) == 0) {
+            error = take_if_newer(data_dir, group, strtoull(file->d_name + strlen("kv-"), NULL, 10), out);
+        }
+    }
+    (void)closedir(listing);
+    return error;
+}
+
 /* raft.db was lost, so it records no generation: use the newest complete table. */
 static enum err search_newest(const char *data_dir, uint32_t group, uint64_t *out)
 {
-    for (uint64_t i = 0; i < KV_GENERATIONS_SEARCHED; i++) {
-        bool whole = false;
-        enum err error = is_whole(data_dir, group, i, &whole);
-        if (error != OK) {
-            return error;
-        }
-        *out = whole ? i : *out;
+    enum err error = OK;
+    if (vfs_is_host()) {
+        return search_folder(data_dir, group, out);
     }
-    return OK;
-}
-
-static bool lacks_folder(const char *data_dir, uint32_t group)
-{
-    char name[KV_NAME_MAX];
-    char *path = NULL;
-    uint64_t inode = 0;
-    (void)snprintf(name, sizeof(name), "group-%" PRIu32, group);
-    bool lacks = vfs_path(data_dir, name, &path) == OK && host_inode(path, &inode) == ERR_NOT_FOUND;
-    mem_free(path);
-    return lacks;
+    for (uint64_t i = 0; error == OK && i < KV_GENERATIONS_TRIED; i++) {
+        error = take_if_newer(data_dir, group, i, out);
+    }
+    return error;
 }
 
 enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named, uint64_t *out)
@@ -127,7 +153,7 @@ enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named
     error = is_whole(data_dir, group, named + 1, &next);
     if (error == OK && next) {
         *out = named + 1;
-    } else if (error == OK && named == 0 && !lacks_folder(data_dir, group)) {
+    } else if (error == OK && named == 0) {
         error = search_newest(data_dir, group, out);
     }
     return error;
