@@ -139,6 +139,9 @@ enum cli_exit cli_call_message(struct cli_session *session, const char *path, co
 enum cli_exit cli_call_one(const char *address, const char *path, struct view request, uint32_t timeout_ms,
                            struct cli_answer *out, char *problem, size_t problem_size);
 
+/* Before a request that needs this feature level: say on stderr if it ends the way back from an upgrade. */
+void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level);
+
 /* Print a row for each Raft group of a cluster with partitions (`cluster status`), as a table or as a JSON array. After an
  * error nothing is printed on stdout. */
 enum cli_exit cli_print_groups(struct cli_session *session, bool json);

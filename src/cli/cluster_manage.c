@@ -7,9 +7,10 @@
  * the autopilot, which promotes as many members to voters as the cluster should have. A signal also resumes the autopilot
  * and ends the command. The same command then continues with the remaining steps.
  */
-#include "cli.h"
+#include "ask.h"
 #include "cluster_plan.h"
 #include "listing.h"
+#include "partition_commands.h"
 
 #include "feature.h"
 
@@ -115,6 +116,36 @@ static void release(Holdfast__V1__GetClusterResponse *cluster)
     if (cluster != NULL) {
         holdfast__v1__get_cluster_response__free_unpacked(cluster, NULL);
     }
+}
+
+void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level)
+{
+    struct cli_question *questions = mem_zalloc(arguments->endpoint_count * sizeof(*questions));
+    struct cli_asking asking;
+    for (size_t i = 0; i < arguments->endpoint_count; i++) {
+        questions[i] = (struct cli_question){
+            .address = arguments->endpoints[i], .path = method_path(METHOD_GET_CLUSTER), .request = view_of("", 0)};
+    }
+    cli_ask_start(&asking, questions, arguments->endpoint_count, arguments->timeout_ms);
+    (void)cli_ask_wait(&asking, LEADER_TIMEOUT_MS, ASK_ANY);
+    const struct cli_question *found = cli_ask_found(&asking);
+    Holdfast__V1__GetClusterResponse *c =
+        found != NULL
+            ? holdfast__v1__get_cluster_response__unpack(NULL, found->answer.body.size, found->answer.body.data)
+            : NULL;
+    cli_ask_end(&asking);
+    mem_free(questions);
+    bool raises = c != NULL && c->upgrade != NULL && c->upgrade->feature_level < level &&
+                  strcmp(c->upgrade->release, feature_level_release(level)) != 0;
+    for (size_t i = 0; raises && i < c->n_members; i++) { /* beside an old member the request is refused */
+        raises = strncmp(c->members[i]->version, c->upgrade->release, strlen(c->upgrade->release)) != 0;
+    }
+    if (raises) {
+        fprintf(stderr,
+                "holdfastctl: this command needs cluster version %s; afterwards no member can go back to holdfast %s\n",
+                feature_level_release(level), c->upgrade->release);
+    }
+    release(c);
 }
 
 /* Make a change. Its answer has no information that the commands need. */
@@ -354,6 +385,7 @@ static int drain(const struct cli_arguments *arguments, bool undo)
     holdfast__v1__drain_request__init(&request);
     request.name = name;
     request.undo = undo;
+    cli_warn_of_upgrade(arguments, FEATURE_LEVEL_0_2);
     enum cli_exit code = change(&session, method_path(METHOD_DRAIN), &request.base);
     if (code == CLI_OK) {
         code = print_cluster(&session, false);
@@ -377,6 +409,9 @@ int command_cluster_undrain(const struct cli_arguments *arguments)
 static enum cli_exit make_plan(struct cli_session *session, const struct config *declared, struct cluster_plan *out)
 {
     Holdfast__V1__GetClusterResponse *cluster = NULL;
+    if (declared->member_count == 0) { /* the file has only partitions */
+        return CLI_OK;
+    }
     enum cli_exit code = fetch(session, &cluster);
     if (code != CLI_OK) {
         return code;
@@ -392,14 +427,40 @@ static enum cli_exit make_plan(struct cli_session *session, const struct config 
     return code;
 }
 
-static void print_plan(const struct cluster_plan *plan)
+/* The partitions change when the new members have joined, and before old ones go, because a partition may move between them. */
+static bool follows_partitions(const struct cluster_step *step)
 {
-    if (plan->count == 0) {
+    return step->kind == STEP_REPLACE || step->kind == STEP_REMOVE || step->kind == STEP_RESUME;
+}
+
+/* Makes the plan for the whole file, and prints it. *partitions: it has steps for them. */
+static enum cli_exit print_plan(struct cli_session *session, const struct config *declared, struct cluster_plan *plan,
+                                bool *partitions)
+{
+    struct buffer lines = {0};
+    size_t number = 0, at = 0;
+    enum cli_exit code = make_plan(session, declared, plan);
+    if (code == CLI_OK && declared->partitions != NULL) {
+        code = partitions_plan(session->arguments, declared, &lines);
+    }
+    *partitions = lines.size > 0;
+    buffer_u8(&lines, 0);
+    for (; code == CLI_OK && at < plan->count && !follows_partitions(&plan->steps[at]); at++) {
+        printf("%zu. %s\n", ++number, plan->steps[at].text);
+    }
+    for (const char *line = (const char *)lines.data; code == CLI_OK && *line != '\0';
+         line += strcspn(line, "\n") + 1) {
+        line += strspn(line, "0123456789");
+        printf("%zu%.*s\n", ++number, (int)strcspn(line, "\n"), line);
+    }
+    for (; code == CLI_OK && at < plan->count; at++) {
+        printf("%zu. %s\n", ++number, plan->steps[at].text);
+    }
+    if (code == CLI_OK && number == 0) {
         printf("nothing to do: the cluster is as declared\n");
     }
-    for (size_t i = 0; i < plan->count; i++) {
-        printf("%zu. %s\n", i + 1, plan->steps[i].text);
-    }
+    buffer_free(&lines);
+    return code;
 }
 
 /* Wait until the node has joined and has the log, or until a signal. */
@@ -510,22 +571,25 @@ static enum cli_exit stop_apply(struct cli_session *session, enum cli_exit code)
 static enum cli_exit apply(struct cli_session *session, const struct config *declared)
 {
     struct cluster_plan *plan = mem_zalloc(sizeof(*plan));
-    enum cli_exit code = make_plan(session, declared, plan);
+    bool partitions = false;
+    enum cli_exit code = print_plan(session, declared, plan, &partitions);
     if (code != CLI_OK || plan->count == 0) {
-        if (code == CLI_OK) {
-            print_plan(plan);
-        }
+        code = code == CLI_OK && partitions ? partitions_apply(session->arguments, declared, NULL) : code;
         goto out;
     }
     const struct sigaction action = {.sa_handler = on_signal};
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
-    print_plan(plan);
     code = set_paused(session, true);
     for (int i = 0; code == CLI_OK && i < APPLY_STEPS_MAX; i++) {
         code = make_plan(session, declared, plan);
         if (code != CLI_OK || plan->count == 0) {
             break;
+        }
+        if (partitions && follows_partitions(&plan->steps[0])) {
+            partitions = false;
+            code = partitions_apply(session->arguments, declared, &stopping);
+            continue;
         }
         printf("-> %s\n", plan->steps[0].text);
         (void)fflush(stdout);
@@ -549,7 +613,7 @@ static struct config *load_declared(const struct cli_arguments *arguments, int *
         return NULL;
     }
     struct config *declared = mem_zalloc(sizeof(*declared));
-    if (config_load(arguments->file, declared, problem, sizeof(problem)) != OK) {
+    if (config_load_declared(arguments->file, declared, problem, sizeof(problem)) != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem);
         *code = CLI_FAILED;
         mem_free(declared);
@@ -567,11 +631,10 @@ int command_cluster_plan(const struct cli_arguments *arguments)
     }
     struct cli_session session = {.arguments = arguments};
     struct cluster_plan *plan = mem_zalloc(sizeof(*plan));
-    code = make_plan(&session, declared, plan);
-    if (code == CLI_OK) {
-        print_plan(plan);
-    }
+    bool partitions = false;
+    code = print_plan(&session, declared, plan, &partitions);
     mem_free(plan);
+    config_free(declared);
     mem_free(declared);
     cli_session_close(&session);
     return code;
@@ -586,6 +649,7 @@ int command_cluster_apply(const struct cli_arguments *arguments)
     }
     struct cli_session session = {.arguments = arguments};
     code = apply(&session, declared);
+    config_free(declared);
     mem_free(declared);
     cli_session_close(&session);
     return code;

@@ -6,6 +6,8 @@
 #include "partition_commands.h"
 #include "partition_plan.h"
 
+#include "feature.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -19,7 +21,8 @@ struct change {
     struct partition_map map; /* as last seen */
     uint64_t version;         /* of the newest map that this command knows of */
     uint64_t began_us;
-    bool says; /* the steps and their progress */
+    const volatile sig_atomic_t *stop; /* true: wait no longer; may be NULL */
+    bool says;                         /* the steps and their progress */
     char said[PROBLEM_TEXT_MAX];
 };
 
@@ -29,6 +32,12 @@ static struct change change_begin(const struct cli_arguments *arguments)
         .session = {.arguments = arguments}, .began_us = stopwatch_us(), .says = arguments->output != OUTPUT_JSON};
 }
 
+static void change_free(struct change *c)
+{
+    cli_session_close(&c->session);
+    partition_map_free(&c->map);
+}
+
 static int change_end(struct change *c, enum cli_exit code)
 {
     if (code == CLI_OK && c->says) {
@@ -36,8 +45,7 @@ static int change_end(struct change *c, enum cli_exit code)
     } else if (code == CLI_OK) {
         printf("{\"version\":%" PRIu64 "}\n", c->version);
     }
-    cli_session_close(&c->session);
-    partition_map_free(&c->map);
+    change_free(c);
     return code;
 }
 
@@ -100,6 +108,9 @@ static enum cli_exit wait_for_rest(struct change *c, const char *placed)
                             "  'holdfastctl partition list' shows its progress\n");
             return CLI_UNKNOWN;
         }
+        if (c->stop != NULL && *c->stop) {
+            return CLI_FAILED;
+        }
         (void)nanosleep(&pause, NULL);
         code = look(c, placed, &busy);
     }
@@ -141,6 +152,9 @@ static bool was_cancelled(const struct partition_request *r, const struct partit
 static enum cli_exit carry_out(struct change *c, const struct partition_request *r)
 {
     char text[PARTITION_STEP_TEXT_MAX];
+    if (c->version == 0 && r->action != PARTITION_CANCEL) {
+        cli_warn_of_upgrade(c->session.arguments, FEATURE_LEVEL_PARTITIONS);
+    }
     enum cli_exit code = send_request(c, r);
     if (code != CLI_OK) {
         return code;
@@ -271,64 +285,117 @@ int command_partition_cancel(const struct cli_arguments *arguments)
 
 /* ---- a file -------------------------------------------------------------------------------------- */
 
-/* Finds out whether the cluster would take every step. */
-static enum cli_exit check_plan(const struct partition_map *declared, const struct partition_map *actual, bool print)
+/* A file without members cannot check its nodes by itself. */
+static enum cli_exit check_nodes(const struct cli_arguments *arguments, const struct partition_map *declared)
 {
-    struct partition_map copy;
-    struct buffer lines = {0};
-    char problem[PARTITION_PROBLEM_MAX];
-    partition_map_copy(actual, &copy);
-    enum err error = partition_plan_make(declared, &copy, &lines, problem);
-    buffer_u8(&lines, 0);
-    if (print) {
-        printf("%s", lines.size > 1 ? (const char *)lines.data : "nothing to do: the partitions are as declared\n");
+    Etcdserverpb__MemberListResponse *members = NULL;
+    enum cli_exit code = cli_fetch_members(arguments, &members);
+    if (code != CLI_OK) {
+        return code;
     }
-    if (error != OK) {
-        fprintf(stderr, "holdfastctl: a step of the plan is not possible: %s\n", problem);
+    for (const struct partition *p = declared->items; p < declared->items + declared->count; p++) {
+        for (size_t k = 0; code == CLI_OK && k < p->node_count; k++) {
+            bool known = false;
+            for (size_t i = 0; i < members->n_members; i++) {
+                known = known || strcmp(members->members[i]->name, p->nodes[k]) == 0;
+            }
+            if (!known) {
+                fprintf(stderr,
+                        "holdfastctl: %s: node \"%s\" of partition \"%s\" is unknown; expected the name of a member\n",
+                        arguments->file, p->nodes[k], p->name);
+                code = CLI_FAILED;
+            }
+        }
     }
-    buffer_free(&lines);
-    partition_map_free(&copy);
-    return error == OK ? CLI_OK : CLI_FAILED;
+    etcdserverpb__member_list_response__free_unpacked(members, NULL);
+    return code;
 }
 
-static int plan(const struct cli_arguments *arguments, const struct partition_map *declared)
+/* Finds out whether the cluster would take every step. */
+static enum cli_exit check_plan(const struct change *c, const struct config *declared, struct buffer *lines)
+{
+    struct partition_map copy;
+    char problem[PARTITION_PROBLEM_MAX];
+    enum cli_exit code = declared->member_count == 0 ? check_nodes(c->session.arguments, declared->partitions) : CLI_OK;
+    partition_map_copy(&c->map, &copy);
+    if (code == CLI_OK && partition_plan_make(declared->partitions, &copy, lines, problem) != OK) {
+        fprintf(stderr, "holdfastctl: a step of the plan is not possible: %s\n", problem);
+        code = CLI_FAILED;
+    }
+    partition_map_free(&copy);
+    return code;
+}
+
+enum cli_exit partitions_plan(const struct cli_arguments *arguments, const struct config *declared,
+                              struct buffer *lines)
+{
+    struct change c = change_begin(arguments);
+    bool busy = false;
+    enum cli_exit code = look(&c, "", &busy);
+    code = code == CLI_OK ? check_plan(&c, declared, lines) : code;
+    change_free(&c);
+    return code;
+}
+
+static int plan(const struct cli_arguments *arguments, const struct config *declared)
 {
     if (arguments->offline) {
-        for (size_t i = 0; i < declared->count; i++) {
-            const struct partition *p = &declared->items[i];
+        for (size_t i = 0; i < declared->partitions->count; i++) {
+            const struct partition *p = &declared->partitions->items[i];
             char range[PARTITION_RANGE_TEXT_MAX];
             printf("%s: %s\n", p->name, partition_range_text(bytes_view(&p->from), bytes_view(&p->to), range));
         }
         return CLI_OK;
     }
-    struct change c = change_begin(arguments);
-    bool busy = false;
-    enum cli_exit code = look(&c, "", &busy);
-    code = code == CLI_OK ? check_plan(declared, &c.map, true) : code;
-    cli_session_close(&c.session);
-    partition_map_free(&c.map);
+    struct buffer lines = {0};
+    enum cli_exit code = partitions_plan(arguments, declared, &lines);
+    if (lines.size > 0) {
+        print_bytes(view_of(lines.data, lines.size));
+    } else if (code == CLI_OK) {
+        printf("nothing to do: the partitions are as declared\n");
+    }
+    buffer_free(&lines);
     return code;
 }
 
-static int apply(const struct cli_arguments *arguments, const struct partition_map *declared)
+static enum cli_exit take_steps(struct change *c, const struct config *declared)
 {
-    struct change c = change_begin(arguments);
     struct partition_request step;
-    enum cli_exit code = wait_for_rest(&c, "");
-    code = code == CLI_OK ? check_plan(declared, &c.map, false) : code;
-    for (size_t steps = 0; code == CLI_OK && partition_plan_next(declared, &c.map, &step); steps++) {
+    struct buffer lines = {0};
+    enum cli_exit code = wait_for_rest(c, "");
+    code = code == CLI_OK ? check_plan(c, declared, &lines) : code;
+    buffer_free(&lines);
+    for (size_t steps = 0; code == CLI_OK && partition_plan_next(declared->partitions, &c->map, &step); steps++) {
         if (steps == APPLY_STEPS_MAX) {
             fprintf(stderr,
                     "holdfastctl: automatic splits or another operator undo the steps; stop them and apply again\n");
-            return change_end(&c, CLI_FAILED);
+            return CLI_FAILED;
         }
-        code = carry_out(&c, &step);
+        code = carry_out(c, &step);
     }
+    return code;
+}
+
+/* It does not wait for partitions without a step. They may wait for a dead member, which the caller removes next. */
+enum cli_exit partitions_apply(const struct cli_arguments *arguments, const struct config *declared,
+                               const volatile sig_atomic_t *stop)
+{
+    struct change c = change_begin(arguments);
+    c.stop = stop;
+    enum cli_exit code = take_steps(&c, declared);
+    change_free(&c);
+    return code;
+}
+
+static int apply(const struct cli_arguments *arguments, const struct config *declared)
+{
+    struct change c = change_begin(arguments);
+    enum cli_exit code = take_steps(&c, declared);
     return change_end(&c, code == CLI_OK ? wait_for_rest(&c, NULL) : code);
 }
 
 static int with_file(const struct cli_arguments *arguments,
-                     int (*work)(const struct cli_arguments *, const struct partition_map *))
+                     int (*work)(const struct cli_arguments *, const struct config *))
 {
     char problem[PROBLEM_TEXT_MAX] = "";
     if (arguments->file == NULL) {
@@ -336,14 +403,14 @@ static int with_file(const struct cli_arguments *arguments,
     }
     struct config *config = mem_zalloc(sizeof(*config));
     int code = CLI_FAILED;
-    if (config_load(arguments->file, config, problem, sizeof(problem)) != OK) {
+    if (config_load_declared(arguments->file, config, problem, sizeof(problem)) != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem);
     } else if (config->partitions == NULL) {
         fprintf(stderr,
                 "holdfastctl: %s has no partitions; expected partitions = ( { name = ...; to = ...; }, ... );\n",
                 arguments->file);
     } else {
-        code = work(arguments, config->partitions);
+        code = work(arguments, config);
     }
     config_free(config);
     mem_free(config);
