@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* auth_commands.c: `holdfastctl auth`, `user` and `role`: etcd's Auth service, with the commands and texts of etcdctl. */
 #include "cli.h"
+#include "feature.h"
 #include "password.h"
 
 #include <stdarg.h>
@@ -31,6 +32,7 @@ static enum cli_exit change(const struct cli_arguments *a, enum method_kind meth
                             const char *format, ...)
 {
     struct cli_answer answer = {0};
+    cli_warn_of_upgrade(a, FEATURE_LEVEL_PARTITIONS);
     enum cli_exit code = call(a, method, request, true, &answer);
     bytes_free(&answer.body);
     if (code == CLI_OK && a->output == OUTPUT_JSON) {
