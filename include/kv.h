@@ -238,6 +238,8 @@ int64_t kv_revision(const struct kv *kv);
 /* kv.db holds every change up to this revision; newer ones are in memory. */
 int64_t kv_committed_revision(const struct kv *kv);
 int64_t kv_compact_revision(const struct kv *kv);
+/* A watch that begins before this revision would lack events, even if it is not compacted (KV_EVENTS_FROM_ROW). 0: none does. */
+int64_t kv_events_from(const struct kv *kv);
 uint64_t kv_applied_index(const struct kv *kv);
 uint64_t kv_applied_term(const struct kv *kv);
 /* Checksum over all live rows and history in key order at the current revision, to compare states. */

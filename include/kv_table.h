@@ -56,6 +56,10 @@ struct kv_lease {
     uint64_t granted_us;
 };
 
+/* System rows of the backup of a cluster with partitions, which has no history. */
+#define KV_EVENTS_FROM_ROW "events_from" /* the first revision whose events are complete: the one after the backup's */
+#define KV_SAVED_MAP_ROW   "saved_map"   /* the map of partitions, for the restore */
+
 /* ---- batches --------------------------------------------------------------------------------------- */
 
 /*

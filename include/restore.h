@@ -19,6 +19,7 @@
 #define HOLDFAST_RESTORE_H
 
 #include "log_db.h"
+#include "partition.h"
 
 /* ---- a backup file ------------------------------------------------------------------------------- */
 
@@ -32,6 +33,7 @@ struct backup_facts {
     int64_t compact_revision; /* 0: never */
     uint64_t key_count, lease_count;
     bool partial;                       /* it is one group of a cluster with partitions */
+    struct partition_map partitions;    /* that a restore makes; count 0: none */
     uint64_t cluster_id;                /* of the cluster it comes from; 0: from a node without a cluster */
     char members[BACKUP_NAMES_MAX + 1]; /* names of that cluster's members, separated by ", " */
 };

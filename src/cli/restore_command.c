@@ -55,6 +55,33 @@ static void print_revisions(const struct backup_facts *f, int64_t bump)
            f->revision, BUMP_ADVICE);
 }
 
+static bool lists_a_node(const struct config *config, const struct partition *p)
+{
+    for (size_t i = 0; i < config->member_count; i++) {
+        for (size_t k = 0; k < p->node_count; k++) {
+            if (strcmp(config->members[i].name, p->nodes[k]) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void print_partitions(const struct partition_map *map, const struct config *config)
+{
+    if (map->count > 0) {
+        printf(
+            "partitions     %zu, as in the backup; they begin on this node, and move to their nodes when these join\n",
+            map->count);
+    }
+    for (const struct partition *p = map->items; map->count > 0 && p < map->items + map->count; p++) {
+        if (p->node_count > 0 && !lists_a_node(config, p)) {
+            printf("               %s has only this node until %s joins; 'holdfastctl partition move' names others\n",
+                   p->name, p->nodes[0]);
+        }
+    }
+}
+
 /* Print how the other nodes join again. */
 static void print_next(const struct config *config)
 {
@@ -134,6 +161,7 @@ static enum cli_exit restore_node(const struct cli_arguments *arguments, const c
     if (error == OK && !json) {
         restore_print_backup(path, backup_facts(b));
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
+        print_partitions(&backup_facts(b)->partitions, config);
         print_revisions(backup_facts(b), bump);
         (void)fflush(stdout);
     }

@@ -377,6 +377,15 @@ int64_t kv_compact_revision(const struct kv *kv)
     return kv->compact_revision;
 }
 
+int64_t kv_events_from(const struct kv *kv)
+{
+    struct view row;
+    uint64_t revision = 0;
+    return kv_system_get(kv, view_of_text(KV_EVENTS_FROM_ROW), &row) && system_number(row, &revision)
+               ? (int64_t)revision
+               : 0;
+}
+
 uint64_t kv_applied_index(const struct kv *kv)
 {
     return kv->applied_index;

@@ -13,6 +13,7 @@
 #include "backup.h"
 
 #include "db.h"
+#include "kv_table.h"
 #include "vfs_file.h"
 
 #include <errno.h>
@@ -222,6 +223,25 @@ static enum err text_of(struct backup *b, const char *sql, char *out, size_t out
     return error;
 }
 
+/* holdfast 0.2 restores the file without partitions, and leaves the row in it. So it counts only until the first write. */
+static enum err read_partitions(struct backup *b)
+{
+    sqlite3_stmt *s = NULL;
+    int rc = sqlite3_prepare_v2(
+        b->handle,
+        "SELECT m.value FROM system m, system e, meta WHERE m.name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB)"
+        " AND e.name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB) AND CAST(e.value AS INTEGER) = meta.revision + 1",
+        -1, &s, NULL);
+    rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
+    enum err error = error_of(rc);
+    if (rc == SQLITE_ROW && (partition_map_decode(db_column_view(s, 0), &b->facts.partitions) != OK ||
+                             partition_map_of_group(&b->facts.partitions, 0) == NULL)) {
+        error = ERR_CORRUPT;
+    }
+    (void)sqlite3_finalize(s);
+    return error;
+}
+
 static enum err read_facts(struct backup *b)
 {
     struct backup_facts *f = &b->facts;
@@ -253,6 +273,9 @@ static enum err read_facts(struct backup *b)
     if (error == OK) {
         error =
             number_of(b, "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'system'", &has_system);
+    }
+    if (error == OK && has_system != 0) {
+        error = read_partitions(b);
     }
     if (error == OK && has_system != 0) {
         error =
@@ -383,6 +406,7 @@ void backup_close(struct backup **b)
     (void)sqlite3_finalize(freed->lease);
     (void)sqlite3_close(freed->handle);
     vfs_file_close(&freed->file);
+    partition_map_free(&freed->facts.partitions);
     mem_free(freed->path);
     mem_free(freed);
 }

@@ -271,7 +271,7 @@ enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
 
 /* ---- the keys of all groups ---------------------------------------------------------------------- */
 
-/* The table counts as compacted at the next revision, because it lacks the deletions of this one. */
+/* The table counts as compacted at the revision. It lacks the deletions of that revision, so a watch can begin only after it. */
 static int fill_begin(struct kv_snapshot *s, int64_t revision)
 {
     static const char *const inserts[] = {
@@ -281,11 +281,14 @@ static int fill_begin(struct kv_snapshot *s, int64_t revision)
         /* a lease that has ended since the revision ends again, a second after the restore */
         "INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0 WHERE ?5 <> 0",
     };
-    s->facts.revision = s->facts.compact_revision = revision + 1;
-    char *sql = sqlite3_mprintf("PRAGMA cache_size=-16384; BEGIN; DELETE FROM history; DELETE FROM current; "
-                                "DELETE FROM partitions; DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB 'auth*'; "
-                                "UPDATE meta SET revision = %lld, compact_revision = %lld, compact_progress = 0",
-                                (long long)revision + 1, (long long)revision + 1);
+    s->facts.revision = s->facts.compact_revision = revision;
+    char *sql = sqlite3_mprintf(
+        "PRAGMA cache_size=-16384; BEGIN; DELETE FROM history; DELETE FROM current; "
+        "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB 'auth*' AND CAST(name AS TEXT) <> 'map'; "
+        "UPDATE system SET name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB) WHERE CAST(name AS TEXT) = 'map'; "
+        "INSERT INTO system VALUES(CAST('" KV_EVENTS_FROM_ROW "' AS BLOB), CAST('%lld' AS BLOB)); "
+        "UPDATE meta SET revision = %lld, compact_revision = %lld, compact_progress = 0",
+        (long long)revision + 1, (long long)revision, (long long)revision);
     vfs_file_close(&s->file);
     int rc = sql == NULL ? SQLITE_NOMEM : copy_connect(s);
     rc = rc == SQLITE_OK ? sqlite3_exec(s->copy, sql, NULL, NULL, NULL) : rc;

@@ -10,7 +10,7 @@
  *
  * Steps, each durable before the next:
  *   1. the file `restoring` is made: from here on holdfastd refuses the directory
- *   2. group-0/kv-0.db and raft.db are made: after a crash the next restore removes them and starts again
+ *   2. the tables and raft.db are made: after a crash the next restore removes them and starts again
  *   3. `restoring` is removed: from here on it is the data directory of the restored node
  */
 #include "restore.h"
@@ -20,6 +20,7 @@
 #include "kv_schema.h"
 #include "recover.h"
 #include "restore_folder.h"
+#include "restore_groups.h"
 #include "vfs_file.h"
 
 #include <stdio.h>
@@ -101,8 +102,8 @@ static void describe_cluster(const struct restore_settings *s, uint64_t member_i
 }
 
 /* Writes the new membership and the revision. The membership counts as one more log entry, of a later term. */
-static enum err adapt_table(const struct restore_settings *s, uint64_t member_id, struct kv_meta *kv, char *problem,
-                            size_t problem_size)
+static enum err adapt_table(const struct backup *b, const struct restore_settings *s, uint64_t member_id,
+                            struct kv_meta *kv, char *problem, size_t problem_size)
 {
     struct kv_writer *writer = NULL;
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
@@ -125,6 +126,16 @@ static enum err adapt_table(const struct restore_settings *s, uint64_t member_id
         batch->compact_revision = kv->compact_revision;
         batch->cluster_time_us = kv->cluster_time_us;
         batch->members = mem_dup(&kv->configuration, sizeof(kv->configuration));
+    }
+    if (error == OK && b->facts.partitions.count > 0) {
+        struct kv_meta *same = mem_alloc(sizeof(*same));
+        kv_writer_close(&writer);
+        error = restore_groups(s->data_dir, &b->facts.partitions, &kv->configuration, batch, problem, problem_size);
+        error =
+            error == OK ? kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, same, problem, problem_size) : error;
+        mem_free(same);
+    }
+    if (error == OK) {
         error = kv_writer_write(writer, batch);
     }
     kv_batch_free(&batch);
@@ -197,7 +208,8 @@ static enum err check_whole(const struct backup *b, char *problem, size_t proble
 static enum err check_room(const struct backup *b, const char *data_dir, char *problem, size_t problem_size)
 {
     uint64_t free_bytes = 0;
-    uint64_t needed = backup_facts(b)->bytes + RESTORE_ROOM_BYTES;
+    uint64_t copies = b->facts.partitions.count > 1 ? 2 : 1; /* while the keys of a partition move to its table */
+    uint64_t needed = copies * b->facts.bytes + RESTORE_ROOM_BYTES;
     enum err error = host_free_bytes(data_dir, &free_bytes);
     if (error == OK && free_bytes < needed) {
         (void)snprintf(problem, problem_size, "data_dir %s has %" PRIu64 " bytes free, the restore needs %" PRIu64,
@@ -221,7 +233,7 @@ static enum err make_all(struct backup *b, const struct restore_settings *s, str
     }
     if (error == OK) {
         log_db_identity(log, &out->identity);
-        error = adapt_table(s, out->identity.member_id, &out->kv, problem, problem_size);
+        error = adapt_table(b, s, out->identity.member_id, &out->kv, problem, problem_size);
     }
     if (error == OK) {
         error = begin_log(log, &found, s->cluster_id, &out->kv);

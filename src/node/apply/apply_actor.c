@@ -182,6 +182,7 @@ static struct watch_changes *changes_until(struct apply_actor *a, int64_t revisi
     m->from_revision = a->watch_revision;
     m->revision = a->watch_revision = revision;
     m->compact_revision = a->watch_compacted = kv_compact_revision(a->kv);
+    m->events_from = kv_events_from(a->kv);
     m->committed_revision = a->watch_committed = kv_committed_revision(a->kv);
     return m;
 }

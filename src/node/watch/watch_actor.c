@@ -67,6 +67,7 @@ static void source_begin(struct watch_actor *a, const struct watch_changes *chan
     watch_ring_start(&a->ring, changes->from_revision);
     a->committed_revision = changes->committed_revision;
     a->compact_revision = changes->compact_revision;
+    a->events_from = changes->events_from;
 }
 
 static void take_deferred(struct watch_actor *a)

@@ -63,7 +63,7 @@ static void scan_end(struct watch_scan *s)
 void catch_up_add(struct watch_actor *a, struct watcher *w)
 {
     ASSERT(w->place == WATCHER_NOWHERE);
-    if (w->next_revision < a->compact_revision) {
+    if (w->next_revision < a->compact_revision || w->next_revision < a->events_from) {
         deliver_compacted(a, w);
         return;
     }

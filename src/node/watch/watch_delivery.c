@@ -103,7 +103,7 @@ void deliver_compacted(struct watch_actor *a, struct watcher *w)
 {
     struct watch_stream *s = w->stream;
     struct watch_response *r = response_add(batch_of(a, s->client), s, WATCH_RESPONSE_CANCELED, w->id, 0);
-    r->compact_revision = a->compact_revision;
+    r->compact_revision = a->compact_revision > a->events_from ? a->compact_revision : a->events_from;
     stream_charge(a, s, r->cost);
     watcher_destroy(a, w);
     send_if_full(a, s->client);

@@ -177,7 +177,8 @@ struct watch_actor {
     uint64_t taken_bytes; /* of changes that were processed, not yet reported to apply */
     struct watch_ring ring;
     int64_t compact_revision, committed_revision;
-    uint64_t off_at_us; /* when recording ends; UINT64_MAX: there are watchers */
+    int64_t events_from; /* as in struct watch_changes */
+    uint64_t off_at_us;  /* when recording ends; UINT64_MAX: there are watchers */
 
     struct watch_index live;
     struct watch_scan scans[WATCH_SCANS_MAX];
