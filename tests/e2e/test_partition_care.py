@@ -78,6 +78,20 @@ class Care(unittest.TestCase):
         one.client.put("a", "1")
         cluster.stop()
 
+    def test_a_split_is_given_up_when_a_disk_fills(self):
+        """The split waits for n3, which is down."""
+        one, two, three = cluster = self.make(3, FOUR + f"store = {{ reserve_bytes = 0; low_space_bytes = {32 * MIB}; }};")
+        mount(two.data_dir)
+        self.addCleanup(subprocess.run, ["umount", "-l", two.data_dir], check=False)
+        groups.at_rest(cluster.start()["n1"])
+        self.assertEqual(three.terminate(), 0)
+        e2e.wait_until(lambda: groups.request(one, action="SPLIT", at=b"c", nodes=["n3"]), "the split begins")
+        with open(os.path.join(two.data_dir, "filler"), "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, 36 * MIB)
+        e2e.wait_until(lambda: "split or merge is given up" in one.log_text() + two.log_text(), "the leader gives up")
+        e2e.wait_until(lambda: [p.transferring for p in groups.ask(one).partitions] == [False] * 4, "the map is as before")
+        cluster.stop()
+
     def test_a_partition_splits_by_bytes_and_not_for_one_key(self):
         (one,) = cluster = self.make(1, 'partitions = ( { name = "all"; } ); kv = { split_bytes = 1000000; };').start()
         for first in range(0, 500, 125):
@@ -138,7 +152,7 @@ class Care(unittest.TestCase):
         for kind in ("partition", "cluster"):
             self.assertIn("as declared", self.command(one, kind, "plan", "-f", self.file(cluster, groups.listed(["m"]))))
             self.assertIn("p2", self.command(one, kind, "plan", "-f", self.file(cluster, groups.listed(["m", "t"]))))
-            self.assertIn('node "n3" of partition "lost" is unknown', self.command(one, kind, "plan", "-f", self.file(cluster, LOST), code=1))
+            self.assertIn('"n3" of partition "lost" is unknown', self.command(one, kind, "plan", "-f", self.file(cluster, LOST), code=1))
         cluster.stop()
 
     def test_members_that_are_listed_later_vote(self):

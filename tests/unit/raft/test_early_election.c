@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_early_election.c: in a cluster with partitions, a broken connection to the leader starts an election. */
+/* test_early_election.c: a broken connection to the leader starts an election. */
 #include "cluster.h"
 #include "raft/raft_internal.h"
 #include "suite.h"
@@ -12,24 +12,14 @@ static void tell(struct cluster *c, uint64_t id, enum raft_event_type type, uint
     cluster_step(c, id, &event);
 }
 
-static void partition(struct cluster *c)
-{
-    for (uint64_t id = 1; id <= NODES; id++) {
-        tell(c, id, RAFT_EVENT_PARTITIONED, 0);
-    }
-}
-
 /* Node 1 leads. The nodes up to `leased` have raft.leader_lease. */
-static struct cluster *running(bool partitioned, uint64_t leased)
+static struct cluster *running(uint64_t leased)
 {
     struct cluster *c = cluster_create(NODES, 1);
     c->leader_lease = true;
     cluster_start_all(c);
     for (uint64_t id = leased + 1; id <= NODES; id++) {
         cluster_node(c, id)->raft->leader_lease = false;
-    }
-    if (partitioned) {
-        partition(c);
     }
     cluster_elect(c, 1);
     cluster_run(c, 2 * CLUSTER_ELECTION_US);
@@ -46,14 +36,14 @@ static void expect_early_leader(struct cluster *c, uint64_t leader)
 
 static void the_first_voter_takes_over(void)
 {
-    struct cluster *c = running(true, 0);
+    struct cluster *c = running(0);
     cluster_crash(c, 1, 0);
     expect_early_leader(c, 2);
 }
 
 static void a_quick_restart_does_not_stop_the_election(void)
 {
-    struct cluster *c = running(true, 0);
+    struct cluster *c = running(0);
     cluster_crash(c, 1, 0);
     cluster_start(c, 1);
     expect_early_leader(c, 2);
@@ -61,7 +51,7 @@ static void a_quick_restart_does_not_stop_the_election(void)
 
 static void a_minority_does_not_depose_the_leader(void)
 {
-    struct cluster *c = running(true, 0);
+    struct cluster *c = running(0);
     for (uint64_t id = 2; id <= 3; id++) {
         cluster_cut(c, 1, id, true);
         tell(c, id, RAFT_EVENT_PEER_DOWN, 1);
@@ -69,16 +59,19 @@ static void a_minority_does_not_depose_the_leader(void)
     expect_early_leader(c, 1);
 }
 
-static void one_group_waits_for_the_timeout(void)
+static void also_with_partitions(void)
 {
-    struct cluster *c = running(false, 0);
+    struct cluster *c = running(0);
+    for (uint64_t id = 1; id <= NODES; id++) {
+        tell(c, id, RAFT_EVENT_PARTITIONED, 0);
+    }
     cluster_crash(c, 1, 0);
-    expect_early_leader(c, 0);
+    expect_early_leader(c, 2);
 }
 
 static void voters_with_leader_leases_wait(void)
 {
-    struct cluster *c = running(true, NODES);
+    struct cluster *c = running(NODES);
     CU_ASSERT_TRUE(leader_lease_holds(cluster_node(c, 1)->raft));
     cluster_crash(c, 1, 0);
     expect_early_leader(c, 0);
@@ -86,29 +79,19 @@ static void voters_with_leader_leases_wait(void)
 
 static void early_voters_give_no_lease(void)
 {
-    struct cluster *c = running(true, 1);
+    struct cluster *c = running(1);
     CU_ASSERT_FALSE(leader_lease_holds(cluster_node(c, 1)->raft));
     cluster_destroy(&c);
-}
-
-static void a_promise_from_before_the_first_split_holds(void)
-{
-    struct cluster *c = running(false, 1);
-    partition(c);
-    cluster_run(c, CLUSTER_HEARTBEAT_US);
-    cluster_crash(c, 1, 0);
-    expect_early_leader(c, 0);
 }
 
 /* Node 2 has promised for the lease of node 1, and starts again without raft.leader_lease. */
 static void a_candidate_keeps_its_own_promise(void)
 {
-    struct cluster *c = running(true, 3);
+    struct cluster *c = running(3);
     cluster_crash(c, 2, 0);
     cluster_isolate(c, 1, true);
     cluster_start(c, 2);
     cluster_node(c, 2)->raft->leader_lease = false;
-    partition(c);
     for (uint64_t id = 2; id <= NODES; id++) {
         tell(c, id, RAFT_EVENT_PEER_DOWN, 1);
     }
@@ -122,5 +105,4 @@ static void a_candidate_keeps_its_own_promise(void)
 
 SUITE("raft: early election", TEST(a_candidate_keeps_its_own_promise), TEST(the_first_voter_takes_over),
       TEST(a_quick_restart_does_not_stop_the_election), TEST(a_minority_does_not_depose_the_leader),
-      TEST(one_group_waits_for_the_timeout), TEST(voters_with_leader_leases_wait), TEST(early_voters_give_no_lease),
-      TEST(a_promise_from_before_the_first_split_holds))
+      TEST(also_with_partitions), TEST(voters_with_leader_leases_wait), TEST(early_voters_give_no_lease))

@@ -160,5 +160,24 @@ static void half_of_a_table_is_none(void)
     test_folder_remove(folder);
 }
 
-SUITE("store: generations of kv.db", TEST(half_of_a_table_is_none), TEST(before_the_switch), TEST(after_the_switch),
+/* The folder is listed, so no number is too high. Files with similar names do not count. */
+static void any_generation_is_found(void)
+{
+    char folder[TEST_PATH_MAX];
+    uint64_t found = 0;
+    test_folder_make(folder);
+    table_make(folder, 3, 50);
+    table_make(folder, 1000000, 60);
+    table_make(folder, 1000005, 70);
+    test_file_write(folder, "group-0/kv-1000005.db-part", view_of_text("what is to come"));
+    test_file_write(folder, "group-0/kv-2000000.db.old", view_of_text("of an operator"));
+    test_file_write(folder, "group-0/kv-02000000.db", view_of_text("of an operator"));
+    CU_ASSERT_EQUAL(kv_generation_find(folder, 0, 0, &found), OK);
+    CU_ASSERT_EQUAL(found, 1000000);
+    CU_ASSERT_EQUAL(kv_generation_find(folder, 7, 0, &found), OK);
+    CU_ASSERT_EQUAL(found, 0);
+    test_folder_remove(folder);
+}
+
+SUITE("store: generations of kv.db", TEST(any_generation_is_found), TEST(half_of_a_table_is_none), TEST(before_the_switch), TEST(after_the_switch),
       TEST(the_switch_is_lost))
