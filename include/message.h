@@ -635,6 +635,7 @@ struct watch_changes {
     uint64_t epoch;
     int64_t from_revision, revision;
     int64_t compact_revision;
+    int64_t kept_revision;      /* not 0: history is still whole from here on (node/apply/compaction_grace.h) */
     int64_t events_from;        /* kv_events_from */
     int64_t committed_revision; /* kv.db holds everything up to this revision */
     struct event_block events;  /* owned */
@@ -658,6 +659,7 @@ struct watch_create {
     struct bytes key, range_end;
     int64_t start_revision; /* 0: from now on */
     bool no_put, no_delete, prev_kv, progress_notify, fragment;
+    bool resumes; /* span -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
     /* watch -> span, when a cluster gets partitions: the client has this watcher already. With start_revision 0 the
      * message is about the stream: watch_id is its next id, and the client has yet to acknowledge `in_flight`. */
     bool handed_over;
@@ -819,6 +821,7 @@ enum client_kind {
 struct client_socket {
     struct msg base;
     int fd;
+    bool metrics_port; /* it came to listen_metrics */
 };
 
 /* apply -> client, raft -> client: the answer to a request. The client actor drops answers to requests that have timed
@@ -890,6 +893,7 @@ struct client_state {
     uint64_t cluster_id, member_id, leader_id, term;
     bool voting_suspended;
     bool low_space;    /* a voter is short of disk space: writes that need room are refused */
+    bool rights_in_doubt; /* the cluster may well have newer users and roles than this node (consensus/raft_rights.c) */
     bool list_ignored; /* the configuration lists partitions, but the cluster began without them */
     enum client_port port;
     unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */
@@ -950,6 +954,7 @@ struct password_job {
     struct msg base;
     uint64_t number;      /* call_stream_number of the call */
     uint64_t deadline_us; /* do not begin after this time */
+    uint64_t origin;      /* stands for the client's address */
     char password[PASSWORD_MAX + 1];
     char hash[AUTH_HASH_SIZE + 1]; /* PASSWORD_CHECK: "" matches no password */
     struct auth_login login;       /* PASSWORD_CHECK */

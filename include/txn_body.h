@@ -56,7 +56,9 @@ struct query {
     bool count_only;
     bool want_keys; /* lease ttl */
     int64_t lease;
-    struct view body; /* txn: encoded */
+    /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key outside of
+     * the spans, and the lease 0 stands for all leases. Holdfast 0.2 ignores the spans. */
+    struct view body;
     /* The leader's cluster time when the read was confirmed; the raft actor sets it. 0 (serializable): use the latest
      * time that this node's state machine knows. */
     uint64_t cluster_time_us;
@@ -68,6 +70,9 @@ struct query {
     /* If a compaction has passed at_revision, read at the store's own revision instead, which is later. Otherwise such
      * a read is refused with ERR_COMPACTED. */
     bool may_be_later;
+    /* In a cluster with partitions: the user's rights were checked with the log of group 0 up to this index. If they may have
+     * changed after it, a linearizable read is refused with ERR_RIGHTS_CHANGED. 0: it is not refused. */
+    uint64_t checked_index;
 };
 
 /* A copy in one allocation, with views that point into it; free with mem_free. */

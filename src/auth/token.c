@@ -4,6 +4,7 @@
 
 #include "base/sha256.h"
 
+#include <jansson.h>
 #include <jwt.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
@@ -12,8 +13,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SIGNATURE_BYTES ((size_t)16)
-#define SIGNATURE_SIZE  (2 * SIGNATURE_BYTES)
+#define MAC_BYTES       ((size_t)16)
+#define MAC_SIZE        (2 * MAC_BYTES)
+#define SIGNER_ID_BYTES ((size_t)8)
+#define SIGNATURE_BYTES ((size_t)64)
 
 /* ---- simple tokens -------------------------------------------------------------------------------- */
 
@@ -23,50 +26,107 @@ static void write_hex(struct view bytes, char *out, size_t out_size)
     ASSERT(done == 1);
 }
 
-static void sign(const char *text, const char *hash, char out[SIGNATURE_SIZE + 1])
+/* Reads exactly `size` bytes from the beginning of a text. */
+static bool read_hex(const char *text, uint8_t *out, size_t size)
+{
+    char digits[2 * AUTH_NAME_MAX + 1];
+    size_t done = 0;
+    if (size > AUTH_NAME_MAX || strcspn(text, ".") != 2 * size) {
+        return false;
+    }
+    memcpy(digits, text, 2 * size);
+    digits[2 * size] = '\0';
+    return OPENSSL_hexstr2buf_ex(out, size, &done, digits, '\0') == 1;
+}
+
+static void write_mac(const char *text, const char *hash, char out[MAC_SIZE + 1])
 {
     uint8_t mac[SHA256_BYTES];
     const uint8_t *done = HMAC(EVP_sha256(), hash, (int)strlen(hash), (const uint8_t *)text, strlen(text), mac, NULL);
     ASSERT(done != NULL);
-    write_hex(view_of(mac, SIGNATURE_BYTES), out, SIGNATURE_SIZE + 1);
+    write_hex(view_of(mac, MAC_BYTES), out, MAC_SIZE + 1);
 }
 
-static char *make_simple(const struct auth_login *claims, const char *hash)
+/* Free the private key with EVP_PKEY_free. */
+static EVP_PKEY *key_pair(const struct token_keys *keys, uint8_t signer[AUTH_SIGNER_BYTES])
+{
+    size_t size = AUTH_SIGNER_BYTES;
+    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, keys->signing, AUTH_SIGNER_BYTES);
+    bool made = key != NULL && EVP_PKEY_get_raw_public_key(key, signer, &size) == 1;
+    ASSERT(made);
+    return key;
+}
+
+void token_signer(const struct token_keys *keys, uint8_t out[AUTH_SIGNER_BYTES])
+{
+    EVP_PKEY_free(key_pair(keys, out));
+}
+
+static char *make_simple(const struct token_keys *keys, const struct auth_login *claims, const char *hash)
 {
     char user[2 * AUTH_NAME_MAX + 1];
+    char id[2 * SIGNER_ID_BYTES + 1];
     char token[TOKEN_MAX];
-    char *rest = token + SIGNATURE_SIZE + 1;
+    uint8_t signer[AUTH_SIGNER_BYTES];
+    uint8_t signature[SIGNATURE_BYTES];
+    size_t signature_size = sizeof(signature);
+    char *rest = token + MAC_SIZE + 1;
+    EVP_PKEY *key = key_pair(keys, signer);
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
     write_hex(view_of_text(claims->user), user, sizeof(user));
-    (void)snprintf(rest, sizeof(token) - SIGNATURE_SIZE - 1, "%s.%" PRIu64 ".%" PRIu64, user, claims->revision,
-                   claims->expires_s);
-    sign(rest, hash, token);
-    token[SIGNATURE_SIZE] = '.';
+    write_hex(view_of(signer, SIGNER_ID_BYTES), id, sizeof(id));
+    size_t size = (size_t)snprintf(rest, sizeof(token) - MAC_SIZE - 1, "%s.%" PRIu64 ".%" PRIu64 ".%s.", user,
+                                   claims->revision, claims->expires_s, id);
+    bool made = EVP_DigestSignInit(context, NULL, NULL, NULL, key) == 1 &&
+                EVP_DigestSign(context, signature, &signature_size, (const uint8_t *)rest, size) == 1;
+    ASSERT(made);
+    EVP_MD_CTX_free(context);
+    EVP_PKEY_free(key);
+    write_hex(view_of(signature, sizeof(signature)), rest + size, 2 * SIGNATURE_BYTES + 1);
+    write_mac(rest, hash, token);
+    token[MAC_SIZE] = '.';
     return mem_strdup(token);
 }
 
-static bool read_simple(const struct auth *auth, char *token, struct auth_login *out)
+/* rest: the token from USER on. end: the end of EXPIRY in it. */
+static bool is_signed(const struct auth *auth, const char *rest, const char *end)
+{
+    uint8_t id[SIGNER_ID_BYTES];
+    uint8_t signature[SIGNATURE_BYTES];
+    const uint8_t *signer =
+        *end == '.' && read_hex(end + 1, id, sizeof(id)) ? auth_signer(auth, view_of(id, sizeof(id))) : NULL;
+    const char *dot = signer != NULL ? strchr(end + 1, '.') : NULL;
+    if (dot == NULL || !read_hex(dot + 1, signature, sizeof(signature))) {
+        return false;
+    }
+    EVP_PKEY *key = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, signer, AUTH_SIGNER_BYTES);
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    bool good =
+        key != NULL && EVP_DigestVerifyInit(context, NULL, NULL, NULL, key) == 1 &&
+        EVP_DigestVerify(context, signature, sizeof(signature), (const uint8_t *)rest, (size_t)(dot + 1 - rest)) == 1;
+    EVP_MD_CTX_free(context);
+    EVP_PKEY_free(key);
+    return good;
+}
+
+static bool read_simple(const struct auth *auth, const char *token, struct auth_login *out)
 {
     uint8_t name[AUTH_NAME_MAX];
-    size_t name_size = 0;
-    char signature[SIGNATURE_SIZE + 1];
-    char *rest = token + SIGNATURE_SIZE + 1;
+    char mac[MAC_SIZE + 1];
+    const char *rest = token + MAC_SIZE + 1;
     char *dot = strchr(token, '.') == rest - 1 ? strchr(rest, '.') : NULL;
-    if (dot == NULL) {
-        return false;
-    }
-    *dot = '\0';
-    bool named = OPENSSL_hexstr2buf_ex(name, sizeof(name), &name_size, rest, '\0') == 1 &&
-                 auth_name_copy(view_of(name, name_size), out->user);
-    *dot = '.';
+    size_t name_size = dot != NULL ? (size_t)(dot - rest) / 2 : 0;
+    bool named =
+        name_size > 0 && read_hex(rest, name, name_size) && auth_name_copy(view_of(name, name_size), out->user);
     const struct auth_user *user = named ? auth_user(auth, out->user) : NULL;
-    if (user == NULL ||
-        user->hash[0] == '\0') { /* without a password the key would be empty, and any client could sign */
+    if (user == NULL || user->hash[0] == '\0') { /* without a password the key of the MAC would be empty */
         return false;
     }
-    sign(rest, user->hash, signature);
+    write_mac(rest, user->hash, mac);
     out->revision = strtoull(dot + 1, &dot, 10);
-    out->expires_s = *dot == '.' ? strtoull(dot + 1, NULL, 10) : 0;
-    return CRYPTO_memcmp(signature, token, SIGNATURE_SIZE) == 0;
+    out->expires_s = *dot == '.' ? strtoull(dot + 1, &dot, 10) : 0;
+    return CRYPTO_memcmp(mac, token, MAC_SIZE) == 0 &&
+           (!auth->signed_only || out->expires_s <= auth->unsigned_until_s || is_signed(auth, rest, dot));
 }
 
 /* ---- JSON Web Tokens ------------------------------------------------------------------------------ */
@@ -79,7 +139,7 @@ static char *make_jwt(const struct token_keys *keys, const struct auth_login *cl
     jwt_t *jwt = NULL;
     bool built = jwt_new(&jwt) == 0 && jwt_add_grant(jwt, "username", claims->user) == 0 &&
                  jwt_add_grant_int(jwt, "revision", (long)claims->revision) == 0 &&
-                 jwt_add_grant_int(jwt, "exp", (long)claims->expires_s) == 0 &&
+                 jwt_add_grant_int(jwt, "exp", (long)claims->expires_s + 1) == 0 &&
                  jwt_set_alg(jwt, algorithms[keys->kind], keys->signing, (int)keys->signing_size) == 0;
     char *text = built ? jwt_encode_str(jwt) : NULL;
     ASSERT(text != NULL); /* token_keys_load has checked the key */
@@ -99,6 +159,40 @@ static bool names_algorithm(const char *token, jwt_alg_t algorithm)
     return named;
 }
 
+/* Frees the text. */
+static json_t *parsed(char *text)
+{
+    json_t *value = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    free(text);
+    return value;
+}
+
+/* The first whole second that is not before a NumericDate (RFC 7519 §2), which may have a fraction. */
+static uint64_t second_of(const json_t *date)
+{
+    const double last_s = 1e15;
+    double seconds = json_number_value(date);
+    if (seconds <= 0 || seconds >= last_s) {
+        return seconds <= 0 ? 0 : (uint64_t)last_s;
+    }
+    uint64_t whole_s = (uint64_t)seconds;
+    return (double)whole_s < seconds ? whole_s + 1 : whole_s;
+}
+
+static bool read_claims(const json_t *claims, struct auth_login *out)
+{
+    const char *user = json_string_value(json_object_get(claims, "username"));
+    json_int_t revision = json_integer_value(json_object_get(claims, "revision"));
+    uint64_t end_s = second_of(json_object_get(claims, "exp"));
+    const json_t *begin = json_object_get(claims, "nbf");
+    out->revision = (uint64_t)revision;
+    out->expires_s = end_s - 1;
+    out->begins_s = second_of(begin);
+    /* A node has no name that an audience could mean (RFC 7519 §4.1.3). */
+    return user != NULL && revision > 0 && end_s > 0 && (begin == NULL || json_is_number(begin)) &&
+           json_object_get(claims, "aud") == NULL && auth_name_copy(view_of_text(user), out->user);
+}
+
 static bool read_jwt(const struct token_keys *keys, const char *token, struct auth_login *out)
 {
     jwt_t *jwt = NULL;
@@ -106,12 +200,12 @@ static bool read_jwt(const struct token_keys *keys, const char *token, struct au
         jwt_decode(&jwt, token, keys->checking, (int)keys->checking_size) != 0) {
         return false;
     }
-    const char *user = jwt_get_grant(jwt, "username");
-    long revision = jwt_get_grant_int(jwt, "revision");
-    long expires_s = jwt_get_grant_int(jwt, "exp");
-    bool good = user != NULL && revision > 0 && expires_s > 0 && auth_name_copy(view_of_text(user), out->user);
-    out->revision = (uint64_t)revision;
-    out->expires_s = (uint64_t)expires_s;
+    json_t *header = parsed(jwt_get_headers_json(jwt, NULL));
+    json_t *claims = parsed(jwt_get_grants_json(jwt, NULL));
+    /* A node understands no extension (RFC 7515 §4.1.11). */
+    bool good = header != NULL && json_object_get(header, "crit") == NULL && read_claims(claims, out);
+    json_decref(header);
+    json_decref(claims);
     jwt_free(jwt);
     return good;
 }
@@ -120,7 +214,7 @@ static bool read_jwt(const struct token_keys *keys, const char *token, struct au
 
 char *token_make(const struct token_keys *keys, const struct auth_login *claims, const char *hash)
 {
-    return keys->kind == TOKEN_SIMPLE ? make_simple(claims, hash) : make_jwt(keys, claims);
+    return keys->kind == TOKEN_SIMPLE ? make_simple(keys, claims, hash) : make_jwt(keys, claims);
 }
 
 bool token_read(const struct token_keys *keys, const struct auth *auth, struct view token, struct auth_login *out)

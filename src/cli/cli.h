@@ -23,6 +23,7 @@
 #define ENDPOINTS_MAX     16
 #define TABLE_COLUMNS_MAX 16
 #define TIMEOUT_MS_MAX    (3600 * 1000)
+#define CLI_PROGRESS_MS   5000 /* long work is reported so often */
 
 #define CLI_CONFIG_DEFAULT "/etc/holdfast/holdfast.conf"
 #define CLI_PERMISSIONS    "read|write|readwrite" /* in the order of authpb.Permission.Type */
@@ -47,6 +48,7 @@ enum endpoint_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
 
 struct cli_arguments {
     size_t endpoint_count;
+    bool endpoints_given; /* by an option or a variable */
     char endpoints[ENDPOINTS_MAX][MEMBER_ADDRESS_MAX + 1];
     enum endpoint_scheme schemes[ENDPOINTS_MAX];
     enum output_format output;
@@ -76,10 +78,12 @@ struct cli_arguments {
 
     /* TLS and users; NULL: not given */
     const char *ca_file, *cert_file, *key_file;
+    const char *node_config;
     const char *user; /* the name ends at a colon */
     const char *password_option, *password_file, *new_password_option, *new_password_file;
     char *password, *new_password; /* from cli_arguments_take_passwords */
     bool no_password, detail;
+    bool user_is_name; /* `user` has no password after a colon */
 
     /* certs */
     const char *certs_dir, *install_dir, *hosts;
@@ -190,6 +194,7 @@ int command_hash(const struct cli_arguments *arguments);
 int command_certs_create(const struct cli_arguments *arguments); /* offline */
 int command_certs_client(const struct cli_arguments *arguments); /* offline */
 int command_certs_renew(const struct cli_arguments *arguments);  /* offline */
+int command_certs_revoke(const struct cli_arguments *arguments); /* offline */
 int command_certs_list(const struct cli_arguments *arguments);   /* offline */
 int command_auth_enable(const struct cli_arguments *arguments);
 int command_auth_disable(const struct cli_arguments *arguments);
@@ -211,6 +216,8 @@ int command_bench(const struct cli_arguments *arguments);
 
 /* The members, sorted by name, from the first endpoint that answers. Free them with free_unpacked. */
 enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out);
+/* For `auth enable`: warn if the members talk to each other without TLS. */
+void cli_warn_of_plain_peers(const struct cli_arguments *arguments);
 /* A member's client address as "host:port", or "" if it has announced none. out_size bytes. */
 void cli_member_address(const Etcdserverpb__Member *member, char *out, size_t out_size);
 

@@ -6,7 +6,9 @@
  *   access_check.c     the check itself, and what it may have to wait for
  *   access_identity.c  finds the user: by token, password or certificate
  *   access_methods.c   what each method needs; holds a call's messages while its check waits
+ *   access_signer.c    announces the key that checks this node's tokens
  *   access_audit.c     lines for the audit log
+ *   strangers.c        limits for calls without a proven user
  *   sessions.c         tokens and passwords that were found to be right
  *
  * Every message of an RPC and every step is checked, so most ops need nothing from here. Ops that watch keys must check
@@ -17,7 +19,12 @@
  *  2. A write names the revision of the copy (COMMAND_CHECKED). If a right was taken away since, the state machine refuses
  *     it, and the client actor checks it again.
  *  3. CLIENT_AUTH arrives before any answer or event from a later state. A read is then checked and sent again.
- *  4. Other groups than 0 and changes of members have no such order. For them the node catches up first.
+ *  4. Other groups than 0 have no such order. A step names how far its node had applied group 0 (access_checked_index). The
+ *     group refuses it if users or roles have changed since, and the node catches up. The node does that first for the first
+ *     watcher of a stream, and while a member runs holdfast 0.2.
+ *  5. Changes of members have no such order either. For them the node always catches up first.
+ *  6. A call that works without a leader may be allowed by an old copy. But the node catches up once after its start if it
+ *     knows a leader. And it waits for a leader while its rights are in doubt (consensus/raft_rights.c).
  */
 #ifndef HOLDFAST_CLIENT_ACCESS_H
 #define HOLDFAST_CLIENT_ACCESS_H
@@ -29,6 +36,7 @@ enum need_kind {
     NEED_ROOT,    /* the role root */
     NEED_CLUSTER, /* the same, for a change that the state machine does not check */
     NEED_KEYS,    /* the right to read key and range_end */
+    NEED_LEASE,   /* the right to write the keys of `lease`, to renew it */
     NEED_COMMAND, /* the rights for call->command */
     NEED_QUERY,   /* the rights for query */
 };
@@ -38,7 +46,9 @@ struct need {
     enum need_kind kind;
     struct view key, range_end;
     const struct query *query;
-    bool with_leader; /* NEED_USER, NEED_ROOT: the call cannot succeed without a leader, so a refusal waits for one */
+    int64_t lease;
+    bool
+        with_leader; /* NEED_USER, NEED_ROOT, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for one */
 };
 
 typedef void access_resume_fn(struct client_actor *a, struct client_call *call);
@@ -57,13 +67,18 @@ void access_require_still(struct client_actor *a, struct client_call *call, cons
 /* Checks the keys that only the answer to an allowed query names: those of a lease. */
 MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call *call, const struct query *query,
                                       const struct result *result);
-/* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. */
+/* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. If it revokes a
+ * lease, it gets the keys that its user may delete. */
 void access_stamp(const struct client_actor *a, struct client_call *call);
+/* For a step that was allowed just now: its checked_index, as in struct query. */
+uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call);
 /* Whether the error says that the user is unknown or lacks a right. */
 bool access_is_refusal(enum err error);
 
 /* The call's user after a successful check while authentication is on. */
 const struct auth_user *access_user(const struct client_actor *a, const struct client_call *call);
+/* Whether the call's log-in has counted, but a new password or `auth enable` has ended it since. */
+bool access_login_has_ended(const struct client_actor *a, const struct client_call *call);
 /* The internal call acts for the user of `client` from now on. */
 void access_inherit(struct client_call *internal, struct client_call *client);
 
@@ -74,6 +89,12 @@ void access_check_password(struct client_actor *a, struct client_call *call, str
                            bool want_token);
 /* The job has made a token. This node then accepts it without checking its signature. */
 void access_take_token(struct client_actor *a, const struct password_job *job);
+
+/* As call_propose, in the form that the cluster understands. */
+void access_propose_change(struct client_actor *a, struct client_call *call, const struct auth_change *change);
+/* Whether other nodes could not check a token that this node makes. access_signer_propose is the step that changes that. */
+bool access_signer_is_missing(const struct client_actor *a);
+void access_signer_propose(struct client_actor *a, struct client_call *call);
 
 #define AUDIT_UNKNOWN "unknown" /* the result of a change whose call has ended before it */
 
@@ -88,8 +109,12 @@ void access_audit_login(struct client_actor *a, struct client_call *call, const 
 
 /* A call was admitted. */
 void access_begin(struct client_actor *a, struct client_call *call, const struct call_request *request);
+/* Whether authentication is on, and the call's user cannot be proven without waiting. */
+bool access_is_stranger(struct client_actor *a, struct client_call *call);
 /* Passes the message to the ops if the user may call the method, now or later. May free the call. */
 void access_dispatch(struct client_actor *a, struct client_call *call, struct view message);
+/* The call is no longer paused. May free it. */
+void access_resume(struct client_actor *a, struct client_call *call);
 /* True: messages are held, and call_half_close is called again after them. */
 bool access_holds_half_close(struct client_call *call);
 /* A check that waits is given up. */
@@ -97,6 +122,8 @@ void access_forget(struct client_actor *a, struct client_call *call);
 /* The call ends with this result, for the audit log. */
 void access_ended(struct client_actor *a, struct client_call *call, const char *result);
 void access_free(struct client_call *call);
+/* At the end of each round. */
+void access_signer_flush(struct client_actor *a);
 
 /* The messages CLIENT_AUTH, whose contents move, and CLIENT_SESSION. */
 void access_take_auth(struct client_actor *a, struct client_auth *m);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * access_methods.c: what a user needs to call each method, and the check before each message of a call. While a check
- * waits, the call's messages wait here in their order, charged as bytes in flight.
+ * waits or the call is paused, the call's messages wait here in their order, charged as bytes in flight.
  */
 #include "access_parts.h"
 
+#include "api/rpc_lease.h"
 #include "api/rpc_watch.h"
 #include "node/client/client_methods.h"
 
@@ -18,9 +19,11 @@ enum rule {
     RULE_LEADER,  /* the same, but only the leader carries it out */
     RULE_ROOT,
     RULE_USER,
-    RULE_STEPS, /* nothing but what its steps need */
-    RULE_WATCH, /* the right to read the keys of each watcher */
-    RULE_OPEN,  /* nothing: clients call these before they log in */
+    RULE_STATUS, /* any user if auth.status is set, else nothing */
+    RULE_STEPS,  /* nothing but what its steps need */
+    RULE_WATCH,  /* the right to read the keys of each watcher */
+    RULE_RENEW,  /* the right to write the keys of each lease */
+    RULE_OPEN,   /* nothing: clients call these before they log in */
 };
 
 static const enum rule rules[METHOD_COUNT] = {
@@ -41,7 +44,7 @@ static const enum rule rules[METHOD_COUNT] = {
     [METHOD_LOCK] = RULE_STEPS,
     [METHOD_OBSERVE] = RULE_STEPS,
     [METHOD_WATCH] = RULE_WATCH,
-    [METHOD_LEASE_KEEPALIVE] = RULE_USER,
+    [METHOD_LEASE_KEEPALIVE] = RULE_RENEW,
     [METHOD_WATCH_STATUS] = RULE_USER,
     [METHOD_GET_CLUSTER] = RULE_USER,
     [METHOD_GET_PARTITIONS] = RULE_USER,
@@ -68,24 +71,25 @@ static const enum rule rules[METHOD_COUNT] = {
     [METHOD_AUTH_ROLE_REVOKE_PERMISSION] = RULE_ROOT,
     [METHOD_AUTHENTICATE] = RULE_OPEN,
     [METHOD_AUTH_STATUS] = RULE_OPEN,
-    [METHOD_STATUS] = RULE_OPEN,
-    [METHOD_MEMBER_LIST] = RULE_OPEN,
-    [METHOD_ALARM] = RULE_OPEN,
+    [METHOD_STATUS] = RULE_STATUS,
+    [METHOD_MEMBER_LIST] = RULE_STATUS,
+    [METHOD_ALARM] = RULE_STATUS,
     [METHOD_HEALTH_CHECK] = RULE_OPEN,
     [METHOD_HEALTH_WATCH] = RULE_OPEN,
 };
 
-static enum rule rule_of(const struct client_call *call)
+static enum rule rule_of(const struct client_actor *a, const struct client_call *call)
 {
-    if (call->method != NULL) {
-        return rules[call->method->kind];
+    if (call->method == NULL) {
+        return call->ops->open ? RULE_OPEN : RULE_STEPS;
     }
-    return call->ops->open ? RULE_OPEN : RULE_STEPS;
+    enum rule rule = rules[call->method->kind];
+    return rule == RULE_STATUS && !a->config.auth.status ? RULE_OPEN : rule;
 }
 
 void access_begin(struct client_actor *a, struct client_call *call, const struct call_request *request)
 {
-    call->trusted = rule_of(call) == RULE_OPEN;
+    call->trusted = rule_of(a, call) == RULE_OPEN;
     if (request->fields != NULL) {
         access_set_credentials(call, request->fields);
     }
@@ -103,9 +107,8 @@ void access_begin(struct client_actor *a, struct client_call *call, const struct
 static bool need_of(const struct client_actor *a, const struct client_call *call, struct view message, struct need *out)
 {
     struct watch_call request;
-    bool with_leader = call->ops == &client_auth_change_ops || call->ops == &client_auth_question_ops ||
-                       call->ops == &client_lease_keepalive_ops;
-    switch (rule_of(call)) {
+    bool with_leader = call->ops == &client_auth_change_ops || call->ops == &client_auth_question_ops;
+    switch (rule_of(a, call)) {
     case RULE_CLUSTER:
         *out = (struct need){.kind = NEED_CLUSTER};
         return true;
@@ -116,7 +119,14 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
         *out = (struct need){.kind = NEED_ROOT, .with_leader = with_leader};
         return true;
     case RULE_USER:
+    case RULE_STATUS:
         *out = (struct need){.kind = NEED_USER, .with_leader = with_leader};
+        return true;
+    case RULE_RENEW:
+        *out = (struct need){.kind = NEED_LEASE, .with_leader = true};
+        if (a->auth->enabled && rpc_lease_keepalive_decode(message, &out->lease) != OK) {
+            out->lease = 0; /* the ops refuse the message */
+        }
         return true;
     case RULE_WATCH:
         if (rpc_watch_decode(message, &request) != OK || request.kind != WATCH_CALL_CREATE) {
@@ -145,7 +155,7 @@ static void deliver(struct client_actor *a, struct client_call *call, struct vie
 {
     if (error == OK) {
         if (call->access != NULL) {
-            call->access->changes_cluster = rule_of(call) == RULE_CLUSTER || rule_of(call) == RULE_LEADER;
+            call->access->changes_cluster = rule_of(a, call) == RULE_CLUSTER || rule_of(a, call) == RULE_LEADER;
         }
         call->ops->message(a, call, message);
     } else if (call->ops->denied != NULL && access_is_refusal(error)) {
@@ -168,7 +178,7 @@ static void dispatch_held(struct client_actor *a, struct client_call *call)
         struct reader in = {.data = access->held.data + access->held_at, .size = access->held.size - access->held_at};
         struct view first = reader_view(&in);
         enum err error = OK;
-        if (!check_message(a, call, first, &error)) {
+        if (call->paused || !check_message(a, call, first, &error)) {
             return;
         }
         struct bytes message = bytes_copy(first); /* the ops may free the call */
@@ -195,12 +205,19 @@ static void dispatch_held(struct client_actor *a, struct client_call *call)
 void access_dispatch(struct client_actor *a, struct client_call *call, struct view message)
 {
     enum err error = OK;
-    if (!holds(call) && check_message(a, call, message, &error)) {
+    if (!holds(call) && !call->paused && check_message(a, call, message, &error)) {
         deliver(a, call, message, error);
     } else if (call_charge(a, call, HELD_BYTES + message.size)) {
-        buffer_view(&call->access->held, message);
+        buffer_view(&access_of(call)->held, message);
     } else {
         call_fail_with(a, call, ERR_OVERLOAD);
+    }
+}
+
+void access_resume(struct client_actor *a, struct client_call *call)
+{
+    if (holds(call) && call->access->check.helper == NULL) {
+        dispatch_held(a, call);
     }
 }
 
@@ -219,7 +236,7 @@ static void check_open_call(struct client_actor *a, struct client_call *call)
 {
     if (call->ops->rights_changed != NULL) {
         call->ops->rights_changed(a, call);
-    } else if (rule_of(call) == RULE_ROOT && call->dispatched && !holds(call)) {
+    } else if (rule_of(a, call) == RULE_ROOT && call->dispatched && !holds(call)) {
         access_require_still(a, call, &(struct need){.kind = NEED_ROOT});
     }
 }

@@ -27,7 +27,9 @@ struct check_state {
     bool caught_up;
     size_t leases_checked;
     uint64_t leases_revision; /* of the users and roles when the first lease was checked */
-    enum err error;           /* of the helper */
+    enum auth_access leases_access;
+    bool lease_in_doubt; /* this node's own state has refused a renewal, so ask for the newest */
+    enum err error;      /* of the helper */
 };
 
 /* A call has it only if it came with credentials, needs a check, or may get into the audit log. */
@@ -37,6 +39,8 @@ struct call_access {
     struct buffer held; /* messages that wait for the check, each with its size (buffer_view) */
     size_t held_at;
     bool half_close_held;
+    bool has_caught_up;   /* for any check of this call */
+    bool asked_to_renew;  /* the keys of a lease were read for a renewal */
     bool changes_cluster; /* its end goes into the audit log */
 };
 
@@ -45,11 +49,13 @@ struct call_access *access_of(struct client_call *call);
 void access_set_credentials(struct client_call *call, const struct http_fields *fields);
 /* OK: the caller is a user whose log-in still counts. */
 MUST_USE enum err access_identify(struct client_actor *a, struct caller *caller);
+/* No simple token that a node has made until now expires later. */
+uint64_t access_expiry_max_s(const struct client_actor *a);
 /* Lets the helper check the caller's Basic credentials, and takes the result. */
 void access_basic_ask(struct client_actor *a, const struct caller *caller, struct client_call *helper);
 void access_basic_take(struct client_actor *a, struct caller *caller, const struct password_job *job);
 
-/* access_check.c: the command of the current step, without AT. */
+/* access_check.c: the command of the current step. */
 struct command access_command(const struct client_call *call);
 
 #endif
