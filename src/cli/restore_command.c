@@ -13,7 +13,7 @@
 
 #define PROBLEM_TEXT_MAX 2048
 #define FILES_UMASK      0027       /* as in the systemd unit: all keys and values are in them */
-#define BUMP_ADVICE      1000000000 /* more revisions than a cluster makes between two backups */
+#define BUMP_ADVICE      "100000000000" /* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
 
 /* The number of voters in a cluster that is created from these files. */
 static struct membership_policy policy_of(const struct config *config)
@@ -53,7 +53,7 @@ static void print_revisions(const struct backup_facts *f, int64_t bump)
     }
     printf("revision       %" PRId64
            ", as in the backup. Clients that saw later revisions of the old cluster will miss "
-           "changes: unless all of them start again, add --bump-revision %d\n",
+           "changes: unless all of them start again, add --bump-revision %s\n",
            f->revision, BUMP_ADVICE);
 }
 
