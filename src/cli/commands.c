@@ -400,14 +400,14 @@ static const struct usage_command commands[] = {
      .arguments = "--file=FILE",
      .run = command_cluster_plan,
      .text = "Print the steps that make the cluster as FILE declares it",
-     .options = {"file=Configuration of a node that lists the members"},
+     .options = {"file=Configuration of a node that lists the members and partitions"},
      .example = "holdfastctl cluster plan -f cluster.conf"},
     {.group = CLUSTER,
      .name = "cluster apply",
      .arguments = "--file=FILE",
      .run = command_cluster_apply,
      .text = "Carry out these steps, and print each",
-     .options = {"file=Configuration of a node that lists the members"},
+     .options = {"file=Configuration of a node that lists the members and partitions"},
      .details = "Ctrl-C stops between two steps; the same command continues with the remaining steps.",
      .example = "holdfastctl cluster apply -f cluster.conf"},
     {.group = CLUSTER,
@@ -535,7 +535,7 @@ static const struct usage_command commands[] = {
          ", or --file) names must be empty. The node becomes the only member of a new "
          "cluster. The other nodes join it when they start with empty data directories, and receive the data.\n\n"
          "With --prefix a key that a client changes meanwhile stays as the client left it.",
-     .example = "holdfastctl snapshot restore backup.db -f /etc/holdfast/holdfast.conf --bump-revision 1000000000\n"
+     .example = "holdfastctl snapshot restore backup.db -f /etc/holdfast/holdfast.conf --bump-revision 100000000000\n"
                 "holdfastctl snapshot restore backup.db --prefix config/ --plan\n"
                 "holdfastctl snapshot restore backup.db --prefix config/"},
     {.group = STORE,
