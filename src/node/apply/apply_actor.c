@@ -188,6 +188,7 @@ static struct watch_changes *changes_until(struct apply_actor *a, int64_t revisi
     m->revision = a->watch_revision = revision;
     m->compact_revision = a->watch_compacted = kv_compact_revision(a->kv);
     m->kept_revision = compaction_grace_kept(&a->grace, a->kv);
+    m->events_from = kv_events_from(a->kv);
     m->committed_revision = a->watch_committed = kv_committed_revision(a->kv);
     return m;
 }

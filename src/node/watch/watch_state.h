@@ -166,7 +166,7 @@ struct watch_actor {
     size_t deferred_count, deferred_capacity;
     uint64_t taken_bytes; /* of changes that were processed, not yet reported to apply */
     struct watch_ring ring;
-    int64_t compact_revision, kept_revision, committed_revision; /* as in struct watch_changes */
+    int64_t compact_revision, kept_revision, events_from, committed_revision; /* as in struct watch_changes */
     uint64_t off_at_us; /* when recording ends; UINT64_MAX: there are watchers */
 
     struct watch_index live;
