@@ -70,10 +70,11 @@ def at_rest(node: e2e.Node, version: int = 0) -> Any:
 class Writer(threading.Thread):
     """Puts a new key under each of its prefixes, in one transaction, again and again. After an error it uses the next node."""
 
-    def __init__(self, nodes: Sequence[e2e.Node], number: int, prefixes: Sequence[str], pause_s: float = 0.03) -> None:
+    def __init__(self, nodes: Sequence[e2e.Node], number: int, prefixes: Sequence[str], pause_s: float = 0.03,
+                 connect: Callable[[str], rpc.Client] = rpc.Client) -> None:
         super().__init__(daemon=True)
         self.addresses = [node.client_address for node in nodes]
-        self.number, self.prefixes, self.pause_s = number, prefixes, pause_s
+        self.number, self.prefixes, self.pause_s, self.connect = number, prefixes, pause_s, connect
         self.ended = threading.Event()
         self.tried = 0
         self.acknowledged: dict[int, int] = {}  # number of the try -> revision
@@ -86,7 +87,7 @@ class Writer(threading.Thread):
         messages = rpc.proto("rpc")
         at, last = self.number, time.monotonic()
         while not self.ended.is_set():
-            with rpc.Client(self.addresses[at % len(self.addresses)]) as client:
+            with self.connect(self.addresses[at % len(self.addresses)]) as client:
                 while not self.ended.wait(self.pause_s):
                     self.tried += 1
                     puts = [{"request_put": {"key": key, "value": b"v"}} for key in self.keys(self.tried)]

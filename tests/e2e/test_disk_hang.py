@@ -3,13 +3,9 @@
 A disk that hangs: every node has its data directory on a file system of its own (ext4 in a file), and the leader's is
 frozen (fsfreeze), so that its writes neither fail nor end. It gives way to a member whose disk works, does not win while it
 hangs, even if another member leaves, and is a full member again once it is thawed; what was acknowledged is there. Needs root to mount.
-
-Rule: a frozen file system holds its writers where no signal ends them. So a guard of its own (Disk) thaws and unmounts
-when this process is gone, however it goes.
 """
 import os
 import shutil
-import subprocess
 import threading
 import time
 import unittest
@@ -19,60 +15,11 @@ import grpc
 import cluster as e2e
 import pace
 import rpc
+from disks import PROGRAMS, Disk
 
 MIB = 1 << 20
 SLOW = 4  # for machines that are much slower than ours
 GIVES_WAY_S = 2.0
-PROGRAMS = ("mkfs.ext4", "fsfreeze", "mount", "umount", "setsid")
-
-GUARD = """
-trap '' INT TERM HUP
-cat >/dev/null
-fsfreeze -u "$1" 2>/dev/null
-umount -l "$1" 2>/dev/null
-rm -rf "$1" "$2"
-"""
-
-
-def command(*words):
-    done = subprocess.run(words, capture_output=True, text=True, timeout=e2e.LIMIT_S, check=False)
-    return done.returncode, done.stderr.strip()
-
-
-class Disk:
-    """A file system in a file, mounted at `place`; sparse, so it takes what is written."""
-
-    def __init__(self, place):
-        self.place, self.image, self.frozen = place, place + ".img", False
-        with open(self.image, "wb") as file:
-            file.truncate(384 * MIB)
-        os.mkdir(place)
-        self.guard = subprocess.Popen(  # pylint: disable=consider-using-with
-            ["setsid", "sh", "-c", GUARD, "guard", place, self.image], stdin=subprocess.PIPE,
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        code, problem = command("mkfs.ext4", "-q", "-O", "^has_journal", self.image)
-        if code == 0:
-            code, problem = command("mount", "-o", "loop", self.image, place)
-        if code != 0:
-            self.close()
-            raise unittest.SkipTest(f"no file system can be mounted from a file here: {problem.splitlines()[0]}")
-        shutil.rmtree(os.path.join(place, "lost+found"), ignore_errors=True)
-
-    def freeze(self):
-        code, problem = command("fsfreeze", "-f", self.place)
-        if code != 0:
-            raise unittest.SkipTest(f"no file system can be frozen here: {problem}")
-        self.frozen = True
-
-    def thaw(self):
-        if self.frozen:
-            command("fsfreeze", "-u", self.place)
-            self.frozen = False
-
-    def close(self):
-        self.thaw()
-        self.guard.stdin.close()
-        self.guard.wait(e2e.LIMIT_S)
 
 
 class Puts:

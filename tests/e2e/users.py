@@ -32,8 +32,8 @@ def refusal(call: Callable[..., Any], *words: Any, **more: Any) -> str | None:
 
 
 class User(rpc.Client):
-    def __init__(self, address: str, token: str = "") -> None:
-        super().__init__(address)
+    def __init__(self, address: str, token: str = "", credentials: Any = None, timeout_s: float = 60) -> None:
+        super().__init__(address, timeout_s, credentials)
         self.token = token
 
     @property
@@ -45,7 +45,7 @@ class User(rpc.Client):
 
     def begin(self, path: str, request: Any, response_type: Any) -> Any:
         method = self.channel.unary_unary(path, response_deserializer=response_type.FromString)
-        return method.future(request.SerializeToString(), timeout=60, metadata=self.metadata, wait_for_ready=True)
+        return method.future(request.SerializeToString(), timeout=self.timeout_s, metadata=self.metadata, wait_for_ready=True)
 
     def ask(self, service: str, method: str, **fields: Any) -> Any:
         name = "Auth" + method if service == "Auth" and not method.startswith("Auth") else method
