@@ -85,7 +85,8 @@ class Watchers(threading.Thread):
             watcher = self.watchers[number - 1]
             if not response.events and revision < watcher.through:
                 self.problems.append(f"progress at {self.node.name} went back from {watcher.through} to {revision}")
-            watcher.events += [(event.kv.mod_revision, event.kv.key) for event in response.events]
+            for of_revision, events in itertools.groupby(response.events, lambda event: event.kv.mod_revision):
+                watcher.events += sorted((of_revision, event.kv.key) for event in events)  # their order is not promised
             watcher.through = response.events[-1].kv.mod_revision if response.events else revision
         return True
 

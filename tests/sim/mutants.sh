@@ -4,7 +4,10 @@
 # Shows that the simulator notices a missing guard. Each patch in mutants/ removes one guard from a copy of the sources.
 # The simulator, built from that copy, must fail within the given number of seeds. A line "Try: ..." in the patch gives
 # other arguments for the simulator: the scenario that shows the fault fastest. The patch's first line names the fault.
-# A scenario gets several seeds, too. A failure counts only if the unchanged sources pass the same run.
+# A scenario gets several seeds, too.
+#
+# A line "Caught by: ..." names the check that must fail, by a part of its text or of an assertion's condition. After any other
+# failure the next seed is tried. A failure counts only if the unchanged sources pass the same run.
 #
 # usage: mutants.sh FOLDER SEEDS [NAME...]
 #   FOLDER  where the copies (one for each processor) and their objects go; kept between runs, so that only what changed is built
@@ -56,6 +59,25 @@ report() { # name, result, remark
     printf '%-34s %-10s %s\n' "$@" | tee -a "$folder/results"
 }
 
+# The last failure in a log, with the condition of its assertion.
+failure() { # log
+    grep -E '^(FAILED|bug: )' "$1" | tac | tr '\n' ' ' | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//'
+}
+
+# Sets $seed to the first one that fails by the check, or to nothing. $other is the first failure by another check.
+search() { # tree, log, check, last seed, arguments
+    first=1 other=''
+    # shellcheck disable=SC2086  # $5 has several arguments
+    while seed='' && [ "$first" -le "$4" ] && ! "$1/$sim" $5 --seeds "$first-$4" >"$2" 2>&1; do
+        seed=$(sed -n 's/^FAILED seed=\([0-9]*\).*/\1/p' "$2")
+        if [ -z "$seed" ] || failure "$2" | grep -qF -- "$3"; then
+            return
+        fi
+        other=${other:-$(failure "$2")}
+        first=$((seed + 1))
+    done
+}
+
 try() { # tree, name
     patch=$here/mutants/$2.patch
     log=$folder/$2.log
@@ -65,21 +87,22 @@ try() { # tree, name
     fi
     patch -s -p1 -d "$1" --backup <"$patch"
     with=$(sed -n 's/^Try: //p' "$patch")
+    check=$(sed -n 's/^Caught by: //p' "$patch")
     case $with in
-    *--scenario*) with="--seeds 1-$scenario_seeds $with" ;;
-    *) with="--seeds 1-$seeds $with" ;;
+    *--scenario*) last=$scenario_seeds ;;
+    *) last=$seeds ;;
     esac
     # shellcheck disable=SC2086  # $with has several arguments
     if ! build "$1" "$log"; then
         report "$2" "NO BUILD" "see $log"
-    elif "$1/$sim" $with >"$log" 2>&1; then
-        report "$2" SURVIVES "$(grep -m 1 ' seeds, ' "$log"): $(head -n 1 "$patch")"
-    elif ! grep -q '^FAILED' "$log"; then
-        report "$2" "NO RUN" "$(tail -n 1 "$log")"
-    elif ! "$unchanged/$sim" $with --seed "$(sed -n 's/^FAILED seed=\([0-9]*\).*/\1/p' "$log")" >"$log.unchanged" 2>&1; then
+    elif search "$1" "$log" "$check" "$last" "$with" && [ -z "$seed" ]; then
+        report "$2" SURVIVES "${other:+another check fails: }${other:-$(tail -n 1 "$log")}"
+    elif [ -z "$check" ]; then
+        report "$2" "NO CHECK" "the patch has no line \"Caught by:\"; $(failure "$log")"
+    elif ! "$unchanged/$sim" $with --seed "$seed" >"$log.unchanged" 2>&1; then
         report "$2" "NO PROOF" "the unchanged sources fail too, see $log.unchanged"
     else
-        report "$2" caught "$(grep -m 1 '^FAILED' "$log" | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//' | cut -c1-110)"
+        report "$2" caught "$(failure "$log" | cut -c1-110)"
     fi
     find "$1" -name '*.orig' | while read -r original; do
         cat "$original" >"${original%.orig}"
