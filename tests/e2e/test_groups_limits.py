@@ -103,6 +103,20 @@ class Groups(unittest.TestCase):
         self.assertEqual(e2e.http_get(one.client_address, "/metrics")[1].count("holdfast_group_is_leader{"), 70)
         cluster.stop()
 
+    def test_a_stream_takes_more_requests_than_can_wait(self):
+        """Without a majority no watcher is created. The node then stops reading the stream, and goes on later."""
+        cluster, node = self.make(2, extra=listed(3))
+        cluster.start()
+        stream = self.watch(node)
+        cluster["n2"].pause()
+        for number in range(1, 6001):
+            stream.send_create(*ALL, watch_id=number)
+        e2e.wait_until(lambda: stream.requests.qsize() < 1500, "more than 4,096 requests are sent")
+        cluster["n2"].resume()
+        self.assertEqual([stream.take().watch_id for _ in range(6000)], list(range(1, 6001)))
+        e2e.wait_until(lambda: node.client.put(key(1), "v"), "a key is written")
+        self.assertEqual(sorted(stream.take().watch_id for _ in range(6001)), list(range(6001)))
+
     def test_a_list_has_512_partitions_at_most(self):
         _, one = self.make(1)
         for count, text in ((512, ": ok"), (513, "partitions has 513 of them; expected 512 at most")):

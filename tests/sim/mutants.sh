@@ -52,7 +52,7 @@ refresh() { # tree
 }
 
 build() { # tree, log
-    make -s -j"$workers" -C "$1" BUILD=build LDFLAGS=-s "$sim" >"$2" 2>&1
+    make -s -j"$workers" -C "$1" BUILD=build LTO= LDFLAGS=-s "$sim" >"$2" 2>&1
 }
 
 report() { # name, result, remark

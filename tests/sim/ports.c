@@ -234,7 +234,7 @@ static struct port *port_with(const struct client_actor *a)
     return port;
 }
 
-/* What a client cannot see in its answer, but the checks need. */
+/* Notes facts that the checks need, and that a client cannot see in its answer. */
 static void look_at(struct port *port, const struct msg *m)
 {
     const struct client_actor *a = port->actor;

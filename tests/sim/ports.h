@@ -38,7 +38,7 @@ struct port_call {
     uint64_t login_revision; /* of the token that a log-in gets */
 };
 
-/* What a client knows of a port. */
+/* The facts that a client knows about its port. */
 struct port_facts {
     struct cluster *cluster;
     size_t node, index;

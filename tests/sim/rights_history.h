@@ -36,7 +36,7 @@ struct rights {
     struct rights_user users[RIGHTS_USERS];
 };
 
-/* What a call needs. */
+/* The rights that a call needs. */
 struct rights_call {
     uint32_t user;
     uint64_t login_revision;       /* of its token; 0: it has none */

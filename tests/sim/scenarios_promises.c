@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * scenarios_promises.c: see scenarios.h. What clients are promised where partitions, relays and users meet. Five nodes have the
+ * scenarios_promises.c: see scenarios.h. Stories in which partitions, relays and users meet. Five nodes have the
  * default timeouts and four partitions of three keys each. Their groups are 2, 3, 0 and 1. The rules of whole.h and
  * rights_history.h judge the answers.
  */

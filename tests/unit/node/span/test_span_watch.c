@@ -29,6 +29,7 @@ struct watcher_model {
     int64_t from;    /* 0: not known yet */
     int64_t present; /* the newest revision when it was asked for */
     size_t next;     /* in the model's events */
+    int64_t told;    /* the revision of its last event or progress note */
 };
 
 struct fixture {
@@ -211,6 +212,8 @@ static void take_events(struct fixture *f, const struct watch_batch *b, const st
         last = f->events[at].revision;
         w->next++;
     }
+    CU_ASSERT_TRUE(last > w->told);
+    w->told = last;
     f->joined += (groups & (groups - 1)) != 0;
     size_t more = next_of(f, w);
     CU_ASSERT_TRUE(more == f->event_count || f->events[more].revision > last); /* whole revisions (trap 14) */
@@ -229,6 +232,8 @@ static void take_progress(struct fixture *f, size_t stream, const struct watch_r
             size_t next = next_of(f, w);
             CU_ASSERT_TRUE(next == f->event_count || f->events[next].revision > r->revision);
             CU_ASSERT_TRUE(w->from <= r->revision + 1);
+            CU_ASSERT_TRUE(r->revision >= w->told);
+            w->told = r->revision;
         }
     }
     f->streams[stream].progress = r->revision;
@@ -434,7 +439,9 @@ static void run(struct fixture *f, int steps)
         hand_step(&f->h);
         client_takes(f);
         for (size_t stream = 0; stream < STREAMS; stream++) {
-            acknowledge(f, stream);
+            if (!f->streams[stream].slow) {
+                acknowledge(f, stream);
+            }
         }
     }
 }
@@ -507,20 +514,64 @@ static void progress_reaches_the_revision_of_the_cluster(void)
     mem_free(f);
 }
 
-/* A node starts its groups one after the other. A watcher of all groups begins as soon as the last one runs. */
+/* A node starts its groups one after the other. A watcher of all groups gets events as soon as the last one runs. */
 static void a_watcher_waits_for_groups_that_do_not_run_yet(void)
 {
     struct fixture *f = mem_zalloc(sizeof(*f));
     hand_open(&f->h, 5);
     f->h.absent = 1;
     hand_send_map(&f->h);
-    const struct watcher_model *w = watch_keys(f, 0, 0, SPAN_KEYS - 1);
+    struct watcher_model *w = watch_keys(f, 0, 0, SPAN_KEYS - 1);
+    run(f, 300);
+    write_key(f, hand_revision(&f->h), 1, false);
     run(f, 3000);
-    CU_ASSERT_FALSE(w->created);
+    CU_ASSERT_EQUAL(next_of(f, w), 0);
     f->h.absent = 0;
     hand_send_map(&f->h);
     run(f, 1000);
-    CU_ASSERT_TRUE(w->created);
+    CU_ASSERT_EQUAL(next_of(f, w), 1);
+    mem_free(f->events);
+    hand_close(&f->h);
+    mem_free(f);
+}
+
+static uint64_t parts_of(const struct fixture *f)
+{
+    struct span_metrics metrics;
+    span_actor_metrics(f->h.span->self, &metrics);
+    return metrics.parts;
+}
+
+/* Watchers that begin at other times, or in the past, end up with one part in each group. A client that does not read delays
+ * no other one, and misses nothing. */
+static void watchers_of_one_range_share_their_parts(void)
+{
+    struct fixture *f = mem_zalloc(sizeof(*f));
+    hand_open(&f->h, 6);
+    for (size_t i = 0; i < WATCHERS; i++) {
+        struct watcher_model *w = &f->watchers[f->watcher_count++];
+        *w = (struct watcher_model){.stream = i % STREAMS, .id = (int64_t)i + 1, .end_key = SPAN_KEYS - 1};
+        w->from = i % 3 == 2 ? 2 : 0;
+        add_watcher(f, w, false);
+        write_some(f);
+        run(f, 100);
+    }
+    settle(f, 30000);
+    run(f, 1000);
+    CU_ASSERT_EQUAL(parts_of(f), SPAN_GROUPS);
+    f->streams[0].slow = true;
+    for (int i = 0; i < 150; i++) {
+        write_some(f);
+        run(f, 100);
+        hand_flush(&f->h.groups[i % SPAN_GROUPS]);
+    }
+    run(f, 1000);
+    CU_ASSERT_TRUE(next_of(f, &f->watchers[0]) < f->event_count);
+    CU_ASSERT_EQUAL(next_of(f, &f->watchers[1]), f->event_count);
+    f->streams[0].slow = false;
+    settle(f, 100000);
+    run(f, 1000);
+    CU_ASSERT_EQUAL(parts_of(f), SPAN_GROUPS);
     mem_free(f->events);
     hand_close(&f->h);
     mem_free(f);
@@ -569,4 +620,5 @@ static void a_compaction_behind_the_progress_cancels_nothing(void)
 
 SUITE("node span watch", TEST(a_compaction_behind_the_progress_cancels_nothing), TEST(each_event_once_and_in_order),
       TEST(each_event_once_or_compacted), TEST(trap_15_a_silent_group_delays_only_its_watchers),
-      TEST(progress_reaches_the_revision_of_the_cluster), TEST(a_watcher_waits_for_groups_that_do_not_run_yet))
+      TEST(progress_reaches_the_revision_of_the_cluster), TEST(a_watcher_waits_for_groups_that_do_not_run_yet),
+      TEST(watchers_of_one_range_share_their_parts))
