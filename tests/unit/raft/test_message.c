@@ -125,6 +125,7 @@ static struct raft_message full(enum raft_message_type type)
         m.group = 48;
         m.group_term = 49;
         m.revision = 50;
+        m.rights_index = 55;
         break;
     case RAFT_READ_REVISION:
         m.read_id = 51;
@@ -269,7 +270,7 @@ static enum err decode_with(size_t at, uint8_t value)
 
 static void unknown_formats_types_and_flags_are_refused(void)
 {
-    CU_ASSERT_EQUAL(decode_with(0, 2), ERR_NEWER_FORMAT);
+    CU_ASSERT_EQUAL(decode_with(0, 3), ERR_NEWER_FORMAT);
     CU_ASSERT_EQUAL(decode_with(0, 0), ERR_MALFORMED);
     CU_ASSERT_EQUAL(decode_with(1, 0), ERR_MALFORMED);
     CU_ASSERT_EQUAL(decode_with(1, 14), ERR_MALFORMED);
