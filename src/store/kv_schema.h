@@ -177,7 +177,7 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
 
 /* From format 4 to 5, with feature level 3: a permission of a large role has a row of its own (auth_rows.c). */
 #define KV_UPGRADE_4 \
-    "DROP VIEW roles_readable;" \
+    "DROP VIEW IF EXISTS roles_readable;" \
     "CREATE VIEW roles_readable AS" \
     " SELECT " SQL_PRINTABLE("s.role") " AS name," \
     " CASE json_extract(p.value, '$.access') WHEN 1 THEN 'read'" \
