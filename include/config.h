@@ -41,7 +41,8 @@ struct config_tls {
     char mode_word[CONFIG_MODE_MAX + 1];                                                        /* as in the file ... */
     enum tls_mode mode;                                                                         /* ... and parsed */
     char cert_file[PATH_TEXT_MAX + 1], key_file[PATH_TEXT_MAX + 1], ca_file[PATH_TEXT_MAX + 1]; /* "": not given */
-    char client_certificates_word[CONFIG_MODE_MAX + 1];                                         /* only client_tls */
+    char crl_file[PATH_TEXT_MAX + 1];
+    char client_certificates_word[CONFIG_MODE_MAX + 1]; /* only client_tls */
     enum tls_mode client_certificates;
 };
 
@@ -51,6 +52,7 @@ struct config {
     char data_dir[PATH_TEXT_MAX + 1];
     char listen_client[MEMBER_ADDRESS_MAX + 1];
     char listen_peer[MEMBER_ADDRESS_MAX + 1];
+    char listen_metrics[MEMBER_ADDRESS_MAX + 1]; /* "": none */
     size_t member_count;
     struct config_member members[MEMBERS_MAX]; /* in the file's order */
     size_t node_index;                         /* this process in `members` */
@@ -160,6 +162,8 @@ struct config {
  * ERR_CONFIG for any error in the file's content, ERR_IO if it cannot be read.
  */
 MUST_USE enum err config_load(const char *path, struct config *out, char *problem, size_t problem_size);
+/* The same for a file that declares a cluster. It may have only `partitions`; then all other members of *out are 0. */
+MUST_USE enum err config_load_declared(const char *path, struct config *out, char *problem, size_t problem_size);
 
 /* Frees what a loaded configuration owns. No copy of it may be used afterwards. */
 void config_free(struct config *c);

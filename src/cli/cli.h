@@ -23,6 +23,7 @@
 #define ENDPOINTS_MAX     16
 #define TABLE_COLUMNS_MAX 16
 #define TIMEOUT_MS_MAX    (3600 * 1000)
+#define CLI_PROGRESS_MS   5000 /* long work is reported so often */
 
 #define CLI_CONFIG_DEFAULT "/etc/holdfast/holdfast.conf"
 #define CLI_PERMISSIONS    "read|write|readwrite" /* in the order of authpb.Permission.Type */
@@ -47,6 +48,7 @@ enum endpoint_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
 
 struct cli_arguments {
     size_t endpoint_count;
+    bool endpoints_given; /* by an option or a variable */
     char endpoints[ENDPOINTS_MAX][MEMBER_ADDRESS_MAX + 1];
     enum endpoint_scheme schemes[ENDPOINTS_MAX];
     enum output_format output;
@@ -76,6 +78,7 @@ struct cli_arguments {
 
     /* TLS and users; NULL: not given */
     const char *ca_file, *cert_file, *key_file;
+    const char *node_config;
     const char *user; /* the name ends at a colon */
     const char *password_option, *password_file, *new_password_option, *new_password_file;
     char *password, *new_password; /* from cli_arguments_take_passwords */
@@ -140,6 +143,9 @@ enum cli_exit cli_call_message(struct cli_session *session, const char *path, co
 enum cli_exit cli_call_one(const char *address, const char *path, struct view request, uint32_t timeout_ms,
                            struct cli_answer *out, char *problem, size_t problem_size);
 
+/* Before a request that needs this feature level: say on stderr if it ends the way back from an upgrade. */
+void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level);
+
 /* Print a row for each Raft group of a cluster with partitions (`cluster status`), as a table or as a JSON array. After an
  * error nothing is printed on stdout. */
 enum cli_exit cli_print_groups(struct cli_session *session, bool json);
@@ -188,6 +194,7 @@ int command_hash(const struct cli_arguments *arguments);
 int command_certs_create(const struct cli_arguments *arguments); /* offline */
 int command_certs_client(const struct cli_arguments *arguments); /* offline */
 int command_certs_renew(const struct cli_arguments *arguments);  /* offline */
+int command_certs_revoke(const struct cli_arguments *arguments); /* offline */
 int command_certs_list(const struct cli_arguments *arguments);   /* offline */
 int command_auth_enable(const struct cli_arguments *arguments);
 int command_auth_disable(const struct cli_arguments *arguments);
@@ -209,6 +216,8 @@ int command_bench(const struct cli_arguments *arguments);
 
 /* The members, sorted by name, from the first endpoint that answers. Free them with free_unpacked. */
 enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out);
+/* For `auth enable`: warn if the members talk to each other without TLS. */
+void cli_warn_of_plain_peers(const struct cli_arguments *arguments);
 /* A member's client address as "host:port", or "" if it has announced none. out_size bytes. */
 void cli_member_address(const Etcdserverpb__Member *member, char *out, size_t out_size);
 

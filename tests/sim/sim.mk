@@ -27,7 +27,7 @@ SIM      := $(OUT)/tests/sim/sim
 SIM_CORE := $(filter-out src/base/stopwatch.c,$(wildcard $(addprefix src/,$(addsuffix /*.c,base auth pilot partition raft kv store)))) \
 	src/net/peer_handshake.c src/net/peer_wire.c \
 	$(addprefix src/node/,client/deadlines.c client/pending.c group_links.c node.c message.c node_metrics.c service/timer_actor.c) \
-	src/actor/limits.c \
+	src/actor/limits.c src/node/client/client_watch.c \
 	$(wildcard $(addprefix src/node/,consensus/*.c groups/*.c relay/*.c log/*.c apply/*.c span/*.c table/*.c watch/*.c))
 SIM_CORE_O := $(patsubst src/%.c,$(OUT)/small/%.o,$(SIM_CORE))
 SIM_COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD -- \
@@ -38,7 +38,7 @@ $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 	$(call say,CC,$<)
 	$(Q)$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
 
-# The libraries add the client actor, for users.c. SQLite is faster as a static library.
+# The libraries add the client actor, for ports.c. SQLite is faster as a static library.
 $(SIM): $(SIM_O) $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libapi.a $(OUT)/libnet.a
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(patsubst -lsqlite3,-l:libsqlite3.a -lm,$(PKG_LIBS))
 

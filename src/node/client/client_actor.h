@@ -129,6 +129,7 @@ struct client_call {
     bool has_leader; /* end the call when the cluster has had no leader for a while (metadata hasleader) */
     bool dispatched; /* its one message has arrived (not client-streaming) */
     bool half_closed;
+    bool paused; /* set by the ops of a stream: further messages wait until call_resume */
     bool begun;
     bool answered;      /* finished or failed */
     bool closed_told;   /* ops->closed was called */
@@ -166,6 +167,7 @@ struct client_call {
     /* for access/ */
     bool trusted;               /* its steps are not checked */
     bool waits_for_access;      /* the current step was not sent, because its check waits */
+    bool rights_outdated;       /* a group has refused the current step with ERR_RIGHTS_CHANGED */
     bool leader_optional;       /* as given to call_catch_up */
     bool went_without_leader;   /* ... and this node has not caught up */
     uint64_t rights_revision;   /* of the users and roles, at the last check */
@@ -219,9 +221,8 @@ struct client_actor {
     uint64_t stop_at_us;
 
     /* for access/ */
-    struct auth *auth;        /* NULL until the first CLIENT_AUTH; until then sockets wait in `early` */
-    bool auth_confirmed;      /* this actor has caught up since the last change of the leader */
-    bool auth_ever_confirmed; /* ... since the start */
+    struct auth *auth;      /* NULL until the first CLIENT_AUTH; until then sockets wait in `early` */
+    uint64_t checked_index; /* `auth` has the log of group 0 up to here, at least; 0: this actor has never caught up */
     struct client_socket **early;
     size_t early_count, early_capacity;
     struct sessions sessions;
@@ -267,6 +268,9 @@ void call_answer_bare(struct client_actor *a, struct client_call *call, int64_t 
 /* For ops->reply: answer with only a header, which has the result's revision. */
 void call_reply_bare(struct client_actor *a, struct client_call *call, const struct result *result);
 
+/* Ends call->paused, and passes the waiting messages to the ops. May free the call. */
+void call_resume(struct client_actor *a, struct client_call *call);
+
 /* Call ops->drained once when at most `mark` bytes of output are queued, never from inside this function. Messages of
  * long-lived calls are not charged, so a call that sends without being asked must limit its queue by this. */
 void call_want_drained(struct client_actor *a, struct client_call *call, uint64_t mark);
@@ -278,7 +282,8 @@ void call_want_drained(struct client_actor *a, struct client_call *call, uint64_
 void call_propose(struct client_actor *a, struct client_call *call, const struct command *command);
 /* Read from the store: linearizably, or from this node's own state if query->serializable. *query is copied. */
 void call_query(struct client_actor *a, struct client_call *call, const struct query *query);
-/* Read nothing, linearizably. leader_optional: if there is no leader, now or while the step waits, ops->reply follows anyway. */
+/* Read nothing, linearizably. leader_optional: ops->reply also follows if calls_do_without_leader, now or while the step
+ * waits. */
 void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional);
 /*
  * As call_query, for a range whose answer may be large. While the result that ops->reply gets is `partial`, there is more.
@@ -406,7 +411,12 @@ void call_send_again(struct client_actor *a, struct client_call *call);
 
 /* Set the deadline to the earliest of those of the client, the step and the message. */
 void call_arm_deadline(struct client_actor *a, struct client_call *call);
-/* This node knows no leader any more: see call_catch_up. */
+/* This node knows no leader, and has no reason to doubt its users and roles. */
+static inline bool calls_do_without_leader(const struct client_actor *a)
+{
+    return a->state.leader_id == 0 && !a->state.rights_in_doubt;
+}
+/* That has become true: see call_catch_up. */
 void calls_go_without_leader(struct client_actor *a);
 /* The current step got no reply in time. */
 void call_step_timed_out(struct client_actor *a, struct client_call *call);
