@@ -25,6 +25,7 @@ static struct port p;
 static struct caller c;
 static struct actor *sibling; /* another client actor */
 static char *token;
+static bool caught_up;
 
 static void change(const struct auth_change *what)
 {
@@ -46,6 +47,7 @@ static void set_clock(uint64_t wall_s)
 static void begin_without_users(enum token_kind kind)
 {
     port_prepare(&p);
+    caught_up = false;
     p.settings->client_index = 0;
     p.settings->config.auth.token_ttl_s = TTL_S;
     p.settings->config.client_requests_in_flight_max = p.settings->config.client_streams_max = PORT_CREDITS;
@@ -99,6 +101,8 @@ static void answer(struct actor *asked, enum query_kind kind, const char *key)
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->query->kind, kind);
     struct result *result = result_create();
+    result->applied_index = 1;
+    caught_up = caught_up || kind == QUERY_REVISION;
     if (kind == QUERY_LEASE_TTL) {
         result_add_lease(result, &(struct lease_info){.id = m->query->lease});
     }
@@ -112,6 +116,9 @@ static void answer(struct actor *asked, enum query_kind kind, const char *key)
 static void expect_token_works(void)
 {
     int32_t id = call(RANGE, LOCAL_A);
+    if (!caught_up) { /* an actor does that once before it allows a read of its own state */
+        answer(p.actors.raft, QUERY_REVISION, NULL);
+    }
     answer(p.actors.apply, QUERY_RANGE, NULL);
     caller_expect(&c, id, "0", "");
 }
