@@ -12,8 +12,9 @@
 #include <sys/stat.h>
 
 #define PROBLEM_TEXT_MAX 2048
-#define FILES_UMASK      0027       /* as in the systemd unit: all keys and values are in them */
-#define BUMP_ADVICE      "100000000000" /* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
+#define FILES_UMASK      0027 /* as in the systemd unit: all keys and values are in them */
+#define BUMP_ADVICE \
+    "100000000000" /* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
 
 /* The number of voters in a cluster that is created from these files. */
 static struct membership_policy policy_of(const struct config *config)

@@ -8,6 +8,7 @@ import unittest
 import cluster as e2e
 import ctl
 import groups
+import rpc
 import watching
 from test_disk import MIB, mount
 from test_partition_data import ALL, FOUR, call, grant, keys_of, puts, refusal
@@ -166,6 +167,18 @@ class Care(unittest.TestCase):
         cluster.start()
         e2e.wait_until(lambda: "the cluster survives 1 failure" in ctl.ctl(one.client_address, "status")[1], "three members vote")
         cluster.stop()
+
+    def test_a_command_says_that_it_ends_the_way_back(self):
+        """The server stands for a cluster whose upgrade is not finished. It refuses the commands themselves."""
+        types = rpc.proto("holdfast")
+        for level, release, member, warns in ((0, "0.1", "0.3.0", True), (0, "0.1", "0.1", False), (2, "0.2", "0.3.0", False)):
+            cluster = types.GetClusterResponse(upgrade={"feature_level": level, "release": release}, members=[{"version": member}])
+            answers = {"GetCluster": cluster, "GetPartitions": types.GetPartitionsResponse(partitions=[{}])}
+            server = ctl.Fake({f"/holdfast.v1.Cluster/{name}": lambda *_, answer=answer: iter([answer.SerializeToString()])
+                               for name, answer in answers.items()})
+            self.addCleanup(server.close)
+            for words in (["cluster", "drain", "n1"], ["partition", "split", "m"], ["role", "add", "readers"]):
+                self.assertEqual("no member can go back to holdfast" in ctl.ctl(server.address, *words)[2], warns, words)
 
 
 if __name__ == "__main__":

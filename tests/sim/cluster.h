@@ -18,13 +18,13 @@
 #include "ports.h"
 #include "versions.h"
 
-#define CLUSTER_NODES_MAX  7
-#define CLUSTER_CLIENTS    2 /* client actors of a node */
+#define CLUSTER_NODES_MAX 7
+#define CLUSTER_CLIENTS   2 /* client actors of a node */
 /* In a whole node, stories send their own requests under the number of this client, which does nothing itself. */
 #define CLUSTER_RESTING_CLIENT CLUSTER_CLIENTS
-#define CLUSTER_TEXT_MAX   2048
-#define CLUSTER_LINES      400 /* log lines that are kept for a failure */
-#define CLUSTER_LINE_BYTES 320
+#define CLUSTER_TEXT_MAX       2048
+#define CLUSTER_LINES          400 /* log lines that are kept for a failure */
+#define CLUSTER_LINE_BYTES     320
 
 #define CLUSTER_HASH_INTERVAL 40 /* entries between two checks of kv_hash, about */
 

@@ -44,7 +44,8 @@ struct port_facts {
     size_t node, index;
     bool serves;              /* it accepts calls */
     uint64_t rights_revision; /* of its copy of the users and roles */
-    uint64_t logged_revision; /* of the newest users and roles that the node's log had when the running function was due */
+    uint64_t
+        logged_revision; /* of the newest users and roles that the node's log had when the running function was due */
 };
 
 typedef void port_fn(struct port *port);

@@ -16,7 +16,7 @@
 #define LAST    (NODES - 1)
 #define WAIT_MS 60000
 
-#define FIRST_KEYS  0x007U /* of group 2, which decides changes that have keys of group 3 but none of group 0 */
+#define FIRST_KEYS   0x007U /* of group 2, which decides changes that have keys of group 3 but none of group 0 */
 #define PAUSE_US_MAX 1000000
 
 static void prepare(struct cluster *c, const uint32_t weights[WHOLE_KINDS])
@@ -274,8 +274,8 @@ static void a_node_relays_after_its_start(struct cluster *c)
     stage_pass(c, 6000);
 }
 
-#define STORY(name, founders, prepare)                                                   \
-    {                                                                                    \
+#define STORY(name, founders, prepare)                                                           \
+    {                                                                                            \
 #name, NODES, founders, founders, POLICY_HEAL_NEVER, 1000, 1 << 20, false, prepare, name \
     }
 

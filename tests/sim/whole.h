@@ -74,7 +74,8 @@ struct whole_op {
     int64_t revision, count;
     uint64_t values[WHOLE_KEYS];
     struct rights_call rights;
-    uint64_t rights_since; /* the revision of the rights when it was asked; for a serializable read that in its node's log */
+    uint64_t
+        rights_since; /* the revision of the rights when it was asked; for a serializable read that in its node's log */
 };
 
 /* The place of one call. */
@@ -107,9 +108,9 @@ struct whole_stream;
 
 struct whole_figures {
     uint64_t splits, merges;
-    uint64_t moves;    /* a group other than 0 got other voters */
-    uint64_t stale;    /* requests that a group refused, because their node's map did not fit its keys */
-    uint64_t spanning; /* transactions that succeeded in several partitions */
+    uint64_t moves;          /* a group other than 0 got other voters */
+    uint64_t stale;          /* requests that a group refused, because their node's map did not fit its keys */
+    uint64_t spanning;       /* transactions that succeeded in several partitions */
     uint64_t notes, resumed; /* of watchers */
     uint64_t relayed;        /* calls */
     uint64_t unhealthy;      /* answers of /health */

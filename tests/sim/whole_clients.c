@@ -233,9 +233,8 @@ static void begin(struct whole_slot *slot, const struct whole_op *drawn)
 {
     struct cluster *c = slot->cluster;
     struct whole *w = c->whole;
-    struct whole_op op = {.kind = whole_lacks_token(w, drawn->rights.user) && whole_draw_below(w, 2) == 0
-                                      ? WHOLE_LOG_IN
-                                      : drawn->kind,
+    struct whole_op op = {.kind = whole_lacks_token(w, drawn->rights.user) && whole_draw_below(w, 2) == 0 ? WHOLE_LOG_IN
+                                                                                                          : drawn->kind,
                           .first = drawn->first,
                           .last = drawn->last,
                           .lease = drawn->lease,
@@ -317,12 +316,12 @@ static void take_message(struct port_call *call, struct view message)
     struct whole *w = slot->cluster->whole;
     struct whole_op *op = op_of(slot);
     /* Each response begins with a header, and so can be read as one that has nothing else. */
-    const ProtobufCMessageDescriptor *form = is_read(op->kind)          ? &etcdserverpb__range_response__descriptor
-                                             : op->kind == WHOLE_TXN    ? &etcdserverpb__txn_response__descriptor
-                                             : op->kind == WHOLE_DELETE ? &etcdserverpb__delete_range_response__descriptor
-                                             : op->kind == WHOLE_RENEW
-                                                 ? &etcdserverpb__lease_keep_alive_response__descriptor
-                                                 : &etcdserverpb__compaction_response__descriptor;
+    const ProtobufCMessageDescriptor *form =
+        is_read(op->kind)          ? &etcdserverpb__range_response__descriptor
+        : op->kind == WHOLE_TXN    ? &etcdserverpb__txn_response__descriptor
+        : op->kind == WHOLE_DELETE ? &etcdserverpb__delete_range_response__descriptor
+        : op->kind == WHOLE_RENEW  ? &etcdserverpb__lease_keep_alive_response__descriptor
+                                   : &etcdserverpb__compaction_response__descriptor;
     ProtobufCMessage *r = protobuf_c_message_unpack(form, NULL, message.size, message.data);
     ASSERT(r != NULL);
     op->revision = ((const Etcdserverpb__CompactionResponse *)r)->header->revision;

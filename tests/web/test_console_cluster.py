@@ -119,6 +119,12 @@ class Changes(ConsoleTest):
         e2e.wait_until(lambda: web.post(self.node.client_address, "/v3/cluster/replace", {"name": "n1"}).status in (200, 404), "n1 goes")
         b.wait_text("no longer a member", "#outage")
 
+    def test_a_partition_that_is_down_has_a_banner(self):
+        cluster = self.new_cluster(3, extra='partitions = ({name = "a"; to = "m";}, {name = "m"; from = "m"; nodes = ("n3");});').start()
+        self.load()
+        cluster["n3"].kill9()
+        self.browser.wait_text('partition m (the keys from "m" on) has no leader', "#outage .problem")
+
     def test_figures_and_partitions(self):
         b = self.browser
         self.new_cluster(3, election_timeout_ms=1000, heartbeat_ms=100,

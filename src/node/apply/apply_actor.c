@@ -897,7 +897,8 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     a->adapts_changes = config != NULL && config->kv.flush_changes_max == 0;
     adapt_batches(a, 0, 0, 0);
     a->held_revision = INT64_MAX;
-    a->grace.wait_us = config != NULL ? COMPACTION_GRACE_TIMEOUTS * UINT64_C(1000) * config->raft.election_timeout_ms : 0;
+    a->grace.wait_us =
+        config != NULL ? COMPACTION_GRACE_TIMEOUTS * UINT64_C(1000) * config->raft.election_timeout_ms : 0;
     (void)compaction_grace_kept(&a->grace, kv);
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;
     a->reads.hold_max_us = config != NULL ? (uint64_t)config->kv.read_hold_s * 1000000 : UINT64_MAX;

@@ -221,8 +221,8 @@ struct client_actor {
     uint64_t stop_at_us;
 
     /* for access/ */
-    struct auth *auth;        /* NULL until the first CLIENT_AUTH; until then sockets wait in `early` */
-    uint64_t checked_index;   /* `auth` has the log of group 0 up to here, at least; 0: this actor has never caught up */
+    struct auth *auth;      /* NULL until the first CLIENT_AUTH; until then sockets wait in `early` */
+    uint64_t checked_index; /* `auth` has the log of group 0 up to here, at least; 0: this actor has never caught up */
     struct client_socket **early;
     size_t early_count, early_capacity;
     struct sessions sessions;

@@ -123,7 +123,7 @@ static struct bytes proposal_of(const struct client_actor *a, const struct clien
         return a->auth->enabled ? encoded(&checked) : bytes_copy(checked.inner);
     }
     return call->command.data[1] != COMMAND_LEASE_KEEPALIVE ? command_at(checked.inner, access_checked_index(a, call))
-                                                             : bytes_copy(checked.inner);
+                                                            : bytes_copy(checked.inner);
 }
 
 static void send_proposal(struct client_actor *a, struct client_call *call)

@@ -423,7 +423,7 @@ static void watch_message(struct client_actor *a, struct client_call *call, stru
 }
 
 static void send_response(struct client_actor *a, struct client_call *call, const struct client_watch *m,
-                           const struct watch_response *response)
+                          const struct watch_response *response)
 {
     struct watch_state *state = call->state;
     struct call_watches *w = &state->watches;

@@ -29,7 +29,8 @@ struct call_watches {
 struct watch_call;
 
 /* Send a request, whose kind is not NONE. */
-void call_watch(struct client_actor *a, struct client_call *call, struct call_watches *w, const struct watch_call *request);
+void call_watch(struct client_actor *a, struct client_call *call, struct call_watches *w,
+                const struct watch_call *request);
 /* Call it first in ops->watch: it counts answered requests. False: the response has nothing for the call. */
 MUST_USE bool call_watch_taken(struct call_watches *w, const struct watch_response *response);
 /* The response was sent to the client as `bytes` bytes. ops->drained must call call_watch_drained. */

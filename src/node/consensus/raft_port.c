@@ -34,6 +34,8 @@ bool raft_port_flush(struct raft_actor *a, const struct raft_status *status, uin
     enum client_port before = a->port;
     a->port_confirmed = a->port_confirmed || now_us >= a->port_confirm_by_us || hears_cluster(a, status);
     a->joins = !is_member(a) || (a->joins && a->rights.applied_index < status->configuration_index);
-    a->port = status->removed ? PORT_CLOSED : !a->joins && a->port_confirmed && !a->map_waits ? PORT_SERVES : PORT_PROBES;
+    a->port = status->removed                                   ? PORT_CLOSED
+              : !a->joins && a->port_confirmed && !a->map_waits ? PORT_SERVES
+                                                                : PORT_PROBES;
     return a->port != before;
 }

@@ -236,7 +236,8 @@ void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, 
 /* The error that the client gets for a command that the leader gave back. */
 static enum err refusal_of(enum err refusal)
 {
-    return refusal == ERR_OVERLOAD || refusal == ERR_NOT_AGREED || refusal == ERR_RIGHTS_CHANGED ? refusal : ERR_LEADER_CHANGED;
+    return refusal == ERR_OVERLOAD || refusal == ERR_NOT_AGREED || refusal == ERR_RIGHTS_CHANGED ? refusal
+                                                                                                 : ERR_LEADER_CHANGED;
 }
 
 void raft_proposals_refused(struct raft_actor *a, const struct raft_message *message, uint64_t now_us)

@@ -335,7 +335,7 @@ static void answer_read(struct raft_actor *a, const struct held_read *read, uint
                                  .read_id = read->number,
                                  .read_index = index,
                                  .revision = (uint64_t)revision,
-.rights_index = a->revisions.rights_index};
+                                 .rights_index = a->revisions.rights_index};
     raft_actor_send(a, &reply);
 }
 
@@ -422,7 +422,8 @@ static void append_writes(struct raft_actor *a, const struct asker_grant *grant,
     r->write_count = left;
 }
 
-void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t rights_index, uint64_t now_us)
+void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t rights_index,
+                           uint64_t now_us)
 {
     struct raft_revisions *r = &a->revisions;
     struct raft_status status;

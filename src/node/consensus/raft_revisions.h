@@ -50,7 +50,7 @@ struct raft_revisions {
     struct held_read *reads;
     size_t read_count, read_capacity;
     struct read_points points;
-    uint64_t rights_index; /* the greatest that the sequencer has told (raft_rights.c); 0: none */
+    uint64_t rights_index;    /* the greatest that the sequencer has told (raft_rights.c); 0: none */
     int64_t applied_revision; /* of this group's store */
     uint64_t start_index;     /* sequencer: it counts when this entry is applied */
     struct sequencer sequencer;

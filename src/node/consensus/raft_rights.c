@@ -36,10 +36,10 @@ void raft_rights_init(struct raft_actor *a, uint64_t now_us)
 {
     const struct entries *tail = a->boot.tail;
     uint64_t read_index = tail != NULL && tail->count > 0 ? tail->items[tail->count - 1].index : a->boot.applied_index;
-    a->rights = (struct raft_rights){
-        .index = a->boot.applied_index,
-        .applied_index = a->boot.applied_index,
-        .leader_due_us = now_us + LEADER_DUE_TIMEOUTS * UINT64_C(1000) * a->config.raft.election_timeout_ms};
+    a->rights = (struct raft_rights){.index = a->boot.applied_index,
+                                     .applied_index = a->boot.applied_index,
+                                     .leader_due_us = now_us + LEADER_DUE_TIMEOUTS * UINT64_C(1000) *
+                                                                   a->config.raft.election_timeout_ms};
     note_entries(&a->rights, tail);
     a->rights.index = read_index < a->boot.last_log_index ? a->boot.last_log_index : a->rights.index;
 }
@@ -56,7 +56,8 @@ bool raft_rights_flush(struct raft_actor *a, const struct raft_status *status, u
         if (persist->truncate_from != 0 && persist->truncate_from <= r->index) {
             r->index = persist->truncate_from - 1;
         }
-        r->index = persist->reset_index > r->index ? persist->reset_index : r->index; /* a snapshot may have any users */
+        r->index =
+            persist->reset_index > r->index ? persist->reset_index : r->index; /* a snapshot may have any users */
         note_entries(r, persist->entries);
     }
     if (status->leader != 0 || now_us >= r->leader_due_us) {

@@ -145,7 +145,7 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
                                  .group = answer->group,
                                  .group_term = answer->term,
                                  .revision = (uint64_t)answer->revision,
-.rights_index = raft_rights_told(a)};
+                                 .rights_index = raft_rights_told(a)};
     if (answer->asker != a->own.member_id) {
         raft_peers_send_to(&a->peers, answer->group, &reply);
         return;

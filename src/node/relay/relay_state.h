@@ -82,7 +82,7 @@ struct relay_actor {
     struct pending calls; /* struct relay_call by the client's id */
     struct relay_guest *guests;
     struct pending visits; /* struct visit by its id on this node */
-    bool caught_up;                     /* invariant 4 */
+    bool caught_up;        /* invariant 4 */
     uint64_t catch_up_id, catch_up_until_us;
     bool stopping;
     uint64_t stop_at_us;

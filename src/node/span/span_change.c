@@ -30,7 +30,7 @@ struct change_step {
     struct span_change *change;
     struct change_step *next;
     uint32_t group, place;
-    uint64_t number; /* of the step; 0: it waits for the change's deadline `again` */
+    uint64_t number;      /* of the step; 0: it waits for the change's deadline `again` */
     struct bytes command; /* empty: it is a read */
     uint64_t until_us; /* the command or its answer was lost if no reply has come by then. Unsent: it waits so long */
 };
@@ -233,7 +233,8 @@ static bool step_send(struct span_actor *a, struct change_step *step)
     step->until_us = span_timeout_us(a);
     again_at(a, step->change, step->until_us);
     if (step->command.size == 0) {
-        step->number = span_ask(a, &step->asker, group, true, &(struct query){.kind = QUERY_REVISION}, NULL, step->until_us);
+        step->number =
+            span_ask(a, &step->asker, group, true, &(struct query){.kind = QUERY_REVISION}, NULL, step->until_us);
         return true;
     }
     step->number = span_step(a, &step->asker);
@@ -249,7 +250,8 @@ static bool step_send(struct span_actor *a, struct change_step *step)
 static struct change_step *step_create(struct span_change *c, uint32_t group, uint32_t place)
 {
     struct change_step *step = mem_alloc(sizeof(*step));
-    *step = (struct change_step){.asker.reply = take_reply, .change = c, .next = c->steps, .group = group, .place = place};
+    *step =
+        (struct change_step){.asker.reply = take_reply, .change = c, .next = c->steps, .group = group, .place = place};
     c->steps = step;
     return step;
 }
@@ -531,7 +533,8 @@ static struct change_step *find_step(const struct span_actor *a, const struct cl
 {
     for (struct span_change *c = a->changes; c != NULL; c = c->next) {
         for (struct change_step *step = c->steps; step != NULL; step = step->next) {
-            if (step->group == through->group && step->command.size > 0 && step->number != 0 && step->number <= through->request_id) {
+            if (step->group == through->group && step->command.size > 0 && step->number != 0 &&
+                step->number <= through->request_id) {
                 return step;
             }
         }

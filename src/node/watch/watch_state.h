@@ -51,9 +51,9 @@
 #define WATCH_SCAN_JOIN    10000     /* a watcher joins a scan that is at most this many revisions before it */
 #define WATCH_LINGER_US    (10 * UINT64_C(1000000)) /* apply continues to record after the last watcher has gone */
 #endif
-#define WATCH_UNPARK_MAX    64        /* watchers of one stream that continue in a round */
-#define WATCH_BATCH_BYTES   (1 << 20) /* a client actor's batch is sent when it has this size ... */
-#define WATCH_BATCH_COUNT   8192      /* ... or this many responses */
+#define WATCH_UNPARK_MAX    64                    /* watchers of one stream that continue in a round */
+#define WATCH_BATCH_BYTES   (1 << 20)             /* a client actor's batch is sent when it has this size ... */
+#define WATCH_BATCH_COUNT   8192                  /* ... or this many responses */
 #define WATCH_BUSY_RETRY_US (50 * UINT64_C(1000)) /* kv.db is locked by another process */
 
 struct watch_actor;

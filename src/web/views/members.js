@@ -39,7 +39,8 @@ function drain({id, name, draining}) {
     const verb = draining ? "Undrain" : "Drain";
     const text = draining ? `${name} may vote and lead again.` :
         `${name} stops leading, and a standby gets its vote if there is one. It still serves clients.`;
-    confirmAction({title: `${verb} ${name}?`, text, verb},
+    const warning = cluster?.upgrade?.release === "0.1" ? " Afterwards no member can go back to holdfast 0.1." : "";
+    confirmAction({title: `${verb} ${name}?`, text: text + warning, verb},
         () => write("cluster/drain", {id, undo: draining}).then(() => `${name} is ${draining ? "no longer" : "being"} drained.`));
 }
 

@@ -179,5 +179,5 @@ static void any_generation_is_found(void)
     test_folder_remove(folder);
 }
 
-SUITE("store: generations of kv.db", TEST(any_generation_is_found), TEST(half_of_a_table_is_none), TEST(before_the_switch), TEST(after_the_switch),
-      TEST(the_switch_is_lost))
+SUITE("store: generations of kv.db", TEST(any_generation_is_found), TEST(half_of_a_table_is_none),
+      TEST(before_the_switch), TEST(after_the_switch), TEST(the_switch_is_lost))

@@ -43,9 +43,9 @@ static void begin(void)
 
 static void end(void)
 {
-    actor_destroy(&courier);
-    actor_destroy(&links.raft);
-    actor_destroy(&links.relay);
+    actor_destroy(courier);
+    actor_destroy(links.raft);
+    actor_destroy(links.relay);
     partition_map_free(&map);
 }
 
