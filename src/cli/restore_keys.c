@@ -32,6 +32,7 @@ struct pages {
     Etcdserverpb__RangeResponse *page;
     size_t at;
     int64_t revision;
+    const struct backup_facts *backup;
     bool complete;
 };
 
@@ -80,6 +81,18 @@ static enum cli_exit fetch_page(struct pages *p)
     p->page = etcdserverpb__range_response__unpack(NULL, answer.body.size, answer.body.data);
     if (p->page == NULL || p->page->header == NULL) {
         return cli_unreadable(&answer);
+    }
+    /* A plan comes after its backup. So an older --rev is meant as a point in time, which it is not. */
+    int64_t asked = p->request.revision;
+    if (p->revision == 0 && asked != 0 && asked < p->backup->revision && asked < p->page->header->revision &&
+        p->page->header->cluster_id == p->backup->cluster_id) {
+        fprintf(stderr,
+                "holdfastctl: --rev %" PRId64
+                " is older than the backup, and a restore always writes the keys as of the backup's "
+                "revision %" PRId64 "; expected the revision that --plan prints. Nothing was written\n",
+                asked, p->backup->revision);
+        bytes_free(&answer.body);
+        return CLI_USAGE;
     }
     p->at = 0;
     p->complete = !cli_range_go_on(&p->request, &p->key, p->page, answer.body.size);
@@ -358,6 +371,7 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
     } else {
         (void)cli_key_end(&first, NULL, true, false, &end);
         r.pages.session = &r.session;
+        r.pages.backup = backup_facts(r.backup);
         etcdserverpb__range_request__init(&r.pages.request);
         r.pages.request.key = cli_binary(first);
         r.pages.request.range_end = cli_binary(bytes_view(&end));

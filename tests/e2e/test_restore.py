@@ -299,6 +299,13 @@ class Keys(ctl.CtlTest):
             self.assertIn(words, said)
         self.assertEqual(self.pairs("a/"), {"a/changed": "newer", "a/created": "newer", "a/mine": "old"})
 
+    def test_rev_is_no_point_in_time(self):
+        older = self.client.put("a/1", "older").header.revision
+        self.client.put("a/1", "old")
+        self.save()
+        code, _, err = ctl.ctl(self.endpoints, "snapshot", "restore", self.backup, "--prefix", "a/", "--rev", str(older))
+        self.assertTrue(code == ctl.USAGE and "is older than the backup" in err, err)
+
     def test_while_clients_write(self):
         """Every write that a client made after the restore looked is still there afterwards."""
         keys = [f"w/{i:04}" for i in range(2000)]
