@@ -49,7 +49,9 @@ function lineOf({path, body, words, etcdctl = words}) {
     const login = connection.token ? ["--user", fromText(user())] : [];
     const own = tool === "etcdctl" ? etcdctl : words;
     if (tool === "curl") {
-        return ["curl", "-sSN", ...login, connection.origin + path, ...body ? ["-d", JSON.stringify(body)] : []].map(quote).join(" ");
+        const asIs = /%2e/i.test(path) ? ["--path-as-is"] : []; // newer versions of curl also remove encoded dots
+        const data = body ? ["-d", JSON.stringify(body)] : [];
+        return ["curl", "-sSN", ...asIs, ...login, connection.origin + path, ...data].map(quote).join(" ");
     }
     return own && !own.join().includes("\0") ? [tool, `--endpoints=${connection.origin}`, ...login, ...own].map(quote).join(" ") : "";
 }
