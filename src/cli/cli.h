@@ -48,7 +48,6 @@ enum endpoint_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
 
 struct cli_arguments {
     size_t endpoint_count;
-    bool endpoints_given; /* by an option or a variable */
     char endpoints[ENDPOINTS_MAX][MEMBER_ADDRESS_MAX + 1];
     enum endpoint_scheme schemes[ENDPOINTS_MAX];
     enum output_format output;
@@ -83,6 +82,7 @@ struct cli_arguments {
     const char *password_option, *password_file, *new_password_option, *new_password_file;
     char *password, *new_password; /* from cli_arguments_take_passwords */
     bool no_password, detail;
+    bool endpoints_given; /* by an option or a variable; else the configuration of a node may name one */
 
     /* certs */
     const char *certs_dir, *install_dir, *hosts;

@@ -86,21 +86,47 @@ static bool make_directory(const char *data_dir)
     return synced;
 }
 
-/* Take all rights of other users from the files that an earlier version or a copy has left. It opens none of them. */
-static void close_to_others(const char *data_dir)
+/* Take all rights of other users from a file that an earlier version or a copy has left. This does not open the file. */
+static void close_to_others(DIR *dir, const char *name)
+{
+    struct stat facts;
+    if (fstatat(dirfd(dir), name, &facts, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISLNK(facts.st_mode) &&
+        (facts.st_mode & S_IRWXO) != 0 &&
+        fchmodat(dirfd(dir), name, facts.st_mode & ALLPERMS & ~(mode_t)S_IRWXO, AT_SYMLINK_NOFOLLOW) != 0) {
+        log_event(LOG_WARNING, "all users of this machine have access to a file in the data directory",
+                  "file=\"%s\" reason=\"%s\" next=\"chmod o-rwx\"", name, strerrordesc_np(errno));
+    }
+}
+
+static void close_group_to_others(DIR *parent, const char *name)
+{
+    int fd = openat(dirfd(parent), name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    DIR *dir = fdopendir(fd);
+    ASSERT(dir != NULL); /* fails only without memory */
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+        if (e->d_name[0] != '.') {
+            close_to_others(dir, e->d_name);
+        }
+    }
+    (void)closedir(dir);
+}
+
+/* The directory itself and unknown files stay as they are, because the operator may use it for more. */
+static void close_all_to_others(const char *data_dir)
 {
     DIR *dir = opendir(data_dir);
     if (dir == NULL) {
         return;
     }
     for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-        struct stat facts;
-        bool ours =
-            strncmp(e->d_name, "raft.", strlen("raft.")) == 0 || strncmp(e->d_name, "group-", strlen("group-")) == 0;
-        if (ours && fstatat(dirfd(dir), e->d_name, &facts, 0) == 0 && (facts.st_mode & S_IRWXO) != 0 &&
-            fchmodat(dirfd(dir), e->d_name, facts.st_mode & ALLPERMS & ~(mode_t)S_IRWXO, 0) != 0) {
-            log_event(LOG_WARNING, "all users of this machine have access to data", "file=%s/%s next=\"chmod o-rwx\"",
-                      data_dir, e->d_name);
+        if (strncmp(e->d_name, "raft.", strlen("raft.")) == 0) {
+            close_to_others(dir, e->d_name);
+        } else if (strncmp(e->d_name, "group-", strlen("group-")) == 0) {
+            close_to_others(dir, e->d_name);
+            close_group_to_others(dir, e->d_name);
         }
     }
     (void)closedir(dir);
@@ -123,7 +149,7 @@ enum err data_dir_take(const char *data_dir, bool make, char *problem, size_t pr
     }
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     if (fcntl(fd, F_SETLK, &lock) == 0) {
-        close_to_others(data_dir);
+        close_all_to_others(data_dir);
         return OK;
     }
     struct flock holder = {.l_type = F_WRLCK, .l_whence = SEEK_SET};

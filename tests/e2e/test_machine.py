@@ -42,9 +42,9 @@ class Machine(unittest.TestCase):
         self.data.mkdir()
         for _ in range(2):
             self.cluster.start()
-            self.assertEqual([path.name for path in self.data.iterdir() if path.stat().st_mode & 0o007], [])
+            self.assertEqual([path.name for path in self.data.rglob("*") if path.stat().st_mode & 0o007], [])
             self.node.kill9()
-            for path in [*self.data.glob("raft.*"), self.data / "group-0"]:
+            for path in [*self.data.glob("raft.*"), self.data / "group-0", *self.data.glob("group-0/*")]:
                 path.chmod(0o755)
 
     def test_the_data_directory_of_etcd_is_refused(self):

@@ -286,8 +286,7 @@ static void other_cluster_name(void)
 {
     struct peer_hello n1 = raw_hello(1), n2 = raw_hello(2);
     strcpy(n2.cluster, "test");
-    expect_refusal(&n1, &n2, NULL, ERR_CLUSTER_MISMATCH,
-                   "node 'n2' is configured for cluster 'test', node 'n1' for ");
+    expect_refusal(&n1, &n2, NULL, ERR_CLUSTER_MISMATCH, "node 'n2' is configured for cluster 'test', node 'n1' for ");
 }
 
 static void other_cluster_id(void)
