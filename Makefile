@@ -13,6 +13,9 @@ PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd l
 PKG_CONFIG ?= pkg-config
 PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
+ifeq ($(shell $(PKG_CONFIG) --atleast-version=2 libjwt 2>/dev/null && echo newer),newer)
+$(error holdfast needs libjwt 1.x: with libjwt $(shell $(PKG_CONFIG) --modversion libjwt) it would refuse every JSON Web Token)
+endif
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wredundant-decls -Wvla -Wcast-qual -Wformat=2 -Wundef -Wwrite-strings \

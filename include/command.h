@@ -22,7 +22,7 @@
  *   TXN                   2       0         first key (1)  body, txn_body.h
  *   COMPACT               2       revision  empty          empty
  *   LEASE_GRANT           2       lease id  empty          stamp u64, ttl_s i64
- *   LEASE_REVOKE          2       lease id  empty          empty
+ *   LEASE_REVOKE          2       lease id  empty          empty (4)
  *   LEASE_KEEPALIVE       2       0         empty          stamp u64, lease ids i64 each, at least one
  *   LEASE_EXPIRE          2       lease id  empty          stamp u64, deadline_us u64
  *   CLOCK                 2       0         empty          stamp u64
@@ -38,16 +38,17 @@
  *   LEASE_JOIN            4       lease id  empty          group u32 (3)
  *   LEASE_COUNT           4       lease id  empty          revision of JOIN u64 (3)
  *   DONE                  4       change    empty          empty (3)
- *   AUTH                  4       0         empty          a change of users or roles, auth.h
+ *   AUTH                  4       0         empty          a change of users or roles, auth.h (4)
  *   CHECKED               4       revision  empty          an encoded command (2)
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
  *   (2) of any operation but AT and CHECKED, with its own stamp
  *   (3) for work of several groups; always inside AT
+ *   (4) with COMMAND_FORM_0_3 the format is 5, and a revocation has the keys that it may delete (key_spans.h)
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
- * own. The revision is 0 until the group's leader appends the entry. Like the stamp, the leader writes it without
- * decoding.
+ * own. The group's leader writes the revision when it appends the entry, like the stamp without decoding. Until then
+ * the number is the proposer's checked_index, as in struct query.
  *
  * Each operation has its own format number. A node that is too old for an operation then refuses it as written by a
  * newer version, instead of applying something else than the other nodes. The stamp is the leader's cluster time when
@@ -101,7 +102,8 @@ enum command_flag {
     COMMAND_IGNORE_LEASE = 4, /* put: keep the old lease (the key must exist) */
     COMMAND_PHYSICAL = 8,     /* compact: answer when the rows are gone from this node's file */
     COMMAND_GROWS = 16,       /* take, decide: the change may make the store larger (command_grows) */
-    COMMAND_WIDE = 32, /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
+    COMMAND_WIDE = 32,     /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
+    COMMAND_FORM_0_3 = 64, /* revoke, auth: the second field has the form of holdfast 0.3, and the format is 5 */
 };
 
 /* A wide command has so many revisions, which end with that of its AT. No other write or read gets one of them. */
@@ -128,6 +130,7 @@ struct command {
         struct view ids;       /* keepalive: 8 bytes each, command_id_at */
         struct view inner;     /* at: an encoded command */
         struct view map;       /* map */
+        struct view within;    /* revoke with COMMAND_FORM_0_3 */
     };
     uint64_t cluster_time_us; /* grant, keepalive, expire, clock: the stamp; 0: not stamped yet */
     int64_t ttl_s;            /* grant */
@@ -159,9 +162,14 @@ void command_stamp(uint8_t *encoded, size_t size, uint64_t cluster_time_us);
 struct view command_innermost(struct view in);
 /* Whether only clients send this operation. While authentication is on, it must be inside CHECKED or AT. */
 bool command_needs_rights(enum command_op op);
+/* An encoded command inside AT, for a proposal. */
+struct bytes command_at(struct view inner, uint64_t checked_index);
+/* The checked_index of a proposal that has no revision yet; 0 if it is no AT. */
+uint64_t command_checked_index(struct view in);
 /* Whether the leader must give a revision to this encoded command: it is AT. */
 bool command_takes_revision(struct view in);
-/* How many it takes: 0, 1 or COMMAND_WIDE_REVISIONS. */
+/* How many it takes: 0, 1 or COMMAND_WIDE_REVISIONS. A compaction changes no key, so it takes none. Its AT names the next
+ * revision, which the next write still gets. */
 uint32_t command_revision_count(struct view in);
 /* Writes the revision into such a command; other commands stay unchanged. For the leader, as command_stamp. */
 void command_set_revision(uint8_t *encoded, size_t size, int64_t revision);
@@ -215,6 +223,7 @@ struct result {
     int64_t compact_revision;  /* for ERR_COMPACTED; 0 otherwise */
     uint64_t map_version;      /* the partition map with which the group's keys have changed last; 0: no partitions */
     int64_t physical_revision; /* compact: answer once kv.db has no rows below this revision; 0: at once */
+    uint64_t applied_index;    /* QUERY_REVISION of a replica on this node */
     int64_t count;             /* query: keys in the range; delete: keys deleted */
     bool more;
     bool partial;          /* range in parts (kv.h): another part follows */

@@ -274,6 +274,7 @@ struct raft_index {
     uint64_t cluster_time_us; /* RAFT_APPLIED: the greatest time stamp in the applied entries; 0: none */
     uint64_t lease_count;     /* RAFT_APPLIED */
     int64_t revision;         /* RAFT_APPLIED: of the store */
+    uint32_t decider;         /* RAFT_APPLIED: of the change that holds this group; the group itself if it is free */
 };
 
 /*
@@ -307,11 +308,14 @@ struct group_reported {
     struct msg base;
     struct group_report report;
     uint64_t settled_index; /* the members are committed, and in force at this index; 0: they are changing */
+    uint32_t decider;       /* as in struct raft_index */
 };
 
 /* courier -> raft of group 0 and relay (RAFT_BOARD): the newest report of each group of the map. */
 struct group_board {
     struct msg base;
+    struct outages outages;
+    struct rooms rooms; /* of the other nodes */
     size_t count;
     struct group_report reports[];
 };
@@ -631,6 +635,8 @@ struct watch_changes {
     uint64_t epoch;
     int64_t from_revision, revision;
     int64_t compact_revision;
+    int64_t kept_revision;      /* not 0: history is still whole from here on (node/apply/compaction_grace.h) */
+    int64_t events_from;        /* kv_events_from */
     int64_t committed_revision; /* kv.db holds everything up to this revision */
     struct event_block events;  /* owned */
     bool unrecorded;            /* no events: all changes since from_revision are deletions in this range: */
@@ -653,6 +659,7 @@ struct watch_create {
     struct bytes key, range_end;
     int64_t start_revision; /* 0: from now on */
     bool no_put, no_delete, prev_kv, progress_notify, fragment;
+    bool resumes; /* span -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
     /* watch -> span, when a cluster gets partitions: the client has this watcher already. With start_revision 0 the
      * message is about the stream: watch_id is its next id, and the client has yet to acknowledge `in_flight`. */
     bool handed_over;
@@ -885,11 +892,14 @@ struct client_state {
     struct msg base;
     uint64_t cluster_id, member_id, leader_id, term;
     bool voting_suspended;
-    bool low_space;    /* a voter is short of disk space: writes that need room are refused */
-    bool list_ignored; /* the configuration lists partitions, but the cluster began without them */
+    bool low_space;       /* a voter is short of disk space: writes that need room are refused */
+    bool rights_in_doubt; /* the cluster may well have newer users and roles than this node (consensus/raft_rights.c) */
+    bool list_ignored;    /* the configuration lists partitions, but the cluster began without them */
     enum client_port port;
     unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
+    struct outages outages;
+    struct rooms rooms;
 };
 
 /* snapshot -> client: a hash, or the next chunk of a copy of kv.db. */
@@ -944,6 +954,7 @@ struct password_job {
     struct msg base;
     uint64_t number;      /* call_stream_number of the call */
     uint64_t deadline_us; /* do not begin after this time */
+    uint64_t origin;      /* stands for the client's address */
     char password[PASSWORD_MAX + 1];
     char hash[AUTH_HASH_SIZE + 1]; /* PASSWORD_CHECK: "" matches no password */
     struct auth_login login;       /* PASSWORD_CHECK */

@@ -7,19 +7,21 @@
 #include <endian.h>
 #include <string.h>
 
-/* About the memory of each item beside its keys. Not sizeof, because all nodes must count the same. */
-#define NAMED_BYTES ((size_t)384) /* a user or role */
-#define ITEM_BYTES  ((size_t)64)  /* a permission, or a role of a user */
+#define ROLE_ROW_BYTES ((size_t)2048) /* from this size of a role on, each new permission gets a row of its own */
+#define KIND_FORM_0_3  128U
 
 void auth_change_encode(const struct auth_change *change, struct buffer *out)
 {
-    buffer_u8(out, (uint8_t)change->kind);
+    buffer_u8(out, (uint8_t)(change->kind | (change->form_0_3 ? KIND_FORM_0_3 : 0)));
     buffer_u8(out, (uint8_t)change->access);
     buffer_view(out, view_of_text(change->user));
     buffer_view(out, view_of_text(change->role));
     buffer_view(out, view_of_text(change->hash));
     buffer_view(out, change->key);
     buffer_view(out, change->range_end);
+    if (change->kind == AUTH_SIGNER) {
+        buffer_u64(out, change->unsigned_until_s);
+    }
     buffer_u64(out, change->checked_revision);
 }
 
@@ -35,14 +37,19 @@ enum err auth_change_decode(struct view in, struct auth_change *out)
     struct reader r = {.data = in.data, .size = in.size};
     struct auth_change c = {0};
     char hash[AUTH_NAME_MAX + 1];
-    uint8_t kind = reader_u8(&r);
+    unsigned kind = reader_u8(&r);
+    c.form_0_3 = (kind & KIND_FORM_0_3) != 0;
+    kind &= ~KIND_FORM_0_3;
     uint8_t access = reader_u8(&r);
     bool texts = auth_name_copy(reader_view(&r), c.user) && auth_name_copy(reader_view(&r), c.role) &&
                  auth_name_copy(reader_view(&r), hash) && strlen(hash) <= AUTH_HASH_SIZE;
     c.key = reader_view(&r);
     c.range_end = reader_view(&r);
+    c.unsigned_until_s = kind == AUTH_SIGNER ? reader_u64(&r) : 0;
     c.checked_revision = reader_u64(&r);
-    if (!texts || r.failed || r.size > 0 || kind < AUTH_ENABLE || kind > AUTH_ROLE_REVOKE || access > AUTH_READ_WRITE) {
+    bool known = kind == AUTH_SIGNER ? c.form_0_3 && c.key.size == AUTH_SIGNER_BYTES && c.unsigned_until_s <= INT64_MAX
+                                     : kind >= AUTH_ENABLE && kind <= AUTH_ROLE_REVOKE;
+    if (!texts || r.failed || r.size > 0 || !known || access > AUTH_READ_WRITE) {
         return ERR_MALFORMED;
     }
     c.kind = (enum auth_change_kind)kind;
@@ -57,7 +64,7 @@ static bool is_root(const char *name)
     return strcmp(name, AUTH_ROOT) == 0;
 }
 
-static enum err enable(struct auth *auth)
+static enum err enable(struct auth *auth, const struct auth_change *c, const struct auth_writer *writer)
 {
     const struct auth_user *root = auth_user(auth, AUTH_ROOT);
     if (root == NULL) {
@@ -68,7 +75,22 @@ static enum err enable(struct auth *auth)
     }
     auth->enabled = true;
     auth->enabled_revision = auth->revision + 1;
+    if (c->form_0_3) { /* no earlier token counts any more */
+        auth->signed_only = true;
+        auth->unsigned_until_s = 0;
+        auth_rows_write_signers(auth, writer);
+    }
     return OK;
+}
+
+static void add_signer(struct auth *auth, const struct auth_change *c, const struct auth_writer *writer)
+{
+    if (!auth->signed_only) {
+        auth->signed_only = true;
+        auth->unsigned_until_s = c->unsigned_until_s;
+    }
+    auth_signer_add(auth, c->key.data);
+    auth_rows_write_signers(auth, writer);
 }
 
 /* ---- users ---------------------------------------------------------------------------------------- */
@@ -105,19 +127,19 @@ static enum err change_user(struct auth *auth, const struct auth_change *c)
         if (!is_root(c->role) && auth_role(auth, c->role) == NULL) {
             return ERR_ROLE_NOT_FOUND;
         }
-        auth_user_grant(user, c->role);
+        auth_user_grant(auth, user, c->role);
     } else {
         if (!auth_has_role(user, c->role)) {
             return ERR_ROLE_NOT_GRANTED;
         }
-        auth_user_revoke(user, c->role);
+        auth_user_revoke(auth, user, c->role);
     }
     return OK;
 }
 
 /* ---- roles ---------------------------------------------------------------------------------------- */
 
-static enum err add_role(struct auth *auth, const struct auth_change *c)
+static enum err add_role(struct auth *auth, const struct auth_change *c, const struct auth_writer *writer)
 {
     if (c->role[0] == '\0') {
         return ERR_ROLE_EMPTY;
@@ -126,16 +148,24 @@ static enum err add_role(struct auth *auth, const struct auth_change *c)
         return ERR_ROLE_EXISTS;
     }
     (void)auth_role_add(auth, c->role);
+    auth_rows_write_role(auth, c->role, writer);
     return OK;
 }
 
 static void delete_role(struct auth *auth, const char *name, const struct auth_writer *writer)
 {
+    const struct auth_role *role = auth_role(auth, name);
+    for (size_t i = 0; i < role->count; i++) {
+        if (role->permissions[i].own_row) {
+            auth_rows_write_permission(name, &role->permissions[i], true, writer);
+        }
+    }
     auth_role_remove(auth, name);
+    auth_rows_write_role(auth, name, writer);
     for (size_t i = 0; i < auth->users.count; i++) {
         struct auth_user *user = auth->users.items[i];
         if (auth_has_role(user, name)) {
-            auth_user_revoke(user, name);
+            auth_user_revoke(auth, user, name);
             auth_rows_write_user(auth, user->name, writer);
         }
     }
@@ -149,10 +179,26 @@ static enum err change_role(struct auth *auth, const struct auth_change *c, cons
     }
     if (c->kind == AUTH_ROLE_DELETE) {
         delete_role(auth, c->role, writer);
-    } else if (c->kind == AUTH_ROLE_GRANT) {
-        auth_role_grant(role, c->access, c->key, c->range_end);
-    } else if (!auth_role_revoke(role, c->key, c->range_end)) {
+        return OK;
+    }
+    struct auth_permission *p = auth_role_find(role, c->key, c->range_end);
+    bool revokes = c->kind == AUTH_ROLE_REVOKE;
+    if (revokes && p == NULL) {
         return ERR_PERMISSION_NOT_GRANTED;
+    }
+    bool own_row = p != NULL ? p->own_row : c->form_0_3 && role->bytes >= ROLE_ROW_BYTES;
+    if (!revokes) {
+        p = auth_role_grant(auth, role, c->access, c->key, c->range_end);
+        p->own_row = own_row;
+    }
+    if (own_row) {
+        auth_rows_write_permission(c->role, p, revokes, writer);
+    }
+    if (revokes) {
+        auth_role_revoke(auth, role, p);
+    }
+    if (!own_row) {
+        auth_rows_write_role(auth, c->role, writer);
     }
     return OK;
 }
@@ -178,6 +224,9 @@ static bool is_done_already(const struct auth *auth, const struct auth_change *c
         const struct auth_user *user = auth_user(auth, c->user);
         return user != NULL && auth_has_role(user, c->role);
     }
+    if (c->kind == AUTH_SIGNER) {
+        return auth_signer(auth, c->key) != NULL;
+    }
     return c->kind == (auth->enabled ? AUTH_ENABLE : AUTH_DISABLE);
 }
 
@@ -186,7 +235,10 @@ static enum err carry_out(struct auth *auth, const struct auth_change *c, const 
     enum err error = OK;
     switch (c->kind) {
     case AUTH_ENABLE:
-        return enable(auth);
+        return enable(auth, c, writer);
+    case AUTH_SIGNER:
+        add_signer(auth, c, writer);
+        break;
     case AUTH_DISABLE:
         auth->enabled = false;
         break;
@@ -204,10 +256,7 @@ static enum err carry_out(struct auth *auth, const struct auth_change *c, const 
     case AUTH_ROLE_DELETE:
     case AUTH_ROLE_GRANT:
     case AUTH_ROLE_REVOKE:
-        error = c->kind == AUTH_ROLE_ADD ? add_role(auth, c) : change_role(auth, c, writer);
-        if (error == OK) {
-            auth_rows_write_role(auth, c->role, writer);
-        }
+        error = c->kind == AUTH_ROLE_ADD ? add_role(auth, c, writer) : change_role(auth, c, writer);
         break;
     }
     return error;
@@ -217,38 +266,20 @@ static bool may_take_a_right(const struct auth *auth, const struct auth_change *
 {
     if (c->kind == AUTH_ROLE_GRANT) { /* it may replace a wider permission */
         const struct auth_role *role = auth_role(auth, c->role);
-        return role != NULL && (auth_role_access(role, c->key, c->range_end) & ~(unsigned)c->access) != 0;
+        const struct auth_permission *p = role != NULL ? auth_role_find(role, c->key, c->range_end) : NULL;
+        return p != NULL && (p->access & ~(unsigned)c->access) != 0;
     }
     return c->kind != AUTH_USER_ADD && c->kind != AUTH_ROLE_ADD && c->kind != AUTH_USER_GRANT;
-}
-
-static size_t role_bytes(const struct auth_role *role)
-{
-    size_t bytes = NAMED_BYTES;
-    for (size_t i = 0; i < role->count; i++) {
-        bytes += ITEM_BYTES + role->permissions[i].key.size + role->permissions[i].range_end.size;
-    }
-    return bytes;
 }
 
 bool auth_change_fits(const struct auth *auth, const struct auth_change *change)
 {
     const struct auth_role *role = change->kind == AUTH_ROLE_GRANT ? auth_role(auth, change->role) : NULL;
     size_t bytes = NAMED_BYTES + change->key.size + change->range_end.size;
-    if (may_take_a_right(auth, change)) {
+    if (change->kind == AUTH_SIGNER || may_take_a_right(auth, change)) {
         return true;
     }
-    if (role != NULL && role_bytes(role) + bytes > AUTH_ROLE_BYTES_MAX) {
-        return false;
-    }
-    for (size_t i = 0; i < auth->users.count; i++) {
-        const struct auth_user *user = auth->users.items[i];
-        bytes += NAMED_BYTES + user->roles.count * ITEM_BYTES;
-    }
-    for (size_t i = 0; i < auth->roles.count; i++) {
-        bytes += role_bytes(auth->roles.items[i]);
-    }
-    return bytes <= AUTH_BYTES_MAX;
+    return (role == NULL || role->bytes + bytes <= AUTH_ROLE_BYTES_MAX) && auth->bytes + bytes <= AUTH_BYTES_MAX;
 }
 
 enum err auth_change_apply(struct auth *auth, const struct auth_change *change, const struct auth_writer *writer)
@@ -261,7 +292,8 @@ enum err auth_change_apply(struct auth *auth, const struct auth_change *change, 
     }
     bool restricts = may_take_a_right(auth, change);
     enum err error = carry_out(auth, change, writer);
-    if (error == OK) {
+    auth->changes += error == OK ? 1 : 0;
+    if (error == OK && change->kind != AUTH_SIGNER) {
         auth->revision++;
         if (restricts) {
             auth->restricted_revision = auth->revision;

@@ -83,6 +83,7 @@ struct cli_arguments {
     char *password, *new_password; /* from cli_arguments_take_passwords */
     bool no_password, detail;
     bool endpoints_given; /* by an option or a variable; else the configuration of a node may name one */
+    bool user_is_name; /* `user` has no password after a colon */
 
     /* certs */
     const char *certs_dir, *install_dir, *hosts;
@@ -141,6 +142,9 @@ enum cli_exit cli_call_message(struct cli_session *session, const char *path, co
 /* Try one address once and print nothing. problem: the reason of a failure (problem_size bytes). */
 enum cli_exit cli_call_one(const char *address, const char *path, struct view request, uint32_t timeout_ms,
                            struct cli_answer *out, char *problem, size_t problem_size);
+
+/* Before a request that needs this feature level: say on stderr if it ends the way back from an upgrade. */
+void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level);
 
 /* Print a row for each Raft group of a cluster with partitions (`cluster status`), as a table or as a JSON array. After an
  * error nothing is printed on stdout. */

@@ -13,7 +13,7 @@
 
 #define PROBLEM_TEXT_MAX 2048
 #define FILES_UMASK      0027       /* as in the systemd unit: all keys and values are in them */
-#define BUMP_ADVICE      1000000000 /* more revisions than a cluster makes between two backups */
+#define BUMP_ADVICE      "100000000000" /* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
 
 /* The number of voters in a cluster that is created from these files. */
 static struct membership_policy policy_of(const struct config *config)
@@ -21,7 +21,7 @@ static struct membership_policy policy_of(const struct config *config)
     struct membership_policy policy = {.voters = config->voters, .heal_after_s = config->heal_after_s};
     if (config->voters == CONFIG_VOTERS_LISTED) {
         bool others_join = config->bootstrap || config->join_count > 0 || config->discovery_srv[0] != '\0';
-        policy.voters = others_join ? POLICY_VOTERS_AUTO : (uint32_t)config->member_count;
+        policy.voters = others_join || config->member_count == 1 ? POLICY_VOTERS_AUTO : (uint32_t)config->member_count;
     }
     return policy;
 }
@@ -53,8 +53,35 @@ static void print_revisions(const struct backup_facts *f, int64_t bump)
     }
     printf("revision       %" PRId64
            ", as in the backup. Clients that saw later revisions of the old cluster will miss "
-           "changes: unless all of them start again, add --bump-revision %d\n",
+           "changes: unless all of them start again, add --bump-revision %s\n",
            f->revision, BUMP_ADVICE);
+}
+
+static bool lists_a_node(const struct config *config, const struct partition *p)
+{
+    for (size_t i = 0; i < config->member_count; i++) {
+        for (size_t k = 0; k < p->node_count; k++) {
+            if (strcmp(config->members[i].name, p->nodes[k]) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void print_partitions(const struct partition_map *map, const struct config *config)
+{
+    if (map->count > 0) {
+        printf(
+            "partitions     %zu, as in the backup; they begin on this node, and move to their nodes when these join\n",
+            map->count);
+    }
+    for (const struct partition *p = map->items; map->count > 0 && p < map->items + map->count; p++) {
+        if (p->node_count > 0 && !lists_a_node(config, p)) {
+            printf("               %s has only this node until %s joins; 'holdfastctl partition move' names others\n",
+                   p->name, p->nodes[0]);
+        }
+    }
 }
 
 /* Print how the other nodes join again. */
@@ -136,6 +163,7 @@ static enum cli_exit restore_node(const struct cli_arguments *arguments, const c
     if (error == OK && !json) {
         restore_print_backup(path, backup_facts(b));
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
+        print_partitions(&backup_facts(b)->partitions, config);
         print_revisions(backup_facts(b), bump);
         (void)fflush(stdout);
     }

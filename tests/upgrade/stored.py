@@ -15,6 +15,7 @@ from typing import Any
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 import rpc  # noqa: E402
+import users  # noqa: E402
 
 ALL = b"\0"
 LEFT_OUT: dict[str, set[str]] = {
@@ -32,14 +33,17 @@ def _key_value(kv: Any) -> list[object]:
     return [kv.key.hex(), kv.value.hex(), kv.create_revision, kv.mod_revision, kv.version, kv.lease]
 
 
-def answers(client: rpc.Client, compacted: int) -> dict[str, Any]:
-    """What a client is told: the keys at every revision from `compacted` on, leases and members."""
+def keys(client: rpc.Client, revision: int = 0) -> list[list[object]]:
+    return [_key_value(kv) for kv in client.range(ALL, ALL, revision=revision).kvs]
+
+
+def answers(client: rpc.Client, compacted: int, last: int | None = None) -> dict[str, Any]:
+    """What a client is told: the keys at every revision from `compacted` to `last` or the newest, leases and members."""
     types = client.rpc
     newest = client.range(ALL, ALL)
     revisions = {}
-    for revision in range(compacted, newest.header.revision + 1):
-        found = client.range(ALL, ALL, revision=revision)
-        revisions[str(revision)] = [_key_value(kv) for kv in found.kvs]
+    for revision in range(compacted, (last or newest.header.revision) + 1):
+        revisions[str(revision)] = keys(client, revision)
     leases = []
     listed = client.call("/etcdserverpb.Lease/LeaseLeases", types.LeaseLeasesRequest(), types.LeaseLeasesResponse)
     for lease in sorted(found.ID for found in listed.leases):
@@ -48,6 +52,12 @@ def answers(client: rpc.Client, compacted: int) -> dict[str, Any]:
         leases.append([lease, told.grantedTTL, [key.hex() for key in told.keys]])
     members = sorted([m.ID, m.name, m.isLearner] for m in client.members().members)
     return {"revisions": revisions, "leases": leases, "members": members}
+
+
+def rights(root: users.User) -> dict[str, Any]:
+    return {"users": {name: list(root.auth("UserGet", name=name).roles) for name in root.auth("UserList").users},
+            "roles": {name: [[p.permType, p.key.hex(), p.range_end.hex()] for p in root.auth("RoleGet", role=name).perm]
+                      for name in root.auth("RoleList").roles}}
 
 
 def rows(data_dir: pathlib.Path, like: dict[str, list[list[object]]] | None = None) -> dict[str, list[list[object]]]:

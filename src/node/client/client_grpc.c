@@ -9,10 +9,11 @@
  * Invariants
  *  1. A call lives as long as its stream: not finish or fail, but the stream's `closed` frees it.
  *  2. If a client does not read the answers on a stream, it can send at most one more window of requests: the window
- *     opens again when the answers have drained.
+ *     opens again when the answers have drained. The same holds while the call is paused.
  */
 #include "client_grpc.h"
 
+#include "access/access.h"
 #include "client_actor.h"
 #include "http/client_web.h"
 
@@ -118,10 +119,11 @@ static void arm_drained(struct client_call *call)
     if (call->drain_wanted) {
         mark = (size_t)call->drain_mark;
     }
-    if (call->unread > 0 && mark < STREAM_QUEUED_BYTES_MAX) {
+    bool opens = call->unread > 0 && !call->paused;
+    if (opens && mark < STREAM_QUEUED_BYTES_MAX) {
         mark = STREAM_QUEUED_BYTES_MAX;
     }
-    if (call->drain_wanted || call->unread > 0) {
+    if (call->drain_wanted || opens) {
         http2_want_drained(call->stream, mark);
         connection_touch(call->connection);
     }
@@ -142,6 +144,7 @@ const struct call_transport grpc_transport = {
     .finish = grpc_finish,
     .fail = grpc_fail,
     .want_drained = grpc_want_drained,
+    .resume = arm_drained,
 };
 
 /* ---- requests ------------------------------------------------------------------------------------- */
@@ -286,11 +289,11 @@ static void refuse_message(struct client_actor *a, struct client_call *call, enu
 static void dispatch_compressed(struct client_actor *a, struct client_call *call, struct view compressed)
 {
     struct buffer message = {0};
-    enum err error = grpc_inflate(grpc_encoding_of(call->stream->grpc_encoding), compressed, a->message_max, &message);
+    size_t size_max = call->stranger.queue != NULL ? STRANGER_INFLATED_BYTES_MAX : a->message_max;
+    enum err error = grpc_inflate(grpc_encoding_of(call->stream->grpc_encoding), compressed, size_max, &message);
     if (error == ERR_TOO_LARGE) {
         char text[96];
-        (void)snprintf(text, sizeof text, "grpc: received message after decompression larger than max %zu",
-                       a->message_max);
+        (void)snprintf(text, sizeof text, "grpc: received message after decompression larger than max %zu", size_max);
         call_fail(a, call, (struct rpc_error){GRPC_RESOURCE_EXHAUSTED, text});
     } else if (error != OK) {
         call_fail(a, call,
@@ -307,17 +310,10 @@ static void dispatch_compressed(struct client_actor *a, struct client_call *call
     buffer_free(&message);
 }
 
-static void on_data(void *context, struct http2_stream *s, struct view data)
+static void take_data(struct client_actor *a, struct client_call *call, struct view data)
 {
-    struct client_connection *c = context;
-    struct client_actor *a = client_actor_of(c);
-    struct client_call *call = s->owner;
+    struct http2_stream *s = call->stream;
     size_t size = data.size;
-
-    if (call->transport != &grpc_transport) {
-        web_http2_data(c, s, data);
-        return;
-    }
     while (!call->answered && !call->dispatched) {
         struct view message;
         enum grpc_read got = grpc_reader_next(&call->reader, &data, &message);
@@ -345,9 +341,9 @@ static void on_data(void *context, struct http2_stream *s, struct view data)
         }
     }
     if (call->long_lived && !call->answered) {
-        call_partial(a, call, !grpc_reader_is_empty(&call->reader));
+        call_partial(a, call, !call->paused && !grpc_reader_is_empty(&call->reader));
     }
-    if (call->long_lived && !call->answered && s->queued_bytes > STREAM_QUEUED_BYTES_MAX) {
+    if (call->long_lived && !call->answered && (call->paused || s->queued_bytes > STREAM_QUEUED_BYTES_MAX)) {
         call->unread += size;
         arm_drained(call);
     } else {
@@ -355,15 +351,8 @@ static void on_data(void *context, struct http2_stream *s, struct view data)
     }
 }
 
-static void on_ended(void *context, struct http2_stream *s)
+static void take_end(struct client_actor *a, struct client_call *call)
 {
-    struct client_connection *c = context;
-    struct client_actor *a = client_actor_of(c);
-    struct client_call *call = s->owner;
-    if (call->transport != &grpc_transport) {
-        web_http2_ended(c, s);
-        return;
-    }
     if (call->answered) {
         return;
     }
@@ -376,11 +365,59 @@ static void on_ended(void *context, struct http2_stream *s)
     }
 }
 
+/* A few compressed bytes can cost much time and memory. So they wait in call->unchecked until their user is proven. */
+static void check_user(struct client_actor *a, struct client_call *call)
+{
+    if (!access_require(a, call, &(struct need){.kind = NEED_USER}, check_user)) {
+        return;
+    }
+    struct buffer waiting = call->unchecked;
+    call->unchecked = (struct buffer){0};
+    call_refund(a, call, waiting.size);
+    take_data(a, call, view_of(waiting.data, waiting.size));
+    buffer_free(&waiting);
+    if (call->stream->ended) {
+        take_end(a, call);
+    }
+    connection_touch(call->connection);
+}
+
+static void on_data(void *context, struct http2_stream *s, struct view data)
+{
+    struct client_connection *c = context;
+    struct client_actor *a = client_actor_of(c);
+    struct client_call *call = s->owner;
+    bool first = call->unchecked.size == 0;
+    if (call->transport != &grpc_transport) {
+        web_http2_data(c, s, data);
+    } else if (call->answered || call->trusted || call->stranger.queue == NULL || !call->reader.takes_compressed) {
+        take_data(a, call, data);
+    } else if (!call_charge(a, call, data.size)) {
+        call_fail_with(a, call, ERR_OVERLOAD);
+    } else {
+        buffer_append(&call->unchecked, data.data, data.size);
+        if (first && data.size > 0) {
+            check_user(a, call);
+        }
+    }
+}
+
+static void on_ended(void *context, struct http2_stream *s)
+{
+    struct client_connection *c = context;
+    struct client_call *call = s->owner;
+    if (call->transport != &grpc_transport) {
+        web_http2_ended(c, s);
+    } else if (call->unchecked.size == 0) {
+        take_end(client_actor_of(c), call);
+    }
+}
+
 static void on_drained(void *context, struct http2_stream *s)
 {
     struct client_connection *c = context;
     struct client_call *call = s->owner;
-    if (call->unread > 0 && s->queued_bytes <= STREAM_QUEUED_BYTES_MAX) {
+    if (call->unread > 0 && !call->paused && s->queued_bytes <= STREAM_QUEUED_BYTES_MAX) {
         http2_consume(s, call->unread);
         call->unread = 0;
     }

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #define BATCH_LEASES_MAX 512
+#define BATCH_BYTES_MAX  16384
 
 struct lease_groups {
     size_t count;
@@ -39,7 +40,6 @@ struct lease_batch {
     struct lease_end *first, **last;
     size_t proposed; /* the first so many are in the change that is under way */
     size_t most;     /* in one change */
-    size_t probed;   /* groups that have answered a read since the last change */
     bool wide;       /* the first lease ends alone, in several revisions */
 };
 
@@ -95,7 +95,7 @@ static void ask(struct span_actor *a, void *job, enum err error)
     struct command command = span_command_of(e->request);
     UNUSED(error);
     command.deadline_us = e->lease.deadline_us;
-    command.flags = e->wide ? COMMAND_WIDE : 0;
+    command.flags = (uint16_t)((command.flags & COMMAND_FORM_0_3) | (e->wide ? COMMAND_WIDE : 0));
     e->due_again = false;
     span_job_propose(a, &e->job, GROUP_DEFAULT, &command,
                      e->request->request_id == 0 ? span_timeout_us(a) : e->request->deadline_us, asked);
@@ -113,7 +113,8 @@ void span_lease_end(struct span_actor *a, struct raft_propose *request)
     }
     e = span_job_create(a, sizeof(*e), request);
     e->request = request;
-    e->lease = (struct change_lease){.id = command.lease_id, .deadline_us = command.deadline_us};
+    e->lease =
+        (struct change_lease){.id = command.lease_id, .deadline_us = command.deadline_us, .within = command.within};
     if (request->request_id == 0) {
         pending_add(&a->expiries, (uint64_t)command.lease_id, e);
     }
@@ -144,11 +145,12 @@ static void batch_decided(struct span_actor *a, void *job, enum err error)
             e->job.result = result_create();
             e->job.result->revision = decision.revision;
             conclude(a, e, OK);
+        } else if (i < decision.path.size && decision.path.data[i] == CHANGE_LEASE_DENIED) {
+            conclude(a, e, ERR_PERMISSION_DENIED);
         } else {
             ask(a, e, OK);
         }
     }
-    b->probed = 0;
     b->wide = false;
     b->most = BATCH_LEASES_MAX;
     if (b->first != NULL) {
@@ -173,38 +175,22 @@ static bool is_repeated(const struct lease_batch *b, const struct lease_end *e)
     return other != e;
 }
 
-static void batch_probed(struct span_actor *a, void *job, enum err error)
-{
-    struct lease_batch *b = job;
-    if (error == OK) {
-        b->probed++;
-        batch_propose(a, b, OK);
-        return;
-    }
-    b->proposed = 0;
-    for (const struct lease_end *e = b->first; e != NULL; e = e->next) {
-        b->proposed++;
-    }
-    batch_decided(a, b, error);
-}
-
 static void batch_propose(struct span_actor *a, void *job, enum err error)
 {
     struct lease_batch *b = job;
     struct buffer body = {0};
     struct buffer second = {0};
     UNUSED(error);
-    /* A change holds the higher groups while it waits for a lower one. Expiries would do that again and again if the lower
-     * one had no leader. So it has to answer a read first. */
-    if (b->probed + 1 < b->groups.count) {
-        span_job_read(a, &b->job, b->groups.items[b->probed], &(struct query){.kind = QUERY_REVISION},
-                      span_timeout_us(a), batch_probed);
-        return;
-    }
     b->proposed = 0;
     for (const struct lease_end *e = b->first; e != NULL && b->proposed < b->most && !is_repeated(b, e); e = e->next) {
+        if (b->proposed > 0 && body.size + e->lease.within.size > BATCH_BYTES_MAX) {
+            break;
+        }
         buffer_u64(&body, (uint64_t)e->lease.id);
-        buffer_u64(&body, e->lease.deadline_us);
+        buffer_u64(&body, e->lease.within.size > 0 ? CHANGE_LEASE_WITHIN : e->lease.deadline_us);
+        if (e->lease.within.size > 0) {
+            buffer_view(&body, e->lease.within);
+        }
         b->proposed++;
     }
     struct change_decide d = {

@@ -51,19 +51,9 @@
 #define WATCH_SCAN_JOIN    10000     /* a watcher joins a scan that is at most this many revisions before it */
 #define WATCH_LINGER_US    (10 * UINT64_C(1000000)) /* apply continues to record after the last watcher has gone */
 #endif
-#define WATCH_UNPARK_MAX    64        /* watchers of one stream that continue in a round */
-#define WATCH_BATCH_BYTES   (1 << 20) /* a client actor's batch is sent when it has this size ... */
-#define WATCH_BATCH_COUNT   8192      /* ... or this many responses */
-#define WATCH_RESPONSE_COST 64
-#define WATCH_EVENT_COST    48 /* in addition to key and value */
-
-/* A stream may always have this much in flight, even if all streams together have too much. It is more than a client
- * actor receives before it acknowledges (WATCH_ACK_BYTES). */
-#ifndef HOLDFAST_SMALL_BOUNDS
-#define WATCH_STREAM_SHARE (16 * 1024)
-#else
-#define WATCH_STREAM_SHARE 500
-#endif
+#define WATCH_UNPARK_MAX    64                    /* watchers of one stream that continue in a round */
+#define WATCH_BATCH_BYTES   (1 << 20)             /* a client actor's batch is sent when it has this size ... */
+#define WATCH_BATCH_COUNT   8192                  /* ... or this many responses */
 #define WATCH_BUSY_RETRY_US (50 * UINT64_C(1000)) /* kv.db is locked by another process */
 
 struct watch_actor;
@@ -176,7 +166,7 @@ struct watch_actor {
     size_t deferred_count, deferred_capacity;
     uint64_t taken_bytes; /* of changes that were processed, not yet reported to apply */
     struct watch_ring ring;
-    int64_t compact_revision, committed_revision;
+    int64_t compact_revision, kept_revision, events_from, committed_revision; /* as in struct watch_changes */
     uint64_t off_at_us; /* when recording ends; UINT64_MAX: there are watchers */
 
     struct watch_index live;
@@ -204,6 +194,12 @@ struct watch_actor {
     uint64_t history_rows; /* read from kv.db for watchers */
     uint64_t events_sent;  /* to all watchers together */
 };
+
+/* A watcher that lacks an earlier revision than this one is cancelled. */
+static inline int64_t watch_first_revision(const struct watch_actor *a)
+{
+    return a->kept_revision != 0 && a->kept_revision < a->compact_revision ? a->kept_revision : a->compact_revision;
+}
 
 /* ---- watch_streams.c -------------------------------------------------------------------------------- */
 

@@ -4,7 +4,7 @@
  * Otherwise a *helper*, which is an internal call, finds out what is missing, and the check runs again:
  *  - it lets this node catch up, with a linearizable read of nothing,
  *  - it lets the password actor check Basic credentials,
- *  - it reads the keys of a lease.
+ *  - it asks for a key of a lease that is outside of the user's rights.
  */
 #include "access_parts.h"
 
@@ -32,10 +32,10 @@ static void helper_done(struct client_actor *a, struct client_call *helper, enum
 
 static void caught_up(struct client_actor *a, struct client_call *helper, const struct result *result)
 {
-    UNUSED(result);
-    check_of(helper)->caught_up = true;
     if (!helper->went_without_leader) {
-        a->auth_confirmed = a->auth_ever_confirmed = true;
+        check_of(helper)->caught_up = true;
+        ((struct client_call *)helper->state)->access->has_caught_up = true;
+        a->checked_index = result->applied_index > a->checked_index ? result->applied_index : a->checked_index;
     }
     helper_done(a, helper, OK);
 }
@@ -64,8 +64,18 @@ static enum err refusal_of_keys(const struct client_actor *a, const struct clien
 
 static void lease_read(struct client_actor *a, struct client_call *helper, const struct result *result)
 {
-    check_of(helper)->leases_checked++;
-    helper_done(a, helper, refusal_of_keys(a, helper->state, AUTH_WRITE, result));
+    struct check_state *check = check_of(helper);
+    check->leases_checked++;
+    helper_done(a, helper, refusal_of_keys(a, helper->state, check->leases_access, result));
+}
+
+/* As lease_read, after a read of this node's own state. */
+static void lease_read_here(struct client_actor *a, struct client_call *helper, const struct result *result)
+{
+    struct check_state *check = check_of(helper);
+    check->lease_in_doubt = refusal_of_keys(a, helper->state, check->leases_access, result) != OK;
+    check->leases_checked += check->lease_in_doubt ? 0 : 1;
+    helper_done(a, helper, OK);
 }
 
 static const struct call_ops catch_up_ops = {
@@ -74,12 +84,15 @@ static const struct call_ops password_ops = {
     .password = password_checked, .closed = helper_closed, .stopping = call_goes_on};
 static const struct call_ops lease_ops = {
     .reply = lease_read, .refused = helper_done, .closed = helper_closed, .stopping = call_goes_on};
+static const struct call_ops lease_here_ops = {
+    .reply = lease_read_here, .refused = helper_done, .closed = helper_closed, .stopping = call_goes_on};
 
 static struct client_call *helper_create(struct client_actor *a, struct client_call *call, const struct call_ops *ops)
 {
     struct client_call *helper = call_create_internal(a, ops);
     helper->state = call;
     helper->uncounted = true;
+    helper->origin = call->origin;
     call->access->check.helper = helper;
     return helper;
 }
@@ -100,15 +113,47 @@ void access_forget(struct client_actor *a, struct client_call *call)
 struct command access_command(const struct client_call *call)
 {
     struct command command;
-    enum err error = command_decode(command_innermost(bytes_view(&call->command)), &command);
+    enum err error = command_decode(bytes_view(&call->command), &command);
     ASSERT(error == OK); /* call_propose has encoded it */
     return command;
 }
 
+/* The keys to which the call's user has this access. They stay out if they are too large for a request. */
+static struct buffer spans_of(const struct client_actor *a, const struct client_call *call, enum auth_access access)
+{
+    struct buffer spans = {0};
+    auth_spans(a->auth, access_user(a, call), access, &spans);
+    if (spans.size > a->config.request_bytes_max) {
+        buffer_free(&spans);
+    }
+    return spans;
+}
+
+/* Another user may attach a key to the lease after the check. So the state machine checks again. */
+static void stamp_revocation(const struct client_actor *a, struct client_call *call, int64_t id)
+{
+    bool limited = a->auth->enabled && !auth_allows_all(a->auth, access_user(a, call), AUTH_WRITE);
+    struct buffer spans = limited ? spans_of(a, call, AUTH_WRITE) : (struct buffer){0};
+    const struct command revoke = {.op = COMMAND_LEASE_REVOKE,
+                                   .flags = spans.size > 0 ? COMMAND_FORM_0_3 : 0,
+                                   .lease_id = id,
+                                   .within = view_of(spans.data, spans.size)};
+    bytes_free(&call->command);
+    call->command = (struct bytes){.data = mem_alloc(command_size(&revoke)), .size = command_size(&revoke)};
+    command_encode(&revoke, call->command.data);
+    buffer_free(&spans);
+}
+
 void access_stamp(const struct client_actor *a, struct client_call *call)
 {
-    if (a->auth->enabled && access_command(call).op == COMMAND_AUTH) {
+    if (!a->auth->enabled && call->access == NULL) {
+        return;
+    }
+    const struct command command = access_command(call);
+    if (a->auth->enabled && command.op == COMMAND_AUTH) {
         auth_change_stamp(&call->command, a->auth->revision);
+    } else if (command.op == COMMAND_LEASE_REVOKE && !call->trusted && a->state.feature_level >= FEATURE_LEVEL_0_3) {
+        stamp_revocation(a, call, command.lease_id);
     }
 }
 
@@ -134,6 +179,9 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
     case NEED_KEYS:
         allowed = auth_allows(a->auth, user, AUTH_READ, need->key, need->range_end);
         break;
+    case NEED_LEASE:
+        auth_leases_add(a->auth, user, need->lease, leases);
+        return OK;
     case NEED_COMMAND: {
         struct command command = access_command(call);
         allowed = auth_allows_command(a->auth, user, &command, leases);
@@ -146,32 +194,65 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
     return allowed ? OK : ERR_PERMISSION_DENIED;
 }
 
-/* Whether authentication is on, or may be on soon. */
-static bool has_root(const struct client_actor *a)
-{
-    return auth_user(a->auth, AUTH_ROOT) != NULL;
-}
-
 static bool needs_leader(const struct client_call *call, const struct need *need)
 {
     if (need->kind == NEED_QUERY) {
-        return !need->query->serializable && call->max_staleness_us == 0;
+        return !need->query->serializable && (call->max_staleness_us == 0 || need->query->kind != QUERY_RANGE);
     }
     return need->kind == NEED_COMMAND || need->kind == NEED_CLUSTER || need->with_leader;
 }
 
-/* Whether an old copy could allow the call without any actor noticing (access.h, 4). */
+uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call)
+{
+    bool groups_check = a->span != NULL && a->state.feature_level >= FEATURE_LEVEL_0_3;
+    return groups_check && !call->trusted && !call->rights_outdated ? a->checked_index : 0;
+}
+
+/* Whether an old copy could allow the call without any actor noticing (access.h, 4 to 6). */
 static bool needs_newest_rights(const struct client_actor *a, const struct client_call *call, const struct need *need)
 {
-    bool of_keys = need->kind == NEED_KEYS || need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
-    if ((need->kind != NEED_CLUSTER && !(of_keys && a->span != NULL)) || a->index >= a->links->checking_count) {
+    if (a->index >= a->links->checking_count) {
         return false;
     }
-    if (!needs_leader(call, need)) { /* a new node may get the keys of a group before it gets the users */
-        return !a->auth_ever_confirmed;
+    if (!needs_leader(call, need)) {
+        bool first_watcher =
+            need->kind == NEED_KEYS && a->span != NULL && (call->access == NULL || !call->access->has_caught_up);
+        return a->state.rights_in_doubt || (a->checked_index == 0 && need->kind != NEED_USER) || first_watcher;
     }
-    /* Without the user root, calls for keys pay only once after each change of the leader. */
-    return !of_keys || !a->auth_confirmed || has_root(a);
+    bool is_step = need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
+    return need->kind == NEED_CLUSTER || (is_step && a->span != NULL && access_checked_index(a, call) == 0);
+}
+
+/* Whether the request lists all leases, and its user may not read all keys. */
+static bool reaches_all_leases(const struct client_actor *a, const struct client_call *call, const struct need *need)
+{
+    return a->auth->enabled && need->kind == NEED_QUERY && need->query->kind == QUERY_LEASES &&
+           !auth_allows_all(a->auth, access_user(a, call), AUTH_READ);
+}
+
+/*
+ * The id 0 stands for all leases. Renewals come often, and must go on while a partition elects a leader. So this node's own state
+ * allows them, except the first one of a stream in a cluster with one group.
+ */
+static enum err ask_about_lease(struct client_actor *a, struct client_call *call, const struct need *need, int64_t id)
+{
+    struct check_state *check = &call->access->check;
+    bool here = need->kind == NEED_LEASE && !check->lease_in_doubt && (call->access->asked_to_renew || a->span != NULL);
+    call->access->asked_to_renew = need->kind == NEED_LEASE;
+    check->leases_access = id == 0 ? AUTH_READ : AUTH_WRITE;
+    struct buffer spans =
+        spans_of(a, call, check->leases_access); /* without them the answer has all keys of the lease */
+    if (spans.size == 0 && id == 0) {
+        return ERR_TOO_LARGE;
+    }
+    const struct query keys = {.kind = QUERY_LEASE_TTL,
+                               .serializable = here,
+                               .lease = id,
+                               .want_keys = true,
+                               .body = view_of(spans.data, spans.size)};
+    call_query(a, helper_create(a, call, here ? &lease_here_ops : &lease_ops), &keys);
+    buffer_free(&spans);
+    return OK;
 }
 
 /* The result counts only if no helper was created. */
@@ -185,14 +266,14 @@ static enum err check_or_ask(struct client_actor *a, struct client_call *call, c
         check->leases_revision = a->auth->revision;
         check->leases_checked = 0;
     }
-    if (in_doubt && !check->caught_up && (a->state.leader_id != 0 || needs_leader(call, need))) {
+    if (in_doubt && !check->caught_up && (!calls_do_without_leader(a) || needs_leader(call, need))) {
         call_catch_up(a, helper_create(a, call, &catch_up_ops), !needs_leader(call, need));
     } else if (error == ERR_LOGIN_FAILED) {
         access_basic_ask(a, &call->access->caller, helper_create(a, call, &password_ops));
     } else if (error == OK && check->leases_checked < leases.count) {
-        const struct query keys = {
-            .kind = QUERY_LEASE_TTL, .lease = leases.ids[check->leases_checked], .want_keys = true};
-        call_query(a, helper_create(a, call, &lease_ops), &keys);
+        error = ask_about_lease(a, call, need, leases.ids[check->leases_checked]);
+    } else if (error == OK && check->leases_checked == 0 && reaches_all_leases(a, call, need)) {
+        error = ask_about_lease(a, call, need, 0);
     }
     mem_free(leases.ids);
     return error;
@@ -235,6 +316,9 @@ bool access_check(struct client_actor *a, struct client_call *call, const struct
         return false;
     }
     *check = (struct check_state){0};
+    if (*error == OK) {
+        strangers_remove(a, call);
+    }
     audit_refusal(a, call, need, *error);
     return true;
 }
