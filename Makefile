@@ -182,7 +182,7 @@ TSAN_FOLDERS := tests/stress
 TSAN_SINGLE  := $(filter-out $(ONE_THREAD),$(filter tests/unit/actor/% tests/unit/node/%,$(SINGLE_TESTS)))
 TSAN_ITEMS    = $(call test_items,tsan,$(TSAN_FOLDERS),$(TSAN_SINGLE))
 # The longest scripts first, so that none of them runs alone at the end.
-E2E_LONGEST  := $(patsubst %,tests/e2e/test_%.py,groups_crash groups lost_files members first_start lease restore names disk)
+E2E_LONGEST  := $(patsubst %,tests/e2e/test_%.py,promises groups_crash groups lost_files members first_start lease restore names disk)
 E2E_SCRIPTS  := $(E2E_LONGEST) $(filter-out $(E2E_LONGEST),\
     $(wildcard tests/web/test_*.py tests/e2e/test_*.py tests/diff/test_*.py tests/examples/test_*.py tests/upgrade/test_*.py))
 

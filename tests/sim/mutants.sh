@@ -61,7 +61,7 @@ report() { # name, result, remark
 
 # The last failure in a log, with the condition of its assertion.
 failure() { # log
-    grep -E '^(FAILED|bug: )' "$1" | tac | tr '\n' ' ' | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//'
+    grep -oE '(^FAILED|condition=).*' "$1" | sort | tr '\n' ' ' | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//'
 }
 
 # Sets $seed to the first one that fails by the check, or to nothing. $other is the first failure by another check.

@@ -7,7 +7,7 @@
 
 #include "whole.h"
 
-#include "node/client/client_actor.h"
+#include "node/client/access/access.h"
 #include "node/service/password_actor.h"
 
 #include <string.h>
@@ -244,6 +244,7 @@ static void look_at(struct port *port, const struct msg *m)
         } else if (slot->client != NULL && m->kind == CLIENT_PASSWORD &&
                    slot->call->stream_number == ((const struct password_job *)m)->number) {
             slot->client->login_revision = ((const struct password_job *)m)->login.revision;
+            slot->client->token_is_local = access_signer_is_missing(a);
         }
     }
 }

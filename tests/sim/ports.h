@@ -36,6 +36,7 @@ struct port_call {
     bool stalls;             /* the client does not read */
     bool relayed;            /* another node has answered a step of it */
     uint64_t login_revision; /* of the token that a log-in gets */
+    bool token_is_local;     /* the cluster did not have the key of that token */
 };
 
 /* The facts that a client knows about its port. */

@@ -40,6 +40,7 @@ struct rights {
 struct rights_call {
     uint32_t user;
     uint64_t login_revision;       /* of its token; 0: it has none */
+    bool token_is_local;           /* other nodes may not know the key of its token */
     bool needs_root;               /* otherwise: */
     unsigned access[RIGHTS_AREAS]; /* enum auth_access; 0: none */
 };

@@ -151,6 +151,7 @@ struct whole {
     struct {
         char token[TOKEN_MAX];
         uint64_t revision; /* 0: there is no token */
+        bool is_local;
     } logins[RIGHTS_USERS];
     uint64_t led_us[WHOLE_GROUPS + 1]; /* when the group last had a leader; 0: it has not been in the map */
     struct {
@@ -200,7 +201,7 @@ const char *whole_token(struct whole *w, struct rights_call *call);
 bool whole_is_refusal(struct whole *w, const struct rights_call *call, enum err error);
 bool whole_lacks_token(const struct whole *w, uint32_t user);
 void whole_log_in(struct whole_slot *slot, uint32_t user);
-void whole_logged_in(struct whole *w, uint32_t user, uint64_t revision, struct view answer);
+void whole_logged_in(struct whole *w, uint32_t user, const struct port_call *call, struct view answer);
 void whole_change_rights(struct whole *w, struct whole_slot *slot);
 
 /* ---- whole_health.c ---------------------------------------------------------------------------------- */

@@ -335,7 +335,7 @@ static void take_message(struct port_call *call, struct view message)
     } else if (op->kind == WHOLE_GRANT) {
         w->leases[whole_draw_below(w, ARRAY_COUNT(w->leases))] = (int64_t)slot->op + 1;
     } else if (op->kind == WHOLE_LOG_IN) {
-        whole_logged_in(w, op->rights.user, call->login_revision, message);
+        whole_logged_in(w, op->rights.user, call, message);
     } else if (op->kind == WHOLE_RENEW) {
         port_leave(call);
         ended(call, OK);

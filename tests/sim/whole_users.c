@@ -36,6 +36,7 @@ const char *whole_token(struct whole *w, struct rights_call *call)
 {
     bool anonymous = w->anonymous_one_in != 0 && random_below(&w->random, w->anonymous_one_in) == 0;
     call->login_revision = anonymous ? 0 : w->logins[call->user].revision;
+    call->token_is_local = w->logins[call->user].is_local;
     return call->login_revision == 0 ? "" : w->logins[call->user].token;
 }
 
@@ -44,7 +45,7 @@ bool whole_is_refusal(struct whole *w, const struct rights_call *call, enum err 
     if (error == ERR_TOKEN_INVALID && w->logins[call->user].revision == call->login_revision) {
         w->logins[call->user].revision = 0;
     }
-    return error == ERR_PERMISSION_DENIED || error == ERR_USER_EMPTY || error == ERR_TOKEN_INVALID;
+    return error == ERR_PERMISSION_DENIED || error == ERR_USER_EMPTY || (error == ERR_TOKEN_INVALID && !call->token_is_local);
 }
 
 bool whole_lacks_token(const struct whole *w, uint32_t user)
@@ -63,11 +64,12 @@ void whole_log_in(struct whole_slot *slot, uint32_t user)
     whole_call(slot, METHOD_AUTHENTICATE, &login.base);
 }
 
-void whole_logged_in(struct whole *w, uint32_t user, uint64_t revision, struct view answer)
+void whole_logged_in(struct whole *w, uint32_t user, const struct port_call *call, struct view answer)
 {
     Etcdserverpb__AuthenticateResponse *r = etcdserverpb__authenticate_response__unpack(NULL, answer.size, answer.data);
     text_copy(w->logins[user].token, sizeof(w->logins[user].token), r->token);
-    w->logins[user].revision = revision;
+    w->logins[user].revision = call->login_revision;
+    w->logins[user].is_local = call->token_is_local;
     etcdserverpb__authenticate_response__free_unpacked(r, NULL);
 }
 

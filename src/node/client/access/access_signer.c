@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * access_signer.c: tells the cluster the public key with which other nodes check this node's simple tokens (auth/token.h).
- * The first log-in after a start does that.
+ * The first log-in after a start does that. If it has no leader, the key follows when there is one.
  *
  * A cluster that holdfast 0.2 has run accepts unsigned tokens until it gets its first key. So there a node does not wait for a
  * log-in. The first key names the time at which all unsigned tokens have expired.
@@ -57,7 +57,7 @@ static void closed(struct client_actor *a, struct client_call *call)
 void access_signer_flush(struct client_actor *a)
 {
     static const struct call_ops ops = {.reply = proposed, .refused = refused, .timer = call_finish, .closed = closed};
-    if (a->auth != NULL && a->auth->enabled && !a->auth->signed_only && a->index == 0 && !a->signer_under_way &&
+    if (a->auth != NULL && a->auth->enabled && (a->signer_used || (!a->auth->signed_only && a->index == 0)) && !a->signer_under_way &&
         !a->stopping && a->state.leader_id != 0 && a->wall_offset_us != 0 && access_signer_is_missing(a)) {
         a->signer_under_way = true;
         access_signer_propose(a, call_create_internal(a, &ops));

@@ -166,6 +166,7 @@ static void login_reply(struct client_actor *a, struct client_call *call, const 
         access_signer_propose(a, call);
         return;
     }
+    a->signer_used = a->signer_used || access_signer_is_missing(a);
     state->revision = result->revision;
     access_check_password(a, call, view_of_text(state->request.change.user), state->request.password, true);
 }
