@@ -243,7 +243,8 @@ bool rooms_note(struct rooms *rooms, uint64_t id, uint64_t bytes)
 uint64_t placement_transfer_bytes(uint64_t row_bytes, uint64_t log_keep_bytes)
 {
     uint64_t log_bytes = log_keep_bytes + LOG_SLACK_BYTES;
-    return row_bytes + (2 * row_bytes < log_bytes ? 2 * row_bytes : log_bytes);
+    uint64_t copies_bytes = 7 * row_bytes / 2; /* raft.db, both write-ahead logs, and a step that is under way */
+    return row_bytes + (copies_bytes < log_bytes ? copies_bytes : log_bytes);
 }
 
 const struct member *placement_lacks_room(const struct partition *p, const struct configuration *cluster,

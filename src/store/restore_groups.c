@@ -69,7 +69,7 @@ static const char *const moves[] = {
     "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND length(?2) = 0",
     "INSERT INTO other.history SELECT * FROM main.history WHERE change IN (SELECT change FROM other.current)",
     "INSERT INTO other.leases SELECT DISTINCT lease, 1, 1 << 62, 0 FROM other.current WHERE lease <> 0",
-    "INSERT INTO other.system SELECT * FROM main.system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)",
+    ("INSERT INTO other.system SELECT * FROM main.system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"),
     ("INSERT INTO main.system SELECT CAST(printf('lease/%u', lease_id) AS BLOB), ?3 FROM other.leases WHERE true "
      "ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?3 AS BLOB)"),
     "DELETE FROM main.history WHERE change IN (SELECT change FROM other.current)",

@@ -28,8 +28,12 @@ void raft_placement_take_board(struct raft_actor *a, struct group_board *board)
             a->effects.state_changed = true;
         }
     }
+    bool new_groups = a->board == NULL || a->board->count != board->count;
     MSG_FREE(a->board);
     a->board = board;
+    if (new_groups && a->space.free_bytes != 0) { /* a split may begin to copy before the next look at the disk */
+        raft_placement_take_space(a);
+    }
 }
 
 void raft_placement_take_space(struct raft_actor *a)
