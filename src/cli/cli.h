@@ -83,7 +83,7 @@ struct cli_arguments {
     char *password, *new_password; /* from cli_arguments_take_passwords */
     bool no_password, detail;
     bool endpoints_given; /* by an option or a variable; else the configuration of a node may name one */
-    bool user_is_name; /* `user` has no password after a colon */
+    bool user_is_name;    /* `user` has no password after a colon */
 
     /* certs */
     const char *certs_dir, *install_dir, *hosts;

@@ -45,7 +45,8 @@ bool whole_is_refusal(struct whole *w, const struct rights_call *call, enum err 
     if (error == ERR_TOKEN_INVALID && w->logins[call->user].revision == call->login_revision) {
         w->logins[call->user].revision = 0;
     }
-    return error == ERR_PERMISSION_DENIED || error == ERR_USER_EMPTY || (error == ERR_TOKEN_INVALID && !call->token_is_local);
+    return error == ERR_PERMISSION_DENIED || error == ERR_USER_EMPTY ||
+           (error == ERR_TOKEN_INVALID && !call->token_is_local);
 }
 
 bool whole_lacks_token(const struct whole *w, uint32_t user)

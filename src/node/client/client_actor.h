@@ -229,7 +229,7 @@ struct client_actor {
     struct strangers strangers;
     struct token_keys token_keys;
     uint8_t signer[AUTH_SIGNER_BYTES]; /* their public key, if tokens are simple */
-    bool signer_used; /* for a token, before the cluster had it */
+    bool signer_used;                  /* for a token, before the cluster had it */
     bool signer_under_way;
     uint64_t wall_offset_us; /* as in CLIENT_WALL_CLOCK */
 };

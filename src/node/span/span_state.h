@@ -62,9 +62,9 @@ struct span_closer {
     uint64_t until_us; /* after this time no reply comes */
     uint64_t turn;     /* of the question under way */
     bool wanted;
-    uint64_t since;               /* the wanted answer belongs to a question after this turn */
-    LIST_HEAD(, span_part) parts; /* that wait for an answer */
-    struct watch_acked *acks;     /* for the group's watch actor, at the end of the round */
+    uint64_t since;                            /* the wanted answer belongs to a question after this turn */
+    LIST_HEAD(awaited_parts, span_part) parts; /* that wait for an answer */
+    struct watch_acked *acks;                  /* for the group's watch actor, at the end of the round */
     size_t ack_count, ack_capacity;
 };
 
@@ -93,13 +93,13 @@ struct span_actor {
     struct pending hashes;     /* struct span_hash by the number of the client's call */
     struct pending hash_parts; /* struct span_hash by the numbers of the questions to its groups */
 
-    struct pending streams;                /* struct span_stream by number */
-    struct pending parts;                  /* struct span_part by the number of its stream */
-    LIST_HEAD(, span_feed) feeds, waiting; /* see span_watch.h */
-    TAILQ_HEAD(, span_feed) due;
+    struct pending streams;                          /* struct span_stream by number */
+    struct pending parts;                            /* struct span_part by the number of its stream */
+    LIST_HEAD(span_feeds, span_feed) feeds, waiting; /* see span_watch.h */
+    TAILQ_HEAD(due_feeds, span_feed) due;
     void *shared; /* a tree of tsearch with one feed of each range that has several parts */
-    TAILQ_HEAD(, span_stream) ready;
-    LIST_HEAD(, span_stream) beginning;
+    TAILQ_HEAD(ready_streams, span_stream) ready;
+    LIST_HEAD(beginning_streams, span_stream) beginning;
     uint64_t in_flight, chunk_bytes; /* of all streams, and of all feeds */
     size_t watcher_count;
     uint64_t watcher_bytes; /* of their ranges */

@@ -51,6 +51,8 @@
 
 #define SPAN_RESPONSE_BYTES (1 << 20) /* a batch for a client actor is sent when it has this size */
 
+LIST_HEAD(span_watchers, span_watcher);
+
 /* Events of a group that are held, from one or a few of its responses. */
 struct held_events {
     struct held_events *next;
@@ -98,7 +100,7 @@ struct span_part {
 struct span_feed {
     struct watch_create range; /* only keys and filters; first, because a->shared orders feeds by it */
     size_t client;             /* of its first watcher */
-    LIST_HEAD(, span_watcher) watchers;
+    struct span_watchers watchers;
     size_t part_count, part_capacity;
     struct span_part **parts; /* in the order of their keys */
     size_t awaited;           /* parts */
@@ -153,9 +155,9 @@ struct span_stream {
     uint64_t number;
     size_t client;
     int64_t next_id;
-    LIST_HEAD(, span_watcher) watchers;
+    struct span_watchers watchers;
     void *by_id; /* a tree of tsearch */
-    TAILQ_HEAD(, span_watcher) hungry;
+    TAILQ_HEAD(hungry_watchers, span_watcher) hungry;
     struct deferred *deferred; /* a queue */
     size_t deferred_first, deferred_count, deferred_capacity;
     bool ready;  /* in a->ready: at the end of the round, see whether it can go on */

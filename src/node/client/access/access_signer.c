@@ -57,8 +57,9 @@ static void closed(struct client_actor *a, struct client_call *call)
 void access_signer_flush(struct client_actor *a)
 {
     static const struct call_ops ops = {.reply = proposed, .refused = refused, .timer = call_finish, .closed = closed};
-    if (a->auth != NULL && a->auth->enabled && (a->signer_used || (!a->auth->signed_only && a->index == 0)) && !a->signer_under_way &&
-        !a->stopping && a->state.leader_id != 0 && a->wall_offset_us != 0 && access_signer_is_missing(a)) {
+    if (a->auth != NULL && a->auth->enabled && (a->signer_used || (!a->auth->signed_only && a->index == 0)) &&
+        !a->signer_under_way && !a->stopping && a->state.leader_id != 0 && a->wall_offset_us != 0 &&
+        access_signer_is_missing(a)) {
         a->signer_under_way = true;
         access_signer_propose(a, call_create_internal(a, &ops));
     }
