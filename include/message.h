@@ -815,6 +815,7 @@ enum client_kind {
     CLIENT_WALL_CLOCK,
     CLIENT_GROUPS,
     CLIENT_SETTLE,
+    CLIENT_COMPACTED,
 };
 
 /* listener -> client: an accepted connection. */
@@ -878,6 +879,12 @@ struct client_settle {
     uint64_t change;
     uint32_t group; /* waits for the outcome, since its TAKE with this number; number 0: none waits */
     uint64_t number;
+};
+
+/* apply of group 0 -> span: a compaction begins. The other groups follow. */
+struct client_compacted {
+    struct msg base;
+    int64_t revision;
 };
 
 /* Which requests the client port accepts. raft decides it (consensus/raft_port.c). */

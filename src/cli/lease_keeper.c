@@ -47,7 +47,7 @@ static void on_done(void *context, const struct grpc_answer *answer)
     struct lease_keeper *k = context;
     k->call = NULL;
     k->sent_ms = 0;
-    if (!answer->transport && answer->status == GRPC_UNIMPLEMENTED) {
+    if (!answer->transport && (answer->status == GRPC_UNIMPLEMENTED || answer->status == GRPC_PERMISSION_DENIED)) {
         lease_keeper_stop(k);
         cli_loop_stop(k->loop, cli_refused(cli_loop_endpoint(k->loop), answer->status, answer->message));
         return;

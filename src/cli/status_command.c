@@ -78,7 +78,7 @@ static void read_version(struct member_status *of)
 {
     const struct cli_question *q = of->version_question;
     if (!q->answered || (q->answer.status != GRPC_OK && q->answer.status != GRPC_UNIMPLEMENTED)) {
-        (void)snprintf(of->problem, sizeof(of->problem), "version and certificates are unknown: %.400s",
+        (void)snprintf(of->problem, sizeof(of->problem), "version, certificates and partitions are unknown: %.400s",
                        q->answered ? q->answer.message : q->problem);
         return;
     }

@@ -135,7 +135,7 @@ class Enabled(unittest.TestCase):
         self.assertIn("system:node:n1", must(*self.root, "user", "list").splitlines())
 
     def test_status_needs_no_user(self):
-        self.assertRegex(must(*self.anonymous, "status"), "(?s)leader.*n1: version and certificates are unknown: .*user name is empty")
+        self.assertRegex(must(*self.anonymous, "status"), "(?s)leader.*n1: .* and partitions are unknown: .*user name is empty")
 
     def test_the_terminal_asks_without_echo(self):
         for typed, code in (([b"typed\n", b"other\n"], 64), ([b"ty\x03"], 64), ([b"typed\n", b"typed\n"], 0)):

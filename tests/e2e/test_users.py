@@ -247,6 +247,17 @@ class WithoutAReplica(e2e.ClusterTest):
     user = Rights.user
     test_leases = Rights.test_a_lease_does_not_reach_the_keys_of_others
 
+    def test_renewals_go_on_while_a_partition_is_dead(self):
+        with User(self.cluster["n2"].client_address) as root, User(self.cluster["n3"].client_address) as ned:
+            root.log_in("root").add("ned")
+            lease = ned.log_in("ned").ask("Lease", "LeaseGrant", TTL=600).ID
+            ned.put("ned/k", "v", lease=lease)
+            self.cluster["n1"].kill9()
+            e2e.wait_until(lambda: root.range("a"), "group 0 has a leader")
+            self.assertEqual(ned.renew(*[lease] * 200), [600] * 200)
+        self.cluster["n1"].start()
+        self.cluster.wait_healthy()
+
 
 class Clients(unittest.TestCase):
     def test_python_etcd3_with_a_user(self):

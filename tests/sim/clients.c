@@ -357,6 +357,7 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_PASSWORD:
     case CLIENT_WALL_CLOCK:
     case CLIENT_SETTLE:
+    case CLIENT_COMPACTED:
         break;
     case CLIENT_GROUPS:
         take_groups(c, (const struct client_groups *)m);

@@ -78,6 +78,7 @@ struct apply_actor {
 
     struct auto_compact auto_compact;
     struct compaction_grace grace;
+    int64_t compaction_told; /* to the span actor */
     struct lease_expiry leases;
     struct map_report map;
     struct silent_change silent_change;
@@ -784,6 +785,17 @@ static void propose_compaction(struct apply_actor *a, uint64_t now_us)
     propose_as_leader(a->raft, a->links->group, &compact);
 }
 
+/* Group 0 compacts first. So the span actor can ask the other groups how far its idle watchers are while they still have the rows. */
+static void tell_compaction(struct apply_actor *a)
+{
+    if (a->links->group == GROUP_DEFAULT && a->links->groups != NULL && kv_map_version(a->kv) != 0 &&
+        kv_compact_revision(a->kv) > a->compaction_told) {
+        struct client_compacted *m = MSG_NEW(struct client_compacted, CLIENT_COMPACTED, NULL);
+        m->revision = a->compaction_told = kv_compact_revision(a->kv);
+        ACTOR_SEND(a->clients[a->client_count - 1], m);
+    }
+}
+
 static void flush(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
@@ -808,6 +820,7 @@ static void flush(void *self, uint64_t now_us)
         lease_expiry_applied(&a->leases, a->kv, a->raft);
     }
     map_report_look(&a->map, a->kv, a->links);
+    tell_compaction(a);
     compaction_grace_step(&a->grace, a->kv, now_us, a->compaction_count > 0, a->watch_epoch != 0);
     update_watch(a); /* a flush or a compaction may be new */
     seal_if_due(a, now_us);

@@ -188,7 +188,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_WATCH:
         watches_take(a, (struct client_watch *)m);
         break;
-    case CLIENT_SETTLE: /* only the span actor gets it */
+    case CLIENT_SETTLE: /* only the span actor gets these */
+    case CLIENT_COMPACTED:
         break;
     }
     msg_free_base(&m);

@@ -215,6 +215,7 @@ enum span_kind {
     SPAN_BARRIER = CLIENT_BARRIER,
     SPAN_UNKNOWN = CLIENT_UNKNOWN,
     SPAN_SETTLE = CLIENT_SETTLE,
+    SPAN_COMPACTED = CLIENT_COMPACTED,
 };
 
 static void take_proposal(struct span_actor *a, struct raft_propose *request)
@@ -314,6 +315,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case SPAN_UNKNOWN:
         span_jobs_lost(a, (const struct client_barrier *)m, ERR_TIMEOUT);
         span_changes_lost(a, (const struct client_barrier *)m, ERR_TIMEOUT);
+        break;
+    case SPAN_COMPACTED:
+        span_watch_reach(a, ((const struct client_compacted *)m)->revision);
         break;
     case SPAN_SETTLE:
         span_settle(a, (const struct client_settle *)m);

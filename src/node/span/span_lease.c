@@ -243,11 +243,36 @@ static int key_order(const void *a, const void *b)
     return view_compare(((const struct key_value *)a)->key, ((const struct key_value *)b)->key);
 }
 
+static void keys_read(struct span_actor *a, void *job, enum err error);
+
+/*
+ * False: no group is left. Only the check of a renewal is serializable. A client renews all of its leases on one stream, so a dead
+ * partition must not delay it: a group that does not answer soon is left out.
+ */
+static bool ask_next_group(struct span_actor *a, struct lease_keys *k)
+{
+    bool hurries = k->request->query->serializable;
+    uint64_t until_us =
+        hurries ? a->now_us + a->config.raft.election_timeout_ms * UINT64_C(500) : k->request->deadline_us;
+    while (k->groups.count > 0) {
+        uint32_t group = k->groups.items[--k->groups.count];
+        if (!hurries || partition_map_running(&a->groups->map, group) == NULL ||
+            span_closer(a, group)->silent_until_us <= a->now_us) {
+            span_job_read(a, &k->job, group, k->request->query, until_us, keys_read);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void keys_read(struct span_actor *a, void *job, enum err error)
 {
     struct lease_keys *k = job;
     struct span_job *j = &k->job;
-    if (error != OK || j->result->map_version > k->map_version) { /* keys may be between two groups */
+    if (error == ERR_TIMEOUT && k->request->query->serializable && j->kept != NULL &&
+        partition_map_running(&a->groups->map, j->group) != NULL) {
+        span_closer(a, j->group)->silent_until_us = a->now_us + a->config.raft.election_timeout_ms * UINT64_C(2000);
+    } else if (error != OK || j->result->map_version > k->map_version) { /* keys may be between two groups */
         span_job_answer(a, j, k->request->request_id, error == OK ? ERR_MOVED : error);
         return;
     }
@@ -260,8 +285,7 @@ static void keys_read(struct span_actor *a, void *job, enum err error)
     for (size_t i = 0; j->result != NULL && i < j->result->kv_count; i++) {
         result_add(j->kept, &j->result->kvs[i], true);
     }
-    if (k->groups.count > 0) {
-        span_job_read(a, j, k->groups.items[--k->groups.count], k->request->query, k->request->deadline_us, keys_read);
+    if (ask_next_group(a, k)) {
         return;
     }
     if (j->kept->kv_count > 1) {

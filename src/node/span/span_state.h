@@ -66,6 +66,7 @@ struct span_closer {
     LIST_HEAD(awaited_parts, span_part) parts; /* that wait for an answer */
     struct watch_acked *acks;                  /* for the group's watch actor, at the end of the round */
     size_t ack_count, ack_capacity;
+    uint64_t silent_until_us; /* checks of renewals leave the group out until then (span_lease.c) */
 };
 
 /* The responses that a client actor gets next. */

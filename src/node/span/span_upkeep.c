@@ -166,10 +166,7 @@ static void take_revisions(struct span_actor *a, void *job, enum err error)
         rest(a, u, OK);
         return;
     }
-    if (result->compact_revision > u->compacted) {
-        u->compacted = result->compact_revision;
-        span_watch_reach(a, u->compacted);
-    }
+    u->compacted = result->compact_revision > u->compacted ? result->compact_revision : u->compacted;
     int64_t old =
         u->present ? auto_compact_step(&a->auto_compact, a->now_us, result->revision, u->compacted, span_leads(a)) : 0;
     const struct command compact = {.op = COMMAND_COMPACT, .revision = old > u->compacted ? old : u->compacted};

@@ -29,11 +29,9 @@ static void a_read_keeps_the_time_that_is_left(void)
 {
     struct read_request *m = MSG_NEW(struct read_request, RAFT_READ, release_read_request);
     m->deadline_us = 1700;
-    m->query =
-        query_create(&(struct query){.key = view_of_text("k"), .revision = -1, .keys_only = true, .checked_index = 9});
+    m->query = query_create(&(struct query){.key = view_of_text("k"), .revision = -1, .keys_only = true});
     m = travel(&m->base, false);
     CU_ASSERT_EQUAL(m->deadline_us, 50700);
-    CU_ASSERT_EQUAL(m->query->checked_index, 9);
     CU_ASSERT(view_equal(m->query->key, view_of_text("k")) && m->query->revision == -1 && m->query->keys_only);
     MSG_FREE(m);
 }

@@ -79,7 +79,9 @@ static void propose(struct test *t, struct hand_group *g, struct raft_propose *m
         append_entry(g, &noop, m->request_id);
     } else {
         struct entry e = {.type = ENTRY_COMMAND, .origin = ORIGIN, .request_id = m->request_id};
-        command_set_revision(m->command.data, m->command.size, ++h->revision);
+        if (command_takes_revision(bytes_view(&m->command))) {
+            command_set_revision(m->command.data, m->command.size, ++h->revision);
+        }
         e.data = bytes_view(&m->command);
         append_entry(g, &e, 0);
     }
@@ -92,8 +94,14 @@ static void step(struct test *t)
     struct hand_group *g = &h->groups[random_below(&h->seed, SPAN_GROUPS)];
     for (size_t i = 0; i < SPAN_GROUPS; i++) { /* hand_step drops proposals */
         struct msg *m = NULL;
-        while ((m = hand_find(h->groups[i].actors.raft, RAFT_PROPOSE)) != NULL) {
-            propose(t, &h->groups[i], (struct raft_propose *)m);
+        while ((m = hand_take(h->groups[i].actors.raft)) != NULL) {
+            if (m->kind == RAFT_PROPOSE) {
+                propose(t, &h->groups[i], (struct raft_propose *)m);
+            } else if (m->kind == RAFT_READ) {
+                hand_confirm(h, &h->groups[i], m);
+            } else {
+                msg_free_base(&m);
+            }
         }
     }
     hand_step(h);
@@ -486,7 +494,7 @@ static void a_dead_coordinator_leaves_no_half_change(void)
         hand_open(&t->hand, round + 1);
         agree(&t->hand);
         ask_all_groups(t);
-        for (uint64_t i = 0; i < round * 2; i++) {
+        for (uint64_t i = 0; i < round * 4; i++) {
             step(t);
         }
         kill_coordinator(t);
