@@ -146,7 +146,8 @@ static void check_raise(struct cluster *c, size_t leader, const struct configura
     for (size_t i = 0; i < c->node_count; i++) {
         const struct machine *m = &c->machines[i];
         bool runs = m->state == MACHINE_RUNNING && runner_now_us(c->runner) > m->started_us + UNNOTICED_US;
-        if (m->runs_old && runs && configuration_find(now, c->checks.nodes[i].member_id) >= 0) {
+        if (m->runs_old && runs && now->feature_level > c->versions.old_level &&
+            configuration_find(now, c->checks.nodes[i].member_id) >= 0) {
             cluster_fail(
                 c, "n%zu breaks rule 2 of versions.h: it raises the level to %u, but member n%zu runs the old version",
                 leader + 1, now->feature_level, i + 1);
