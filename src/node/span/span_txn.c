@@ -296,8 +296,10 @@ static void answer(struct span_actor *a, struct span_txn *t)
 {
     struct result *parts[PARTITIONS_MAX];
     uint64_t charged = 0;
+    uint64_t map_version = 0;
     for (size_t i = 0; i < t->part_count; i++) {
         struct client_reply *reply = t->parts[i].reply;
+        map_version = reply->result->map_version > map_version ? reply->result->map_version : map_version;
         parts[i] = reply->result;
         charged += reply->charged;
         reply->charged = 0;
@@ -307,6 +309,7 @@ static void answer(struct span_actor *a, struct span_txn *t)
     struct result *joined = change_txn_join(t->body, t->revision + 1, parts, t->part_count);
     ASSERT(joined != NULL); /* all parts took the same branches */
     joined->revision = t->revision;
+    joined->map_version = map_version;
     span_answer(a, t->request->request_id, &joined, charged);
     txn_end(a, t);
 }

@@ -214,9 +214,12 @@ static bool needs_newest_rights(const struct client_actor *a, const struct clien
     if (a->index >= a->links->checking_count) {
         return false;
     }
+    bool is_first = a->span != NULL && (call->access == NULL || !call->access->has_caught_up);
+    if (need->kind == NEED_COMMAND && call->command.data[1] == COMMAND_LEASE_KEEPALIVE) {
+        return is_first;
+    }
     if (!needs_leader(call, need)) {
-        bool first_watcher =
-            need->kind == NEED_KEYS && a->span != NULL && (call->access == NULL || !call->access->has_caught_up);
+        bool first_watcher = need->kind == NEED_KEYS && is_first;
         return a->state.rights_in_doubt || (a->checked_index == 0 && need->kind != NEED_USER) || first_watcher;
     }
     bool is_step = need->kind == NEED_COMMAND || need->kind == NEED_QUERY;

@@ -101,7 +101,21 @@ static void ask_all_partitions(struct client_actor *a, struct client_call *call)
     }
 }
 
-static const struct call_ops health_ops = {.open = true, .reply = health_reply, .new_map = ask_all_partitions};
+/* A node that catches up may have asked by an old map, which lacks partitions. */
+static void all_have_replied(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    if (route_is_newer(a, call)) {
+        ask_all_partitions(a, call);
+    } else if (result->map_version > call->map_version) {
+        call_wait_for_map(a, call);
+    } else {
+        health_reply(a, call, result);
+    }
+}
+
+static const struct call_ops health_ops = {.open = true, .reply = health_reply};
+static const struct call_ops health_of_all_ops = {
+    .open = true, .reply = all_have_replied, .new_map = ask_all_partitions};
 static const struct call_transport health_transport = {.fail = health_fail};
 static const struct call_transport health_of_all_transport = {.fail = health_of_all_fail};
 
@@ -123,8 +137,9 @@ static void start_health(struct client_actor *a, const struct web_request *reque
 {
     bool serializable = query_says(request->target.query, "serializable", "true");
     bool all = !serializable && !query_says(request->target.query, "exclude", "partitions");
-    const struct call_request what = {
-        .transport = all ? &health_of_all_transport : &health_transport, .ops = &health_ops, .timeout_us = UINT64_MAX};
+    const struct call_request what = {.transport = all ? &health_of_all_transport : &health_transport,
+                                      .ops = all ? &health_of_all_ops : &health_ops,
+                                      .timeout_us = UINT64_MAX};
     char reason[HEALTH_REASON_MAX], room[WEB_HEALTH_BODY_MAX];
     struct web_answer answer;
     struct rpc_error error;
