@@ -45,8 +45,8 @@ static enum cli_exit load_node(struct cli_arguments *a)
     if (a->ca_file == NULL && ca_file[0] != '\0') {
         a->ca_file = ca_file;
     }
-    if (a->cert_file == NULL && a->key_file == NULL && tls->client_certificates == TLS_REQUIRE &&
-        access(tls->key_file, R_OK) == 0) {
+    bool shows = tls->client_certificates == TLS_REQUIRE || (tls->client_certificates == TLS_ACCEPT && a->user == NULL);
+    if (a->cert_file == NULL && a->key_file == NULL && shows && access(tls->key_file, R_OK) == 0) {
         a->cert_file = tls->cert_file;
         a->key_file = tls->key_file;
     }

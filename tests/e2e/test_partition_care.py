@@ -55,7 +55,7 @@ class Care(unittest.TestCase):
                 self.assertEqual(get(node, path)[0], 200, path)
         self.assertIn("lost: has no leader", self.command(two, "partition", "list", code=1))
         for words in (["status"], ["cluster", "status"], ["partition", "split", "m"], ["partition", "merge", "t", "lost"],
-                      ["partition", "move", "lost", "--to", "n1"], ["cluster", "replace", "n3"]):
+                      ["partition", "move", "lost", "--to", "n1"], ["cluster", "replace", "n3"], ["snapshot", "save", "/dev/null"]):
             self.assertIn('partition lost (the keys from "g" to "t") has no leader', self.command(two, *words, code=1))
         self.command(one, "partition", "split", "b")
         three.start()

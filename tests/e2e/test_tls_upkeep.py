@@ -160,6 +160,16 @@ class Tools(WithCluster):
         code, out, err = e2e.run([e2e.HOLDFASTCTL, "get", "k"], env=dict(os.environ, HOLDFASTCTL_NODE_CONFIG=self.node.config_path))
         self.assertEqual((code, out), (0, "k\n1\n"), err)
 
+    def test_commands_are_the_user_of_the_node_where_certificates_are_optional(self):
+        self.cluster.configure(self.node, client_certificates="accept")
+        self.cluster.start()
+        command = [e2e.HOLDFASTCTL, "--node-config", self.node.config_path]
+        for name in ("root", "n1"):
+            must(*command, "user", "add", name, "--no-password")
+            must(*command, "user", "grant-role", name, "root")
+        must(*command, "auth", "enable")
+        must(*command, "put", "k", "1")
+
     def test_half_closed_ports_get_warnings(self):
         self.assertEqual(self.check()[2], "")
         self.cluster.configure(self.node, peer="off", client_certificates="accept")

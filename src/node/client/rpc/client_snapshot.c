@@ -17,6 +17,8 @@
 
 #include "api/rpc_maintenance.h"
 
+#include <stdio.h>
+
 #define SNAPSHOT_DRAIN_BYTES ((uint64_t)64 * 1024)
 #define SNAPSHOT_ALIVE_US    UINT64_C(1000000)
 
@@ -150,6 +152,14 @@ static void snapshot_message(struct client_actor *a, struct client_call *call, s
     enum err error = rpc_empty_decode(message);
     if (error != OK) {
         call_fail_with(a, call, error);
+        return;
+    }
+    char outages[PARTITION_OUTAGES_TEXT_MAX], text[PARTITION_OUTAGES_TEXT_MAX + 128];
+    client_outages_text(a, outages);
+    if (outages[0] != '\0') {
+        (void)snprintf(text, sizeof(text),
+                       "holdfast: a backup needs all keys, but %s; start a majority of its voters first", outages);
+        call_fail(a, call, (struct rpc_error){.code = GRPC_FAILED_PRECONDITION, .text = text});
         return;
     }
     call_begin(a, call);
