@@ -215,6 +215,43 @@ static void the_first_users_pass_a_node(struct cluster *c)
     stage_pass(c, 4000);
 }
 
+/* The same for renewals of leases, which get no revision. */
+static void the_first_users_pass_renewals(struct cluster *c)
+{
+    memset(c->whole->weights, 0, sizeof(c->whole->weights));
+    c->whole->weights[WHOLE_GRANT] = c->whole->weights[WHOLE_RENEW] = 10;
+    c->whole->timeout_us = 6000000;
+    the_first_users_pass_a_node(c);
+    stage_pass(c, 5000);
+}
+
+/* A node does not apply the log of group 0 while a partition begins and dies. Its /health waits meanwhile. */
+static void health_while_a_node_catches_up(struct cluster *c)
+{
+    struct partition_map map = {0};
+    struct partition fresh = {.group = 0};
+    char problem[PARTITION_PROBLEM_MAX];
+    begin(c, NODES);
+    size_t node = stage_leader_of(c, GROUP_DEFAULT) == LAST ? LAST - 1 : LAST;
+    size_t host = stage_leader_of(c, GROUP_DEFAULT) == 0 ? 1 : 0;
+    if (c->failed) {
+        return;
+    }
+    runner_pause_actor(c->machines[node].actors->apply, runner_now_us(c->runner) + 20000000);
+    partition_map_copy(&c->whole->map, &map);
+    placement_found(&fresh, &c->checks.settled);
+    stage_expect(c, partition_map_split(&map, view_of_text("k10"), false, &fresh, problem) == OK,
+                 "a split is possible");
+    placements_propose(c, &map);
+    partition_map_free(&map);
+    stage_pass(c, 5000);
+    placements_move(c, 4, 0, 1U << host);
+    stage_pass(c, 5000);
+    stage_crash(c, host);
+    stage_pass(c, 11000);
+    stage_start(c, host, 1);
+}
+
 /* The new nodes get the log or a snapshot faster than they apply it. */
 static void nodes_join_with_users(struct cluster *c)
 {
@@ -286,6 +323,8 @@ const struct scenario scenarios_promises[] = {
     STORY(transactions_meet_a_dead_partition, NODES, prepare_calls),
     STORY(a_decider_dies_during_a_take, NODES, prepare_calls),
     STORY(the_first_users_pass_a_node, NODES, prepare_users),
+    STORY(the_first_users_pass_renewals, NODES, prepare_users),
+    STORY(health_while_a_node_catches_up, NODES, prepare_writes),
     STORY(nodes_join_with_users, 3, prepare_users),
     STORY(all_end_just_after_enable, NODES, prepare_one_group),
     STORY(a_node_relays_after_its_start, NODES, prepare_users),

@@ -206,7 +206,9 @@ static void tell_board(const struct courier *a, struct actor *to)
     m->outages = a->outages;
     m->rooms = a->rooms;
     m->count = a->board_count;
-    memcpy(m->reports, a->board, m->count * sizeof(m->reports[0]));
+    for (size_t i = 0; i < m->count; i++) {
+        m->reports[i] = a->board[i];
+    }
     ACTOR_SEND(to, m);
 }
 
