@@ -215,7 +215,7 @@ static bool needs_newest_rights(const struct client_actor *a, const struct clien
         return false;
     }
     bool is_first = a->span != NULL && (call->access == NULL || !call->access->has_caught_up);
-    if (need->kind == NEED_COMMAND && call->command.data[1] == COMMAND_LEASE_KEEPALIVE) {
+    if (need->kind == NEED_LEASE) {
         return is_first;
     }
     if (!needs_leader(call, need)) {
