@@ -86,7 +86,8 @@ static void progress_among_events(struct cluster *c)
     stage_expect(c, c->whole->figures.notes > notes + 200, "progress requests are answered under load");
 }
 
-/* Only key 0 changes, so most watchers are quiet. The hosts of their groups end just after a compaction. */
+/* Only key 0 changes, so most watchers are quiet. The hosts of their groups end just after a compaction, or fall
+ * silent just before it. */
 static void hosts_end_after_compactions(struct cluster *c)
 {
     struct whole *w = c->whole;
@@ -105,6 +106,13 @@ static void hosts_end_after_compactions(struct cluster *c)
         stage_crash(c, 2 + i % 3);
         stage_pass(c, 2000);
         stage_start(c, 2 + i % 3, 1);
+    }
+    for (size_t host = 2; host < NODES && !c->failed; host++) {
+        stage_pass(c, 3000);
+        stage_isolate(c, host);
+        whole_ask(c, 0, &(struct whole_op){.kind = WHOLE_COMPACT, .named = w->floor});
+        stage_pass(c, 4000);
+        net_heal_all(c->net);
     }
 }
 
