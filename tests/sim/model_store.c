@@ -24,10 +24,14 @@ void model_change(struct model *m, uint32_t key, int64_t revision, uint64_t valu
     const struct model_version *before = k->count > 0 ? &k->versions[k->count - 1] : NULL;
     struct model_version v = {.revision = revision, .value = value, .value_size = value_size};
     if (value != 0) {
-        bool goes_on = before != NULL && before->value != 0;
-        v.create_revision = goes_on ? before->create_revision : revision;
-        v.version = goes_on ? before->version + 1 : 1;
+        v.create_revision = revision;
+        v.version = 1;
         v.lease = lease;
+    }
+    /* No `?:` here: gcc 14.2 would read before->version through the null pointer. */
+    if (value != 0 && before != NULL && before->value != 0) {
+        v.create_revision = before->create_revision;
+        v.version = before->version + 1;
     }
     ARRAY_RESERVE(k->versions, k->capacity, k->count + 1);
     ARRAY_RESERVE(m->events, m->event_capacity, m->event_count + 1);
