@@ -82,8 +82,11 @@ static char printed[8192]; /* output of the last parse, on both streams */
 static int parse(const char *text)
 {
     static char copy[512];
-    char *words[24] = {(char[]){"tool"}};
+    static char program[] = "tool";
+    static char *words[24]; /* `line` points into it */
     int count = 1;
+    memset(words, 0, sizeof(words));
+    words[0] = program;
     (void)snprintf(copy, sizeof(copy), "%s", text);
     for (char *word = strtok(copy, " "); word != NULL; word = strtok(NULL, " ")) {
         words[count++] = word;

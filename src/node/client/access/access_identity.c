@@ -144,9 +144,13 @@ static bool login_counts(const struct auth *auth, const struct auth_login *login
            login->revision <= auth->revision;
 }
 
-bool access_login_has_ended(const struct client_actor *a, const struct client_call *call)
+bool access_login_has_ended(struct client_actor *a, const struct client_call *call)
 {
-    const struct caller *caller = call->access != NULL ? &call->access->caller : NULL;
+    struct caller *caller = call->access != NULL ? &call->access->caller : NULL;
+    /* A node that catches up may not have the key of the token yet. */
+    if (caller != NULL && !caller->known && a->auth->enabled && access_identify(a, caller) == ERR_TOKEN_INVALID) {
+        return true;
+    }
     return caller != NULL && caller->known && caller->login.revision <= a->auth->revision &&
            !login_counts(a->auth, &caller->login);
 }
