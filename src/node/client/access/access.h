@@ -77,7 +77,7 @@ bool access_is_refusal(enum err error);
 
 /* The call's user after a successful check while authentication is on. */
 const struct auth_user *access_user(const struct client_actor *a, const struct client_call *call);
-/* Whether the call's log-in has counted, but a new password or `auth enable` has ended it since. */
+/* Whether a new password or `auth enable` has ended the call's log-in, or this node cannot check its token. */
 bool access_login_has_ended(struct client_actor *a, const struct client_call *call);
 /* The internal call acts for the user of `client` from now on. */
 void access_inherit(struct client_call *internal, struct client_call *client);
