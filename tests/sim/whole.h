@@ -153,6 +153,7 @@ struct whole {
         uint64_t revision; /* 0: there is no token */
         bool is_local;
     } logins[RIGHTS_USERS];
+    uint64_t looked_term[WHOLE_GROUPS + 1];
     uint64_t led_us[WHOLE_GROUPS + 1]; /* when the group last had a leader; 0: it has not been in the map */
     struct {
         uint64_t asked_us;
