@@ -101,9 +101,11 @@ void loss_perhaps(struct cluster *c, size_t node)
     if (loss == LOSS_LOG && !listed && n->durable_sequence > 0) {
         loss = LOSS_LOG_AND_MARK;
     }
+    /* After a power cut raft.mark may be as old as the copy of raft.db. The node could not notice the loss. */
+    bool unnoticed = loss == LOSS_LOG_OLDER && m->last_cut != DISK_CUT_PROCESS;
     if (!has_copy(c, node)) {
         loss_copy(c, node);
-    } else if (drawn < 60 && (c->plan.on || !becomes_another(loss)) && cluster_may_damage(c, node)) {
+    } else if (drawn < 60 && !unnoticed && (c->plan.on || !becomes_another(loss)) && cluster_may_damage(c, node)) {
         (void)loss_happens(c, node, loss);
     }
 }
