@@ -132,7 +132,8 @@ static bool snapshot_waits(const struct apply_actor *a)
 static void hold_rows(struct apply_actor *a)
 {
     int64_t held = kv_held_revision(a->kv);
-    if (compaction_grace_kept(&a->grace, a->kv) != 0 && a->grace.held < held) {
+    compaction_grace_follow_keys(&a->grace, a->kv);
+    if (a->grace.kept != 0 && a->grace.held < held) {
         held = a->grace.held;
     }
     if (held >= kv_compact_revision(a->kv)) {
@@ -188,7 +189,8 @@ static struct watch_changes *changes_until(struct apply_actor *a, int64_t revisi
     m->from_revision = a->watch_revision;
     m->revision = a->watch_revision = revision;
     m->compact_revision = a->watch_compacted = kv_compact_revision(a->kv);
-    m->kept_revision = compaction_grace_kept(&a->grace, a->kv);
+    compaction_grace_follow_keys(&a->grace, a->kv);
+    m->kept_revision = a->grace.kept;
     m->events_from = kv_events_from(a->kv);
     m->committed_revision = a->watch_committed = kv_committed_revision(a->kv);
     return m;
@@ -201,8 +203,7 @@ static void send_changes(struct apply_actor *a, int64_t revision)
     kv_events_take(a->kv, &m->events);
     m->bytes = sizeof(*m) + event_block_bytes(&m->events);
     a->watch_bytes += m->bytes;
-    a->grace.told_bytes = a->grace.told != m->kept_revision ? a->watch_bytes : a->grace.told_bytes;
-    a->grace.told = m->kept_revision;
+    compaction_grace_tell(&a->grace, a->watch_bytes);
     a->watch_paused = a->watch_bytes > WATCH_CHANGES_BYTES_MAX;
     m->paused = a->watch_paused;
     if (a->watch_paused) {
@@ -276,7 +277,8 @@ static void take_watch(struct apply_actor *a, const struct apply_watch *m)
 {
     if (m->epoch != a->watch_epoch) {
         a->watch_epoch = m->epoch;
-        a->watch_bytes = a->grace.told_bytes = 0;
+        compaction_grace_heard(&a->grace, a->watch_bytes);
+        a->watch_bytes = 0;
         if (m->epoch != 0) {
             kv_events_want(a->kv, false); /* drops what was recorded for an older epoch */
             start_recording(a);
@@ -288,7 +290,7 @@ static void take_watch(struct apply_actor *a, const struct apply_watch *m)
     }
     ASSERT(m->taken_bytes <= a->watch_bytes);
     a->watch_bytes -= m->taken_bytes;
-    a->grace.told_bytes -= m->taken_bytes < a->grace.told_bytes ? m->taken_bytes : a->grace.told_bytes;
+    compaction_grace_heard(&a->grace, m->taken_bytes);
     if (a->watch_paused && a->watch_bytes < WATCH_CHANGES_BYTES_MAX / 2) {
         start_recording(a);
     }
@@ -912,7 +914,7 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     a->held_revision = INT64_MAX;
     a->grace.wait_us =
         config != NULL ? COMPACTION_GRACE_TIMEOUTS * UINT64_C(1000) * config->raft.election_timeout_ms : 0;
-    (void)compaction_grace_kept(&a->grace, kv);
+    compaction_grace_follow_keys(&a->grace, kv);
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;
     a->reads.hold_max_us = config != NULL ? (uint64_t)config->kv.read_hold_s * 1000000 : UINT64_MAX;
     return group_actor_create(actors, GROUP_APPLY, &apply_actor_ops, a, "apply");

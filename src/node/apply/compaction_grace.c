@@ -7,7 +7,7 @@ static int64_t first_revision(const struct kv *kv)
     return kv_compact_revision(kv) > 1 ? kv_compact_revision(kv) : 1;
 }
 
-int64_t compaction_grace_kept(struct compaction_grace *g, const struct kv *kv)
+void compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *kv)
 {
     if (kv_served(kv).map_version != g->map_version) {
         g->map_version = kv_served(kv).map_version;
@@ -15,12 +15,25 @@ int64_t compaction_grace_kept(struct compaction_grace *g, const struct kv *kv)
         g->held = g->held == 0 ? g->kept : g->held;
         g->next_us = 0;
     }
-    return g->kept;
+}
+
+void compaction_grace_tell(struct compaction_grace *g, uint64_t unreturned_bytes)
+{
+    if (g->told != g->kept) {
+        g->told = g->kept;
+        g->told_bytes = unreturned_bytes;
+    }
+}
+
+void compaction_grace_heard(struct compaction_grace *g, uint64_t bytes)
+{
+    g->told_bytes -= bytes < g->told_bytes ? bytes : g->told_bytes;
 }
 
 void compaction_grace_step(struct compaction_grace *g, const struct kv *kv, uint64_t now_us, bool hurry, bool watched)
 {
-    if (compaction_grace_kept(g, kv) == 0) {
+    compaction_grace_follow_keys(g, kv);
+    if (g->kept == 0) {
         return;
     }
     if (hurry || (g->next_us != 0 && g->next_us <= now_us)) {
