@@ -7,6 +7,8 @@
 
 #include "client_actor.h"
 
+#include "api/metrics.h"
+
 /* client_range.c */
 extern const struct call_ops client_range_ops, client_range_stream_ops;
 
@@ -51,6 +53,10 @@ extern const struct call_ops client_get_partitions_ops;
 extern const struct call_ops client_change_partitions_ops;
 /* Names the partitions whose keys cannot be written, as many as fit. "": this node knows none. */
 void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGES_TEXT_MAX]);
+/* Fails the call with `why` and that text. False: this node knows no outage, and the call goes on. */
+bool client_refuse_outages(struct client_actor *a, struct client_call *call, const char *why);
+/* Fills the numbers of partitions. */
+void client_count_partitions(const struct client_actor *a, struct metrics_keys *keys);
 /* A step: read a key of each of these partitions of the map. It needs all that a write needs: a leader with a majority, a
  * revision from group 0, and no transaction that holds the group. */
 void client_probe_partitions(struct client_actor *a, struct client_call *call, size_t first, size_t last);

@@ -321,18 +321,6 @@ static void metrics_release(struct client_call *call)
     mem_free(call->carrier);
 }
 
-static void count_partitions(const struct client_actor *a, struct metrics_keys *keys)
-{
-    keys->partitions = a->groups != NULL ? a->groups->map.count : 0;
-    for (size_t i = 0; i < keys->partitions; i++) {
-        uint32_t group = a->groups->map.items[i].group;
-        const struct outage *outage = outages_find(&a->state.outages, group);
-        bool leaderless = group == GROUP_DEFAULT ? a->state.leader_id == 0 : outage != NULL && outage->cause == group;
-        keys->partitions_without_leader += leaderless ? 1 : 0;
-        keys->partitions_held += outage != NULL && outage->cause != group ? 1 : 0;
-    }
-}
-
 static void metrics_collected(struct client_actor *a, struct client_call *call, const struct node_metrics *metrics)
 {
     const struct metrics_carrier *carrier = call->carrier;
@@ -340,7 +328,7 @@ static void metrics_collected(struct client_actor *a, struct client_call *call, 
     struct buffer text = {0};
     process_metrics_read(&process);
     struct metrics_keys keys = {.known = carrier->counted, .count = carrier->keys};
-    count_partitions(a, &keys);
+    client_count_partitions(a, &keys);
     metrics_write(metrics, &keys, &process, a->state.member_id, &text);
     if (!call_charge(a, call, text.size)) {
         buffer_free(&text);

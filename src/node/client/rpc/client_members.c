@@ -107,15 +107,9 @@ const struct call_ops client_member_add_ops = {
 /* The leader also refuses to remove a replica of a group that has lost its majority already. The usual advice does not help then. */
 static void removal_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
-    char outages[PARTITION_OUTAGES_TEXT_MAX], text[PARTITION_OUTAGES_TEXT_MAX + 128];
-    client_outages_text(a, outages);
-    if (error != ERR_MEMBER_NEEDED || outages[0] == '\0') {
+    if (error != ERR_MEMBER_NEEDED || !client_refuse_outages(a, call, "the member stays, because")) {
         call_fail_with(a, call, error);
-        return;
     }
-    (void)snprintf(text, sizeof(text), "holdfast: the member stays, because %s; start a majority of its voters first",
-                   outages);
-    call_fail(a, call, (struct rpc_error){.code = GRPC_FAILED_PRECONDITION, .text = text});
 }
 
 static void member_remove_message(struct client_actor *a, struct client_call *call, struct view message)

@@ -51,6 +51,37 @@ void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGE
     }
 }
 
+bool client_refuse_outages(struct client_actor *a, struct client_call *call, const char *why)
+{
+    char outages[PARTITION_OUTAGES_TEXT_MAX], text[PARTITION_OUTAGES_TEXT_MAX + 128];
+    client_outages_text(a, outages);
+    if (outages[0] == '\0') {
+        return false;
+    }
+    (void)snprintf(text, sizeof(text), "holdfast: %s %s; start a majority of its voters first", why, outages);
+    call_fail(a, call, (struct rpc_error){.code = GRPC_FAILED_PRECONDITION, .text = text});
+    return true;
+}
+
+static bool lacks_leader(const struct client_actor *a, uint32_t group)
+{
+    const struct outage *outage = outage_of(a, group);
+    return group == GROUP_DEFAULT ? a->state.leader_id == 0 : outage != NULL && outage->cause == group;
+}
+
+void client_count_partitions(const struct client_actor *a, struct metrics_keys *keys)
+{
+    keys->partitions = a->groups != NULL ? a->groups->map.count : 0;
+    for (size_t i = 0; i < keys->partitions; i++) {
+        uint32_t group = a->groups->map.items[i].group;
+        if (lacks_leader(a, group)) {
+            keys->partitions_without_leader++;
+        } else if (outage_of(a, group) != NULL) {
+            keys->partitions_held++;
+        }
+    }
+}
+
 void client_probe_partitions(struct client_actor *a, struct client_call *call, size_t first, size_t last)
 {
     struct txn_body body = {.success = mem_zalloc((last - first + 1) * sizeof(struct txn_op))};
@@ -91,7 +122,7 @@ static void describe_outage(const struct client_actor *a, const struct partition
 {
     const struct outage *outage = outage_of(a, group);
     const struct partition *cause = outage != NULL ? partition_map_running(map, outage->cause) : NULL;
-    if (group == GROUP_DEFAULT ? a->state.leader_id == 0 : cause != NULL && cause->group == group) {
+    if (lacks_leader(a, group)) {
         (void)snprintf(facts->outage, sizeof(facts->outage), "has no leader");
         facts->leader_id = 0; /* a replica without a vote remembers the last one */
         facts->leader[0] = '\0';

@@ -154,12 +154,7 @@ static void snapshot_message(struct client_actor *a, struct client_call *call, s
         call_fail_with(a, call, error);
         return;
     }
-    char outages[PARTITION_OUTAGES_TEXT_MAX], text[PARTITION_OUTAGES_TEXT_MAX + 128];
-    client_outages_text(a, outages);
-    if (outages[0] != '\0') {
-        (void)snprintf(text, sizeof(text),
-                       "holdfast: a backup needs all keys, but %s; start a majority of its voters first", outages);
-        call_fail(a, call, (struct rpc_error){.code = GRPC_FAILED_PRECONDITION, .text = text});
+    if (client_refuse_outages(a, call, "a backup needs all keys, but")) {
         return;
     }
     call_begin(a, call);
