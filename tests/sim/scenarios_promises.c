@@ -8,6 +8,7 @@
 #include "whole.h"
 
 #include "change.h"
+#include "node/apply/apply_actor.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -180,6 +181,57 @@ static void a_decider_dies_during_a_take(struct cluster *c)
     expect_others_serve(c, 4 * PAUSE_US_MAX);
 }
 
+static bool is_in_phase(const struct cluster *c, size_t phase)
+{
+    return c->whole->map.transfer.phase == phase;
+}
+
+static bool group_3_is_compacted(const struct cluster *c, size_t revision)
+{
+    const struct group_links *running = &c->machines[0].running;
+    const struct actor *apply = running->items[group_links_find(running, 3)].apply;
+    return kv_compact_revision(apply_actor_kv(runner_private_of(apply))) >= (int64_t)revision;
+}
+
+/* Group 2 dies in a merge with group 3, after the switch or before a cancellation. Group 3 must not wait for its return. */
+static void lose_a_group_in_a_merge(struct cluster *c, bool cancels)
+{
+    struct partition_map map = {0};
+    char problem[PARTITION_PROBLEM_MAX];
+    partition_map_copy(&c->whole->map, &map);
+    if (cancels) {
+        stage_crash(c, LAST);
+        stage_wait(c, stage_leads_another, LAST, WAIT_MS, "group 0 has a leader");
+    }
+    stage_expect(c, partition_map_merge(&map, 2, 3, problem) == OK, "a merge is possible");
+    placements_propose(c, &map);
+    stage_wait(c, is_in_phase, cancels ? TRANSFER_COPYING : TRANSFER_CLEANING, WAIT_MS, "the phase is reached");
+    if (cancels) {
+        stage_pass(c, 500);
+        stage_expect(c, partition_map_cancel(&map, problem) == OK, "the merge can be cancelled");
+        placements_propose(c, &map);
+    } else {
+        stage_crash(c, LAST);
+    }
+    partition_map_free(&map);
+    stage_pass(c, 6000);
+    int64_t revision = c->whole->floor;
+    whole_ask(c, 0, &(struct whole_op){.kind = WHOLE_COMPACT, .named = revision});
+    stage_wait(c, group_3_is_compacted, (size_t)revision, WAIT_MS, "the healthy group of a merge compacts again");
+    stage_start(c, LAST, 1);
+    stage_wait(c, is_in_phase, TRANSFER_NONE, WAIT_MS, "the merge is over");
+}
+
+static void merges_lose_their_source(struct cluster *c)
+{
+    begin(c, NODES);
+    place(c, 2, 1U << LAST);
+    place(c, 3, 0x07U);
+    lose_a_group_in_a_merge(c, true);
+    stage_pass(c, 3000);
+    lose_a_group_in_a_merge(c, false);
+}
+
 /* ---- rights ------------------------------------------------------------------------------------------ */
 
 static void prepare_users(struct cluster *c)
@@ -330,6 +382,7 @@ const struct scenario scenarios_promises[] = {
     STORY(hosts_end_after_compactions, NODES, prepare_writes),
     STORY(transactions_meet_a_dead_partition, NODES, prepare_calls),
     STORY(a_decider_dies_during_a_take, NODES, prepare_calls),
+    STORY(merges_lose_their_source, NODES, prepare_calls),
     STORY(the_first_users_pass_a_node, NODES, prepare_users),
     STORY(the_first_users_pass_renewals, NODES, prepare_users),
     STORY(health_while_a_node_catches_up, NODES, prepare_writes),

@@ -210,33 +210,39 @@ static bool is_over(const struct transfer_state *state)
     return state->id != 0 && state->role == TRANSFER_OVER;
 }
 
-/* A group that ends need not remove rows, because its files go. */
-static void clean(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
+/* The next step of the group that does not keep the keys. A group that ends need not remove rows, because its files go. */
+static void remove_rows(struct span_actor *a, struct span_transfer *t, uint32_t group,
+                        const struct transfer_state *state)
 {
-    if (a->now_us < t->since_us + TRANSFER_LINGER_US) {
-        span_job_wait(a, &t->job, t->since_us + TRANSFER_LINGER_US - a->now_us, work);
-    } else if (!is_over(&t->target)) {
-        propose(a, t, plan->target, TRANSFER_END, 0);
-    } else if (is_over(&t->source)) {
-        report(a, t, true);
-    } else if (plan->has_spare) {
-        propose(a, t, plan->source, TRANSFER_END, 0);
+    const struct partition_transfer *plan = &a->groups->map.transfer;
+    if (plan->has_spare) {
+        propose(a, t, group, TRANSFER_END, 0);
+    } else if (state->id == 0) {
+        propose(a, t, group, group == plan->source ? TRANSFER_OFFER : TRANSFER_EXPECT, 0);
     } else {
-        read_step(a, t, plan->source, TRANSFER_READ_WINDOW, t->source.dropped);
+        read_step(a, t, group, TRANSFER_READ_WINDOW, state->dropped);
     }
 }
 
-/* The new group of a split is not asked, because it may never have had a leader. */
-static void cancel(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
+/*
+ * Cleaning and cancelling. A group does not compact until its part is over, so a group without a leader comes last. The new group
+ * of a cancelled split is not asked, because it may never have had a leader.
+ */
+static void conclude(struct span_actor *a, struct span_transfer *t, const struct partition_transfer *plan)
 {
-    if (!is_over(&t->source)) {
-        propose(a, t, plan->source, TRANSFER_END, 0);
-    } else if (plan->has_spare || is_over(&t->target)) {
+    bool switched = plan->phase == TRANSFER_CLEANING;
+    uint32_t keeper = switched ? plan->target : plan->source;
+    const struct transfer_state *other = switched ? &t->source : &t->target;
+    bool keeper_is_done = is_over(switched ? &t->target : &t->source);
+    bool other_is_done = is_over(other) || (!switched && plan->has_spare);
+    if (switched && a->now_us < t->since_us + TRANSFER_LINGER_US) {
+        span_job_wait(a, &t->job, t->since_us + TRANSFER_LINGER_US - a->now_us, work);
+    } else if (keeper_is_done && other_is_done) {
         report(a, t, true);
-    } else if (t->target.id == 0) {
-        propose(a, t, plan->target, TRANSFER_EXPECT, 0);
+    } else if (!keeper_is_done && (other_is_done || outages_find(&a->state->outages, keeper) == NULL)) {
+        propose(a, t, keeper, TRANSFER_END, 0);
     } else {
-        read_step(a, t, plan->target, TRANSFER_READ_WINDOW, t->target.dropped);
+        remove_rows(a, t, switched ? plan->source : plan->target, other);
     }
 }
 
@@ -272,18 +278,16 @@ static void work(struct span_actor *a, void *job, enum err error)
         span_job_wait(a, &t->job, SPAN_JOB_PAUSE_US, work);
     } else if (plan->phase == TRANSFER_COPYING && a->state->low_space) {
         give_up(a, t, "unknown"); /* a voter of 0.2 tells only this */
-    } else if (plan->phase == TRANSFER_CANCELLING) {
-        cancel(a, t, plan);
+    } else if (plan->phase == TRANSFER_CLEANING || plan->phase == TRANSFER_CANCELLING) {
+        conclude(a, t, plan);
     } else if (t->target.id == 0) {
         propose(a, t, plan->target, TRANSFER_EXPECT, 0);
     } else if (t->source.id == 0) {
         propose(a, t, plan->source, TRANSFER_OFFER, t->target.compact_revision);
     } else if (plan->phase == TRANSFER_COPYING) {
         copy(a, t, plan);
-    } else if (plan->phase == TRANSFER_SWITCHING) {
-        switch_over(a, t, plan);
     } else {
-        clean(a, t, plan);
+        switch_over(a, t, plan);
     }
 }
 
