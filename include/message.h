@@ -288,14 +288,6 @@ struct raft_facts {
     size_t leader_count;
 };
 
-/* apply of group 0 -> raft of group 0, if the configuration has partitions: the version of the map of partitions, at the
- * start and after each change. 0: there is none, but the store was written. Then the first map must leave all keys where
- * they are. */
-struct raft_map {
-    struct msg base;
-    uint64_t version;
-};
-
 /* groups -> raft of another group than 0: which members its partition asks for. The partition has no bounds. */
 struct raft_placement {
     struct msg base;
@@ -423,7 +415,8 @@ enum groups_kind {
     GROUPS_RETIRED
 };
 
-/* apply of group 0 -> groups: the partitions of the cluster, at the start and after each change. */
+/* apply of group 0 -> groups, and as RAFT_MAP to raft of group 0: the partitions of the cluster, at the start and after each
+ * change. raft also gets version 0: the configuration lists partitions, but the store was written without a map. */
 struct groups_map {
     struct msg base;
     struct partition_map map; /* owned */
@@ -781,6 +774,8 @@ struct snapshot_chunk {
     uint64_t member; /* the receiver; on the receiving node the sender */
     uint64_t index, term;
     uint64_t offset, total_bytes;
+    uint64_t
+        keep_free_bytes;  /* on the receiving node: the snapshot waits unless so much stays free; 0: it never waits */
     struct bytes content; /* if `done`: the SHA-256 of the whole file, and no part of it */
     bool done;
 };

@@ -209,6 +209,20 @@ void placement_decide(const struct pilot_view *view, const struct partition *p, 
     }
 }
 
+bool placement_may_need(const struct pilot_view *view, const struct partition *p, const struct group_report *report,
+                        const struct member *m)
+{
+    size_t wanted = placement_voters(p, view->configuration), voters = 0, staying = 0;
+    bool sound = is_sound(view, m->id);
+    for (size_t i = 0; i < report->count; i++) {
+        bool votes = (report->flags[i] & (REPLICA_VOTES | REPLICA_VOTED)) != 0;
+        voters += votes;
+        staying += votes && placement_may_lead(p, view->configuration, report->ids[i]);
+        sound = sound || (report->ids[i] == m->id && (report->flags[i] & REPLICA_READY) != 0);
+    }
+    return wanted <= 2 && sound && may_vote(p, m) && (voters != wanted || staying != wanted);
+}
+
 /* ---- disk space --------------------------------------------------------------------------------------- */
 
 #define ROOM_CHANGE_PART 32                   /* a change by less than this part of the room is no news */

@@ -117,3 +117,9 @@ enum err space_look(struct space *s, bool starting, struct space_facts *out)
     *out = now;
     return OK;
 }
+
+bool space_lacks(const char *data_dir, uint64_t bytes)
+{
+    uint64_t free_bytes = 0;
+    return host_free_bytes(data_dir, &free_bytes) == OK && free_bytes < bytes;
+}

@@ -93,6 +93,28 @@ class Care(unittest.TestCase):
         e2e.wait_until(lambda: [p.transferring for p in groups.ask(one).partitions] == [False] * 4, "the map is as before")
         cluster.stop()
 
+    def test_a_move_waits_when_a_disk_has_filled_since_its_start(self):
+        one, two, _ = cluster = self.make(3, 'partitions = ( { name = "a"; to = "x"; }, { name = "x"; from = "x"; nodes = ("n1"); } );'
+                                          f"store = {{ reserve_bytes = 0; low_space_bytes = {32 * MIB}; }};")
+        mount(two.data_dir)
+        self.addCleanup(subprocess.run, ["umount", "-l", two.data_dir], check=False)
+        cluster.start()
+        for i in range(12):
+            e2e.wait_until(lambda i=i: one.client.put(f"x/{i:02}", "v" * MIB), "a large key is written")
+        self.assertEqual(two.terminate(), 0)
+        e2e.wait_until(lambda: groups.request(one, action="MOVE", name="x", nodes=["n2"]), "the move begins")
+        filler = os.path.join(two.data_dir, "filler")
+        with open(filler, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, 24 * MIB)
+        two.start()
+        two.wait_log("a new replica waits for disk space group=1")
+        one.client.put("a", "1")
+        self.assertNotIn("disk is short of space", two.log_text())
+        os.remove(filler)
+        groups.at_rest(one)
+        self.assertEqual(two.client.range("x/11").kvs[0].value, b"v" * MIB)
+        cluster.stop()
+
     def test_a_partition_splits_by_bytes_and_not_for_one_key(self):
         (one,) = cluster = self.make(1, 'partitions = ( { name = "all"; } ); kv = { split_bytes = 1000000; };').start()
         for first in range(0, 500, 125):

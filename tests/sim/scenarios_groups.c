@@ -237,6 +237,22 @@ static void removals_by_an_old_report(struct cluster *c)
     stage_expect(c, !members_has(c, leader) && members_has(c, standby), "only the first member is removed");
 }
 
+/*
+ *  1. The cluster shrinks from three voters to one, A. Group 1 still has its three voters, and could do without A.
+ *  2. An operator removes A. Before the group hears of that, it follows step 1, and keeps only A.
+ */
+static void a_removal_meets_a_shrinking_group(struct cluster *c)
+{
+    begin(c, 3);
+    stage_pass(c, 2000);
+    stage_policy(c, 0, 1);
+    stage_wait(c, stage_voters_are, 1, 30000, "the cluster has one voter");
+    size_t voter = first_of(voters_of(c, 0));
+    stage_ask(c, voter, MEMBER_REMOVE, stage_id(c, voter));
+    stage_pass(c, 4000);
+    stage_expect(c, members_has(c, voter), "the next only voter of a group stays a member");
+}
+
 static void prepare_idle(struct cluster *c)
 {
     groups_use(c, 7);
@@ -394,6 +410,7 @@ const struct scenario scenarios_groups[] = {
     STORY(replicas_leave_and_return, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     STORY(a_returned_replica_is_silent, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     {"removals_by_an_old_report", 5, 1, 1, 2, 500, 30000, false, prepare_two, removals_by_an_old_report},
+    STORY(a_removal_meets_a_shrinking_group, 3, 3, POLICY_HEAL_NEVER, prepare_two),
     STORY(idle_groups_share_heartbeats, 3, 3, POLICY_HEAL_NEVER, prepare_idle),
     STORY(trap_1_late_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),
     STORY(trap_2_unconfirmed_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),

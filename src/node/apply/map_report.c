@@ -16,19 +16,27 @@ static void compare(const struct partition_map *listed, const struct partition_m
     }
 }
 
-static void tell_map(struct map_report *m, const struct kv *kv, struct actor *groups)
+static void tell(struct actor *to, uint32_t kind, const struct partition_map *map)
 {
-    struct groups_map *told = MSG_NEW(struct groups_map, GROUPS_MAP, release_groups_map);
-    enum err error = partition_map_decode(kv_map(kv), &told->map);
+    struct groups_map *told = MSG_NEW(struct groups_map, kind, release_groups_map);
+    partition_map_copy(map, &told->map);
+    ACTOR_SEND(to, told);
+}
+
+static void tell_map(struct map_report *m, const struct kv *kv, const struct node_actors *links)
+{
+    struct partition_map map;
+    enum err error = partition_map_decode(kv_map(kv), &map);
     ASSERT(error == OK); /* the state machine has decoded it before */
     if (m->version == 0 && m->listed != NULL) {
-        compare(m->listed, &told->map);
+        compare(m->listed, &map);
     }
-    m->version = told->map.version;
-    if (groups != NULL) {
-        ACTOR_SEND(groups, told);
+    m->version = map.version;
+    if (links->groups != NULL) {
+        tell(links->groups, GROUPS_MAP, &map);
     }
-    MSG_FREE(told);
+    tell(links->raft, RAFT_MAP, &map);
+    partition_map_free(&map);
 }
 
 void map_report_look(struct map_report *m, const struct kv *kv, const struct node_actors *links)
@@ -38,13 +46,9 @@ void map_report_look(struct map_report *m, const struct kv *kv, const struct nod
     }
     uint64_t version = kv_map_version(kv);
     if (version > m->version) {
-        tell_map(m, kv, links->groups);
+        tell_map(m, kv, links);
     } else if (version == 0 && m->listed != NULL && !m->told_keys && kv_revision(kv) > EMPTY_REVISION) {
         m->told_keys = true;
-    } else {
-        return;
+        tell(links->raft, RAFT_MAP, &(struct partition_map){0});
     }
-    struct raft_map *report = MSG_NEW(struct raft_map, RAFT_MAP, NULL);
-    report->version = version;
-    ACTOR_SEND(links->raft, report);
 }

@@ -46,8 +46,7 @@ static void started(void *self, uint64_t now_us)
     a->quiet_at_us = now_us + raft_bootstrap_quiet_us(a);
     a->port = PORT_PROBES;
     a->port_confirm_by_us = now_us + (uint64_t)a->config.raft.election_timeout_ms * 1000;
-    raft_snapshots_init(&a->snapshots, a->core, &a->effects, &a->peers, &a->to, a->own.member_id,
-                        (uint64_t)a->config.raft.election_timeout_ms * 1000);
+    raft_snapshots_init(&a->snapshots, a->core, &a->effects, &a->peers, &a->to, a->own.member_id, &a->config);
     if (raft_actor_follows(a)) {
         raft_peers_init_follower(&a->peers, &a->own, &a->to);
         a->port_confirmed = true; /* only group 0 decides about the client port */
@@ -378,7 +377,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         raft_identity_renew(a, ((const struct raft_older_files *)m)->told_by);
         break;
     case RAFT_MAP:
-        raft_map_take(a, (const struct raft_map *)m);
+        raft_map_take(a, &((struct groups_map *)m)->map);
         break;
     case RAFT_PROBE:
         m->kind = LOG_PROBE;
@@ -495,6 +494,7 @@ static void destroy(void *self)
     raft_reads_free(a);
     raft_revisions_free(a);
     MSG_FREE(a->board);
+    partition_map_free(&a->map);
     raft_effects_release(&a->effects);
     if (a->core != NULL) {
         raft_destroy(&a->core);

@@ -87,9 +87,12 @@ void raft_map_flush(struct raft_actor *a, uint64_t now_us)
     a->map_proposed_us = now_us;
 }
 
-void raft_map_take(struct raft_actor *a, const struct raft_map *m)
+void raft_map_take(struct raft_actor *a, struct partition_map *map)
 {
-    if (m->version > 0) {
+    partition_map_free(&a->map);
+    a->map = *map;
+    *map = (struct partition_map){0};
+    if (a->map.version > 0) {
         a->map_waits = false;
         a->revisions.wanted = a->to.groups != NULL;
     } else if (a->map_waits) {

@@ -133,7 +133,7 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     raft_pilot_view(a, now_us, view);
     enum err error = member_change(view, request, target);
     if (error == OK && target->count < view->configuration->count) {
-        error = raft_placement_allows(a, target);
+        error = raft_placement_allows(a, view, target);
     }
     if (error == OK && level > target->feature_level) {
         target->feature_level = level; /* one entry changes both */

@@ -130,24 +130,45 @@ static bool loses_replica(const struct group_report *report, const struct config
     return loses;
 }
 
-enum err raft_placement_allows(const struct raft_actor *a, const struct configuration *cluster)
+/* Whether the change removes a member on which the group may soon depend. */
+static bool loses_next_voter(const struct raft_actor *a, const struct group_report *report,
+                             const struct pilot_view *view, const struct configuration *after)
+{
+    const struct partition *p = partition_map_running(&a->map, report->group);
+    for (size_t i = 0; p != NULL && i < view->configuration->count; i++) {
+        const struct member *m = &view->configuration->members[i];
+        if (configuration_find(after, m->id) < 0 && placement_may_need(view, p, report, m)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum err raft_placement_allows(const struct raft_actor *a, const struct pilot_view *view,
+                               const struct configuration *cluster)
 {
     for (size_t i = 0; a->board != NULL && i < a->board->count; i++) {
         const struct group_report *report = &a->board->reports[i];
         const struct outage *outage = outages_find(&a->board->outages, report->group);
-        if (report->group != GROUP_DEFAULT && outage != NULL && outage->cause == report->group) {
-            if (loses_replica(report, raft_configuration(a->core), cluster)) {
+        if (report->group == GROUP_DEFAULT) {
+            continue;
+        }
+        if (outage != NULL && outage->cause == report->group) {
+            if (loses_replica(report, view->configuration, cluster)) {
                 return ERR_MEMBER_NEEDED; /* the group cannot change its members, and needs each replica to return */
             }
             continue;
         }
-        if (report->group != GROUP_DEFAULT && loses_two(report, raft_configuration(a->core), cluster)) {
+        if (loses_two(report, view->configuration, cluster)) {
             return ERR_CHANGE_PENDING;
         }
-        if (report->group == GROUP_DEFAULT || group_report_survives(report, cluster)) {
+        if (group_report_survives(report, cluster)) {
+            if (loses_next_voter(a, report, view, cluster)) {
+                return ERR_CHANGE_PENDING;
+            }
             continue;
         }
-        if (!group_report_survives(report, raft_configuration(a->core))) {
+        if (!group_report_survives(report, view->configuration)) {
             return ERR_CHANGE_PENDING; /* the group has not reported yet, or is changing */
         }
         log_event(LOG_WARNING, "member not removed",

@@ -42,6 +42,7 @@ struct raft_snapshots {
     const struct node_actors *to;
     uint64_t own_id;
     uint64_t repeat_us; /* without progress for this long the window is sent again */
+    uint64_t low_space_bytes;
     struct snapshot_send sends[MEMBERS_MAX];
 
     struct snapshot_taken whole; /* a complete snapshot that the core has accepted; member 0: none */
@@ -51,7 +52,7 @@ struct raft_snapshots {
 
 void raft_snapshots_init(struct raft_snapshots *s, struct raft *core, struct raft_effects *effects,
                          struct raft_peers *peers, const struct node_actors *to, uint64_t own_id,
-                         uint64_t election_timeout_us);
+                         const struct config *config);
 /* Ask for the snapshots that effects.snapshots_wanted names, and clear it. */
 void raft_snapshots_wanted(struct raft_snapshots *s);
 void raft_snapshots_ready(struct raft_snapshots *s, const struct snapshot_ready *m, uint64_t now_us);

@@ -140,8 +140,9 @@ struct raft_actor {
         uint64_t per_second;
     } rate; /* of committed entries */
 
-    bool map_waits;    /* the cluster shall have partitions, and this node does not know a map yet */
-    bool list_ignored; /* the cluster began without the partitions of the configuration */
+    struct partition_map map; /* group 0: as last applied */
+    bool map_waits;           /* the cluster shall have partitions, and this node does not know a map yet */
+    bool list_ignored;        /* the cluster began without the partitions of the configuration */
     bool map_delay_logged;
     uint64_t map_missed_us;   /* since then this follower has had a leader and no map */
     uint64_t map_proposed_us; /* when this node last tried to propose the first map; 0: it has not */
@@ -237,14 +238,16 @@ void raft_placement_report(const struct raft_actor *a);
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);
 /* Group 0: whether the other groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED;
  * ERR_CHANGE_PENDING: ask again. */
-MUST_USE enum err raft_placement_allows(const struct raft_actor *a, const struct configuration *cluster);
+MUST_USE enum err raft_placement_allows(const struct raft_actor *a, const struct pilot_view *view,
+                                        const struct configuration *cluster);
 
 /* ---- raft_map.c ---------------------------------------------------------------------------------------- */
 
 /* Propose the first map of partitions if this node leads and there is none. Call it before
  * raft_proposals_flush_leader_only. */
 void raft_map_flush(struct raft_actor *a, uint64_t now_us);
-void raft_map_take(struct raft_actor *a, const struct raft_map *m);
+/* The map is moved. */
+void raft_map_take(struct raft_actor *a, struct partition_map *map);
 
 /* ---- raft_majority.c ----------------------------------------------------------------------------------- */
 

@@ -2,6 +2,8 @@
 /* snapshot_incoming.c: see snapshot_incoming.h. */
 #include "snapshot_incoming.h"
 
+#include "space.h"
+
 #include <string.h>
 
 static bool is_same(const struct snapshot_incoming *in, const struct snapshot_chunk *c)
@@ -66,6 +68,24 @@ static enum err begin(struct snapshot_incoming *in, const char *data_dir, uint64
     return error;
 }
 
+/* Each chunk asks, because clients and other snapshots fill the same disk. */
+static bool lacks_room(const struct snapshot_incoming *in, const char *data_dir, const struct snapshot_chunk *c)
+{
+    uint64_t received = in->file != NULL ? kv_incoming_received(in->file) : 0;
+    return c->keep_free_bytes > 0 && received <= c->total_bytes &&
+           space_lacks(data_dir, c->total_bytes - received + c->keep_free_bytes);
+}
+
+/* The received part goes, so that two snapshots do not wait for each other's space. */
+static void wait_for_room(struct snapshot_incoming *in, const char *data_dir, const struct snapshot_chunk *c)
+{
+    snapshot_incoming_discard(in, data_dir);
+    in->waits = true;
+    log_event(LOG_WARNING, "a new replica waits for disk space",
+              "group=%" PRIu32 " bytes=%" PRIu64 " next=\"free disk space, or move the partition to other nodes\"",
+              in->group, c->total_bytes);
+}
+
 static enum err take(struct snapshot_incoming *in, struct actor *raft, const struct snapshot_chunk *c)
 {
     uint64_t received = kv_incoming_received(in->file);
@@ -105,10 +125,17 @@ void snapshot_incoming_chunk(struct snapshot_incoming *in, const char *data_dir,
         MSG_FREE(*chunk); /* the last chunk came twice; raft knows that the snapshot is complete */
         return;
     }
+    if (in->waits && lacks_room(in, data_dir, c)) {
+        MSG_FREE(*chunk);
+        return;
+    }
     if (!is_same(in, c)) {
+        in->waits = false;
         error = begin(in, data_dir, generation, c);
     }
-    if (error == OK) {
+    if (error == OK && lacks_room(in, data_dir, c)) {
+        wait_for_room(in, data_dir, c);
+    } else if (error == OK) {
         error = take(in, raft, c);
     }
     if (error != OK) {

@@ -56,8 +56,8 @@ static void lead(struct raft_hand *h)
 /* apply has found a map, or keys without one (version 0) */
 static void tell(struct raft_hand *h, uint64_t version)
 {
-    struct raft_map *m = MSG_NEW(struct raft_map, RAFT_MAP, NULL);
-    m->version = version;
+    struct groups_map *m = MSG_NEW(struct groups_map, RAFT_MAP, release_groups_map);
+    m->map.version = version;
     ACTOR_SEND(h->actor, m);
     raft_hand_round(h);
 }
