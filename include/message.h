@@ -774,8 +774,8 @@ struct snapshot_chunk {
     uint64_t member; /* the receiver; on the receiving node the sender */
     uint64_t index, term;
     uint64_t offset, total_bytes;
-    uint64_t
-        keep_free_bytes;  /* on the receiving node: the snapshot waits unless so much stays free; 0: it never waits */
+    /* On the receiving node: the snapshot waits unless so much stays free; 0: it never waits. */
+    uint64_t keep_free_bytes;
     struct bytes content; /* if `done`: the SHA-256 of the whole file, and no part of it */
     bool done;
 };

@@ -79,8 +79,8 @@ void placement_spread(const struct group_report *reports, size_t count, uint64_t
 /* A group whose leader has not reported for some election timeouts, or one that waits for the decision of such a group. */
 struct outage {
     uint32_t group;
-    uint32_t
-        cause; /* the group without a leader. If it is another one, a change over both holds this group (change.h) */
+    /* The group without a leader. If it is another one, a change over both holds this group (change.h). */
+    uint32_t cause;
 };
 
 /* Unused items are zero, so that memcmp compares two lists. */

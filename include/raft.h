@@ -128,8 +128,8 @@ struct raft_message {
     uint64_t group, group_term; /* of the leader that asks for revisions */
     uint64_t writes;            /* so many revisions are wanted */
     uint64_t revision;
-    uint64_t
-        rights_index;   /* with `revision`: users and roles have not changed after this entry of group 0; 0: not said */
+    /* With `revision`: users and roles have not changed after this entry of group 0; 0: not said. */
+    uint64_t rights_index;
     struct bytes chunk; /* owned; at most SNAPSHOT_CHUNK_BYTES_MAX */
     bool done;
     struct entries *entries;

@@ -228,11 +228,11 @@ void raft_groups_follow(struct raft_actor *a, const struct peer_identity *m);
 void raft_placement_take(struct raft_actor *a, const struct raft_placement *m);
 /* The leader of another group than 0 changes its members and reports them, when it is time to look. */
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* If this node leads one of several groups, tell all nodes about the replicas. */
 /* RAFT_BOARD; the message moves. */
 void raft_placement_take_board(struct raft_actor *a, struct group_board *board);
 /* a->space is new. */
 void raft_placement_take_space(struct raft_actor *a);
+/* If this node leads one of several groups, tell all nodes about the replicas. */
 void raft_placement_report(const struct raft_actor *a);
 /* The leader has reported members without this node. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);

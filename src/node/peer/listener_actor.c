@@ -2,10 +2,9 @@
 /*
  * listener_actor.c: accepts connections. listener_actor.h has the messages.
  *
- * Each connection at the client port or the metrics port goes to a client actor, in turn.
- * On a peer connection the listener reads the HELLO, checks it
- * (net/peer_handshake.h) and answers WELCOME or REFUSED. Then the socket goes to the actor of that peer, with all bytes
- * that were read after the HELLO. If no actor talks to a node of that name, the socket goes to raft.
+ * Each connection at the client port or the metrics port goes to a client actor, in turn. On a peer connection the
+ * listener reads the HELLO, checks it (net/peer_handshake.h) and answers WELCOME or REFUSED. Then the socket goes to the actor
+ * of that peer, with all bytes that were read after the HELLO. If no actor talks to a node of that name, the socket goes to raft.
  *
  * The first bytes of a peer connection show whether it uses TLS. Then the TLS handshake comes before the HELLO.
  *

@@ -47,8 +47,8 @@ struct need {
     struct view key, range_end;
     const struct query *query;
     int64_t lease;
-    bool
-        with_leader; /* NEED_USER, NEED_ROOT, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for one */
+    /* NEED_USER, NEED_ROOT, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for one. */
+    bool with_leader;
 };
 
 typedef void access_resume_fn(struct client_actor *a, struct client_call *call);

@@ -70,8 +70,8 @@ static void health_fail(struct client_actor *a, struct client_call *call, struct
 static bool outage_reason(const struct client_actor *a, char reason[HEALTH_REASON_MAX])
 {
     client_outages_text(a, reason);
-    for (char *c = reason; *c != '\0';
-         c++) { /* the quotes around bounds; bounds themselves have none, and no backslash */
+    /* JSON would have to escape the quotes around bounds. Bounds themselves have none, and no backslash. */
+    for (char *c = reason; *c != '\0'; c++) {
         *c = (char)(*c == '"' ? '\'' : *c);
     }
     return reason[0] != '\0';

@@ -11,8 +11,6 @@
 #include "api/rpc_maintenance.h"
 #include "api/rpc_members.h"
 
-#include <stdio.h>
-
 static void free_state(struct client_actor *a, struct client_call *call)
 {
     UNUSED(a);

@@ -17,8 +17,6 @@
 
 #include "api/rpc_maintenance.h"
 
-#include <stdio.h>
-
 #define SNAPSHOT_DRAIN_BYTES ((uint64_t)64 * 1024)
 #define SNAPSHOT_ALIVE_US    UINT64_C(1000000)
 
