@@ -242,7 +242,10 @@ void groups_ran(struct cluster *c, size_t node, const struct actor *a)
 void groups_down(struct cluster *c, size_t node)
 {
     for (size_t i = 0; c->groups != NULL && i < c->groups->count; i++) {
-        checks_node_down(&c->groups->items[i].checks, node);
+        struct checks *group = &c->groups->items[i].checks;
+        group->nodes[node].start_refused =
+            !group->nodes[node].running; /* the node may have ended while it opened the log */
+        checks_node_down(group, node);
     }
     mem_free(c->machines[node].retired.actors);
     c->machines[node].retired = (struct retired){0};
