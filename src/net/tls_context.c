@@ -295,6 +295,8 @@ enum err tls_context_create(const struct tls_files *files, enum tls_use use, enu
     }
     if (error == OK && has(files, TLS_CERT_FILE)) {
         find_expiry(&context);
+        context.is_revoked = context.revokes && x509_is_revoked(SSL_CTX_get_cert_store(context.ssl),
+                                                                SSL_CTX_get0_certificate(context.ssl));
     }
     ERR_clear_error();
     if (error != OK) {

@@ -42,7 +42,8 @@ struct tls_context {
     int64_t ca_expires_s;   /* the end of the CA that signed it, or else the latest end in the CA file; 0: no CA file */
     bool has_expired_extra; /* the certificate file has an expired CA that may be needless; expires_s leaves it out */
     bool revokes;           /* it has revocation lists */
-    bool has_foreign_list;  /* one of them is not signed by a CA in the CA file */
+    bool is_revoked;        /* one of them names the own certificate */
+    bool has_foreign_list;  /* one of the lists is not signed by a CA in the CA file */
 };
 
 /*

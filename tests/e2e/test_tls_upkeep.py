@@ -97,6 +97,8 @@ class Members(WithCluster):
         cluster.certs("revoke", cluster.files(cluster["n3"]).cert)
         self.node.wait_log('peer=n3 reason="its certificate is revoked"')
         self.node.wait_log("certificate '/CN=n3' is revoked")
+        cluster["n3"].wait_log("certificate is revoked file=")
+        self.assertIn("certificate is revoked", e2e.run([e2e.HOLDFASTD, "--check-config", cluster["n3"].config_path])[2])
         cluster.certs("renew")
         self.assertEqual([row["name"] for row in json.loads(cluster.certs("list", "-o", "json")) if row["revoked"]], ["n3", "ann"])
         cluster.certs("renew", "n3")

@@ -54,6 +54,10 @@ static void warn_of_flaws(const struct config *config, const struct tls_files *f
                   "file=%s next=\"remove or renew it; clients that need it refuse the node\"",
                   files->paths[TLS_CERT_FILE]);
     }
+    if (context->is_revoked) {
+        log_event(LOG_WARNING, "certificate is revoked", "file=%s next=\"holdfastctl certs renew %s\"",
+                  files->paths[TLS_CERT_FILE], config->node);
+    }
     if (context->has_foreign_list) {
         log_event(LOG_WARNING, "revocation list is from a CA that is not in ca_file",
                   "file=%s next=\"check that it is the list of an intermediate CA in use\"",
