@@ -65,11 +65,13 @@ int group_report_flags(const struct group_report *report, uint64_t id);
 /* Whether the group keeps a majority of ready voters if the cluster has only these members. */
 bool group_report_survives(const struct group_report *report, const struct configuration *cluster);
 /*
- * Whether the group may be about to make the member one of only one or two voters. The report cannot show that, because the
- * group's leader reports a change only after it has begun it. view: of the leader of group 0.
+ * Whether the group may be about to make the member one of only one or two voters. Its leader reports a change only after it has
+ * begun it, so this function makes the leader's choice in advance.
+ *
+ * cluster_view  of the leader of group 0. A member that is sound there may catch up in the group at any moment
  */
-bool placement_may_need(const struct pilot_view *view, const struct partition *p, const struct group_report *report,
-                        const struct member *m);
+bool placement_may_need(const struct pilot_view *cluster_view, const struct partition *p,
+                        const struct group_report *report, uint64_t id);
 /* Spreads the leaders: sets leaders[i] to the member that should lead group reports[i]. A group moves to a member that leads
  * at least two groups fewer. Group 0 counts, but does not move. */
 void placement_spread(const struct group_report *reports, size_t count, uint64_t *leaders);

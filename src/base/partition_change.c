@@ -226,6 +226,11 @@ enum err partition_map_merge(struct partition_map *m, uint32_t source, uint32_t 
 
 enum err partition_map_cancel(struct partition_map *m, char *problem)
 {
+    if (m->transfer.phase == TRANSFER_CANCELLING) {
+        (void)snprintf(problem, PARTITION_PROBLEM_MAX,
+                       "the split or merge is cancelled already; it ends when its groups have done their part");
+        return ERR_INVALID;
+    }
     if (m->transfer.phase != TRANSFER_COPYING) {
         (void)snprintf(problem, PARTITION_PROBLEM_MAX,
                        "no split or merge is copying keys; expected one that has not begun to switch");

@@ -762,9 +762,8 @@ const struct usage_program cli_program = {
     .command_count = ARRAY_COUNT(commands),
     .options = options,
     .option_count = ARRAY_COUNT(options),
-    .harmless =
-        "serializable|max-staleness|force|physical|detail|interactive|prev-kv|keys-only|value-only|order|sort-by|"
-        "progress-notify|from-now|exec",
+    .harmless = "serializable|max-staleness|force|physical|detail|prev-kv|keys-only|value-only|order|sort-by|"
+                "progress-notify|from-now|exec",
     .exits = exits,
     .environment = environment,
     .also = "holdfastd(8), holdfast.conf(5), sqlite3(1)",

@@ -72,9 +72,6 @@ int command_put(const struct cli_arguments *arguments)
 
 int command_del(const struct cli_arguments *arguments)
 {
-    if (arguments->interactive) { /* as for rm, the operator expects a question */
-        return cli_misuse(arguments, "does not use --interactive, and never asks; nothing was deleted");
-    }
     struct view key;
     struct bytes end = {0};
     enum cli_exit code = cli_key_range(arguments, &key, &end);

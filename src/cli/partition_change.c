@@ -64,7 +64,8 @@ static void say_progress(struct change *c, const Holdfast__V1__GetPartitionsResp
     }
     if (c->says && strcmp(c->said, text) != 0) {
         (void)snprintf(c->said, sizeof(c->said), "%s", text);
-        printf("  %s: %s\n", p->name, text);
+        printf("  %s: %s%s\n", p->name, text,
+               text == p->outage ? "; the step goes on when that is over, also after Ctrl-C" : "");
         (void)fflush(stdout);
     }
 }
@@ -161,6 +162,7 @@ static enum cli_exit carry_out(struct change *c, const struct partition_request 
     }
     if (c->says) {
         printf("%s\n", partition_plan_step_text(r, &c->map, text));
+        c->said[0] = '\0';
         (void)fflush(stdout);
     }
     code = wait_for_rest(c, r->action == PARTITION_MOVE ? r->partition.name : "");

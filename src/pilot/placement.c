@@ -209,18 +209,37 @@ void placement_decide(const struct pilot_view *view, const struct partition *p, 
     }
 }
 
-bool placement_may_need(const struct pilot_view *view, const struct partition *p, const struct group_report *report,
-                        const struct member *m)
+/* others_catch_up: like the member `id`, all sound members count as ready. */
+static bool chooses_few_with(const struct pilot_view *cluster_view, const struct partition *p,
+                             const struct group_report *report, uint64_t id, bool others_catch_up)
 {
-    size_t wanted = placement_voters(p, view->configuration), voters = 0, staying = 0;
-    bool sound = is_sound(view, m->id);
-    for (size_t i = 0; i < report->count; i++) {
-        bool votes = (report->flags[i] & (REPLICA_VOTES | REPLICA_VOTED)) != 0;
-        voters += votes;
-        staying += votes && placement_may_lead(p, view->configuration, report->ids[i]);
-        sound = sound || (report->ids[i] == m->id && (report->flags[i] & REPLICA_READY) != 0);
+    const struct configuration *cluster = cluster_view->configuration;
+    struct configuration group = *cluster;
+    struct pilot_view view = *cluster_view;
+    bool votes[MEMBERS_MAX] = {false};
+    size_t voters = 0;
+    view.configuration = &group;
+    for (size_t i = 0; i < cluster->count; i++) {
+        struct member *m = &group.members[i];
+        int flags = group_report_flags(report, m->id);
+        bool ready = (flags > 0 && (flags & REPLICA_READY) != 0) ||
+                     ((others_catch_up || m->id == id) && is_sound(cluster_view, m->id));
+        m->voter_incoming = m->voter_outgoing = flags > 0 && (flags & REPLICA_VOTES) != 0;
+        view.members[i] = (struct pilot_member){
+            .id = m->id, .alive = ready, .caught_up = ready, .silent_us = pilot_seen(cluster_view, m->id)->silent_us};
     }
-    return wanted <= 2 && sound && may_vote(p, m) && (voters != wanted || staying != wanted);
+    choose(&view, p, cluster, votes);
+    for (size_t i = 0; i < cluster->count; i++) {
+        voters += votes[i];
+    }
+    return voters <= 2 && votes[configuration_find(cluster, id)] && is_sound(&view, id);
+}
+
+bool placement_may_need(const struct pilot_view *cluster_view, const struct partition *p,
+                        const struct group_report *report, uint64_t id)
+{
+    ASSERT(configuration_find(cluster_view->configuration, id) >= 0);
+    return chooses_few_with(cluster_view, p, report, id, false) || chooses_few_with(cluster_view, p, report, id, true);
 }
 
 /* ---- disk space --------------------------------------------------------------------------------------- */

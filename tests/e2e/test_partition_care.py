@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """An operator of a cluster with partitions: a partition that is down, disks without room, backups, and plans for a whole file."""
+import glob
 import json
 import os
 import subprocess
@@ -94,22 +95,30 @@ class Care(unittest.TestCase):
         cluster.stop()
 
     def test_a_move_waits_when_a_disk_has_filled_since_its_start(self):
-        one, two, _ = cluster = self.make(3, 'partitions = ( { name = "a"; to = "x"; }, { name = "x"; from = "x"; nodes = ("n1"); } );'
+        """Two moves wait for n2. The operator takes one back, and makes room for the other."""
+        one, two, _ = cluster = self.make(3, 'partitions = ( { name = "a"; to = "x"; }, { name = "y"; from = "y"; nodes = ("n1"); },'
+                                          '{ name = "x"; from = "x"; to = "y"; nodes = ("n1"); } );'
                                           f"store = {{ reserve_bytes = 0; low_space_bytes = {32 * MIB}; }};")
         mount(two.data_dir)
         self.addCleanup(subprocess.run, ["umount", "-l", two.data_dir], check=False)
         cluster.start()
-        for i in range(12):
-            e2e.wait_until(lambda i=i: one.client.put(f"x/{i:02}", "v" * MIB), "a large key is written")
+        for key in (f"{name}/{i:02}" for name in "xy" for i in range(12)):
+            e2e.wait_until(lambda key=key: one.client.put(key, "v" * MIB), "a large key is written")
         self.assertEqual(two.terminate(), 0)
-        e2e.wait_until(lambda: groups.request(one, action="MOVE", name="x", nodes=["n2"]), "the move begins")
+        for name in "xy":
+            e2e.wait_until(lambda name=name: groups.request(one, action="MOVE", name=name, nodes=["n2"]), "the move begins")
         filler = os.path.join(two.data_dir, "filler")
         with open(filler, "wb") as file:
             os.posix_fallocate(file.fileno(), 0, 24 * MIB)
         two.start()
-        two.wait_log("a new replica waits for disk space group=1")
+        for group in (1, 2):
+            two.wait_log(f"a new replica waits for disk space group={group}")
         one.client.put("a", "1")
         self.assertNotIn("disk is short of space", two.log_text())
+        copies = f"{one.data_dir}/group-{groups.partitions(one)['y'].group}/snapshot-*"
+        self.assertTrue(glob.glob(copies))
+        groups.request(one, action="MOVE", name="y", nodes=["n1"])
+        e2e.wait_until(lambda: not glob.glob(copies), "the leader has removed its copy")
         os.remove(filler)
         groups.at_rest(one)
         self.assertEqual(two.client.range("x/11").kvs[0].value, b"v" * MIB)

@@ -136,8 +136,8 @@ static bool loses_next_voter(const struct raft_actor *a, const struct group_repo
 {
     const struct partition *p = partition_map_running(&a->map, report->group);
     for (size_t i = 0; p != NULL && i < view->configuration->count; i++) {
-        const struct member *m = &view->configuration->members[i];
-        if (configuration_find(after, m->id) < 0 && placement_may_need(view, p, report, m)) {
+        uint64_t id = view->configuration->members[i].id;
+        if (configuration_find(after, id) < 0 && placement_may_need(view, p, report, id)) {
             return true;
         }
     }
@@ -162,10 +162,7 @@ enum err raft_placement_allows(const struct raft_actor *a, const struct pilot_vi
         if (loses_two(report, view->configuration, cluster)) {
             return ERR_CHANGE_PENDING;
         }
-        if (group_report_survives(report, cluster)) {
-            if (loses_next_voter(a, report, view, cluster)) {
-                return ERR_CHANGE_PENDING;
-            }
+        if (group_report_survives(report, cluster) && !loses_next_voter(a, report, view, cluster)) {
             continue;
         }
         if (!group_report_survives(report, view->configuration)) {

@@ -186,7 +186,7 @@ void raft_snapshots_tick(struct raft_snapshots *s, uint64_t now_us)
         if (send->member == 0) {
             continue;
         }
-        if (status.role != RAFT_LEADER) {
+        if (status.role != RAFT_LEADER || configuration_find(raft_configuration(s->core), send->member) < 0) {
             send_end(s, send);
         } else if (send->ready && now_us - send->moved_us >= s->repeat_us) {
             send->moved_us = now_us;

@@ -73,7 +73,7 @@ bool raft_snapshots_durable(struct raft_snapshots *s, uint64_t sequence);
 void raft_snapshots_installed(struct raft_snapshots *s, uint64_t generation);
 /* There is a new connection to a member, and what was on its way is lost. */
 void raft_snapshots_peer_up(struct raft_snapshots *s, uint64_t member, uint64_t now_us);
-/* On every tick: send again what was lost, and stop all sending if this node no longer leads. */
+/* On every tick: send again what was lost, and stop sending if this node no longer leads or the member has left. */
 void raft_snapshots_tick(struct raft_snapshots *s, uint64_t now_us);
 
 #endif

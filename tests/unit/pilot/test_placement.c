@@ -73,6 +73,45 @@ static void the_leader_hands_over_before_it_loses_its_vote(void)
     CU_ASSERT_EQUAL(decision.successor, 4);
 }
 
+/* The members that the group may soon depend on, if it has reported these roles. */
+static const char *needed(const char *members, const char *roles)
+{
+    static char text[6];
+    struct group_report report = {.group = partition.group};
+    size_t count = 0;
+    fill(&group, roles);
+    for (; report.count < group.count; report.count++) {
+        report.ids[report.count] = group.members[report.count].id;
+        report.flags[report.count] =
+            (uint8_t)((group.members[report.count].voter_incoming ? REPLICA_VOTES | REPLICA_VOTED : 0) |
+                      (view.members[report.count].alive ? REPLICA_READY : 0));
+    }
+    fill(&group, members);
+    view.configuration = &cluster;
+    for (uint64_t id = 1; id <= 5; id++) {
+        if (placement_may_need(&view, &partition, &report, id)) {
+            text[count++] = (char)('0' + id);
+        }
+    }
+    text[count] = '\0';
+    return text;
+}
+
+static void the_next_one_or_two_voters_are_needed(void)
+{
+    place("vvvvv", 3, "");
+    CU_ASSERT_STRING_EQUAL(needed("vvvvv", "vvvll"), "");
+    place("vllll", 0, "");
+    CU_ASSERT_STRING_EQUAL(needed("vllll", "vvvll"), "1");
+    place("vvvvv", 0, "45");
+    CU_ASSERT_STRING_EQUAL(needed("vvvvv", "vvv--"), "45");
+    CU_ASSERT_STRING_EQUAL(needed("vvvvV", "vvvlL"), ""); /* the move waits for a dead node */
+    place("vvvvv", 3, "345");
+    CU_ASSERT_STRING_EQUAL(needed("vvvVV", "v-LLL"), "13"); /* the first host that is ready replaces the only voter */
+    cluster.members[2].draining = true;
+    CU_ASSERT_STRING_EQUAL(needed("vvvVV", "v-lLL"), "1");
+}
+
 static void silence_never_shrinks_the_quorum(void)
 {
     place("vvvvv", 3, "");
@@ -125,4 +164,4 @@ static void leaders_spread_and_then_stay(void)
 
 SUITE("placement", TEST(a_move_adds_then_exchanges_then_removes), TEST(the_leader_hands_over_before_it_loses_its_vote),
       TEST(silence_never_shrinks_the_quorum), TEST(a_change_needs_a_sound_majority), TEST(a_group_follows_the_cluster),
-      TEST(leaders_spread_and_then_stay))
+      TEST(the_next_one_or_two_voters_are_needed), TEST(leaders_spread_and_then_stay))
