@@ -193,21 +193,30 @@ static bool group_3_is_compacted(const struct cluster *c, size_t revision)
     return kv_compact_revision(apply_actor_kv(runner_private_of(apply))) >= (int64_t)revision;
 }
 
+static void merge_2_into_3(struct cluster *c)
+{
+    struct partition_map map = {0};
+    char problem[PARTITION_PROBLEM_MAX];
+    partition_map_copy(&c->whole->map, &map);
+    stage_expect(c, partition_map_merge(&map, 2, 3, problem) == OK, "a merge is possible");
+    placements_propose(c, &map);
+    partition_map_free(&map);
+}
+
 /* Group 2 dies in a merge with group 3, after the switch or before a cancellation. Group 3 must not wait for its return. */
 static void lose_a_group_in_a_merge(struct cluster *c, bool cancels)
 {
     struct partition_map map = {0};
     char problem[PARTITION_PROBLEM_MAX];
-    partition_map_copy(&c->whole->map, &map);
     if (cancels) {
         stage_crash(c, LAST);
         stage_wait(c, stage_leads_another, LAST, WAIT_MS, "group 0 has a leader");
     }
-    stage_expect(c, partition_map_merge(&map, 2, 3, problem) == OK, "a merge is possible");
-    placements_propose(c, &map);
+    merge_2_into_3(c);
     stage_wait(c, is_in_phase, cancels ? TRANSFER_COPYING : TRANSFER_CLEANING, WAIT_MS, "the phase is reached");
     if (cancels) {
         stage_pass(c, 500);
+        partition_map_copy(&c->whole->map, &map);
         stage_expect(c, partition_map_cancel(&map, problem) == OK, "the merge can be cancelled");
         placements_propose(c, &map);
     } else {
@@ -285,12 +294,25 @@ static void the_first_users_pass_renewals(struct cluster *c)
     stage_pass(c, 5000);
 }
 
-/* A node does not apply the log of group 0 while a partition begins and dies. Its /health waits meanwhile. */
-static void health_while_a_node_catches_up(struct cluster *c)
+/* The last keys go to group 4, which has only this host. */
+static void split_off_to(struct cluster *c, size_t host)
 {
     struct partition_map map = {0};
-    struct partition fresh = {.group = 0};
+    struct partition fresh = {.node_count = 1};
     char problem[PARTITION_PROBLEM_MAX];
+    (void)snprintf(fresh.nodes[0], sizeof(fresh.nodes[0]), "n%zu", host + 1);
+    partition_map_copy(&c->whole->map, &map);
+    placement_found(&fresh, &c->checks.settled);
+    stage_expect(c, partition_map_split(&map, view_of_text("k10"), false, &fresh, problem) == OK,
+                 "a split is possible");
+    placements_propose(c, &map);
+    partition_map_free(&map);
+}
+
+/* A node does not apply the log of group 0 while a partition begins and dies. Its /health waits meanwhile. A merged group
+ * refuses the question, so that it is sent again. */
+static void catch_up_with_a_dead_partition(struct cluster *c, bool merges)
+{
     begin(c, NODES);
     size_t node = stage_leader_of(c, GROUP_DEFAULT) == LAST ? LAST - 1 : LAST;
     size_t host = stage_leader_of(c, GROUP_DEFAULT) == 0 ? 1 : 0;
@@ -298,17 +320,43 @@ static void health_while_a_node_catches_up(struct cluster *c)
         return;
     }
     runner_pause_actor(c->machines[node].actors->apply, runner_now_us(c->runner) + 20000000);
-    partition_map_copy(&c->whole->map, &map);
-    placement_found(&fresh, &c->checks.settled);
-    stage_expect(c, partition_map_split(&map, view_of_text("k10"), false, &fresh, problem) == OK,
-                 "a split is possible");
-    placements_propose(c, &map);
-    partition_map_free(&map);
-    stage_pass(c, 5000);
-    placements_move(c, 4, 0, 1U << host);
+    split_off_to(c, host);
     stage_pass(c, 5000);
     stage_crash(c, host);
-    stage_pass(c, 11000);
+    stage_pass(c, 13000);
+    if (merges) {
+        merge_2_into_3(c);
+    }
+    stage_pass(c, 3000);
+    stage_start(c, host, 1);
+}
+
+static void health_while_a_node_catches_up(struct cluster *c)
+{
+    catch_up_with_a_dead_partition(c, false);
+}
+
+static void health_asks_again_after_a_merge(struct cluster *c)
+{
+    catch_up_with_a_dead_partition(c, true);
+}
+
+/* The new group of a split dies while the keys switch to it. The nodes know of the outage only some seconds later. */
+static void health_while_keys_switch(struct cluster *c)
+{
+    begin(c, NODES);
+    size_t host = stage_leader_of(c, GROUP_DEFAULT) == 0 ? 1 : 0;
+    split_off_to(c, host);
+    stage_wait(c, is_in_phase, TRANSFER_SWITCHING, WAIT_MS, "the keys switch");
+    stage_crash(c, host);
+    stage_pass(c, 200);
+    for (size_t i = 0; i < NODES; i++) {
+        c->whole->health[i].healthy = false; /* until its next answer */
+    }
+    stage_pass(c, 3000);
+    for (size_t i = 0; i < NODES; i++) {
+        stage_expect(c, !c->whole->health[i].healthy, "no node is healthy while keys wait for a dead group");
+    }
     stage_start(c, host, 1);
 }
 
@@ -386,6 +434,8 @@ const struct scenario scenarios_promises[] = {
     STORY(the_first_users_pass_a_node, NODES, prepare_users),
     STORY(the_first_users_pass_renewals, NODES, prepare_users),
     STORY(health_while_a_node_catches_up, NODES, prepare_writes),
+    STORY(health_asks_again_after_a_merge, NODES, prepare_writes),
+    STORY(health_while_keys_switch, NODES, prepare_writes),
     STORY(nodes_join_with_users, 3, prepare_users),
     STORY(all_end_just_after_enable, NODES, prepare_one_group),
     STORY(a_node_relays_after_its_start, NODES, prepare_users),

@@ -347,6 +347,8 @@ struct client_call *call_of_stream_number(struct client_actor *a, uint64_t numbe
 struct client_call *call_create_internal(struct client_actor *a, const struct call_ops *ops);
 /* For ops->stopping of an internal call that goes on for as long as the stop allows. */
 void call_goes_on(struct client_actor *a, struct client_call *call);
+/* For ops->closed, if call->state is one block of memory. */
+void call_free_state(struct client_actor *a, struct client_call *call);
 
 /* ---- for transports ------------------------------------------------------------------------------------ */
 

@@ -333,6 +333,13 @@ struct client_call *call_create_internal(struct client_actor *a, const struct ca
     return call;
 }
 
+void call_free_state(struct client_actor *a, struct client_call *call)
+{
+    UNUSED(a);
+    mem_free(call->state);
+    call->state = NULL;
+}
+
 void call_goes_on(struct client_actor *a, struct client_call *call)
 {
     UNUSED(a);

@@ -116,15 +116,8 @@ static void grant_reply(struct client_actor *a, struct client_call *call, const 
     call_finish(a, call);
 }
 
-static void grant_closed(struct client_actor *a, struct client_call *call)
-{
-    UNUSED(a);
-    mem_free(call->state);
-    call->state = NULL;
-}
-
 const struct call_ops client_lease_grant_ops = {
-    .message = grant_message, .refused = grant_refused, .reply = grant_reply, .closed = grant_closed};
+    .message = grant_message, .refused = grant_refused, .reply = grant_reply, .closed = call_free_state};
 
 /* ---- LeaseRevoke ---------------------------------------------------------------------------------- */
 

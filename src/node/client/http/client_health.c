@@ -90,13 +90,21 @@ static void health_of_all_fail(struct client_actor *a, struct client_call *call,
     web_answer_call(a, call, &answer);
 }
 
+/* call->map_version cannot tell this, because it rises when the same question is sent again. */
+struct health_probe {
+    uint64_t map_version; /* whose partitions the question names */
+};
+
+/* While keys switch to another group, no partition of the map stands for them. */
 static void ask_all_partitions(struct client_actor *a, struct client_call *call)
 {
-    if (route_expects_map(a)) {
-        call_wait_for_map(a, call);
-    } else if (a->span == NULL) {
+    struct health_probe *probe = call->state;
+    if (a->span == NULL) {
         ask(a, call, false);
+    } else if (route_expects_map(a) || a->groups->map.transfer.phase == TRANSFER_SWITCHING) {
+        call_wait_for_map(a, call);
     } else {
+        probe->map_version = a->groups->map.version;
         client_probe_partitions(a, call, 0, a->groups->map.count - 1);
     }
 }
@@ -104,9 +112,10 @@ static void ask_all_partitions(struct client_actor *a, struct client_call *call)
 /* A node that catches up may have asked by an old map, which lacks partitions. */
 static void all_have_replied(struct client_actor *a, struct client_call *call, const struct result *result)
 {
-    if (route_is_newer(a, call)) {
+    const struct health_probe *probe = call->state;
+    if (a->groups != NULL && a->groups->map.version > probe->map_version) {
         ask_all_partitions(a, call);
-    } else if (result->map_version > call->map_version) {
+    } else if (result->map_version > probe->map_version) {
         call_wait_for_map(a, call);
     } else {
         health_reply(a, call, result);
@@ -115,7 +124,7 @@ static void all_have_replied(struct client_actor *a, struct client_call *call, c
 
 static const struct call_ops health_ops = {.open = true, .reply = health_reply};
 static const struct call_ops health_of_all_ops = {
-    .open = true, .reply = all_have_replied, .new_map = ask_all_partitions};
+    .open = true, .reply = all_have_replied, .new_map = ask_all_partitions, .closed = call_free_state};
 static const struct call_transport health_transport = {.fail = health_fail};
 static const struct call_transport health_of_all_transport = {.fail = health_of_all_fail};
 
@@ -153,6 +162,7 @@ static void start_health(struct client_actor *a, const struct web_request *reque
         health_error(a, error, room, &answer);
         web_answer_request(request, &answer);
     } else if (all) {
+        call->state = mem_zalloc(sizeof(struct health_probe));
         ask_all_partitions(a, call);
     } else {
         ask(a, call, serializable);

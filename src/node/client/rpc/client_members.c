@@ -11,13 +11,6 @@
 #include "api/rpc_maintenance.h"
 #include "api/rpc_members.h"
 
-static void free_state(struct client_actor *a, struct client_call *call)
-{
-    UNUSED(a);
-    mem_free(call->state);
-    call->state = NULL;
-}
-
 /* Ask for the members; ops->status follows. They are read through the leader if the request asks for that. */
 static void look(struct client_actor *a, struct client_call *call, struct view message,
                  enum err (*decode)(struct view in, bool *linearizable))
@@ -100,7 +93,7 @@ static void member_add_answer(struct client_actor *a, struct client_call *call, 
 }
 
 const struct call_ops client_member_add_ops = {
-    .message = member_add_message, .status = member_add_answer, .closed = free_state};
+    .message = member_add_message, .status = member_add_answer, .closed = call_free_state};
 
 /* The leader also refuses to remove a replica of a group that has lost its majority already. The usual advice does not help then. */
 static void removal_refused(struct client_actor *a, struct client_call *call, enum err error)
@@ -172,7 +165,7 @@ static void move_leader_status(struct client_actor *a, struct client_call *call,
 }
 
 const struct call_ops client_move_leader_ops = {
-    .message = move_leader_message, .status = move_leader_status, .closed = free_state};
+    .message = move_leader_message, .status = move_leader_status, .closed = call_free_state};
 
 /* ---- holdfast.v1.Cluster ---------------------------------------------------------------------------- */
 

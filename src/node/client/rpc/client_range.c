@@ -49,15 +49,8 @@ static void parts_reply(struct client_actor *a, struct client_call *call, const 
     call_finish(a, call);
 }
 
-static void parts_closed(struct client_actor *a, struct client_call *call)
-{
-    UNUSED(a);
-    mem_free(call->state);
-    call->state = NULL;
-}
-
 static const struct call_ops range_parts_ops = {
-    .reply = parts_reply, .drained = call_next_part, .closed = parts_closed};
+    .reply = parts_reply, .drained = call_next_part, .closed = call_free_state};
 
 static void answer_in_parts(struct client_actor *a, struct client_call *call, const struct result *first)
 {
