@@ -173,7 +173,7 @@ void placements_move(struct cluster *c, uint32_t group, uint32_t voters, unsigne
         }
     }
     p->voters = p->node_count > 0 && voters > p->node_count ? 0 : voters;
-    map.version++;
+    c->groups->placements.moved_version = ++map.version;
     placements_propose(c, &map);
     partition_map_free(&map);
 }
@@ -241,7 +241,8 @@ bool placements_may_damage(const struct cluster *c, size_t node)
     if (c->groups == NULL || !read_map(c, &map)) {
         return c->groups == NULL || (c->whole != NULL && c->whole->map.version == 0 && c->groups->map.count == 0);
     }
-    bool may = placements_reached(c);
+    /* A move that waits in the log may leave a group with fewer voters. */
+    bool may = map.version >= c->groups->placements.moved_version && placements_reached(c);
     for (size_t i = 0; may && i < partition_map_group_count(&map); i++) {
         uint32_t group = partition_map_group_at(&map, i)->group;
         may = group == GROUP_DEFAULT || survives(c, &c->groups->items[group - 1].checks, node);

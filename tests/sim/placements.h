@@ -26,6 +26,7 @@ struct placements {
     struct relay_probe *probes;
     size_t probe_count, probe_capacity;
     uint64_t answered, unknown; /* probes, by hosts */
+    uint64_t moved_version;     /* of the map that the last move has asked for */
     uint64_t dropped;           /* replicas */
 };
 
