@@ -41,8 +41,8 @@ NO_LTO := $(if $(filter -flto%,$(CFLAGS)),,-fno-lto)
 LDFLAGS_NODE := $(LDFLAGS_ALL) $(or $(LTO),$(NO_LTO))
 LDFLAGS_ALL += $(NO_LTO)
 
-# The folders of src/ that become libraries. A library uses only those to its right.
-LIBRARIES := node partition pilot api net kv auth store raft actor usage base
+# The folders of src/ that become libraries. A library uses only those to its right; the linker checks that (`layers`).
+LIBRARIES := node api net pilot kv store auth raft config partition command actor usage base
 LIBRARY_FILES := $(foreach name,$(LIBRARIES),$(OUT)/lib$(name).a)
 
 PROTOS    := $(wildcard src/api/proto/*.proto)
@@ -74,14 +74,27 @@ $(OUT)/lib$(1).a: $(call folder_objects,$(1)) $(if $(filter api,$(1)),$(PROTO_O)
 endef
 $(foreach name,$(LIBRARIES),$(eval $(call library_rule,$(name))))
 
+# Links all of each library with only those to its right. A program alone would not show a call against the order, if an
+# earlier library had already drawn in the function.
+define layer_rule
+$(OUT)/layers/$(firstword $(1)): $(patsubst %,$(OUT)/lib%.a,$(1))
+	@mkdir -p $$(@D)
+	$$(Q)$$(CC) $$(LDFLAGS_ALL) -s -nostartfiles -Wl,--entry=0 -o $$@ -Wl,--whole-archive $$< -Wl,--no-whole-archive \
+	    $$(filter-out $$<,$$^) $$(PKG_LIBS)
+$(if $(word 2,$(1)),$$(eval $$(call layer_rule,$(wordlist 2,$(words $(1)),$(1)))))
+endef
+$(eval $(call layer_rule,$(LIBRARIES)))
+.PHONY: layers
+layers: $(addprefix $(OUT)/layers/,$(LIBRARIES))
+
 $(OUT)/holdfastd: $(OUT)/src/main.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_NODE) -o $@ $< -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_NODE) -o $@ $< $(LIBRARY_FILES) $(PKG_LIBS)
 
-CTL_LIBS := $(foreach name,api net auth store raft actor usage base,$(OUT)/lib$(name).a)
+CTL_LIBS := $(filter-out $(patsubst %,$(OUT)/lib%.a,node pilot kv actor),$(LIBRARY_FILES))
 $(OUT)/holdfastctl: $(call folder_objects,cli) $(CTL_LIBS)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(call folder_objects,cli) -Wl,--start-group $(CTL_LIBS) -Wl,--end-group $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(call folder_objects,cli) $(CTL_LIBS) $(PKG_LIBS)
 
 # Manual pages and completions, from the tables of the command lines and of the configuration.
 MAN_PAGES   := holdfastctl.1 holdfastd.8 holdfast.conf.5
@@ -92,7 +105,7 @@ texts: $(addprefix $(OUT)/man/,$(MAN_PAGES)) $(addprefix $(OUT)/completions/,$(C
 MANUAL_O := $(call folder_objects,manual) $(filter-out %/main.o,$(call folder_objects,cli))
 $(OUT)/manual: $(MANUAL_O) $(CTL_LIBS)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(MANUAL_O) -Wl,--start-group $(CTL_LIBS) -Wl,--end-group $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(MANUAL_O) $(CTL_LIBS) $(PKG_LIBS)
 
 $(OUT)/man/%: $(OUT)/manual etc/holdfast.conf
 	@mkdir -p $(@D)
@@ -117,7 +130,7 @@ $(OUT)/gen/%.pb-c.o: $(OUT)/gen/%.pb-c.c $(PROTO_H)
 
 # The files of the web console become a table in libapi. Their folders change when a file is removed.
 WEB_FILES := $(sort $(wildcard $(addprefix src/web/,*.html *.css *.svg *.js */*.js)))
-$(OUT)/gen/web_files.o: src/web/embed.sh src/api/web_console.h $(WEB_FILES) $(dir $(WEB_FILES))
+$(OUT)/gen/web_files.o: src/web/embed.sh src/api/web/web_console.h $(WEB_FILES) $(dir $(WEB_FILES))
 	@mkdir -p $(@D)
 	$(call say,GEN,src/web)
 	$(Q)src/web/embed.sh $(WEB_FILES) >$(@:.o=.c)
@@ -138,7 +151,7 @@ TEST_LIB_O := $(patsubst tests/%.c,$(OUT)/tests/%.o,$(wildcard tests/lib/*.c))
 
 # Tests of holdfastctl link its files except main.c, which are in no library.
 CLI_TEST_O := $(filter-out %/main.o,$(call folder_objects,cli))
-link_test = $(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS) -lcunit
+link_test = $(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(filter %.o,$^) $(LIBRARY_FILES) $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/cli/%: $(OUT)/tests/unit/cli/%.o $(TEST_LIB_O) $(CLI_TEST_O) $(LIBRARY_FILES)
 	$(call say,LD,$@)
@@ -176,8 +189,8 @@ test_items = $(foreach folder,$(2),$(call folder_items,$(1),$(folder))) \
 
 UNIT_FOLDERS := $(filter-out tests/stress,$(TEST_FOLDERS))
 ASAN_ITEMS    = $(call test_items,asan,$(UNIT_FOLDERS),$(SINGLE_TESTS))
-# ThreadSanitizer runs the tests of code with threads. A test that includes a "hand" header replaces src/actor, and has one thread.
-ONE_THREAD   := $(basename $(shell grep -rlE 'include ".*(hand_runner|_hand)\.h"' tests/unit/node 2>/dev/null))
+# ThreadSanitizer runs the tests of code with threads. A test that includes a harness replaces src/actor, and has one thread.
+ONE_THREAD   := $(basename $(shell grep -rlE 'include ".*(harness_runner|_harness)\.h"' tests/unit/node 2>/dev/null))
 TSAN_FOLDERS := tests/stress
 TSAN_SINGLE  := $(filter-out $(ONE_THREAD),$(filter tests/unit/actor/% tests/unit/node/%,$(SINGLE_TESTS)))
 TSAN_ITEMS    = $(call test_items,tsan,$(TSAN_FOLDERS),$(TSAN_SINGLE))
@@ -266,7 +279,7 @@ FUZZ_INPUTS  ?= 200000
 FUZZ_SEED    ?= 1
 $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -o $@ $< -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -o $@ $< $(LIBRARY_FILES) $(PKG_LIBS)
 
 fuzz-programs: $(addprefix $(OUT)/tests/,$(FUZZ_SOURCES))
 
@@ -294,7 +307,7 @@ diff-docs:
 
 lint:
 	@.ci/deps build lint
-	@$(MAKE) --no-print-directory -j$(CORES) all
+	@$(MAKE) --no-print-directory -j$(CORES) all layers
 	@.ci/lint
 
 format:

@@ -2,7 +2,7 @@
 /*
  * config.h: the typed configuration. It is read once, and each actor gets a copy of the parts it needs.
  *
- * src/base/config_table.h lists each key once with its name, type, unit, limits, default and text. The parser,
+ * src/config/config_table.h lists each key once with its name, type, unit, limits, default and text. The parser,
  * --print-config and the checks use that table. The fields below and the manual in etc/holdfast.conf are written by
  * hand; tests compare them with the table.
  */
@@ -11,7 +11,8 @@
 
 #include "base.h"
 #include "membership.h"
-#include "partition.h"
+
+struct partition_map;
 
 #define PATH_TEXT_MAX    1023
 #define CONFIG_WORDS_MAX 1023

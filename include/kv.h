@@ -25,7 +25,7 @@
 #include "kv_table.h"
 #include "watch.h"
 
-/* Memory for the counts of parts of the key space (src/kv/key_counts.h): enough for 20 million keys. */
+/* Memory for the counts of parts of the key space (src/kv/memory/key_counts.h): enough for 20 million keys. */
 #define KV_COUNTS_BYTES_MAX ((size_t)32 << 20)
 
 struct kv;

@@ -17,6 +17,10 @@
 #include "base.h"
 #include "membership.h"
 
+/* Raft groups are numbered. Group 0 always exists, and also has the duties that concern the whole node: the first start,
+ * the members, the connections to other nodes. */
+#define GROUP_DEFAULT 0
+
 #define PARTITIONS_MAX       512
 #define PARTITION_NAME_MAX   MEMBER_NAME_MAX
 #define PARTITION_BOUND_MAX  1024 /* bytes of a bound; the keys themselves may be longer */

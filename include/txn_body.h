@@ -2,7 +2,7 @@
 /*
  * txn_body.h: queries, and the tree of a transaction with its compares and both branches. The API builds the tree from
  * etcd's request. The log carries it encoded, as the second field of COMMAND_TXN or the body of a QUERY_TXN. The state
- * machine decodes and runs it; src/kv/txn.c has the rules.
+ * machine decodes and runs it; src/kv/write/txn.c has the rules.
  *
  * The encoding is flat and self-delimiting. All numbers are little-endian; a view is a u32 size and its bytes:
  *

@@ -6,7 +6,7 @@
  * An event is a row of history: the change of one key. Blocks and batches keep all bytes in one buffer each and refer
  * to them by offset, so that they can grow and move without fixing pointers.
  *
- * src/kv/watch_index.h finds the watchers of a key. src/node/watch/watch_actor.h sends them the events.
+ * src/node/watch/watch_index.h finds the watchers of a key. src/node/watch/watch_actor.h sends them the events.
  */
 #ifndef HOLDFAST_WATCH_H
 #define HOLDFAST_WATCH_H

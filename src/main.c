@@ -18,7 +18,7 @@
 #include "node/groups/courier_actor.h"
 #include "node/groups/groups_actor.h"
 #include "node/relay/relay_actor.h"
-#include "api/rpc_kv.h"
+#include "api/rpc/rpc_kv.h"
 #include "node/exposure.h"
 #include "node/health_check.h"
 #include "node/node.h"

@@ -2,7 +2,7 @@
 /* auth_rights.c: which rights a request needs, and whether a user has them. The rules are etcd's. */
 #include "auth_parts.h"
 
-#include "base/txn_walk.h"
+#include "command/txn_walk.h"
 #include "key_spans.h"
 
 #include <string.h>

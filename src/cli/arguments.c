@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* arguments.c: reads the command line into struct cli_arguments, with the option values that only holdfastctl has. */
 #include "cli.h"
-#include "password.h"
+#include "cli/connection/password.h"
 #include "text.h"
 
 #include <errno.h>

@@ -12,7 +12,7 @@
 
 #include "base.h"
 #include "config.h"
-#include "grpc_channel.h"
+#include "cli/connection/grpc_channel.h"
 #include "rpc.pb-c.h"
 #include "usage/usage.h"
 

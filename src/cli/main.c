@@ -3,8 +3,8 @@
  * main.c: holdfastctl, the command line client. Runs one command of the table in commands.c. Most commands use etcd's v3 API
  * and work with any server that has it.
  */
-#include "credentials.h"
-#include "password.h"
+#include "cli/connection/credentials.h"
+#include "cli/connection/password.h"
 
 int main(int argc, char **argv)
 {

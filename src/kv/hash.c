@@ -9,9 +9,9 @@
  * simulator and diagnosis.
  */
 #include "history.h"
-#include "large_delete.h"
-#include "lease.h"
-#include "merge.h"
+#include "kv/write/large_delete.h"
+#include "kv/lease/lease.h"
+#include "kv/memory/merge.h"
 #include "state.h"
 
 struct hash {

@@ -11,7 +11,7 @@
  */
 #include "history.h"
 
-#include "large_delete.h"
+#include "kv/write/large_delete.h"
 
 #define HISTORY_STEPS 4999 /* a prime far from a power of two: changes and jumps come in such steps */
 

@@ -14,15 +14,15 @@
  *  5. A refused command changes nothing on any node: every refusal is decided from the entry and the logical state
  *     before the first change.
  */
-#include "group_change.h"
+#include "kv/group/group_change.h"
 #include "history.h"
-#include "large_delete.h"
-#include "lease.h"
-#include "txn.h"
+#include "kv/write/large_delete.h"
+#include "kv/lease/lease.h"
+#include "kv/write/txn.h"
 #include "users.h"
-#include "write.h"
-#include "group_lease.h"
-#include "group_transfer.h"
+#include "kv/write/write.h"
+#include "kv/group/group_lease.h"
+#include "kv/group/group_transfer.h"
 
 #define PREFETCH_NODES_MIN 1024 /* fewer stay in the caches of the processor */
 

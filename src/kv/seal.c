@@ -9,8 +9,8 @@
  * and the log can be trimmed only up to an applied_index that is on the disk.
  */
 #include "history.h"
-#include "large_delete.h"
-#include "lease.h"
+#include "kv/write/large_delete.h"
+#include "kv/lease/lease.h"
 #include "state.h"
 
 #ifndef HOLDFAST_SMALL_BOUNDS

@@ -35,11 +35,11 @@
 #define HOLDFAST_KV_STATE_H
 
 #include "kv.h"
-#include "cluster.h"
-#include "key_counts.h"
-#include "lease_table.h"
-#include "overlay.h"
-#include "ranges.h"
+#include "kv/group/cluster.h"
+#include "kv/memory/key_counts.h"
+#include "kv/lease/lease_table.h"
+#include "kv/memory/overlay.h"
+#include "kv/group/ranges.h"
 #include "system.h"
 #include "transfer.h"
 

@@ -19,7 +19,7 @@
 #define HOLDFAST_KV_SYSTEM_H
 
 #include "base.h"
-#include "key_index.h"
+#include "kv/memory/key_index.h"
 
 struct kv;
 

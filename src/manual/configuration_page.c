@@ -4,7 +4,7 @@
  * comment above a key in the sample file says why an operator would change it. Comments before the first heading ("# ----")
  * are about the whole file.
  */
-#include "base/config_internal.h"
+#include "config/config_internal.h"
 #include "manual/pages.h"
 #include "manual/roff.h"
 

@@ -2,7 +2,7 @@
 /* exposure.c: see exposure.h. */
 #include "exposure.h"
 
-#include "api/web_policy.h"
+#include "api/web/web_policy.h"
 
 static void warn_of_ports(const struct config *c)
 {

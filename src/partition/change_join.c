@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * change_join.c: makes one answer of those of several groups; see change_txn.h. The order of work for a range is that of
- * src/kv/range.c: filter, sort, cut to the limit.
+ * src/kv/read/range.c: filter, sort, cut to the limit.
  */
 #include "change_txn.h"
 

@@ -3,7 +3,7 @@
  * change_txn.c: which branches of a transaction run when several groups have its keys, and whether it is refused. Every
  * group says what it found (struct change_facts), and this function decides from all facts.
  *
- * The rules are those of a transaction in one group (src/kv/txn.c). All branches are chosen on the store as it was
+ * The rules are those of a transaction in one group (src/kv/write/txn.c). All branches are chosen on the store as it was
  * before, then the puts are checked in order, then the ranges. A missing key counts only if no group has a key of the
  * compare's range.
  *

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore_groups.c: see restore_groups.h. src/kv/ranges.h and group_lease.h describe the system rows. */
+/* restore_groups.c: see restore_groups.h. src/kv/group/ranges.h and group_lease.h describe the system rows. */
 #include "restore_groups.h"
 
 #include "feature.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* salvage.c: see salvage.h. src/kv/ranges.h describes the system rows that say which keys a table has. */
+/* salvage.c: see salvage.h. src/kv/group/ranges.h describes the system rows that say which keys a table has. */
 #include "salvage.h"
 
 #include "command.h"

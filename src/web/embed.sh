@@ -1,13 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Prints the given files of src/web as C: the table web_files of src/api/web_console.h. Each file is there plain and in gzip.
+# Prints the given files of src/web as C: the table web_files of src/api/web/web_console.h. Each file is there plain and in gzip.
 set -eu
 array() {
     echo "static const uint8_t $1[] = {"
     od -An -v -tu1 | sed 's/[0-9][0-9]*/&,/g'
     echo "};"
 }
-echo '#include "api/web_console.h"'
+echo '#include "api/web/web_console.h"'
 count=0
 rows=""
 for file in "$@"; do

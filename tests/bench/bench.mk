@@ -12,15 +12,14 @@ bench bench-requests bench-tail bench-growth bench-start:
 
 $(OUT)/tests/bench/sequencer: $(OUT)/tests/bench/sequencer.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $< -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $< $(LIBRARY_FILES) $(PKG_LIBS)
 
 LOCKSTEP := $(OUT)/tests/bench/instructions/lockstep
 LOCKSTEP_CALLS := actor_create actor_thread_create pthread_create sigtimedwait epoll_wait poller_set_timer stopwatch_us \
 	random_id socket_listen
 $(LOCKSTEP): $(LOCKSTEP).o $(OUT)/tests/bench/instructions/workload.o $(OUT)/src/main.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) $(LOCKSTEP_CALLS:%=-Wl,--wrap=%) -o $@ $(filter %.o,$^) \
-	    -Wl,--start-group $(LIBRARY_FILES) -Wl,--end-group $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) $(LOCKSTEP_CALLS:%=-Wl,--wrap=%) -o $@ $(filter %.o,$^) $(LIBRARY_FILES) $(PKG_LIBS)
 
 .PHONY: instructions instructions-renew
 instructions instructions-renew:

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_auth.c: hostile bytes as a request of the Auth service, a change in the log, a row of kv.db, and a token. */
-#include "api/rpc_auth.h"
+#include "api/rpc/rpc_auth.h"
 #include "auth/token.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -6,12 +6,12 @@
  */
 #include "base.h"
 
-#include "api/rpc_admin.h"
-#include "api/rpc_cluster.h"
-#include "api/rpc_lease.h"
-#include "api/rpc_maintenance.h"
-#include "api/rpc_members.h"
-#include "api/rpc_watch.h"
+#include "api/rpc/rpc_admin.h"
+#include "api/rpc/rpc_cluster.h"
+#include "api/rpc/rpc_lease.h"
+#include "api/rpc/rpc_maintenance.h"
+#include "api/rpc/rpc_members.h"
+#include "api/rpc/rpc_watch.h"
 
 #include <string.h>
 

@@ -7,9 +7,9 @@
 #include "base.h"
 
 #include "api/method.h"
-#include "api/rpc_kv.h"
-#include "api/rpc_members.h"
-#include "api/rpc_node.h"
+#include "api/rpc/rpc_kv.h"
+#include "api/rpc/rpc_members.h"
+#include "api/rpc/rpc_node.h"
 #include "net/grpc.h"
 #include "net/grpc_inflate.h"
 

@@ -6,10 +6,10 @@
  */
 #include "base.h"
 
-#include "../unit/api/json_messages.h"
+#include "../unit/api/json/json_messages.h"
 
-#include "api/base64.h"
-#include "api/json.h"
+#include "api/json/base64.h"
+#include "api/json/json.h"
 #include "text.h"
 
 #define SIZE_LIMIT 4096

@@ -7,10 +7,10 @@
 #include "base.h"
 
 #include "text.h"
-#include "api/web.h"
-#include "api/web_policy.h"
-#include "api/web_rest.h"
-#include "api/web_target.h"
+#include "api/web/web.h"
+#include "api/web/web_policy.h"
+#include "api/web/web_rest.h"
+#include "api/web/web_target.h"
 
 #include <string.h>
 

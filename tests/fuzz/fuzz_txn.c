@@ -5,9 +5,9 @@
  */
 #include "base.h"
 
-#include "api/rpc_election.h"
-#include "api/rpc_lock.h"
-#include "api/rpc_txn.h"
+#include "api/rpc/rpc_election.h"
+#include "api/rpc/rpc_lock.h"
+#include "api/rpc/rpc_txn.h"
 
 #include <string.h>
 

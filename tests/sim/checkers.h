@@ -10,7 +10,7 @@
 #define HOLDFAST_SIM_CHECKERS_H
 
 #include "checks_members.h"
-#include "message.h"
+#include "node/message.h"
 #include "model.h"
 #include "node/node.h"
 

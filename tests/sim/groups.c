@@ -4,7 +4,7 @@
 
 #include "ending.h"
 
-#include "api/rpc_kv.h"
+#include "api/rpc/rpc_kv.h"
 #include "node/apply/apply_actor.h"
 #include "node/consensus/raft_actor.h"
 #include "node/groups/courier_actor.h"

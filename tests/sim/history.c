@@ -216,7 +216,7 @@ static void judge_session(struct history *h, const struct history_op *op, const 
                           int64_t *session_revision)
 {
     bool deletes_many =
-        is_write(op) && result->count > 1; /* answered only after its keys are collected (kv/large_delete.h) */
+        is_write(op) && result->count > 1; /* answered only after its keys are collected (kv/write/large_delete.h) */
     bool in_session =
         h->partitioned ? op->serializable : !op->physical && !(deletes_many && result->revision < *session_revision);
     if (in_session && result->revision < *session_revision) {

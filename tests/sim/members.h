@@ -21,7 +21,7 @@
 #define HOLDFAST_SIM_MEMBERS_H
 
 #include "config.h"
-#include "message.h"
+#include "node/message.h"
 #include "raft.h"
 
 struct cluster;

@@ -11,7 +11,7 @@
 #ifndef HOLDFAST_SIM_PLACEMENTS_H
 #define HOLDFAST_SIM_PLACEMENTS_H
 
-#include "message.h"
+#include "node/message.h"
 
 struct cluster;
 

@@ -13,7 +13,7 @@ $(OUT)/tests/unit/sim/test_linearizable: $(OUT)/tests/unit/sim/test_linearizable
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/sim/test_model: $(OUT)/tests/unit/sim/test_model.o $(OUT)/tests/lib/suite.o $(patsubst %,$(OUT)/tests/sim/%.o, \
-		model model_change model_store model_txn answer_text map) $(OUT)/libpartition.a $(OUT)/libbase.a
+		model model_change model_store model_txn answer_text map) $(patsubst %,$(OUT)/lib%.a,raft partition command base)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/sim/test_runner: $(OUT)/tests/unit/sim/test_runner.o $(OUT)/tests/lib/suite.o $(OUT)/tests/sim/runner.o \
@@ -24,7 +24,8 @@ $(OUT)/tests/unit/sim/test_runner: $(OUT)/tests/unit/sim/test_runner.o $(OUT)/te
 # The sources are compiled again for it: with checks that are too slow for production, and with low limits, so that a
 # minute of a small cluster reaches them all.
 SIM      := $(OUT)/tests/sim/sim
-SIM_CORE := $(filter-out src/base/stopwatch.c,$(wildcard $(addprefix src/,$(addsuffix /*.c,base auth pilot partition raft kv store)))) \
+SIM_CORE := $(filter-out src/base/stopwatch.c,\
+	$(wildcard $(addprefix src/,$(addsuffix /*.c,base command config auth pilot partition raft kv kv/* store)))) \
 	src/net/peer_handshake.c src/net/peer_wire.c \
 	$(addprefix src/node/,client/deadlines.c client/pending.c group_links.c node.c message.c node_metrics.c service/timer_actor.c) \
 	src/actor/limits.c src/node/client/client_watch.c \

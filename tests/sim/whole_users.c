@@ -2,7 +2,7 @@
 /* whole_users.c: see whole.h. The tokens of the clients, and the requests of an operator who changes users and roles. */
 #include "whole.h"
 
-#include "api/base64.h"
+#include "api/json/base64.h"
 #include "rpc.pb-c.h"
 #include "text.h"
 

@@ -17,7 +17,7 @@
 #define HOLDFAST_APPLY_READS_H
 
 #include "kv.h"
-#include "message.h"
+#include "node/message.h"
 #include "node/node_actors.h"
 
 /* A read that waits for its index or is being worked on. */

@@ -4,7 +4,7 @@
  * proposes the cluster time itself, so that the log holds it.
  *
  * Each proposal names the renewal of the lease that this node saw. When it is applied, every node decides the same way
- * whether the lease has really expired (kv/lease.c). So a proposal that is lost or sent twice does no harm.
+ * whether the lease has really expired (kv/lease/lease.c). So a proposal that is lost or sent twice does no harm.
  *
  * Invariants
  *  1. Nothing is proposed while this node does not lead.
@@ -13,7 +13,7 @@
 #ifndef HOLDFAST_NODE_LEASE_EXPIRY_H
 #define HOLDFAST_NODE_LEASE_EXPIRY_H
 
-#include "message.h"
+#include "node/message.h"
 
 #define LEASE_EXPIRIES_MAX     512 /* proposed and not yet applied */
 #define LEASE_STUCK_MAX        16384

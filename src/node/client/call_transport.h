@@ -17,7 +17,7 @@
 
 #include "base.h"
 
-#include "api/rpc_error.h"
+#include "api/rpc/rpc_error.h"
 
 struct client_actor;
 struct client_call;

@@ -41,12 +41,12 @@
 #include "client_connection.h"
 #include "client_settings.h"
 #include "deadlines.h"
-#include "message.h"
+#include "node/message.h"
 #include "pending.h"
 
 #include "api/method.h"
-#include "api/rpc_error.h"
-#include "api/rpc_kv.h"
+#include "api/rpc/rpc_error.h"
+#include "api/rpc/rpc_kv.h"
 #include "net/grpc.h"
 #include "node/span/route.h"
 

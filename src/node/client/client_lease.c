@@ -27,7 +27,7 @@
 
 #include "client_methods.h"
 
-#include "api/rpc_lease.h"
+#include "api/rpc/rpc_lease.h"
 
 #include <string.h>
 

@@ -20,8 +20,8 @@
 #include "access/access.h"
 #include "client_methods.h"
 
-#include "api/rpc_auth.h"
-#include "api/rpc_watch.h"
+#include "api/rpc/rpc_auth.h"
+#include "api/rpc/rpc_watch.h"
 #include "auth/watched.h"
 
 #include <string.h>

@@ -18,7 +18,7 @@
 #define HOLDFAST_BOOTSTRAP_H
 
 #include "config.h"
-#include "message.h"
+#include "node/message.h"
 
 /* The last handshake of a listed member. Indexes are those of the peers. */
 struct bootstrap_peer {

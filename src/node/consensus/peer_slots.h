@@ -22,7 +22,7 @@
 #define HOLDFAST_PEER_SLOTS_H
 
 #include "config.h"
-#include "message.h"
+#include "node/message.h"
 
 _Static_assert(SEEDS_MAX <= CONFIG_JOIN_MAX, "all seeds have a place");
 _Static_assert(PEER_SLOTS_MAX >= 2 * MEMBERS_MAX + CONFIG_JOIN_MAX, "listed ones, members, seeds");

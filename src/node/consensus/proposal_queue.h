@@ -13,7 +13,7 @@
 #ifndef HOLDFAST_PROPOSAL_QUEUE_H
 #define HOLDFAST_PROPOSAL_QUEUE_H
 
-#include "message.h"
+#include "node/message.h"
 
 #define PROPOSE_BYTES_MAX (1024 * 1024) /* data bytes proposed or forwarded in one block */
 

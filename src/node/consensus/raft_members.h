@@ -5,7 +5,7 @@
 #define HOLDFAST_RAFT_MEMBERS_H
 
 #include "member_request.h"
-#include "message.h"
+#include "node/message.h"
 #include "pilot.h"
 
 #define MEMBER_REQUESTS_MAX 64

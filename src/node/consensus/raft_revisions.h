@@ -13,7 +13,7 @@
 #ifndef HOLDFAST_RAFT_REVISIONS_H
 #define HOLDFAST_RAFT_REVISIONS_H
 
-#include "message.h"
+#include "node/message.h"
 #include "partition/asker.h"
 #include "partition/read_points.h"
 #include "partition/sequencer.h"

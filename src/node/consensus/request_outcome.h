@@ -17,7 +17,7 @@
 #ifndef HOLDFAST_REQUEST_OUTCOME_H
 #define HOLDFAST_REQUEST_OUTCOME_H
 
-#include "message.h"
+#include "node/message.h"
 
 struct request_barrier {
     uint64_t proposed_term;        /* the greatest term in which a request was proposed */

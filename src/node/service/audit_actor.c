@@ -5,7 +5,7 @@
  */
 #include "audit_actor.h"
 
-#include "message.h"
+#include "node/message.h"
 
 #include <errno.h>
 #include <fcntl.h>

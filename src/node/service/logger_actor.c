@@ -17,7 +17,7 @@
  */
 #include "logger_actor.h"
 
-#include "message.h"
+#include "node/message.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -13,7 +13,7 @@
 
 #include "auth/password.h"
 #include "base/sha256.h"
-#include "message.h"
+#include "node/message.h"
 
 #include <string.h>
 

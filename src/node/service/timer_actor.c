@@ -17,7 +17,7 @@
  */
 #include "timer_actor.h"
 
-#include "message.h"
+#include "node/message.h"
 
 /* More than all actors need together. An actor that reaches it uses a new number each time, which is a bug. */
 #define TIMERS_MAX 4096

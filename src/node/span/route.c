@@ -2,9 +2,9 @@
 /* route.c: see route.h. */
 #include "route.h"
 
-#include "message.h"
+#include "node/message.h"
 
-#include "base/txn_walk.h"
+#include "command/txn_walk.h"
 
 uint32_t route_of_range(const struct partition_map *map, struct view key, struct view range_end)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * span_lease.c: revocations and expiries in a cluster with partitions, and the keys of a lease (kv/group_lease.h).
+ * span_lease.c: revocations and expiries in a cluster with partitions, and the keys of a lease (kv/group/group_lease.h).
  *
  *  1. The command goes to group 0. That ends the lease, or names the other groups that may have keys of it.
  *  2. Leases with the same groups wait in one *batch*. One change over these groups ends all that wait (trap 35 of

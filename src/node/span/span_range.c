@@ -17,7 +17,7 @@
  */
 #include "span_state.h"
 
-#include "kv/range_sort.h"
+#include "kv/read/range_sort.h"
 
 #define RANGE_TRIES_MAX 20 /* compactions that a range may meet */
 

@@ -18,7 +18,7 @@
 #ifndef HOLDFAST_SPAN_STATE_H
 #define HOLDFAST_SPAN_STATE_H
 
-#include "message.h"
+#include "node/message.h"
 #include "route.h"
 #include "span_actor.h"
 

@@ -2,7 +2,7 @@
 /* span_watch.c: streams and watchers of clients, their requests, and the responses for them. Read span_watch.h first. */
 #include "span_watch.h"
 
-#include "kv/watch_index.h"
+#include "node/watch/watch_index.h"
 
 #include <string.h>
 

@@ -10,7 +10,7 @@
 #ifndef HOLDFAST_NODE_SNAPSHOT_INCOMING_H
 #define HOLDFAST_NODE_SNAPSHOT_INCOMING_H
 
-#include "message.h"
+#include "node/message.h"
 
 /* Zero-initialised except for the group: no transfer. */
 struct snapshot_incoming {

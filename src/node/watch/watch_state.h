@@ -32,11 +32,11 @@
 #define HOLDFAST_WATCH_STATE_H
 
 #include "config.h"
-#include "message.h"
+#include "node/message.h"
 #include "watch_actor.h"
 #include "watch_ring.h"
 
-#include "kv/watch_index.h"
+#include "watch_index.h"
 
 #ifdef HOLDFAST_SMALL_BOUNDS
 #define WATCH_SLICE_EVENTS 5 /* small limits for the simulator; explained below */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The steps from the present members to those of a configuration file. They are the steps of `holdfastctl cluster plan`
-// (src/cli/cluster_plan.c), and a test compares the two.
+// (src/cli/cluster/cluster_plan.c), and a test compares the two.
 
 import {parseConfig} from "../lib/config.js";
 import {within} from "../lib/time.js";

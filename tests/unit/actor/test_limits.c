@@ -7,7 +7,7 @@
 #include "suite.h"
 
 #include "actor/limits.h"
-#include "base/config_internal.h"
+#include "config/config_internal.h"
 
 static const struct limits_fixed fixed = {
     .logger_lines = 10,

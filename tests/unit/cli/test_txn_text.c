@@ -5,7 +5,7 @@
  */
 #include "suite.h"
 
-#include "cli/txn_text.h"
+#include "cli/keys/txn_text.h"
 
 static enum err take(struct txn_text *t, const char *line)
 {

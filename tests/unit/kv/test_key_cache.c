@@ -2,7 +2,7 @@
 /* test_key_cache.c: the key cache answers as kv.db does, stays within its limit, and saves the reads. */
 #include "fault_vfs.h"
 #include "fixture.h"
-#include "kv/stored_rows.h"
+#include "kv/memory/stored_rows.h"
 
 #include <sqlite3.h>
 

@@ -4,7 +4,7 @@
  * newest revision and at earlier ones. Parts that grow are split, parts that shrink are merged, and the memory is
  * limited. test_model.c compares the state machine's counts with a model.
  */
-#include "kv/key_counts.h"
+#include "kv/memory/key_counts.h"
 #include "suite.h"
 
 enum { KEYS = 400 };

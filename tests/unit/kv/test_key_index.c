@@ -3,7 +3,7 @@
  * The ordered index of a batch's keys, compared with a sorted array. Every order of insertion gives the same sequence,
  * a seek finds the first key at or after the given one, and no order leaves pages that are nearly empty.
  */
-#include "kv/key_index.h"
+#include "kv/memory/key_index.h"
 #include "suite.h"
 
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  */
 #include "fixture.h"
 
-#include "kv/lease.h"
+#include "kv/lease/lease.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
  * rule can be checked after a restart as well.
  */
 #include "fixture.h"
-#include "kv/lease.h"
+#include "kv/lease/lease.h"
 
 #include <sqlite3.h>
 

@@ -3,7 +3,7 @@
  * The table of leases in memory: by id, by deadline, with their keys. One test for each rule, and a comparison with a
  * plain array for all of them together.
  */
-#include "kv/lease_table.h"
+#include "kv/lease/lease_table.h"
 #include "suite.h"
 
 #include <stdio.h>

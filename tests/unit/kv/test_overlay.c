@@ -4,7 +4,7 @@
  * change id, and a flush keeps values that were read meanwhile. Each test ends with overlay_check, which asserts the
  * invariants in overlay.h.
  */
-#include "kv/overlay.h"
+#include "kv/memory/overlay.h"
 #include "suite.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
  * returns the state at its revision, even if entries are applied meanwhile.
  */
 #include "fixture.h"
-#include "kv/range.h"
+#include "kv/read/range.h"
 #include "kv/state.h"
 
 /* One fixture with keys in all three places: a and c on disk; b sealed; d, and a again, in the open batch. */

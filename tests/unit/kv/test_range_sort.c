@@ -3,7 +3,7 @@
  * The sliced merge sort sorts by every target in both directions, is stable with slices of any size, and no slice moves
  * more pairs than its budget.
  */
-#include "kv/range_sort.h"
+#include "kv/read/range_sort.h"
 #include "suite.h"
 
 #include <stdlib.h>

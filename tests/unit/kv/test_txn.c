@@ -6,7 +6,7 @@
  */
 #include "fixture.h"
 
-#include "kv/lease.h"
+#include "kv/lease/lease.h"
 
 static struct view v(const char *text)
 {

@@ -9,7 +9,7 @@
 
 #include "suite.h"
 
-#include "message.h"
+#include "node/message.h"
 
 #include <poll.h>
 #include <unistd.h>

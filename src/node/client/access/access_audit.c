@@ -5,8 +5,8 @@
  */
 #include "access_parts.h"
 
-#include "api/base64.h"
-#include "api/json_text.h"
+#include "api/json/base64.h"
+#include "api/json/json_text.h"
 #include "node/service/audit_actor.h"
 #include "text.h"
 

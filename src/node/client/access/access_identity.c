@@ -2,7 +2,7 @@
 /* access_identity.c: which user makes a call. A token or a password counts first, then the client's certificate. */
 #include "access_parts.h"
 
-#include "api/base64.h"
+#include "api/json/base64.h"
 #include "auth/password.h"
 #include "base/sha256.h"
 #include "text.h"

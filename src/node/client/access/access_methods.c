@@ -5,8 +5,8 @@
  */
 #include "access_parts.h"
 
-#include "api/rpc_lease.h"
-#include "api/rpc_watch.h"
+#include "api/rpc/rpc_lease.h"
+#include "api/rpc/rpc_watch.h"
 #include "node/client/client_methods.h"
 
 #include <stdio.h>

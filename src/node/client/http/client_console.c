@@ -5,8 +5,8 @@
  */
 #include "client_web.h"
 
-#include "api/web_console.h"
-#include "api/web_routes.h"
+#include "api/web/web_console.h"
+#include "api/web/web_routes.h"
 
 static void file_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {

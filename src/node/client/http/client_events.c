@@ -18,9 +18,9 @@
 #include "node/client/client_watch.h"
 #include "client_web.h"
 
-#include "api/rpc_watch.h"
-#include "api/web_rest.h"
-#include "api/web_routes.h"
+#include "api/rpc/rpc_watch.h"
+#include "api/web/web_rest.h"
+#include "api/web/web_routes.h"
 
 #include <stdio.h>
 

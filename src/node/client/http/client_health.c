@@ -9,7 +9,7 @@
 #include "node/client/client_methods.h"
 #include "process_metrics.h"
 
-#include "api/web_routes.h"
+#include "api/web/web_routes.h"
 
 #include <stdio.h>
 #include <string.h>

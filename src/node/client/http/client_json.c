@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * client_json.c: etcd's JSON gateway. POST /v3/... with a JSON object calls an RPC. The answer is a JSON object, or for
- * a stream one line per message. The RPC's ops see only protobuf messages; api/json.h converts them.
+ * a stream one line per message. The RPC's ops see only protobuf messages; api/json/json.h converts them.
  *
  * In: HTTP requests. Out: call_admit, call_dispatch, call_half_close, and answers through web_answer.h.
  *
@@ -13,7 +13,7 @@
  */
 #include "client_web.h"
 
-#include "api/web_routes.h"
+#include "api/web/web_routes.h"
 
 #include <stdio.h>
 #include <string.h>

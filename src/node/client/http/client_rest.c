@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * client_rest.c: /kv/...: keys as files. A request becomes one step: a read, a write, or a transaction if it has
- * conditions. The result is sent as bytes or JSON (api/web_rest.h).
+ * conditions. The result is sent as bytes or JSON (api/web/web_rest.h).
  *
  * A client may have stored anything in a value, and a browser must not run it. So the content type is
  * application/octet-stream unless the request asks for text or JSON, `nosniff` forbids the browser to guess another
@@ -13,9 +13,9 @@
  */
 #include "client_web.h"
 
-#include "api/rpc_kv.h"
-#include "api/web_rest.h"
-#include "api/web_routes.h"
+#include "api/rpc/rpc_kv.h"
+#include "api/web/web_rest.h"
+#include "api/web/web_routes.h"
 
 #include <stdio.h>
 

@@ -5,12 +5,12 @@
  *
  * A browser lets any web page send requests to this port. So two checks come before everything else. A request with an
  * Origin that is not allowed gets 403. A browser that uses a host name which is not one of the cluster's gets 421
- * (api/web_policy.h, docs/decisions/0080-plain-http.md).
+ * (api/web/web_policy.h, docs/decisions/0080-plain-http.md).
  */
 #include "client_web.h"
 
-#include "api/web_console.h"
-#include "api/web_policy.h"
+#include "api/web/web_console.h"
+#include "api/web/web_policy.h"
 
 #include <stdio.h>
 #include <string.h>

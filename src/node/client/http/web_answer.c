@@ -4,7 +4,7 @@
  */
 #include "web_answer.h"
 
-#include "api/web_policy.h"
+#include "api/web/web_policy.h"
 
 #include <stdio.h>
 #include <string.h>

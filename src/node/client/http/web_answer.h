@@ -16,8 +16,8 @@
 
 #include "node/client/client_actor.h"
 
-#include "api/web.h"
-#include "api/web_target.h"
+#include "api/web/web.h"
+#include "api/web/web_target.h"
 
 #include <string.h>
 

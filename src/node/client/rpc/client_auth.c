@@ -8,7 +8,7 @@
 #include "node/client/access/access.h"
 #include "node/client/client_methods.h"
 
-#include "api/rpc_auth.h"
+#include "api/rpc/rpc_auth.h"
 #include "auth/password.h"
 
 #include <string.h>

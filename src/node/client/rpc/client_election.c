@@ -13,9 +13,9 @@
 #include "node/client/access/access.h"
 #include "node/client/client_watch.h"
 
-#include "api/rpc_election.h"
-#include "api/rpc_lock.h"
-#include "api/rpc_watch.h"
+#include "api/rpc/rpc_election.h"
+#include "api/rpc/rpc_lock.h"
+#include "api/rpc/rpc_watch.h"
 
 /* ---- Proclaim, Resign ----------------------------------------------------------------------------- */
 

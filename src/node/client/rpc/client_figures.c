@@ -5,7 +5,7 @@
  */
 #include "node/client/client_methods.h"
 
-#include "api/rpc_figures.h"
+#include "api/rpc/rpc_figures.h"
 #include "node/client/access/access.h"
 
 #define FIGURES_INTERVAL_US UINT64_C(1000000)

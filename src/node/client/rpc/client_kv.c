@@ -8,8 +8,8 @@
  */
 #include "node/client/client_methods.h"
 
-#include "api/rpc_kv.h"
-#include "api/rpc_txn.h"
+#include "api/rpc/rpc_kv.h"
+#include "api/rpc/rpc_txn.h"
 
 /* ---- Put ------------------------------------------------------------------------------------------ */
 

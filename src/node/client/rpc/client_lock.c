@@ -38,9 +38,9 @@
 #include "node/client/client_methods.h"
 #include "node/client/client_watch.h"
 
-#include "api/rpc_election.h"
-#include "api/rpc_lock.h"
-#include "api/rpc_watch.h"
+#include "api/rpc/rpc_election.h"
+#include "api/rpc/rpc_lock.h"
+#include "api/rpc/rpc_watch.h"
 
 #include <stdio.h>
 #include <string.h>

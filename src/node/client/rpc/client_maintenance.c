@@ -4,8 +4,8 @@
  */
 #include "node/client/client_methods.h"
 
-#include "api/rpc_admin.h"
-#include "api/rpc_maintenance.h"
+#include "api/rpc/rpc_admin.h"
+#include "api/rpc/rpc_maintenance.h"
 
 /* The header of the answer needs the store's revision, so ask the node for its status. */
 static void ask_status(struct client_actor *a, struct client_call *call, bool decoded, struct rpc_error error)

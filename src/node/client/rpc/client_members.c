@@ -6,10 +6,10 @@
  */
 #include "node/client/client_methods.h"
 
-#include "api/rpc_admin.h"
-#include "api/rpc_cluster.h"
-#include "api/rpc_maintenance.h"
-#include "api/rpc_members.h"
+#include "api/rpc/rpc_admin.h"
+#include "api/rpc/rpc_cluster.h"
+#include "api/rpc/rpc_maintenance.h"
+#include "api/rpc/rpc_members.h"
 
 /* Ask for the members; ops->status follows. They are read through the leader if the request asks for that. */
 static void look(struct client_actor *a, struct client_call *call, struct view message,

@@ -12,7 +12,7 @@
  */
 #include "node/client/client_methods.h"
 
-#include "api/rpc_partitions.h"
+#include "api/rpc/rpc_partitions.h"
 #include "node/group_links.h"
 #include "node/span/key_sizes.h"
 

@@ -11,7 +11,7 @@
  */
 #include "node/client/client_methods.h"
 
-#include "api/rpc_kv.h"
+#include "api/rpc/rpc_kv.h"
 
 #define ANSWER_BYTES_MAX ((uint64_t)INT32_MAX) /* etcd's own limit for what it sends */
 /* in the first message of RangeStream, so that the client gets it soon */

@@ -15,7 +15,7 @@
  */
 #include "node/client/client_methods.h"
 
-#include "api/rpc_maintenance.h"
+#include "api/rpc/rpc_maintenance.h"
 
 #define SNAPSHOT_DRAIN_BYTES ((uint64_t)64 * 1024)
 #define SNAPSHOT_ALIVE_US    UINT64_C(1000000)

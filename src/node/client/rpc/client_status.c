@@ -4,7 +4,7 @@
  */
 #include "node/client/client_methods.h"
 
-#include "api/rpc_node.h"
+#include "api/rpc/rpc_node.h"
 
 /* ---- Status --------------------------------------------------------------------------------------- */
 

@@ -10,7 +10,7 @@
 #include "../hand_runner.h"
 #include "http2_client.h"
 
-#include "message.h"
+#include "node/message.h"
 #include "node/node.h"
 
 #include <errno.h>

@@ -7,7 +7,7 @@
 
 #include "client_fixture.h"
 
-#include "api/rpc_error.h"
+#include "api/rpc/rpc_error.h"
 
 #include "net/grpc.h"
 #include "rpc.pb-c.h"

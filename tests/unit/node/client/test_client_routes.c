@@ -5,7 +5,7 @@
  */
 #include "client_hand.h"
 
-#include "api/rpc_partitions.h"
+#include "api/rpc/rpc_partitions.h"
 #include "node/client/client_actor.h"
 
 #define PUT    "/etcdserverpb.KV/Put"

@@ -3,7 +3,7 @@
 #include "../hand_runner.h"
 
 #include "auth/password.h"
-#include "message.h"
+#include "node/message.h"
 #include "node/service/password_actor.h"
 #include "text.h"
 

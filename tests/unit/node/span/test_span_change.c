@@ -2,7 +2,7 @@
 /*
  * test_span_change.c: transactions and range deletes over several groups, while single writes go on, leaders change and
  * coordinators die. Afterwards a store that has all keys carries out the same requests, one after another in the order of
- * their revisions. It must give the same answers and have the same keys. (src/node/span/span_change.c, src/kv/group_change.c)
+ * their revisions. It must give the same answers and have the same keys. (src/node/span/span_change.c, src/kv/group/group_change.c)
  */
 #include "span_hand.h"
 

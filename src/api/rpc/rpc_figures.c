@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rpc_figures.c: see rpc_figures.h. */
+#include "rpc_figures.h"
+
+#include "api/method.h"
+#include "rpc_answer.h"
+
+#include <string.h>
+
+enum err rpc_figures_decode(struct view in)
+{
+    Holdfast__V1__WatchStatusRequest *request = holdfast__v1__watch_status_request__unpack(NULL, in.size, in.data);
+    if (request == NULL) {
+        return ERR_MALFORMED;
+    }
+    holdfast__v1__watch_status_request__free_unpacked(request, NULL);
+    return OK;
+}
+
+static Holdfast__V1__Durations durations_of(const struct histogram *histogram)
+{
+    Holdfast__V1__Durations out = HOLDFAST__V1__DURATIONS__INIT;
+    out.count = histogram->count;
+    out.sum_us = histogram->sum;
+    return out;
+}
+
+static Holdfast__V1__GroupFigures group_of(const struct metrics_group *group)
+{
+    Holdfast__V1__GroupFigures out = HOLDFAST__V1__GROUP_FIGURES__INIT;
+    out.group = group->group;
+    out.writes = group->writes;
+    out.used_bytes = group->used_bytes;
+    return out;
+}
+
+uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metrics, const char *user, uint64_t now_us,
+                            size_t *size)
+{
+    Holdfast__V1__Durations writes = durations_of(&metrics->clients.write_us);
+    Holdfast__V1__Durations ranges = durations_of(&metrics->clients.handling_us[METHOD_RANGE]);
+    Holdfast__V1__Durations syncs = durations_of(&metrics->log_commit_us);
+    Holdfast__V1__Durations disk = durations_of(&metrics->write_disk_us);
+    Holdfast__V1__Durations commit = durations_of(&metrics->write_commit_us);
+    Holdfast__V1__Durations apply = durations_of(&metrics->write_apply_us);
+    Holdfast__V1__GroupFigures groups[METRICS_GROUPS_MAX];
+    Holdfast__V1__GroupFigures *list[METRICS_GROUPS_MAX];
+    for (size_t i = 0; i < metrics->group_count; i++) {
+        groups[i] = group_of(&metrics->groups[i]);
+        list[i] = &groups[i];
+    }
+    Holdfast__V1__WatchStatusResponse out;
+    holdfast__v1__watch_status_response__init(&out);
+    out.cluster = holdfast__v1__get_cluster_response__unpack(NULL, cluster.size, cluster.data);
+    ASSERT(out.cluster != NULL);
+    out.user = mem_dup(user, strlen(user) + 1);
+    out.clock_ms = now_us / 1000;
+    out.applied_index = metrics->applied_index;
+    out.revision = metrics->revision;
+    out.compact_revision = metrics->compact_revision > 0 ? metrics->compact_revision : 0;
+    out.free_bytes = metrics->space.free_bytes;
+    out.low_space = metrics->space.low;
+    out.disk_hangs = metrics->raft.disk_hangs;
+    out.connections = metrics->clients.connections;
+    out.watchers = metrics->watchers;
+    out.leases = metrics->lease_count;
+    out.reads = metrics->ranges;
+    out.writes = &writes;
+    out.ranges = &ranges;
+    out.syncs = &syncs;
+    out.stage_disk = &disk;
+    out.stage_commit = &commit;
+    out.stage_apply = &apply;
+    out.n_groups = metrics->group_count;
+    out.groups = list;
+    uint8_t *message = rpc_pack(&out.base, 0, size);
+    holdfast__v1__get_cluster_response__free_unpacked(out.cluster, NULL);
+    mem_free(out.user);
+    return message;
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * restore_batch.h: writes some keys in one transaction, each only if no client has changed it since the restore read it.
+ *
+ * The transaction holds one nested transaction for each key. It compares the key's mod revision with the one that was
+ * seen, so a key that a client changed is left out and the others are still written. The same request may therefore be
+ * sent again after a broken connection.
+ */
+#ifndef HOLDFAST_CLI_RESTORE_BATCH_H
+#define HOLDFAST_CLI_RESTORE_BATCH_H
+
+#include "cli/cli.h"
+
+#define RESTORE_BATCH_KEYS  64          /* the server's limit is client.txn_ops_max, 128 */
+#define RESTORE_BATCH_BYTES (512 << 10) /* the server's limit is client.request_bytes_max, 1.5 MiB */
+
+struct restore_change {
+    struct bytes key, value; /* owned */
+    bool deletes;
+    int64_t lease;
+    int64_t seen_revision; /* mod revision of the key when the restore read it; 0: the key did not exist */
+};
+
+struct restore_batch {
+    struct restore_change changes[RESTORE_BATCH_KEYS];
+    size_t count, bytes;
+    uint64_t written, kept; /* in all batches */
+};
+
+/* Moves the change into the batch. There must be room. */
+void restore_batch_add(struct restore_batch *batch, struct restore_change *change);
+/* Whether a change of this size must wait for the next batch. */
+bool restore_batch_is_full(const struct restore_batch *batch, size_t change_bytes);
+/* Write the batch and empty it. Prints the keys that clients have changed and that therefore stay, unless quiet. */
+enum cli_exit restore_batch_write(struct cli_session *session, struct restore_batch *batch, bool quiet);
+void restore_batch_free(struct restore_batch *batch);
+
+/* Make a call that is safe to repeat. It is repeated for a while if no endpoint answers or has a leader. */
+enum cli_exit restore_call(struct cli_session *session, const char *path, const ProtobufCMessage *request,
+                           struct cli_answer *out);
+/* "kept  KEY: text" on a line of its own; a key that is not printable is quoted, with escapes. */
+void restore_print_key(const char *label, struct view key, const char *text);
+
+#endif

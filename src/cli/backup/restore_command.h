@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* restore_command.h: the two ways in which snapshot restore uses a backup. */
+#ifndef HOLDFAST_CLI_RESTORE_COMMAND_H
+#define HOLDFAST_CLI_RESTORE_COMMAND_H
+
+#include "cli/cli.h"
+
+#include "restore.h"
+
+/* Write the keys of a backup that begin with a prefix into the running cluster. */
+enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix);
+
+/* Print the contents of the backup and the checks that it passed. */
+void restore_print_backup(const char *path, const struct backup_facts *f);
+
+#endif

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* salvage_command.c: snapshot salvage FILE writes a backup from the data directory of a stopped node (salvage.h). */
+#include "cli/cli.h"
+
+#include "base/sha256.h"
+#include "recover.h"
+#include "salvage.h"
+#include "store/host_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PROBLEM_TEXT_MAX 1024
+#define COPY_BYTES       65536
+#define FILE_MODE        0600 /* it contains all keys and values */
+
+static const char *keys_text(const struct salvage_range *range, char out[PARTITION_RANGE_TEXT_MAX])
+{
+    return partition_range_text(bytes_view(&range->from), bytes_view(&range->to), out);
+}
+
+/* Names the missing keys. */
+static bool is_complete(const struct salvage *s)
+{
+    char keys[PARTITION_RANGE_TEXT_MAX];
+    bool complete = true;
+    for (const struct salvage_range *r = s->ranges; r < s->ranges + s->count; r++) {
+        if (r->missing) {
+            fprintf(stderr, "holdfastctl: %s/group-%" PRIu32 " does not have %s\n", s->data_dir, r->group,
+                    keys_text(r, keys));
+            complete = false;
+        }
+    }
+    return complete;
+}
+
+static void print_text(const struct salvage *s, const char *path)
+{
+    char keys[PARTITION_RANGE_TEXT_MAX];
+    for (const struct salvage_range *r = s->ranges; r < s->ranges + s->count; r++) {
+        if (!r->missing) {
+            printf("group %" PRIu32 " has %s up to revision %" PRId64 "\n", r->group, keys_text(r, keys), r->revision);
+        }
+    }
+    printf("Later writes are missing. The last transactions over several partitions may be incomplete.\n"
+           "Snapshot saved at %s\n",
+           path);
+}
+
+static void print_json(const struct salvage *s)
+{
+    printf("{\"ranges\":[");
+    for (const struct salvage_range *r = s->ranges; r < s->ranges + s->count; r++) {
+        printf("%s{", r > s->ranges ? "," : "");
+        print_json_text(stdout, "from", bytes_view(&r->from));
+        printf(",");
+        print_json_text(stdout, "to", bytes_view(&r->to));
+        printf(",\"group\":%" PRIu32 ",\"missing\":%s,\"revision\":%" PRId64 "}", r->group,
+               r->missing ? "true" : "false", r->revision);
+    }
+    printf("]}\n");
+}
+
+/* The digest follows the database, as with snapshot save. False: errno says why. */
+static bool write_copy(struct kv_snapshot *copy, FILE *file)
+{
+    struct kv_snapshot_facts facts;
+    struct sha256 sum;
+    uint8_t bytes[COPY_BYTES];
+    bool good = true;
+    kv_snapshot_facts(copy, &facts);
+    sha256_start(&sum);
+    for (uint64_t at = 0; good && at < facts.bytes; at += COPY_BYTES) {
+        size_t size = facts.bytes - at < COPY_BYTES ? (size_t)(facts.bytes - at) : COPY_BYTES;
+        good = kv_snapshot_read(copy, at, bytes, size) == OK && fwrite(bytes, size, 1, file) == 1;
+        sha256_add(&sum, view_of(bytes, good ? size : 0));
+    }
+    sha256_finish(&sum, bytes);
+    return good && fwrite(bytes, SHA256_BYTES, 1, file) == 1 && fflush(file) == 0 && fsync(fileno(file)) == 0;
+}
+
+static void warn_of_leases(const struct kv_snapshot *copy)
+{
+    struct kv_snapshot_facts facts;
+    kv_snapshot_facts(copy, &facts);
+    if (facts.unknown_leases > 0) {
+        fprintf(stderr,
+                "holdfastctl: group-0 lacks %" PRIu64
+                " of the leases that keys have; these keys will end a second after the restore. "
+                "Another survivor may have a newer group-0\n",
+                facts.unknown_leases);
+    }
+}
+
+/* An existing file stays, because it may be the last good backup. */
+static bool save(const struct salvage *s, const char *path, char problem[PROBLEM_TEXT_MAX])
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+    if (fd < 0) {
+        (void)snprintf(problem, PROBLEM_TEXT_MAX, "%s cannot be created: %s", path, strerror(errno));
+        return false;
+    }
+    FILE *file = fdopen(fd, "w");
+    ASSERT(file != NULL); /* fails only without memory */
+    struct kv_snapshot *copy = NULL;
+    char *folder = mem_strdup(path);
+    bool good = salvage_copy(s, &copy, problem, PROBLEM_TEXT_MAX) == OK;
+    if (good && (!write_copy(copy, file) || host_folder_sync(dirname(folder)) != OK)) {
+        (void)snprintf(problem, PROBLEM_TEXT_MAX, "%s cannot be written: %s", path, strerror(errno));
+        good = false;
+    }
+    (void)fclose(file);
+    if (good) {
+        warn_of_leases(copy);
+    } else {
+        (void)unlink(path);
+    }
+    mem_free(folder);
+    kv_snapshot_close(&copy);
+    enum err removed = kv_snapshot_remove(s->data_dir, 0, 0);
+    UNUSED(removed); /* a node removes it at its start, too */
+    return good;
+}
+
+int command_snapshot_salvage(const struct cli_arguments *arguments)
+{
+    const char *path = arguments->words[2];
+    if (path[0] == '\0') {
+        return cli_misuse(arguments, "FILE is empty");
+    }
+    if (strcmp(path, "-") == 0) {
+        return cli_misuse(arguments, "cannot write to standard output; expected the name of a new file");
+    }
+    struct config *config = mem_zalloc(sizeof(*config));
+    struct salvage s = {0};
+    char problem[PROBLEM_TEXT_MAX] = "";
+    bool good = config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, problem,
+                            sizeof(problem)) == OK &&
+                data_dir_take(config->data_dir, false, problem, sizeof(problem)) == OK &&
+                salvage_look(config->data_dir, &s, problem, sizeof(problem)) == OK;
+    if (good && !is_complete(&s) && !arguments->force) {
+        (void)snprintf(
+            problem, sizeof(problem),
+            "nothing saved; copy these folders from another stopped node, or leave their keys out with --force");
+        good = false;
+    }
+    good = good && save(&s, path, problem);
+    if (!good) {
+        fprintf(stderr, "holdfastctl: %s\n", problem);
+    } else if (arguments->output == OUTPUT_JSON) {
+        print_json(&s);
+    } else {
+        print_text(&s, path);
+    }
+    salvage_free(&s);
+    config_free(config);
+    mem_free(config);
+    return good ? CLI_OK : CLI_FAILED;
+}

@@ -1,0 +1,674 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * cluster_manage.c: the `cluster` commands: status, scale, pause, resume, replace, drain, plan and apply. They use holdfast's own
+ * service (holdfast.proto) and etcd's Cluster service. Any node answers, and forwards changes to the leader.
+ *
+ * apply pauses the autopilot. It then makes a plan and takes its first step, until a new plan is empty. At the end it resumes
+ * the autopilot, which promotes as many members to voters as the cluster should have. A signal also resumes the autopilot
+ * and ends the command. The same command then continues with the remaining steps.
+ */
+#include "cli/connection/ask.h"
+#include "cluster_plan.h"
+#include "cli/output/listing.h"
+#include "partition_commands.h"
+
+#include "feature.h"
+
+#include <signal.h>
+#include <string.h>
+#include <time.h>
+
+#define LEADER_TIMEOUT_MS 2000 /* afterwards the endpoint's own answer is used */
+#define LOOK_EVERY_MS     300
+#define APPLY_STEPS_MAX   1000 /* the plan may never become empty if another operator changes members at the same time */
+#define PROBLEM_TEXT_MAX  1024
+#define ROLE_TEXT_MAX     64
+
+static volatile sig_atomic_t stopping;
+
+static void on_signal(int number)
+{
+    UNUSED(number);
+    stopping = 1;
+}
+
+static void pause_a_little(void)
+{
+    const struct timespec pause = {.tv_nsec = LOOK_EVERY_MS * 1000000L};
+    (void)nanosleep(&pause, NULL);
+}
+
+/* ---- calls -------------------------------------------------------------------------------------- */
+
+/* A leader of holdfast 0.1 does not report versions, but the first node may. */
+static void take_versions(Holdfast__V1__GetClusterResponse *to, Holdfast__V1__GetClusterResponse *from)
+{
+    if (to->upgrade != NULL || from->upgrade == NULL) {
+        return;
+    }
+    to->upgrade = from->upgrade;
+    from->upgrade = NULL;
+    for (size_t i = 0; i < to->n_members; i++) {
+        for (size_t k = 0; k < from->n_members; k++) {
+            if (to->members[i]->id == from->members[k]->id) {
+                char *version = to->members[i]->version;
+                to->members[i]->version = from->members[k]->version;
+                from->members[k]->version = version;
+            }
+        }
+    }
+}
+
+/* The answer of the leader itself, or NULL if it does not come in time. */
+static Holdfast__V1__GetClusterResponse *ask_leader(const char *address, uint32_t timeout_ms)
+{
+    char problem[PROBLEM_TEXT_MAX];
+    struct cli_answer answer = {0};
+    Holdfast__V1__GetClusterResponse *response = NULL;
+    if (timeout_ms > LEADER_TIMEOUT_MS) {
+        timeout_ms = LEADER_TIMEOUT_MS;
+    }
+    if (cli_call_one(address, method_path(METHOD_GET_CLUSTER), view_of("", 0), timeout_ms, &answer, problem,
+                     sizeof(problem)) != CLI_OK) {
+        return NULL;
+    }
+    if (answer.status == 0) {
+        response = holdfast__v1__get_cluster_response__unpack(NULL, answer.body.size, answer.body.data);
+    }
+    bytes_free(&answer.body);
+    if (response != NULL && !response->from_leader) {
+        holdfast__v1__get_cluster_response__free_unpacked(response, NULL);
+        return NULL;
+    }
+    return response;
+}
+
+/* The leader's answer, or the endpoint's if the leader does not answer. Free it with free_unpacked. */
+static enum cli_exit fetch(struct cli_session *session, Holdfast__V1__GetClusterResponse **out)
+{
+    Holdfast__V1__GetClusterRequest request = HOLDFAST__V1__GET_CLUSTER_REQUEST__INIT;
+    struct cli_answer answer = {0};
+    enum cli_exit code = cli_call_message(session, method_path(METHOD_GET_CLUSTER), &request.base, false, &answer);
+    if (code != CLI_OK) {
+        return code;
+    }
+    Holdfast__V1__GetClusterResponse *got =
+        holdfast__v1__get_cluster_response__unpack(NULL, answer.body.size, answer.body.data);
+    if (got == NULL) {
+        (void)cli_unreadable(&answer);
+        return CLI_FAILED;
+    }
+    bytes_free(&answer.body);
+    if (!got->from_leader && got->leader_client[0] != '\0') {
+        Holdfast__V1__GetClusterResponse *better = ask_leader(got->leader_client, session->arguments->timeout_ms);
+        if (better != NULL) {
+            take_versions(better, got);
+            holdfast__v1__get_cluster_response__free_unpacked(got, NULL);
+            got = better;
+        }
+    }
+    *out = got;
+    return CLI_OK;
+}
+
+static void release(Holdfast__V1__GetClusterResponse *cluster)
+{
+    if (cluster != NULL) {
+        holdfast__v1__get_cluster_response__free_unpacked(cluster, NULL);
+    }
+}
+
+void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level)
+{
+    struct cli_question *questions = mem_zalloc(arguments->endpoint_count * sizeof(*questions));
+    struct cli_asking asking;
+    for (size_t i = 0; i < arguments->endpoint_count; i++) {
+        questions[i] = (struct cli_question){
+            .address = arguments->endpoints[i], .path = method_path(METHOD_GET_CLUSTER), .request = view_of("", 0)};
+    }
+    cli_ask_start(&asking, questions, arguments->endpoint_count, arguments->timeout_ms);
+    (void)cli_ask_wait(&asking, LEADER_TIMEOUT_MS, ASK_ANY);
+    const struct cli_question *found = cli_ask_found(&asking);
+    Holdfast__V1__GetClusterResponse *c =
+        found != NULL
+            ? holdfast__v1__get_cluster_response__unpack(NULL, found->answer.body.size, found->answer.body.data)
+            : NULL;
+    cli_ask_end(&asking);
+    mem_free(questions);
+    bool raises = c != NULL && c->upgrade != NULL && c->upgrade->feature_level < level &&
+                  strcmp(c->upgrade->release, feature_level_release(level)) != 0;
+    for (size_t i = 0; raises && i < c->n_members; i++) { /* beside an old member the request is refused */
+        raises = strncmp(c->members[i]->version, c->upgrade->release, strlen(c->upgrade->release)) != 0;
+    }
+    if (raises) {
+        fprintf(stderr,
+                "holdfastctl: this command needs cluster version %s; afterwards no member can go back to holdfast %s\n",
+                feature_level_release(level), c->upgrade->release);
+    }
+    release(c);
+}
+
+/* Make a change. Its answer has no information that the commands need. */
+static enum cli_exit change(struct cli_session *session, const char *path, const ProtobufCMessage *request)
+{
+    struct cli_answer answer = {0};
+    enum cli_exit code = cli_call_message(session, path, request, true, &answer);
+    if (code == CLI_OK) {
+        bytes_free(&answer.body);
+    }
+    return code;
+}
+
+static enum cli_exit set_policy(struct cli_session *session, const Holdfast__V1__SetWishRequest *policy)
+{
+    return change(session, method_path(METHOD_SET_WISH), &policy->base);
+}
+
+static enum cli_exit set_paused(struct cli_session *session, bool paused)
+{
+    Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
+    policy.set_paused = true;
+    policy.paused = paused;
+    return set_policy(session, &policy);
+}
+
+/* ---- status ------------------------------------------------------------------------------------- */
+
+static void print_policy(const Holdfast__V1__GetClusterResponse *c)
+{
+    const Holdfast__V1__Wish *policy = c->wish;
+    if (policy == NULL) {
+        return;
+    }
+    if (policy->voters == 0) {
+        printf("voters: auto, now %u", c->voters_wanted);
+    } else {
+        printf("voters: %u", policy->voters);
+    }
+    printf("; %zu vote%s; ", cluster_plan_voters(c), c->change_pending ? ", a change is under way" : "");
+    if (policy->heal_after_s == 0) {
+        printf("a silent voter is never replaced");
+    } else {
+        printf("a voter is replaced after %u s of silence", policy->heal_after_s);
+    }
+    printf("\n");
+    if (c->autopilot != NULL && c->from_leader) {
+        static const char *const actions[] = {"has nothing to change", "waits", "changes voters"};
+        unsigned action = (unsigned)c->autopilot->action;
+        printf("autopilot %s%s%s%s\n", action < ARRAY_COUNT(actions) ? actions[action] : "is busy",
+               policy->paused ? " (paused)" : "", c->autopilot->reason[0] != '\0' ? ": " : "", c->autopilot->reason);
+        if (c->autopilot->last_change[0] != '\0') {
+            printf("last change %" PRIu64 " s ago: %s\n", c->autopilot->last_change_ago_ms / 1000,
+                   c->autopilot->last_change);
+        }
+    } else {
+        printf("autopilot %s; the leader does not answer, so nothing is known of progress\n",
+               policy->paused ? "is paused" : "may act");
+    }
+}
+
+/* Print the cluster's version. Nodes of holdfast 0.1 do not report it. */
+static void print_upgrade(const Holdfast__V1__GetClusterResponse *c)
+{
+    const Holdfast__V1__Upgrade *upgrade = c->upgrade;
+    if (upgrade == NULL) {
+        return;
+    }
+    printf("cluster version %s", upgrade->release);
+    if (strcmp(upgrade->release, upgrade->possible_release) != 0) {
+        printf("; %s in %" PRIu64 " s, or when something new is asked for: until then members can go back",
+               upgrade->possible_release, upgrade->raises_in_s);
+    }
+    if (upgrade->waits_for[0] != '\0') {
+        printf("; %s", upgrade->waits_for);
+    }
+    printf("\n");
+}
+
+/* The members, as a table or as a JSON array. */
+static void print_members(const Holdfast__V1__GetClusterResponse *c, bool json)
+{
+    struct listing l;
+    listing_start(&l, json);
+    for (size_t i = 0; i < c->n_members; i++) {
+        const Holdfast__V1__Member *m = c->members[i];
+        bool has_connected = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED;
+        char role[ROLE_TEXT_MAX];
+        (void)snprintf(role, sizeof(role), "%s%s%s", cluster_role_text(m->role), m->leader ? ", leader" : "",
+                       m->draining ? ", draining" : "");
+        listing_row(&l);
+        listing_text(&l, "name", "MEMBER", m->name);
+        listing_id(&l, "id", "ID", m->id);
+        listing_text(&l, NULL, "ROLE", role);
+        listing_text(&l, "role", NULL, cluster_role_text(m->role));
+        listing_flag(&l, "leader", NULL, m->leader);
+        listing_flag(&l, "draining", NULL, m->draining);
+        /* only the leader knows the progress of members */
+        listing_known(&l, c->from_leader, c->from_leader && has_connected);
+        listing_flag(&l, "alive", "ALIVE", m->alive);
+        listing_value(&l, "silent_ms", NULL, "%" PRIu64, m->silent_ms);
+        listing_value(&l, "lag", "LAG", "%" PRIu64, m->lag_entries);
+        listing_flag(&l, "caught_up", NULL, m->caught_up);
+        listing_known(&l, true, true);
+        listing_text(&l, "peer", "PEER ADDRESS", m->peer);
+        listing_text(&l, "client", NULL, m->client);
+        listing_known(&l, m->version[0] != '\0', true);
+        listing_text(&l, "version", "VERSION", m->version);
+    }
+    listing_end(&l);
+}
+
+/* Only such a cluster can have more groups than one. An older node does not know the call. */
+static bool has_partitions(const Holdfast__V1__GetClusterResponse *c)
+{
+    return c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
+}
+
+static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1__GetClusterResponse *c)
+{
+    enum cli_exit code = CLI_OK;
+    printf("{\"members\":");
+    print_members(c, true);
+    printf(",\"from_leader\":%s,\"change_pending\":%s,\"voters_wanted\":%u", c->from_leader ? "true" : "false",
+           c->change_pending ? "true" : "false", c->voters_wanted);
+    if (c->wish != NULL) {
+        printf(",\"wish\":{\"voters\":%u,\"heal_after_s\":%u,\"paused\":%s}", c->wish->voters, c->wish->heal_after_s,
+               c->wish->paused ? "true" : "false");
+    }
+    if (c->upgrade != NULL) {
+        printf(",\"upgrade\":{\"feature_level\":%u,", c->upgrade->feature_level);
+        print_json_text(stdout, "release", view_of_text(c->upgrade->release));
+        putchar(',');
+        print_json_text(stdout, "possible_release", view_of_text(c->upgrade->possible_release));
+        printf(",\"raises_in_s\":%" PRIu64 ",", c->upgrade->raises_in_s);
+        print_json_text(stdout, "waits_for", view_of_text(c->upgrade->waits_for));
+        putchar('}');
+    }
+    if (c->autopilot != NULL && c->from_leader) {
+        printf(",\"autopilot\":{");
+        print_json_text(stdout, "reason", view_of_text(c->autopilot->reason));
+        putchar(',');
+        print_json_text(stdout, "last_change", view_of_text(c->autopilot->last_change));
+        putchar('}');
+    }
+    if (has_partitions(c)) {
+        putchar(',');
+        print_json_text(stdout, "outage", view_of_text(c->outage));
+        printf(",\"groups\":");
+        code = cli_print_groups(session, true);
+        printf("%s", code == CLI_OK ? "" : "null");
+    }
+    printf("}\n");
+    return code;
+}
+
+/* judges: fail if a partition is down. A command that has made its change does not. */
+static enum cli_exit print_cluster(struct cli_session *session, bool judges)
+{
+    Holdfast__V1__GetClusterResponse *cluster = NULL;
+    enum cli_exit code = fetch(session, &cluster);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (session->arguments->output == OUTPUT_JSON) {
+        code = print_json(session, cluster);
+    } else {
+        print_members(cluster, false);
+        print_policy(cluster);
+        print_upgrade(cluster);
+        code = has_partitions(cluster) ? cli_print_groups(session, false) : CLI_OK;
+        printf("%s%s", cluster->outage, cluster->outage[0] != '\0' ? "\n" : "");
+    }
+    code = cluster->leader_id != 0 && (!judges || cluster->outage[0] == '\0') ? code : CLI_FAILED;
+    release(cluster);
+    return code;
+}
+
+int command_cluster_status(const struct cli_arguments *arguments)
+{
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = print_cluster(&session, true);
+    cli_session_close(&session);
+    return code;
+}
+
+/* ---- scale, replace ----------------------------------------------------------------------------- */
+
+int command_cluster_scale(const struct cli_arguments *arguments)
+{
+    Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
+    struct cli_session session = {.arguments = arguments};
+    int64_t voters = 0;
+    if (!usage_number(arguments->words[2], 1, POLICY_VOTERS_MAX, &voters)) {
+        voters = POLICY_VOTERS_AUTO; /* the word is "auto": the parser has refused others */
+    }
+    policy.set_voters = true;
+    policy.voters = (uint32_t)voters;
+    enum cli_exit code = set_policy(&session, &policy);
+    if (code == CLI_OK) {
+        code = print_cluster(&session, false);
+    }
+    cli_session_close(&session);
+    return code;
+}
+
+static enum cli_exit replace(struct cli_session *session, uint64_t id, const char *name)
+{
+    Holdfast__V1__ReplaceRequest request;
+    char copy[MEMBER_NAME_MAX + 1];
+    (void)snprintf(copy, sizeof(copy), "%s", name);
+    holdfast__v1__replace_request__init(&request);
+    request.id = id;
+    if (id == 0) {
+        request.name = copy;
+    }
+    return change(session, method_path(METHOD_REPLACE), &request.base);
+}
+
+int command_cluster_replace(const struct cli_arguments *arguments)
+{
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = replace(&session, 0, arguments->words[2]);
+    if (code == CLI_OK) {
+        code = print_cluster(&session, false);
+    }
+    cli_session_close(&session);
+    return code;
+}
+
+static int drain(const struct cli_arguments *arguments, bool undo)
+{
+    struct cli_session session = {.arguments = arguments};
+    Holdfast__V1__DrainRequest request;
+    char name[MEMBER_NAME_MAX + 1];
+    (void)snprintf(name, sizeof(name), "%s", arguments->words[2]);
+    holdfast__v1__drain_request__init(&request);
+    request.name = name;
+    request.undo = undo;
+    cli_warn_of_upgrade(arguments, FEATURE_LEVEL_0_2);
+    enum cli_exit code = change(&session, method_path(METHOD_DRAIN), &request.base);
+    if (code == CLI_OK) {
+        code = print_cluster(&session, false);
+    }
+    cli_session_close(&session);
+    return code;
+}
+
+int command_cluster_drain(const struct cli_arguments *arguments)
+{
+    return drain(arguments, false);
+}
+
+int command_cluster_undrain(const struct cli_arguments *arguments)
+{
+    return drain(arguments, true);
+}
+
+/* ---- plan and apply ----------------------------------------------------------------------------- */
+
+static enum cli_exit make_plan(struct cli_session *session, const struct config *declared, struct cluster_plan *out)
+{
+    Holdfast__V1__GetClusterResponse *cluster = NULL;
+    if (declared->member_count == 0) { /* the file has only partitions */
+        return CLI_OK;
+    }
+    enum cli_exit code = fetch(session, &cluster);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (strcmp(cluster->cluster, declared->cluster) != 0) {
+        fprintf(stderr, "holdfastctl: the file declares cluster \"%s\", this is \"%s\"\n", declared->cluster,
+                cluster->cluster);
+        code = CLI_FAILED;
+    } else {
+        cluster_plan_make(declared, cluster, out);
+    }
+    release(cluster);
+    return code;
+}
+
+/* The partitions change when the new members have joined, and before old ones go, because a partition may move between them. */
+static bool follows_partitions(const struct cluster_step *step)
+{
+    return step->kind == STEP_REPLACE || step->kind == STEP_REMOVE || step->kind == STEP_RESUME;
+}
+
+/* Makes the plan for the whole file, and prints it. *partitions: it has steps for them. */
+static enum cli_exit print_plan(struct cli_session *session, const struct config *declared, struct cluster_plan *plan,
+                                bool *partitions)
+{
+    struct buffer lines = {0};
+    size_t number = 0, at = 0;
+    enum cli_exit code = make_plan(session, declared, plan);
+    if (code == CLI_OK && declared->partitions != NULL) {
+        code = partitions_plan(session->arguments, declared, &lines);
+    }
+    *partitions = lines.size > 0;
+    buffer_u8(&lines, 0);
+    for (; code == CLI_OK && at < plan->count && !follows_partitions(&plan->steps[at]); at++) {
+        printf("%zu. %s\n", ++number, plan->steps[at].text);
+    }
+    for (const char *line = (const char *)lines.data; code == CLI_OK && *line != '\0';
+         line += strcspn(line, "\n") + 1) {
+        line += strspn(line, "0123456789");
+        printf("%zu%.*s\n", ++number, (int)strcspn(line, "\n"), line);
+    }
+    for (; code == CLI_OK && at < plan->count; at++) {
+        printf("%zu. %s\n", ++number, plan->steps[at].text);
+    }
+    if (code == CLI_OK && number == 0) {
+        printf("nothing to do: the cluster is as declared\n");
+    }
+    buffer_free(&lines);
+    return code;
+}
+
+/* Wait until the node has joined and has the log, or until a signal. */
+static enum cli_exit wait_joined(struct cli_session *session, const struct cluster_step *step)
+{
+    for (;;) { /* until it is done or the user stops the command */
+        Holdfast__V1__GetClusterResponse *cluster = NULL;
+        enum cli_exit code = fetch(session, &cluster);
+        if (code != CLI_OK) {
+            return code;
+        }
+        const Holdfast__V1__Member *m = cluster_plan_member(cluster, step->name);
+        bool done = m != NULL && cluster->from_leader && m->caught_up;
+        release(cluster);
+        if (done || stopping) {
+            return CLI_OK;
+        }
+        pause_a_little();
+    }
+}
+
+static enum cli_exit take_step(struct cli_session *session, const struct config *declared,
+                               const struct cluster_step *step)
+{
+    char url[MEMBER_ADDRESS_MAX + 8];
+    char *urls[] = {url};
+    (void)snprintf(url, sizeof(url), "http://%s", step->peer);
+    switch (step->kind) {
+    case STEP_DECLARE: {
+        Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
+        request.n_peerurls = 1;
+        request.peerurls = urls;
+        request.islearner = true;
+        return change(session, method_path(METHOD_MEMBER_ADD), &request.base);
+    }
+    case STEP_JOIN:
+        return wait_joined(session, step);
+    case STEP_UPDATE: {
+        Etcdserverpb__MemberUpdateRequest request = ETCDSERVERPB__MEMBER_UPDATE_REQUEST__INIT;
+        request.id = step->id;
+        request.n_peerurls = 1;
+        request.peerurls = urls;
+        return change(session, method_path(METHOD_MEMBER_UPDATE), &request.base);
+    }
+    case STEP_REPLACE:
+        return replace(session, step->id, "");
+    case STEP_REMOVE: {
+        Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
+        request.id = step->id;
+        return change(session, method_path(METHOD_MEMBER_REMOVE), &request.base);
+    }
+    case STEP_POLICY: {
+        Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
+        policy.set_heal_after_s = true;
+        policy.heal_after_s = declared->heal_after_s;
+        policy.set_voters = declared->voters != CONFIG_VOTERS_LISTED;
+        policy.voters = policy.set_voters ? cluster_plan_voters_declared(declared) : 0;
+        return set_policy(session, &policy);
+    }
+    case STEP_RESUME:
+        return set_paused(session, false);
+    }
+    return CLI_FAILED;
+}
+
+/* Wait until the autopilot has made the wanted number of voters. */
+static enum cli_exit wait_voters(struct cli_session *session)
+{
+    bool told = false;
+    for (;;) { /* until it is done or the user stops the command */
+        Holdfast__V1__GetClusterResponse *cluster = NULL;
+        enum cli_exit code = fetch(session, &cluster);
+        if (code != CLI_OK) {
+            return code;
+        }
+        size_t voters = cluster_plan_voters(cluster);
+        bool done = !cluster->change_pending && voters == cluster->voters_wanted;
+        if (!done && !told) {
+            told = true;
+            printf("now %zu of %u vote; waiting for the autopilot\n", voters, cluster->voters_wanted);
+            (void)fflush(stdout);
+        } else if (done) {
+            printf("done: %zu vote\n", voters);
+        }
+        release(cluster);
+        if (done) {
+            return CLI_OK;
+        }
+        if (stopping) {
+            fprintf(stderr, "holdfastctl: stopped; the autopilot continues\n");
+            return CLI_FAILED;
+        }
+        pause_a_little();
+    }
+}
+
+/* Resume the autopilot after a signal or a failed step. */
+static enum cli_exit stop_apply(struct cli_session *session, enum cli_exit code)
+{
+    if (set_paused(session, false) != CLI_OK) {
+        fprintf(stderr, "holdfastctl: the autopilot is still paused: holdfastctl cluster resume\n");
+    }
+    fprintf(stderr, "holdfastctl: %s; the same command continues with the remaining steps\n",
+            stopping ? "stopped" : "a step failed");
+    return code == CLI_OK ? CLI_FAILED : code;
+}
+
+static enum cli_exit apply(struct cli_session *session, const struct config *declared)
+{
+    struct cluster_plan *plan = mem_zalloc(sizeof(*plan));
+    bool partitions = false;
+    enum cli_exit code = print_plan(session, declared, plan, &partitions);
+    if (code != CLI_OK || plan->count == 0) {
+        code = code == CLI_OK && partitions ? partitions_apply(session->arguments, declared, NULL) : code;
+        goto out;
+    }
+    const struct sigaction action = {.sa_handler = on_signal};
+    (void)sigaction(SIGINT, &action, NULL);
+    (void)sigaction(SIGTERM, &action, NULL);
+    code = set_paused(session, true);
+    for (int i = 0; code == CLI_OK && i < APPLY_STEPS_MAX; i++) {
+        code = make_plan(session, declared, plan);
+        if (code != CLI_OK || plan->count == 0) {
+            break;
+        }
+        if (partitions && follows_partitions(&plan->steps[0])) {
+            partitions = false;
+            code = partitions_apply(session->arguments, declared, &stopping);
+            continue;
+        }
+        printf("-> %s\n", plan->steps[0].text);
+        (void)fflush(stdout);
+        code = take_step(session, declared, &plan->steps[0]);
+        if (stopping && plan->steps[0].kind != STEP_RESUME) {
+            break;
+        }
+    }
+    code = code != CLI_OK || stopping || plan->count > 0 ? stop_apply(session, code) : wait_voters(session);
+out:
+    mem_free(plan);
+    return code;
+}
+
+/* Read the configuration that --file names. On error return NULL and set *code. */
+static struct config *load_declared(const struct cli_arguments *arguments, int *code)
+{
+    char problem[PROBLEM_TEXT_MAX] = "";
+    if (arguments->file == NULL) {
+        *code = cli_misuse(arguments, "--file is missing");
+        return NULL;
+    }
+    struct config *declared = mem_zalloc(sizeof(*declared));
+    if (config_load_declared(arguments->file, declared, problem, sizeof(problem)) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem);
+        *code = CLI_FAILED;
+        mem_free(declared);
+        return NULL;
+    }
+    return declared;
+}
+
+int command_cluster_plan(const struct cli_arguments *arguments)
+{
+    int code = CLI_FAILED;
+    struct config *declared = load_declared(arguments, &code);
+    if (declared == NULL) {
+        return code;
+    }
+    struct cli_session session = {.arguments = arguments};
+    struct cluster_plan *plan = mem_zalloc(sizeof(*plan));
+    bool partitions = false;
+    code = print_plan(&session, declared, plan, &partitions);
+    mem_free(plan);
+    config_free(declared);
+    mem_free(declared);
+    cli_session_close(&session);
+    return code;
+}
+
+int command_cluster_apply(const struct cli_arguments *arguments)
+{
+    int code = CLI_FAILED;
+    struct config *declared = load_declared(arguments, &code);
+    if (declared == NULL) {
+        return code;
+    }
+    struct cli_session session = {.arguments = arguments};
+    code = apply(&session, declared);
+    config_free(declared);
+    mem_free(declared);
+    cli_session_close(&session);
+    return code;
+}
+
+static int pause_autopilot(const struct cli_arguments *arguments, bool paused)
+{
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = set_paused(&session, paused);
+    cli_session_close(&session);
+    return code;
+}
+
+int command_cluster_pause(const struct cli_arguments *arguments)
+{
+    return pause_autopilot(arguments, true);
+}
+
+int command_cluster_resume(const struct cli_arguments *arguments)
+{
+    return pause_autopilot(arguments, false);
+}

@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* partition_commands.c: the commands `partition list` and `leaders`. They read the map of partitions from any node. */
+#include "partition_commands.h"
+
+#include "cli/output/listing.h"
+
+#include <string.h>
+
+void partitions_release(Holdfast__V1__GetPartitionsResponse *response)
+{
+    holdfast__v1__get_partitions_response__free_unpacked(response, NULL);
+}
+
+enum cli_exit partitions_ask(struct cli_session *session, Holdfast__V1__GetPartitionsResponse **out)
+{
+    Holdfast__V1__GetPartitionsRequest request = HOLDFAST__V1__GET_PARTITIONS_REQUEST__INIT;
+    struct cli_answer answer = {0};
+    enum cli_exit code = cli_call_message(session, method_path(METHOD_GET_PARTITIONS), &request.base, false, &answer);
+    if (code != CLI_OK) {
+        return code;
+    }
+    *out = holdfast__v1__get_partitions_response__unpack(NULL, answer.body.size, answer.body.data);
+    if (*out == NULL) {
+        return cli_unreadable(&answer);
+    }
+    bytes_free(&answer.body);
+    return CLI_OK;
+}
+
+static enum cli_exit fetch(const struct cli_arguments *arguments, Holdfast__V1__GetPartitionsResponse **out)
+{
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = partitions_ask(&session, out);
+    cli_session_close(&session);
+    return code;
+}
+
+/* ---- list ---------------------------------------------------------------------------------------- */
+
+static const char *leader_text(const Holdfast__V1__Partition *p)
+{
+    return p->leader[0] != '\0' ? p->leader : p->raft_term == 0 && p->outage[0] == '\0' ? "?" : "-";
+}
+
+static void bound_cell(struct table *t, const ProtobufCBinaryData *bound)
+{
+    char text[PARTITION_BOUND_TEXT_MAX];
+    table_cell(t, "%s", bound->len > 0 ? partition_bound_text(cli_view(bound), text) : "-");
+}
+
+static void names_cell(struct table *t, char *const *names, size_t count, const char *none)
+{
+    char text[MEMBERS_MAX * (MEMBER_NAME_MAX + 1) + 1] = "";
+    for (size_t i = 0, used = 0; i < count && used < sizeof(text); i++) {
+        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%s", i > 0 ? "," : "", names[i]);
+    }
+    table_cell(t, "%s", count > 0 ? text : none);
+}
+
+static void print_json_names(const char *field, char *const *names, size_t count)
+{
+    printf(",\"%s\":[", field);
+    for (size_t i = 0; i < count; i++) {
+        printf("%s\"%s\"", i > 0 ? "," : "", names[i]); /* names need no escapes */
+    }
+    printf("]");
+}
+
+static void print_list(const Holdfast__V1__GetPartitionsResponse *response)
+{
+    static const char *const titles[] = {"PARTITION", "FROM",  "TO",  "GROUP",   "LEADER",
+                                         "VOTERS",    "NODES", "MiB", "WRITES/S"};
+    struct table t;
+    table_start(&t, ARRAY_COUNT(titles), titles);
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        table_cell(&t, "%s", p->name[0] != '\0' ? p->name : "-");
+        bound_cell(&t, &p->from);
+        bound_cell(&t, &p->to);
+        table_cell(&t, "%u", p->group);
+        table_cell(&t, "%s", leader_text(p));
+        names_cell(&t, p->voting, p->n_voting, "?");
+        names_cell(&t, p->nodes, p->n_nodes, "any");
+        table_cell(&t, "%.1f", (double)p->size_bytes / (1 << 20));
+        table_cell(&t, "%" PRIu64, p->writes_per_second);
+    }
+    table_print(&t, stdout);
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        const char *name = p->name[0] != '\0' ? p->name : "the only group";
+        if (p->outage[0] != '\0') {
+            printf("%s: %s\n", name, p->outage);
+        }
+        if (p->progress[0] != '\0' && (p->outage[0] == '\0' || p->transferring)) {
+            printf("%s: %s\n", name, p->progress);
+        }
+    }
+    if (response->version == 0) {
+        printf("the cluster is not partitioned: one group serves all keys\n");
+    }
+}
+
+static void print_json_list(const Holdfast__V1__GetPartitionsResponse *response)
+{
+    printf("{\"version\":%" PRIu64 ",\"partitions\":[", response->version);
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        printf("%s{", i > 0 ? "," : "");
+        print_json_text(stdout, "name", view_of_text(p->name));
+        putchar(',');
+        print_json_text(stdout, "from", cli_view(&p->from));
+        putchar(',');
+        print_json_text(stdout, "to", cli_view(&p->to));
+        printf(",\"group\":%u,\"voters\":%u,", p->group, p->voters);
+        print_json_text(stdout, "progress", view_of_text(p->progress));
+        putchar(',');
+        print_json_text(stdout, "outage", view_of_text(p->outage));
+        print_json_names("nodes", p->nodes, p->n_nodes);
+        if (p->raft_term != 0) {
+            print_json_names("voting", p->voting, p->n_voting);
+            print_json_names("replicas", p->replicas, p->n_replicas);
+            printf(",\"size_bytes\":%" PRIu64 ",\"writes_per_second\":%" PRIu64 ",", p->size_bytes,
+                   p->writes_per_second);
+            print_json_text(stdout, "leader", view_of_text(p->leader));
+            printf(",\"term\":%" PRIu64 ",\"applied_index\":%" PRIu64 ",\"last_log_index\":%" PRIu64, p->raft_term,
+                   p->applied_index, p->last_log_index);
+        }
+        printf("}");
+    }
+    printf("]}\n");
+}
+
+int command_partition_list(const struct cli_arguments *arguments)
+{
+    Holdfast__V1__GetPartitionsResponse *response = NULL;
+    enum cli_exit code = fetch(arguments, &response);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (arguments->output == OUTPUT_JSON) {
+        print_json_list(response);
+    } else {
+        print_list(response);
+    }
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        code = response->partitions[i]->outage[0] != '\0' ? CLI_FAILED : code;
+    }
+    partitions_release(response);
+    return code;
+}
+
+/* ---- groups -------------------------------------------------------------------------------------- */
+
+enum cli_exit cli_print_groups(struct cli_session *session, bool json)
+{
+    Holdfast__V1__GetPartitionsResponse *response = NULL;
+    enum cli_exit code = partitions_ask(session, &response);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (!json && response->n_partitions < 2) { /* the members have said it all */
+        partitions_release(response);
+        return CLI_OK;
+    }
+    struct listing l;
+    listing_start(&l, json);
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        listing_row(&l);
+        listing_value(&l, "group", "GROUP", "%" PRIu32, p->group);
+        listing_text(&l, "partition", "PARTITION", p->name);
+        listing_known(&l, p->raft_term != 0, p->raft_term != 0);
+        listing_text(&l, "leader", "LEADER", p->leader);
+        listing_value(&l, "term", "TERM", "%" PRIu64, p->raft_term);
+        listing_value(&l, "applied_index", "APPLIED", "%" PRIu64, p->applied_index);
+        listing_value(&l, "last_log_index", "LAST ENTRY", "%" PRIu64, p->last_log_index);
+    }
+    listing_end(&l);
+    partitions_release(response);
+    return CLI_OK;
+}
+
+/* ---- leaders ------------------------------------------------------------------------------------- */
+
+/* Whether an earlier partition has the same leader. */
+static bool is_repeated(const Holdfast__V1__GetPartitionsResponse *response, size_t at)
+{
+    for (size_t i = 0; i < at; i++) {
+        if (strcmp(leader_text(response->partitions[i]), leader_text(response->partitions[at])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void print_led(const Holdfast__V1__GetPartitionsResponse *response, size_t first)
+{
+    const char *leader = leader_text(response->partitions[first]);
+    printf("%s leads", strcmp(leader, "-") == 0   ? "no member"
+                       : strcmp(leader, "?") == 0 ? "an unknown member"
+                                                  : leader);
+    for (size_t i = first; i < response->n_partitions; i++) {
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        if (strcmp(leader_text(p), leader) == 0) {
+            printf("%s %s", i > first ? "," : "", p->name[0] != '\0' ? p->name : "the only group");
+        }
+    }
+    printf("\n");
+}
+
+int command_partition_leaders(const struct cli_arguments *arguments)
+{
+    Holdfast__V1__GetPartitionsResponse *response = NULL;
+    enum cli_exit code = fetch(arguments, &response);
+    if (code != CLI_OK) {
+        return code;
+    }
+    bool all_led = true;
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        all_led = all_led && response->partitions[i]->leader_id != 0;
+        if (arguments->output != OUTPUT_JSON && !is_repeated(response, i)) {
+            print_led(response, i);
+        }
+    }
+    if (arguments->output == OUTPUT_JSON) {
+        print_json_list(response);
+    }
+    partitions_release(response);
+    return all_led ? CLI_OK : CLI_FAILED;
+}

@@ -1,0 +1,392 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * status_command.c: `holdfastctl status` asks all members at the same time and prints a line for each. Members that take longer
+ * than STATUS_PATIENCE_MS are printed below the others after they have answered or failed.
+ */
+#include "cli/connection/ask.h"
+#include "certificate_facts.h"
+#include "feature.h"
+#include "holdfast.pb-c.h"
+#include "cli/output/listing.h"
+#include "net/grpc.h"
+#include "partition.h"
+
+#include <string.h>
+
+#define STATUS_PATIENCE_MS 1000
+
+struct member_status {
+    const Etcdserverpb__Member *member;
+    char address[MEMBER_ADDRESS_MAX + 1]; /* its client address, or "" if it has announced none */
+    struct cli_question *status_question, *version_question;
+    Etcdserverpb__StatusResponse *status; /* NULL: it did not answer */
+    char problem[512];                    /* why it did not answer */
+    char version[64];                     /* of the program on that member; "" if unknown */
+    struct certificate_fact certificate;  /* the one that expires first; expires_s 0: it has none */
+    bool certificate_files_invalid;
+    bool listed;
+    char outage[PARTITION_OUTAGES_TEXT_MAX]; /* the partitions that it knows to be down */
+    bool may_have_partitions;
+};
+
+struct status {
+    const struct cli_arguments *arguments;
+    Etcdserverpb__MemberListResponse *members;
+    struct member_status *all; /* in the order of the members */
+    struct cli_question *questions;
+    uint64_t committed;      /* the highest commit index of all members */
+    bool shows_certificates; /* the table has that column */
+};
+
+/* ---- what the answers say ---------------------------------------------------------------------------------- */
+
+static const char *name_of(const Etcdserverpb__MemberListResponse *members, uint64_t id)
+{
+    for (size_t i = 0; i < members->n_members; i++) {
+        if (members->members[i]->id == id) {
+            return members->members[i]->name;
+        }
+    }
+    return id == 0 ? "none" : "unknown";
+}
+
+static const char *role_of(const struct member_status *of)
+{
+    if (of->status == NULL) {
+        return "unreachable";
+    }
+    if (of->status->islearner) {
+        return "learner";
+    }
+    return of->status->leader == of->member->id ? "leader" : "follower";
+}
+
+/* The number of committed entries that the member has not applied. */
+static uint64_t lag_of(const struct status *s, const Etcdserverpb__StatusResponse *status)
+{
+    uint64_t applied = status->raftappliedindex;
+    return s->committed > applied ? s->committed - applied : 0;
+}
+
+static bool is_known(const struct member_status *of)
+{
+    return of->status_question->done && of->version_question->done;
+}
+
+/* etcd does not have this call. Its version is in the status. */
+static void read_version(struct member_status *of)
+{
+    const struct cli_question *q = of->version_question;
+    if (!q->answered || (q->answer.status != GRPC_OK && q->answer.status != GRPC_UNIMPLEMENTED)) {
+        (void)snprintf(of->problem, sizeof(of->problem), "version, certificates and partitions are unknown: %.400s",
+                       q->answered ? q->answer.message : q->problem);
+        return;
+    }
+    if (q->answer.status != GRPC_OK) {
+        (void)snprintf(of->version, sizeof(of->version), "etcd %s", of->status->version);
+        return;
+    }
+    Holdfast__V1__GetClusterResponse *cluster =
+        holdfast__v1__get_cluster_response__unpack(NULL, q->answer.body.size, q->answer.body.data);
+    if (cluster != NULL) {
+        (void)snprintf(of->version, sizeof(of->version), "%s", cluster->version);
+        (void)snprintf(of->outage, sizeof(of->outage), "%s", cluster->outage);
+        of->may_have_partitions =
+            cluster->upgrade != NULL && cluster->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
+        of->certificate_files_invalid = cluster->certificate_files_invalid;
+        for (size_t i = 0; i < cluster->n_certificates; i++) {
+            const Holdfast__V1__Certificate *c = cluster->certificates[i];
+            if (i == 0 || c->expires_s < of->certificate.expires_s) {
+                of->certificate = (struct certificate_fact){.expires_s = c->expires_s, .remaining_s = c->remaining_s};
+                (void)snprintf(of->certificate.name, sizeof(of->certificate.name), "%s", c->name);
+            }
+        }
+        holdfast__v1__get_cluster_response__free_unpacked(cluster, NULL);
+    }
+}
+
+static void read_answers(struct status *s)
+{
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        struct member_status *of = &s->all[i];
+        const struct cli_question *q = of->status_question;
+        if (of->status != NULL || !is_known(of)) {
+            continue;
+        }
+        if (!q->answered || q->answer.status != 0) {
+            (void)snprintf(of->problem, sizeof(of->problem), "%s", q->answered ? q->answer.message : q->problem);
+            continue;
+        }
+        of->status = etcdserverpb__status_response__unpack(NULL, q->answer.body.size, q->answer.body.data);
+        if (of->status == NULL) {
+            (void)snprintf(of->problem, sizeof(of->problem), "%s: the answer cannot be read", of->address);
+            continue;
+        }
+        read_version(of);
+        s->committed = of->status->raftindex > s->committed ? of->status->raftindex : s->committed;
+    }
+}
+
+/* The leader, or else a member that knows one. NULL: there is none. */
+static const struct member_status *best_informed(const struct status *s)
+{
+    const struct member_status *best = NULL;
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        const struct member_status *of = &s->all[i];
+        if (of->status != NULL && of->status->leader != 0 && (best == NULL || of->status->leader == of->member->id)) {
+            best = of;
+        }
+    }
+    return best;
+}
+
+/* ---- how many failures the cluster survives ------------------------------------------------------------------ */
+
+struct margin {
+    size_t voters, answering;
+    char partition[PARTITION_NAME_MAX + 1]; /* "": these are the voters of the cluster */
+};
+
+static int failures_of(const struct margin *m)
+{
+    return (int)m->answering - (int)(m->voters / 2 + 1);
+}
+
+static bool answers(const struct status *s, const char *name)
+{
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        if (strcmp(s->all[i].member->name, name) == 0) {
+            return s->all[i].status != NULL;
+        }
+    }
+    return false;
+}
+
+/* Replaces *least if a partition survives fewer failures. */
+static void look_at_partitions(const struct status *s, const char *address, struct margin *least)
+{
+    struct cli_question q = {.address = address, .path = method_path(METHOD_GET_PARTITIONS), .request = view_of("", 0)};
+    struct cli_asking asking;
+    Holdfast__V1__GetPartitionsResponse *response = NULL;
+    cli_ask_start(&asking, &q, 1, s->arguments->timeout_ms);
+    (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
+    if (cli_ask_found(&asking) != NULL) {
+        response = holdfast__v1__get_partitions_response__unpack(NULL, q.answer.body.size, q.answer.body.data);
+    }
+    cli_ask_end(&asking);
+    if (response == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        const Holdfast__V1__Partition *p = response->partitions[i];
+        struct margin m = {.voters = p->n_voting};
+        for (size_t k = 0; k < p->n_voting; k++) {
+            m.answering += answers(s, p->voting[k]) ? 1 : 0;
+        }
+        (void)snprintf(m.partition, sizeof(m.partition), "%s", p->name);
+        *least = m.voters > 0 && failures_of(&m) < failures_of(least) ? m : *least;
+    }
+    holdfast__v1__get_partitions_response__free_unpacked(response, NULL);
+}
+
+/* In JSON only a warning is printed, to stderr. */
+static void print_margin(const struct status *s, const struct member_status *informed, bool json)
+{
+    struct margin m = {0};
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        m.voters += s->all[i].member->islearner ? 0 : 1;
+        m.answering += !s->all[i].member->islearner && s->all[i].status != NULL ? 1 : 0;
+    }
+    bool could_vote = m.voters < 3 && s->members->n_members >= 3;
+    if (informed->may_have_partitions) {
+        look_at_partitions(s, informed->address, &m);
+    }
+    int failures = failures_of(&m);
+    if (failures <= 0) {
+        fprintf(json ? stderr : stdout, "warning: %s%s survives no failure: %zu of %zu voters answer%s\n",
+                m.partition[0] != '\0' ? "partition " : "the cluster", m.partition, m.answering, m.voters,
+                could_vote ? "; 'holdfastctl cluster scale auto' lets more members vote" : "");
+    } else if (!json) {
+        printf("the cluster survives %d failure%s\n", failures, failures > 1 ? "s" : "");
+    }
+}
+
+/* ---- output ------------------------------------------------------------------------------------------------ */
+
+/* The fields of a member, for the table and for JSON. */
+static void add_row(struct listing *l, const struct status *s, const struct member_status *of)
+{
+    Etcdserverpb__StatusResponse unknown;
+    etcdserverpb__status_response__init(&unknown);
+    bool answered = of->status != NULL;
+    const Etcdserverpb__StatusResponse *a = answered ? of->status : &unknown;
+    listing_row(l);
+    listing_text(l, "name", "MEMBER", of->member->name);
+    listing_id(l, "id", NULL, of->member->id);
+    listing_text(l, "client", "CLIENT ADDRESS", of->address);
+    listing_text(l, "role", "ROLE", role_of(of));
+    if (!answered) {
+        listing_text(l, "problem", NULL, of->problem);
+    }
+    listing_known(l, answered, answered);
+    listing_text(l, "leader", "LEADER", name_of(s->members, a->leader));
+    listing_value(l, "term", "TERM", "%" PRIu64, a->raftterm);
+    listing_value(l, "commit_index", NULL, "%" PRIu64, a->raftindex);
+    listing_value(l, "applied_index", "APPLIED", "%" PRIu64, a->raftappliedindex);
+    listing_value(l, "lag", "LAG", "%" PRIu64, lag_of(s, a));
+    listing_value(l, "revision", "REVISION", "%" PRId64, cli_revision_of(a->header));
+    listing_value(l, "db_bytes", NULL, "%" PRId64, a->dbsize);
+    listing_value(l, NULL, "DB SIZE", "%.1f MiB", (double)a->dbsize / (1024.0 * 1024.0));
+    listing_text(l, "version", NULL, a->version);
+    listing_text(l, "program_version", "VERSION", of->version);
+    listing_known(l, of->certificate.expires_s != 0, of->certificate.expires_s != 0);
+    listing_value(l, "certificate_remaining_s", NULL, "%" PRId64, of->certificate.remaining_s);
+    if (s->shows_certificates) {
+        listing_value(l, NULL, "CERTIFICATE", "%" PRId64 " days", of->certificate.remaining_s / DAY_S);
+    }
+}
+
+static void add_known_rows(struct listing *l, struct status *s)
+{
+    for (size_t i = 0; l->row_count == 0 && i < s->members->n_members; i++) {
+        s->shows_certificates = s->shows_certificates || s->all[i].certificate.expires_s != 0;
+    }
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        if (!s->all[i].listed && is_known(&s->all[i])) {
+            s->all[i].listed = true;
+            add_row(l, s, &s->all[i]);
+        }
+    }
+}
+
+static void name_missing(const struct status *s)
+{
+    const char *between = "waiting for ";
+    fprintf(stderr, "holdfastctl: ");
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        if (!s->all[i].listed) {
+            fprintf(stderr, "%s%s", between, s->all[i].member->name);
+            between = ", ";
+        }
+    }
+    fprintf(stderr, "\n");
+}
+
+static void print_problems(const struct status *s)
+{
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        const struct member_status *of = &s->all[i];
+        if (of->problem[0] != '\0') {
+            printf("%s: %s\n", of->member->name, of->problem);
+        }
+        if (of->certificate.expires_s != 0 && of->certificate.remaining_s <= CERTIFICATE_WARNING_S) {
+            printf("%s: its %s certificate %s; renew it\n", of->member->name, of->certificate.name,
+                   of->certificate.remaining_s > 0 ? "expires soon" : "has expired");
+        }
+        if (of->certificate_files_invalid) {
+            printf("%s: its new certificate files are invalid; its log says why\n", of->member->name);
+        }
+        for (size_t k = 0; of->status != NULL && k < of->status->n_errors; k++) {
+            printf("%s: %s\n", of->member->name, of->status->errors[k]);
+        }
+    }
+}
+
+/* Members that answer late are printed below the others. */
+static void print_table(struct status *s, struct cli_asking *asking)
+{
+    struct listing l;
+    listing_start(&l, false);
+    if (!cli_ask_wait(asking, STATUS_PATIENCE_MS, ASK_ALL)) {
+        for (size_t i = 0; i < s->members->n_members; i++) { /* make room for the rows that follow */
+            table_widen(&l.table, 0, strlen(s->all[i].member->name));
+            table_widen(&l.table, 1, strlen(s->all[i].address));
+            table_widen(&l.table, 2, strlen("unreachable"));
+        }
+        read_answers(s);
+        add_known_rows(&l, s);
+        table_print_part(&l.table, stdout);
+        name_missing(s);
+        (void)cli_ask_wait(asking, UINT32_MAX, ASK_ALL);
+    }
+    read_answers(s);
+    add_known_rows(&l, s);
+    listing_end(&l);
+    print_problems(s);
+}
+
+static void print_json(struct status *s, struct cli_asking *asking)
+{
+    struct listing l;
+    (void)cli_ask_wait(asking, UINT32_MAX, ASK_ALL);
+    read_answers(s);
+    listing_start(&l, true);
+    add_known_rows(&l, s);
+    listing_end(&l);
+    putchar('\n');
+}
+
+/* ---- the command ------------------------------------------------------------------------------------------- */
+
+static void prepare(struct status *s)
+{
+    size_t count = s->members->n_members;
+    s->all = mem_zalloc(count * sizeof(*s->all));
+    s->questions = mem_zalloc(2 * count * sizeof(*s->questions));
+    for (size_t i = 0; i < count; i++) {
+        struct member_status *of = &s->all[i];
+        of->member = s->members->members[i];
+        cli_member_address(of->member, of->address, sizeof(of->address));
+        of->status_question = &s->questions[i];
+        of->version_question = &s->questions[count + i];
+        *of->status_question = (struct cli_question){
+            .address = of->address, .path = method_path(METHOD_STATUS), .request = view_of("", 0)};
+        *of->version_question = (struct cli_question){
+            .address = of->address, .path = method_path(METHOD_GET_CLUSTER), .request = view_of("", 0)};
+    }
+}
+
+static void release(struct status *s)
+{
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        if (s->all[i].status != NULL) {
+            etcdserverpb__status_response__free_unpacked(s->all[i].status, NULL);
+        }
+    }
+    mem_free(s->all);
+    mem_free(s->questions);
+}
+
+int command_status(const struct cli_arguments *arguments)
+{
+    struct status s = {.arguments = arguments};
+    enum cli_exit code = cli_fetch_members(arguments, &s.members);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (s.members->n_members == 0) {
+        fprintf(stderr,
+                "holdfastctl: this node belongs to no cluster yet; it waits for all listed members to answer\n");
+        code = CLI_FAILED;
+    } else {
+        struct cli_asking asking;
+        prepare(&s);
+        cli_ask_start(&asking, s.questions, 2 * s.members->n_members, arguments->timeout_ms);
+        if (arguments->output == OUTPUT_JSON) {
+            print_json(&s, &asking);
+        } else {
+            print_table(&s, &asking);
+        }
+        cli_ask_end(&asking);
+        const struct member_status *informed = best_informed(&s);
+        code = informed != NULL && informed->outage[0] == '\0' ? CLI_OK : CLI_FAILED;
+        if (code == CLI_OK) {
+            print_margin(&s, informed, arguments->output == OUTPUT_JSON);
+        } else if (informed != NULL) {
+            fprintf(arguments->output == OUTPUT_JSON ? stderr : stdout, "%s\n", informed->outage);
+        }
+        release(&s);
+    }
+    etcdserverpb__member_list_response__free_unpacked(s.members, NULL);
+    return code;
+}

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* output.c: tables, and bytes as JSON. */
+#include "cli/cli.h"
+
+#include "api/json/base64.h"
+#include "text.h"
+
+#include <jansson.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CELL_TEXT_MAX 512
+
+void table_start(struct table *t, size_t columns, const char *const *titles)
+{
+    memset(t, 0, sizeof(*t));
+    for (size_t i = 0; i < columns; i++) {
+        table_column(t, titles[i]);
+    }
+}
+
+void table_column(struct table *t, const char *title)
+{
+    ASSERT(t->columns < TABLE_COLUMNS_MAX);
+    t->titles[t->columns] = title;
+    table_widen(t, t->columns++, strlen(title));
+}
+
+void table_widen(struct table *t, size_t column, size_t width)
+{
+    t->widths[column] = width > t->widths[column] ? width : t->widths[column];
+}
+
+void table_cell(struct table *t, const char *format, ...)
+{
+    char text[CELL_TEXT_MAX];
+    va_list values;
+    va_start(values, format);
+    (void)vsnprintf(text, sizeof(text), format, values);
+    va_end(values);
+    ARRAY_RESERVE(t->cells, t->capacity, t->cell_count + 1);
+    table_widen(t, t->cell_count % t->columns, strlen(text));
+    t->cells[t->cell_count++] = mem_strdup(text);
+}
+
+static void print_rule(const struct table *t, FILE *out)
+{
+    for (size_t c = 0; c < t->columns; c++) {
+        fputs("+-", out);
+        for (size_t i = 0; i <= t->widths[c]; i++) {
+            fputc('-', out);
+        }
+    }
+    fputs("+\n", out);
+}
+
+static void print_row(const struct table *t, FILE *out, const char *const *cells)
+{
+    for (size_t c = 0; c < t->columns; c++) {
+        fprintf(out, "| %-*s ", (int)t->widths[c], cells[c]);
+    }
+    fputs("|\n", out);
+}
+
+void table_print_part(struct table *t, FILE *out)
+{
+    if (t->columns == 0) {
+        return;
+    }
+    if (!t->titles_printed) {
+        print_rule(t, out);
+        print_row(t, out, t->titles);
+        print_rule(t, out);
+        t->titles_printed = true;
+    }
+    for (; t->printed_count + t->columns <= t->cell_count; t->printed_count += t->columns) {
+        print_row(t, out, (const char *const *)&t->cells[t->printed_count]);
+    }
+    (void)fflush(out);
+}
+
+void table_print(struct table *t, FILE *out)
+{
+    table_print_part(t, out);
+    if (t->columns > 0) {
+        print_rule(t, out);
+    }
+    for (size_t i = 0; i < t->cell_count; i++) {
+        mem_free(t->cells[i]);
+    }
+    mem_free(t->cells);
+    memset(t, 0, sizeof(*t));
+}
+
+static json_t *json_text(struct view v)
+{
+    return json_stringn((const char *)v.data, v.size); /* NULL if it is not UTF-8 */
+}
+
+bool text_is_printable(struct view v)
+{
+    for (size_t i = 0; i < v.size; i++) {
+        if (v.data[i] < 0x20 || v.data[i] == 0x7f) {
+            return false;
+        }
+    }
+    return utf8_valid(v);
+}
+
+static void print_base64(FILE *out, struct view v)
+{
+    struct buffer text = {0};
+    base64_write(&text, v);
+    (void)fwrite(text.data, 1, text.size, out);
+    buffer_free(&text);
+}
+
+void print_json_text(FILE *out, const char *name, struct view v)
+{
+    json_t *text = v.size > 0 ? json_text(v) : json_string("");
+    if (text != NULL) {
+        char *literal = json_dumps(text, JSON_ENCODE_ANY);
+        fprintf(out, "\"%s\":%s", name, literal);
+        free(literal);
+    } else {
+        fprintf(out, "\"%s_base64\":\"", name);
+        print_base64(out, v);
+        fputc('"', out);
+    }
+    json_decref(text);
+}

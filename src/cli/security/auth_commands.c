@@ -1,0 +1,480 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* auth_commands.c: `holdfastctl auth`, `user` and `role`: etcd's Auth service, with the commands and texts of etcdctl. */
+#include "cli/cli.h"
+#include "feature.h"
+#include "cli/connection/password.h"
+
+#include "text.h"
+
+#include <stdarg.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SENTENCE_MAX 1024 /* with two names */
+
+/* ---- names and keys ------------------------------------------------------------------------------------- */
+
+/* Writes control characters, and bytes that are no UTF-8, as \xNN. So a name cannot add a line or steer the terminal. */
+static void print_escaped(FILE *out, struct view text)
+{
+    while (text.size > 0) {
+        uint32_t code = 0;
+        size_t size = utf8_next(text, &code);
+        bool plain = size > 0 && code >= 0x20 && (code < 0x7f || code >= 0xa0);
+        size = plain ? size : 1;
+        if (plain) {
+            (void)fwrite(text.data, 1, size, out);
+        } else {
+            fprintf(out, "\\x%02x", text.data[0]);
+        }
+        text = view_of(text.data + size, text.size - size);
+    }
+}
+
+static void print_name(const char *before, const char *name, const char *after)
+{
+    fputs(before, stdout);
+    print_escaped(stdout, view_of_text(name));
+    fputs(after, stdout);
+}
+
+/* ---- calls ----------------------------------------------------------------------------------------------- */
+
+static char *borrow(const char *text)
+{
+    return (char *)cli_binary(view_of_text(text)).data;
+}
+
+static enum cli_exit call(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
+                          bool write, struct cli_answer *out)
+{
+    struct cli_session session = {.arguments = a};
+    enum cli_exit code = cli_call_message(&session, method_path(method), request, write, out);
+    cli_session_close(&session);
+    return code;
+}
+
+static enum cli_exit change(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
+                            const char *format, ...) PRINTF_LIKE(4, 5);
+
+/* Make a change, and print the sentence if it has worked. */
+static enum cli_exit change(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
+                            const char *format, ...)
+{
+    struct cli_answer answer = {0};
+    cli_warn_of_upgrade(a, FEATURE_LEVEL_PARTITIONS);
+    enum cli_exit code = call(a, method, request, true, &answer);
+    bytes_free(&answer.body);
+    if (code == CLI_OK && a->output == OUTPUT_JSON) {
+        puts("{}");
+    } else if (code == CLI_OK) {
+        char sentence[SENTENCE_MAX];
+        va_list arguments;
+        va_start(arguments, format);
+        (void)vsnprintf(sentence, sizeof(sentence), format, arguments);
+        va_end(arguments);
+        print_name("", sentence, "\n");
+    }
+    return code;
+}
+
+/* The response to a read; free it with protobuf_c_message_free_unpacked. NULL: *code says why there is none. */
+static void *fetch(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
+                   const ProtobufCMessageDescriptor *type, enum cli_exit *code)
+{
+    struct cli_answer answer = {0};
+    *code = call(a, method, request, false, &answer);
+    if (*code != CLI_OK) {
+        return NULL;
+    }
+    ProtobufCMessage *response = protobuf_c_message_unpack(type, NULL, answer.body.size, answer.body.data);
+    if (response == NULL) {
+        *code = cli_unreadable(&answer);
+    }
+    bytes_free(&answer.body);
+    return response;
+}
+
+/* One name in each line, or [{"name":...},...]. */
+static void print_names(const struct cli_arguments *a, char *const *names, size_t count)
+{
+    bool json = a->output == OUTPUT_JSON;
+    fputs(json ? "[" : "", stdout);
+    for (size_t i = 0; i < count; i++) {
+        if (json) {
+            fputs(i > 0 ? ",{" : "{", stdout);
+            print_json_text(stdout, "name", view_of_text(names[i]));
+            putchar('}');
+        } else {
+            print_name("", names[i], "\n");
+        }
+    }
+    fputs(json ? "]\n" : "", stdout);
+}
+
+/* ---- roles ----------------------------------------------------------------------------------------------- */
+
+int command_role_add(const struct cli_arguments *a)
+{
+    Etcdserverpb__AuthRoleAddRequest request;
+    etcdserverpb__auth_role_add_request__init(&request);
+    request.name = borrow(a->words[2]);
+    return change(a, METHOD_AUTH_ROLE_ADD, &request.base, "Role %s created", request.name);
+}
+
+int command_role_delete(const struct cli_arguments *a)
+{
+    Etcdserverpb__AuthRoleDeleteRequest request;
+    etcdserverpb__auth_role_delete_request__init(&request);
+    request.role = borrow(a->words[2]);
+    return change(a, METHOD_AUTH_ROLE_DELETE, &request.base, "Role %s deleted", request.role);
+}
+
+int command_role_list(const struct cli_arguments *a)
+{
+    enum cli_exit code = CLI_OK;
+    Etcdserverpb__AuthRoleListRequest request;
+    etcdserverpb__auth_role_list_request__init(&request);
+    Etcdserverpb__AuthRoleListResponse *response =
+        fetch(a, METHOD_AUTH_ROLE_LIST, &request.base, &etcdserverpb__auth_role_list_response__descriptor, &code);
+    if (response != NULL) {
+        print_names(a, response->roles, response->n_roles);
+        protobuf_c_message_free_unpacked(&response->base, NULL);
+    }
+    return code;
+}
+
+static void print_range(struct view key, struct view end)
+{
+    const struct view zero = view_of("", 1);
+    fputs(end.size > 0 ? "\t[" : "\t", stdout);
+    print_escaped(stdout, end.size > 0 && view_equal(key, zero) ? view_of("", 0) : key);
+    if (view_equal(end, zero)) {
+        printf(", <open ended>");
+    } else if (end.size > 0) {
+        struct bytes prefix_end = {0};
+        printf(", ");
+        print_escaped(stdout, end);
+        putchar(')');
+        if (cli_key_end(&key, NULL, true, false, &prefix_end) == NULL && view_equal(bytes_view(&prefix_end), end)) {
+            printf(" (prefix ");
+            print_escaped(stdout, key);
+            putchar(')');
+        }
+        bytes_free(&prefix_end);
+    }
+    putchar('\n');
+}
+
+static bool allows(const Authpb__Permission *p, Authpb__Permission__Type type)
+{
+    return p->permtype == type || p->permtype == AUTHPB__PERMISSION__TYPE__READWRITE;
+}
+
+static void print_ranges(const char *title, const Etcdserverpb__AuthRoleGetResponse *role,
+                         Authpb__Permission__Type type)
+{
+    puts(title);
+    for (size_t i = 0; i < role->n_perm; i++) {
+        if (allows(role->perm[i], type)) {
+            print_range(cli_view(&role->perm[i]->key), cli_view(&role->perm[i]->range_end));
+        }
+    }
+}
+
+/* role: NULL for only its name. JSON has no line end. */
+static void print_role(const struct cli_arguments *a, const char *name, const Etcdserverpb__AuthRoleGetResponse *role)
+{
+    if (a->output != OUTPUT_JSON) {
+        print_name("Role ", name, "\n");
+        if (role != NULL) {
+            print_ranges("KV Read:", role, AUTHPB__PERMISSION__TYPE__READ);
+            print_ranges("KV Write:", role, AUTHPB__PERMISSION__TYPE__WRITE);
+        }
+        return;
+    }
+    putchar('{');
+    print_json_text(stdout, "name", view_of_text(name));
+    fputs(role != NULL ? ",\"permissions\":[" : "", stdout);
+    for (size_t i = 0; role != NULL && i < role->n_perm; i++) {
+        const Authpb__Permission *p = role->perm[i];
+        printf("%s{\"type\":\"%s%s\",", i > 0 ? "," : "", allows(p, AUTHPB__PERMISSION__TYPE__READ) ? "read" : "",
+               allows(p, AUTHPB__PERMISSION__TYPE__WRITE) ? "write" : "");
+        print_json_text(stdout, "key", cli_view(&p->key));
+        putchar(',');
+        print_json_text(stdout, "range_end", cli_view(&p->range_end));
+        putchar('}');
+    }
+    fputs(role != NULL ? "]}" : "}", stdout);
+}
+
+static enum cli_exit show_role(const struct cli_arguments *a, const char *name)
+{
+    enum cli_exit code = CLI_OK;
+    Etcdserverpb__AuthRoleGetRequest request;
+    etcdserverpb__auth_role_get_request__init(&request);
+    request.role = borrow(name);
+    Etcdserverpb__AuthRoleGetResponse *response =
+        fetch(a, METHOD_AUTH_ROLE_GET, &request.base, &etcdserverpb__auth_role_get_response__descriptor, &code);
+    if (response != NULL) {
+        print_role(a, name, response);
+        protobuf_c_message_free_unpacked(&response->base, NULL);
+    }
+    return code;
+}
+
+int command_role_get(const struct cli_arguments *a)
+{
+    enum cli_exit code = show_role(a, a->words[2]);
+    fputs(code == CLI_OK && a->output == OUTPUT_JSON ? "\n" : "", stdout);
+    return code;
+}
+
+/* KEY [RANGE_END] from words[at] on. The caller frees `end`. */
+static enum cli_exit take_range(const struct cli_arguments *a, size_t at, struct view *key, struct bytes *end)
+{
+    bool has_end = a->word_count > at + 1;
+    struct view range_end = view_of_text(has_end ? a->words[at + 1] : "");
+    *key = view_of_text(a->words[at]);
+    const char *problem = cli_key_end(key, has_end ? &range_end : NULL, a->prefix, a->from_key, end);
+    if (key->size == 0) {
+        *key = view_of("", 1); /* the least key */
+    }
+    return problem != NULL ? cli_misuse(a, problem) : CLI_OK;
+}
+
+int command_role_grant_permission(const struct cli_arguments *a)
+{
+    struct view key;
+    struct bytes end = {0};
+    enum cli_exit code = take_range(a, 4, &key, &end);
+    if (code == CLI_OK) {
+        Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
+        permission.permtype = (Authpb__Permission__Type)usage_choice(a->words[3], CLI_PERMISSIONS);
+        permission.key = cli_binary(key);
+        permission.range_end = cli_binary(bytes_view(&end));
+        Etcdserverpb__AuthRoleGrantPermissionRequest request;
+        etcdserverpb__auth_role_grant_permission_request__init(&request);
+        request.name = borrow(a->words[2]);
+        request.perm = &permission;
+        code = change(a, METHOD_AUTH_ROLE_GRANT_PERMISSION, &request.base, "Role %s updated", request.name);
+    }
+    bytes_free(&end);
+    return code;
+}
+
+int command_role_revoke_permission(const struct cli_arguments *a)
+{
+    struct view key;
+    struct bytes end = {0};
+    enum cli_exit code = take_range(a, 3, &key, &end);
+    if (code == CLI_OK) {
+        Etcdserverpb__AuthRoleRevokePermissionRequest request;
+        etcdserverpb__auth_role_revoke_permission_request__init(&request);
+        request.role = borrow(a->words[2]);
+        request.key = cli_binary(key);
+        request.range_end = cli_binary(bytes_view(&end));
+        code = change(a, METHOD_AUTH_ROLE_REVOKE_PERMISSION, &request.base, "Role %s updated", request.role);
+    }
+    bytes_free(&end);
+    return code;
+}
+
+/* ---- users ----------------------------------------------------------------------------------------------- */
+
+/* NULL: an error has been printed. */
+static char *new_password(const struct cli_arguments *a, const char *user)
+{
+    if (a->new_password != NULL && a->new_password[0] == '\0') {
+        (void)cli_misuse(a, "the password is empty; for a user without one give --no-password");
+        return NULL;
+    }
+    if (a->new_password != NULL) {
+        return mem_strdup(a->new_password);
+    }
+    if (a->new_password_file != NULL || !isatty(STDIN_FILENO)) {
+        return password_from_file(a->new_password_file != NULL ? a->new_password_file : "-");
+    }
+    char *password = password_ask("New password of", user);
+    char *again = password != NULL ? password_ask("Repeat the new password of", user) : NULL;
+    if (again == NULL || strcmp(password, again) != 0) {
+        fprintf(stderr, "holdfastctl: %s; nothing was changed\n",
+                again == NULL ? "no password was typed" : "the passwords differ");
+        password_free(&password);
+    }
+    password_free(&again);
+    return password;
+}
+
+int command_user_add(const struct cli_arguments *a)
+{
+    if (a->no_password && (a->new_password != NULL || a->new_password_file != NULL)) {
+        return cli_misuse(a, "--no-password and a password exclude each other");
+    }
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    Etcdserverpb__AuthUserAddRequest request;
+    etcdserverpb__auth_user_add_request__init(&request);
+    options.no_password = a->no_password;
+    request.options = &options;
+    request.name = mem_strdup(a->words[2]);
+    if (!a->no_password && a->new_password_option == NULL && a->new_password_file == NULL) {
+        request.name[strcspn(request.name, ":")] = '\0'; /* NAME:PASSWORD */
+    }
+    request.password = a->no_password ? mem_strdup("") : new_password(a, request.name);
+    enum cli_exit code = request.password == NULL
+                             ? CLI_USAGE
+                             : change(a, METHOD_AUTH_USER_ADD, &request.base, "User %s created", request.name);
+    if (code == CLI_OK && a->no_password && a->cert_file == NULL) {
+        fputs("holdfastctl: ", stderr);
+        print_escaped(stderr, view_of_text(request.name));
+        fprintf(stderr, " cannot get a password later, and needs a client certificate%s\n",
+                strcmp(request.name, "root") == 0 ? "; without one, auth enable locks you out" : "");
+    }
+    password_free(&request.password);
+    mem_free(request.name);
+    return code;
+}
+
+int command_user_passwd(const struct cli_arguments *a)
+{
+    Etcdserverpb__AuthUserChangePasswordRequest request;
+    etcdserverpb__auth_user_change_password_request__init(&request);
+    request.name = borrow(a->words[2]);
+    request.password = new_password(a, request.name);
+    enum cli_exit code = request.password == NULL
+                             ? CLI_USAGE
+                             : change(a, METHOD_AUTH_USER_CHANGE_PASSWORD, &request.base, "Password updated");
+    password_free(&request.password);
+    return code;
+}
+
+int command_user_delete(const struct cli_arguments *a)
+{
+    Etcdserverpb__AuthUserDeleteRequest request;
+    etcdserverpb__auth_user_delete_request__init(&request);
+    request.name = borrow(a->words[2]);
+    return change(a, METHOD_AUTH_USER_DELETE, &request.base, "User %s deleted", request.name);
+}
+
+int command_user_grant_role(const struct cli_arguments *a)
+{
+    Etcdserverpb__AuthUserGrantRoleRequest request;
+    etcdserverpb__auth_user_grant_role_request__init(&request);
+    request.user = borrow(a->words[2]);
+    request.role = borrow(a->words[3]);
+    return change(a, METHOD_AUTH_USER_GRANT_ROLE, &request.base, "Role %s is granted to user %s", request.role,
+                  request.user);
+}
+
+int command_user_revoke_role(const struct cli_arguments *a)
+{
+    Etcdserverpb__AuthUserRevokeRoleRequest request;
+    etcdserverpb__auth_user_revoke_role_request__init(&request);
+    request.name = borrow(a->words[2]);
+    request.role = borrow(a->words[3]);
+    return change(a, METHOD_AUTH_USER_REVOKE_ROLE, &request.base, "Role %s is revoked from user %s", request.role,
+                  request.name);
+}
+
+int command_user_list(const struct cli_arguments *a)
+{
+    enum cli_exit code = CLI_OK;
+    Etcdserverpb__AuthUserListRequest request;
+    etcdserverpb__auth_user_list_request__init(&request);
+    Etcdserverpb__AuthUserListResponse *response =
+        fetch(a, METHOD_AUTH_USER_LIST, &request.base, &etcdserverpb__auth_user_list_response__descriptor, &code);
+    if (response != NULL) {
+        print_names(a, response->users, response->n_users);
+        protobuf_c_message_free_unpacked(&response->base, NULL);
+    }
+    return code;
+}
+
+static Etcdserverpb__AuthUserGetResponse *fetch_user(const struct cli_arguments *a, const char *name,
+                                                     enum cli_exit *code)
+{
+    Etcdserverpb__AuthUserGetRequest request;
+    etcdserverpb__auth_user_get_request__init(&request);
+    request.name = borrow(name);
+    return fetch(a, METHOD_AUTH_USER_GET, &request.base, &etcdserverpb__auth_user_get_response__descriptor, code);
+}
+
+int command_user_get(const struct cli_arguments *a)
+{
+    enum cli_exit code = CLI_OK;
+    bool json = a->output == OUTPUT_JSON;
+    Etcdserverpb__AuthUserGetResponse *user = fetch_user(a, a->words[2], &code);
+    if (user == NULL) {
+        return code;
+    }
+    if (json) {
+        putchar('{');
+        print_json_text(stdout, "name", view_of_text(a->words[2]));
+        printf(",\"roles\":[");
+    } else {
+        print_name("User: ", a->words[2], a->detail ? "\n" : "\nRoles:");
+    }
+    for (size_t i = 0; code == CLI_OK && i < user->n_roles; i++) {
+        if (!json && !a->detail) {
+            print_name(" ", user->roles[i], "");
+            continue;
+        }
+        fputs(!json ? "\n" : i > 0 ? "," : "", stdout);
+        if (a->detail && strcmp(user->roles[i], "root") != 0) { /* the role root allows everything and need not exist */
+            code = show_role(a, user->roles[i]);
+        } else {
+            print_role(a, user->roles[i], NULL);
+        }
+    }
+    if (json || !a->detail) {
+        puts(json ? "]}" : "");
+    }
+    protobuf_c_message_free_unpacked(&user->base, NULL);
+    return code;
+}
+
+/* ---- auth ------------------------------------------------------------------------------------------------ */
+
+/* As etcdctl, it first gives the user root the role root. That changes nothing if the user has it. */
+int command_auth_enable(const struct cli_arguments *a)
+{
+    struct cli_answer answer = {0};
+    Etcdserverpb__AuthUserGrantRoleRequest grant;
+    etcdserverpb__auth_user_grant_role_request__init(&grant);
+    grant.user = grant.role = borrow("root");
+    enum cli_exit code = call(a, METHOD_AUTH_USER_GRANT_ROLE, &grant.base, true, &answer);
+    bytes_free(&answer.body);
+    if (code != CLI_OK) {
+        if (strstr(answer.message, "user name not found") != NULL) {
+            fprintf(stderr, "  authentication needs the user root: holdfastctl user add root\n");
+        }
+        return code;
+    }
+    cli_warn_of_plain_peers(a);
+    Etcdserverpb__AuthEnableRequest request;
+    etcdserverpb__auth_enable_request__init(&request);
+    return change(a, METHOD_AUTH_ENABLE, &request.base, "Authentication Enabled");
+}
+
+int command_auth_disable(const struct cli_arguments *a)
+{
+    Etcdserverpb__AuthDisableRequest request;
+    etcdserverpb__auth_disable_request__init(&request);
+    return change(a, METHOD_AUTH_DISABLE, &request.base, "Authentication Disabled");
+}
+
+int command_auth_status(const struct cli_arguments *a)
+{
+    enum cli_exit code = CLI_OK;
+    Etcdserverpb__AuthStatusRequest request;
+    etcdserverpb__auth_status_request__init(&request);
+    Etcdserverpb__AuthStatusResponse *response =
+        fetch(a, METHOD_AUTH_STATUS, &request.base, &etcdserverpb__auth_status_response__descriptor, &code);
+    if (response != NULL) {
+        printf(a->output == OUTPUT_JSON ? "{\"enabled\":%s,\"auth_revision\":%" PRIu64 "}\n"
+                                        : "Authentication Status: %s\nAuthRevision: %" PRIu64 "\n",
+               response->enabled ? "true" : "false", response->authrevision);
+        protobuf_c_message_free_unpacked(&response->base, NULL);
+    }
+    return code;
+}

@@ -1,0 +1,450 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * certs_commands.c: `holdfastctl certs`: a private CA in a directory (certs_files.h). Reports go to standard
+ * error. Standard output has only lines for the configuration file or the shell.
+ */
+#include "certificate_facts.h"
+#include "certs_files.h"
+#include "certs_revoked.h"
+#include "cli/output/listing.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define CA_DAYS 3650 /* longer than the certificates that it signs first */
+
+struct authority {
+    const struct cli_arguments *arguments;
+    struct certs_place place;
+    struct certs_pair pair;
+    X509_CRL *revoked; /* NULL: there is no list yet */
+    size_t renewed;
+};
+
+static int64_t expires_s(const X509 *certificate)
+{
+    return x509_seconds(X509_get0_notAfter(certificate));
+}
+
+static void report(const char *what, const struct certs_place *place, const X509 *certificate)
+{
+    char date[X509_DATE_SIZE];
+    fprintf(stderr, "%s %s, valid until %s\n", what, place->certificate, x509_date(expires_s(certificate), date));
+}
+
+static bool exists(const char *path)
+{
+    return access(path, F_OK) == 0;
+}
+
+static bool check_name(const char *name)
+{
+    bool good = name[0] != '\0' && name[0] != '.' && strlen(name) <= CERTS_NAME_MAX && strchr(name, '/') == NULL &&
+                text_is_printable(view_of_text(name));
+    if (!good) {
+        fprintf(
+            stderr,
+            "holdfastctl: \"%s\" cannot name a certificate; expected 1 to %d bytes of text without \"/\" and without \".\" at the start\n",
+            name, CERTS_NAME_MAX);
+    }
+    return good;
+}
+
+/* ---- the CA ---------------------------------------------------------------------------------------------- */
+
+static bool write_ca(const struct authority *ca, const char *what)
+{
+    bool good = certs_write(&ca->place, &ca->pair, NULL);
+    if (good) {
+        report(what, &ca->place, ca->pair.certificate);
+    }
+    return good;
+}
+
+/* cluster: create a CA for it if there is none; NULL: there must be one. */
+static bool open_ca(struct authority *ca, const char *cluster, bool with_key)
+{
+    const char *directory = ca->arguments->certs_dir;
+    if (strlen(directory) > PATH_TEXT_MAX) {
+        fprintf(stderr, "holdfastctl: --dir is too long; expected %d bytes at most\n", PATH_TEXT_MAX);
+        return false;
+    }
+    certs_locate(directory, CERTS_CA, "", &ca->place);
+    if (exists(ca->place.certificate) || exists(ca->place.key)) {
+        bool good = certs_read(&ca->place, with_key, &ca->pair);
+        if (good && X509_check_ca(ca->pair.certificate) == 0) {
+            fprintf(stderr, "holdfastctl: %s is not the certificate of a CA\n", ca->place.certificate);
+            return false;
+        }
+        return good && certs_read_list(ca->place.folder, &ca->revoked);
+    }
+    if (cluster == NULL) {
+        fprintf(
+            stderr,
+            "holdfastctl: there is no CA in %s; name its directory with --dir, or run: holdfastctl certs create -f FILE\n",
+            directory);
+        return false;
+    }
+    char name[CERTS_NAME_MAX + 1]; /* the number tells two CAs of one cluster apart */
+    (void)snprintf(name, sizeof(name), "holdfast CA %.40s %08" PRIx32, cluster, (uint32_t)random_id());
+    ca->pair = certs_issue(CERTS_CA, name, NULL, ca->arguments->days + CA_DAYS, NULL);
+    return write_ca(ca, "created");
+}
+
+/* A certificate is of no use after the end of its CA. */
+static bool outlast(struct authority *ca, uint32_t days)
+{
+    if (expires_s(ca->pair.certificate) >= x509_seconds(NULL) + days * DAY_S) {
+        return true;
+    }
+    if (X509_self_signed(ca->pair.certificate, 0) != 1) {
+        fprintf(stderr,
+                "holdfastctl: %s expires within %" PRIu32 " days; renew it at its own CA, or give fewer --days\n",
+                ca->place.certificate, days);
+        return false;
+    }
+    certs_extend_ca(&ca->pair, days + CA_DAYS);
+    fprintf(stderr, "the CA would expire first and is extended; give its new ca.crt to all nodes and clients\n");
+    return write_ca(ca, "renewed");
+}
+
+/* old: the certificate that is there, or NULL. */
+static bool issue(struct authority *ca, const struct certs_place *place, GENERAL_NAMES *hosts, X509 *old)
+{
+    if (!check_name(place->name) || !outlast(ca, ca->arguments->days) ||
+        (old != NULL && !certs_keep_replaced(ca->place.folder, old))) {
+        return false;
+    }
+    const char *what = exists(place->certificate) ? "renewed" : "created";
+    struct certs_pair made = certs_issue(place->kind, place->name, hosts, ca->arguments->days, &ca->pair);
+    bool good = certs_write(place, &made, ca->place.certificate) &&
+                (place->kind != CERTS_NODE || ca->revoked == NULL || certs_write_list(place->folder, ca->revoked));
+    if (good) {
+        report(what, place, made.certificate);
+    }
+    certs_pair_free(&made);
+    return good;
+}
+
+/* Can a certificate that is there stay? */
+static bool is_current(const struct authority *ca, const struct certs_place *place, X509 *certificate)
+{
+    return certificate != NULL && exists(place->key) && X509_verify(certificate, ca->pair.key) == 1 &&
+           expires_s(certificate) > x509_seconds(NULL) && !certs_revoked_has(ca->revoked, certificate);
+}
+
+static int finish(struct authority *ca, bool good)
+{
+    certs_pair_free(&ca->pair);
+    X509_CRL_free(ca->revoked);
+    return good ? CLI_OK : CLI_FAILED;
+}
+
+/* ---- create ---------------------------------------------------------------------------------------------- */
+
+static GENERAL_NAMES *hosts_of(const X509 *certificate)
+{
+    return certificate != NULL ? X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL) : NULL;
+}
+
+/* list: hosts with commas between them, or NULL. */
+static bool add_hosts(GENERAL_NAMES *hosts, const char *list)
+{
+    bool good = true;
+    char *copy = mem_strdup(list != NULL ? list : ""), *rest = NULL;
+    for (char *host = strtok_r(copy, ", ", &rest); good && host != NULL; host = strtok_r(NULL, ", ", &rest)) {
+        size_t size = strcspn(host, "%"); /* without the zone of an IPv6 address, and without the last dot of a name */
+        host[size > 1 && host[size - 1] == '.' ? size - 1 : size] = '\0';
+        good = certs_add_host(hosts, host);
+        if (!good) {
+            fprintf(stderr, "holdfastctl: \"%s\" is no host; expected names and IP addresses without ports\n", host);
+        }
+    }
+    mem_free(copy);
+    return good;
+}
+
+static bool add_address(GENERAL_NAMES *hosts, const char *address)
+{
+    char host[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port = 0;
+    return address_split(address, host, sizeof(host), &port) == OK && add_hosts(hosts, host);
+}
+
+/* At the peer port a DNS name counts as a member's name. So a certificate must not have that of another member. */
+static bool names_no_other(const struct config *config, const struct config_member *member, const GENERAL_NAMES *hosts)
+{
+    for (const struct config_member *other = config->members; other < config->members + config->member_count; other++) {
+        if (other != member && x509_hosts_name_node(hosts, other->name)) {
+            fprintf(stderr,
+                    "holdfastctl: with the host \"%s\" in its certificate, %s could act as that member; "
+                    "expected a longer name or an IP address\n",
+                    other->name, member->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool create_node(struct authority *ca, const struct config *config, const struct config_member *member)
+{
+    struct certs_place place;
+    struct certs_pair old = {0};
+    certs_locate(ca->arguments->certs_dir, CERTS_NODE, member->name, &place);
+    bool good = !exists(place.certificate) || certs_read(&place, false, &old);
+    GENERAL_NAMES *hosts = hosts_of(old.certificate);
+    hosts = hosts != NULL ? hosts : GENERAL_NAMES_new();
+    int before = sk_GENERAL_NAME_num(hosts);
+    good = good && add_address(hosts, member->client) && add_address(hosts, member->peer) &&
+           add_hosts(hosts, ca->arguments->hosts) && add_hosts(hosts, "localhost,127.0.0.1,::1") &&
+           names_no_other(config, member, hosts);
+    if (good && sk_GENERAL_NAME_num(hosts) == before && is_current(ca, &place, old.certificate)) {
+        report("kept", &place, old.certificate);
+    } else if (good) {
+        good = issue(ca, &place, hosts, old.certificate);
+    }
+    GENERAL_NAMES_free(hosts);
+    certs_pair_free(&old);
+    return good;
+}
+
+static void print_group(const struct cli_arguments *arguments, const char *group, const char *more)
+{
+    const char *at = arguments->install_dir;
+    printf("\n%s = {\n    mode = \"%s\";\n", group, arguments->certs_mode == 0 ? "require" : "accept");
+    printf("    cert_file = \"%s/node.crt\";\n    key_file = \"%s/node.key\";\n    ca_file = \"%s/ca.crt\";\n", at, at,
+           at);
+    printf("%s};\n", more);
+}
+
+int command_certs_create(const struct cli_arguments *arguments)
+{
+    char problem[1024];
+    struct config config;
+    struct authority ca = {.arguments = arguments};
+    GENERAL_NAMES *trial = GENERAL_NAMES_new();
+    bool good = add_hosts(trial, arguments->hosts);
+    GENERAL_NAMES_free(trial);
+    if (!good) {
+        return CLI_USAGE;
+    }
+    if (strpbrk(arguments->install_dir, "\"\\\n") != NULL) {
+        return cli_misuse(arguments, "--install-dir: expected a path without quotes, backslashes and line ends");
+    }
+    if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, &config, problem,
+                    sizeof(problem)) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem);
+        return CLI_FAILED;
+    }
+    good = open_ca(&ca, config.cluster, true);
+    for (size_t i = 0; good && i < config.member_count; i++) {
+        good = create_node(&ca, &config, &config.members[i]);
+    }
+    if (good) {
+        fprintf(stderr,
+                "Keep %s secret; no node needs it. Copy the files in %s/nodes/NAME to %s on each machine,\n"
+                "for the user of holdfastd. Every configuration file gets the same lines.\n",
+                ca.place.key, arguments->certs_dir, arguments->install_dir);
+        print_group(arguments, "client_tls",
+                    "    client_certificates = \"require\"; # \"accept\": clients may come without one\n");
+        print_group(arguments, "peer_tls", "");
+    }
+    config_free(&config);
+    return finish(&ca, good);
+}
+
+/* ---- client ---------------------------------------------------------------------------------------------- */
+
+static void print_export(const char *variable, const char *path)
+{
+    char *whole = realpath(path, NULL);
+    printf("export HOLDFASTCTL_%s='", variable);
+    for (const char *at = whole != NULL ? whole : path; *at != '\0'; at++) {
+        if (*at == '\'') {
+            printf("'\\'");
+        }
+        putchar(*at);
+    }
+    printf("'\n");
+    free(whole);
+}
+
+int command_certs_client(const struct cli_arguments *arguments)
+{
+    struct authority ca = {.arguments = arguments};
+    struct certs_place place;
+    struct certs_pair old = {0};
+    if (!check_name(arguments->words[2])) {
+        return CLI_USAGE;
+    }
+    certs_locate(arguments->certs_dir, CERTS_CLIENT, arguments->words[2], &place);
+    bool good = open_ca(&ca, NULL, true) && (!exists(place.certificate) || certs_read(&place, false, &old));
+    if (good && is_current(&ca, &place, old.certificate)) {
+        report("kept", &place, old.certificate);
+    } else if (good) {
+        good = issue(&ca, &place, NULL, old.certificate);
+    }
+    if (good) {
+        print_export("CACERT", place.ca);
+        print_export("CERT", place.certificate);
+        print_export("KEY", place.key);
+    }
+    certs_pair_free(&old);
+    return finish(&ca, good);
+}
+
+/* ---- renew, revoke, list --------------------------------------------------------------------------------- */
+
+static bool renew(void *context, const struct certs_place *place)
+{
+    struct authority *ca = context;
+    struct certs_pair old = {0};
+    if (ca->arguments->word_count > 2 && strcmp(ca->arguments->words[2], place->name) != 0) {
+        return true;
+    }
+    bool good = certs_read(place, false, &old);
+    GENERAL_NAMES *hosts = hosts_of(old.certificate);
+    if (good && ca->arguments->word_count == 2 && certs_revoked_has(ca->revoked, old.certificate)) {
+        fprintf(stderr, "left out %s, which is revoked\n", place->certificate);
+    } else {
+        good = good && issue(ca, place, hosts, old.certificate);
+    }
+    ca->renewed++;
+    GENERAL_NAMES_free(hosts);
+    certs_pair_free(&old);
+    return good;
+}
+
+int command_certs_renew(const struct cli_arguments *arguments)
+{
+    struct authority ca = {.arguments = arguments};
+    bool good = open_ca(&ca, NULL, true) && certs_visit(arguments->certs_dir, renew, &ca);
+    if (good && ca.renewed == 0) {
+        fprintf(stderr, "holdfastctl: %s has no such node or client; see: holdfastctl certs list\n",
+                arguments->certs_dir);
+        good = false;
+    }
+    return finish(&ca, good);
+}
+
+struct search {
+    const char *name;
+    STACK_OF(X509) * found;
+};
+
+static bool collect(void *context, const struct certs_place *place)
+{
+    struct search *search = context;
+    struct certs_pair pair = {0};
+    return strcmp(place->name, search->name) != 0 ||
+           (certs_read(place, false, &pair) && sk_X509_push(search->found, pair.certificate) > 0);
+}
+
+/* Revoke all certificates of this CA for a name, or the first one in a file. */
+static bool revoke_all(struct authority *ca, const char *word)
+{
+    bool is_file = strchr(word, '/') != NULL;
+    struct search search = {.name = word, .found = is_file ? certs_read_all(word) : sk_X509_new_null()};
+    bool good = is_file ? search.found != NULL
+                        : certs_visit(ca->place.folder, collect, &search) &&
+                              certs_read_replaced(ca->place.folder, search.found);
+    size_t count = 0;
+    for (int i = 0; good && i < (is_file ? 1 : sk_X509_num(search.found)); i++) {
+        char date[X509_DATE_SIZE];
+        X509 *certificate = sk_X509_value(search.found, i);
+        char *name = x509_common_name(certificate);
+        if ((is_file || (name != NULL && strcmp(name, word) == 0)) && X509_verify(certificate, ca->pair.key) == 1 &&
+            X509_cmp(certificate, ca->pair.certificate) != 0) {
+            if (!certs_revoked_has(ca->revoked, certificate)) {
+                certs_revoked_add(ca->revoked, certificate);
+            }
+            fprintf(stderr, "revoked the certificate of %s that ends on %s\n", name != NULL ? name : word,
+                    x509_date(expires_s(certificate), date));
+            count++;
+        }
+        mem_free(name);
+    }
+    if (good && count == 0) {
+        fprintf(
+            stderr,
+            "holdfastctl: the CA in %s has signed no certificate \"%s\"; expected a name from certs list, or a path with a /\n",
+            ca->place.folder, word);
+    }
+    x509_free_all(search.found);
+    return good && count > 0;
+}
+
+static bool hand_out_list(void *context, const struct certs_place *place)
+{
+    const struct authority *ca = context;
+    return place->kind != CERTS_NODE || certs_write_list(place->folder, ca->revoked);
+}
+
+int command_certs_revoke(const struct cli_arguments *arguments)
+{
+    struct authority ca = {.arguments = arguments};
+    if (!open_ca(&ca, NULL, true)) {
+        return finish(&ca, false);
+    }
+    if (ca.revoked != NULL && X509_CRL_verify(ca.revoked, ca.pair.key) != 1) {
+        fprintf(stderr, "holdfastctl: %s/ca.crl is the list of another CA; move it away\n", ca.place.folder);
+        return finish(&ca, false);
+    }
+    ca.revoked = ca.revoked != NULL ? ca.revoked : certs_revoked_create(&ca.pair);
+    if (arguments->word_count > 2 && !revoke_all(&ca, arguments->words[2])) {
+        return finish(&ca, false);
+    }
+    certs_revoked_sign(ca.revoked, &ca.pair);
+    bool good = certs_write_list(ca.place.folder, ca.revoked) && certs_visit(ca.place.folder, hand_out_list, &ca);
+    if (good) {
+        fprintf(stderr,
+                "wrote %s/ca.crl, and a copy for each node. It counts at a node when you have copied it there,\n"
+                "and crl_file names it in client_tls and peer_tls.\n",
+                ca.place.folder);
+    }
+    return finish(&ca, good);
+}
+
+struct overview {
+    struct listing listing;
+    X509_CRL *revoked;
+};
+
+static bool list(void *context, const struct certs_place *place)
+{
+    struct overview *overview = context;
+    struct listing *l = &overview->listing;
+    struct certs_pair pair = {0};
+    char date[X509_DATE_SIZE];
+    bool good = certs_read(place, false, &pair);
+    if (good) {
+        char *name = x509_common_name(pair.certificate);
+        listing_row(l);
+        listing_text(l, "kind", "KIND", certs_kind_word(place->kind));
+        listing_text(l, "name", "NAME", name != NULL ? name : "");
+        listing_text(l, "expires", "EXPIRES", x509_date(expires_s(pair.certificate), date));
+        listing_value(l, "days", "DAYS", "%" PRId64, (expires_s(pair.certificate) - x509_seconds(NULL)) / DAY_S);
+        listing_flag(l, "revoked", "REVOKED", certs_revoked_has(overview->revoked, pair.certificate));
+        listing_text(l, "file", "FILE", place->certificate);
+        mem_free(name);
+    }
+    certs_pair_free(&pair);
+    return good;
+}
+
+int command_certs_list(const struct cli_arguments *arguments)
+{
+    struct authority ca = {.arguments = arguments};
+    if (!open_ca(&ca, NULL, false)) {
+        return finish(&ca, false);
+    }
+    struct overview all = {.revoked = ca.revoked};
+    listing_start(&all.listing, arguments->output == OUTPUT_JSON);
+    bool good = list(&all, &ca.place) && certs_visit(arguments->certs_dir, list, &all);
+    listing_end(&all.listing);
+    if (all.listing.json) {
+        putchar('\n');
+    }
+    return finish(&ca, good);
+}

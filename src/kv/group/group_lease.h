@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * group_lease.h: leases with keys in several groups. A lease lives in group 0, which lists the other groups that may have
+ * keys of it. Each of them has a *record*: a lease with the same id that never expires.
+ *
+ *  1. A group without the record refuses a put with ERR_LEASE_UNKNOWN_HERE.
+ *  2. LEASE_JOIN adds the group to the list in group 0.
+ *  3. LEASE_COUNT makes the record. It names the revision of the JOIN, and is refused if the lease may have ended since.
+ *  4. Group 0 refuses to end a lease with a list (ERR_LEASE_ELSEWHERE). A change over all listed groups ends it (change.h).
+ *
+ *   row         in        value
+ *   lease/ID    group 0   the groups, u32 each
+ *   ended/SLOT  others    the newest revision at which a lease ended here whose id has this slot
+ *
+ * Invariant: if a group that is not taken has a record, the lease exists and lists the group. The target of a transfer
+ * is listed only from the end of the switch on. Until then no lease ends that lists the source.
+ */
+#ifndef HOLDFAST_KV_GROUP_LEASE_H
+#define HOLDFAST_KV_GROUP_LEASE_H
+
+#include "change.h"
+#include "kv/state.h"
+
+/* The leases of this group are records. */
+bool group_lease_has_records(const struct kv *kv);
+/* The refusal of a put whose lease this group does not have. */
+enum err group_lease_missing(const struct kv *kv);
+/* Applies JOIN or COUNT, and returns the refusal. ERR_LEASE_NOT_FOUND; ERR_GIVEN_UP: join again. */
+enum err group_lease_apply(struct kv *kv, const struct command *c);
+/* Adds a lease to the result for each listed group, with the group as its id. The id 0 lists all other groups. */
+void group_lease_name_groups(const struct kv *kv, int64_t id, struct result *result);
+/* Whether this group alone may end the lease. ERR_LEASE_ELSEWHERE: the result, if not NULL, names the groups. ERR_MOVED:
+ * its keys may be switching to another group. */
+enum err group_lease_end_refusal(const struct kv *kv, int64_t id, struct result *result);
+/* Removes a lease without keys, and its list. */
+void group_lease_remove(struct kv *kv, struct lease **lease);
+
+/* A change of the kind CHANGE_LEASES or CHANGE_WIDE_LEASE, whose body names the leases. */
+
+/* How many keys of these leases the group has. */
+MUST_USE enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out);
+/* In a taken group, after that: the fact of a lease is 1 if it has a key here that its revocation may not delete. */
+void group_lease_examine(const struct kv *kv, struct view body, struct buffer *ops);
+/* In group 0: appends a byte for each lease: 1 if it ends, 0 or CHANGE_LEASE_DENIED if not. */
+void group_lease_choose(const struct kv *kv, const struct change_decide *d, struct buffer *path);
+/* Ends the chosen leases here. */
+MUST_USE enum err group_lease_end(struct kv *kv, const struct change_part *part, struct view path, uint64_t first_sub);
+
+/* A transfer (transfer.h). */
+
+/* Detaches the keys that the group does not serve any more. */
+void group_lease_give(struct kv *kv);
+/* Attaches the keys of [from, to), which kv.db has. */
+MUST_USE enum err group_lease_adopt(struct kv *kv, struct view from, struct view to);
+/* In group 0: each lease that may have had keys in the source lists the target. */
+void group_lease_inherit(struct kv *kv, uint32_t source, uint32_t target);
+
+#endif

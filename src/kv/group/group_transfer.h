@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * group_transfer.h: the steps of a split or merge in the state machine; see include/transfer.h. group_transfer.c applies
+ * them, and group_transfer_read.c answers the queries.
+ *
+ * Invariants
+ *  1. Neither group compacts during a transfer. Otherwise the source could remove a deletion before the target has it.
+ *  2. Imported rows go to kv.db without the overlay. No entry is applied between the last of them and its flush.
+ *  3. The keys of a group do not change while it is taken, because the outcome needs them.
+ */
+#ifndef HOLDFAST_KV_GROUP_TRANSFER_H
+#define HOLDFAST_KV_GROUP_TRANSFER_H
+
+#include "kv/state.h"
+
+/* Both return OK or a fatal store error. They refuse with ERR_GIVEN_UP if a later transfer has begun. */
+MUST_USE enum err group_transfer_apply(struct kv *kv, struct view encoded, struct result *result, enum err *refusal);
+MUST_USE enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *result);
+/* True: a transfer is under way, and the compaction follows when it is over. */
+bool group_transfer_defers(struct kv *kv, int64_t compact_revision);
+/* The revision of the newest compaction, which may still wait. */
+int64_t group_transfer_compacted(const struct kv *kv);
+/* Reads the state from the system rows, which are loaded. ERR_CORRUPT. */
+MUST_USE enum err group_transfer_load(struct kv *kv);
+
+/* read.c: a step removes rows of keys that the group does not serve. */
+void kv_reads_note_drop(struct kv *kv);
+
+#endif

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * count.h: counts the live keys of a range at one revision, in slices. It uses the counts in key_counts.h, reads the
+ * keys of the other parts, and adds their counts to the index.
+ *
+ * Invariants
+ *  1. The count is that of `revision`, also if entries are applied between two slices.
+ *  2. No scan of kv.db is open between slices.
+ */
+#ifndef HOLDFAST_KV_COUNT_H
+#define HOLDFAST_KV_COUNT_H
+
+#include "kv/state.h"
+
+struct count_run {
+    struct key_range range; /* not a single key */
+    int64_t revision;
+    struct buffer at; /* the keys before this one are counted */
+    uint64_t live;
+    bool done;
+};
+
+/* Starts to count from `from`, which is copied, to the end of the range, whose views are borrowed until count_free. */
+void count_begin(struct count_run *c, struct key_range range, struct view from, int64_t revision);
+/* Reads at most *budget rows and subtracts them from it. `done` is set at the end. An error is the disk's. */
+MUST_USE enum err count_slice(struct count_run *c, struct kv *kv, uint64_t *budget);
+void count_free(struct count_run *c);
+
+#endif

@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * read.c: answers queries at one revision, in slices. Ranges are in range.c, transactions in txn.c, leases in lease.c.
+ *
+ * A compaction that is applied between two slices may pass the revision that is being read. Rows that the read still
+ * needs may then be removed. There are three cases:
+ *  - The client asked for that revision: the read fails with ERR_COMPACTED.
+ *  - The client asked for the newest state: the read starts again at the newest revision. The answer may be newer than
+ *    the question, never older.
+ *  - A part of the answer was returned already: the rows stay until the read is over (kv_held_revision).
+ *
+ * In a cluster with partitions, the query may name the revision that counts as the newest (at_revision). Other groups
+ * read at the same revision, so the read starts again only if the query allows it.
+ */
+#include "kv/history.h"
+#include "kv/lease/lease.h"
+#include "range.h"
+#include "kv/write/txn.h"
+#include "kv/group/group_transfer.h"
+
+struct kv_read {
+    struct query *query;
+    struct result *result;
+    int64_t revision; /* the revision that is read; INT64_MAX before the first step, when there is nothing to lose */
+    bool begun;
+    uint64_t drops; /* kv->drops at the last step */
+    bool running;   /* range, txn or lines must be freed */
+    struct range_run range;
+    struct txn_read *txn;     /* allocated, because it is large and few queries are transactions */
+    struct lease_line *lines; /* leases that are not in the answer yet */
+    size_t line_count;
+    struct kv_parts parts; /* bytes_max 0: the answer is one result */
+    bool held;             /* a part was returned, so the read is in kv->held_reads */
+    bool lost; /* rows were removed between two parts. If the keys have returned since, old rows may be missing */
+    struct kv_read *next_held;
+    struct kv *kv; /* the owner of held_reads */
+};
+
+void kv_read_in_parts(struct kv_read *read, const struct kv_parts *parts)
+{
+    ASSERT(!read->begun);
+    ASSERT(parts->bytes_max > 0);
+    read->parts = *parts;
+}
+
+int64_t kv_read_revision(const struct kv_read *read)
+{
+    return read->revision;
+}
+
+int64_t kv_held_revision(const struct kv *kv)
+{
+    int64_t oldest = INT64_MAX;
+    for (const struct kv_read *read = kv->held_reads; read != NULL; read = read->next_held) {
+        oldest = read->revision < oldest ? read->revision : oldest;
+    }
+    return oldest;
+}
+
+void kv_reads_note_drop(struct kv *kv)
+{
+    kv->drops++;
+    history_forget_steps(kv);
+    for (struct kv_read *read = kv->held_reads; read != NULL; read = read->next_held) {
+        read->lost = read->lost || !ranges_have(kv, read->query->key, read->query->range_end);
+    }
+}
+
+static void let_go(struct kv_read *read)
+{
+    struct kv_read **at = &read->kv->held_reads;
+    while (*at != read) {
+        ASSERT(*at != NULL);
+        at = &(*at)->next_held;
+    }
+    *at = read->next_held;
+    read->held = false;
+}
+
+bool kv_read_is_partial(const struct kv_read *read)
+{
+    return read->running && read->query->kind == QUERY_RANGE && read->range.phase == RANGE_PART;
+}
+
+struct result *kv_read_part(struct kv_read *read)
+{
+    ASSERT(kv_read_is_partial(read));
+    struct result *part = read->result;
+    read->result = result_create();
+    read->result->revision = part->revision;
+    range_next_part(&read->range, read->result);
+    if (!read->held) {
+        read->held = true;
+        read->next_held = read->kv->held_reads;
+        read->kv->held_reads = read;
+    }
+    return part;
+}
+
+struct kv_read *kv_read_start(struct kv *kv, struct query **query)
+{
+    struct kv_read *read = mem_zalloc(sizeof(*read));
+    read->query = *query;
+    read->kv = kv;
+    *query = NULL;
+    read->result = result_create();
+    read->result->revision = read->query->at_revision != 0 ? read->query->at_revision : kv->revision;
+    return read;
+}
+
+uint64_t kv_read_bytes(const struct kv_read *read)
+{
+    return read->result->bytes + (read->txn != NULL ? txn_read_bytes(read->txn) : 0);
+}
+
+static void run_free(struct kv_read *read)
+{
+    if (!read->running) {
+        return;
+    }
+    read->running = false;
+    switch (read->query->kind) {
+    case QUERY_RANGE:
+        range_free(&read->range);
+        break;
+    case QUERY_TXN:
+        txn_read_free(&read->txn);
+        break;
+    case QUERY_LEASE_TTL:
+        break;
+    case QUERY_LEASES:
+        mem_free(read->lines);
+        break;
+    case QUERY_REVISION:
+    case QUERY_TRANSFER:
+        break;
+    }
+}
+
+enum err kv_read_error(const struct kv_read *read)
+{
+    return read->result->error;
+}
+
+struct query *kv_read_take_query(struct kv_read *read)
+{
+    run_free(read);
+    struct query *query = read->query;
+    read->query = NULL;
+    return query;
+}
+
+struct result *kv_read_finish(struct kv_read **read)
+{
+    struct kv_read *finished = *read;
+    *read = NULL;
+    struct result *result = finished->result;
+    if (finished->held) {
+        let_go(finished);
+    }
+    run_free(finished);
+    mem_free(finished->query);
+    mem_free(finished);
+    return result;
+}
+
+/* False: refused, or answered at once. */
+static bool run_begin(struct kv *kv, struct kv_read *read)
+{
+    const struct query *q = read->query;
+    struct result *result = read->result;
+    switch (q->kind) {
+    case QUERY_RANGE:
+        result->error =
+            ranges_have(kv, q->key, q->range_end) ? range_refusal(kv, q, result->revision, false) : ERR_MOVED;
+        if (result->error != OK) {
+            return false;
+        }
+        range_begin(&read->range, q, result->revision, result, read->parts.bytes_max > 0 ? &read->parts : NULL);
+        read->revision = read->range.revision;
+        read->running = true;
+        return true;
+    case QUERY_TXN:
+        result->error = txn_read_begin(q, result, &read->txn);
+        read->running = result->error == OK;
+        if (read->running && !ranges_have_txn(kv, read->txn->body)) {
+            run_free(read);
+            result->error = ERR_MOVED;
+        }
+        return read->running;
+    case QUERY_LEASE_TTL:
+        lease_time_to_live(kv, q, result);
+        return false;
+    case QUERY_LEASES:
+        read->lines = lease_table_lines(&kv->leases);
+        read->line_count = kv->leases.leases.count;
+        read->revision = INT64_MAX; /* it reads no particular revision */
+        read->running = true;
+        return true;
+    case QUERY_REVISION:
+        result->count = kv->revision;
+        result->applied_index = kv->applied_index;
+        result->compact_revision = group_transfer_compacted(kv);
+        return false;
+    case QUERY_TRANSFER: /* kv_read_step answers it */
+        break;
+    }
+    result->error = ERR_UNIMPLEMENTED;
+    return false;
+}
+
+/* The oldest revision that the read still needs. */
+static int64_t revision_needed(const struct kv_read *read)
+{
+    bool txn = read->running && read->query->kind == QUERY_TXN;
+    return txn ? read->txn->oldest_revision : read->revision;
+}
+
+/* Handles a compaction beyond the read's revision. False: the read is over. */
+static bool run_passed(struct kv *kv, struct kv_read *read)
+{
+    int64_t before = read->result->revision;
+    const struct query *q = read->query;
+    bool newest = (q->kind == QUERY_TXN || q->revision <= 0) && (q->at_revision == 0 || q->may_be_later);
+    run_free(read);
+    result_free(&read->result);
+    read->result = result_create();
+    read->result->revision = kv->revision > before ? kv->revision : before;
+    if (!newest) {
+        read->result->error = ERR_COMPACTED;
+        return false;
+    }
+    return run_begin(kv, read);
+}
+
+/* Whether a compaction has passed the revision that counts as the newest, before the first step. */
+static bool is_passed(const struct kv *kv, const struct kv_read *read)
+{
+    bool keys = read->query->kind == QUERY_RANGE || read->query->kind == QUERY_TXN;
+    return keys && read->result->revision < kv->compact_revision;
+}
+
+static enum err run_step(struct kv *kv, struct kv_read *read, uint64_t *budget, bool *going)
+{
+    enum err error = OK;
+    switch (read->query->kind) {
+    case QUERY_RANGE:
+        error = range_step(kv, &read->range, budget);
+        *going = read->range.phase != RANGE_DONE && read->range.phase != RANGE_PART;
+        return error;
+    case QUERY_TXN: {
+        bool done = false;
+        error = txn_read_step(kv, read->txn, budget, &done);
+        *going = !done;
+        return error;
+    }
+    case QUERY_LEASE_TTL:
+        break;
+    case QUERY_LEASES:
+        for (; *budget > 0 && read->line_count > 0; --*budget) {
+            struct lease_line line = lease_lines_pop(read->lines, &read->line_count);
+            result_add_lease(read->result, &(struct lease_info){.id = line.id});
+            read->result->bytes += sizeof(struct lease_info);
+        }
+        *going = read->line_count > 0;
+        return OK;
+    case QUERY_REVISION:
+    case QUERY_TRANSFER:
+        break;
+    }
+    *going = false;
+    return OK;
+}
+
+/* The group has given keys of the read away, and has begun to remove their rows. */
+static bool has_lost_rows(const struct kv *kv, const struct kv_read *read)
+{
+    const struct query *q = read->query;
+    if (read->drops == kv->drops) {
+        return false;
+    }
+    return q->kind == QUERY_TXN ? !ranges_have_txn(kv, read->txn->body) : !ranges_have(kv, q->key, q->range_end);
+}
+
+enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bool *done)
+{
+    ASSERT(rows_max > 0);
+    uint64_t budget = rows_max;
+    enum err error = kv->load_error;
+    bool going = read->running;
+    if (error != OK) {
+        return error;
+    }
+    /* The check of a renewal must not wait. If it finds a key, it asks again linearizably. */
+    bool for_renewal = read->query->serializable && read->query->body.size > 0;
+    if (!read->begun && read->query->kind == QUERY_LEASE_TTL && read->query->want_keys && !for_renewal &&
+        kv_has_work(kv)) {
+        *done = false; /* keys that a large deletion has ended are still attached to the lease */
+        return OK;
+    }
+    if (read->query->kind == QUERY_TRANSFER) {
+        error = group_transfer_read(kv, read->query->body, read->result);
+    } else if (!read->begun) {
+        read->begun = true;
+        going = is_passed(kv, read) ? run_passed(kv, read) : run_begin(kv, read);
+    } else if (going && (read->lost || has_lost_rows(kv, read))) {
+        run_free(read);
+        read->result->error = ERR_MOVED;
+        going = false;
+    } else if (going && !read->held && revision_needed(read) < kv->compact_revision) {
+        going = run_passed(kv, read);
+    }
+    read->drops = kv->drops;
+    if (going) {
+        error = run_step(kv, read, &budget, &going);
+    }
+    if (error == OK && !going && read->result->error == ERR_COMPACTED) {
+        read->result->compact_revision = kv->compact_revision;
+    }
+    if (error == OK) {
+        read->result->map_version = kv->ranges.map_version;
+        *done = !going;
+    }
+    return error;
+}

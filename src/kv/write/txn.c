@@ -1,0 +1,710 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * txn.c: see txn.h.
+ *
+ * Rules (etcd v3 API)
+ *  1. All comparisons must hold; an empty list holds. A compare over a range must hold for every key in it. A missing
+ *     key counts as 0 everywhere, except that a compare of its value never holds.
+ *  2. All branches, nested ones too, are chosen on the store as it was before the transaction. Then the operations run
+ *     in order, and each sees the changes of the earlier ones.
+ *  3. One refused operation refuses the whole transaction, before anything is changed. First the puts are checked in
+ *     order (existence for the ignore flags, then the lease; a single put checks them in the reverse order), then all
+ *     ranges. All checks use the store as it was before the transaction.
+ *  4. All changes are one revision. Their sub numbers continue over all operations.
+ *  5. An inner header has the revision as of its operation: the new one once anything was changed.
+ *
+ * Every node decides refusals alike, even if no client waits for the answer and ranges are not read.
+ */
+#include "txn.h"
+
+#include "change.h"
+#include "kv/lease/lease.h"
+#include "write.h"
+#include "kv/group/group_lease.h"
+
+/* ---- the cursor ----------------------------------------------------------------------------------- */
+
+static void path_push(struct txn_path *p, bool succeeded)
+{
+    ARRAY_RESERVE(p->succeeded, p->capacity, p->count + 1);
+    p->succeeded[p->count++] = succeeded;
+}
+
+/* Enters a transaction: cursor_next returns its operations from now on. */
+static void cursor_enter(struct txn_cursor *c, const struct txn_body *body, bool succeeded, struct result *result)
+{
+    ASSERT(c->depth < TXN_DEPTH_MAX); /* the decoder checks it */
+    c->branches[c->depth].ops = succeeded ? body->success : body->failure;
+    c->branches[c->depth].count = succeeded ? body->success_count : body->failure_count;
+    c->branches[c->depth].at = 0;
+    c->branches[c->depth].result = result;
+    c->depth++;
+    c->path_at++;
+}
+
+static void cursor_begin(struct txn_cursor *c, const struct txn_body *body, const struct txn_path *path,
+                         struct result *result)
+{
+    c->depth = 0;
+    c->path_at = 0;
+    cursor_enter(c, body, path->succeeded[0], result);
+}
+
+/* The next operation, or NULL. It returns a nested transaction without entering it. */
+static const struct txn_op *cursor_next(struct txn_cursor *c)
+{
+    while (c->depth > 0) {
+        if (c->branches[c->depth - 1].at < c->branches[c->depth - 1].count) {
+            return &c->branches[c->depth - 1].ops[c->branches[c->depth - 1].at++];
+        }
+        c->depth--;
+    }
+    return NULL;
+}
+
+/* As cursor_next, but it enters nested transactions and returns only other operations. */
+static const struct txn_op *cursor_next_leaf(struct txn_cursor *c, const struct txn_path *path)
+{
+    const struct txn_op *op = cursor_next(c);
+    while (op != NULL && op->kind == TXN_TXN) {
+        cursor_enter(c, op->txn, path->succeeded[c->path_at], NULL);
+        op = cursor_next(c);
+    }
+    return op;
+}
+
+/* ---- compares --------------------------------------------------------------------------------------- */
+
+static bool compare_holds(const struct txn_compare *c, const struct key_value *pair)
+{
+    int64_t stored = 0;
+    int order = 0;
+    switch (c->target) {
+    case TXN_VERSION:
+        stored = pair->version;
+        break;
+    case TXN_CREATE:
+        stored = pair->create_revision;
+        break;
+    case TXN_MOD:
+        stored = pair->mod_revision;
+        break;
+    case TXN_LEASE:
+        stored = pair->lease;
+        break;
+    case TXN_VALUE:
+        break;
+    }
+    if (c->target == TXN_VALUE) {
+        order = view_compare(pair->value, c->value);
+    } else {
+        order = (stored > c->number) - (stored < c->number);
+    }
+    switch (c->result) {
+    case TXN_EQUAL:
+        return order == 0;
+    case TXN_GREATER:
+        return order > 0;
+    case TXN_LESS:
+        return order < 0;
+    case TXN_NOT_EQUAL:
+        return order != 0;
+    }
+    return false;
+}
+
+static enum err compare_visit(void *context, struct kv *kv, struct scan_row *row, bool *go_on)
+{
+    struct txn_evaluation *d = context;
+    const struct txn_compare *c = &d->body->compares[d->compare_at];
+    bool value = c->target == TXN_VALUE;
+    d->found = true;
+    if (value) {
+        enum err error = scan_value(kv, row);
+        if (error != OK) {
+            return error;
+        }
+    }
+    d->holds = compare_holds(c, &row->pair);
+    *go_on = d->holds;
+    scan_keep(kv, row, value);
+    return OK;
+}
+
+/* Evaluates the compares of the current transaction until all are done or the budget is used up. */
+static enum err evaluate_one(struct txn_evaluation *d, struct kv *kv, uint64_t *budget, bool *through)
+{
+    const struct txn_body *body = d->body;
+    while (d->holds && d->compare_at < body->compare_count) {
+        const struct txn_compare *c = &body->compares[d->compare_at];
+        if (*budget == 0) {
+            return OK;
+        }
+        if (!d->scanning) {
+            scan_begin(&d->scan, key_range_of(c->key, c->range_end), d->at_most);
+            d->scanning = true;
+            d->found = false;
+            --*budget; /* looking at a missing key costs one row too */
+        }
+        if (!d->scan.done && *budget == 0) {
+            return OK;
+        }
+        enum err error = scan_slice(&d->scan, kv, budget, compare_visit, d);
+        if (error != OK) {
+            return error;
+        }
+        if (!d->scan.done) {
+            continue;
+        }
+        if (!d->found) {
+            const struct key_value absent = {.version = 0};
+            d->holds = c->target != TXN_VALUE && compare_holds(c, &absent);
+        }
+        scan_free(&d->scan);
+        d->scanning = false;
+        d->compare_at++;
+    }
+    *through = true;
+    return OK;
+}
+
+static void evaluation_take(struct txn_evaluation *d, const struct txn_body *body)
+{
+    d->body = body;
+    d->compare_at = 0;
+    d->holds = true;
+}
+
+static void evaluation_begin(struct txn_evaluation *d, const struct txn_body *root, int64_t revision)
+{
+    d->cursor.depth = 0;
+    d->scanning = false;
+    d->at_most = change_id(revision, (uint32_t)CHANGE_SUB_MAX);
+    evaluation_take(d, root);
+}
+
+static void evaluation_free(struct txn_evaluation *d)
+{
+    if (d->scanning) {
+        scan_free(&d->scan);
+        d->scanning = false;
+    }
+}
+
+/* Continues the evaluation; the path grows. */
+static enum err evaluation_step(struct txn_evaluation *d, struct kv *kv, uint64_t *budget, struct txn_path *path,
+                                bool *done)
+{
+    *done = false;
+    for (;;) {
+        if (d->body != NULL) {
+            bool through = false;
+            enum err error = evaluate_one(d, kv, budget, &through);
+            if (error != OK || !through) {
+                return error;
+            }
+            path_push(path, d->holds);
+            cursor_enter(&d->cursor, d->body, d->holds, NULL);
+            d->body = NULL;
+        }
+        const struct txn_op *op = cursor_next(&d->cursor);
+        if (op == NULL) {
+            *done = true;
+            return OK;
+        }
+        if (op->kind == TXN_TXN) {
+            evaluation_take(d, op->txn);
+        }
+    }
+}
+
+/* ---- refusals ----------------------------------------------------------------------------------------- */
+
+struct txn {
+    struct kv *kv;
+    struct txn_body *body;
+    struct txn_path path;
+    struct txn_cursor cursor;
+};
+
+static struct put put_of(const struct txn_op *op)
+{
+    return (struct put){.key = op->key, .value = op->value, .lease = op->lease, .flags = op->flags};
+}
+
+/* erased_from: an earlier delete to the end of the key space covers all keys from here on; size 0: none. (A put after
+ * any other delete of the same key is a duplicate, which the leader does not propose.) */
+static enum err refuse_put(struct kv *kv, const struct txn_op *op, struct view erased_from, enum err *refusal)
+{
+    const struct put p = put_of(op);
+    struct newest newest = {0};
+    *refusal = put_refusal(&p);
+    if (*refusal != OK) {
+        return OK;
+    }
+    if ((p.flags & (COMMAND_IGNORE_VALUE | COMMAND_IGNORE_LEASE)) != 0) {
+        enum err error = newest_of(kv, p.key, &newest);
+        if (error != OK) {
+            return error;
+        }
+        bool erased = erased_from.size > 0 && view_compare(p.key, erased_from) >= 0;
+        if (erased || !is_alive(&newest.current)) {
+            *refusal = ERR_KEY_NOT_FOUND;
+            return OK;
+        }
+    }
+    if (p.lease != 0 && !lease_exists(kv, p.lease)) {
+        *refusal = group_lease_missing(kv);
+    }
+    return OK;
+}
+
+/* Counts the changes that the chosen puts and deletes make. exact: false gives an upper bound cheaply: keys matched by
+ * two deletes are counted twice. The bound differs between nodes. */
+static enum err count_changes(struct txn *t, bool exact, uint64_t *out)
+{
+    const struct txn_op *op = NULL;
+    uint64_t changes = 0;
+    uint64_t puts = 0; /* a later delete may match them */
+    enum err error = OK;
+    cursor_begin(&t->cursor, t->body, &t->path, NULL);
+    while (error == OK && (op = cursor_next_leaf(&t->cursor, &t->path)) != NULL) {
+        if (op->kind == TXN_PUT) {
+            changes++;
+            puts++;
+        } else if (op->kind == TXN_DELETE_RANGE) {
+            struct key_range range = key_range_of(op->key, op->range_end);
+            uint64_t count = 0;
+            error = exact ? write_count_keys(t->kv, range, WRITE_CHANGES_MAX, &count)
+                          : write_count_bound(t->kv, range, WRITE_CHANGES_MAX, &count);
+            changes += count + (range.single ? 0 : puts);
+        }
+    }
+    *out = changes;
+    return error;
+}
+
+/* Refuses the transaction if its changes do not fit into one revision. */
+static enum err refuse_too_many(struct txn *t, enum err *refusal)
+{
+    uint64_t changes = 0;
+    enum err error = count_changes(t, false, &changes);
+    if (error == OK && changes > WRITE_CHANGES_MAX) {
+        error = count_changes(t, true, &changes);
+    }
+    if (error == OK && changes > WRITE_CHANGES_MAX) {
+        *refusal = ERR_TOO_MANY_OPS;
+    }
+    return error;
+}
+
+/* Checks the chosen puts and deletes. */
+static enum err refuse_writes(struct txn *t, enum err *refusal)
+{
+    const struct txn_op *op = NULL;
+    struct view erased_from = {0};
+    cursor_begin(&t->cursor, t->body, &t->path, NULL);
+    while (*refusal == OK && (op = cursor_next_leaf(&t->cursor, &t->path)) != NULL) {
+        enum err error = OK;
+        if (op->kind == TXN_PUT) {
+            error = refuse_put(t->kv, op, erased_from, refusal);
+        } else if (op->kind == TXN_DELETE_RANGE && op->key.size == 0) {
+            *refusal = ERR_KEY_EMPTY;
+        } else if (op->kind == TXN_DELETE_RANGE) {
+            struct key_range range = key_range_of(op->key, op->range_end);
+            if (range.unbounded && (erased_from.size == 0 || view_compare(op->key, erased_from) < 0)) {
+                erased_from = op->key;
+            }
+        }
+        if (error != OK) {
+            return error;
+        }
+    }
+    return *refusal == OK ? refuse_too_many(t, refusal) : OK;
+}
+
+static enum err refuse_ranges(const struct kv *kv, struct txn_cursor *cursor, const struct txn_body *body,
+                              const struct txn_path *path, int64_t revision)
+{
+    const struct txn_op *op = NULL;
+    cursor_begin(cursor, body, path, NULL);
+    while ((op = cursor_next_leaf(cursor, path)) != NULL) {
+        enum err refusal = op->kind == TXN_RANGE ? range_refusal(kv, &op->range, revision, true) : OK;
+        if (refusal != OK) {
+            return refusal;
+        }
+    }
+    return OK;
+}
+
+/* ---- a part of a transaction over several groups --------------------------------------------------------- */
+
+static bool is_elsewhere(const struct txn_op *op)
+{
+    return op->kind != TXN_TXN && (op->kind == TXN_RANGE ? op->range.key : op->key).size == 0;
+}
+
+static enum err examine_compare(struct kv *kv, const struct txn_compare *compare, uint8_t *fact)
+{
+    struct txn_compare copy = *compare;
+    const struct txn_body alone = {.compares = &copy, .compare_count = 1};
+    struct txn_evaluation evaluation = {0};
+    uint64_t budget = UINT64_MAX;
+    bool through = false;
+    if (compare->key.size == 0) {
+        *fact = CHANGE_NOT_HERE;
+        return OK;
+    }
+    evaluation_begin(&evaluation, &alone, kv->present);
+    enum err error = evaluate_one(&evaluation, kv, &budget, &through);
+    if (evaluation.found) {
+        *fact = evaluation.holds ? CHANGE_HOLDS : CHANGE_FAILS;
+    } else {
+        *fact = evaluation.holds ? CHANGE_ABSENT_HOLDS : CHANGE_ABSENT_FAILS;
+    }
+    evaluation_free(&evaluation);
+    return error;
+}
+
+/* The refusal of one operation, and the number of its changes. puts: earlier ones, which a delete may match. */
+static enum err examine_op(struct kv *kv, const struct txn_op *op, uint64_t *puts, bool exact, uint64_t *changes,
+                           enum err *refusal)
+{
+    *refusal = OK;
+    if (is_elsewhere(op)) {
+        return OK;
+    }
+    if (op->kind == TXN_RANGE) {
+        *refusal = range_refusal(kv, &op->range, INT64_MAX, true);
+    } else if (op->kind == TXN_PUT) {
+        ++*changes;
+        ++*puts;
+        return refuse_put(kv, op, view_of(NULL, 0), refusal);
+    } else if (op->kind == TXN_DELETE_RANGE) {
+        struct key_range range = key_range_of(op->key, op->range_end);
+        uint64_t count = 0;
+        enum err error = exact ? write_count_keys(kv, range, WRITE_CHANGES_MAX, &count)
+                               : write_count_bound(kv, range, WRITE_CHANGES_MAX, &count);
+        *changes += count + (range.single ? 0 : *puts);
+        return error;
+    }
+    return OK;
+}
+
+static enum err examine_ops(struct kv *kv, const struct txn_op *all, size_t count, bool exact, uint8_t *facts,
+                            uint64_t *changes)
+{
+    enum err error = OK;
+    uint64_t puts = 0;
+    *changes = 0;
+    for (size_t i = 0; error == OK && i < count; i++) {
+        enum err refusal = OK;
+        error = examine_op(kv, &all[i], &puts, exact, changes, &refusal);
+        facts[i] = change_refusal_code(refusal);
+    }
+    return error;
+}
+
+enum err txn_examine(struct kv *kv, const struct txn_body *body, uint64_t changes_max, struct buffer *compares,
+                     struct buffer *ops, uint64_t *changes)
+{
+    size_t compare_count = 0;
+    size_t op_count = 0;
+    enum err error = OK;
+    txn_body_totals(body, &compare_count, &op_count);
+    uint8_t *compare_facts = buffer_extend(compares, compare_count);
+    uint8_t *op_facts = buffer_extend(ops, op_count);
+    for (size_t i = 0; error == OK && i < compare_count; i++) {
+        error = examine_compare(kv, &body->compares[i], &compare_facts[i]);
+    }
+    if (error == OK) {
+        error = examine_ops(kv, body->success, op_count, false, op_facts, changes);
+    }
+    if (error == OK && *changes > changes_max) {
+        error = examine_ops(kv, body->success, op_count, true, op_facts, changes);
+    }
+    return error;
+}
+
+/* ---- answers ------------------------------------------------------------------------------------------ */
+
+/* Makes room for the answers of a branch that is entered. */
+static void answer_begin(struct txn_cursor *c, bool succeeded)
+{
+    struct result *result = c->branches[c->depth - 1].result;
+    if (result == NULL) {
+        return;
+    }
+    size_t count = c->branches[c->depth - 1].count;
+    result->succeeded = succeeded;
+    result->responses = mem_zalloc(count * sizeof(result->responses[0]));
+}
+
+/* The answer of the operation that cursor_next returned; NULL: not wanted. */
+static struct result *answer_add(struct txn_cursor *c, const struct txn_op *op)
+{
+    struct result *result = c->branches[c->depth - 1].result;
+    if (result == NULL) {
+        return NULL;
+    }
+    struct result_response *response = &result->responses[result->response_count++];
+    response->kind = op->kind;
+    response->result = result_create();
+    return response->result;
+}
+
+/* Adds the size of an operation's answer to that of the whole, and passes its error on. */
+static void answer_end(struct result *root, struct result *answer)
+{
+    if (answer == NULL) {
+        return;
+    }
+    root->bytes += answer->bytes;
+    if (answer->error != OK || root->bytes > RESULT_BYTES_MAX) {
+        root->error = ERR_TOO_LARGE;
+    }
+}
+
+/* ---- applied ------------------------------------------------------------------------------------------- */
+
+static enum err run_range(struct kv *kv, const struct txn_op *op, int64_t revision, struct result *answer)
+{
+    struct range_run run;
+    enum err error = OK;
+    answer->revision = revision;
+    range_begin(&run, &op->range, revision, answer, NULL);
+    while (error == OK && run.phase != RANGE_DONE) {
+        uint64_t budget = UINT64_MAX;
+        error = range_step(kv, &run, &budget);
+    }
+    range_free(&run);
+    return error;
+}
+
+static enum err run_op(struct txn *t, struct write *w, const struct txn_op *op, struct result *answer)
+{
+    enum err error = OK;
+    if (is_elsewhere(op)) {
+        return OK;
+    }
+    switch (op->kind) {
+    case TXN_RANGE:
+        return answer == NULL ? OK : run_range(t->kv, op, w->count > 0 ? w->revision : t->kv->present, answer);
+    case TXN_PUT: {
+        const struct put p = put_of(op);
+        struct newest newest = {0};
+        error = newest_of(t->kv, p.key, &newest);
+        if (error == OK) {
+            error = write_put(w, &p, &newest, answer);
+        }
+        break;
+    }
+    case TXN_DELETE_RANGE:
+        error = write_delete_range(w, key_range_of(op->key, op->range_end), (op->flags & COMMAND_PREV_KV) != 0, answer,
+                                   NULL);
+        break;
+    case TXN_TXN:
+    case TXN_NONE:
+        break;
+    }
+    if (answer != NULL) {
+        answer->revision = w->count > 0 ? w->revision : t->kv->present;
+    }
+    return error;
+}
+
+/* first_sub: of the first change; 0 unless other groups have a part in the revision. */
+static enum err run(struct txn *t, uint64_t first_sub, struct result *result)
+{
+    struct write w = write_begin(t->kv);
+    w.count = first_sub;
+    struct txn_cursor *c = &t->cursor;
+    const struct txn_op *op = NULL;
+    cursor_begin(c, t->body, &t->path, result);
+    answer_begin(c, t->path.succeeded[0]);
+    while ((op = cursor_next(c)) != NULL) {
+        bool wanted = result != NULL && result->error == OK;
+        struct result *answer = wanted ? answer_add(c, op) : NULL;
+        if (op->kind == TXN_TXN) {
+            bool succeeded = t->path.succeeded[c->path_at];
+            cursor_enter(c, op->txn, succeeded, answer);
+            answer_begin(c, succeeded);
+            continue;
+        }
+        enum err error = run_op(t, &w, op, answer);
+        if (error != OK) {
+            return error;
+        }
+        answer_end(result, answer);
+    }
+    write_end(&w);
+    return OK;
+}
+
+enum err txn_run_part(struct kv *kv, struct txn_body *body, struct view path, uint64_t first_sub, struct result *result)
+{
+    struct txn t = {.kv = kv, .body = body};
+    size_t compares = 0;
+    size_t ops = 0;
+    txn_body_totals(body, &compares, &ops);
+    for (size_t i = 0; i <= ops; i++) { /* there are no more transactions than that */
+        path_push(&t.path, i < path.size && path.data[i] == 1);
+    }
+    enum err error = run(&t, first_sub, result);
+    mem_free(t.path.succeeded);
+    return error;
+}
+
+enum err txn_apply(struct kv *kv, struct view body, struct result *result, enum err *refusal)
+{
+    struct txn t = {.kv = kv};
+    struct txn_evaluation evaluation = {0};
+    bool evaluated = false;
+    uint64_t budget = UINT64_MAX;
+
+    *refusal = txn_body_decode(body, &t.body);
+    if (*refusal == OK && !ranges_have_txn(kv, t.body)) {
+        mem_free(t.body);
+        *refusal = ERR_MOVED;
+    }
+    if (*refusal != OK) {
+        return OK;
+    }
+    evaluation_begin(&evaluation, t.body, kv->present);
+    enum err error = evaluation_step(&evaluation, kv, &budget, &t.path, &evaluated);
+    ASSERT(evaluated || error != OK);
+    if (error == OK) {
+        error = refuse_writes(&t, refusal);
+    }
+    if (error == OK && *refusal == OK) {
+        *refusal = refuse_ranges(kv, &t.cursor, t.body, &t.path, kv->present);
+    }
+    if (error == OK && *refusal == OK) {
+        error = run(&t, 0, result);
+    }
+    evaluation_free(&evaluation);
+    mem_free(t.path.succeeded);
+    mem_free(t.body);
+    return error;
+}
+
+/* ---- read ------------------------------------------------------------------------------------------------ */
+
+enum err txn_read_begin(const struct query *q, struct result *result, struct txn_read **out)
+{
+    struct txn_body *body = NULL;
+    enum err error = txn_body_decode(q->body, &body);
+    if (error != OK) {
+        return error;
+    }
+    if (!txn_body_is_read_only(body)) {
+        mem_free(body);
+        return ERR_MALFORMED;
+    }
+    struct txn_read *r = mem_zalloc(sizeof(*r));
+    r->body = body;
+    r->result = result;
+    r->oldest_revision = result->revision;
+    evaluation_begin(&r->evaluation, body, result->revision);
+    *out = r;
+    return OK;
+}
+
+uint64_t txn_read_bytes(const struct txn_read *r)
+{
+    return r->running ? r->range.result->bytes : 0;
+}
+
+void txn_read_free(struct txn_read **r)
+{
+    struct txn_read *freed = *r;
+    *r = NULL;
+    if (freed->running) {
+        range_free(&freed->range);
+    }
+    evaluation_free(&freed->evaluation);
+    mem_free(freed->path.succeeded);
+    mem_free(freed->body);
+    mem_free(freed);
+}
+
+/* A range of the transaction may ask for an older revision than the others. */
+static int64_t oldest_of(struct txn_read *r)
+{
+    const struct txn_op *op = NULL;
+    int64_t oldest = r->oldest_revision;
+    cursor_begin(&r->cursor, r->body, &r->path, NULL);
+    while ((op = cursor_next_leaf(&r->cursor, &r->path)) != NULL) {
+        if (op->kind == TXN_RANGE && op->range.revision > 0 && op->range.revision < oldest) {
+            oldest = op->range.revision;
+        }
+    }
+    return oldest;
+}
+
+static enum err read_evaluate(struct kv *kv, struct txn_read *r, uint64_t *budget)
+{
+    bool evaluated = false;
+    enum err error = evaluation_step(&r->evaluation, kv, budget, &r->path, &evaluated);
+    if (error != OK || !evaluated) {
+        return error;
+    }
+    r->evaluated = true;
+    r->result->error = refuse_ranges(kv, &r->cursor, r->body, &r->path, r->result->revision);
+    r->oldest_revision = oldest_of(r);
+    cursor_begin(&r->cursor, r->body, &r->path, r->result);
+    answer_begin(&r->cursor, r->path.succeeded[0]);
+    return OK;
+}
+
+/* Prepares the next operation. False: there is none. */
+static bool read_next(struct txn_read *r)
+{
+    const struct txn_op *op = cursor_next(&r->cursor);
+    if (op == NULL) {
+        return false;
+    }
+    struct result *answer = answer_add(&r->cursor, op);
+    if (op->kind == TXN_TXN) {
+        bool succeeded = r->path.succeeded[r->cursor.path_at];
+        cursor_enter(&r->cursor, op->txn, succeeded, answer);
+        answer_begin(&r->cursor, succeeded);
+        return true;
+    }
+    answer->revision = r->result->revision;
+    range_begin(&r->range, &op->range, r->result->revision, answer, NULL);
+    r->running = true;
+    return true;
+}
+
+enum err txn_read_step(struct kv *kv, struct txn_read *r, uint64_t *budget, bool *done)
+{
+    *done = false;
+    if (!r->evaluated) {
+        enum err error = read_evaluate(kv, r, budget);
+        if (error != OK) {
+            return error;
+        }
+    }
+    while (r->evaluated && *budget > 0 && r->result->error == OK) {
+        if (!r->running) {
+            --*budget;
+            if (!read_next(r)) {
+                *done = true;
+                return OK;
+            }
+            continue;
+        }
+        enum err error = range_step(kv, &r->range, budget);
+        if (error != OK) {
+            return error;
+        }
+        if (r->range.phase == RANGE_DONE) {
+            answer_end(r->result, r->range.result);
+            range_free(&r->range);
+            r->running = false;
+        }
+    }
+    *done = r->result->error != OK;
+    return OK;
+}

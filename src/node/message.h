@@ -1,0 +1,1037 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * message.h: all messages between actors, grouped by receiver. A comment says which actor sends a message to which, and
+ * what the fields mean.
+ *
+ * Requests go client -> raft -> {log, peer} -> raft -> apply -> {client, flush}. Answers, acknowledgements and ticks go
+ * the other way.
+ *
+ * A message owns everything it points to, unless a comment says otherwise. Its release function (node/message.c) frees
+ * that. A receiver may change a message's kind and send it on without a copy: a read travels client -> raft -> apply in
+ * one allocation.
+ */
+#ifndef HOLDFAST_MESSAGE_H
+#define HOLDFAST_MESSAGE_H
+
+#include "actor.h"
+#include "command.h"
+#include "entry.h"
+#include "feature.h"
+#include "node_metrics.h"
+#include "kv.h"
+#include "member_request.h"
+#include "membership.h"
+#include "peer_hello.h"
+#include "pilot.h"
+#include "placement.h"
+#include "raft.h"
+#include "kv_snapshot.h"
+#include "kv_table.h"
+#include "log_db.h"
+#include "partition.h"
+#include "space.h"
+#include "store.h"
+#include "watch.h"
+
+#define GROUPS_MAX PARTITIONS_MAX /* on one node, with group 0 */
+
+#define GROUP_NUMBERS 65536      /* groups have numbers below it, because each has a place in raft.mark */
+#define GROUP_COURIER UINT32_MAX /* in place of a group: the courier actor (node/groups/courier_actor.h) */
+
+/* The actors of one group on this node. */
+struct group_actors {
+    uint32_t group;
+    struct actor *raft, *apply, *watch, *flush, *snapshot;
+    bool began_empty; /* the replica had no state when it was opened */
+    uint64_t link;    /* not 0: the relay stands in. Another number: it has forgotten the watchers */
+};
+
+/* groups -> the actors that all groups share (LOG_GROUP, PEER_GROUP, SPACE_GROUP): this node runs a replica of the group,
+ * by these actors. They keep it in a table, node/group_links.h. Without actors: the replica has ended. */
+struct group_told {
+    struct msg base;
+    struct group_actors actors;
+};
+
+/* Places for peer actors. They are for the members that the configuration file lists, for the members of the cluster,
+ * which may all be others, and for the addresses in `join`. Free places take nodes that want to become members. */
+#define PEER_SLOTS_MAX (2 * MEMBERS_MAX + 8)
+
+/*
+ * The id of a client's request on its node. The upper 8 bits are the index of the client actor, the others a counter
+ * that does not repeat until the process ends. 0: the request did not come from a client.
+ */
+#define REQUEST_CLIENT_SHIFT              56
+#define REQUEST_ID(client_index, counter) (((uint64_t)(client_index) << REQUEST_CLIENT_SHIFT) | (counter))
+#define REQUEST_CLIENT_OF(request_id)     ((size_t)((request_id) >> REQUEST_CLIENT_SHIFT))
+#define CLIENTS_MAX                       64
+
+/* RAFT_, LOG_, APPLY_, FLUSH_, WATCH_, SNAPSHOT_, PEER_ and CLIENT_METRICS carry struct node_metrics (node_metrics.h).
+ * It starts at the client actor that serves /metrics, visits all other actors, and comes back. */
+
+/* ---- to timer ---------------------------------------------------------------------------------- */
+
+enum timer_kind { TIMER_ARM = 1 };
+
+/* any -> timer: send struct tick of `kind` to `to` when at_us has come. Each (to, timer) has one time, and a new
+ * message replaces it. at_us UINT64_MAX: send nothing. */
+struct timer_arm {
+    struct msg base;
+    struct actor *to;
+    uint32_t timer;      /* the receiver's own number for this timer */
+    uint32_t kind;       /* kind of the tick, of the receiver's enum */
+    uint64_t generation; /* returned in the tick, so that the receiver can drop ticks of an earlier time */
+    uint64_t at_us;
+};
+
+/* timer -> the actor that asked. */
+struct tick {
+    struct msg base;
+    uint32_t timer;
+    uint64_t generation;
+};
+
+/* Send struct timer_arm. */
+void timer_arm(struct actor *timer, struct actor *to, uint32_t number, uint32_t kind, uint64_t generation,
+               uint64_t at_us);
+
+/* ---- to raft ------------------------------------------------------------------------------------ */
+
+enum raft_kind {
+    RAFT_PROPOSE = 100,
+    RAFT_READ,
+    RAFT_STATUS,
+    RAFT_RECEIVED,
+    RAFT_PEER_UP,
+    RAFT_PEER_DOWN,
+    RAFT_DURABLE,
+    RAFT_LOG_ENTRIES,
+    RAFT_APPLIED,
+    RAFT_KV_DURABLE,
+    RAFT_TICK,
+    RAFT_PROBE,
+    RAFT_METRICS,
+    RAFT_STRANGER,
+    RAFT_SPACE,
+    RAFT_SEEDS,
+    RAFT_CHANGE_MEMBERS,
+    RAFT_SNAPSHOT_READY,
+    RAFT_SNAPSHOT_CHUNK,
+    RAFT_CHUNK_TAKEN,
+    RAFT_INSTALLED,
+    RAFT_REMOVED,
+    RAFT_OLDER_FILES,
+    RAFT_GROUP,
+    RAFT_FACTS,
+    RAFT_IDENTITY,
+    RAFT_MAP,
+    RAFT_PLACEMENT,
+    RAFT_ENDS,
+    RAFT_REPORT,
+    RAFT_BOARD,
+};
+
+/* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
+ * refused. apply -> raft: a command that the leader's state machine finds due, such as the end of a lease. It is not
+ * answered. */
+struct raft_propose {
+    struct msg base;
+    uint32_t group;
+    uint64_t request_id;
+    uint64_t deadline_us; /* the client has had an error since then: do not propose the command any more */
+    bool only_if_leader;  /* from apply, with request_id 0: drop it if this node does not lead */
+    struct bytes command; /* encoded, command.h */
+};
+
+/* Propose a command of the state machine if this node leads; else drop it. command: copied. */
+void propose_as_leader(struct actor *raft, uint32_t group, const struct command *command);
+/* The same as a message, for the raft actor itself. */
+struct raft_propose *leader_proposal(uint32_t group, const struct command *command);
+
+/* client -> raft -> apply: a read, answered by CLIENT_REPLY. For a linearizable read raft finds read_index and sends
+ * the message on as APPLY_READ. For a serializable read the client actor sends APPLY_READ itself, with read_index 0.
+ *
+ * A large answer comes in parts (kv.h). After a CLIENT_REPLY whose result is `partial`, apply keeps the read under the
+ * id of the request that began it. With APPLY_READ_ON the client actor asks for the next part, or says with `over` that
+ * it wants no more. */
+struct read_request {
+    struct msg base;
+    uint32_t group;
+    uint64_t request_id;
+    uint64_t deadline_us;
+    uint64_t read_index;
+    uint64_t max_staleness_us; /* the answer may be this old; 0: linearizable */
+    bool members;              /* MemberList: raft answers with CLIENT_STATUS once the index is confirmed */
+    bool uncounted;            /* made to serve /metrics, which counts only the reads of clients */
+    struct query *query;       /* NULL when `members`, and for APPLY_READ_ON */
+    struct kv_parts parts;     /* bytes_max 0: the answer comes in one piece */
+    uint64_t read_id;          /* APPLY_READ_ON: the request that began it; 0 otherwise */
+    bool over;                 /* APPLY_READ_ON: forget the read; there is no answer */
+    bool behind; /* apply -> raft: this node does not have the requested revision yet; the cluster may have it */
+};
+
+/* client -> raft: change the members, the membership policy or the leader. Answered by CLIENT_STATUS when the change is
+ * in effect, or by CLIENT_REPLY with an error. */
+struct raft_change_members {
+    struct msg base;
+    uint32_t group;
+    uint64_t request_id;
+    uint64_t deadline_us;
+    struct member_request request;
+};
+
+/*
+ * client -> raft -> apply -> client (CLIENT_STATUS). raft and apply fill in their fields.
+ *
+ * In a partitioned cluster, the client actor sends it on to apply of each other group on this node. These add their files
+ * and revisions, so that the answer is about all keys here.
+ */
+struct node_status {
+    struct msg base;
+    uint32_t group;
+    bool all_groups;     /* send it on */
+    uint32_t last_group; /* that has added its part */
+    uint64_t request_id;
+    struct raft_status raft;
+    struct configuration configuration;
+    struct cluster_report report;
+    struct upgrade_report upgrade;
+    int64_t revision;
+    uint64_t applied_index;
+    uint64_t db_file_bytes, db_used_bytes;
+    uint64_t entries_per_second; /* committed in this group, lately */
+};
+
+/* peer -> raft: a Raft message of another node. */
+struct raft_received {
+    struct msg base;
+    uint32_t group;
+    struct raft_message message;
+};
+
+/* peer -> raft: messages to this node can be sent now, or a handshake brought news about it. */
+struct raft_peer_up {
+    struct msg base;
+    size_t peer_index; /* of the peer actor, in struct node_actors */
+    struct peer_hello hello;
+};
+
+/* RAFT_STRANGER carries struct peer_socket, listener -> raft: a node of this cluster's name has connected, and no peer
+ * actor talks to it. raft assigns the socket to a free peer actor or closes it. */
+
+/* peer -> raft: messages to this node cannot be sent any more. */
+struct raft_peer_down {
+    struct msg base;
+    size_t peer_index;
+    uint64_t member_id;
+};
+
+/* RAFT_ENDS carries nothing, groups -> raft: this replica is about to end, and applies no more entries. */
+
+/* RAFT_REMOVED carries nothing, peer -> raft: a member refused the connection because this node was removed. */
+
+/* peer -> raft: the other node knows a later start of this data directory, so its files were put back from an old
+ * copy. */
+struct raft_older_files {
+    struct msg base;
+    char told_by[MEMBER_NAME_MAX + 1];
+};
+
+/*
+ * The raft actor of group 0 has the connections to other nodes and decides who is a member. The raft actors of the other
+ * groups follow it.
+ *
+ * RAFT_GROUP carries struct group_told, groups -> raft of group 0: another group runs here. RAFT_IDENTITY carries struct
+ * peer_identity, raft of group 0 -> raft of the others: the members of the cluster. They also get RAFT_PEER_UP and
+ * RAFT_PEER_DOWN from there.
+ */
+
+/* log -> raft: all log_persist messages up to this sequence number are on disk. */
+struct raft_durable {
+    struct msg base;
+    uint32_t group;
+    uint64_t sequence;
+};
+
+/* log -> raft: the answer to LOG_READ. entries NULL: they were trimmed. */
+struct raft_log_entries {
+    struct msg base;
+    uint32_t group;
+    uint64_t from_index;
+    struct entries *entries;
+};
+
+/* apply -> raft (RAFT_APPLIED): applied up to this index. flush -> raft (RAFT_KV_DURABLE): kv.db holds everything up to
+ * it. snapshot -> raft (RAFT_INSTALLED): the received snapshot of this generation is in use, and another can be
+ * received. */
+struct raft_index {
+    struct msg base;
+    uint32_t group;
+    uint64_t index;
+    uint64_t cluster_time_us; /* RAFT_APPLIED: the greatest time stamp in the applied entries; 0: none */
+    uint64_t lease_count;     /* RAFT_APPLIED */
+    int64_t revision;         /* RAFT_APPLIED: of the store */
+    uint32_t decider;         /* RAFT_APPLIED: of the change that holds this group; the group itself if it is free */
+};
+
+/*
+ * apply -> raft, in group 0 of a partitioned cluster: what the sequencer must know (partition/sequencer.h). apply sends
+ * it at the start and after each change, before RAFT_APPLIED says that the change is applied.
+ */
+struct raft_facts {
+    struct msg base;
+    int64_t bound;             /* revisions up to this one may be given out */
+    struct kv_leader *leaders; /* owned */
+    size_t leader_count;
+};
+
+/* groups -> raft of another group than 0: which members its partition asks for. The partition has no bounds. */
+struct raft_placement {
+    struct msg base;
+    struct partition partition;
+};
+
+/* raft of a leader -> courier (COURIER_REPORT), about once a second. courier -> raft on another node (RAFT_REPORT), if the
+ * report lacks that node. */
+struct group_reported {
+    struct msg base;
+    struct group_report report;
+    uint64_t settled_index; /* the members are committed, and in force at this index; 0: they are changing */
+    uint32_t decider;       /* as in struct raft_index */
+};
+
+/* courier -> raft of group 0 and relay (RAFT_BOARD): the newest report of each group of the map. */
+struct group_board {
+    struct msg base;
+    struct outages outages;
+    struct rooms rooms; /* of the other nodes */
+    size_t count;
+    struct group_report reports[];
+};
+
+/* space -> raft after each look at the disk. As LOG_SPACE and FLUSH_SPACE to log and flush when `low` changes. */
+struct raft_space {
+    struct msg base;
+    uint32_t group;
+    struct space_facts facts;
+};
+
+/* ---- to log ------------------------------------------------------------------------------------- */
+
+enum log_kind {
+    LOG_PERSIST = 200,
+    LOG_READ,
+    LOG_TRIM,
+    LOG_CLUSTER_ID,
+    LOG_PROBE,
+    LOG_METRICS,
+    LOG_SPACE,
+    LOG_RENEW,
+    LOG_MEMBER_STARTS,
+    LOG_GROUP,
+    LOG_FIND_GROUP,
+    LOG_OPEN_GROUP,
+    LOG_DROP_GROUP,
+};
+
+/* raft -> log: write this in one transaction with the other messages that wait. Answered by RAFT_DURABLE after the
+ * commit. */
+struct log_persist {
+    struct msg base;
+    uint32_t group;
+    struct raft_persist persist; /* owns entries */
+    uint64_t kv_generation;      /* with persist.reset_index: of the received table, which replaces kv.db; else 0 */
+    uint64_t leader_id, commit_index; /* this node's current view; for display only */
+};
+
+/* raft -> log; answered by RAFT_LOG_ENTRIES. */
+struct log_read {
+    struct msg base;
+    uint32_t group;
+    uint64_t from, to, bytes_max;
+};
+
+/* raft -> log: entries up to `through` may be deleted. log does it in slices between commits. */
+struct log_trim {
+    struct msg base;
+    uint32_t group;
+    uint64_t through;
+};
+
+/* raft -> log: this node belongs to that cluster now. Written in the same transaction as the next log_persist. */
+struct log_cluster_id {
+    struct msg base;
+    uint64_t cluster_id;
+};
+
+/* raft -> log: another member has restarted. Stored for the next start of this node. */
+struct log_member_starts {
+    struct msg base;
+    struct member_starts starts;
+};
+
+/* raft -> log: the files are an old copy, so this node may have forgotten votes and acknowledgements. Give it a new
+ * member id and restart the process. The old id is not used again. */
+struct log_renew {
+    struct msg base;
+    uint64_t seed;
+    char told_by[MEMBER_NAME_MAX + 1];
+};
+
+/* groups -> log (LOG_FIND_GROUP) -> groups (GROUPS_FOUND): what raft.db knows of a group. LOG_DROP_GROUP deletes its log before. */
+struct group_find {
+    struct msg base;
+    uint32_t group;
+    enum err error;
+    bool known;          /* this disk has had the group */
+    bool dropped;        /* ... and has given its replica up */
+    uint64_t generation; /* of its table, as named in raft.db */
+};
+
+/* groups -> log (LOG_OPEN_GROUP) -> groups (GROUPS_OPENED): read the log of the group, whose table is open. With `begin`
+ * the group is new, and its log begins now. */
+struct group_open {
+    struct msg base;
+    uint32_t group;
+    bool begin;
+    struct kv_meta meta;
+    enum err error; /* the following are set if it is OK */
+    struct log_recovered recovered;
+    struct entries *tail; /* the log after meta.applied_index; NULL: none */
+};
+
+/* ---- to groups ---------------------------------------------------------------------------------- */
+
+enum groups_kind {
+    GROUPS_MAP = 860,
+    GROUPS_IDENTITY,
+    GROUPS_FOUND,
+    GROUPS_OPENED,
+    GROUPS_LOG_READY,
+    GROUPS_LEFT,
+    GROUPS_RETIRED
+};
+
+/* apply of group 0 -> groups, and as RAFT_MAP to raft of group 0: the partitions of the cluster, at the start and after each
+ * change. raft also gets version 0: the configuration lists partitions, but the store was written without a map. */
+struct groups_map {
+    struct msg base;
+    struct partition_map map; /* owned */
+};
+
+/* GROUPS_IDENTITY carries struct peer_identity, raft of group 0 -> groups, as to the peers. */
+
+/* GROUPS_LOG_READY carries struct group_told, the answer to LOG_GROUP: the log actor answers the group's messages now. */
+
+/* GROUPS_LEFT carries struct group_told, raft -> groups: the group goes on without this replica, which is silent from now on.
+ * GROUPS_RETIRED carries nothing: an actor of a replica has closed its files (node/groups/retired.h). */
+
+/* ---- to courier --------------------------------------------------------------------------------- */
+
+enum courier_kind { COURIER_REPORT = 880 }; /* node/groups/courier_actor.h lists its other messages */
+
+/* ---- to peer ------------------------------------------------------------------------------------ */
+
+enum peer_kind {
+    PEER_SEND = 300,
+    PEER_SOCKET,
+    PEER_IDENTITY,
+    PEER_METRICS,
+    PEER_TARGET,
+    PEER_GROUP,
+    PEER_CERTIFICATES
+};
+
+/* raft -> peer: send this message. Dropped if there is no connection. */
+struct peer_send {
+    struct msg base;
+    uint32_t group;
+    struct raft_message message;
+};
+
+/* listener -> peer: a connection that this peer opened. The handshake is complete. */
+struct peer_socket {
+    struct msg base;
+    int fd;          /* moved; release closes it */
+    struct tls *tls; /* moved; NULL: plain text */
+    struct peer_hello hello;
+    uint32_t version;    /* of the protocol, as agreed in the handshake */
+    struct buffer early; /* bytes that were read after the hello */
+};
+
+/* raft -> peer, raft -> listener: this node's hello from now on, and the members, to check the hellos of other
+ * nodes. */
+struct peer_identity {
+    struct msg base;
+    struct peer_hello own;
+    struct configuration configuration; /* count 0: the members are not known yet */
+};
+
+/*
+ * raft -> peer: the node to talk to from now on.
+ *
+ * If this is another node than before, the peer actor closes both connections and forgets what it knew. So it does
+ * without name and address; it has no target then. The connections stay if there was no name before and the node that
+ * answered at the address has this name.
+ */
+struct peer_target {
+    struct msg base;
+    char name[MEMBER_NAME_MAX + 1]; /* "": any node that answers at the address */
+    char address[MEMBER_ADDRESS_MAX + 1];
+    char alternate[MEMBER_ADDRESS_MAX + 1]; /* dialled in turn with `address`; "": none */
+};
+
+/* discovery -> raft: the peer addresses in the SRV records. They replace those of the message before. */
+#define SEEDS_MAX 8
+struct raft_seeds {
+    struct msg base;
+    size_t count;
+    char addresses[SEEDS_MAX][MEMBER_ADDRESS_MAX + 1];
+};
+
+/* ---- to discovery ------------------------------------------------------------------------------- */
+
+enum discovery_kind { DISCOVERY_WANTED = 340 };
+
+/* raft -> discovery: whether to look up the SRV records. discovery begins with it when it starts. After each message
+ * with `wanted` it sends RAFT_SEEDS again, even if the records have not changed. */
+struct discovery_wanted {
+    struct msg base;
+    bool wanted;
+};
+
+/* ---- to listener -------------------------------------------------------------------------------- */
+
+enum listener_kind { LISTENER_IDENTITY = 350, LISTENER_PEERS, LISTENER_STATE, LISTENER_CERTIFICATES };
+/* LISTENER_IDENTITY carries struct peer_identity; LISTENER_STATE struct client_state, raft -> listener, as to the
+ * clients. */
+
+/* raft -> listener: which node each peer actor talks to. Connections from that node go to that actor. */
+struct listener_peers {
+    struct msg base;
+    size_t count;
+    char names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1]; /* by the actor's place; "": it has no target */
+};
+
+/* ---- to apply ----------------------------------------------------------------------------------- */
+
+enum apply_kind {
+    APPLY_ENTRIES = 400,
+    APPLY_READ,
+    APPLY_READ_ON,
+    APPLY_STATUS,
+    APPLY_FLUSHED,
+    APPLY_METRICS,
+    APPLY_SNAPSHOT,
+    APPLY_SNAPSHOT_CANCEL,
+    APPLY_CLOCK,
+    APPLY_WATCH,
+    APPLY_COMPACTED,
+    APPLY_INSTALL,
+    APPLY_ENDS, /* struct msg; groups -> apply: the replica ends, so its reads must go elsewhere */
+    APPLY_INSTALLED,
+};
+
+/*
+ * raft -> apply: committed and durable entries, in order.
+ *
+ * If barrier_count > 0, the block holds the first entry of a new term. Once it is applied, requests of client actor i
+ * with ids up to barriers[i] that are still unanswered were certainly not carried out. apply then sends CLIENT_BARRIER.
+ */
+struct apply_entries {
+    struct msg base;
+    uint32_t group;
+    struct entries *entries;
+    size_t barrier_count;
+    uint64_t barriers[CLIENTS_MAX];
+};
+
+/* APPLY_READ carries struct read_request, APPLY_STATUS struct node_status. */
+
+/* flush -> apply: the rows that compaction up to this revision removes are deleted from kv.db. */
+struct apply_compacted {
+    struct msg base;
+    uint32_t group;
+    int64_t revision;
+};
+
+/* raft -> apply: the cluster time. raft sends it while this node leads and has committed an entry of its term: at each
+ * heartbeat interval while there are leases, else every APPLY_CLOCK_IDLE_US. It sends it once more, with `leads` false,
+ * when this node no longer leads. */
+struct apply_clock {
+    struct msg base;
+    uint32_t group;
+    uint64_t term;
+    uint64_t cluster_time_us;
+    uint64_t patience_us; /* not 0: a connection has broken, so a change may hold the group only for so long */
+    bool leads;
+};
+
+#define APPLY_CLOCK_IDLE_US        UINT64_C(1000000)
+#define APPLY_CLOCK_ALERT_TIMEOUTS UINT64_C(3) /* election timeouts for which patience_us is set */
+
+/* flush -> apply: this batch is committed to kv.db. */
+struct apply_flushed {
+    struct msg base;
+    uint32_t group;
+    uint64_t batch_number;
+    uint64_t changes, pages; /* that it wrote */
+};
+
+/*
+ * watch -> apply: with a new epoch: send all changes from now on (WATCH_CHANGES), the first message at once. With the
+ * same epoch: this many bytes of the changes were processed.
+ */
+struct apply_watch {
+    struct msg base;
+    uint32_t group;
+    uint64_t epoch; /* 0: there are no watchers, send nothing */
+    uint64_t taken_bytes;
+};
+
+/* ---- to watch ----------------------------------------------------------------------------------- */
+
+enum watch_kind {
+    WATCH_CHANGES = 900,
+    WATCH_CREATE,
+    WATCH_CANCEL,
+    WATCH_PROGRESS,
+    WATCH_STREAM_CLOSED,
+    WATCH_ACK,
+    WATCH_METRICS,
+    WATCH_INSTALL,
+};
+
+/* Limit for the changes that apply has sent and watch has not processed. Beyond it apply stops to record changes and
+ * begins again later. Watchers then read the changes in between from kv.db. */
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define WATCH_CHANGES_BYTES_MAX ((uint64_t)32 << 20)
+#else /* in the simulator, so that a watch actor falls behind within a minute */
+#define WATCH_CHANGES_BYTES_MAX ((uint64_t)1000)
+#endif
+
+/*
+ * apply -> watch: all changes of the revisions from_revision + 1 to revision, in order.
+ *
+ * If from_revision is greater than `revision` of the message before, the changes in between were not recorded. kv.db
+ * has them once committed_revision has reached from_revision.
+ *
+ * apply sends this message before it answers the writes in it. So when a client has its answer and creates a watch, the
+ * write is already in the past of that watch.
+ */
+struct watch_changes {
+    struct msg base;
+    uint32_t group;
+    uint64_t epoch;
+    int64_t from_revision, revision;
+    int64_t compact_revision;
+    int64_t kept_revision;      /* not 0: history is still whole from here on (node/apply/compaction_grace.h) */
+    int64_t events_from;        /* kv_events_from */
+    int64_t committed_revision; /* kv.db holds everything up to this revision */
+    struct event_block events;  /* owned */
+    bool unrecorded;            /* no events: all changes since from_revision are deletions in this range: */
+    struct bytes key, range_end;
+    uint64_t bytes; /* the actor returns them by APPLY_WATCH when the changes are processed */
+    bool paused;    /* changes after this message are not recorded until enough bytes were returned */
+    /* If map_version is not 0, the group serves these keys from now on, as in struct kv_served. There are no events. */
+    uint64_t map_version;
+    bool serves_none;
+    struct bytes from, to;
+};
+
+/* client -> watch: create a watcher. Its responses come by CLIENT_WATCH. A stream's number is a REQUEST_ID, so it says
+ * which client actor gets the responses, and is not used twice. The first request creates the stream. */
+struct watch_create {
+    struct msg base;
+    uint32_t group;
+    uint64_t stream;
+    int64_t watch_id; /* 0: the watch actor chooses */
+    struct bytes key, range_end;
+    int64_t start_revision; /* 0: from now on */
+    bool no_put, no_delete, prev_kv, progress_notify, fragment;
+    bool resumes; /* span -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
+    /* watch -> span, when a cluster gets partitions: the client has this watcher already. With start_revision 0 the
+     * message is about the stream: watch_id is its next id, and the client has yet to acknowledge `in_flight`. */
+    bool handed_over;
+    uint64_t in_flight;
+};
+
+/* client -> watch: WATCH_CANCEL (with watch_id), WATCH_PROGRESS and WATCH_STREAM_CLOSED, the last message for a
+ * stream. */
+struct watch_request {
+    struct msg base;
+    uint32_t group;
+    uint64_t stream;
+    int64_t watch_id;
+};
+
+/* client -> watch: responses to these streams were written to their sockets. `cost` is the sum of their costs. */
+struct watch_acked {
+    uint64_t stream, cost;
+};
+struct watch_ack {
+    struct msg base;
+    uint32_t group;
+    size_t count;
+    struct watch_acked items[];
+};
+
+/* ---- to flush ----------------------------------------------------------------------------------- */
+
+enum flush_kind { FLUSH_BATCH = 500, FLUSH_METRICS, FLUSH_INSTALL, FLUSH_SPACE, FLUSH_HOLD };
+
+/* apply -> flush: write this batch in one transaction. Answered by APPLY_FLUSHED, and by RAFT_KV_DURABLE to raft. */
+struct flush_batch {
+    struct msg base;
+    uint32_t group;
+    struct kv_batch *batch;
+};
+
+/* apply -> flush: keep the rows that a read at this revision needs, although the revision is compacted. INT64_MAX: no
+ * read needs any. Sent before the batch that compacts the revision. */
+struct flush_hold {
+    struct msg base;
+    uint32_t group;
+    int64_t revision;
+};
+
+/* ---- to snapshot ---------------------------------------------------------------------------------- */
+
+enum snapshot_kind {
+    SNAPSHOT_BEGIN = 560,
+    SNAPSHOT_ACK,
+    SNAPSHOT_CANCEL,
+    SNAPSHOT_INSTALL,
+    SNAPSHOT_GO,
+    SNAPSHOT_STOP,
+    SNAPSHOT_CHUNK,
+    SNAPSHOT_DISCARD,
+    SNAPSHOT_METRICS,
+    SNAPSHOT_FILL,
+};
+
+/*
+ * client or raft -> apply (APPLY_SNAPSHOT) -> snapshot (SNAPSHOT_BEGIN): make a hash of kv.db, or a copy of it. apply
+ * keeps the request until kv.db holds everything that was applied when it came. The answer is CLIENT_SNAPSHOT to a
+ * client, and RAFT_SNAPSHOT_READY for a member. With partitions, a request without member, closed or fill_id gets ERR_MOVED.
+ */
+struct snapshot_request {
+    struct msg base;
+    uint32_t group;
+    uint64_t number;       /* call_stream_number of the client's call */
+    bool snapshot;         /* false: a hash */
+    uint64_t member;       /* the copy is for this member; 0: for a client */
+    int64_t hash_revision; /* 0: the newest */
+    bool closed;           /* from span: the hash of one group is wanted (kv_hasher_begin) */
+    enum kv_hash_form hash_form;
+    int64_t revision; /* set by apply: the newest revision when the request came */
+    uint64_t fill_id; /* from span: CLIENT_REPLY to this request says that the copy waits for SNAPSHOT_FILL; 0: none */
+};
+
+/* span -> snapshot of group 0: the next keys of all groups, for a client's copy. Answered by CLIENT_REPLY. */
+struct snapshot_fill {
+    struct msg base;
+    uint64_t number, request_id;
+    struct result *part; /* the last one is not `partial` */
+};
+
+/* client -> snapshot (SNAPSHOT_ACK): this many bytes of chunks were written to the socket. client -> apply
+ * (APPLY_SNAPSHOT_CANCEL) -> snapshot (SNAPSHOT_CANCEL): the client has gone. This takes the way of the request, so
+ * that it cannot arrive before it. */
+struct snapshot_ack {
+    struct msg base;
+    uint64_t number;
+    uint64_t bytes;
+};
+
+/*
+ * raft -> snapshot. SNAPSHOT_GO: continue to send to the member, which has everything up to `offset`. `again`: chunks
+ * after that were lost. SNAPSHOT_STOP: the member needs no snapshot any more. SNAPSHOT_DISCARD (no member): this node
+ * does not need the snapshot that it receives.
+ */
+struct snapshot_go {
+    struct msg base;
+    uint64_t member;
+    uint64_t offset;
+    bool again;
+};
+
+/* snapshot -> raft (RAFT_SNAPSHOT_READY): the copy for a member is complete, or it failed. */
+struct snapshot_ready {
+    struct msg base;
+    uint64_t member;
+    enum err error;
+    uint64_t index, term, total_bytes;
+};
+
+/* snapshot -> raft (RAFT_SNAPSHOT_CHUNK), sent to the member; on that node raft -> snapshot (SNAPSHOT_CHUNK). A part of
+ * kv.db as of this index. */
+struct snapshot_chunk {
+    struct msg base;
+    uint64_t member; /* the receiver; on the receiving node the sender */
+    uint64_t index, term;
+    uint64_t offset, total_bytes;
+    /* On the receiving node: the snapshot waits unless so much stays free; 0: it never waits. */
+    uint64_t keep_free_bytes;
+    struct bytes content; /* if `done`: the SHA-256 of the whole file, and no part of it */
+    bool done;
+};
+
+/* snapshot -> raft (RAFT_CHUNK_TAKEN): how much of the snapshot this node has received. */
+struct snapshot_taken {
+    struct msg base;
+    uint64_t member, index, term;
+    uint64_t offset; /* the transfer continues here */
+    enum err error;  /* not OK: the transfer was given up */
+    bool complete;   /* the file is complete, checked and on disk; meta.generation is its generation */
+    struct kv_meta meta;
+};
+
+/* ---- to client ---------------------------------------------------------------------------------- */
+
+enum client_kind {
+    CLIENT_SOCKET = 600,
+    CLIENT_CERTIFICATES,
+    CLIENT_REPLY,
+    CLIENT_STATUS,
+    CLIENT_BARRIER,
+    CLIENT_READ_IS_LONG,
+    CLIENT_STATE,
+    CLIENT_SNAPSHOT,
+    CLIENT_UNKNOWN,
+    CLIENT_WATCH,
+    CLIENT_METRICS,
+    CLIENT_AUTH,
+    CLIENT_SESSION,
+    CLIENT_PASSWORD,
+    CLIENT_WALL_CLOCK,
+    CLIENT_GROUPS,
+    CLIENT_SETTLE,
+    CLIENT_COMPACTED,
+};
+
+/* listener -> client: an accepted connection. */
+struct client_socket {
+    struct msg base;
+    int fd;
+    bool metrics_port; /* it came to listen_metrics */
+};
+
+/* apply -> client, raft -> client: the answer to a request. The client actor drops answers to requests that have timed
+ * out or were cancelled. */
+struct client_reply {
+    struct msg base;
+    uint64_t request_id;
+    enum err error;          /* the request was not carried out; else see result->error */
+    struct result *result;   /* NULL when error != OK */
+    struct credits *credits; /* the result's memory is charged here and returned on release; NULL: it is not charged */
+    uint64_t charged;
+};
+
+/* When client.bytes_in_flight_max is used up, an answer that takes more than this fraction of it is refused as too
+ * large; smaller ones are refused because of overload. */
+#define ANSWER_SHARE_MAX 4
+
+/* Answer a request with an error, which is not OK. */
+void client_refuse(struct actor *client, uint64_t request_id, enum err error);
+
+/* CLIENT_STATUS carries struct node_status. */
+
+/* apply -> client: writes to this group with ids up to this one that are still unanswered were not carried out. */
+struct client_barrier {
+    struct msg base;
+    uint32_t group;
+    uint64_t request_id;
+};
+
+/* CLIENT_READ_IS_LONG carries struct client_barrier, apply -> client: this read takes long. It has no timeout any more
+ * and ends when it is complete or when its client leaves (APPLY_READ_ON with `over`). */
+
+/* CLIENT_UNKNOWN carries struct client_barrier, raft -> client: a snapshot has replaced entries that this node has not
+ * seen. So the outcome of writes to this group with ids up to this one that are still unanswered is unknown. */
+
+/*
+ * groups -> relay -> every client actor and the span actor, at the start and after each change: which group serves which keys,
+ * and the actors of the groups. The relay adds itself for those that have no replica here. Each message replaces the one before. Without partitions there is none.
+ */
+struct client_groups {
+    struct msg base;
+    struct partition_map map; /* owned */
+    size_t count;
+    struct group_actors items[];
+};
+/* A message without a map and without groups, with room for so many. */
+struct client_groups *client_groups_new(size_t capacity);
+
+/* apply -> span: a change over several groups was begun, and its coordinator is silent (partition/coordinator.h). Only the
+ * leader of a group sends it. */
+struct client_settle {
+    struct msg base;
+    uint32_t decider;
+    uint64_t change;
+    uint32_t group; /* waits for the outcome, since its TAKE with this number; number 0: none waits */
+    uint64_t number;
+};
+
+/* apply of group 0 -> span: a compaction begins. The other groups follow. */
+struct client_compacted {
+    struct msg base;
+    int64_t revision;
+};
+
+/* Which requests the client port accepts. raft decides it (consensus/raft_port.c). */
+enum client_port {
+    PORT_SERVES, /* all: this node is a member */
+    PORT_PROBES, /* only questions about the node itself over plain HTTP: this node is not a member yet */
+    PORT_CLOSED, /* none: this node was removed, and the port stays closed */
+};
+
+/* raft -> every client actor, when one of these fields has changed. Used for response headers and /health. */
+struct client_state {
+    struct msg base;
+    uint64_t cluster_id, member_id, leader_id, term;
+    bool voting_suspended;
+    bool low_space;       /* a voter is short of disk space: writes that need room are refused */
+    bool rights_in_doubt; /* the cluster may well have newer users and roles than this node (consensus/raft_rights.c) */
+    bool list_ignored;    /* the configuration lists partitions, but the cluster began without them */
+    enum client_port port;
+    unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */
+    struct configuration configuration;
+    struct outages outages;
+    struct rooms rooms;
+};
+
+/* snapshot -> client: a hash, or the next chunk of a copy of kv.db. */
+struct client_snapshot {
+    struct msg base;
+    uint64_t number;
+    enum err error; /* not OK: this is the last message */
+    struct kv_hash hash;
+    int64_t revision;     /* the newest one in the store (hash) or in the copy (chunk) */
+    struct bytes content; /* a part of the copy; in the last message the SHA-256 of the whole copy */
+    uint64_t remaining;   /* bytes of the copy that follow */
+    bool last;
+};
+
+/* watch -> client: all responses for the streams of one client actor. Responses to streams that have been closed are
+ * dropped. */
+struct client_watch {
+    struct msg base;
+    uint32_t group;
+    struct watch_batch *batch;
+};
+
+/* apply of group 0 -> every client actor: the users and roles. It comes before any answer or event from a later state. */
+struct client_auth {
+    struct msg base;
+    struct auth *all;    /* replaces the copy; NULL: apply `change` to the copy */
+    struct bytes change; /* encoded, auth.h */
+};
+
+/* Brings the copy up to date. *copy is NULL before the first message. */
+void client_auth_take(struct client_auth *m, struct auth **copy);
+
+/* client -> the other client actors: the credentials with this digest are right, and valid until login.expires_s. */
+struct client_session {
+    struct msg base;
+    uint8_t digest[SESSION_DIGEST_BYTES];
+    struct auth_login login;
+};
+
+/* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens and the audit log need it. */
+struct client_wall_clock {
+    struct msg base;
+    uint64_t offset_us;
+};
+
+/* ---- to password -------------------------------------------------------------------------------- */
+
+enum password_kind { PASSWORD_HASH = 750, PASSWORD_CHECK };
+
+/* client -> password -> client (CLIENT_PASSWORD): make `hash` from the password, or check that they belong together. */
+struct password_job {
+    struct msg base;
+    uint64_t number;      /* call_stream_number of the call */
+    uint64_t deadline_us; /* do not begin after this time */
+    uint64_t origin;      /* stands for the client's address */
+    char password[PASSWORD_MAX + 1];
+    char hash[AUTH_HASH_SIZE + 1]; /* PASSWORD_CHECK: "" matches no password */
+    struct auth_login login;       /* PASSWORD_CHECK */
+    bool want_token;               /* ... for this log-in */
+    enum err error;
+    char *token;
+};
+
+/* ---- to audit ----------------------------------------------------------------------------------- */
+
+enum audit_kind { AUDIT_LINE = 760 };
+/* AUDIT_LINE carries struct logger_line, client -> audit. Its level is not used. */
+
+/* ---- to supervisor ------------------------------------------------------------------------------ */
+
+enum supervisor_kind { SUPERVISOR_STATE = 800, SUPERVISOR_TICK, SUPERVISOR_PROBED };
+
+/* SUPERVISOR_STATE carries struct client_state, raft -> supervisor, as to the clients. */
+
+/* supervisor -> raft (RAFT_PROBE) -> log (LOG_PROBE) -> supervisor (SUPERVISOR_PROBED). When it comes back, the threads
+ * of raft and log still process messages. */
+struct probe {
+    struct msg base;
+    uint64_t number;
+};
+
+/* ---- to space ----------------------------------------------------------------------------------- */
+
+enum space_kind { SPACE_GROUP = 850 };
+
+/* ---- to certificates ---------------------------------------------------------------------------- */
+
+enum certificates_kind { CERTIFICATES_SUBSCRIBE = 880 };
+
+/* client, peer, listener -> certificates: send struct certificates_changed (certificates_actor.h), now and after each
+ * change. */
+struct certificates_subscribe {
+    struct msg base;
+    uint32_t kind; /* of the answers */
+};
+
+/* ---- to logger ---------------------------------------------------------------------------------- */
+
+enum logger_kind { LOGGER_LINE = 700, LOGGER_SINK };
+/* Only logger_actor.c sends and receives LOGGER_SINK. */
+
+/* any -> logger: one finished log line. */
+struct logger_line {
+    struct msg base;
+    enum log_level level;
+    size_t size;
+    char text[]; /* `size` bytes, without a 0 at the end */
+};
+
+/* ---- release functions of the messages that own something --------------------------------------- */
+
+void release_propose(struct msg *m);
+void release_read_request(struct msg *m);
+void release_received(struct msg *m);
+void release_facts(struct msg *m);
+void release_log_entries(struct msg *m);
+void release_persist(struct msg *m);
+void release_peer_send(struct msg *m);
+void release_peer_socket(struct msg *m);
+void release_apply_entries(struct msg *m);
+void release_flush_batch(struct msg *m);
+void release_watch_changes(struct msg *m);
+void release_watch_create(struct msg *m);
+void release_client_watch(struct msg *m);
+void release_client_socket(struct msg *m);
+void release_client_auth(struct msg *m);
+void release_password_job(struct msg *m);
+void release_client_reply(struct msg *m);
+void release_client_snapshot(struct msg *m);
+void release_client_groups(struct msg *m);
+void release_snapshot_chunk(struct msg *m);
+void release_snapshot_fill(struct msg *m);
+void release_group_open(struct msg *m);
+void release_groups_map(struct msg *m);
+
+#endif
