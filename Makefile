@@ -157,9 +157,9 @@ $(OUT)/tests/unit/cli/%: $(OUT)/tests/unit/cli/%.o $(TEST_LIB_O) $(CLI_TEST_O) $
 	$(call say,LD,$@)
 	$(link_test)
 
-# Tests of the raft actor's parts share raft_hand.c. It replaces src/actor, so it cannot be in tests/lib.
+# Tests of the raft actor's parts share raft_harness.c. It replaces src/actor, so it cannot be in tests/lib.
 $(patsubst %.c,$(OUT)/%,$(filter-out %/test_raft_actor.c,$(wildcard tests/unit/node/consensus/test_raft_*.c))): \
-		$(OUT)/tests/unit/node/consensus/raft_hand.o
+		$(OUT)/tests/unit/node/consensus/raft_harness.o
 
 $(OUT)/tests/%: $(OUT)/tests/%.o $(TEST_LIB_O) $(LIBRARY_FILES)
 	$(call say,LD,$@)
@@ -242,7 +242,7 @@ check:
 # every crash point, every interleaving or many random histories. `make asan` and `make test` run them.
 quick: LEFT_OUT := $(addprefix tests/unit/,actor/test_%_interleavings raft/test_links raft/test_random_cluster \
     $(addprefix kv/test_,lease model) $(addprefix store/test_,kv_compact kv_db log_crash log_damage restore) \
-    $(addprefix node/span/test_span_,change hash watch) node/watch/test_watch_actor)
+    $(addprefix node/multi/test_multi_,commit hash watch) node/watch/test_watch_actor)
 quick asan:
 	$(MAKE) --no-print-directory -j$(CORES) MODE=asan unit-programs
 	@tests/run --jobs $(E2E_JOBS) $(ASAN_ITEMS)

@@ -65,7 +65,7 @@ struct actor_ops {
     /* The deadline set with actor_set_deadline has passed; it is cleared before the call. */
     void (*expired)(void *self, uint64_t now_us);
     /* The actor has had almost nothing to do for some seconds: free caches. It sends nothing, and no flush follows. */
-    void (*rest)(void *self);
+    void (*release_idle)(void *self);
     /* The actor shall stop: finish the current work, then call actor_stopped, now or in a later handler. */
     void (*stop)(void *self, uint64_t now_us);
     /* Frees the private struct. actor_destroy calls it after the last handler has returned; in the simulator, so does

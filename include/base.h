@@ -116,8 +116,8 @@
     X(ERR_AUTH_FULL, "too many users, roles or permissions")                              \
     X(ERR_RIGHTS_CHANGED, "users or roles have changed since the request was checked")    \
     X(ERR_MOVED, "another group serves these keys; the request was not carried out")      \
-    X(ERR_TAKEN, "a change over several groups holds this group")                         \
-    X(ERR_GIVEN_UP, "the change over several groups was given up")                        \
+    X(ERR_PREPARED, "a change over several groups holds this group")                      \
+    X(ERR_ABORTED, "the change over several groups was given up")                         \
     X(ERR_DECIDED, "the change over several groups was decided before")                   \
     X(ERR_LEASE_UNKNOWN_HERE, "this group does not know the lease yet")                   \
     X(ERR_LEASE_ELSEWHERE, "the lease has keys in other groups")

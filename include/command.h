@@ -30,10 +30,10 @@
  *   MAP                   4       version   empty          the new partition map
  *   BOUND                 4       revision  empty          empty
  *   LEADER                4       group     empty          term u64
- *   TAKE                  4       0         empty          change.h (3)
- *   DECIDE                4       0         empty          change.h (3)
- *   OUTCOME               4       0         empty          change.h (3)
- *   ASK                   4       change    empty          empty (3)
+ *   PREPARE                  4       0         empty          two_phase.h (3)
+ *   DECIDE                4       0         empty          two_phase.h (3)
+ *   FINISH               4       0         empty          two_phase.h (3)
+ *   RESOLVE                   4       change    empty          empty (3)
  *   TRANSFER              4       transfer  empty          transfer.h (3)
  *   LEASE_JOIN            4       lease id  empty          group u32 (3)
  *   LEASE_COUNT           4       lease id  empty          revision of JOIN u64 (3)
@@ -82,11 +82,11 @@ enum command_op {
     COMMAND_MAP = 11,    /* replaces the partition map of this version */
     COMMAND_BOUND = 12,  /* the sequencer may give out revisions up to this one */
     COMMAND_LEADER = 13, /* the group has a leader in this term, which may ask the sequencer */
-    /* a change over several groups: change.h */
-    COMMAND_TAKE = 14,
+    /* a change over several groups: two_phase.h */
+    COMMAND_PREPARE = 14,
     COMMAND_DECIDE = 15,
-    COMMAND_OUTCOME = 16,
-    COMMAND_ASK = 17,
+    COMMAND_FINISH = 16,
+    COMMAND_RESOLVE = 17,
     COMMAND_TRANSFER = 18, /* a step of a split or merge: transfer.h */
     COMMAND_LEASE_JOIN = 19,
     COMMAND_LEASE_COUNT = 20,

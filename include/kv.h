@@ -142,7 +142,7 @@ bool kv_awaits_flush(const struct kv *kv);
 /* Applies and reads share one snapshot of kv.db until this call. Call it after each group of them. */
 void kv_release(struct kv *kv);
 /* Frees the caches. No later result changes. */
-void kv_rest(struct kv *kv);
+void kv_release_idle(struct kv *kv);
 
 /* Starts or stops recording changes for watchers. Stopping drops what was recorded. */
 void kv_events_want(struct kv *kv, bool wanted);
@@ -220,19 +220,19 @@ struct partition;
 void kv_batch_add_partition(struct kv_batch *b, const struct partition *p);
 
 /*
- * A change over several groups (change.h) may hold this group. The number of its TAKE; 0: the group is free. Meanwhile
- * writes are refused with ERR_TAKEN, and have no effect. A read as of a greater revision waits, because the changes of
+ * A change over several groups (two_phase.h) may hold this group. The number of its PREPARE; 0: the group is free. Meanwhile
+ * writes are refused with ERR_PREPARED, and have no effect. A read as of a greater revision waits, because the changes of
  * this group may come at or below it.
  */
-int64_t kv_taken(const struct kv *kv);
+int64_t kv_prepared(const struct kv *kv);
 /* A change that is not finished: the one that holds this group, or else the oldest one that this group has decided. */
-struct kv_change {
-    bool holds; /* the number is that of its TAKE here, and another group decides */
+struct kv_commit {
+    bool holds; /* the number is that of its PREPARE here, and another group decides */
     uint32_t decider;
     uint64_t change, number;
 };
 /* False: there is none. */
-bool kv_unfinished_change(const struct kv *kv, struct kv_change *out);
+bool kv_unfinished_commit(const struct kv *kv, struct kv_commit *out);
 
 int64_t kv_revision(const struct kv *kv);
 /* kv.db holds every change up to this revision; newer ones are in memory. */

@@ -136,7 +136,7 @@ MUST_USE enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t 
                                  struct kv_meta *meta, char *problem, size_t problem_size);
 void kv_writer_close(struct kv_writer **w);
 /* Frees cached pages. */
-void kv_writer_rest(struct kv_writer *w);
+void kv_writer_release_idle(struct kv_writer *w);
 /* Writes history, current, applied_index and members in one transaction. ERR_IO, ERR_DISK_FULL; ERR_BUSY_FILE: another
  * program has locked the file, and nothing was written: try again; ERR_FOREIGN_WRITE: another program has written to
  * it. */
@@ -175,7 +175,7 @@ MUST_USE enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t 
                                  char *problem, size_t problem_size);
 void kv_reader_close(struct kv_reader **r);
 /* Frees cached pages, and the row of history that was returned last. */
-void kv_reader_rest(struct kv_reader *r);
+void kv_reader_release_idle(struct kv_reader *r);
 /* All reads until this call share one snapshot of the committed data. Call it to see later commits, and as soon as
  * there is nothing more to read, because an open snapshot keeps the WAL from restarting. Not during a scan. Harmless
  * without a snapshot. */

@@ -61,7 +61,7 @@ MUST_USE enum err log_db_open(const char *data_dir, const char *cluster, const c
 /* Syncs the mark and closes. NULL is fine. */
 void log_db_close(struct log_db **db);
 /* Frees cached pages. */
-void log_db_rest(struct log_db *db);
+void log_db_release_idle(struct log_db *db);
 /* The node's identity. log_db_recover may change it: if raft.db was lost, the identity comes from the KV table. */
 void log_db_identity(const struct log_db *db, struct node_identity *out);
 /* Call before log_db_recover. has_others: other members can supply what this disk lacks. Without them, a log that

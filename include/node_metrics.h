@@ -93,7 +93,7 @@ struct node_metrics {
     uint64_t reads_slow;      /* linearizable reads that timed out before the leader had confirmed an index */
     uint64_t reads_failed;    /* linearizable reads that got no index */
     struct histogram write_disk_us, write_commit_us, write_apply_us; /* node/consensus/stage_times.h */
-    struct space_facts space;                                        /* all 0: not known */
+    struct disk_usage space;                                         /* all 0: not known */
 
     struct db_figures log_db, kv_db;
     struct histogram log_commit_us, log_batch; /* appends gathered in one commit */

@@ -56,7 +56,7 @@ enum raft_message_type {
     RAFT_SEQUENCE_REPLY = 17,      /* ... from the leader of group 0 */
     RAFT_READ_REVISION = 18,       /* reads of a node need an index and a revision */
     RAFT_READ_REVISION_REPLY = 19, /* ... from the leader of the group */
-    RAFT_BUNDLE = 20,              /* small messages of several groups (node/groups/courier_actor.h) */
+    RAFT_BATCH = 20,               /* small messages of several groups (node/groups/batcher_actor.h) */
     RAFT_RELAY = 21,               /* between a node without a replica and one with it (node/relay/relay_stream.h) */
 };
 
@@ -177,7 +177,7 @@ struct raft_boot {
     bool vote_guard;
     /* This is not group 0. A member that has left may return under its id, because it keeps its term and vote. Heartbeats are
  * due at multiples of their interval, so that those of all groups of a node travel together. */
-    bool further_group;
+    bool data_group;
     uint64_t pace_us; /* a busy leader may hold back messages for this long, to send them together (pace.c); 0: never */
     uint64_t window_bytes;          /* appends in flight per follower */
     uint64_t append_bytes_max;      /* data bytes in one append_entries */
@@ -195,7 +195,7 @@ struct raft;
 struct raft *raft_create(const struct raft_boot *boot);
 void raft_destroy(struct raft **r);
 /* Frees the applied entries that are kept in memory. A member that lacks them gets them from the disk. */
-void raft_rest(struct raft *r);
+void raft_release_idle(struct raft *r);
 
 /* ---- events ------------------------------------------------------------------------------------ */
 

@@ -7,7 +7,7 @@
 
 struct space;
 
-struct space_facts {
+struct disk_usage {
     uint64_t free_bytes;    /* on the file system of the data directory, for this process */
     uint64_t reserve_bytes; /* held by the reserve file in addition */
     uint64_t room_bytes;    /* can be written before `low` begins */
@@ -21,7 +21,7 @@ struct space *space_open(const char *data_dir, uint64_t reserve_bytes, uint64_t 
 void space_close(struct space **space);
 /* Measures the free space, and makes the reserve or gives it up. starting: the last part of the reserve may be given up
  * too. May block in the file system. ERR_IO: nothing is known. */
-MUST_USE enum err space_look(struct space *s, bool starting, struct space_facts *out);
+MUST_USE enum err space_look(struct space *s, bool starting, struct disk_usage *out);
 
 /* Whether less than `bytes` is free now; false if that cannot be measured. Any thread may ask. May block in the file system. */
 bool space_lacks(const char *data_dir, uint64_t bytes);

@@ -13,7 +13,7 @@
  *   cleaning           READ_WINDOW, DROP ...           END
  *   cancelling         END                             READ_WINDOW, DROP ...
  *
- * The leader of group 0 proposes the steps (node/span/span_transfer.c). Each step is answered with the state of its group,
+ * The leader of group 0 proposes the steps (node/multi/multi_transfer.c). Each step is answered with the state of its group,
  * and has no effect if it comes twice or late. So a new leader begins the phase from its first step.
  */
 #ifndef HOLDFAST_TRANSFER_H
@@ -34,7 +34,7 @@ enum transfer_kind {
     TRANSFER_READ_ROWS,   /* the next IMPORT; `more`: kv.db has further rows */
     TRANSFER_READ_WINDOW, /* the next DROP */
     TRANSFER_READ_MIDDLE, /* a key at which to split the group; no pair if it uses at most `after` bytes, or has one key */
-    /* Since 0.3, for src/node/span/key_sizes.h. Reads rows after the change `after`; those before have `through` bytes. The answer
+    /* Since 0.3, for src/node/multi/key_sizes.h. Reads rows after the change `after`; those before have `through` bytes. The answer
      * has sample keys, and last the step with both numbers moved on. It has no pair if the group uses at most `id` bytes. */
     TRANSFER_READ_SIZES,
 };

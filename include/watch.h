@@ -83,8 +83,8 @@ struct watch_response {
 /* A client actor acknowledges when its client has read this much. */
 #define WATCH_ACK_BYTES (WATCH_STREAM_SHARE / 2)
 
-/* Set in the numbers of the span actor's own streams. It is the highest bit of the counter of a request id. */
-#define WATCH_STREAM_OF_SPAN (UINT64_C(1) << 55)
+/* Set in the numbers of the multi actor's own streams. It is the highest bit of the counter of a request id. */
+#define WATCH_STREAM_OF_MULTI (UINT64_C(1) << 55)
 
 #define WATCH_PREVIOUS_NONE UINT32_MAX
 
@@ -110,7 +110,7 @@ void watch_batch_free(struct watch_batch **b);
 #define WATCH_REASON_TOO_MANY  "holdfast: too many watchers on this node (client.watchers_max)"
 #define WATCH_REASON_TOO_LARGE "holdfast: the events of one revision are too large (watch.response_bytes_max)"
 
-/* Only the span actor gets it: the group does not serve the keys any more. The response has the revision up to which the
+/* Only the multi actor gets it: the group does not serve the keys any more. The response has the revision up to which the
  * watcher has got all events. */
 #define WATCH_REASON_MOVED "holdfast: another group serves these keys"
 

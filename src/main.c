@@ -15,7 +15,7 @@
 #include "node/client/access/sessions.h"
 #include "node/client/client_connection.h"
 #include "node/client/client_lease.h"
-#include "node/groups/courier_actor.h"
+#include "node/groups/batcher_actor.h"
 #include "node/groups/groups_actor.h"
 #include "node/relay/relay_actor.h"
 #include "api/rpc/rpc_kv.h"
@@ -24,7 +24,7 @@
 #include "node/node.h"
 #include "node/service/audit_actor.h"
 #include "node/service/password_actor.h"
-#include "node/span/span_actor.h"
+#include "node/multi/multi_actor.h"
 #include "recover.h"
 #include "store/writeback.h"
 #include "usage/holdfastd.h"
@@ -164,7 +164,7 @@ static void create_clients(struct daemon *d)
                                                .actors = &d->actors};
     d->actors.relay = d->actors.clients[relay.client_index] = relay_actor_create(&relay);
     size_t last = d->actors.client_count++;
-    d->actors.span = d->actors.clients[last] = span_actor_create(last, &d->config, &d->actors);
+    d->actors.multi = d->actors.clients[last] = multi_actor_create(last, &d->config, &d->actors);
 }
 
 /* Create a peer actor for each listed member, and spare ones for nodes that join later. */
@@ -229,7 +229,7 @@ static void create_groups(struct daemon *d)
                                                    .running = &d->groups,
                                                    .retired = &d->retired,
                                                    .accept_damaged_log = d->accept_damaged_log};
-    d->actors.courier = courier_actor_create(&d->config, d->hello.member_id, &d->actors);
+    d->actors.batcher = batcher_actor_create(&d->config, d->hello.member_id, &d->actors);
     d->actors.groups = groups_actor_create(&settings);
 }
 
@@ -297,9 +297,9 @@ static void start(struct daemon *d)
     struct node_actors *a = &d->actors;
     /* They get no message while the cluster has no partitions. */
     actor_start_on_demand(a->groups);
-    actor_start_on_demand(a->courier);
+    actor_start_on_demand(a->batcher);
     actor_start_on_demand(a->relay);
-    actor_start_on_demand(a->span);
+    actor_start_on_demand(a->multi);
     actor_start(a->timer);
     actor_start(a->flush);
     actor_start(a->snapshot);
@@ -361,15 +361,15 @@ static void stop(struct daemon *d)
     for (size_t i = 0; i < clients; i++) {
         actor_join(a->clients[i]);
     }
-    if (a->span != NULL) {
-        stop_and_join(a->span);
+    if (a->multi != NULL) {
+        stop_and_join(a->multi);
         stop_and_join(a->relay);
     }
     if (a->groups != NULL) {
         stop_and_join(a->groups);
     }
     stop_role(d, GROUP_RAFT);
-    stop_and_join(a->courier);
+    stop_and_join(a->batcher);
     if (a->discovery != NULL) {
         stop_and_join(a->discovery);
     }
@@ -397,7 +397,7 @@ static void destroy(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
     retired_destroy(&d->retired);
-    actor_destroy(a->courier);
+    actor_destroy(a->batcher);
     actor_destroy(a->listener);
     if (a->certificates != NULL) {
         actor_destroy(a->certificates);
@@ -579,7 +579,7 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, ch
     bool logged = false;
     d->space = space_open(d->config.data_dir, d->config.store.reserve_bytes, d->config.store.low_space_bytes);
     for (;;) {
-        struct space_facts facts = {0};
+        struct disk_usage facts = {0};
         if (space_look(d->space, true, &facts) == OK && facts.low && !logged) {
             log_event(LOG_WARNING, "disk is short of space", "free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64,
                       facts.free_bytes, facts.reserve_bytes);

@@ -14,7 +14,7 @@
 
 #include "inbox.h"
 #include "poller.h"
-#include "rest.h"
+#include "idle_release.h"
 #include "throughput.h"
 
 #include <pthread.h>
@@ -43,7 +43,7 @@ struct actor {
     uint64_t deadline_us;         /* UINT64_MAX: none */
     uint64_t known_us;            /* the latest time that the thread has read; messages are stamped with it */
     struct actor_figures figures; /* all but `queued`; the actor's name is here */
-    struct rest rest;
+    struct idle_release rest;
     struct throughput throughput; /* of a thread of its own */
 
     /* Actors that have got a message in this round, but no alert yet (wakes_late). None between rounds. */

@@ -47,10 +47,10 @@ static const struct shape shapes[COMMAND_OP_LAST + 1] = {
     [COMMAND_MAP] = {.format = 4, .number = true, .bytes = true},
     [COMMAND_BOUND] = {.format = 4, .number = true, .number_not_0 = true},
     [COMMAND_LEADER] = {.format = 4, .number = true, .extra = 8},
-    [COMMAND_TAKE] = {.format = 4, .flags = COMMAND_GROWS, .bytes = true},
+    [COMMAND_PREPARE] = {.format = 4, .flags = COMMAND_GROWS, .bytes = true},
     [COMMAND_DECIDE] = {.format = 4, .flags = COMMAND_GROWS | COMMAND_WIDE, .bytes = true},
-    [COMMAND_OUTCOME] = {.format = 4, .bytes = true},
-    [COMMAND_ASK] = {.format = 4, .number = true, .number_not_0 = true},
+    [COMMAND_FINISH] = {.format = 4, .bytes = true},
+    [COMMAND_RESOLVE] = {.format = 4, .number = true, .number_not_0 = true},
     [COMMAND_TRANSFER] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_LEASE_JOIN] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_LEASE_COUNT] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
@@ -375,14 +375,14 @@ bool command_grows(const struct command *c)
     case COMMAND_LEASE_KEEPALIVE:
     case COMMAND_LEASE_EXPIRE:
     case COMMAND_CLOCK:
-    case COMMAND_TAKE:
+    case COMMAND_PREPARE:
     case COMMAND_DECIDE:
         return (c->flags & COMMAND_GROWS) != 0;
     case COMMAND_MAP: /* the few rows of these are replaced again and again */
     case COMMAND_BOUND:
     case COMMAND_LEADER:
-    case COMMAND_OUTCOME:
-    case COMMAND_ASK:
+    case COMMAND_FINISH:
+    case COMMAND_RESOLVE:
     case COMMAND_TRANSFER:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:

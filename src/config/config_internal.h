@@ -7,6 +7,7 @@
 #define HOLDFAST_CONFIG_INTERNAL_H
 
 #include "config.h"
+#include "partition.h"
 
 enum config_type {
     CONFIG_NAME,    /* letters, digits, '.', '_' and '-' */

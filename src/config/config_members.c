@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* config_members.c: the lists of members and of partitions in a configuration file, compared between nodes. */
 #include "config.h"
+#include "partition.h"
 
 #include <stdlib.h>
 #include <string.h>

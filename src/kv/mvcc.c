@@ -14,7 +14,7 @@
  *  5. A refused command changes nothing on any node: every refusal is decided from the entry and the logical state
  *     before the first change.
  */
-#include "kv/group/group_change.h"
+#include "kv/group/participant.h"
 #include "history.h"
 #include "kv/write/large_delete.h"
 #include "kv/lease/lease.h"
@@ -54,7 +54,7 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
         kv->load_error = ranges_load(kv);
     }
     if (kv->load_error == OK) {
-        kv->load_error = change_load(kv);
+        kv->load_error = participant_load(kv);
     }
     if (kv->load_error == OK) {
         kv->load_error = users_load(kv);
@@ -89,7 +89,7 @@ void kv_destroy(struct kv **kv)
     lease_table_free(&freed->leases);
     cluster_free(freed);
     ranges_free(freed);
-    changes_free(&freed->changes);
+    two_phase_free(&freed->changes);
     auth_free(&freed->auth);
     system_free(freed);
     buffer_free(&freed->scan_key);
@@ -240,8 +240,8 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
     if (*refusal != OK) {
         return OK;
     }
-    if (change_blocks(kv, c.op)) {
-        *refusal = ERR_TAKEN;
+    if (participant_blocks(kv, c.op)) {
+        *refusal = ERR_PREPARED;
         return OK;
     }
     switch (c.op) {
@@ -265,13 +265,13 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
     case COMMAND_LEADER:
         cluster_apply(kv, &c, refusal);
         return OK;
-    case COMMAND_TAKE:
+    case COMMAND_PREPARE:
     case COMMAND_DECIDE:
-    case COMMAND_OUTCOME:
-    case COMMAND_ASK:
+    case COMMAND_FINISH:
+    case COMMAND_RESOLVE:
 
     case COMMAND_DONE:
-        return change_apply(kv, &c, result, refusal);
+        return participant_apply(kv, &c, result, refusal);
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
         *refusal = group_lease_apply(kv, &c);

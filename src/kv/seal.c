@@ -143,14 +143,14 @@ int64_t kv_committed_revision(const struct kv *kv)
     return kv->committed_revision;
 }
 
-void kv_rest(struct kv *kv)
+void kv_release_idle(struct kv *kv)
 {
-    overlay_rest(&kv->overlay);
+    overlay_release_idle(&kv->overlay);
     if (kv->keys.bytes_max <= OVERLAY_RESTING_BYTES_MAX) {
         key_cache_clear(&kv->keys);
     }
     history_forget_steps(kv);
-    kv_reader_rest(kv->reader);
+    kv_reader_release_idle(kv->reader);
 }
 
 void kv_release(struct kv *kv)

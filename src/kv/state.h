@@ -9,7 +9,7 @@
  *   txn.c           transactions
  *   system.c        rows beside the keys, for clusters with partitions
  *   users.c         users and roles
- *   group_change.c  changes over several groups
+ *   participant.c  changes over several groups
  *   group_lease.c   leases with keys in several groups
  *   group_transfer.c keys come from another group, or go there
  *   cluster.c       what group 0 remembers for all groups
@@ -79,7 +79,7 @@ struct kv {
     struct auth *auth;
     struct cluster cluster;
     struct ranges ranges;
-    struct changes *changes;        /* over several groups; NULL after an error of load */
+    struct two_phase *changes;      /* over several groups; NULL after an error of load */
     struct transfer_state transfer; /* its views point into its system row */
     uint64_t drops;                 /* steps since kv_create that removed rows of keys which another group serves */
     uint64_t hurried_number;        /* this batch is sealed at once; 0: it is in kv.db */

@@ -663,7 +663,7 @@ struct http2_shared *http2_shared_create(const struct http2_callbacks *callbacks
     return shared;
 }
 
-void http2_shared_rest(struct http2_shared *shared)
+void http2_shared_release_idle(struct http2_shared *shared)
 {
     for (; shared->pool != NULL; shared->pool_count--) {
         struct http2_stream *s = shared->pool;
@@ -678,7 +678,7 @@ void http2_shared_destroy(struct http2_shared **shared)
     if (*shared == NULL) {
         return;
     }
-    http2_shared_rest(*shared);
+    http2_shared_release_idle(*shared);
     nghttp2_session_callbacks_del((*shared)->table);
     nghttp2_option_del((*shared)->option);
     mem_free(*shared);

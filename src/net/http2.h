@@ -114,7 +114,7 @@ struct http2_shared *http2_shared_create(const struct http2_callbacks *callbacks
 /* Call after the last connection was destroyed. */
 void http2_shared_destroy(struct http2_shared **shared);
 /* Frees what is kept for reuse. */
-void http2_shared_rest(struct http2_shared *shared);
+void http2_shared_release_idle(struct http2_shared *shared);
 
 /* Create a connection. Every callback gets `context`. http2_take returns the SETTINGS frame first. */
 struct http2 *http2_create(struct http2_shared *shared, void *context);

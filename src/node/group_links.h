@@ -10,7 +10,7 @@
 
 struct group_links {
     size_t count, capacity;
-    struct group_actors *items; /* group 0 is the first; one may be GROUP_COURIER */
+    struct group_actors *items; /* group 0 is the first; one may be GROUP_BATCHER */
 };
 
 /* The actors of the group that `actors` belongs to. */

@@ -27,9 +27,9 @@ void release_received(struct msg *m)
     raft_message_free(&received->message);
 }
 
-void release_facts(struct msg *m)
+void release_sequencer_state(struct msg *m)
 {
-    mem_free(((struct raft_facts *)m)->leaders);
+    mem_free(((struct raft_sequencer_state *)m)->leaders);
 }
 
 void release_log_entries(struct msg *m)

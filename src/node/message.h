@@ -36,7 +36,7 @@
 #define GROUPS_MAX PARTITIONS_MAX /* on one node, with group 0 */
 
 #define GROUP_NUMBERS 65536      /* groups have numbers below it, because each has a place in raft.mark */
-#define GROUP_COURIER UINT32_MAX /* in place of a group: the courier actor (node/groups/courier_actor.h) */
+#define GROUP_BATCHER UINT32_MAX /* in place of a group: the batcher actor (node/groups/batcher_actor.h) */
 
 /* The actors of one group on this node. */
 struct group_actors {
@@ -122,13 +122,13 @@ enum raft_kind {
     RAFT_REMOVED,
     RAFT_OLDER_FILES,
     RAFT_GROUP,
-    RAFT_FACTS,
+    RAFT_SEQUENCER_STATE,
     RAFT_IDENTITY,
     RAFT_MAP,
     RAFT_PLACEMENT,
     RAFT_ENDS,
     RAFT_REPORT,
-    RAFT_BOARD,
+    RAFT_REPORTS,
 };
 
 /* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
@@ -278,7 +278,7 @@ struct raft_index {
  * apply -> raft, in group 0 of a partitioned cluster: what the sequencer must know (partition/sequencer.h). apply sends
  * it at the start and after each change, before RAFT_APPLIED says that the change is applied.
  */
-struct raft_facts {
+struct raft_sequencer_state {
     struct msg base;
     int64_t bound;             /* revisions up to this one may be given out */
     struct kv_leader *leaders; /* owned */
@@ -291,7 +291,7 @@ struct raft_placement {
     struct partition partition;
 };
 
-/* raft of a leader -> courier (COURIER_REPORT), about once a second. courier -> raft on another node (RAFT_REPORT), if the
+/* raft of a leader -> batcher (BATCHER_REPORT), about once a second. batcher -> raft on another node (RAFT_REPORT), if the
  * report lacks that node. */
 struct group_reported {
     struct msg base;
@@ -300,8 +300,8 @@ struct group_reported {
     uint32_t decider;       /* as in struct raft_index */
 };
 
-/* courier -> raft of group 0 and relay (RAFT_BOARD): the newest report of each group of the map. */
-struct group_board {
+/* batcher -> raft of group 0 and relay (RAFT_REPORTS): the newest report of each group of the map. */
+struct group_reports {
     struct msg base;
     struct outages outages;
     struct rooms rooms; /* of the other nodes */
@@ -313,7 +313,7 @@ struct group_board {
 struct raft_space {
     struct msg base;
     uint32_t group;
-    struct space_facts facts;
+    struct disk_usage facts;
 };
 
 /* ---- to log ------------------------------------------------------------------------------------- */
@@ -426,9 +426,9 @@ struct groups_map {
 /* GROUPS_LEFT carries struct group_told, raft -> groups: the group goes on without this replica, which is silent from now on.
  * GROUPS_RETIRED carries nothing: an actor of a replica has closed its files (node/groups/retired.h). */
 
-/* ---- to courier --------------------------------------------------------------------------------- */
+/* ---- to batcher --------------------------------------------------------------------------------- */
 
-enum courier_kind { COURIER_REPORT = 880 }; /* node/groups/courier_actor.h lists its other messages */
+enum batcher_kind { BATCHER_REPORT = 880 }; /* node/groups/batcher_actor.h lists its other messages */
 
 /* ---- to peer ------------------------------------------------------------------------------------ */
 
@@ -649,8 +649,8 @@ struct watch_create {
     struct bytes key, range_end;
     int64_t start_revision; /* 0: from now on */
     bool no_put, no_delete, prev_kv, progress_notify, fragment;
-    bool resumes; /* span -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
-    /* watch -> span, when a cluster gets partitions: the client has this watcher already. With start_revision 0 the
+    bool resumes; /* multi -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
+    /* watch -> multi, when a cluster gets partitions: the client has this watcher already. With start_revision 0 the
      * message is about the stream: watch_id is its next id, and the client has yet to acknowledge `in_flight`. */
     bool handed_over;
     uint64_t in_flight;
@@ -722,13 +722,13 @@ struct snapshot_request {
     bool snapshot;         /* false: a hash */
     uint64_t member;       /* the copy is for this member; 0: for a client */
     int64_t hash_revision; /* 0: the newest */
-    bool closed;           /* from span: the hash of one group is wanted (kv_hasher_begin) */
+    bool closed;           /* from multi: the hash of one group is wanted (kv_hasher_begin) */
     enum kv_hash_form hash_form;
     int64_t revision; /* set by apply: the newest revision when the request came */
-    uint64_t fill_id; /* from span: CLIENT_REPLY to this request says that the copy waits for SNAPSHOT_FILL; 0: none */
+    uint64_t fill_id; /* from multi: CLIENT_REPLY to this request says that the copy waits for SNAPSHOT_FILL; 0: none */
 };
 
-/* span -> snapshot of group 0: the next keys of all groups, for a client's copy. Answered by CLIENT_REPLY. */
+/* multi -> snapshot of group 0: the next keys of all groups, for a client's copy. Answered by CLIENT_REPLY. */
 struct snapshot_fill {
     struct msg base;
     uint64_t number, request_id;
@@ -806,7 +806,7 @@ enum client_kind {
     CLIENT_PASSWORD,
     CLIENT_WALL_CLOCK,
     CLIENT_GROUPS,
-    CLIENT_SETTLE,
+    CLIENT_RECOVER,
     CLIENT_COMPACTED,
 };
 
@@ -851,7 +851,7 @@ struct client_barrier {
  * seen. So the outcome of writes to this group with ids up to this one that are still unanswered is unknown. */
 
 /*
- * groups -> relay -> every client actor and the span actor, at the start and after each change: which group serves which keys,
+ * groups -> relay -> every client actor and the multi actor, at the start and after each change: which group serves which keys,
  * and the actors of the groups. The relay adds itself for those that have no replica here. Each message replaces the one before. Without partitions there is none.
  */
 struct client_groups {
@@ -863,17 +863,17 @@ struct client_groups {
 /* A message without a map and without groups, with room for so many. */
 struct client_groups *client_groups_new(size_t capacity);
 
-/* apply -> span: a change over several groups was begun, and its coordinator is silent (partition/coordinator.h). Only the
+/* apply -> multi: a change over several groups was begun, and its coordinator is silent (partition/coordinator.h). Only the
  * leader of a group sends it. */
-struct client_settle {
+struct client_recover {
     struct msg base;
     uint32_t decider;
     uint64_t change;
-    uint32_t group; /* waits for the outcome, since its TAKE with this number; number 0: none waits */
+    uint32_t group; /* waits for the outcome, since its PREPARE with this number; number 0: none waits */
     uint64_t number;
 };
 
-/* apply of group 0 -> span: a compaction begins. The other groups follow. */
+/* apply of group 0 -> multi: a compaction begins. The other groups follow. */
 struct client_compacted {
     struct msg base;
     int64_t revision;
@@ -1013,7 +1013,7 @@ struct logger_line {
 void release_propose(struct msg *m);
 void release_read_request(struct msg *m);
 void release_received(struct msg *m);
-void release_facts(struct msg *m);
+void release_sequencer_state(struct msg *m);
 void release_log_entries(struct msg *m);
 void release_persist(struct msg *m);
 void release_peer_send(struct msg *m);

@@ -216,7 +216,7 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
         .idle_heartbeat_ms = config_idle_heartbeat_ms(config),
         .leader_lease = config->raft.leader_lease,
         .vote_guard = true,
-        .further_group = actors->group != GROUP_DEFAULT,
+        .data_group = actors->group != GROUP_DEFAULT,
         .pace_us = (uint64_t)config->raft.pace_ms * 1000,
         .window_bytes = config->raft.window_bytes,
         .append_bytes_max = config->raft.append_bytes_max,

@@ -23,10 +23,10 @@ struct node_actors {
     struct actor *groups; /* NULL: this node runs only group 0 */
     /* Serves requests that concern several groups. For the groups it is one more client, so it is
      * also the last one in `clients`. It rests until the cluster has partitions. NULL in some tests. */
-    struct actor *span;
+    struct actor *multi;
     bool starts_with_map;         /* kv.db of group 0 had a map of partitions when the node started */
     struct actor *relay;          /* in `clients` before span; NULL without `groups` */
-    struct actor *courier;        /* NULL without `groups` */
+    struct actor *batcher;        /* NULL without `groups` */
     struct actor *listener;       /* NULL in the simulator */
     struct actor *supervisor;     /* NULL in the simulator */
     struct actor *space;          /* NULL in the simulator */
@@ -49,7 +49,7 @@ struct node_actors {
 /* Whether the client at this place is relay or span. A message would start its thread, so send none without partitions. */
 static inline bool node_client_is_for_partitions(const struct node_actors *actors, size_t at)
 {
-    return actors->clients[at] == actors->relay || actors->clients[at] == actors->span;
+    return actors->clients[at] == actors->relay || actors->clients[at] == actors->multi;
 }
 
 /* Create an actor of this group, on the thread of its role. `actors` needs its group and threads. `name` without the

@@ -3,17 +3,17 @@
  * coordinator.c: see coordinator.h.
  *
  * Rules
- *  1. TAKE, OUTCOME, ASK and DONE may be proposed twice. A second TAKE gets another number, so the outcome of the first
+ *  1. PREPARE, FINISH, RESOLVE and DONE may be proposed twice. A second PREPARE gets another number, so the outcome of the first
  *     does not end it, and the group asks about it.
- *  2. DECIDE is proposed again only if the last one had no effect. Otherwise ASK tells what happened.
+ *  2. DECIDE is proposed again only if the last one had no effect. Otherwise RESOLVE tells what happened.
  *  3. The coordinator gives a change up by itself only before the first DECIDE. Afterwards a second copy of that command
- *     may be under way, and would commit the change after the other groups have let go. So ASK gives it up.
+ *     may be under way, and would commit the change after the other groups have let go. So RESOLVE gives it up.
  */
 #include "coordinator.h"
 
 #include <string.h>
 
-enum phase { PHASE_TAKE, PHASE_DECIDE, PHASE_ASK, PHASE_OUTCOME, PHASE_DONE, PHASE_OVER };
+enum phase { PHASE_PREPARE, PHASE_DECIDE, PHASE_RESOLVE, PHASE_FINISH, PHASE_DONE, PHASE_OVER };
 
 /* The effect of the last command in a group. */
 enum effect {
@@ -25,9 +25,9 @@ enum effect {
 
 struct member {
     uint32_t group;
-    struct change_part part; /* its views point into `bytes` */
+    struct two_phase_part part; /* its views point into `bytes` */
     struct bytes bytes;
-    uint64_t number; /* of its TAKE; 0: not taken, as far as is known */
+    uint64_t number; /* of its PREPARE; 0: not taken, as far as is known */
     uint64_t changes;
     struct result *result;
     bool proposed; /* an answer is awaited */
@@ -39,10 +39,10 @@ struct coordinator {
     enum phase phase;
     struct member *members; /* the decider first, in the order of their numbers */
     size_t count;
-    size_t next; /* TAKE: the member that is taken now */
+    size_t next; /* PREPARE: the member that is taken now */
     uint64_t change;
     struct buffer compares, ops; /* joined facts */
-    uint16_t flags;              /* of TAKE and DECIDE */
+    uint16_t flags;              /* of PREPARE and DECIDE */
     bool want_all;
     bool settles; /* it has no client */
     bool stopped;
@@ -52,14 +52,14 @@ struct coordinator {
     bool answered;
     enum err error;
     struct buffer decision_bytes; /* backs `decision` */
-    struct change_decision decision;
+    struct two_phase_decision decision;
 };
 
 /* ---- create -------------------------------------------------------------------------------------------------- */
 
 static void member_set(struct member *m, const struct coordinator_part *from)
 {
-    const struct change_part *p = &from->part;
+    const struct two_phase_part *p = &from->part;
     size_t size = p->from.size + p->to.size + p->body.size;
     m->group = from->group;
     m->bytes = (struct bytes){.data = mem_alloc(size), .size = size};
@@ -73,7 +73,7 @@ static void member_set(struct member *m, const struct coordinator_part *from)
 struct coordinator *coordinator_create(const struct coordinator_part *parts, size_t count, bool want_all, bool grows)
 {
     ASSERT(count >= 2);
-    ASSERT(count <= CHANGE_GROUPS_MAX);
+    ASSERT(count <= TWO_PHASE_GROUPS_MAX);
     struct coordinator *c = mem_zalloc(sizeof(*c));
     c->members = mem_zalloc(count * sizeof(*c->members));
     c->count = count;
@@ -87,7 +87,7 @@ struct coordinator *coordinator_create(const struct coordinator_part *parts, siz
     return c;
 }
 
-struct coordinator *coordinator_settle(uint32_t decider, uint64_t change, uint32_t group, uint64_t number)
+struct coordinator *coordinator_recover(uint32_t decider, uint64_t change, uint32_t group, uint64_t number)
 {
     struct coordinator *c = mem_zalloc(sizeof(*c));
     c->count = number == 0 ? 1 : 2;
@@ -99,7 +99,7 @@ struct coordinator *coordinator_settle(uint32_t decider, uint64_t change, uint32
     }
     c->change = change;
     c->settles = true;
-    c->phase = PHASE_ASK;
+    c->phase = PHASE_RESOLVE;
     return c;
 }
 
@@ -129,12 +129,13 @@ void coordinator_free(struct coordinator **c)
 /* ---- commands -------------------------------------------------------------------------------------------------- */
 
 /* The taken groups in the order of their TAKEs, each with sub numbers of its own. Returns the first one that is free. */
-static uint64_t number_changes(const struct coordinator *c, struct change_taken *taken)
+static uint64_t number_changes(const struct coordinator *c, struct two_phase_participant *taken)
 {
     uint64_t first_sub = 0;
     for (size_t i = c->count - 1; i > 0; i--) {
         const struct member *m = &c->members[i];
-        *taken++ = (struct change_taken){.group = m->group, .first_sub = (uint32_t)first_sub, .number = m->number};
+        *taken++ =
+            (struct two_phase_participant){.group = m->group, .first_sub = (uint32_t)first_sub, .number = m->number};
         first_sub += m->changes;
     }
     return first_sub;
@@ -142,18 +143,18 @@ static uint64_t number_changes(const struct coordinator *c, struct change_taken 
 
 static void decide_encode(const struct coordinator *c, struct buffer *out)
 {
-    struct change_decide d = {.taken_count = c->count - 1, .part = c->members[0].part};
+    struct two_phase_decide d = {.taken_count = c->count - 1, .part = c->members[0].part};
     d.first_sub = (uint32_t)number_changes(c, d.taken);
     d.facts.compares = view_of(c->compares.data, c->compares.size);
     d.facts.ops = view_of(c->ops.data, c->ops.size);
-    change_decide_encode(&d, out);
+    two_phase_decide_encode(&d, out);
 }
 
 static void outcome_encode(const struct coordinator *c, const struct member *m, struct buffer *out)
 {
-    struct change_outcome outcome;
-    change_outcome_of(&c->decision, m->group, m->number, &outcome);
-    change_outcome_encode(&outcome, out);
+    struct two_phase_finish outcome;
+    two_phase_finish_of(&c->decision, m->group, m->number, &outcome);
+    two_phase_finish_encode(&outcome, out);
 }
 
 /* The member that the next command is for; NULL: none. */
@@ -161,15 +162,15 @@ static struct member *next_member(struct coordinator *c)
 {
     struct member *m = NULL;
     switch (c->phase) {
-    case PHASE_TAKE:
+    case PHASE_PREPARE:
         m = &c->members[c->next];
         break;
     case PHASE_DECIDE:
-    case PHASE_ASK:
+    case PHASE_RESOLVE:
     case PHASE_DONE:
         m = &c->members[0];
         break;
-    case PHASE_OUTCOME:
+    case PHASE_FINISH:
         for (size_t i = 1; i < c->count; i++) {
             if (c->members[i].number != 0 && !c->members[i].informed && !c->members[i].proposed) {
                 return &c->members[i];
@@ -190,25 +191,25 @@ bool coordinator_next(struct coordinator *c, struct coordinator_command *out)
     }
     *out = (struct coordinator_command){.group = m->group, .place = (uint32_t)(m - c->members), .again = m->again};
     switch (c->phase) {
-    case PHASE_TAKE: {
-        const struct change_take take = {.change = c->change, .decider = c->members[0].group, .part = m->part};
-        out->op = COMMAND_TAKE;
+    case PHASE_PREPARE: {
+        const struct two_phase_prepare take = {.change = c->change, .decider = c->members[0].group, .part = m->part};
+        out->op = COMMAND_PREPARE;
         out->flags = c->flags;
-        change_take_encode(&take, &out->second);
+        two_phase_prepare_encode(&take, &out->second);
         break;
     }
     case PHASE_DECIDE:
         c->decide_proposed = true;
         out->op = COMMAND_DECIDE;
-        out->flags = m->part.kind == CHANGE_WIDE_LEASE ? COMMAND_WIDE : c->flags;
+        out->flags = m->part.kind == TWO_PHASE_WIDE_LEASE ? COMMAND_WIDE : c->flags;
         decide_encode(c, &out->second);
         break;
-    case PHASE_ASK:
-        out->op = COMMAND_ASK;
+    case PHASE_RESOLVE:
+        out->op = COMMAND_RESOLVE;
         out->number = (int64_t)c->change;
         break;
-    case PHASE_OUTCOME:
-        out->op = COMMAND_OUTCOME;
+    case PHASE_FINISH:
+        out->op = COMMAND_FINISH;
         outcome_encode(c, m, &out->second);
         break;
     case PHASE_DONE:
@@ -230,7 +231,7 @@ static enum effect effect_of(enum err error)
     switch (error) {
     case OK:
         return EFFECT_DONE;
-    case ERR_TAKEN:
+    case ERR_PREPARED:
     case ERR_OVERLOAD:
     case ERR_NO_LEADER:
     case ERR_NOT_LEADER:
@@ -266,9 +267,9 @@ static bool all_informed(const struct coordinator *c)
 /* The groups get the outcome. If there is none to inform, the change is over. */
 static void inform(struct coordinator *c)
 {
-    c->phase = PHASE_OUTCOME;
+    c->phase = PHASE_FINISH;
     if (all_informed(c)) {
-        c->phase = c->decision.state == CHANGE_COMMITTED ? PHASE_DONE : PHASE_OVER;
+        c->phase = c->decision.state == TWO_PHASE_COMMITTED ? PHASE_DONE : PHASE_OVER;
     }
 }
 
@@ -276,7 +277,7 @@ static void inform(struct coordinator *c)
 static void give_up(struct coordinator *c, enum err error)
 {
     answer(c, error);
-    c->decision = (struct change_decision){.change = c->change, .state = CHANGE_GIVEN_UP};
+    c->decision = (struct two_phase_decision){.change = c->change, .state = TWO_PHASE_ABORTED};
     inform(c);
 }
 
@@ -288,23 +289,23 @@ static struct view message_of(const struct result *result)
 
 static void taken(struct coordinator *c, struct member *m, const struct result *result)
 {
-    struct change_facts facts;
-    struct change_taken unused[CHANGE_GROUPS_MAX];
+    struct two_phase_checks facts;
+    struct two_phase_participant unused[TWO_PHASE_GROUPS_MAX];
     uint64_t number = 0;
-    enum err error = change_taken_decode(message_of(result), &number, &facts);
+    enum err error = two_phase_prepared_decode(message_of(result), &number, &facts);
     if (error != OK || number == 0) {
-        give_up(c, ERR_GIVEN_UP); /* the group asks */
+        give_up(c, ERR_ABORTED); /* the group asks */
         return;
     }
     m->number = number;
     m->changes = facts.changes;
     c->change = c->change == 0 ? number : c->change;
-    change_facts_join(&c->compares, &c->ops, &facts);
+    two_phase_checks_join(&c->compares, &c->ops, &facts);
     if (number_changes(c, unused) >
-        CHANGE_CHANGES_MAX * (m->part.kind == CHANGE_WIDE_LEASE ? COMMAND_WIDE_REVISIONS : 1)) {
+        TWO_PHASE_CHANGES_MAX * (m->part.kind == TWO_PHASE_WIDE_LEASE ? COMMAND_WIDE_REVISIONS : 1)) {
         give_up(c, ERR_TOO_MANY_OPS);
     } else if (c->stopped) {
-        give_up(c, ERR_GIVEN_UP);
+        give_up(c, ERR_ABORTED);
     } else if (--c->next == 0) {
         c->phase = PHASE_DECIDE;
     }
@@ -316,14 +317,14 @@ static bool decision_take(struct coordinator *c, const struct result *result)
     struct view message = message_of(result);
     buffer_free(&c->decision_bytes);
     buffer_append(&c->decision_bytes, message.data, message.size);
-    return change_decision_decode(view_of(c->decision_bytes.data, c->decision_bytes.size), &c->decision) == OK;
+    return two_phase_decision_decode(view_of(c->decision_bytes.data, c->decision_bytes.size), &c->decision) == OK;
 }
 
 /* A coordinator that settles a change may inform every group that the decision names. */
 static void learn_members(struct coordinator *c)
 {
-    const struct change_decision *d = &c->decision;
-    if (!c->settles || d->state != CHANGE_COMMITTED) {
+    const struct two_phase_decision *d = &c->decision;
+    if (!c->settles || d->state != TWO_PHASE_COMMITTED) {
         return;
     }
     struct member waiting = c->count > 1 ? c->members[1] : (struct member){0};
@@ -345,8 +346,8 @@ static void learn_members(struct coordinator *c)
 
 static void decided(struct coordinator *c, struct member *m, struct result **result)
 {
-    if (!decision_take(c, *result) || c->decision.state != CHANGE_COMMITTED) {
-        c->phase = PHASE_ASK;
+    if (!decision_take(c, *result) || c->decision.state != TWO_PHASE_COMMITTED) {
+        c->phase = PHASE_RESOLVE;
         return;
     }
     m->result = *result;
@@ -363,11 +364,11 @@ static void asked(struct coordinator *c, const struct result *result)
         return; /* ask again */
     }
     switch (c->decision.state) {
-    case CHANGE_GIVEN_UP:
-        answer(c, c->refusal != OK ? c->refusal : ERR_GIVEN_UP);
+    case TWO_PHASE_ABORTED:
+        answer(c, c->refusal != OK ? c->refusal : ERR_ABORTED);
         break;
-    case CHANGE_COMMITTED: /* but the decider's result is lost */
-    case CHANGE_OVER:
+    case TWO_PHASE_COMMITTED: /* but the decider's result is lost */
+    case TWO_PHASE_OVER:
         answer(c, ERR_TIMEOUT);
         break;
     }
@@ -375,7 +376,7 @@ static void asked(struct coordinator *c, const struct result *result)
     inform(c);
 }
 
-/* result NULL: another coordinator has ended this TAKE, and has the result. */
+/* result NULL: another coordinator has ended this PREPARE, and has the result. */
 static void informed(struct coordinator *c, struct member *m, struct result **result)
 {
     m->informed = true;
@@ -401,13 +402,14 @@ void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, s
     enum effect effect = effect_of(error);
     ASSERT(m->proposed);
     m->proposed = false;
-    m->again = effect == EFFECT_NONE || effect == EFFECT_UNKNOWN || (effect == EFFECT_REFUSED && c->phase >= PHASE_ASK);
+    m->again =
+        effect == EFFECT_NONE || effect == EFFECT_UNKNOWN || (effect == EFFECT_REFUSED && c->phase >= PHASE_RESOLVE);
     switch (c->phase) {
-    case PHASE_TAKE:
+    case PHASE_PREPARE:
         if (effect == EFFECT_DONE) {
             taken(c, m, *result);
         } else if (effect != EFFECT_NONE || c->stopped) {
-            give_up(c, effect == EFFECT_REFUSED && error != ERR_NOT_FOUND ? error : ERR_GIVEN_UP);
+            give_up(c, effect == EFFECT_REFUSED && error != ERR_NOT_FOUND ? error : ERR_ABORTED);
         }
         break;
     case PHASE_DECIDE:
@@ -415,17 +417,17 @@ void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, s
             decided(c, m, result);
         } else if (effect != EFFECT_NONE || c->stopped) {
             c->refusal = effect == EFFECT_REFUSED && error != ERR_DECIDED ? error : OK;
-            c->phase = PHASE_ASK;
+            c->phase = PHASE_RESOLVE;
         }
         break;
-    case PHASE_ASK:
+    case PHASE_RESOLVE:
         if (effect == EFFECT_DONE) {
             asked(c, *result);
         } else if (error == ERR_NOT_FOUND) { /* a group ends only when all have the outcomes of its decisions */
             give_up(c, ERR_TIMEOUT);
         }
         break;
-    case PHASE_OUTCOME:
+    case PHASE_FINISH:
         if (effect == EFFECT_DONE || error == ERR_DECIDED || error == ERR_NOT_FOUND) {
             informed(c, m, effect == EFFECT_DONE ? result : NULL);
         }
@@ -442,10 +444,10 @@ void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, s
 void coordinator_stop(struct coordinator *c)
 {
     c->stopped = true;
-    if ((c->phase == PHASE_TAKE && !c->members[c->next].proposed) || coordinator_decides_next(c)) {
-        give_up(c, ERR_GIVEN_UP);
+    if ((c->phase == PHASE_PREPARE && !c->members[c->next].proposed) || coordinator_decides_next(c)) {
+        give_up(c, ERR_ABORTED);
     } else if (c->phase == PHASE_DECIDE && !c->members[0].proposed) {
-        c->phase = PHASE_ASK;
+        c->phase = PHASE_RESOLVE;
     }
 }
 
@@ -493,7 +495,7 @@ uint32_t coordinator_group(const struct coordinator *c, size_t part)
 
 bool coordinator_is_committed(const struct coordinator *c)
 {
-    return c->decision.state == CHANGE_COMMITTED;
+    return c->decision.state == TWO_PHASE_COMMITTED;
 }
 
 bool coordinator_is_over(const struct coordinator *c)

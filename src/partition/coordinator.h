@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * coordinator.h: carries out one change over several groups (change.h). It says which command to propose in which group,
+ * coordinator.h: carries out one change over several groups (two_phase.h). It says which command to propose in which group,
  * and takes the answers.
  *
  * A coordinator may stop at any moment, with its node. The groups that it has taken then ask the decider, and a
- * coordinator without a client ends what was begun (coordinator_settle).
+ * coordinator without a client ends what was begun (coordinator_recover).
  *
- *   TAKE the highest group ... TAKE the second ──▶ DECIDE in the lowest ──▶ OUTCOME in all taken groups ──▶ DONE
- *          │ refused, or no answer                  │ no answer: ASK          ▲
+ *   PREPARE the highest group ... PREPARE the second ──▶ DECIDE in the lowest ──▶ FINISH in all taken groups ──▶ DONE
+ *          │ refused, or no answer                  │ no answer: RESOLVE          ▲
  *          └────────────────────────────────────────┴── given up ─────────────┘
  */
 #ifndef HOLDFAST_PARTITION_COORDINATOR_H
 #define HOLDFAST_PARTITION_COORDINATOR_H
 
-#include "change.h"
+#include "two_phase.h"
 #include "command.h"
 
 struct coordinator;
@@ -21,7 +21,7 @@ struct coordinator;
 /* The work of one group. Copied. */
 struct coordinator_part {
     uint32_t group;
-    struct change_part part;
+    struct two_phase_part part;
 };
 
 /* A command for the leader of a group. */
@@ -41,9 +41,9 @@ struct coordinator_command {
  * grows     the change may make the store larger
  */
 struct coordinator *coordinator_create(const struct coordinator_part *parts, size_t count, bool want_all, bool grows);
-/* Ends a change whose coordinator is silent. group and number: of the TAKE that waits; number 0: none, the decider has a
+/* Ends a change whose coordinator is silent. group and number: of the PREPARE that waits; number 0: none, the decider has a
  * decision that is not done. */
-struct coordinator *coordinator_settle(uint32_t decider, uint64_t change, uint32_t group, uint64_t number);
+struct coordinator *coordinator_recover(uint32_t decider, uint64_t change, uint32_t group, uint64_t number);
 void coordinator_free(struct coordinator **c);
 
 /* The next command to propose. False: wait for an answer, or it is over. */
@@ -62,7 +62,7 @@ void coordinator_stop(struct coordinator *c);
 /* Whether the client can have its answer. The coordinator may still have commands to propose. */
 bool coordinator_has_answer(const struct coordinator *c);
 /*
- * The answer for the client. OK: the change happened. ERR_GIVEN_UP: it did not, and may be tried again from the beginning.
+ * The answer for the client. OK: the change happened. ERR_ABORTED: it did not, and may be tried again from the beginning.
  * ERR_TIMEOUT: not known, or the results are lost. Others: the refusal of a group, with no effect.
  */
 enum err coordinator_error(const struct coordinator *c);

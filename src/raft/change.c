@@ -197,7 +197,7 @@ static enum err may_change(const struct raft *r, uint64_t expected_index)
 
 static void propose(struct raft *r, struct configuration *next)
 {
-    next->removed_count = r->further_group ? 0 : next->removed_count;
+    next->removed_count = r->data_group ? 0 : next->removed_count;
     membership_propose(r, next);
 }
 

@@ -106,7 +106,7 @@ void election_init(struct raft *r, bool restarted)
     r->vote_from_us = restarted ? r->now_us + r->election_timeout_us : 0;
     /* A replica that a move has just added votes only when a leader has filled it. That leader has its new answers then,
      * which promise nothing. */
-    if (r->further_group && !r->leader_lease && r->voting_suspended && r->log.last_index == 0) {
+    if (r->data_group && !r->leader_lease && r->voting_suspended && r->log.last_index == 0) {
         r->vote_from_us = 0;
     }
 }

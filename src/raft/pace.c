@@ -91,13 +91,13 @@ void pace_member_serves(struct raft *r, uint64_t member)
 
 void pace_plan_heartbeat(const struct raft *r, struct progress *p)
 {
-    bool needed = r->has_leases || r->leader_lease || r->partitioned || r->further_group;
+    bool needed = r->has_leases || r->leader_lease || r->partitioned || r->data_group;
     if (needed || p->match_index < r->log.last_index || p->sent_round < r->read_round ||
         p->acked_sent_us < p->sent_us) {
         p->idle_from_us = r->now_us + r->election_timeout_us;
     }
     if (r->now_us < p->idle_from_us) {
-        p->heartbeat_due_us = r->now_us + r->heartbeat_us - (r->further_group ? r->now_us % r->heartbeat_us : 0);
+        p->heartbeat_due_us = r->now_us + r->heartbeat_us - (r->data_group ? r->now_us % r->heartbeat_us : 0);
         return;
     }
     /* All idle members are due at the same multiple of the interval, so the leader wakes once. The last heartbeat keeps

@@ -230,7 +230,7 @@ static void received_old(struct raft *r, const struct raft_message *m)
     case RAFT_SEQUENCE_REPLY:
     case RAFT_READ_REVISION:
     case RAFT_READ_REVISION_REPLY:
-    case RAFT_BUNDLE:
+    case RAFT_BATCH:
     case RAFT_RELAY:
         break;
     }
@@ -300,7 +300,7 @@ static void received(struct raft *r, const struct raft_message *m, struct raft_e
     case RAFT_SEQUENCE_REPLY:
     case RAFT_READ_REVISION:
     case RAFT_READ_REVISION_REPLY:
-    case RAFT_BUNDLE:
+    case RAFT_BATCH:
     case RAFT_RELAY:
         break; /* handled by the raft actors, not by the core */
     }
@@ -486,7 +486,7 @@ struct raft *raft_create(const struct raft_boot *boot)
     r->idle_heartbeat_us = raft_max(r->heartbeat_us, (uint64_t)boot->idle_heartbeat_ms * 1000);
     r->pace_us = boot->pace_us;
     r->pace_deadline_us = UINT64_MAX;
-    r->further_group = boot->further_group;
+    r->data_group = boot->data_group;
     r->disk.stall_us = (uint64_t)boot->disk_stall_ms * 1000;
     r->disk.expected_us = boot->now_us;
     r->leader_lease = boot->leader_lease;
@@ -527,7 +527,7 @@ struct raft *raft_create(const struct raft_boot *boot)
     return r;
 }
 
-void raft_rest(struct raft *r)
+void raft_release_idle(struct raft *r)
 {
     raft_log_evict(&r->log, raft_min(r->last_applied, r->log.durable_index), 0);
 }

@@ -300,7 +300,7 @@ struct raft {
     bool voting_suspended;
     bool hard_state_dirty;
     bool leader_lease, vote_guard; /* settings */
-    bool further_group;            /* setting; struct raft_boot */
+    bool data_group;               /* setting; struct raft_boot */
     bool leader_heard;             /* election.c: a leader was heard since the last flush */
     bool lease_given_up;           /* leader_lease.c: this leader has no lease for the rest of its term */
     uint64_t hard_state_sequence;  /* the persist that carries the hard state as it is now */

@@ -425,7 +425,7 @@ enum err db_set_cache(struct db *db, uint64_t kib)
     return db_execute(db, pragma);
 }
 
-void db_rest(struct db *db)
+void db_release_idle(struct db *db)
 {
     (void)sqlite3_db_release_memory(db->handle);
     write_gather_free(&db->gather);

@@ -120,7 +120,7 @@ void db_close(struct db *db);
 /* Sets the limit of the cache, and frees the unchanged pages beyond it. ERR_IO, ERR_CORRUPT. */
 MUST_USE enum err db_set_cache(struct db *db, uint64_t kib);
 /* Frees cached pages. */
-void db_rest(struct db *db);
+void db_release_idle(struct db *db);
 
 /* Removes a database that no process has open, with its -wal, -shm and -journal. A missing file is no error. ERR_IO. */
 MUST_USE enum err db_files_remove(const char *path);

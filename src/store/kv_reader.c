@@ -116,9 +116,9 @@ static enum err hold(struct kv_reader *r)
     return error;
 }
 
-void kv_reader_rest(struct kv_reader *r)
+void kv_reader_release_idle(struct kv_reader *r)
 {
-    db_rest(&r->db);
+    db_release_idle(&r->db);
     buffer_free(&r->history_row);
 }
 

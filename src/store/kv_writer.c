@@ -527,9 +527,9 @@ enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more)
     return db_give_back(&w->db, scarce, more);
 }
 
-void kv_writer_rest(struct kv_writer *w)
+void kv_writer_release_idle(struct kv_writer *w)
 {
-    db_rest(&w->db);
+    db_release_idle(&w->db);
 }
 
 uint64_t kv_writer_commit_pages(const struct kv_writer *w)

@@ -452,9 +452,9 @@ enum err log_db_sync_mark(struct log_db *db)
     return log_db_note(db, error);
 }
 
-void log_db_rest(struct log_db *db)
+void log_db_release_idle(struct log_db *db)
 {
-    db_rest(&db->db);
+    db_release_idle(&db->db);
 }
 
 void log_db_figures(struct log_db *db, struct db_figures *out)

@@ -73,7 +73,7 @@ static void set_reserve(struct space *s, uint64_t bytes)
 }
 
 /* The size that the reserve should have now. */
-static uint64_t wanted_reserve(const struct space *s, bool starting, const struct space_facts *now)
+static uint64_t wanted_reserve(const struct space *s, bool starting, const struct disk_usage *now)
 {
     uint64_t enough = s->low_space_bytes + s->low_space_bytes / LOW_END_PART;
     if (now->reserve_bytes >= s->reserve_bytes / RESERVE_KEEP_PART && now->free_bytes < s->reserve_bytes / 2) {
@@ -89,15 +89,15 @@ static uint64_t wanted_reserve(const struct space *s, bool starting, const struc
     return now->reserve_bytes;
 }
 
-static enum err measure(const struct space *s, struct space_facts *out)
+static enum err measure(const struct space *s, struct disk_usage *out)
 {
     enum err error = host_free_bytes(s->data_dir, &out->free_bytes);
     return error == OK ? host_reserve_size(s->reserve_path, &out->reserve_bytes) : error;
 }
 
-enum err space_look(struct space *s, bool starting, struct space_facts *out)
+enum err space_look(struct space *s, bool starting, struct disk_usage *out)
 {
-    struct space_facts now = {0};
+    struct disk_usage now = {0};
     enum err error = measure(s, &now);
     if (error != OK) {
         return error;

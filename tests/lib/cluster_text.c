@@ -94,7 +94,7 @@ static const char *type_text(enum raft_message_type type)
     case RAFT_READ_REVISION:
         return "read_revision";
     case RAFT_READ_REVISION_REPLY:
-    case RAFT_BUNDLE:
+    case RAFT_BATCH:
     case RAFT_RELAY:
         return "read_revision_reply";
     }
@@ -166,7 +166,7 @@ void cluster_print_message(struct buffer *out, const struct raft_message *m)
     case RAFT_SEQUENCE_REPLY:
     case RAFT_READ_REVISION:
     case RAFT_READ_REVISION_REPLY:
-    case RAFT_BUNDLE:
+    case RAFT_BATCH:
     case RAFT_RELAY:
         break;
     }

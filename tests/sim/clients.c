@@ -259,7 +259,7 @@ static void take_reply(struct sim_client *c, const struct client_reply *reply, u
     } else {
         history_unknown(c->s.history, slot->op);
     }
-    bool answered = reply->error == OK && reply->result->error != ERR_TAKEN;
+    bool answered = reply->error == OK && reply->result->error != ERR_PREPARED;
     slot_idle(c, slot, answered ? reply->result : NULL, now_us);
 }
 
@@ -356,7 +356,7 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_SESSION:
     case CLIENT_PASSWORD:
     case CLIENT_WALL_CLOCK:
-    case CLIENT_SETTLE:
+    case CLIENT_RECOVER:
     case CLIENT_COMPACTED:
         break;
     case CLIENT_GROUPS:

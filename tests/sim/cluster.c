@@ -86,8 +86,8 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
     checks_sent(groups_checks_of(c, m), node, m);
     groups_sent(c, node, m);
     whole_sent(c, m);
-    if (c->story.sent != NULL) {
-        c->story.sent(c, to, m);
+    if (c->scenario_state.sent != NULL) {
+        c->scenario_state.sent(c, to, m);
     }
 }
 
@@ -549,7 +549,7 @@ void cluster_start_node(struct cluster *c, size_t node)
         actor_start(a->peers[i]);
     }
     if (a->groups != NULL) {
-        actor_start(a->courier);
+        actor_start(a->batcher);
         actor_start(a->groups);
     }
     actor_start(a->raft);

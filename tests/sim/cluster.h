@@ -104,7 +104,7 @@ struct cluster {
         uint32_t kind;
         uint64_t pause_us;
         struct raft_message kept;
-    } story;
+    } scenario_state;
 
     bool failed;
     char failure[CLUSTER_TEXT_MAX];

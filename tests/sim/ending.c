@@ -26,7 +26,7 @@ static bool clients_finished(const struct cluster *c)
         if (m->state != MACHINE_RUNNING) {
             return false;
         }
-        size_t spans = c->groups != NULL ? GROUPS_SPAN_CLIENTS : 0;
+        size_t spans = c->groups != NULL ? GROUPS_MULTI_CLIENTS : 0;
         for (size_t k = 0; k + spans < m->actors->client_count; k++) {
             if (!client_finished(m->actors->clients[k])) {
                 return false;

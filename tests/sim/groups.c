@@ -7,10 +7,10 @@
 #include "api/rpc/rpc_kv.h"
 #include "node/apply/apply_actor.h"
 #include "node/consensus/raft_actor.h"
-#include "node/groups/courier_actor.h"
+#include "node/groups/batcher_actor.h"
 #include "node/groups/groups_actor.h"
 #include "node/relay/relay_actor.h"
-#include "node/span/span_actor.h"
+#include "node/multi/multi_actor.h"
 #include "whole.h"
 
 #include <stdio.h>
@@ -104,21 +104,21 @@ static struct sim_group *group_of(struct cluster *c, uint32_t number)
 
 /* ---- nodes ------------------------------------------------------------------------------------------- */
 
-/* The span actor is the last client, as in a real node. Without `whole`, a->span stays empty: the simulated watchers ask the
+/* The multi actor is the last client, as in a real node. Without `whole`, a->span stays empty: the simulated watchers ask the
  * groups themselves. */
-static void create_span(struct cluster *c, size_t node, const struct peer_hello *hello)
+static void create_multi(struct cluster *c, size_t node, const struct peer_hello *hello)
 {
     struct machine *m = &c->machines[node];
     struct node_actors *a = m->actors;
-    struct actor *span = span_actor_create(a->client_count + 1, &m->config, a);
-    a->span = c->whole != NULL ? span : NULL;
+    struct actor *multi = multi_actor_create(a->client_count + 1, &m->config, a);
+    a->multi = c->whole != NULL ? multi : NULL;
     const struct relay_actor_settings relay = {.client_index = a->client_count++,
                                                .config = &m->config,
                                                .hello = *hello,
                                                .pair_bytes = rpc_range_pair_size,
                                                .actors = a};
     a->relay = a->clients[relay.client_index] = relay_actor_create(&relay);
-    a->clients[a->client_count++] = span;
+    a->clients[a->client_count++] = multi;
 }
 
 void groups_create(struct cluster *c, size_t node, const struct peer_hello *hello)
@@ -144,7 +144,7 @@ void groups_create(struct cluster *c, size_t node, const struct peer_hello *hell
         };
         a->clients[a->client_count++] = client_create(&settings);
     }
-    create_span(c, node, hello);
+    create_multi(c, node, hello);
     const struct groups_actor_settings settings = {.config = &m->config,
                                                    .seed = random_next(&c->random),
                                                    .hello = *hello,
@@ -153,7 +153,7 @@ void groups_create(struct cluster *c, size_t node, const struct peer_hello *hell
                                                    .unbounded = c->whole == NULL,
                                                    .retired = &m->retired};
     a->threads[GROUP_RAFT] = actor_thread_create("raft-groups");
-    a->courier = courier_actor_create(&m->config, hello->member_id, a);
+    a->batcher = batcher_actor_create(&m->config, hello->member_id, a);
     group_links_init(&m->running, a);
     a->groups = groups_actor_create(&settings);
 }
@@ -179,7 +179,7 @@ struct checks *groups_checks_of(struct cluster *c, const struct msg *m)
     default: /* the rules do not concern the others */
         break;
     }
-    return group == GROUP_DEFAULT || group == GROUP_COURIER ? &c->checks : &group_of(c, group)->checks;
+    return group == GROUP_DEFAULT || group == GROUP_BATCHER ? &c->checks : &group_of(c, group)->checks;
 }
 
 /* The log actor has read the log of a group: the node takes part in the group from now on. */

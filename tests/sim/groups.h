@@ -36,7 +36,7 @@ struct sim_groups {
     struct placements placements;
 };
 
-#define GROUPS_SPAN_CLIENTS 2 /* the last clients of a node: the relay and the span actor */
+#define GROUPS_MULTI_CLIENTS 2 /* the last clients of a node: the relay and the multi actor */
 
 /* The nodes run so many groups beside group 0. Call it before a node runs. */
 void groups_use(struct cluster *c, size_t count);

@@ -2,7 +2,7 @@
 /* history.c: see history.h. */
 #include "history.h"
 
-#include "change.h"
+#include "two_phase.h"
 #include "command.h"
 
 #include <stdarg.h>
@@ -238,7 +238,7 @@ static void judge_taken(struct history *h, struct history_op *op)
     uint64_t index = model_index_of(m, op->origin, op->request_id);
     op->outcome = HISTORY_NOT;
     h->not_done++;
-    if (index == 0 || strstr(m->entries[index - 1].answer, err_text(ERR_TAKEN)) == NULL) {
+    if (index == 0 || strstr(m->entries[index - 1].answer, err_text(ERR_PREPARED)) == NULL) {
         history_fail(h, op, "refused because of a change over several groups, but no such change holds the group");
     }
 }
@@ -249,7 +249,7 @@ void history_answer(struct history *h, size_t at, const struct result *result, i
     struct history_op *op = &h->ops[at];
     ASSERT(op->outcome == HISTORY_PENDING);
     op->return_us = now_us;
-    if (result->error == ERR_TAKEN) {
+    if (result->error == ERR_PREPARED) {
         judge_taken(h, op);
         return;
     }
@@ -313,9 +313,9 @@ void history_unknown(struct history *h, size_t at)
 static int64_t revision_of(const struct history *h, const struct entry *e, const struct command *at)
 {
     struct command inner;
-    struct change_outcome o;
-    bool ends = command_decode(at->inner, &inner) == OK && inner.op == COMMAND_OUTCOME &&
-                change_outcome_decode(inner.second, &o) == OK && o.committed;
+    struct two_phase_finish o;
+    bool ends = command_decode(at->inner, &inner) == OK && inner.op == COMMAND_FINISH &&
+                two_phase_finish_decode(inner.second, &o) == OK && o.committed;
     return ends && h->checks->model.entries[e->index - 2].revision < o.revision ? o.revision : at->revision;
 }
 
@@ -324,7 +324,7 @@ static bool is_of_change(const struct entry *e)
     uint8_t op = 0;
     uint32_t key_size = 0;
     command_peek(e->data, &op, &key_size);
-    return op == COMMAND_TAKE || op == COMMAND_DECIDE || op == COMMAND_OUTCOME || op == COMMAND_ASK ||
+    return op == COMMAND_PREPARE || op == COMMAND_DECIDE || op == COMMAND_FINISH || op == COMMAND_RESOLVE ||
            op == COMMAND_DONE || op == COMMAND_LEASE_EXPIRE ||
            (op == COMMAND_COMPACT && command_takes_revision(e->data));
 }

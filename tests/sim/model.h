@@ -10,7 +10,7 @@
  *     model.c        entries in order, and the state after each
  *     model_store.c  keys, leases, compaction: the meaning of commands
  *     model_txn.c    transactions
- *     model_change.c changes over several groups
+ *     model_two_phase.c changes over several groups
  *
  * Rules. Breaking one is a failure of the system under test:
  *  1. All nodes commit the same entry at an index, for ever (State Machine Safety, Raft section 5).
@@ -91,7 +91,7 @@ struct model {
     uint64_t cluster_time_us;
     uint64_t map_version;       /* of the partition map; 0: none */
     struct partition_map first; /* the first one, which says which keys group 0 serves */
-    int64_t taken;              /* the number of the TAKE that holds the group; 0: it is free */
+    int64_t taken;              /* the number of the PREPARE that holds the group; 0: it is free */
     struct model_change *changes;
     size_t change_count, change_capacity;
     uint64_t change_forgotten; /* the greatest name of those that were forgotten */

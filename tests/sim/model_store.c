@@ -300,7 +300,7 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
         return true;
     }
     if (is_held(m, &c)) {
-        answer_text_error(answer, m->revision, ERR_TAKEN);
+        answer_text_error(answer, m->revision, ERR_PREPARED);
         return true;
     }
     if (stamped && c.cluster_time_us > m->cluster_time_us) {
@@ -341,10 +341,10 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
         answer_text_head(answer, m->revision, 0, false, false);
         return true;
     case COMMAND_AT:
-    case COMMAND_TAKE:
+    case COMMAND_PREPARE:
     case COMMAND_DECIDE:
-    case COMMAND_OUTCOME:
-    case COMMAND_ASK:
+    case COMMAND_FINISH:
+    case COMMAND_RESOLVE:
     case COMMAND_TRANSFER:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:

@@ -424,8 +424,8 @@ static void run_handlers(struct runner *r, struct actor *a)
     if (a->ops->flush != NULL && !a->stopped) {
         a->ops->flush(a->self, node_clock_at(n, runner_exact_us(r)));
     }
-    if (a->ops->rest != NULL && !a->stopped && ++a->rounds % REST_EVERY_ROUNDS == 0) {
-        a->ops->rest(a->self);
+    if (a->ops->release_idle != NULL && !a->stopped && ++a->rounds % REST_EVERY_ROUNDS == 0) {
+        a->ops->release_idle(a->self);
     }
 }
 

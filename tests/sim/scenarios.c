@@ -63,7 +63,7 @@ static void calm(struct cluster *c)
     net_heal_all(c->net);
     net_set_faults(c->net, &links);
     runner_set_pace(c->runner, &pace);
-    c->story.sent = c->story.lasts ? c->story.sent : NULL;
+    c->scenario_state.sent = c->scenario_state.lasts ? c->scenario_state.sent : NULL;
     c->dies_at_installs = false;
     c->loses_files = false;
 }
@@ -208,17 +208,18 @@ size_t stage_leader_of(const struct cluster *c, size_t group)
 
 static void hold_up(struct cluster *c, struct actor *to, const struct msg *m)
 {
-    if (m->kind == c->story.kind && to != actor_self() && random_below(&c->random, c->story.count) == 0) {
-        runner_pause_actor(to, runner_exact_us(c->runner) + c->story.pause_us);
+    if (m->kind == c->scenario_state.kind && to != actor_self() &&
+        random_below(&c->random, c->scenario_state.count) == 0) {
+        runner_pause_actor(to, runner_exact_us(c->runner) + c->scenario_state.pause_us);
     }
 }
 
 void stage_hold_up(struct cluster *c, uint32_t kind, size_t one_in, uint64_t ms)
 {
-    c->story.sent = hold_up;
-    c->story.kind = kind;
-    c->story.count = one_in;
-    c->story.pause_us = ms * 1000;
+    c->scenario_state.sent = hold_up;
+    c->scenario_state.kind = kind;
+    c->scenario_state.count = one_in;
+    c->scenario_state.pause_us = ms * 1000;
 }
 
 bool stage_leads(const struct cluster *c, size_t node)

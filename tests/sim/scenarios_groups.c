@@ -397,25 +397,25 @@ static void trap_42_call_sent_twice(struct cluster *c)
                  "some answers arrive, and some are lost");
 }
 
-#define STORY(name, machines, founders, heal_after_s, prepare)                              \
+#define SCENARIO(name, machines, founders, heal_after_s, prepare)                           \
     {                                                                                       \
 #name, machines, founders, machines, heal_after_s, 500, 30000, false, prepare, name \
     }
 
 const struct scenario scenarios_groups[] = {
-    STORY(groups_begin, 3, 3, POLICY_HEAL_NEVER, prepare_groups),
-    STORY(groups_follow_the_members, 5, 3, POLICY_HEAL_NEVER, prepare_slow),
-    STORY(a_group_heals_itself, 5, 5, 3, prepare_slow),
-    STORY(leaders_spread, 3, 3, POLICY_HEAL_NEVER, prepare_slow),
-    STORY(replicas_leave_and_return, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
-    STORY(a_returned_replica_is_silent, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
+    SCENARIO(groups_begin, 3, 3, POLICY_HEAL_NEVER, prepare_groups),
+    SCENARIO(groups_follow_the_members, 5, 3, POLICY_HEAL_NEVER, prepare_slow),
+    SCENARIO(a_group_heals_itself, 5, 5, 3, prepare_slow),
+    SCENARIO(leaders_spread, 3, 3, POLICY_HEAL_NEVER, prepare_slow),
+    SCENARIO(replicas_leave_and_return, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
+    SCENARIO(a_returned_replica_is_silent, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     {"removals_by_an_old_report", 5, 1, 1, 2, 500, 30000, false, prepare_two, removals_by_an_old_report},
-    STORY(a_removal_meets_a_shrinking_group, 3, 3, POLICY_HEAL_NEVER, prepare_two),
-    STORY(idle_groups_share_heartbeats, 3, 3, POLICY_HEAL_NEVER, prepare_idle),
-    STORY(trap_1_late_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),
-    STORY(trap_2_unconfirmed_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),
-    STORY(trap_3_deposed_leader_reads, 5, 5, POLICY_HEAL_NEVER, prepare_apart),
-    STORY(trap_7_bound_not_committed, 5, 5, POLICY_HEAL_NEVER, prepare_apart),
-    STORY(trap_42_call_sent_twice, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
+    SCENARIO(a_removal_meets_a_shrinking_group, 3, 3, POLICY_HEAL_NEVER, prepare_two),
+    SCENARIO(idle_groups_share_heartbeats, 3, 3, POLICY_HEAL_NEVER, prepare_idle),
+    SCENARIO(trap_1_late_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),
+    SCENARIO(trap_2_unconfirmed_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_apart),
+    SCENARIO(trap_3_deposed_leader_reads, 5, 5, POLICY_HEAL_NEVER, prepare_apart),
+    SCENARIO(trap_7_bound_not_committed, 5, 5, POLICY_HEAL_NEVER, prepare_apart),
+    SCENARIO(trap_42_call_sent_twice, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
 };
 const size_t scenarios_groups_count = ARRAY_COUNT(scenarios_groups);

@@ -177,26 +177,26 @@ static void acknowledgement_forgotten(struct cluster *c)
     stage_wait(c, all_vote, 3, 60000, "all vote again");
 }
 
-#define STORY(name, machines, play)                                         \
+#define SCENARIO(name, machines, play)                                      \
     {                                                                       \
         name, machines, machines, machines, 3, 200, 3000, false, NULL, play \
     }
 
 const struct scenario scenarios_losses[] = {
-    STORY("log_lost", 3, log_lost),
-    STORY("log_lost_of_five", 5, log_lost),
-    STORY("log_and_mark_lost", 3, log_and_mark_lost),
-    STORY("log_and_mark_lost_of_five", 5, log_and_mark_lost),
-    STORY("table_lost", 3, table_lost),
-    STORY("table_lost_of_five", 5, table_lost),
-    STORY("mark_lost", 3, mark_lost),
-    STORY("log_older", 3, log_older),
-    STORY("table_older", 3, table_older),
-    STORY("disk_older", 3, disk_older),
-    STORY("disk_older_of_five", 5, disk_older),
-    STORY("disk_older_of_one_start", 3, disk_older_of_one_start),
-    STORY("acknowledgement_taken_back", 3, acknowledgement_taken_back),
-    STORY("acknowledgement_and_witness", 3, acknowledgement_and_witness),
-    STORY("acknowledgement_forgotten", 3, acknowledgement_forgotten),
+    SCENARIO("log_lost", 3, log_lost),
+    SCENARIO("log_lost_of_five", 5, log_lost),
+    SCENARIO("log_and_mark_lost", 3, log_and_mark_lost),
+    SCENARIO("log_and_mark_lost_of_five", 5, log_and_mark_lost),
+    SCENARIO("table_lost", 3, table_lost),
+    SCENARIO("table_lost_of_five", 5, table_lost),
+    SCENARIO("mark_lost", 3, mark_lost),
+    SCENARIO("log_older", 3, log_older),
+    SCENARIO("table_older", 3, table_older),
+    SCENARIO("disk_older", 3, disk_older),
+    SCENARIO("disk_older_of_five", 5, disk_older),
+    SCENARIO("disk_older_of_one_start", 3, disk_older_of_one_start),
+    SCENARIO("acknowledgement_taken_back", 3, acknowledgement_taken_back),
+    SCENARIO("acknowledgement_and_witness", 3, acknowledgement_and_witness),
+    SCENARIO("acknowledgement_forgotten", 3, acknowledgement_forgotten),
 };
 const size_t scenarios_losses_count = ARRAY_COUNT(scenarios_losses);

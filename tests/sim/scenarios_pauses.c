@@ -4,7 +4,7 @@
  * a merge, a move or a transaction writes, and for each role, the node with this role is killed at that entry. No client of
  * another node may wait for more than a second, including its repeated calls. The rules of whole.h judge the answers.
  */
-#include "change.h"
+#include "two_phase.h"
 #include "placement.h"
 #include "scenarios.h"
 #include "transfer.h"
@@ -35,7 +35,7 @@ struct step {
 };
 #define LAST_IMPORT 100
 
-struct story {
+struct scenario_state {
     struct step step;
     enum role role;
     uint32_t source, target;
@@ -63,7 +63,7 @@ static size_t leader_of(const struct cluster *c, uint32_t group)
     return node;
 }
 
-static bool has_role(const struct cluster *c, const struct story *s, const struct entry *e, size_t node)
+static bool has_role(const struct cluster *c, const struct scenario_state *s, const struct entry *e, size_t node)
 {
     switch (s->role) {
     case SEQUENCER:
@@ -82,7 +82,7 @@ static bool has_role(const struct cluster *c, const struct story *s, const struc
     return false;
 }
 
-static bool is_step(struct story *s, uint32_t group, const struct entry *e)
+static bool is_step(struct scenario_state *s, uint32_t group, const struct entry *e)
 {
     struct command command;
     struct transfer_step transfer;
@@ -102,7 +102,7 @@ static bool is_step(struct story *s, uint32_t group, const struct entry *e)
         partition_map_free(&map);
         return found;
     }
-    return group == (command.op == COMMAND_TAKE || command.op == COMMAND_OUTCOME ? s->source : s->target);
+    return group == (command.op == COMMAND_PREPARE || command.op == COMMAND_FINISH ? s->source : s->target);
 }
 
 static void call_kill(void *context, uint64_t node)
@@ -110,7 +110,7 @@ static void call_kill(void *context, uint64_t node)
     stage_crash(context, (size_t)node);
 }
 
-static void look_at(struct cluster *c, struct story *s, uint32_t group, const struct entries *entries)
+static void look_at(struct cluster *c, struct scenario_state *s, uint32_t group, const struct entries *entries)
 {
     for (size_t i = 0; entries != NULL && i < entries->count && s->armed; i++) {
         const struct entry *e = &entries->items[i];
@@ -131,9 +131,9 @@ static void look_at(struct cluster *c, struct story *s, uint32_t group, const st
 
 static void on_sent(struct cluster *c, struct actor *to, const struct msg *m)
 {
-    struct story *s = c->story.state;
+    struct scenario_state *s = c->scenario_state.state;
     if (m->kind == CLIENT_GROUPS) {
-        runner_keep_order(to); /* the span actor has a map before the requests that clients route by it */
+        runner_keep_order(to); /* the multi actor has a map before the requests that clients route by it */
     } else if (m->kind == s->moment && m->kind == LOG_PERSIST) {
         look_at(c, s, ((const struct log_persist *)m)->group, ((const struct log_persist *)m)->persist.entries);
     } else if (m->kind == s->moment && m->kind == APPLY_ENTRIES) {
@@ -141,7 +141,7 @@ static void on_sent(struct cluster *c, struct actor *to, const struct msg *m)
     }
 }
 
-static void arm(struct cluster *c, struct story *s, struct step step, enum role role)
+static void arm(struct cluster *c, struct scenario_state *s, struct step step, enum role role)
 {
     log_event(LOG_NOTICE, "next kill", "op=%d detail=%u role=%d", (int)step.op, step.detail, (int)role);
     s->step = step;
@@ -157,7 +157,7 @@ static void arm(struct cluster *c, struct story *s, struct step step, enum role 
 
 static bool has_killed(const struct cluster *c, size_t unused)
 {
-    const struct story *s = c->story.state;
+    const struct scenario_state *s = c->scenario_state.state;
     UNUSED(unused);
     return !s->armed;
 }
@@ -175,7 +175,7 @@ static void expect_short_pauses(struct cluster *c)
     }
 }
 
-static void survive(struct cluster *c, const struct story *s, size_t partitions)
+static void survive(struct cluster *c, const struct scenario_state *s, size_t partitions)
 {
     stage_wait(c, has_killed, 0, WAIT_MS, "the step is reached");
     stage_pass(c, DEAD_MS);
@@ -216,14 +216,14 @@ static void prepare(struct cluster *c)
     }
 }
 
-static void begin(struct cluster *c, struct story *s)
+static void begin(struct cluster *c, struct scenario_state *s)
 {
-    *s = (struct story){.source = SOURCE_GROUP, .target = SOURCE_GROUP, .nodes = SOURCE_NODES};
+    *s = (struct scenario_state){.source = SOURCE_GROUP, .target = SOURCE_GROUP, .nodes = SOURCE_NODES};
     stage_start(c, 0, NODES);
     stage_settle(c, NODES);
     stage_wait(c, rests, 4, WAIT_MS, "all groups run");
-    c->story.state = s;
-    c->story.sent = on_sent;
+    c->scenario_state.state = s;
+    c->scenario_state.sent = on_sent;
     c->whole->insists = true;
 }
 
@@ -232,12 +232,12 @@ static void end(struct cluster *c)
     stage_pass(c, 2000); /* a call without an answer counts when it times out */
     expect_short_pauses(c);
     c->whole->insists = false;
-    c->story.sent = NULL;
-    c->story.state = NULL;
+    c->scenario_state.sent = NULL;
+    c->scenario_state.state = NULL;
 }
 
 /* Splits the source group, or merges the new group back into it. */
-static void reshape(struct cluster *c, struct story *s, bool splits)
+static void reshape(struct cluster *c, struct scenario_state *s, bool splits)
 {
     char problem[PARTITION_PROBLEM_MAX];
     char key[8];
@@ -269,7 +269,7 @@ static void kill_in_transfers(struct cluster *c, enum role role)
         {COMMAND_TRANSFER, LAST_IMPORT},     {COMMAND_TRANSFER, TRANSFER_ADOPT},  {COMMAND_MAP, TRANSFER_CLEANING},
         {COMMAND_TRANSFER, TRANSFER_END},    {COMMAND_MAP, TRANSFER_NONE},        {COMMAND_TRANSFER, TRANSFER_DROP},
     };
-    struct story s;
+    struct scenario_state s;
     begin(c, &s);
     for (size_t i = 0; i < 2 * ARRAY_COUNT(steps) - 1 && !c->failed; i++) { /* a merge has no DROP */
         reshape(c, &s, i % 2 == 0);
@@ -299,7 +299,7 @@ static void kill_in_moves(struct cluster *c)
 {
     static const struct step steps[] = {{COMMAND_MAP, TRANSFER_NONE}, {0, 0}, {0, 1}, {0, 2}, {0, 3}};
     static const enum role roles[] = {SEQUENCER, SOURCE_LEADER, NEW_VOTER};
-    struct story s;
+    struct scenario_state s;
     begin(c, &s);
     for (size_t i = 0; i < ARRAY_COUNT(steps) * ARRAY_COUNT(roles) && !c->failed; i++) {
         s.nodes = s.nodes == SOURCE_NODES ? TARGET_NODES : SOURCE_NODES;
@@ -312,9 +312,9 @@ static void kill_in_moves(struct cluster *c)
 
 static void kill_in_transactions(struct cluster *c)
 {
-    static const enum command_op ops[] = {COMMAND_TAKE, COMMAND_DECIDE, COMMAND_OUTCOME, COMMAND_DONE};
+    static const enum command_op ops[] = {COMMAND_PREPARE, COMMAND_DECIDE, COMMAND_FINISH, COMMAND_DONE};
     static const enum role roles[] = {SEQUENCER, SOURCE_LEADER, TARGET_LEADER, COORDINATOR, FOLLOWER};
-    struct story s;
+    struct scenario_state s;
     begin(c, &s);
     s.target = SOURCE_GROUP - 1;
     for (size_t i = 0; i < ARRAY_COUNT(ops) * ARRAY_COUNT(roles) && !c->failed; i++) {
@@ -327,7 +327,7 @@ static void kill_in_transactions(struct cluster *c)
 /* No node dies, but the next transaction always waits for the groups. Other writes get their turn, and so does a split. */
 static void transactions_never_end(struct cluster *c)
 {
-    struct story s;
+    struct scenario_state s;
     begin(c, &s);
     c->whole->think_us_max = 100;
     c->whole->weights[WHOLE_TXN] = 20;

@@ -7,7 +7,7 @@
 #include "scenarios.h"
 #include "whole.h"
 
-#include "change.h"
+#include "two_phase.h"
 #include "node/apply/apply_actor.h"
 
 #include <stdio.h>
@@ -164,10 +164,10 @@ static void lose_decider_during_take(struct cluster *c, struct actor *to, const 
     struct command step;
     if (m->kind == RAFT_PROPOSE && to != actor_self() &&
         command_decode(command_innermost(bytes_view(&((const struct raft_propose *)m)->command)), &step) == OK &&
-        step.op == COMMAND_TAKE) {
+        step.op == COMMAND_PREPARE) {
         runner_pause_actor(to, runner_exact_us(c->runner) + 500000);
         runner_at(c->runner, runner_exact_us(c->runner) + 100000, call_crash, c, LAST);
-        c->story.sent = NULL;
+        c->scenario_state.sent = NULL;
     }
 }
 
@@ -176,7 +176,7 @@ static void a_decider_dies_during_a_take(struct cluster *c)
 {
     begin(c, NODES);
     place(c, 2, 1U << LAST);
-    c->story.sent = lose_decider_during_take;
+    c->scenario_state.sent = lose_decider_during_take;
     whole_ask(c, 0, &(struct whole_op){.kind = WHOLE_TXN, .first = 0, .last = 5});
     expect_others_serve(c, 4 * PAUSE_US_MAX);
 }
@@ -419,25 +419,25 @@ static void a_node_relays_after_its_start(struct cluster *c)
     stage_pass(c, 6000);
 }
 
-#define STORY(name, founders, prepare)                                                           \
+#define SCENARIO(name, founders, prepare)                                                        \
     {                                                                                            \
 #name, NODES, founders, founders, POLICY_HEAL_NEVER, 1000, 1 << 20, false, prepare, name \
     }
 
 const struct scenario scenarios_promises[] = {
-    STORY(watchers_without_a_replica, NODES, prepare_writes),
-    STORY(progress_among_events, NODES, prepare_writes),
-    STORY(hosts_end_after_compactions, NODES, prepare_writes),
-    STORY(transactions_meet_a_dead_partition, NODES, prepare_calls),
-    STORY(a_decider_dies_during_a_take, NODES, prepare_calls),
-    STORY(merges_lose_their_source, NODES, prepare_calls),
-    STORY(the_first_users_pass_a_node, NODES, prepare_users),
-    STORY(the_first_users_pass_renewals, NODES, prepare_users),
-    STORY(health_while_a_node_catches_up, NODES, prepare_writes),
-    STORY(health_asks_again_after_a_merge, NODES, prepare_writes),
-    STORY(health_while_keys_switch, NODES, prepare_writes),
-    STORY(nodes_join_with_users, 3, prepare_users),
-    STORY(all_end_just_after_enable, NODES, prepare_one_group),
-    STORY(a_node_relays_after_its_start, NODES, prepare_users),
+    SCENARIO(watchers_without_a_replica, NODES, prepare_writes),
+    SCENARIO(progress_among_events, NODES, prepare_writes),
+    SCENARIO(hosts_end_after_compactions, NODES, prepare_writes),
+    SCENARIO(transactions_meet_a_dead_partition, NODES, prepare_calls),
+    SCENARIO(a_decider_dies_during_a_take, NODES, prepare_calls),
+    SCENARIO(merges_lose_their_source, NODES, prepare_calls),
+    SCENARIO(the_first_users_pass_a_node, NODES, prepare_users),
+    SCENARIO(the_first_users_pass_renewals, NODES, prepare_users),
+    SCENARIO(health_while_a_node_catches_up, NODES, prepare_writes),
+    SCENARIO(health_asks_again_after_a_merge, NODES, prepare_writes),
+    SCENARIO(health_while_keys_switch, NODES, prepare_writes),
+    SCENARIO(nodes_join_with_users, 3, prepare_users),
+    SCENARIO(all_end_just_after_enable, NODES, prepare_one_group),
+    SCENARIO(a_node_relays_after_its_start, NODES, prepare_users),
 };
 const size_t scenarios_promises_count = ARRAY_COUNT(scenarios_promises);

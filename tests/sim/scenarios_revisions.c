@@ -43,7 +43,7 @@ static size_t begin(struct cluster *c, uint32_t voters)
 
 static bool has_happened(const struct cluster *c, size_t count)
 {
-    return c->story.count >= count;
+    return c->scenario_state.count >= count;
 }
 
 /* ---- traps 1 and 5: the network delivers a copy of an answer much later ------------------------------- */
@@ -59,9 +59,9 @@ static void keep_answer(struct cluster *c, struct actor *to, const struct msg *m
     const struct raft_message *answer = message_of(m, RAFT_SEQUENCE_REPLY);
     UNUSED(to);
     if (answer != NULL) {
-        c->story.kept = *answer;
-        c->story.count++;
-        c->story.sent = NULL;
+        c->scenario_state.kept = *answer;
+        c->scenario_state.count++;
+        c->scenario_state.sent = NULL;
     }
 }
 
@@ -69,13 +69,13 @@ static void keep_answer(struct cluster *c, struct actor *to, const struct msg *m
 static void repeat_answer(struct cluster *c, struct actor *to, const struct msg *m)
 {
     const struct raft_message *question = message_of(m, RAFT_SEQUENCE);
-    if (question != NULL && question->from == c->story.kept.to && question->to == question->from) {
+    if (question != NULL && question->from == c->scenario_state.kept.to && question->to == question->from) {
         struct raft_received *copy = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
         struct msg *moved = &copy->base;
         copy->group = 1;
-        copy->message = c->story.kept;
+        copy->message = c->scenario_state.kept;
         runner_send_as(c->runner, to, m->from, &moved, 1);
-        c->story.count++;
+        c->scenario_state.count++;
     }
 }
 
@@ -85,13 +85,13 @@ static void keep_an_answer(struct cluster *c)
     c->whole->weights[WHOLE_PUT] = 0;
     c->whole->weights[WHOLE_GRANT] = 1;
     stage_pass(c, 500);
-    c->story.sent = keep_answer;
+    c->scenario_state.sent = keep_answer;
     stage_wait(c, has_happened, 1, WAIT_MS, "the sequencer answers");
 }
 
 static void repeat_the_answer(struct cluster *c)
 {
-    c->story.sent = repeat_answer;
+    c->scenario_state.sent = repeat_answer;
     stage_wait(c, has_happened, 50, WAIT_MS, "the old answer meets new questions");
 }
 
@@ -114,7 +114,8 @@ static void trap_5_answer_to_an_earlier_start(struct cluster *c)
     stage_pass(c, 1000);
     stage_start(c, leader, 1);
     repeat_the_answer(c);
-    stage_wait(c, has_happened, 3 * c->story.kept.read_id, WAIT_MS, "a question has had the number of the old one");
+    stage_wait(c, has_happened, 3 * c->scenario_state.kept.read_id, WAIT_MS,
+               "a question has had the number of the old one");
 }
 
 /* ---- trap 6 ------------------------------------------------------------------------------------------ */
@@ -136,7 +137,7 @@ static void count_answer(struct cluster *c, struct actor *to, const struct msg *
     UNUSED(to);
     if (m->kind == CLIENT_REPLY) {
         const struct client_reply *reply = (const struct client_reply *)m;
-        c->story.count += reply->request_id == READ_ID && reply->error == OK;
+        c->scenario_state.count += reply->request_id == READ_ID && reply->error == OK;
     }
 }
 
@@ -174,7 +175,7 @@ static void trap_8_read_of_a_lost_index(struct cluster *c)
     m->request_id = READ_ID;
     m->deadline_us = runner_node_clock_us(c->runner, old + 1) + WAIT_MS * UINT64_C(1000);
     m->query = query_create(&(struct query){.kind = QUERY_REVISION});
-    c->story.sent = count_answer;
+    c->scenario_state.sent = count_answer;
     ACTOR_SEND(raft, m);
     stage_wait(c, is_deposed, old, WAIT_MS, "group 1 has another leader");
     net_heal_all(c->net);
@@ -182,15 +183,15 @@ static void trap_8_read_of_a_lost_index(struct cluster *c)
     stage_expect(c, group->model.count < index, "the log has not reached the lost index");
 }
 
-#define STORY(name, nodes)                                                              \
+#define SCENARIO(name, nodes)                                                           \
     {                                                                                   \
 #name, nodes, nodes, nodes, POLICY_HEAL_NEVER, 500, 30000, false, prepare, name \
     }
 
 const struct scenario scenarios_revisions[] = {
-    STORY(trap_1_answer_after_the_successor, 3),
-    STORY(trap_5_answer_to_an_earlier_start, 3),
-    STORY(trap_6_requests_after_the_question, 3),
-    STORY(trap_8_read_of_a_lost_index, 5),
+    SCENARIO(trap_1_answer_after_the_successor, 3),
+    SCENARIO(trap_5_answer_to_an_earlier_start, 3),
+    SCENARIO(trap_6_requests_after_the_question, 3),
+    SCENARIO(trap_8_read_of_a_lost_index, 5),
 };
 const size_t scenarios_revisions_count = ARRAY_COUNT(scenarios_revisions);

@@ -7,7 +7,7 @@
 #include "whole.h"
 
 #include "node/apply/apply_actor.h"
-#include "node/apply/silent_change.h"
+#include "node/apply/silent_coordinator.h"
 
 #include <string.h>
 
@@ -201,7 +201,7 @@ static void watchers_come_and_go(struct cluster *c)
         m->key = bytes_copy(view_of("", 1));
         m->range_end = bytes_copy(view_of("", 1));
         m->no_put = m->no_delete = true;
-        ACTOR_SEND(c->machines[i].actors->span, m);
+        ACTOR_SEND(c->machines[i].actors->multi, m);
     }
     go_on(c, ANSWERS, SWITCHES);
 }
@@ -222,7 +222,7 @@ static void late_maps(struct cluster *c)
 static bool is_step(const struct cluster *c, const struct actor *to, const struct msg *m, struct command *step)
 {
     return m->kind == RAFT_PROPOSE && m->from != NULL && m->from != to &&
-           m->from == c->machines[runner_node_of(to) - 1].actors->span &&
+           m->from == c->machines[runner_node_of(to) - 1].actors->multi &&
            command_decode(command_innermost(bytes_view(&((const struct raft_propose *)m)->command)), step) == OK;
 }
 
@@ -237,25 +237,25 @@ static void slow_down_transfer(struct cluster *c, struct actor *to, const struct
 /* Clients do much between two steps of a split or merge. */
 static void slow_transfers(struct cluster *c)
 {
-    c->story.sent = slow_down_transfer;
+    c->scenario_state.sent = slow_down_transfer;
     no_faults(c);
 }
 
-static void stop_coordinator(struct cluster *c, struct actor *span)
+static void stop_coordinator(struct cluster *c, struct actor *multi)
 {
-    runner_pause_actor(span, runner_exact_us(c->runner) + 2 * CHANGE_SILENT_US);
-    c->story.count = runner_node_of(span) - 1;
-    c->story.sent = NULL;
+    runner_pause_actor(multi, runner_exact_us(c->runner) + 2 * COORDINATOR_SILENT_US);
+    c->scenario_state.count = runner_node_of(multi) - 1;
+    c->scenario_state.sent = NULL;
 }
 
-/* The group that answers a span actor while it has an unfinished change; 0: none. */
+/* The group that answers a multi actor while it has an unfinished change; 0: none. */
 static uint32_t group_in_change(const struct cluster *c, const struct actor *to, const struct msg *m,
-                                struct kv_change *change)
+                                struct kv_commit *change)
 {
     const struct machine *machine = &c->machines[runner_node_of(to) - 1];
-    for (size_t i = 0; m->kind == CLIENT_REPLY && to == machine->actors->span && i < machine->running.count; i++) {
+    for (size_t i = 0; m->kind == CLIENT_REPLY && to == machine->actors->multi && i < machine->running.count; i++) {
         if (m->from == machine->running.items[i].apply &&
-            kv_unfinished_change(apply_actor_kv(runner_private_of(m->from)), change)) {
+            kv_unfinished_commit(apply_actor_kv(runner_private_of(m->from)), change)) {
             return machine->running.items[i].group;
         }
     }
@@ -264,7 +264,7 @@ static uint32_t group_in_change(const struct cluster *c, const struct actor *to,
 
 static void stop_after_take(struct cluster *c, struct actor *to, const struct msg *m)
 {
-    struct kv_change change;
+    struct kv_commit change;
     if (group_in_change(c, to, m, &change) != GROUP_DEFAULT && change.holds) {
         stop_coordinator(c, to);
     }
@@ -273,20 +273,20 @@ static void stop_after_take(struct cluster *c, struct actor *to, const struct ms
 static bool coordinator_has_stopped(const struct cluster *c, size_t unused)
 {
     UNUSED(unused);
-    return c->story.sent == NULL;
+    return c->scenario_state.sent == NULL;
 }
 
 /* A coordinator pauses just before it hears that it has taken a group, until that group has asked the decider. */
 static void coordinators_pause(struct cluster *c)
 {
-    c->whole->timeout_us = 4 * CHANGE_SILENT_US;
+    c->whole->timeout_us = 4 * COORDINATOR_SILENT_US;
     for (size_t i = 0; i < NODES; i++) {
-        c->machines[i].config.request_timeout_ms = 4 * CHANGE_SILENT_US / 1000;
+        c->machines[i].config.request_timeout_ms = 4 * COORDINATOR_SILENT_US / 1000;
     }
     begin(c);
     for (size_t i = 0; i < 4; i++) {
-        c->story.sent = stop_after_take;
-        stage_pass(c, 2 * CHANGE_SILENT_US / 1000);
+        c->scenario_state.sent = stop_after_take;
+        stage_pass(c, 2 * COORDINATOR_SILENT_US / 1000);
         go_on(c, 30, 0);
     }
 }
@@ -294,15 +294,15 @@ static void coordinators_pause(struct cluster *c)
 static void restart_coordinator(struct cluster *c)
 {
     stage_wait(c, coordinator_has_stopped, 0, WAIT_MS, "a change is half done");
-    stage_crash(c, c->story.count);
-    stage_start(c, c->story.count, 1);
+    stage_crash(c, c->scenario_state.count);
+    stage_start(c, c->scenario_state.count, 1);
 }
 
 static void coordinators_die(struct cluster *c)
 {
     begin(c);
     for (size_t i = 0; i < 4; i++) {
-        c->story.sent = stop_after_take;
+        c->scenario_state.sent = stop_after_take;
         restart_coordinator(c);
         go_on(c, 50, 0);
     }
@@ -310,7 +310,7 @@ static void coordinators_die(struct cluster *c)
 
 static void stop_after_decision(struct cluster *c, struct actor *to, const struct msg *m)
 {
-    struct kv_change change;
+    struct kv_commit change;
     if (group_in_change(c, to, m, &change) == 3 && !change.holds && runner_node_of(to) - 1 != cluster_leader(c)) {
         stop_coordinator(c, to);
     }
@@ -322,7 +322,7 @@ static void decider_is_merged(struct cluster *c)
     char problem[PARTITION_PROBLEM_MAX];
     struct partition_map map;
     begin(c);
-    c->story.sent = stop_after_decision;
+    c->scenario_state.sent = stop_after_decision;
     stage_wait(c, coordinator_has_stopped, 0, WAIT_MS, "group 3 decides");
     partition_map_copy(&c->whole->map, &map);
     stage_expect(c, partition_map_merge(&map, 3, 2, problem) == OK && map.transfer.source == 3, "group 3 is to end");
@@ -371,19 +371,19 @@ static void call_step(void *context, uint64_t argument)
     struct late_step *late = (struct late_step *)(uintptr_t)argument; /* owned by this one call */
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     m->group = late->group;
-    m->request_id = REQUEST_ID(CLUSTER_RESTING_CLIENT, ++c->story.count);
+    m->request_id = REQUEST_ID(CLUSTER_RESTING_CLIENT, ++c->scenario_state.count);
     m->deadline_us = runner_node_clock_us(c->runner, runner_node_of(late->to)) + REPEAT_US_MAX;
     m->command = late->command;
     ACTOR_SEND(late->to, m);
     mem_free(late);
 }
 
-/* The steps of the span actor may be repeated at any time. So a copy of some of them reaches the group later. */
+/* The steps of the multi actor may be repeated at any time. So a copy of some of them reaches the group later. */
 static void repeat_step(struct cluster *c, struct actor *to, const struct msg *m)
 {
     struct command step;
     if (!is_step(c, to, m, &step) ||
-        (step.op != COMMAND_TRANSFER && step.op != COMMAND_DECIDE && step.op != COMMAND_OUTCOME &&
+        (step.op != COMMAND_TRANSFER && step.op != COMMAND_DECIDE && step.op != COMMAND_FINISH &&
          step.op != COMMAND_LEASE_COUNT && step.op != COMMAND_MAP)) {
         return;
     }
@@ -395,7 +395,7 @@ static void repeat_step(struct cluster *c, struct actor *to, const struct msg *m
 
 static void steps_repeat(struct cluster *c)
 {
-    c->story.sent = repeat_step;
+    c->scenario_state.sent = repeat_step;
     no_faults(c);
 }
 
@@ -409,7 +409,7 @@ static void repeat_slowly(struct cluster *c, struct actor *to, const struct msg 
 
 static void slow_steps_repeat(struct cluster *c)
 {
-    c->story.sent = repeat_slowly;
+    c->scenario_state.sent = repeat_slowly;
     no_faults(c);
 }
 

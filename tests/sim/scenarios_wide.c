@@ -24,7 +24,7 @@ struct ends {
 
 static void on_sent(struct cluster *c, struct actor *to, const struct msg *m)
 {
-    struct ends *ends = c->story.state;
+    struct ends *ends = c->scenario_state.state;
     if (m->kind != APPLY_ENTRIES) {
         return;
     }
@@ -46,8 +46,8 @@ static void prepare(struct cluster *c, size_t partitions)
                                                   [WHOLE_GRANT] = 3, [WHOLE_RENEW] = 3, [WHOLE_REVOKE] = 2};
     whole_use(c, partitions);
     memcpy(c->whole->weights, weights, sizeof(weights));
-    c->story.sent = on_sent;
-    c->story.lasts = true;
+    c->scenario_state.sent = on_sent;
+    c->scenario_state.lasts = true;
 }
 
 static void one_group(struct cluster *c)
@@ -62,7 +62,7 @@ static void three_groups(struct cluster *c)
 
 static bool have_ended(const struct cluster *c, size_t count)
 {
-    const struct ends *ends = c->story.state;
+    const struct ends *ends = c->scenario_state.state;
     return ends->count >= count;
 }
 
@@ -70,7 +70,7 @@ static void leases_end(struct cluster *c)
 {
     struct whole *w = c->whole;
     struct ends ends = {.count = 0};
-    c->story.state = &ends;
+    c->scenario_state.state = &ends;
     stage_start(c, 0, NODES);
     for (size_t count = 5; count <= ENDS && !c->failed; count += 5) {
         stage_wait(c, have_ended, count, WAIT_MS, "leases end in several revisions");
@@ -84,7 +84,7 @@ static void leases_end(struct cluster *c)
             stage_expect(c, before <= 0 || before >= COMMAND_WIDE_REVISIONS, "no answer is from the middle of an end");
         }
     }
-    c->story.state = NULL;
+    c->scenario_state.state = NULL;
 }
 
 #define SETTING NODES, NODES, NODES, POLICY_HEAL_NEVER, 500, 0, false

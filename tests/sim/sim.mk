@@ -13,7 +13,7 @@ $(OUT)/tests/unit/sim/test_linearizable: $(OUT)/tests/unit/sim/test_linearizable
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/sim/test_model: $(OUT)/tests/unit/sim/test_model.o $(OUT)/tests/lib/suite.o $(patsubst %,$(OUT)/tests/sim/%.o, \
-		model model_change model_store model_txn answer_text map) $(patsubst %,$(OUT)/lib%.a,raft partition command base)
+		model model_two_phase model_store model_txn answer_text map) $(patsubst %,$(OUT)/lib%.a,raft partition command base)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/sim/test_runner: $(OUT)/tests/unit/sim/test_runner.o $(OUT)/tests/lib/suite.o $(OUT)/tests/sim/runner.o \
@@ -29,7 +29,7 @@ SIM_CORE := $(filter-out src/base/stopwatch.c,\
 	src/net/peer_handshake.c src/net/peer_wire.c \
 	$(addprefix src/node/,client/deadlines.c client/pending.c group_links.c node.c message.c node_metrics.c service/timer_actor.c) \
 	src/actor/limits.c src/node/client/client_watch.c \
-	$(wildcard $(addprefix src/node/,consensus/*.c groups/*.c relay/*.c log/*.c apply/*.c span/*.c table/*.c watch/*.c))
+	$(wildcard $(addprefix src/node/,consensus/*.c groups/*.c relay/*.c log/*.c apply/*.c multi/*.c table/*.c watch/*.c))
 SIM_CORE_O := $(patsubst src/%.c,$(OUT)/small/%.o,$(SIM_CORE))
 SIM_COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD -- \
 	src include tests/sim 2>/dev/null || echo +changes)

@@ -231,7 +231,7 @@ static struct checks *checks_of(struct cluster *c, uint32_t group)
 static bool node_rests(const struct cluster *c, size_t node, bool says)
 {
     const struct machine *m = &c->machines[node];
-    struct kv_change unfinished;
+    struct kv_commit unfinished;
     if (m->state != MACHINE_RUNNING) {
         return false;
     }
@@ -241,13 +241,13 @@ static bool node_rests(const struct cluster *c, size_t node, bool says)
         size_t entries =
             group == GROUP_DEFAULT ? c->checks.model.count : c->groups->items[group - 1].checks.model.count;
         if (partition_map_has_ended(&c->whole->map, group) || kv_applied_index(kv) != entries ||
-            kv_lease_count(kv) > 0 || kv_unfinished_change(kv, &unfinished) ||
+            kv_lease_count(kv) > 0 || kv_unfinished_commit(kv, &unfinished) ||
             kv_committed_revision(kv) != kv_revision(kv)) {
             if (says) {
                 log_event(LOG_WARNING, "replica does not rest",
                           "node=n%zu group=%" PRIu32 " applied=%" PRIu64 " committed=%zu leases=%" PRIu64 " change=%d",
                           node + 1, group, kv_applied_index(kv), entries, kv_lease_count(kv),
-                          kv_unfinished_change(kv, &unfinished));
+                          kv_unfinished_commit(kv, &unfinished));
             }
             return false;
         }

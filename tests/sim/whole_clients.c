@@ -2,7 +2,7 @@
 /* whole_clients.c: see whole.h. Each port has a client that makes one call after the other. */
 #include "whole.h"
 
-#include "node/span/route.h"
+#include "node/multi/route.h"
 #include "placement.h"
 #include "rpc.pb-c.h"
 
@@ -226,7 +226,7 @@ static bool spans_groups(const struct whole *w, const struct whole_op *op)
     char names[2][8];
     struct view key = view_of(names[0], model_key_text(op->first, names[0], 8));
     struct view end = view_of(names[1], model_key_text(op->last + 1, names[1], 8));
-    return w->map.count > 0 && route_of_range(&w->map, key, end) == ROUTE_SPAN;
+    return w->map.count > 0 && route_of_range(&w->map, key, end) == ROUTE_MULTI;
 }
 
 static void begin(struct whole_slot *slot, const struct whole_op *drawn)

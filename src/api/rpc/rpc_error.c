@@ -118,8 +118,8 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_CHANGED_SINCE:
         return (struct rpc_error){CODE_UNAVAILABLE,
                                   "holdfast: the members have changed in the meantime: check them and try again"};
-    case ERR_TAKEN:
-    case ERR_GIVEN_UP:
+    case ERR_PREPARED:
+    case ERR_ABORTED:
         return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: other transactions hold these keys: try again"};
     case ERR_ID_REUSED:
         return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: member ID already exist"};

@@ -140,7 +140,7 @@ enum err group_lease_apply(struct kv *kv, const struct command *c)
     }
     /* An end that was decided after the JOIN has taken this group. If its outcome is still to come, it removes the record. */
     if (system_number(row_of(kv, c->lease_id), &ended) && ended > number) {
-        return ERR_GIVEN_UP;
+        return ERR_ABORTED;
     }
     (void)record_of(kv, c->lease_id);
     return OK;
@@ -170,12 +170,12 @@ void group_lease_remove(struct kv *kv, struct lease **lease)
     lease_table_remove(&kv->leases, lease);
 }
 
-static bool next_lease(struct reader *in, struct change_lease *out)
+static bool next_lease(struct reader *in, struct two_phase_lease *out)
 {
     out->id = (int64_t)reader_u64(in);
     out->deadline_us = reader_u64(in);
     out->within = view_of(NULL, 0);
-    if (out->deadline_us == CHANGE_LEASE_WITHIN) {
+    if (out->deadline_us == TWO_PHASE_LEASE_WITHIN) {
         out->deadline_us = 0;
         out->within = reader_view(in);
     }
@@ -185,7 +185,7 @@ static bool next_lease(struct reader *in, struct change_lease *out)
 enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out)
 {
     struct reader in = {.data = body.data, .size = body.size};
-    struct change_lease named;
+    struct two_phase_lease named;
     enum err error = large_deletes_finish(kv); /* keys that they deleted do not belong to a lease any more */
     *out = 0;
     while (next_lease(&in, &named)) {
@@ -198,7 +198,7 @@ enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out)
 void group_lease_examine(const struct kv *kv, struct view body, struct buffer *ops)
 {
     struct reader in = {.data = body.data, .size = body.size};
-    struct change_lease named;
+    struct two_phase_lease named;
     for (size_t i = 0; next_lease(&in, &named); i++) {
         if (lease_has_key_outside(kv, named.id, named.within)) {
             while (ops->size <= i) {
@@ -209,7 +209,7 @@ void group_lease_examine(const struct kv *kv, struct view body, struct buffer *o
     }
 }
 
-static bool may_end(const struct kv *kv, const struct change_decide *d, const struct change_lease *named)
+static bool may_end(const struct kv *kv, const struct two_phase_decide *d, const struct two_phase_lease *named)
 {
     const struct lease *lease = lease_table_find(&kv->leases, named->id);
     const struct list list = list_of(kv, named->id);
@@ -227,13 +227,13 @@ static bool may_end(const struct kv *kv, const struct change_decide *d, const st
     return taken == list.count; /* otherwise another group has joined meanwhile */
 }
 
-void group_lease_choose(const struct kv *kv, const struct change_decide *d, struct buffer *path)
+void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, struct buffer *path)
 {
     struct reader in = {.data = d->part.body.data, .size = d->part.body.size};
-    struct change_lease named;
+    struct two_phase_lease named;
     for (size_t i = 0; next_lease(&in, &named); i++) {
         if ((i < d->facts.ops.size && d->facts.ops.data[i] != 0) || lease_has_key_outside(kv, named.id, named.within)) {
-            buffer_u8(path, CHANGE_LEASE_DENIED);
+            buffer_u8(path, TWO_PHASE_LEASE_DENIED);
         } else {
             buffer_u8(path, may_end(kv, d, &named) ? 1 : 0);
         }
@@ -241,7 +241,7 @@ void group_lease_choose(const struct kv *kv, const struct change_decide *d, stru
 }
 
 /* Returns the lease or its record; NULL: this group has none. */
-static struct lease *note_end(struct kv *kv, const struct change_lease *named)
+static struct lease *note_end(struct kv *kv, const struct two_phase_lease *named)
 {
     if (group_lease_has_records(kv)) {
         struct buffer room = {0};
@@ -271,16 +271,16 @@ static enum err end_one(struct write *w, struct lease *lease)
     return error;
 }
 
-enum err group_lease_end(struct kv *kv, const struct change_part *part, struct view path, uint64_t first_sub)
+enum err group_lease_end(struct kv *kv, const struct two_phase_part *part, struct view path, uint64_t first_sub)
 {
     struct reader in = {.data = part->body.data, .size = part->body.size};
-    struct change_lease named;
+    struct two_phase_lease named;
     struct write w = write_begin(kv);
     enum err error = OK;
     w.count = first_sub;
     for (size_t i = 0; error == OK && i < path.size && next_lease(&in, &named); i++) {
         struct lease *lease = path.data[i] == 1 ? note_end(kv, &named) : NULL;
-        if (lease != NULL && part->kind == CHANGE_WIDE_LEASE) {
+        if (lease != NULL && part->kind == TWO_PHASE_WIDE_LEASE) {
             return lease_end_wide(kv, lease, first_sub);
         }
         error = lease != NULL ? end_one(&w, lease) : OK;

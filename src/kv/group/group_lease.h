@@ -6,7 +6,7 @@
  *  1. A group without the record refuses a put with ERR_LEASE_UNKNOWN_HERE.
  *  2. LEASE_JOIN adds the group to the list in group 0.
  *  3. LEASE_COUNT makes the record. It names the revision of the JOIN, and is refused if the lease may have ended since.
- *  4. Group 0 refuses to end a lease with a list (ERR_LEASE_ELSEWHERE). A change over all listed groups ends it (change.h).
+ *  4. Group 0 refuses to end a lease with a list (ERR_LEASE_ELSEWHERE). A change over all listed groups ends it (two_phase.h).
  *
  *   row         in        value
  *   lease/ID    group 0   the groups, u32 each
@@ -18,14 +18,14 @@
 #ifndef HOLDFAST_KV_GROUP_LEASE_H
 #define HOLDFAST_KV_GROUP_LEASE_H
 
-#include "change.h"
+#include "two_phase.h"
 #include "kv/state.h"
 
 /* The leases of this group are records. */
 bool group_lease_has_records(const struct kv *kv);
 /* The refusal of a put whose lease this group does not have. */
 enum err group_lease_missing(const struct kv *kv);
-/* Applies JOIN or COUNT, and returns the refusal. ERR_LEASE_NOT_FOUND; ERR_GIVEN_UP: join again. */
+/* Applies JOIN or COUNT, and returns the refusal. ERR_LEASE_NOT_FOUND; ERR_ABORTED: join again. */
 enum err group_lease_apply(struct kv *kv, const struct command *c);
 /* Adds a lease to the result for each listed group, with the group as its id. The id 0 lists all other groups. */
 void group_lease_name_groups(const struct kv *kv, int64_t id, struct result *result);
@@ -35,16 +35,17 @@ enum err group_lease_end_refusal(const struct kv *kv, int64_t id, struct result 
 /* Removes a lease without keys, and its list. */
 void group_lease_remove(struct kv *kv, struct lease **lease);
 
-/* A change of the kind CHANGE_LEASES or CHANGE_WIDE_LEASE, whose body names the leases. */
+/* A change of the kind TWO_PHASE_LEASES or TWO_PHASE_WIDE_LEASE, whose body names the leases. */
 
 /* How many keys of these leases the group has. */
 MUST_USE enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out);
 /* In a taken group, after that: the fact of a lease is 1 if it has a key here that its revocation may not delete. */
 void group_lease_examine(const struct kv *kv, struct view body, struct buffer *ops);
-/* In group 0: appends a byte for each lease: 1 if it ends, 0 or CHANGE_LEASE_DENIED if not. */
-void group_lease_choose(const struct kv *kv, const struct change_decide *d, struct buffer *path);
+/* In group 0: appends a byte for each lease: 1 if it ends, 0 or TWO_PHASE_LEASE_DENIED if not. */
+void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, struct buffer *path);
 /* Ends the chosen leases here. */
-MUST_USE enum err group_lease_end(struct kv *kv, const struct change_part *part, struct view path, uint64_t first_sub);
+MUST_USE enum err group_lease_end(struct kv *kv, const struct two_phase_part *part, struct view path,
+                                  uint64_t first_sub);
 
 /* A transfer (transfer.h). */
 

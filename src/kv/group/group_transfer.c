@@ -223,7 +223,7 @@ static void drop(struct kv *kv, const struct transfer_step *s)
 
 static enum err end(struct kv *kv)
 {
-    if (kv->ranges.none && changes_open_count(kv->changes) > 0) {
+    if (kv->ranges.none && two_phase_open_count(kv->changes) > 0) {
         return ERR_OVERLOAD; /* trap 32 of partitions */
     }
     finish(kv);
@@ -239,9 +239,9 @@ enum err group_transfer_apply(struct kv *kv, struct view encoded, struct result 
         s.compact_revision > kv->present) {
         *refusal = ERR_MALFORMED;
     } else if (s.id < t->id) {
-        *refusal = ERR_GIVEN_UP;
-    } else if (s.kind != TRANSFER_IMPORT && kv_taken(kv) != 0) {
-        *refusal = ERR_TAKEN;
+        *refusal = ERR_ABORTED;
+    } else if (s.kind != TRANSFER_IMPORT && kv_prepared(kv) != 0) {
+        *refusal = ERR_PREPARED;
     } else if (s.id > t->id) {
         *refusal = begin(kv, &s);
     } else if (s.kind == TRANSFER_IMPORT) {

@@ -13,7 +13,7 @@
 
 #include "kv/state.h"
 
-/* Both return OK or a fatal store error. They refuse with ERR_GIVEN_UP if a later transfer has begun. */
+/* Both return OK or a fatal store error. They refuse with ERR_ABORTED if a later transfer has begun. */
 MUST_USE enum err group_transfer_apply(struct kv *kv, struct view encoded, struct result *result, enum err *refusal);
 MUST_USE enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *result);
 /* True: a transfer is under way, and the compaction follows when it is over. */

@@ -205,6 +205,6 @@ enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *
     if (s.id == t->id && s.kind == TRANSFER_READ_WINDOW) {
         return read_window(kv, &s, result);
     }
-    result->error = ERR_GIVEN_UP;
+    result->error = ERR_ABORTED;
     return OK;
 }

@@ -228,10 +228,10 @@ enum err lease_apply(struct kv *kv, const struct command *c, struct result *resu
     case COMMAND_MAP:
     case COMMAND_BOUND:
     case COMMAND_LEADER:
-    case COMMAND_TAKE:
+    case COMMAND_PREPARE:
     case COMMAND_DECIDE:
-    case COMMAND_OUTCOME:
-    case COMMAND_ASK:
+    case COMMAND_FINISH:
+    case COMMAND_RESOLVE:
     case COMMAND_TRANSFER:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:

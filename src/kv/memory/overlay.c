@@ -326,7 +326,7 @@ void overlay_forget_clean(struct overlay *o, overlay_gone_fn *gone, void *contex
     }
 }
 
-void overlay_rest(struct overlay *o)
+void overlay_release_idle(struct overlay *o)
 {
     size_t cache_bytes_max = o->cache_bytes_max;
     if (cache_bytes_max > OVERLAY_RESTING_BYTES_MAX) {

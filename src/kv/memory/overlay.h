@@ -106,7 +106,7 @@ struct overlay {
 void overlay_init(struct overlay *o, size_t cache_bytes_max);
 void overlay_free(struct overlay *o);
 /* Frees the cache, unless its limit is above OVERLAY_RESTING_BYTES_MAX. */
-void overlay_rest(struct overlay *o);
+void overlay_release_idle(struct overlay *o);
 
 /* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_forget, overlay_tidy. */
 struct overlay_node *overlay_find(struct overlay *o, struct view key);

@@ -17,7 +17,7 @@
  */
 #include "txn.h"
 
-#include "change.h"
+#include "two_phase.h"
 #include "kv/lease/lease.h"
 #include "write.h"
 #include "kv/group/group_lease.h"
@@ -352,15 +352,15 @@ static enum err examine_compare(struct kv *kv, const struct txn_compare *compare
     uint64_t budget = UINT64_MAX;
     bool through = false;
     if (compare->key.size == 0) {
-        *fact = CHANGE_NOT_HERE;
+        *fact = TWO_PHASE_NOT_HERE;
         return OK;
     }
     evaluation_begin(&evaluation, &alone, kv->present);
     enum err error = evaluate_one(&evaluation, kv, &budget, &through);
     if (evaluation.found) {
-        *fact = evaluation.holds ? CHANGE_HOLDS : CHANGE_FAILS;
+        *fact = evaluation.holds ? TWO_PHASE_HOLDS : TWO_PHASE_FAILS;
     } else {
-        *fact = evaluation.holds ? CHANGE_ABSENT_HOLDS : CHANGE_ABSENT_FAILS;
+        *fact = evaluation.holds ? TWO_PHASE_ABSENT_HOLDS : TWO_PHASE_ABSENT_FAILS;
     }
     evaluation_free(&evaluation);
     return error;
@@ -400,7 +400,7 @@ static enum err examine_ops(struct kv *kv, const struct txn_op *all, size_t coun
     for (size_t i = 0; error == OK && i < count; i++) {
         enum err refusal = OK;
         error = examine_op(kv, &all[i], &puts, exact, changes, &refusal);
-        facts[i] = change_refusal_code(refusal);
+        facts[i] = two_phase_refusal_code(refusal);
     }
     return error;
 }

@@ -16,11 +16,11 @@
 MUST_USE enum err txn_apply(struct kv *kv, struct view body, struct result *result, enum err *refusal);
 
 /*
- * A group's part of a transaction over several groups (change.h). An operation or compare with an empty key belongs to
+ * A group's part of a transaction over several groups (two_phase.h). An operation or compare with an empty key belongs to
  * another group.
  */
 
-/* Says what change_facts have: appends a byte for each compare and each operation of the tree. The tree comes from
+/* Says what two_phase_checks have: appends a byte for each compare and each operation of the tree. The tree comes from
  * txn_body_decode. changes: an upper bound; exact if it is above changes_max. */
 MUST_USE enum err txn_examine(struct kv *kv, const struct txn_body *body, uint64_t changes_max, struct buffer *compares,
                               struct buffer *ops, uint64_t *changes);

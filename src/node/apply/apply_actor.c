@@ -22,8 +22,8 @@
 #include "lease_expiry.h"
 #include "map_report.h"
 #include "node/install.h"
-#include "silent_change.h"
-#include "taken_writes.h"
+#include "silent_coordinator.h"
+#include "refused_writes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -78,10 +78,10 @@ struct apply_actor {
 
     struct auto_compact auto_compact;
     struct compaction_grace grace;
-    int64_t compaction_told; /* to the span actor */
+    int64_t compaction_told; /* to the multi actor */
     struct lease_expiry leases;
     struct map_report map;
-    struct silent_change silent_change;
+    struct silent_coordinator silent_coordinator;
 
     uint64_t watch_epoch; /* 0: there are no watchers */
     uint64_t watch_bytes; /* changes that the watch actor has not processed */
@@ -92,7 +92,7 @@ struct apply_actor {
     int64_t seal_through; /* the watch actor waits until kv.db holds this revision */
     struct held_reply *held;
     size_t held_count, held_capacity;
-    struct taken_writes taken;
+    struct refused_writes taken;
 
     uint64_t puts, delete_ranges, txns; /* applied by this process */
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed;
@@ -453,11 +453,11 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
                 answer_deletions(a); /* a large deletion, which is usually not complete yet */
             } else if (ours && result->physical_revision > a->compacted_revision) {
                 wait_for_compaction(a, e->request_id, &result);
-            } else if (ours && !taken_writes_add(&a->taken, e, &result)) {
+            } else if (ours && !refused_writes_add(&a->taken, e, &result)) {
                 reply_or_hold(a, e->request_id, &result);
             }
-            if (a->taken.count > 0 && kv_taken(a->kv) == 0) {
-                taken_writes_next(&a->taken, a->links);
+            if (a->taken.count > 0 && kv_prepared(a->kv) == 0) {
+                refused_writes_next(&a->taken, a->links);
             }
             if (a->held_count >= APPLY_REPLIES_HELD_MAX) {
                 update_watch_and_clients(a);
@@ -469,7 +469,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
              * something else: compactions for the deletion of rows, and large deletions. */
             answer_compactions(a, INT64_MAX);
             work_on_deletions(a, UINT64_MAX);
-            taken_writes_end(&a->taken, a->links);
+            refused_writes_end(&a->taken, a->links);
         }
         send_barriers(a, block);
         a->block_first++;
@@ -536,7 +536,7 @@ static void cancel_snapshot(struct apply_actor *a, struct snapshot_ack *m)
 static void begin_install(struct apply_actor *a, struct install *m)
 {
     ASSERT(!a->installing);
-    taken_writes_end(&a->taken, a->links);
+    refused_writes_end(&a->taken, a->links);
     work_on_deletions(a, UINT64_MAX); /* so that their clients get answers */
     a->installing = true;
     log_event(LOG_NOTICE, "installing a snapshot", "generation=%" PRIu64 " applied_before=%" PRIu64, m->generation,
@@ -597,7 +597,8 @@ static void tell_facts(struct apply_actor *a)
     if (a->links->groups == NULL || a->links->group != GROUP_DEFAULT || a->installing || known) {
         return;
     }
-    struct raft_facts *facts = MSG_NEW(struct raft_facts, RAFT_FACTS, release_facts);
+    struct raft_sequencer_state *facts =
+        MSG_NEW(struct raft_sequencer_state, RAFT_SEQUENCER_STATE, release_sequencer_state);
     const struct kv_leader *leaders = kv_leaders(a->kv, &facts->leader_count);
     facts->bound = kv_bound(a->kv);
     facts->leaders = mem_dup(leaders, facts->leader_count * sizeof(*leaders));
@@ -728,14 +729,14 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         answer_compactions(a, a->compacted_revision);
         break;
     case APPLY_CLOCK:
-        if (a->leases.span == NULL && a->links->groups != NULL && kv_map_version(a->kv) != 0) {
-            a->leases.span = a->clients[a->client_count - 1];
+        if (a->leases.multi == NULL && a->links->groups != NULL && kv_map_version(a->kv) != 0) {
+            a->leases.multi = a->clients[a->client_count - 1];
             kv_leases_untake(a->kv); /* expiries under way lack a revision */
         }
         lease_expiry_clock(&a->leases, (const struct apply_clock *)m, a->kv, a->raft);
-        silent_change_clock(&a->silent_change, (const struct apply_clock *)m, a->kv, a->links);
-        if (kv_taken(a->kv) == 0) {
-            taken_writes_end(&a->taken, a->links);
+        silent_coordinator_clock(&a->silent_coordinator, (const struct apply_clock *)m, a->kv, a->links);
+        if (kv_prepared(a->kv) == 0) {
+            refused_writes_end(&a->taken, a->links);
         }
         break;
     case APPLY_ENDS:
@@ -780,14 +781,14 @@ static void propose_compaction(struct apply_actor *a, uint64_t now_us)
 {
     int64_t revision =
         auto_compact_step(&a->auto_compact, now_us, kv_revision(a->kv), kv_compact_revision(a->kv), a->leases.leads);
-    if (revision == 0 || kv_served(a->kv).map_version != 0) { /* the span actor compacts all groups alike */
+    if (revision == 0 || kv_served(a->kv).map_version != 0) { /* the multi actor compacts all groups alike */
         return;
     }
     const struct command compact = {.op = COMMAND_COMPACT, .revision = revision};
     propose_as_leader(a->raft, a->links->group, &compact);
 }
 
-/* Group 0 compacts first. So the span actor can ask the other groups how far its idle watchers are while they still have the rows. */
+/* Group 0 compacts first. So the multi actor can ask the other groups how far its idle watchers are while they still have the rows. */
 static void tell_compaction(struct apply_actor *a)
 {
     if (a->links->group == GROUP_DEFAULT && a->links->groups != NULL && kv_map_version(a->kv) != 0 &&
@@ -815,8 +816,9 @@ static void flush(void *self, uint64_t now_us)
         report->cluster_time_us = kv_cluster_time_us(a->kv);
         report->lease_count = kv_lease_count(a->kv);
         report->revision = kv_revision(a->kv);
-        struct kv_change change;
-        report->decider = kv_taken(a->kv) != 0 && kv_unfinished_change(a->kv, &change) ? change.decider : report->group;
+        struct kv_commit change;
+        report->decider =
+            kv_prepared(a->kv) != 0 && kv_unfinished_commit(a->kv, &change) ? change.decider : report->group;
         ACTOR_SEND(a->raft, report);
         a->applied_reported = applied;
         lease_expiry_applied(&a->leases, a->kv, a->raft);
@@ -843,7 +845,7 @@ static void expired(void *self, uint64_t now_us)
 static void rest(void *self)
 {
     struct apply_actor *a = self;
-    kv_rest(a->kv);
+    kv_release_idle(a->kv);
 }
 
 static void stop(void *self, uint64_t now_us)
@@ -881,7 +883,7 @@ static void destroy(void *self)
     mem_free(a->blocks);
     ASSERT(a->held_count == 0);
     mem_free(a->held);
-    taken_writes_free(&a->taken);
+    refused_writes_free(&a->taken);
     kv_destroy(&a->kv);
     mem_free(a);
 }
@@ -891,7 +893,7 @@ static const struct actor_ops apply_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .rest = rest,
+    .release_idle = rest,
     .stop = stop,
     .destroy = destroy,
     .wakes_late = true,

@@ -115,7 +115,7 @@ static bool ask_for_keys(struct apply_reads *r, struct pending_read *pending)
     }
     request->query = kv_read_take_query(pending->read);
     if (request->read_index == 0 && request->query->at_revision != 0) {
-        return false; /* the span actor has asked the leader */
+        return false; /* the multi actor has asked the leader */
     }
     struct result *refusal = kv_read_finish(&pending->read);
     result_free(&refusal);
@@ -216,7 +216,7 @@ static void read_begin(struct apply_reads *r, struct kv *kv, struct read_request
  * QUERY_REVISION with count_only waits only for the log, so the revision of its answer is not closed. */
 static bool must_wait(const struct apply_reads *r, const struct kv *kv, const struct read_request *request)
 {
-    int64_t taken = kv_taken(kv);
+    int64_t taken = kv_prepared(kv);
     bool undecided = taken != 0 && request->query != NULL && request->query->at_revision > taken;
     undecided = undecided && !(request->query->kind == QUERY_REVISION && request->query->count_only);
     return r->held || request->read_index > kv_applied_index(kv) || undecided;

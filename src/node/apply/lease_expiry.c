@@ -10,7 +10,7 @@ static void propose_due(struct lease_expiry *k, struct kv *kv, struct actor *raf
         k->progress_us = k->cluster_time_us;
     } else if (proposed > 0 && k->cluster_time_us - k->progress_us > LEASE_PROPOSE_AGAIN_US) {
         kv_leases_untake(kv); /* raft has refused them, because too much was uncommitted */
-        if (k->span != NULL) {
+        if (k->multi != NULL) {
             k->stuck = proposed < LEASE_STUCK_MAX ? proposed : LEASE_STUCK_MAX;
         }
         proposed = 0;
@@ -23,7 +23,7 @@ static void propose_due(struct lease_expiry *k, struct kv *kv, struct actor *raf
     for (size_t i = 0; i < count; i++) {
         const struct command expire = {
             .op = COMMAND_LEASE_EXPIRE, .lease_id = due[i].id, .deadline_us = due[i].deadline_us};
-        propose_as_leader(k->span != NULL ? k->span : raft, k->group, &expire);
+        propose_as_leader(k->multi != NULL ? k->multi : raft, k->group, &expire);
         k->progress_us = k->cluster_time_us;
     }
     k->proposed = proposed + count;
@@ -50,7 +50,8 @@ void lease_expiry_clock(struct lease_expiry *k, const struct apply_clock *clock,
     if (!clock->leads || !k->leads || clock->term != k->term) {
         /* Proposals of an earlier term may be lost. */
         kv_leases_untake(kv);
-        *k = (struct lease_expiry){.leads = clock->leads, .group = clock->group, .term = clock->term, .span = k->span};
+        *k =
+            (struct lease_expiry){.leads = clock->leads, .group = clock->group, .term = clock->term, .multi = k->multi};
         k->progress_us = clock->cluster_time_us;
     }
     k->cluster_time_us = clock->cluster_time_us;

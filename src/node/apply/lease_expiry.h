@@ -32,7 +32,7 @@ struct lease_expiry {
     uint64_t progress_us;       /* cluster time when an expiry was last proposed or applied */
     size_t proposed;            /* expiries in progress */
     size_t stuck;               /* of them: so many may wait for a group without a leader */
-    struct actor *span;         /* ends the leases of a cluster with partitions; NULL: raft does */
+    struct actor *multi;        /* ends the leases of a cluster with partitions; NULL: raft does */
 };
 
 /* raft has sent the cluster time, and whether this node leads. */

@@ -38,8 +38,8 @@ static void started(void *self, uint64_t now_us)
     a->raft = a->links->raft;
     a->apply = a->links->apply;
     /* Unless a map of partitions is expected, calls go to group 0 until one comes. Its watch actor then passes watches on. */
-    a->span = a->config.partitions != NULL || a->links->starts_with_map ? a->links->span : NULL;
-    a->watch = a->span != NULL ? a->span : a->links->watch;
+    a->multi = a->config.partitions != NULL || a->links->starts_with_map ? a->links->multi : NULL;
+    a->watch = a->multi != NULL ? a->multi : a->links->watch;
     a->shared.actor = a->actor;
     if (a->index >= a->links->checking_count) { /* no CLIENT_AUTH will come */
         a->auth = auth_create();
@@ -188,7 +188,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_WATCH:
         watches_take(a, (struct client_watch *)m);
         break;
-    case CLIENT_SETTLE: /* only the span actor gets these */
+    case CLIENT_RECOVER: /* only the multi actor gets these */
     case CLIENT_COMPACTED:
         break;
     }
@@ -282,8 +282,8 @@ static void flush(void *self, uint64_t now_us)
 static void rest(void *self)
 {
     struct client_actor *a = self;
-    calls_rest(a);
-    http2_shared_rest(a->shared.http2);
+    calls_release_idle(a);
+    http2_shared_release_idle(a->shared.http2);
     buffer_free(&a->shared.scratch);
 }
 
@@ -334,7 +334,7 @@ static const struct actor_ops client_ops = {
     .flush = flush,
     .ready = ready,
     .expired = expired,
-    .rest = rest,
+    .release_idle = rest,
     .stop = stop,
     .destroy = destroy,
     .wakes_late = true,

@@ -48,7 +48,7 @@
 #include "api/rpc/rpc_error.h"
 #include "api/rpc/rpc_kv.h"
 #include "net/grpc.h"
-#include "node/span/route.h"
+#include "node/multi/route.h"
 
 #define CALL_POOL_MAX         4096   /* free calls kept for reuse */
 #define CALL_BYTES            512    /* charged for every call, in addition to its message */
@@ -138,17 +138,17 @@ struct client_call {
     bool uncounted;     /* its reads are not counted as those of a client */
     bool may_withhold;  /* the answer may be replaced by an error if there is no memory for it: it changes nothing */
     bool drain_wanted;
-    bool unhurried;         /* a long read: only the client's own deadline applies */
-    bool in_parts;          /* the answer comes in parts, as its client reads; implies `unhurried` */
-    bool in_message;        /* call_begin_message was called */
-    uint64_t read_id;       /* under which apply keeps the state of a read in parts; 0: none */
-    struct actor *read_by;  /* the actor that keeps it */
-    uint32_t group;         /* of the current step; ROUTE_SPAN: several */
-    bool needs_lease;       /* the group does not know a lease of the write, so the span actor gets it */
-    bool waits_for_map;     /* the current step was not sent: this node does not know yet which group has its keys */
-    uint64_t map_version;   /* the map by which the step was sent */
-    struct read_rest *rest; /* of an answer in parts; NULL: none */
-    struct kept_read *kept; /* the current read, because it may have to be sent again */
+    bool unhurried;           /* a long read: only the client's own deadline applies */
+    bool in_parts;            /* the answer comes in parts, as its client reads; implies `unhurried` */
+    bool in_message;          /* call_begin_message was called */
+    uint64_t read_id;         /* under which apply keeps the state of a read in parts; 0: none */
+    struct actor *read_by;    /* the actor that keeps it */
+    uint32_t group;           /* of the current step; ROUTE_MULTI: several */
+    bool needs_lease;         /* the group does not know a lease of the write, so the multi actor gets it */
+    bool waits_for_map;       /* the current step was not sent: this node does not know yet which group has its keys */
+    uint64_t map_version;     /* the map by which the step was sent */
+    struct read_cursor *rest; /* of an answer in parts; NULL: none */
+    struct kept_read *kept;   /* the current read, because it may have to be sent again */
     uint64_t drain_mark;
     uint64_t client_until_us;  /* the client's deadline; UINT64_MAX in this and the next two: none */
     uint64_t step_until_us;    /* deadline of the step, if the call is long-lived or unhurried */
@@ -193,8 +193,8 @@ struct client_actor {
     struct client_state state;
     struct credits *connections, *requests, *streams, *bytes;
     const struct node_actors *links;
-    struct actor *raft, *apply, *watch; /* of group 0; `watch` is the span actor if there is one */
-    struct actor *span;                 /* NULL: the cluster is not partitioned */
+    struct actor *raft, *apply, *watch; /* of group 0; `watch` is the multi actor if there is one */
+    struct actor *multi;                /* NULL: the cluster is not partitioned */
     struct client_groups *groups;       /* the newest map; NULL: none yet */
     uint64_t request_timeout_us;
     size_t message_max;
@@ -449,6 +449,6 @@ void calls_stop(struct client_actor *a);
 void calls_end_now(struct client_actor *a);
 void calls_free(struct client_actor *a);
 /* Frees the calls that are kept for reuse. */
-void calls_rest(struct client_actor *a);
+void calls_release_idle(struct client_actor *a);
 
 #endif

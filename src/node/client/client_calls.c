@@ -643,10 +643,10 @@ void calls_free(struct client_actor *a)
             call_close(a, a->long_lived[i]);
         }
     }
-    calls_rest(a);
+    calls_release_idle(a);
 }
 
-void calls_rest(struct client_actor *a)
+void calls_release_idle(struct client_actor *a)
 {
     while (a->pool != NULL) {
         struct client_call *call = a->pool;

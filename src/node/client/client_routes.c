@@ -25,8 +25,8 @@ static const struct group_actors *actors_of(const struct client_groups *groups, 
 static bool find(struct client_actor *a, struct client_call *call, uint32_t group, struct step_route *out)
 {
     call->map_version = a->groups->map.version;
-    if (group == ROUTE_SPAN) {
-        *out = (struct step_route){.group = ROUTE_SPAN, .raft = a->span, .apply = a->span};
+    if (group == ROUTE_MULTI) {
+        *out = (struct step_route){.group = ROUTE_MULTI, .raft = a->multi, .apply = a->multi};
         return true;
     }
     const struct group_actors *actors = actors_of(a->groups, group);
@@ -39,7 +39,7 @@ static bool find(struct client_actor *a, struct client_call *call, uint32_t grou
 
 bool route_expects_map(const struct client_actor *a)
 {
-    return a->span != NULL && (a->groups == NULL || a->groups->map.count == 0);
+    return a->multi != NULL && (a->groups == NULL || a->groups->map.count == 0);
 }
 
 /* There is no map yet, so only requests about something other than keys could be sent. All wait: it comes at once. */
@@ -57,7 +57,7 @@ bool route_command(struct client_actor *a, struct client_call *call, struct view
     }
     enum err error = command_decode(command, &decoded);
     ASSERT(error == OK); /* call_propose has encoded it */
-    return find(a, call, call->needs_lease ? ROUTE_SPAN : route_of_command(&a->groups->map, &decoded), out);
+    return find(a, call, call->needs_lease ? ROUTE_MULTI : route_of_command(&a->groups->map, &decoded), out);
 }
 
 bool route_query(struct client_actor *a, struct client_call *call, const struct query *query, struct step_route *out)
@@ -101,14 +101,14 @@ void calls_take_groups(struct client_actor *a, struct client_groups *groups)
     }
     MSG_FREE(a->groups);
     a->groups = groups;
-    a->span = groups->map.count > 0 ? a->links->span : a->span;
+    a->multi = groups->map.count > 0 ? a->links->multi : a->multi;
     send_waiting(a);
 }
 
 void calls_ignore_list(struct client_actor *a)
 {
-    if (a->groups == NULL && a->span != NULL) { /* only health checks have come so far */
-        a->span = NULL;
+    if (a->groups == NULL && a->multi != NULL) { /* only health checks have come so far */
+        a->multi = NULL;
         a->watch = a->links->watch;
         send_waiting(a);
     }

@@ -15,7 +15,7 @@
 #include "client_actor.h"
 
 #include "access/access.h"
-#include "node/span/read_rest.h"
+#include "node/multi/read_cursor.h"
 
 struct kept_read {
     struct query *query;
@@ -119,7 +119,7 @@ static struct bytes proposal_of(const struct client_actor *a, const struct clien
 {
     const struct command checked = {
         .op = COMMAND_CHECKED, .revision = (int64_t)a->auth->revision, .inner = bytes_view(&call->command)};
-    if (a->span == NULL) {
+    if (a->multi == NULL) {
         return a->auth->enabled ? encoded(&checked) : bytes_copy(checked.inner);
     }
     return call->command.data[1] != COMMAND_LEASE_KEEPALIVE ? command_at(checked.inner, access_checked_index(a, call))
@@ -140,7 +140,7 @@ static void send_proposal(struct client_actor *a, struct client_call *call)
         return;
     }
     struct step_route to = {.group = GROUP_DEFAULT, .raft = a->raft};
-    if (a->span != NULL && !route_command(a, call, bytes_view(&call->command), &to)) {
+    if (a->multi != NULL && !route_command(a, call, bytes_view(&call->command), &to)) {
         return;
     }
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
@@ -180,7 +180,7 @@ static void send_read(struct client_actor *a, struct client_call *call, const st
         return;
     }
     struct step_route to = {.group = GROUP_DEFAULT, .raft = a->raft, .apply = a->apply};
-    if (a->span != NULL && query != NULL && !route_query(a, call, query, &to)) {
+    if (a->multi != NULL && query != NULL && !route_query(a, call, query, &to)) {
         return;
     }
     struct read_request *m = MSG_NEW(struct read_request, serializable ? APPLY_READ : RAFT_READ, release_read_request);
@@ -295,10 +295,10 @@ void call_next_part(struct client_actor *a, struct client_call *call)
     ACTOR_SEND(call->read_by, m);
 }
 
-/* The actor that keeps a read: the apply actor of a group, or the span actor. It has sent the message. */
+/* The actor that keeps a read: the apply actor of a group, or the multi actor. It has sent the message. */
 static struct actor *reader_of(const struct client_actor *a, const struct msg *m)
 {
-    return a->span != NULL ? m->from : a->apply;
+    return a->multi != NULL ? m->from : a->apply;
 }
 
 /* Let the reader free the rest of the read. */
@@ -314,7 +314,7 @@ static void read_is_over(struct actor *reader, uint32_t group, uint64_t read_id)
 void call_drop_read(struct client_actor *a, struct client_call *call)
 {
     UNUSED(a);
-    read_rest_free(&call->rest);
+    read_cursor_free(&call->rest);
     if (call->read_id != 0) {
         read_is_over(call->read_by, call->group, call->read_id);
         call->read_id = 0;
@@ -339,7 +339,7 @@ static bool take_part(struct client_actor *a, struct client_call *call, const st
         call->read_id = reply->request_id;
         call->read_by = reader_of(a, &reply->base);
     }
-    enum err error = call->rest != NULL ? read_rest_take(call->rest, reply->result) : OK;
+    enum err error = call->rest != NULL ? read_cursor_take(call->rest, reply->result) : OK;
     if (error != OK) {
         call_fail_with(a, call, error);
         return false;
@@ -472,7 +472,7 @@ static void read_elsewhere(struct client_actor *a, struct client_call *call)
     call->read_id = call->request_id = 0;
     if (call->kept == NULL) {
         call->kept = mem_zalloc(sizeof(*call->kept));
-        call->kept->query = read_rest_query(call->rest, &call->kept->parts);
+        call->kept->query = read_cursor_query(call->rest, &call->kept->parts);
     }
     call_send_again(a, call);
 }
@@ -506,7 +506,7 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
         error = reply->result->error;
     }
     call->rights_outdated = call->rights_outdated || error == ERR_RIGHTS_CHANGED;
-    bool no_effect = error == ERR_TAKEN || error == ERR_RIGHTS_CHANGED || error == ERR_LEASE_UNKNOWN_HERE;
+    bool no_effect = error == ERR_PREPARED || error == ERR_RIGHTS_CHANGED || error == ERR_LEASE_UNKNOWN_HERE;
     if (no_effect && call->step_is_write) {
         call->needs_lease = call->needs_lease || error == ERR_LEASE_UNKNOWN_HERE;
         call->request_id = 0;
@@ -514,11 +514,11 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
         return;
     }
     if ((error == ERR_MOVED || error == ERR_LEASE_ELSEWHERE) && (call->step_is_write || call->kept != NULL) &&
-        a->links->span != NULL) {
+        a->links->multi != NULL) {
         keys_moved(a, call);
         return;
     }
-    if (read_rest_is_elsewhere(error) && a->span != NULL && (call->kept != NULL || call->rest != NULL)) {
+    if (read_cursor_is_elsewhere(error) && a->multi != NULL && (call->kept != NULL || call->rest != NULL)) {
         read_elsewhere(a, call);
         return;
     }
@@ -532,7 +532,7 @@ void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
     } else if (call->kept != NULL && error == OK && reply->result != NULL) {
         error = access_check_answer(a, call, call->kept->query, reply->result);
         if (reply->result->partial && call->rest == NULL) {
-            call->rest = read_rest_create(call->kept->query, &call->kept->parts, reply->result);
+            call->rest = read_cursor_create(call->kept->query, &call->kept->parts, reply->result);
         }
     }
     step_done(a, call);

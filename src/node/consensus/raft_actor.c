@@ -47,7 +47,7 @@ static void started(void *self, uint64_t now_us)
     a->port = PORT_PROBES;
     a->port_confirm_by_us = now_us + (uint64_t)a->config.raft.election_timeout_ms * 1000;
     raft_snapshots_init(&a->snapshots, a->core, &a->effects, &a->peers, &a->to, a->own.member_id, &a->config);
-    if (raft_actor_follows(a)) {
+    if (is_data_group(a)) {
         raft_peers_init_follower(&a->peers, &a->own, &a->to);
         a->port_confirmed = true; /* only group 0 decides about the client port */
         a->majority.look_at_us = UINT64_MAX;
@@ -107,9 +107,9 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     case RAFT_READ_REVISION_REPLY:
         raft_revisions_received(a, message, now_us);
         return;
-    case RAFT_BUNDLE:
+    case RAFT_BATCH:
     case RAFT_RELAY:
-        return; /* meant for the courier */
+        return; /* meant for the batcher */
     case RAFT_REQUEST_PRE_VOTE:
     case RAFT_PRE_VOTE_REPLY:
     case RAFT_REQUEST_VOTE:
@@ -134,7 +134,7 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
     if (raft_peers_up(&a->peers, up) == SIZE_MAX) {
         return;
     }
-    if (!raft_actor_follows(a)) {
+    if (!is_data_group(a)) {
         a->bootstrap_dirty = true;
         raft_identity_remember(a, &up->hello);
         raft_groups_up(a, up);
@@ -154,7 +154,7 @@ static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *do
         return;
     }
     a->bootstrap_dirty = true;
-    if (raft_actor_follows(a)) { /* group 0 is never taken */
+    if (is_data_group(a)) { /* group 0 is never taken */
         a->clock.alert_until_us = now_us + APPLY_CLOCK_ALERT_TIMEOUTS * a->config.raft.election_timeout_ms * 1000;
     }
     struct raft_event event = {.type = RAFT_EVENT_PEER_DOWN, .now_us = now_us, .peer = down->member_id};
@@ -239,7 +239,7 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     histogram_merge(&metrics->write_disk_us, &a->stage_times.disk_us);
     histogram_merge(&metrics->write_commit_us, &a->stage_times.commit_us);
     histogram_merge(&metrics->write_apply_us, &a->stage_times.apply_us);
-    if (raft_actor_follows(a)) {
+    if (is_data_group(a)) {
         node_metrics_pass_on(&metrics);
         return;
     }
@@ -322,8 +322,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case RAFT_REPORT:
         raft_placement_reported(a, (const struct group_reported *)m);
         break;
-    case RAFT_BOARD:
-        raft_placement_take_board(a, (struct group_board *)m);
+    case RAFT_REPORTS:
+        raft_placement_take_reports(a, (struct group_reports *)m);
         return;
     case RAFT_REMOVED:
         event.type = RAFT_EVENT_REMOVED;
@@ -359,8 +359,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         }
         raft_actor_step(a, &event);
         break;
-    case RAFT_FACTS:
-        raft_sequencer_facts(a, (const struct raft_facts *)m);
+    case RAFT_SEQUENCER_STATE:
+        raft_sequencer_take_state(a, (const struct raft_sequencer_state *)m);
         break;
     case RAFT_METRICS:
         add_metrics(a, (struct node_metrics *)m);
@@ -483,7 +483,7 @@ static void stop(void *self, uint64_t now_us)
 static void rest(void *self)
 {
     struct raft_actor *a = self;
-    raft_rest(a->core);
+    raft_release_idle(a->core);
 }
 
 static void destroy(void *self)
@@ -493,7 +493,7 @@ static void destroy(void *self)
     proposal_queue_free(&a->leader_only);
     raft_reads_free(a);
     raft_revisions_free(a);
-    MSG_FREE(a->board);
+    MSG_FREE(a->reports);
     partition_map_free(&a->map);
     raft_effects_release(&a->effects);
     if (a->core != NULL) {
@@ -510,7 +510,7 @@ static const struct actor_ops raft_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .rest = rest,
+    .release_idle = rest,
     .stop = stop,
     .destroy = destroy,
     .wakes_late = true,

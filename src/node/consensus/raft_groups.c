@@ -2,14 +2,14 @@
 /*
  * raft_groups.c: how the raft actors of a node work together when it runs several groups.
  *
- * Only group 0 has peers, a first start, and requests that change members. Its raft actor tells the others and the courier
+ * Only group 0 has peers, a first start, and requests that change members. Its raft actor tells the others and the batcher
  * which nodes are connected, and who the members of the cluster are. raft_placement.c chooses among those.
  *
  * The members of group 0 are told when they are committed. So a group never follows a change that is taken back.
  */
 #include "raft_state.h"
 
-bool raft_actor_follows(const struct raft_actor *a)
+bool is_data_group(const struct raft_actor *a)
 {
     return a->to.group != GROUP_DEFAULT;
 }
@@ -34,13 +34,13 @@ static void tell_members(const struct raft_actor *a, struct actor *to, uint32_t 
 
 void raft_groups_add(struct raft_actor *a, const struct group_actors *actors)
 {
-    ASSERT(!raft_actor_follows(a));
+    ASSERT(!is_data_group(a));
     (void)group_links_add(&a->groups, actors);
     if (actors->raft == NULL) {
         return;
     }
     if (actors->group ==
-        GROUP_COURIER) { /* the first map has come; the actors for partitions have heard nothing so far */
+        GROUP_BATCHER) { /* the first map has come; the actors for partitions have heard nothing so far */
         tell_members(a, a->to.groups, GROUPS_IDENTITY);
         a->effects.state_changed = true;
     }
@@ -84,7 +84,7 @@ void raft_groups_down(const struct raft_actor *a, const struct raft_peer_down *d
 
 void raft_groups_follow(struct raft_actor *a, const struct peer_identity *m)
 {
-    ASSERT(raft_actor_follows(a));
+    ASSERT(is_data_group(a));
     a->peers.configuration = m->configuration;
     a->members.look_at_us = 0; /* now */
 }

@@ -83,7 +83,7 @@ static void log_stuck(struct raft_actor *a)
 void raft_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     struct raft_majority *m = &a->majority;
-    if (raft_actor_follows(a)) {
+    if (is_data_group(a)) {
         return; /* group 0 logs the line for the node */
     }
     const struct configuration *c = raft_configuration(a->core);

@@ -367,7 +367,7 @@ static void publish_client_addresses(struct raft_actor *a, const struct raft_sta
 
 void raft_members_take(struct raft_actor *a, const struct raft_change_members *m)
 {
-    if (raft_actor_follows(a) && m->request.action != MEMBER_TRANSFER) {
+    if (is_data_group(a) && m->request.action != MEMBER_TRANSFER) {
         raft_actor_refuse(a, m->request_id, ERR_INVALID); /* only group 0 changes members */
         return;
     }
@@ -447,7 +447,7 @@ void raft_members_flush(struct raft_actor *a, uint64_t now_us)
     if (raft_actor_is_blank(a)) {
         return;
     }
-    if (status.removed && !a->members.removed_logged && !raft_actor_follows(a)) {
+    if (status.removed && !a->members.removed_logged && !is_data_group(a)) {
         log_event(LOG_ERROR, "removed from the cluster",
                   "member_id=%016" PRIx64 " next=\"stop this node; to let it join as a new member, "
                   "empty its data directory\"",
@@ -464,7 +464,7 @@ void raft_members_flush(struct raft_actor *a, uint64_t now_us)
         raft_status(a->core, &status);
     }
     raft_pilot_flush(a, &status, now_us);
-    if (raft_actor_follows(a)) {
+    if (is_data_group(a)) {
         raft_placement_flush(a, &status, now_us);
         return;
     }

@@ -110,7 +110,7 @@ static void arm(struct raft_actor *a, const struct raft_status *status, uint64_t
         a->armed_at_us = at_us;
         /* A leader has no election timeout, and would wake the timer's thread twice for each heartbeat. Other groups than 0 wake
          * in one round of their thread. */
-        bool own = status->role == RAFT_LEADER || (raft_actor_follows(a) && a->to.courier != NULL);
+        bool own = status->role == RAFT_LEADER || (is_data_group(a) && a->to.batcher != NULL);
         actor_set_deadline(actor_self(), own ? at_us : UINT64_MAX);
         if (!own) {
             timer_arm(a->to.timer, actor_self(), RAFT_TIMER, RAFT_TICK, a->timer_generation, at_us);

@@ -284,8 +284,8 @@ void raft_peers_send_to(struct raft_peers *p, uint32_t group, struct raft_messag
     send->message = *message;
     memset(message, 0, sizeof(*message));
     bool bundled =
-        p->follows && p->to->courier != NULL && send->message.entries == NULL && send->message.chunk.size == 0;
-    ACTOR_SEND(bundled ? p->to->courier : p->to->peers[at], send);
+        p->follows && p->to->batcher != NULL && send->message.entries == NULL && send->message.chunk.size == 0;
+    ACTOR_SEND(bundled ? p->to->batcher : p->to->peers[at], send);
 }
 
 void raft_peers_metrics(const struct raft_peers *p, struct node_metrics *metrics)

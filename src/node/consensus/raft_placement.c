@@ -17,20 +17,20 @@ void raft_placement_take(struct raft_actor *a, const struct raft_placement *m)
 
 /* ---- reports ------------------------------------------------------------------------------------------- */
 
-void raft_placement_take_board(struct raft_actor *a, struct group_board *board)
+void raft_placement_take_reports(struct raft_actor *a, struct group_reports *reports)
 {
-    if (a->board != NULL ? memcmp(&a->board->outages, &board->outages, sizeof(board->outages)) != 0
-                         : board->outages.count > 0) {
+    if (a->reports != NULL ? memcmp(&a->reports->outages, &reports->outages, sizeof(reports->outages)) != 0
+                           : reports->outages.count > 0) {
         a->effects.state_changed = true;
     }
-    for (size_t i = 0; i < board->rooms.count; i++) {
-        if (rooms_note(&a->rooms, board->rooms.items[i].id, board->rooms.items[i].bytes)) {
+    for (size_t i = 0; i < reports->rooms.count; i++) {
+        if (rooms_note(&a->rooms, reports->rooms.items[i].id, reports->rooms.items[i].bytes)) {
             a->effects.state_changed = true;
         }
     }
-    bool new_groups = a->board == NULL || a->board->count != board->count;
-    MSG_FREE(a->board);
-    a->board = board;
+    bool new_groups = a->reports == NULL || a->reports->count != reports->count;
+    MSG_FREE(a->reports);
+    a->reports = reports;
     if (new_groups && a->space.free_bytes != 0) { /* a split may begin to copy before the next look at the disk */
         raft_placement_take_space(a);
     }
@@ -38,16 +38,16 @@ void raft_placement_take_board(struct raft_actor *a, struct group_board *board)
 
 void raft_placement_take_space(struct raft_actor *a)
 {
-    if (raft_actor_follows(a)) {
+    if (is_data_group(a)) {
         return;
     }
     if (rooms_note(&a->rooms, a->own.member_id, a->space.room_bytes)) {
         a->effects.state_changed = true;
     }
-    if (a->board != NULL) { /* the courier runs */
+    if (a->reports != NULL) { /* the batcher runs */
         struct raft_space *m = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
         m->facts = a->space;
-        ACTOR_SEND(a->to.courier, m);
+        ACTOR_SEND(a->to.batcher, m);
     }
 }
 
@@ -70,12 +70,12 @@ void raft_placement_report(const struct raft_actor *a)
     struct raft_status status;
     struct pilot_view view;
     raft_status(a->core, &status);
-    bool alone = !raft_actor_follows(a) && (a->board == NULL || a->board->count < 2);
-    if (a->to.courier == NULL || alone || status.role != RAFT_LEADER || !status.term_committed) {
+    bool alone = !is_data_group(a) && (a->reports == NULL || a->reports->count < 2);
+    if (a->to.batcher == NULL || alone || status.role != RAFT_LEADER || !status.term_committed) {
         return;
     }
     raft_pilot_view(a, a->now_us, &view);
-    struct group_reported *m = MSG_NEW(struct group_reported, COURIER_REPORT, NULL);
+    struct group_reported *m = MSG_NEW(struct group_reported, BATCHER_REPORT, NULL);
     m->settled_index = view.settled ? status.commit_index : 0;
     m->decider = a->placement.held ? a->placement.decider : a->to.group;
     m->report = (struct group_report){
@@ -84,7 +84,7 @@ void raft_placement_report(const struct raft_actor *a)
         m->report.ids[i] = view.members[i].id;
         m->report.flags[i] = flags_of(a, &view, i);
     }
-    ACTOR_SEND(a->to.courier, m);
+    ACTOR_SEND(a->to.batcher, m);
 }
 
 /* The report may be old, and this node's map too. The replica stays if its log has members that may be newer than the
@@ -147,9 +147,9 @@ static bool loses_next_voter(const struct raft_actor *a, const struct group_repo
 enum err raft_placement_allows(const struct raft_actor *a, const struct pilot_view *view,
                                const struct configuration *cluster)
 {
-    for (size_t i = 0; a->board != NULL && i < a->board->count; i++) {
-        const struct group_report *report = &a->board->reports[i];
-        const struct outage *outage = outages_find(&a->board->outages, report->group);
+    for (size_t i = 0; a->reports != NULL && i < a->reports->count; i++) {
+        const struct group_report *report = &a->reports->reports[i];
+        const struct outage *outage = outages_find(&a->reports->outages, report->group);
         if (report->group == GROUP_DEFAULT) {
             continue;
         }

@@ -28,7 +28,7 @@ static bool hears_cluster(const struct raft_actor *a, const struct raft_status *
 
 bool raft_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
-    if (raft_actor_follows(a)) {
+    if (is_data_group(a)) {
         return false; /* group 0 decides it for the node */
     }
     enum client_port before = a->port;

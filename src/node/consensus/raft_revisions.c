@@ -16,9 +16,9 @@
  * Only group 0 knows the users. So each answer of the sequencer also says up to which entry of group 0 they have changed
  * (raft_rights.c). A write or read that its node has checked with older rights is refused with ERR_RIGHTS_CHANGED.
  *
- * A taken group refuses writes (change.h). If their nodes proposed them again, the next TAKE could come first each time. So
- * after a TAKE the leader keeps such commands in a *line*, and lets them follow the OUTCOME in their order. This is only for
- * fairness. If the outcome is late or the line is long, all pass and are refused. Then no TAKE stays whose coordinator is gone.
+ * A taken group refuses writes (two_phase.h). If their nodes proposed them again, the next PREPARE could come first each time. So
+ * after a PREPARE the leader keeps such commands in a *line*, and lets them follow the FINISH in their order. This is only for
+ * fairness. If the outcome is late or the line is long, all pass and are refused. Then no PREPARE stays whose coordinator is gone.
  *
  * The commands that a leader holds belong to its term. If it is replaced, it gives them back without having appended them.
  */
@@ -130,7 +130,7 @@ static void refuse_write(struct raft_actor *a, struct held_write *write, enum er
 static void admit(struct raft_revisions *r, struct held_write write)
 {
     uint32_t count = revisions_of(write.block); /* 0: compactions, which need only the present revision */
-    write.ticket = count > 0 ? asker_write(&r->asker, count) : asker_read(&r->asker);
+    write.ticket = count > 0 ? revision_client_write(&r->asker, count) : revision_client_read(&r->asker);
     ARRAY_RESERVE(r->writes, r->write_capacity, r->write_count + 1);
     r->writes[r->write_count++] = write;
     r->write_bytes += write.block->bytes;
@@ -145,10 +145,10 @@ static uint8_t op_of(const struct entry *e)
 static bool waits_for_outcome(uint8_t op)
 {
     return op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_COMPACT ||
-           op == COMMAND_TAKE || op == COMMAND_DECIDE || op == COMMAND_TRANSFER;
+           op == COMMAND_PREPARE || op == COMMAND_DECIDE || op == COMMAND_TRANSFER;
 }
 
-/* Admits the commands up to the next TAKE, or all. */
+/* Admits the commands up to the next PREPARE, or all. */
 static void line_open(struct raft_actor *a, bool all)
 {
     struct raft_revisions *r = &a->revisions;
@@ -157,7 +157,7 @@ static void line_open(struct raft_actor *a, bool all)
         const struct held_write write = r->line.items[r->line.first++];
         r->line.count--;
         r->line.bytes -= write.block->bytes;
-        if (!all && op_of(&write.block->items[0]) == COMMAND_TAKE) {
+        if (!all && op_of(&write.block->items[0]) == COMMAND_PREPARE) {
             r->line.closed_until_us = a->now_us + a->config.raft.heartbeat_ms * UINT64_C(1000);
         }
         admit(r, write);
@@ -188,7 +188,7 @@ static void line_take(struct raft_actor *a, struct entry e, uint64_t from)
     } else {
         admit(r, write);
     }
-    if (r->line.closed_until_us == 0 || op_of(&e) == COMMAND_OUTCOME) {
+    if (r->line.closed_until_us == 0 || op_of(&e) == COMMAND_FINISH) {
         line_open(a, false);
     }
 }
@@ -197,7 +197,7 @@ static bool meets_line(const struct raft_revisions *r, const struct entries *blo
 {
     bool meets = r->line.closed_until_us != 0;
     for (size_t i = 0; i < block->count && !meets; i++) {
-        meets = op_of(&block->items[i]) == COMMAND_TAKE;
+        meets = op_of(&block->items[i]) == COMMAND_PREPARE;
     }
     return meets;
 }
@@ -216,9 +216,9 @@ static void lead(struct raft_actor *a, uint64_t term)
     r->write_count = 0;
     r->write_bytes = 0;
     r->read_count = 0; /* their nodes ask the next leader */
-    asker_stop(&r->asker);
+    revision_client_stop(&r->asker);
     if (term != 0) {
-        asker_lead(&r->asker, term, r->applied_revision);
+        revision_client_lead(&r->asker, term, r->applied_revision);
     }
 }
 
@@ -317,7 +317,8 @@ static void hold_read(struct raft_actor *a, uint64_t from, uint64_t number)
     }
     if (r->read_count < HELD_READS_MAX) {
         ARRAY_RESERVE(r->reads, r->read_capacity, r->read_count + 1);
-        r->reads[r->read_count++] = (struct held_read){.ticket = asker_read(&r->asker), .from = from, .number = number};
+        r->reads[r->read_count++] =
+            (struct held_read){.ticket = revision_client_read(&r->asker), .from = from, .number = number};
     }
 }
 
@@ -386,13 +387,13 @@ static void ask_sequencer(struct raft_actor *a, const struct raft_status *status
         return;
     }
     bool due = now_us >= r->asked_us + REVISION_RETRY_US;
-    if (asker_ask(&r->asker, &question) || (due && asker_repeat(&r->asker, &question))) {
+    if (revision_client_ask(&r->asker, &question) || (due && revision_client_repeat(&r->asker, &question))) {
         r->asked_us = now_us;
         send_question(a, &question);
     }
 }
 
-static void answer_reads(struct raft_actor *a, const struct asker_grant *grant, uint64_t index)
+static void answer_reads(struct raft_actor *a, const struct revision_grant *grant, uint64_t index)
 {
     struct raft_revisions *r = &a->revisions;
     size_t left = 0;
@@ -406,7 +407,7 @@ static void answer_reads(struct raft_actor *a, const struct asker_grant *grant, 
     r->read_count = left;
 }
 
-static void append_writes(struct raft_actor *a, const struct asker_grant *grant, uint64_t now_us)
+static void append_writes(struct raft_actor *a, const struct revision_grant *grant, uint64_t now_us)
 {
     struct raft_revisions *r = &a->revisions;
     int64_t revision = grant->revision;
@@ -427,10 +428,10 @@ void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *a
 {
     struct raft_revisions *r = &a->revisions;
     struct raft_status status;
-    struct asker_grant grant;
+    struct revision_grant grant;
     raft_status(a->core, &status);
     follow(a, &status);
-    if (!asker_answer(&r->asker, answer, &grant)) {
+    if (!revision_client_answer(&r->asker, answer, &grant)) {
         return;
     }
     note_rights(r, rights_index);

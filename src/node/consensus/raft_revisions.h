@@ -14,7 +14,7 @@
 #define HOLDFAST_RAFT_REVISIONS_H
 
 #include "node/message.h"
-#include "partition/asker.h"
+#include "partition/revision_client.h"
 #include "partition/read_points.h"
 #include "partition/sequencer.h"
 
@@ -36,7 +36,7 @@ struct held_read {
 struct raft_revisions {
     bool wanted; /* the cluster has got its first map: `on` follows at the next flush */
     bool on;     /* the cluster is partitioned */
-    struct asker asker;
+    struct revision_client asker;
     uint64_t asked_us;         /* when the question under way was last sent */
     struct held_write *writes; /* in the order of their tickets */
     size_t write_count, write_capacity;
@@ -46,7 +46,7 @@ struct raft_revisions {
         size_t first, count, capacity;
         uint64_t bytes;
         uint64_t closed_until_us; /* 0: commands pass */
-    } line;                       /* commands that wait for the outcome of a TAKE */
+    } line;                       /* commands that wait for the outcome of a PREPARE */
     struct held_read *reads;
     size_t read_count, read_capacity;
     struct read_points points;

@@ -49,7 +49,7 @@ bool raft_rights_flush(struct raft_actor *a, const struct raft_status *status, u
     struct raft_rights *r = &a->rights;
     const struct raft_persist *persist = &a->effects.persist;
     bool before = r->in_doubt;
-    if (raft_actor_follows(a)) {
+    if (is_data_group(a)) {
         return false;
     }
     if (a->effects.has_persist) {

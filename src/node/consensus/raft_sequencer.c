@@ -56,7 +56,7 @@ static int compare_group(const void *group, const void *leader)
     return (a > b) - (a < b);
 }
 
-static bool is_unlisted(const struct raft_facts *facts, uint32_t group)
+static bool is_unlisted(const struct raft_sequencer_state *facts, uint32_t group)
 {
     return group != GROUP_DEFAULT &&
            (facts->leader_count == 0 ||
@@ -65,7 +65,7 @@ static bool is_unlisted(const struct raft_facts *facts, uint32_t group)
 
 /* A registered group has ended when the store no longer lists it. Then late questions of groups that ended earlier go, too. A new group
  * repeats its question. */
-static void forget_ended(struct sequencer *s, const struct raft_facts *facts)
+static void forget_ended(struct sequencer *s, const struct raft_sequencer_state *facts)
 {
     bool ended = false;
     for (size_t i = 0; i < s->group_count; i++) {
@@ -78,7 +78,7 @@ static void forget_ended(struct sequencer *s, const struct raft_facts *facts)
     }
 }
 
-void raft_sequencer_facts(struct raft_actor *a, const struct raft_facts *facts)
+void raft_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *facts)
 {
     struct sequencer *s = &a->revisions.sequencer;
     sequencer_apply_bound(s, facts->bound);

@@ -41,7 +41,7 @@ void raft_actor_send(struct raft_actor *a, struct raft_message *message)
  * understand it must get nothing from us. */
 void raft_actor_identity(struct raft_actor *a)
 {
-    if (raft_actor_follows(a)) {
+    if (is_data_group(a)) {
         return;
     }
     const struct configuration *current = raft_configuration(a->core);

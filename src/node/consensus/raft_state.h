@@ -124,9 +124,9 @@ struct raft_actor {
     int64_t known_revision; /* partitioned cluster: to read at with known_index */
 
     struct raft_revisions revisions;
-    struct group_links groups; /* of this node, as the raft actor of group 0 knows them */
-    struct group_board *board; /* group 0: the reports of all groups; NULL: none yet */
-    struct rooms rooms;        /* group 0: of all nodes */
+    struct group_links groups;     /* of this node, as the raft actor of group 0 knows them */
+    struct group_reports *reports; /* group 0: the reports of all groups; NULL: none yet */
+    struct rooms rooms;            /* group 0: of all nodes */
     struct {
         struct partition partition; /* without bounds */
         bool known;
@@ -146,7 +146,7 @@ struct raft_actor {
     bool map_delay_logged;
     uint64_t map_missed_us;   /* since then this follower has had a leader and no map */
     uint64_t map_proposed_us; /* when this node last tried to propose the first map; 0: it has not */
-    struct space_facts space; /* of this node, as last reported */
+    struct disk_usage space;  /* of this node, as last reported */
     uint64_t lease_count;     /* as apply last reported */
     /* The cluster time that apply was last told, and when. */
     struct {
@@ -213,7 +213,7 @@ void raft_identity_remember(struct raft_actor *a, const struct peer_hello *hello
 /* ---- raft_groups.c ------------------------------------------------------------------------------------- */
 
 /* This is the raft actor of another group than 0. */
-bool raft_actor_follows(const struct raft_actor *a);
+bool is_data_group(const struct raft_actor *a);
 /* Group 0: another group runs on this node now. Tell it the members and the connected nodes. */
 void raft_groups_add(struct raft_actor *a, const struct group_actors *actors);
 /* Group 0: the members have changed, or a connection was made or broke. */
@@ -228,8 +228,8 @@ void raft_groups_follow(struct raft_actor *a, const struct peer_identity *m);
 void raft_placement_take(struct raft_actor *a, const struct raft_placement *m);
 /* The leader of another group than 0 changes its members and reports them, when it is time to look. */
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* RAFT_BOARD; the message moves. */
-void raft_placement_take_board(struct raft_actor *a, struct group_board *board);
+/* RAFT_REPORTS; the message moves. */
+void raft_placement_take_reports(struct raft_actor *a, struct group_reports *reports);
 /* a->space is new. */
 void raft_placement_take_space(struct raft_actor *a);
 /* If this node leads one of several groups, tell all nodes about the replicas. */
@@ -385,7 +385,7 @@ uint64_t raft_revisions_deadline_us(const struct raft_actor *a, uint64_t now_us)
 /* A question of group 0 itself. */
 void raft_sequencer_ask(struct raft_actor *a, const struct sequence_question *question);
 void raft_sequencer_received(struct raft_actor *a, const struct raft_message *m);
-void raft_sequencer_facts(struct raft_actor *a, const struct raft_facts *facts);
+void raft_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *facts);
 void raft_sequencer_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* A round of ReadIndex is over. */
 void raft_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer);

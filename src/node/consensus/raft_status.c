@@ -32,8 +32,8 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->feature_level = a->seen.feature_level;
     state->configuration = *raft_configuration(a->core);
     state->rooms = a->rooms;
-    if (a->board != NULL) {
-        state->outages = a->board->outages;
+    if (a->reports != NULL) {
+        state->outages = a->reports->outages;
     }
     ACTOR_SEND(to, state);
 }
@@ -108,14 +108,14 @@ static void log_changes(const struct raft_actor *a, const struct raft_status *st
     if (a->seen.voting_suspended && !status->voting_suspended) {
         log_event(LOG_NOTICE, "log repaired", "%sreason=\"caught up with the leader; votes again\"", a->label);
     }
-    if (a->seen.id != 0 && !raft_actor_follows(a) && status->feature_level > a->seen.feature_level) {
+    if (a->seen.id != 0 && !is_data_group(a) && status->feature_level > a->seen.feature_level) {
         const char *release = feature_level_release(status->feature_level);
         log_event(LOG_NOTICE, "cluster version raised",
                   "to=%s reason=\"every member runs holdfast %s or later\" consequence=\"no member can go back to "
                   "an older version\"",
                   release, release);
     }
-    if (!raft_actor_follows(a)) {
+    if (!is_data_group(a)) {
         log_disk(a, status);
     }
 }
@@ -135,14 +135,14 @@ void raft_status_changed(struct raft_actor *a, const struct raft_status *status)
     if (members_changed) {
         const struct configuration *configuration = raft_configuration(a->core);
         a->own.empty = a->own.empty && configuration->count == 0;
-        if (!raft_actor_follows(a)) {
+        if (!is_data_group(a)) {
             raft_identity_log(a, configuration);
         }
         if (!a->bootstrap_pending) {
             raft_actor_identity(a);
         }
     }
-    if (!raft_actor_follows(a)) {
+    if (!is_data_group(a)) {
         tell_state(a);
     }
 }

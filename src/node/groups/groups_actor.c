@@ -28,7 +28,7 @@
  */
 #include "groups_actor.h"
 
-#include "change.h"
+#include "two_phase.h"
 #include "node/node.h"
 
 #include <stdio.h>
@@ -44,7 +44,7 @@
 /* Each CLIENT_GROUPS copies the map. So a node that opens many replicas tells of them when they are this fraction of all. */
 #define UNTOLD_SHARE 16
 
-_Static_assert(CHANGE_GROUPS_MAX >= GROUPS_MAX, "a change can touch all groups");
+_Static_assert(TWO_PHASE_GROUPS_MAX >= GROUPS_MAX, "a change can touch all groups");
 
 struct replica {
     struct node_actors *actors; /* NULL for group 0 */
@@ -76,7 +76,7 @@ struct groups_actor {
     bool files_lack; /* the last attempt to open a replica found no descriptors */
     struct limits limits;
     size_t logged_count; /* of replicas, in the last sum of the limits */
-    size_t untold_count; /* replicas of which courier and relay have not heard */
+    size_t untold_count; /* replicas of which batcher and relay have not heard */
 };
 
 static void fail(struct groups_actor *a, enum err error, const char *problem)
@@ -121,7 +121,7 @@ static void tell_senders(const struct groups_actor *a, const struct group_actors
 static void tell_replicas(struct groups_actor *a)
 {
     a->untold_count = 0;
-    struct actor *const receivers[] = {a->links->courier, a->links->relay};
+    struct actor *const receivers[] = {a->links->batcher, a->links->relay};
     for (size_t i = 0; i < ARRAY_COUNT(receivers); i++) {
         struct client_groups *m = client_groups_new(a->running->count);
         partition_map_copy(&a->map, &m->map);
@@ -383,8 +383,8 @@ static void take_map(struct groups_actor *a, struct partition_map *map, uint64_t
         return; /* a map never goes back */
     }
     if (a->map.version == 0) {
-        const struct group_actors courier = {.group = GROUP_COURIER, .raft = a->links->courier};
-        tell_senders(a, &courier);
+        const struct group_actors batcher = {.group = GROUP_BATCHER, .raft = a->links->batcher};
+        tell_senders(a, &batcher);
     }
     partition_map_free(&a->map);
     a->map = *map;

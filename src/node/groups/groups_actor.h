@@ -10,7 +10,7 @@
  * Out   to log: LOG_FIND_GROUP, LOG_OPEN_GROUP, LOG_GROUP, LOG_DROP_GROUP
  *       to raft of group 0, the peers and space: a replica runs here, or has ended
  *       to the other raft actors: RAFT_PLACEMENT
- *       to relay and courier: CLIENT_GROUPS
+ *       to relay and batcher: CLIENT_GROUPS
  *
  * Only the map makes a group begin, never a message of another node. So an old message cannot bring back a group that no
  * longer exists.

@@ -513,7 +513,7 @@ static void expired(void *self, uint64_t now_us)
 static void rest(void *self)
 {
     struct log_actor *a = self;
-    log_db_rest(a->db);
+    log_db_release_idle(a->db);
 }
 
 static void stop(void *self, uint64_t now_us)
@@ -547,7 +547,7 @@ static const struct actor_ops log_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .rest = rest,
+    .release_idle = rest,
     .stop = stop,
     .destroy = destroy,
 };

@@ -384,7 +384,7 @@ static void greeting_welcome(struct listener *l, struct greeting *g, const struc
     }
     forget_tls_failures(l);
     struct peer_socket *m = MSG_NEW(struct peer_socket, PEER_SOCKET, release_socket);
-    struct view early = peer_decoder_rest(&g->decoder);
+    struct view early = peer_decoder_release_idle(&g->decoder);
     buffer_append(&m->early, early.data, early.size);
     m->hello = greeting->hello;
     m->version = version;
@@ -476,7 +476,7 @@ static bool greeting_fill(struct listener *l, struct greeting *g, uint64_t now_u
 static bool greeting_sniff(struct listener *l, struct greeting *g, uint64_t now_us)
 {
     struct peer_refusal why;
-    struct view first = peer_decoder_rest(&g->decoder);
+    struct view first = peer_decoder_release_idle(&g->decoder);
     g->sniffed = first.size >= TLS_SNIFF_BYTES;
     if (!g->sniffed || !tls_sniff(first)) {
         return g->sniffed;
@@ -534,7 +534,7 @@ static void listener_started(void *self, uint64_t now_us)
     l->settings.actors = NULL;
     l->peer_count = l->actors.peer_count;
     memcpy(l->peer_names, l->actors.peer_names, sizeof(l->actors.peer_names));
-    l->client_count = l->actors.client_count - (l->actors.span != NULL ? 1 : 0) - (l->actors.relay != NULL ? 1 : 0);
+    l->client_count = l->actors.client_count - (l->actors.multi != NULL ? 1 : 0) - (l->actors.relay != NULL ? 1 : 0);
     ASSERT(l->client_count > 0 || l->clients.fd < 0);
     certificates_subscribe(&l->actors, LISTENER_CERTIFICATES);
     port_open(&l->clients);

@@ -232,7 +232,7 @@ static void peer_stop(void *self, uint64_t now_us)
     actor_stopped(actor_self());
 }
 
-static void peer_rest(void *self)
+static void peer_release_idle(void *self)
 {
     struct peer *p = self;
     if (p->out.unsent.size == 0) {
@@ -263,7 +263,7 @@ struct actor *peer_actor_create(const struct peer_actor_settings *settings)
         .flush = peer_flush,
         .ready = peer_ready,
         .expired = peer_expired,
-        .rest = peer_rest,
+        .release_idle = peer_release_idle,
         .stop = peer_stop,
         .destroy = peer_destroy,
         .wakes_late = true,

@@ -71,7 +71,7 @@ void relay_send(const struct relay_actor *a, struct relay_stream *stream)
         m->group = stream->group;
         m->message = part;
         m->message.from = a->own.member_id;
-        ACTOR_SEND(a->links->courier, m);
+        ACTOR_SEND(a->links->batcher, m);
     }
 }
 
@@ -97,28 +97,28 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         return;
     case CLIENT_REPLY:
         if (!routes_take_reply(a, (const struct client_reply *)m)) {
-            guests_answer(a, m);
+            relay_server_answer(a, m);
         }
         break;
     case CLIENT_READ_IS_LONG:
     case CLIENT_STATUS:
     case CLIENT_SNAPSHOT:
     case CLIENT_WATCH:
-        guests_answer(a, m);
+        relay_server_answer(a, m);
         break;
     case CLIENT_BARRIER:
     case CLIENT_UNKNOWN:
-        guests_writes_lost(a, (const struct client_barrier *)m,
-                           m->kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT);
+        relay_server_writes_lost(a, (const struct client_barrier *)m,
+                                 m->kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT);
         break;
     case CLIENT_GROUPS:
         MSG_FREE(a->replicas);
         a->replicas = (struct client_groups *)m;
         a->reconsider = a->publish = true;
         return;
-    case RAFT_BOARD:
-        MSG_FREE(a->board);
-        a->board = (struct group_board *)m;
+    case RAFT_REPORTS:
+        MSG_FREE(a->reports);
+        a->reports = (struct group_reports *)m;
         a->reconsider = true;
         return;
     case RAFT_PEER_UP: {
@@ -136,7 +136,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         if (part->message.granted) {
             routes_take_part(a, &part->message);
         } else {
-            guests_take_part(a, part->group, &part->message);
+            relay_server_take_part(a, part->group, &part->message);
         }
         break;
     }
@@ -161,7 +161,7 @@ static void expired(void *self, uint64_t now_us)
         a->tick_at_us = now_us + a->timeout_us / 2;
         routes_tick(a);
         relay_calls_expire(a);
-        guests_tick(a);
+        relay_server_tick(a);
     }
 }
 
@@ -180,7 +180,7 @@ static void flush(void *self, uint64_t now_us)
     struct relay_actor *a = self;
     a->now_us = now_us;
     routes_flush(a);
-    size_t guests = guests_flush(a);
+    size_t guests = relay_server_flush(a);
     actor_set_deadline(actor_self(), next_deadline_us(a));
     if (a->stopping && (guests == 0 || now_us >= a->stop_at_us)) {
         actor_stopped(actor_self());
@@ -200,9 +200,9 @@ static void destroy(void *self)
     struct relay_actor *a = self;
     relay_calls_free(a);
     routes_free(a);
-    guests_free(a);
+    relay_server_free(a);
     MSG_FREE(a->replicas);
-    MSG_FREE(a->board);
+    MSG_FREE(a->reports);
     mem_free(a);
 }
 

@@ -5,11 +5,11 @@
  * there. The relay also decides which actors the clients use for each group.
  *
  * In    from groups: CLIENT_GROUPS with the replicas of this node
- *       from the courier: RAFT_BOARD, RAFT_PEER_UP, RAFT_PEER_DOWN, RAFT_RECEIVED
+ *       from the batcher: RAFT_REPORTS, RAFT_PEER_UP, RAFT_PEER_DOWN, RAFT_RECEIVED
  *       from client actors and span: what they send to a group
  *       from the groups of this node: what they send to a client
  * Out   to client actors and span: CLIENT_GROUPS with all groups, and the answers of hosts
- *       to the courier: PEER_SEND
+ *       to the batcher: PEER_SEND
  *
  * Read relay_state.h first.
  */

@@ -2,7 +2,7 @@
 /*
  * relay_calls.c: the requests of this node's clients that go to a host. A request with an answer is a *call*. It waits while
  * its route has no session; the credits of the client actors limit how many there are. Messages about watchers do not wait,
- * because the span actor creates its watchers again for each new session.
+ * because the multi actor creates its watchers again for each new session.
  */
 #include "relay_state.h"
 
@@ -179,7 +179,7 @@ void relay_calls_answer(struct relay_actor *a, struct relay_session *session, st
     const struct node_actors *links = a->links;
     if (m->kind == CLIENT_WATCH) {
         if (session->route->session == session) {
-            actor_send_base(links->clients[links->client_count - 1], &m); /* the span actor has all watchers */
+            actor_send_base(links->clients[links->client_count - 1], &m); /* the multi actor has all watchers */
         }
         msg_free_base(&m);
         return;

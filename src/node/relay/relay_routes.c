@@ -32,7 +32,7 @@ static void use(struct relay_actor *a, struct relay_route *route, const struct g
     a->publish = true;
 }
 
-/* The span actor is the last client. It hears first, because the others send it requests by the new map. */
+/* The multi actor is the last client. It hears first, because the others send it requests by the new map. */
 static void publish(struct relay_actor *a)
 {
     const struct partition_map *map = &a->replicas->map;
@@ -143,9 +143,9 @@ static void sessions_tidy(struct relay_actor *a)
 static const struct group_report *report_of(const struct relay_actor *a, uint32_t group)
 {
     static const struct group_report none = {0};
-    for (size_t i = 0; a->board != NULL && i < a->board->count; i++) {
-        if (a->board->reports[i].group == group) {
-            return &a->board->reports[i];
+    for (size_t i = 0; a->reports != NULL && i < a->reports->count; i++) {
+        if (a->reports->reports[i].group == group) {
+            return &a->reports->reports[i];
         }
     }
     return &none;

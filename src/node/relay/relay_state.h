@@ -5,7 +5,7 @@
  *   relay_actor.c    messages and time
  *   relay_routes.c   whether the clients use this node's replica of a group, or which host
  *   relay_calls.c    requests of this node that go to a host
- *   relay_guests.c   requests of other nodes
+ *   relay_server.c   requests of other nodes
  *   relay_stream.c   the bytes of a session
  *   relay_wire.c     messages of actors as bytes
  *
@@ -63,7 +63,7 @@ struct relay_route {
     struct relay_route *next;
 };
 
-struct relay_guest;
+struct relay_client;
 
 struct relay_actor {
     const struct node_actors *links;
@@ -73,16 +73,16 @@ struct relay_actor {
     uint64_t now_us, timeout_us, beat_us, tick_at_us;
     uint64_t counter, session_counter;
     struct client_groups *replicas;     /* of this node; NULL: there is no map yet */
-    struct group_board *board;          /* NULL: none yet */
+    struct group_reports *reports;      /* NULL: none yet */
     bool reconsider;                    /* the routes */
     bool publish;                       /* tell them to the clients */
     uint64_t connected[PEER_SLOTS_MAX]; /* members, by the place of their peer actors; 0: none */
     struct relay_route *routes;
     struct relay_session *sessions;
     struct pending calls; /* struct relay_call by the client's id */
-    struct relay_guest *guests;
-    struct pending visits; /* struct visit by its id on this node */
-    bool caught_up;        /* invariant 4 */
+    struct relay_client *guests;
+    struct pending remote_requests; /* struct visit by its id on this node */
+    bool caught_up;                 /* invariant 4 */
     uint64_t catch_up_id, catch_up_until_us;
     bool stopping;
     uint64_t stop_at_us;
@@ -129,16 +129,16 @@ void relay_calls_withdraw(struct relay_actor *a, struct relay_session *session, 
 void relay_calls_expire(struct relay_actor *a);
 void relay_calls_free(struct relay_actor *a);
 
-/* ---- relay_guests.c ------------------------------------------------------------------------------------ */
+/* ---- relay_server.c ------------------------------------------------------------------------------------ */
 
-void guests_take_part(struct relay_actor *a, uint32_t group, const struct raft_message *part);
+void relay_server_take_part(struct relay_actor *a, uint32_t group, const struct raft_message *part);
 /* A message of a group of this node to its client; borrowed and changed. */
-void guests_answer(struct relay_actor *a, struct msg *m);
+void relay_server_answer(struct relay_actor *a, struct msg *m);
 /* CLIENT_BARRIER and CLIENT_UNKNOWN: the writes that they cover fail with this error. */
-void guests_writes_lost(struct relay_actor *a, const struct client_barrier *through, enum err error);
-void guests_tick(struct relay_actor *a);
+void relay_server_writes_lost(struct relay_actor *a, const struct client_barrier *through, enum err error);
+void relay_server_tick(struct relay_actor *a);
 /* Returns how many sessions are open. */
-size_t guests_flush(struct relay_actor *a);
-void guests_free(struct relay_actor *a);
+size_t relay_server_flush(struct relay_actor *a);
+void relay_server_free(struct relay_actor *a);
 
 #endif

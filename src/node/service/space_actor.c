@@ -15,11 +15,11 @@ struct space_actor {
     const struct node_actors *links;
     struct actor *log;
     struct group_links groups;
-    struct space_facts seen;
+    struct disk_usage seen;
     bool failure_logged;
 };
 
-static void log_changes(struct space_actor *a, const struct space_facts *now)
+static void log_changes(struct space_actor *a, const struct disk_usage *now)
 {
     if (now->low && !a->seen.low) {
         log_event(LOG_WARNING, "disk is short of space",
@@ -36,7 +36,7 @@ static void log_changes(struct space_actor *a, const struct space_facts *now)
     a->seen = *now;
 }
 
-static void send_facts(struct actor *to, uint32_t kind, uint32_t group, const struct space_facts *now)
+static void send_facts(struct actor *to, uint32_t kind, uint32_t group, const struct disk_usage *now)
 {
     struct raft_space *told = MSG_NEW(struct raft_space, kind, NULL);
     told->group = group;
@@ -46,7 +46,7 @@ static void send_facts(struct actor *to, uint32_t kind, uint32_t group, const st
 
 static void look(struct space_actor *a, uint64_t now_us)
 {
-    struct space_facts now;
+    struct disk_usage now;
     enum err error = space_look(a->space, false, &now);
     if (error != OK) {
         if (!a->failure_logged) {

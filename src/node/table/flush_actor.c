@@ -323,7 +323,7 @@ static void expired(void *self, uint64_t now_us)
 static void rest(void *self)
 {
     struct flush_actor *a = self;
-    kv_writer_rest(a->writer);
+    kv_writer_release_idle(a->writer);
 }
 
 static void stop(void *self, uint64_t now_us)
@@ -351,7 +351,7 @@ static const struct actor_ops flush_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .rest = rest,
+    .release_idle = rest,
     .stop = stop,
     .destroy = destroy,
 };

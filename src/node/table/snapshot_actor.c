@@ -349,7 +349,7 @@ static void answer_fill(struct snapshot_actor *a, uint64_t request_id, enum err 
     ACTOR_SEND(a->clients[REQUEST_CLIENT_OF(request_id)], m);
 }
 
-/* After an error, the span actor tells the client and cancels the copy. */
+/* After an error, the multi actor tells the client and cancels the copy. */
 static void take_fill(struct snapshot_actor *a, const struct snapshot_fill *m)
 {
     const struct receiver *r = receiver_find(a, m->number, 0);

@@ -295,12 +295,12 @@ static void started(void *self, uint64_t now_us)
 {
     struct watch_actor *a = self;
     a->group = a->links->group;
-    a->spanned = a->links->span != NULL && a->group != GROUP_DEFAULT;
+    a->spanned = a->links->multi != NULL && a->group != GROUP_DEFAULT;
     a->apply = a->links->apply;
     a->client_count = a->links->client_count;
     for (size_t i = 0; i < a->client_count; i++) {
-        /* The span actor collects the events of all groups, for all clients. */
-        a->clients[i] = a->spanned && a->links->clients[i] != a->links->relay ? a->links->span : a->links->clients[i];
+        /* The multi actor collects the events of all groups, for all clients. */
+        a->clients[i] = a->spanned && a->links->clients[i] != a->links->relay ? a->links->multi : a->links->clients[i];
     }
     a->progress_at_us = progress_next_us(a, now_us);
 }
@@ -380,7 +380,7 @@ static void stop(void *self, uint64_t now_us)
 static void rest(void *self)
 {
     struct watch_actor *a = self;
-    kv_reader_rest(a->reader);
+    kv_reader_release_idle(a->reader);
 }
 
 static void destroy(void *self)
@@ -405,7 +405,7 @@ static const struct actor_ops watch_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .rest = rest,
+    .release_idle = rest,
     .stop = stop,
     .destroy = destroy,
 };

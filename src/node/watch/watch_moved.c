@@ -2,13 +2,13 @@
 /*
  * watch_moved.c: watchers leave this actor without losing an event.
  *
- *  - When a cluster gets partitions, the streams of clients go to the span actor. Client actors keep sending their
+ *  - When a cluster gets partitions, the streams of clients go to the multi actor. Client actors keep sending their
  *    requests here, and this actor passes them on. So the requests stay in order.
- *  - When keys go to another group, their watchers are cancelled. The span actor begins them again there.
+ *  - When keys go to another group, their watchers are cancelled. The multi actor begins them again there.
  */
 #include "watch_state.h"
 
-_Static_assert(WATCH_STREAM_OF_SPAN << 1 == REQUEST_ID(1, 0), "the bit is below the index of the client");
+_Static_assert(WATCH_STREAM_OF_MULTI << 1 == REQUEST_ID(1, 0), "the bit is below the index of the client");
 
 /* The first revision that the watcher lacks. */
 static int64_t lacking(const struct watch_actor *a, const struct watcher *w)
@@ -30,7 +30,7 @@ static void hand_over_stream(struct watch_actor *a, struct watch_stream *s)
 {
     struct watch_create *m = handed(s, s->next_id);
     m->in_flight = s->in_flight;
-    ACTOR_SEND(a->links->span, m);
+    ACTOR_SEND(a->links->multi, m);
     for (const struct watcher *w = s->watchers; w != NULL; w = w->next) {
         m = handed(s, w->id);
         m->key = bytes_copy(watcher_key(w));
@@ -41,14 +41,14 @@ static void hand_over_stream(struct watch_actor *a, struct watch_stream *s)
         m->prev_kv = w->prev_kv;
         m->progress_notify = w->progress_notify;
         m->fragment = w->fragment;
-        ACTOR_SEND(a->links->span, m);
+        ACTOR_SEND(a->links->multi, m);
     }
     stream_destroy(a, s);
 }
 
 static void hand_over(struct watch_actor *a)
 {
-    if (a->spanned || a->links->span == NULL) {
+    if (a->spanned || a->links->multi == NULL) {
         return;
     }
     deliver_flush(a);
@@ -58,7 +58,7 @@ static void hand_over(struct watch_actor *a)
         }
     }
     for (size_t i = 0; i < a->client_count; i++) {
-        a->clients[i] = a->links->span;
+        a->clients[i] = a->links->multi;
     }
     a->spanned = true;
 }
@@ -75,14 +75,14 @@ static uint64_t stream_in(const struct msg *m)
 
 bool moved_pass_on(struct watch_actor *a, struct msg *m)
 {
-    if ((stream_in(m) & WATCH_STREAM_OF_SPAN) != 0) {
+    if ((stream_in(m) & WATCH_STREAM_OF_MULTI) != 0) {
         hand_over(a);
         return false;
     }
     if (!a->spanned || a->group != GROUP_DEFAULT) {
         return false;
     }
-    actor_send_base(a->links->span, &m);
+    actor_send_base(a->links->multi, &m);
     return true;
 }
 
@@ -121,6 +121,6 @@ void moved_take_keys(struct watch_actor *a, const struct watch_changes *m)
 enum err moved_check_table(struct watch_actor *a)
 {
     uint64_t version = 0;
-    enum err error = a->links->span != NULL ? kv_reader_map_version(a->reader, &version) : OK;
+    enum err error = a->links->multi != NULL ? kv_reader_map_version(a->reader, &version) : OK;
     return error == OK && version > a->map_version ? ERR_BUSY_FILE : error;
 }

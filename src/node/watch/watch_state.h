@@ -145,7 +145,7 @@ struct watch_actor {
     struct actor *apply;
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
-    bool spanned; /* the cluster has partitions: the span actor has the streams of clients */
+    bool spanned; /* the cluster has partitions: the multi actor has the streams of clients */
     /* The keys of the group, as in struct kv_served. */
     bool serves_none;
     uint64_t map_version;
@@ -281,7 +281,7 @@ void catch_up_free(struct watch_actor *a);
 void moved_take_keys(struct watch_actor *a, const struct watch_changes *m);
 /* True: the group does not serve all keys of the watcher, which is cancelled and destroyed. */
 bool moved_cancel(struct watch_actor *a, struct watcher *w);
-/* True: the request is about a stream that the span actor has, and has moved there. */
+/* True: the request is about a stream that the multi actor has, and has moved there. */
 bool moved_pass_on(struct watch_actor *a, struct msg *m);
 /* ERR_BUSY_FILE: keys have left kv.db, and apply has not said so yet. Their rows may be missing. */
 MUST_USE enum err moved_check_table(struct watch_actor *a);

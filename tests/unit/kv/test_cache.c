@@ -37,7 +37,7 @@ static void written_and_listed_values_stay_until_the_node_rests(void)
     struct fixture f;
     fill(&f, 1 << 20);
     CU_ASSERT_EQUAL(disk_reads_of_a_list(&f), 0);
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     CU_ASSERT_EQUAL(f.kv->overlay.cache_bytes, 0);
     CU_ASSERT_EQUAL(disk_reads_of_a_list(&f), KEYS);
     CU_ASSERT_EQUAL(disk_reads_of_a_list(&f), 0);
@@ -49,7 +49,7 @@ static void a_large_list_fills_half_of_the_cache_and_evicts_nothing(void)
     struct fixture f;
     char value[64];
     fill(&f, 4096);
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     CU_ASSERT_STRING_EQUAL(fixture_get(&f, "k199", 0, value), "k199");
     CU_ASSERT_EQUAL(disk_reads_of_a_list(&f), KEYS - 1);
     CU_ASSERT_TRUE(f.kv->overlay.cache_bytes > 1024 && f.kv->overlay.cache_bytes <= 2048);
@@ -62,10 +62,10 @@ static void a_rest_keeps_changes_that_are_not_on_the_disk(void)
     char value[64];
     fill(&f, 1 << 20);
     fixture_put(&f, "k000", "new");
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     CU_ASSERT_EQUAL(f.kv->overlay.cache_bytes, 0);
     fixture_seal(&f);
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     CU_ASSERT_STRING_EQUAL(fixture_get(&f, "k000", 0, value), "new");
     fixture_end(&f);
 }
@@ -74,7 +74,7 @@ static void a_cache_that_the_operator_has_raised_stays(void)
 {
     struct fixture f;
     fill(&f, OVERLAY_RESTING_BYTES_MAX + 1);
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     CU_ASSERT_EQUAL(disk_reads_of_a_list(&f), 0);
     fixture_end(&f);
 }

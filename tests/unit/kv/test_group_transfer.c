@@ -3,7 +3,7 @@
  * Two groups, entry by entry: steps of a transfer and of a lease that come twice, late or malformed. Group 0 has the keys
  * before "m", and group 1 the others.
  */
-#include "change.h"
+#include "two_phase.h"
 #include "fixture.h"
 #include "key_spans.h"
 #include "partition.h"
@@ -193,7 +193,7 @@ static void late_and_wrong_steps_change_nothing(void)
     CU_ASSERT_EQUAL(step(&one, TRANSFER_OFFER), OK);
     CU_ASSERT_EQUAL(step(&one, TRANSFER_GIVE), OK);
     CU_ASSERT_EQUAL(put(&one, "n", 0), OK);
-    CU_ASSERT_EQUAL(apply_step(&one, (struct transfer_step){.kind = TRANSFER_END, .id = 1}), ERR_GIVEN_UP);
+    CU_ASSERT_EQUAL(apply_step(&one, (struct transfer_step){.kind = TRANSFER_END, .id = 1}), ERR_ABORTED);
     CU_ASSERT_EQUAL(step(&zero, TRANSFER_EXPECT), OK);
     CU_ASSERT_EQUAL(
         apply_step(&zero, (struct transfer_step){.kind = TRANSFER_IMPORT, .id = 2, .rows = view_of_text("cut")}),
@@ -208,10 +208,10 @@ static void trap_32_a_group_ends_only_after_its_decisions(void)
     set_up();
     (void)begin_copy();
     txn_body_encode(&(struct txn_body){.compare_count = 0}, &body);
-    change_decide_encode(&(struct change_decide){.taken_count = 1,
-                                                 .taken = {{.group = 2, .number = 3}},
-                                                 .part = {.body = view_of(body.data, body.size)}},
-                         &bytes);
+    two_phase_decide_encode(&(struct two_phase_decide){.taken_count = 1,
+                                                       .taken = {{.group = 2, .number = 3}},
+                                                       .part = {.body = view_of(body.data, body.size)}},
+                            &bytes);
     CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_DECIDE}, &bytes), OK);
     CU_ASSERT_EQUAL(step(&one, TRANSFER_GIVE), OK);
     CU_ASSERT_EQUAL(step(&one, TRANSFER_END), ERR_OVERLOAD);
@@ -266,18 +266,20 @@ static bool end_lease(uint32_t group, uint64_t deadline_us)
     struct buffer bytes = {0};
     buffer_u64(&body, 7);
     buffer_u64(&body, deadline_us);
-    const struct change_part part = {.kind = CHANGE_LEASES, .body = view_of(body.data, body.size)};
-    change_take_encode(&(struct change_take){.part = part}, &bytes);
-    CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_TAKE}, &bytes), OK);
+    const struct two_phase_part part = {.kind = TWO_PHASE_LEASES, .body = view_of(body.data, body.size)};
+    two_phase_prepare_encode(&(struct two_phase_prepare){.part = part}, &bytes);
+    CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_PREPARE}, &bytes), OK);
     uint64_t number = (uint64_t)revision;
-    change_decide_encode(
-        &(struct change_decide){.taken_count = 1, .taken = {{.group = group, .number = number}}, .part = part}, &bytes);
+    two_phase_decide_encode(
+        &(struct two_phase_decide){.taken_count = 1, .taken = {{.group = group, .number = number}}, .part = part},
+        &bytes);
     CU_ASSERT_EQUAL(apply(&zero, (struct command){.op = COMMAND_DECIDE}, &bytes), OK);
     uint8_t ended = kv_lease_count(zero.kv) == 0;
-    change_outcome_encode(
-        &(struct change_outcome){.number = number, .committed = true, .revision = revision, .path = view_of(&ended, 1)},
+    two_phase_finish_encode(
+        &(struct two_phase_finish){
+            .number = number, .committed = true, .revision = revision, .path = view_of(&ended, 1)},
         &bytes);
-    CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_OUTCOME}, &bytes), OK);
+    CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_FINISH}, &bytes), OK);
     buffer_free(&body);
     return ended != 0;
 }
@@ -291,7 +293,7 @@ static void trap_34_a_late_yes_makes_no_record(void)
     CU_ASSERT_FALSE(end_lease(2, 0));
     CU_ASSERT_TRUE(end_lease(1, 0));
     restart(&one);
-    CU_ASSERT_EQUAL(count(joined), ERR_GIVEN_UP);
+    CU_ASSERT_EQUAL(count(joined), ERR_ABORTED);
     CU_ASSERT_EQUAL(put(&one, "n", 7), ERR_LEASE_UNKNOWN_HERE);
     CU_ASSERT_EQUAL(count(grant_and_join()), OK);
     CU_ASSERT_EQUAL(put(&one, "n", 7), OK);
@@ -349,27 +351,27 @@ static uint8_t revoke_as_user(struct view within)
 {
     struct buffer body = {0};
     struct buffer bytes = {0};
-    struct change_decide d = {.taken_count = 1, .taken = {{.group = 1}}};
-    struct change_decision decision;
-    struct change_outcome outcome;
+    struct two_phase_decide d = {.taken_count = 1, .taken = {{.group = 1}}};
+    struct two_phase_decision decision;
+    struct two_phase_finish outcome;
     buffer_u64(&body, 7);
-    buffer_u64(&body, CHANGE_LEASE_WITHIN);
+    buffer_u64(&body, TWO_PHASE_LEASE_WITHIN);
     buffer_view(&body, within);
-    d.part = (struct change_part){.kind = CHANGE_LEASES, .body = view_of(body.data, body.size)};
-    change_take_encode(&(struct change_take){.part = d.part}, &bytes);
+    d.part = (struct two_phase_part){.kind = TWO_PHASE_LEASES, .body = view_of(body.data, body.size)};
+    two_phase_prepare_encode(&(struct two_phase_prepare){.part = d.part}, &bytes);
     struct result *taken = fixture_apply_at(
-        &one, &(struct command){.op = COMMAND_TAKE, .second = view_of(bytes.data, bytes.size)}, ++revision);
-    CU_ASSERT_EQUAL_FATAL(change_taken_decode(taken->kvs[0].value, &d.taken[0].number, &d.facts), OK);
+        &one, &(struct command){.op = COMMAND_PREPARE, .second = view_of(bytes.data, bytes.size)}, ++revision);
+    CU_ASSERT_EQUAL_FATAL(two_phase_prepared_decode(taken->kvs[0].value, &d.taken[0].number, &d.facts), OK);
     bytes.size = 0;
-    change_decide_encode(&d, &bytes);
+    two_phase_decide_encode(&d, &bytes);
     struct result *decided = fixture_apply_at(
         &zero, &(struct command){.op = COMMAND_DECIDE, .second = view_of(bytes.data, bytes.size)}, ++revision);
-    CU_ASSERT_EQUAL_FATAL(change_decision_decode(decided->kvs[0].value, &decision), OK);
+    CU_ASSERT_EQUAL_FATAL(two_phase_decision_decode(decided->kvs[0].value, &decision), OK);
     uint8_t path = decision.path.data[0];
     bytes.size = 0;
-    change_outcome_of(&decision, 1, d.taken[0].number, &outcome);
-    change_outcome_encode(&outcome, &bytes);
-    CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_OUTCOME}, &bytes), OK);
+    two_phase_finish_of(&decision, 1, d.taken[0].number, &outcome);
+    two_phase_finish_encode(&outcome, &bytes);
+    CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_FINISH}, &bytes), OK);
     result_free(&taken);
     result_free(&decided);
     buffer_free(&body);
@@ -394,9 +396,9 @@ static void a_revocation_deletes_no_key_outside_of_its_spans(void)
 
     CU_ASSERT_EQUAL(count(grant_and_join()), OK);
     CU_ASSERT(put(&one, "n", 7) == OK && put(&one, "x", 7) == OK);
-    CU_ASSERT_EQUAL(revoke_as_user(revoke.within), CHANGE_LEASE_DENIED);
+    CU_ASSERT_EQUAL(revoke_as_user(revoke.within), TWO_PHASE_LEASE_DENIED);
     CU_ASSERT(put(&one, "x", 0) == OK && put(&zero, "a", 7) == OK);
-    CU_ASSERT_EQUAL(revoke_as_user(revoke.within), CHANGE_LEASE_DENIED);
+    CU_ASSERT_EQUAL(revoke_as_user(revoke.within), TWO_PHASE_LEASE_DENIED);
     CU_ASSERT_STRING_EQUAL(fixture_get(&one, "n", 0, value), "v");
     CU_ASSERT_EQUAL(put(&zero, "a", 0), OK);
     CU_ASSERT_EQUAL(revoke_as_user(revoke.within), 1);

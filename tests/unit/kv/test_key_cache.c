@@ -183,7 +183,7 @@ static size_t list_keys(void)
 static void a_second_list_needs_no_read(void)
 {
     set_up(0);
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     for (int list = 1; list <= 2; list++) {
         CU_ASSERT_EQUAL(list_keys(), KEYS / 2);
         CU_ASSERT_EQUAL(kv_is_reading(f.kv), list == 1);
@@ -194,7 +194,7 @@ static void a_second_list_needs_no_read(void)
 static void a_list_leaves_room_for_puts(void)
 {
     set_up(0);
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     f.kv->keys.bytes_max = SMALL_BYTES;
     CU_ASSERT_EQUAL(list_keys(), KEYS / 2);
     CU_ASSERT(kv_key_cache_bytes(f.kv) >= SMALL_BYTES / 2);
@@ -284,7 +284,7 @@ static void puts_need_no_read_until_the_node_rests(void)
         CU_ASSERT_EQUAL(overlay_find(&f.kv->overlay, view_of_text("b"))->version, version);
         fixture_flush(&f);
     }
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     CU_ASSERT_EQUAL(key_cache_bytes(&f.kv->keys), 0);
     fixture_end(&f);
 }
@@ -307,7 +307,7 @@ static void puts_after_a_compaction_read_no_history(void)
         fixture_put(&f, "a", "v");
         CU_ASSERT_EQUAL(fixture_error(&f, &(struct command){.op = COMMAND_COMPACT, .revision = kv_revision(f.kv)}), OK);
         fixture_flush(&f);
-        kv_rest(f.kv);
+        kv_release_idle(f.kv);
     }
     CU_ASSERT_EQUAL(f.kv->history_disk_reads, 0);
     fixture_end(&f);
@@ -324,7 +324,7 @@ static void misses_end_a_batch_early(void)
         }
         CU_ASSERT_EQUAL(kv_should_seal(f.kv, 0), cold == 1);
         fixture_flush(&f);
-        kv_rest(f.kv);
+        kv_release_idle(f.kv);
     }
     tear_down();
 }
@@ -354,7 +354,7 @@ static void a_flushed_batch_is_tidied_in_slices(void)
     char value[64];
     set_up(0);
     f.kv->overlay.cache_bytes_max = 0;
-    kv_rest(f.kv);
+    kv_release_idle(f.kv);
     CU_ASSERT_EQUAL(list_keys(), KEYS / 2);
     for (uint64_t i = 0; i < KEYS; i++) {
         fixture_put(&f, (const char *)key_of(i).data, "w");

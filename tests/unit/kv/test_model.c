@@ -489,7 +489,7 @@ static void step(struct model *m)
     } else if (what < 99) {
         fixture_tell(&m->f);
         if (what == 98) {
-            kv_rest(m->f.kv);
+            kv_release_idle(m->f.kv);
         }
     } else {
         step_reopen(m);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * last_words.h: tests an actor that ends its process by hand_runner.h's actor_fatal. It runs in a child process, whose
+ * last_words.h: tests an actor that ends its process by harness_runner.h's actor_fatal. It runs in a child process, whose
  * stderr is not read. The test gets what the child passes to last_words_tell, and whether it had sent messages before.
  */
 #ifndef HOLDFAST_LAST_WORDS_H

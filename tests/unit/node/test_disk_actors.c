@@ -5,7 +5,7 @@
  * as the lock is held), and go on once the lock is gone. Real files. (src/node/log/log_actor.c,
  * src/node/table/flush_actor.c)
  */
-#include "hand_runner.h"
+#include "harness_runner.h"
 #include "node/node.h"
 
 #include "../store/store_test.h"
@@ -35,7 +35,7 @@ static uint64_t follow_deadlines(struct actor *a, uint64_t now_us)
     while (now_us < end_us) {
         CU_ASSERT_TRUE_FATAL(a->deadline_us > now_us);
         now_us = a->deadline_us;
-        hand_round(a, now_us);
+        harness_round(a, now_us);
     }
     return now_us;
 }
@@ -60,25 +60,25 @@ static void log_waits_for_a_lock(void)
     CU_ASSERT_EQUAL_FATAL(log_db_recover(db, 0, &kv_empty, &found), OK);
     log_recovered_free(&found);
 
-    struct node_actors actors = {.raft = hand_receiver()};
+    struct node_actors actors = {.raft = harness_receiver()};
     struct actor *log = log_actor_create(db, &actors);
-    hand_started(log, 0);
+    harness_started(log, 0);
     send_persist(log, 1);
-    hand_round(log, 1);
-    struct msg *m = hand_find(actors.raft, RAFT_DURABLE);
+    harness_round(log, 1);
+    struct msg *m = harness_find(actors.raft, RAFT_DURABLE);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     msg_free_base(&m);
 
     sqlite3 *person = person_locks(path);
     send_persist(log, 2);
-    hand_round(log, 2);
+    harness_round(log, 2);
     CU_ASSERT_EQUAL(actors.raft->count, 0);
     (void)follow_deadlines(log, 2);
     CU_ASSERT_EQUAL(actors.raft->count, 0);
 
     person_leaves(person);
-    hand_round(log, log->deadline_us);
-    m = hand_find(actors.raft, RAFT_DURABLE);
+    harness_round(log, log->deadline_us);
+    m = harness_find(actors.raft, RAFT_DURABLE);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(((struct raft_durable *)m)->sequence, 2);
     msg_free_base(&m);
@@ -109,25 +109,25 @@ static void flush_waits_for_a_lock(void)
     (void)snprintf(path, sizeof(path), "%.500s/group-0/kv-0.db", folder);
     CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, 0, 0, &writer, &meta, problem, sizeof(problem)), OK);
 
-    struct node_actors actors = {.raft = hand_receiver(), .apply = hand_receiver()};
+    struct node_actors actors = {.raft = harness_receiver(), .apply = harness_receiver()};
     struct actor *flush = flush_actor_create(writer, folder, &actors);
-    hand_started(flush, 0);
+    harness_started(flush, 0);
     send_batch(flush, 1);
-    hand_round(flush, 1);
-    struct msg *m = hand_find(actors.apply, APPLY_FLUSHED);
+    harness_round(flush, 1);
+    struct msg *m = harness_find(actors.apply, APPLY_FLUSHED);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     msg_free_base(&m);
 
     sqlite3 *person = person_locks(path);
     send_batch(flush, 2);
-    hand_round(flush, 2);
+    harness_round(flush, 2);
     CU_ASSERT_EQUAL(actors.apply->count, 0);
     (void)follow_deadlines(flush, 2);
     CU_ASSERT_EQUAL(actors.apply->count, 0);
 
     person_leaves(person);
-    hand_round(flush, flush->deadline_us);
-    m = hand_find(actors.apply, APPLY_FLUSHED);
+    harness_round(flush, flush->deadline_us);
+    m = harness_find(actors.apply, APPLY_FLUSHED);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(((struct apply_flushed *)m)->batch_number, 2);
     msg_free_base(&m);

@@ -5,7 +5,7 @@
  * loses no event and sees none twice although the node never saw most of them, what belonged to the old table
  * is void, and its files go. Traps 46, 47, 58. (src/node/install.h)
  */
-#include "hand_runner.h"
+#include "harness_runner.h"
 #include "node/apply/apply_actor.h"
 #include "node/install.h"
 #include "node/node.h"
@@ -51,17 +51,17 @@ static void set_up(struct rig *r)
     CU_ASSERT_EQUAL_FATAL(kv_writer_open(r->folder, 0, 0, &writer, &meta, problem, sizeof(problem)), OK);
     CU_ASSERT_EQUAL_FATAL(kv_reader_open(r->folder, 0, 0, &reader, problem, sizeof(problem)), OK);
     CU_ASSERT_EQUAL_FATAL(kv_reader_open(r->folder, 0, 0, &watch_reader, problem, sizeof(problem)), OK);
-    r->actors.raft = hand_receiver();
+    r->actors.raft = harness_receiver();
     r->actors.client_count = 1;
-    r->actors.clients[0] = hand_receiver();
+    r->actors.clients[0] = harness_receiver();
     r->actors.flush = flush_actor_create(writer, r->folder, &r->actors);
     r->actors.snapshot = snapshot_actor_create(r->folder, 0, 0, &r->actors);
     r->actors.apply = apply_actor_create(kv_create(&reader, &meta, &limits), 7, NULL, &r->actors);
     r->actors.watch = watch_actor_create(&watch_reader, &r->config, 5, &r->actors);
-    hand_started(r->actors.flush, r->now_us);
-    hand_started(r->actors.snapshot, r->now_us);
-    hand_started(r->actors.apply, r->now_us);
-    hand_started(r->actors.watch, r->now_us);
+    harness_started(r->actors.flush, r->now_us);
+    harness_started(r->actors.snapshot, r->now_us);
+    harness_started(r->actors.apply, r->now_us);
+    harness_started(r->actors.watch, r->now_us);
 }
 
 static void tear_down(struct rig *r)
@@ -79,10 +79,10 @@ static void rounds(struct rig *r, int count)
 {
     for (int i = 0; i < count; i++) {
         r->now_us += 10;
-        hand_round(r->actors.apply, r->now_us);
-        hand_round(r->actors.flush, r->now_us);
-        hand_round(r->actors.watch, r->now_us);
-        hand_round(r->actors.snapshot, r->now_us);
+        harness_round(r->actors.apply, r->now_us);
+        harness_round(r->actors.flush, r->now_us);
+        harness_round(r->actors.watch, r->now_us);
+        harness_round(r->actors.snapshot, r->now_us);
     }
 }
 
@@ -185,7 +185,7 @@ static struct result *client_takes(struct rig *r)
 {
     struct result *result = NULL;
     struct msg *m = NULL;
-    while ((m = hand_take(r->actors.clients[0])) != NULL) {
+    while ((m = harness_take(r->actors.clients[0])) != NULL) {
         if (m->kind == CLIENT_REPLY) {
             struct client_reply *reply = (struct client_reply *)m;
             CU_ASSERT_EQUAL(reply->error, OK);
@@ -220,7 +220,7 @@ static uint64_t applied(struct rig *r)
 {
     uint64_t index = 0;
     struct msg *m = NULL;
-    while ((m = hand_take(r->actors.raft)) != NULL) {
+    while ((m = harness_take(r->actors.raft)) != NULL) {
         if (m->kind == RAFT_APPLIED) {
             index = ((struct raft_index *)m)->index;
         }
@@ -281,12 +281,12 @@ static void nothing_in_between(void)
     struct result *result = NULL;
     set_up(&r);
     hand_out(&r, 1, 25);
-    hand_round(r.actors.apply, ++r.now_us); /* a batch is sealed and on its way to flush */
+    harness_round(r.actors.apply, ++r.now_us); /* a batch is sealed and on its way to flush */
     receive_table(&r, 100);
     install(&r);
     ask(&r, 1, "k1", 0);
     for (int i = 0; i < 5; i++) {
-        hand_round(r.actors.apply, ++r.now_us);
+        harness_round(r.actors.apply, ++r.now_us);
         CU_ASSERT_PTR_NULL(client_takes(&r));
         CU_ASSERT_NOT_EQUAL(r.actors.apply->deadline_us, r.now_us); /* and it does not spin */
     }

@@ -3,7 +3,7 @@
  * test_node_metrics.c: the way of a question for metrics: through every actor once and back to who asked, and through
  * the peer actors of nodes that joined at run time as well. (src/node/node_metrics.c, src/node/consensus/raft_peers.c)
  */
-#include "hand_runner.h"
+#include "harness_runner.h"
 #include "node/node.h"
 #include "node/consensus/raft_peers.h"
 
@@ -12,7 +12,7 @@
 static struct actor *taken_by(struct actor *const *all, size_t count, uint32_t kind, struct node_metrics **out)
 {
     for (size_t i = 0; i < count; i++) {
-        struct msg *m = hand_find(all[i], kind);
+        struct msg *m = harness_find(all[i], kind);
         if (m != NULL) {
             *out = (struct node_metrics *)m;
             return all[i];
@@ -29,16 +29,16 @@ static void peers_that_joined_are_asked(void)
     struct raft_peers *peers = mem_zalloc(sizeof(*peers));
     struct node_actors actors = {.peer_count = 1, .peer_slot_count = SLOTS, .client_count = 2};
     struct peer_hello own = {.name = "n1", .cluster_id = 9, .member_id = 1};
-    actors.raft = hand_receiver();
-    actors.log = hand_receiver();
-    actors.apply = hand_receiver();
-    actors.flush = hand_receiver();
-    actors.watch = hand_receiver();
+    actors.raft = harness_receiver();
+    actors.log = harness_receiver();
+    actors.apply = harness_receiver();
+    actors.flush = harness_receiver();
+    actors.watch = harness_receiver();
     for (size_t i = 0; i < SLOTS; i++) {
-        actors.peers[i] = hand_receiver();
+        actors.peers[i] = harness_receiver();
     }
     for (size_t i = 0; i < actors.client_count; i++) {
-        actors.clients[i] = hand_receiver();
+        actors.clients[i] = harness_receiver();
     }
     config->member_count = 2;
     configuration->count = 3;
@@ -59,7 +59,7 @@ static void peers_that_joined_are_asked(void)
 
     struct node_metrics *m = node_metrics_create(&actors, actors.clients[0], CLIENT_METRICS, 5);
     node_metrics_pass_on(&m);
-    m = (struct node_metrics *)hand_find(actors.raft, RAFT_METRICS);
+    m = (struct node_metrics *)harness_find(actors.raft, RAFT_METRICS);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     raft_peers_metrics(peers, m); /* as the raft actor does */
     node_metrics_pass_on(&m);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* row_store.h: keeps the rows of struct changes in memory, as kv.db does in a node. */
+/* row_store.h: keeps the rows of struct two_phase in memory, as kv.db does in a node. */
 #ifndef HOLDFAST_TESTS_ROW_STORE_H
 #define HOLDFAST_TESTS_ROW_STORE_H
 
 #include "suite.h"
 
-#include "change.h"
+#include "two_phase.h"
 
 enum { ROW_STORE_MAX = 64 };
 
@@ -40,12 +40,12 @@ static inline void row_store_put(void *context, struct view name, struct view va
 }
 
 /* A state from the rows, which writes to them. */
-static inline struct changes *row_store_changes(struct row_store *s)
+static inline struct two_phase *row_store_changes(struct row_store *s)
 {
-    const struct change_rows rows = {.put = row_store_put, .remove = row_store_remove, .context = s};
-    struct changes *c = changes_create(&rows);
+    const struct two_phase_rows rows = {.put = row_store_put, .remove = row_store_remove, .context = s};
+    struct two_phase *c = two_phase_create(&rows);
     for (size_t i = 0; i < s->count; i++) {
-        CU_ASSERT_EQUAL_FATAL(changes_load(c, bytes_view(&s->names[i]), bytes_view(&s->values[i])), OK);
+        CU_ASSERT_EQUAL_FATAL(two_phase_load(c, bytes_view(&s->names[i]), bytes_view(&s->values[i])), OK);
     }
     return c;
 }

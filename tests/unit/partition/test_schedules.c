@@ -14,7 +14,7 @@
  */
 #include "suite.h"
 
-#include "partition/asker.h"
+#include "partition/revision_client.h"
 
 #define NODES      3
 #define GROUPS     3
@@ -65,7 +65,7 @@ struct replica {
     size_t first; /* the size of the log with the first entry of this leader's term */
     struct log log;
     size_t applied;
-    struct asker asker;
+    struct revision_client asker;
     struct waiting waiting[OPS_MAX];
     size_t waiting_count;
 };
@@ -138,7 +138,7 @@ static void stop_leading(struct world *w, size_t group, size_t node)
     struct replica *r = &w->replicas[group][node];
     r->leads = false;
     r->waiting_count = 0;
-    asker_stop(&r->asker);
+    revision_client_stop(&r->asker);
     if (group == 0) {
         sequencer_stop(&w->sequencers[node]);
     }
@@ -215,7 +215,7 @@ static size_t begin(struct world *w, struct replica *r, size_t group, bool write
 {
     CU_ASSERT_FATAL(w->op_count < OPS_MAX);
     w->ops[w->op_count] = (struct operation){.writes = writes, .group = group, .floor = floor, .partner = NO_PARTNER};
-    uint64_t ticket = writes ? asker_write(&r->asker, 1) : asker_read(&r->asker);
+    uint64_t ticket = writes ? revision_client_write(&r->asker, 1) : revision_client_read(&r->asker);
     r->waiting[r->waiting_count++] = (struct waiting){.op = w->op_count, .ticket = ticket};
     return w->op_count++;
 }
@@ -303,7 +303,7 @@ static void commit(struct world *w, size_t group)
             }
         }
         if (r->asker.term == 0) {
-            asker_lead(&r->asker, r->term, 0);
+            revision_client_lead(&r->asker, r->term, 0);
         }
     }
 }
@@ -348,7 +348,8 @@ static void ask(struct world *w, size_t node)
     if (r == NULL || (group == 0 && m.to != node)) {
         return;
     }
-    if (asker_ask(&r->asker, &m.question) || (pick(w, 3) == 0 && asker_repeat(&r->asker, &m.question))) {
+    if (revision_client_ask(&r->asker, &m.question) ||
+        (pick(w, 3) == 0 && revision_client_repeat(&r->asker, &m.question))) {
         m.question.group = (uint32_t)group;
         m.question.asker = node;
         m.follows = m.to != node;
@@ -361,8 +362,8 @@ static void ask(struct world *w, size_t node)
 static void take_answer(struct world *w, const struct sequence_answer *answer)
 {
     struct replica *r = &w->replicas[answer->group][answer->asker];
-    struct asker_grant grant;
-    if (!asker_answer(&r->asker, answer, &grant)) {
+    struct revision_grant grant;
+    if (!revision_client_answer(&r->asker, answer, &grant)) {
         return;
     }
     size_t index = r->log.count;

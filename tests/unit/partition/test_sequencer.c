@@ -3,7 +3,7 @@
  * of revisions without it. */
 #include "suite.h"
 
-#include "partition/asker.h"
+#include "partition/revision_client.h"
 
 /* A sequencer in `term`, which has applied its first entry and may give out revisions up to `bound`. */
 static void lead(struct sequencer *s, uint64_t term, int64_t bound)
@@ -22,10 +22,10 @@ static bool answered(struct sequencer *s, const struct sequence_question *questi
     return sequencer_take_answer(s, out);
 }
 
-static struct sequence_question ask(struct asker *a)
+static struct sequence_question ask(struct revision_client *a)
 {
     struct sequence_question question;
-    CU_ASSERT_TRUE_FATAL(asker_ask(a, &question));
+    CU_ASSERT_TRUE_FATAL(revision_client_ask(a, &question));
     question.group = 1;
     question.asker = 7;
     return question;
@@ -34,30 +34,30 @@ static struct sequence_question ask(struct asker *a)
 static void gives_writes_the_revisions_after_the_present_one(void)
 {
     struct sequencer s = {0};
-    struct asker a = {0};
+    struct revision_client a = {0};
     struct sequence_answer answer;
-    struct asker_grant grant;
+    struct revision_grant grant;
     lead(&s, 1, 100);
-    asker_lead(&a, 1, 0);
+    revision_client_lead(&a, 1, 0);
     struct sequence_question question;
-    CU_ASSERT_FALSE(asker_ask(&a, &question)); /* nothing waits */
-    (void)asker_write(&a, 2);
-    (void)asker_read(&a);
-    uint64_t last = asker_write(&a, 3);
+    CU_ASSERT_FALSE(revision_client_ask(&a, &question)); /* nothing waits */
+    (void)revision_client_write(&a, 2);
+    (void)revision_client_read(&a);
+    uint64_t last = revision_client_write(&a, 3);
     question = ask(&a);
     CU_ASSERT_EQUAL(question.writes, 5);
     CU_ASSERT_TRUE(question.reads);
-    CU_ASSERT_FALSE(asker_ask(&a, &question)); /* one question at a time */
+    CU_ASSERT_FALSE(revision_client_ask(&a, &question)); /* one question at a time */
     CU_ASSERT_TRUE_FATAL(answered(&s, &question, true, &answer));
     CU_ASSERT_EQUAL(answer.asker, 7);
-    CU_ASSERT_TRUE_FATAL(asker_answer(&a, &answer, &grant));
+    CU_ASSERT_TRUE_FATAL(revision_client_answer(&a, &answer, &grant));
     CU_ASSERT_EQUAL(grant.revision, 0);
     CU_ASSERT_EQUAL(grant.through, last);
-    (void)asker_read(&a);
+    (void)revision_client_read(&a);
     question = ask(&a);
     CU_ASSERT_EQUAL(question.writes, 0);
     CU_ASSERT_TRUE_FATAL(answered(&s, &question, true, &answer));
-    CU_ASSERT_TRUE_FATAL(asker_answer(&a, &answer, &grant));
+    CU_ASSERT_TRUE_FATAL(revision_client_answer(&a, &answer, &grant));
     CU_ASSERT_EQUAL(grant.revision, 5); /* the read sees the five writes */
     sequencer_free(&s);
 }
@@ -67,28 +67,28 @@ static void trap_1_late_answer_of_an_old_sequencer(void)
 {
     struct sequencer old = {0};
     struct sequencer new = {0};
-    struct asker a = {0};
+    struct revision_client a = {0};
     struct sequence_answer late;
     struct sequence_answer answer;
-    struct asker_grant grant;
+    struct revision_grant grant;
     lead(&old, 1, 10);
-    asker_lead(&a, 1, 0);
-    (void)asker_write(&a, 1);
+    revision_client_lead(&a, 1, 0);
+    (void)revision_client_write(&a, 1);
     struct sequence_question question = ask(&a);
     CU_ASSERT_TRUE_FATAL(answered(&old, &question, true, &late));
 
     sequencer_apply_bound(&new, 10);
     lead(&new, 2, 50);
-    CU_ASSERT_TRUE_FATAL(asker_repeat(&a, &question));
+    CU_ASSERT_TRUE_FATAL(revision_client_repeat(&a, &question));
     question.group = 1;
     CU_ASSERT_TRUE_FATAL(answered(&new, &question, true, &answer));
-    CU_ASSERT_TRUE_FATAL(asker_answer(&a, &answer, &grant));
+    CU_ASSERT_TRUE_FATAL(revision_client_answer(&a, &answer, &grant));
     CU_ASSERT_EQUAL(grant.revision, 10);
-    (void)asker_write(&a, 1);
-    CU_ASSERT_FALSE(asker_repeat(&a, &question));
-    CU_ASSERT_FALSE(asker_answer(&a, &late, &grant));
+    (void)revision_client_write(&a, 1);
+    CU_ASSERT_FALSE(revision_client_repeat(&a, &question));
+    CU_ASSERT_FALSE(revision_client_answer(&a, &late, &grant));
     question = ask(&a);
-    CU_ASSERT_FALSE(asker_answer(&a, &late, &grant)); /* nor is it the answer to the next question */
+    CU_ASSERT_FALSE(revision_client_answer(&a, &late, &grant)); /* nor is it the answer to the next question */
     sequencer_free(&old);
     sequencer_free(&new);
 }
@@ -96,13 +96,13 @@ static void trap_1_late_answer_of_an_old_sequencer(void)
 /* No answer makes the revisions of a log fall. */
 static void revisions_never_fall(void)
 {
-    struct asker a = {0};
-    struct asker_grant grant;
-    asker_lead(&a, 1, 20);
-    (void)asker_write(&a, 1);
+    struct revision_client a = {0};
+    struct revision_grant grant;
+    revision_client_lead(&a, 1, 20);
+    (void)revision_client_write(&a, 1);
     struct sequence_question question = ask(&a);
     struct sequence_answer answer = {.group = 1, .term = 1, .number = question.number, .revision = 19};
-    CU_ASSERT_FALSE(asker_answer(&a, &answer, &grant));
+    CU_ASSERT_FALSE(revision_client_answer(&a, &answer, &grant));
     question = ask(&a); /* the write still waits */
     CU_ASSERT_EQUAL(question.writes, 1);
 }
@@ -172,26 +172,26 @@ static void trap_3_replaced_leader_of_a_group(void)
  * leader of term 2 has written at greater revisions. */
 static void trap_5_answer_to_an_earlier_term(void)
 {
-    struct asker a = {0};
-    struct asker_grant grant;
-    asker_lead(&a, 1, 0);
-    (void)asker_write(&a, 1);
+    struct revision_client a = {0};
+    struct revision_grant grant;
+    revision_client_lead(&a, 1, 0);
+    (void)revision_client_write(&a, 1);
     struct sequence_question question = ask(&a);
     struct sequence_answer late = {.group = 1, .term = question.term, .number = question.number, .revision = 5};
-    asker_stop(&a);
-    CU_ASSERT_FALSE(asker_answer(&a, &late, &grant));
-    asker_lead(&a, 3, 0);
-    CU_ASSERT_FALSE(asker_ask(&a, &question)); /* what waited in term 1 is gone */
-    (void)asker_write(&a, 1);
+    revision_client_stop(&a);
+    CU_ASSERT_FALSE(revision_client_answer(&a, &late, &grant));
+    revision_client_lead(&a, 3, 0);
+    CU_ASSERT_FALSE(revision_client_ask(&a, &question)); /* what waited in term 1 is gone */
+    (void)revision_client_write(&a, 1);
     (void)ask(&a);
-    CU_ASSERT_FALSE(asker_answer(&a, &late, &grant));
+    CU_ASSERT_FALSE(revision_client_answer(&a, &late, &grant));
     /* A node that restarts numbers its questions from 1 again. */
-    struct asker restarted = {0};
-    asker_lead(&restarted, 3, 0);
-    (void)asker_write(&restarted, 1);
+    struct revision_client restarted = {0};
+    revision_client_lead(&restarted, 3, 0);
+    (void)revision_client_write(&restarted, 1);
     question = ask(&restarted);
     CU_ASSERT_EQUAL(question.number, late.number);
-    CU_ASSERT_FALSE(asker_answer(&restarted, &late, &grant));
+    CU_ASSERT_FALSE(revision_client_answer(&restarted, &late, &grant));
 }
 
 /* Two writes wait and one is given up after the question. A write that comes later may not take the surplus
@@ -199,17 +199,17 @@ static void trap_5_answer_to_an_earlier_term(void)
 static void trap_6_surplus_revision(void)
 {
     struct sequencer s = {0};
-    struct asker a = {0};
+    struct revision_client a = {0};
     struct sequence_answer answer;
-    struct asker_grant grant;
+    struct revision_grant grant;
     lead(&s, 1, 100);
-    asker_lead(&a, 1, 0);
-    uint64_t first = asker_write(&a, 1);
-    uint64_t given_up = asker_write(&a, 1);
+    revision_client_lead(&a, 1, 0);
+    uint64_t first = revision_client_write(&a, 1);
+    uint64_t given_up = revision_client_write(&a, 1);
     struct sequence_question question = ask(&a);
-    uint64_t later = asker_write(&a, 1);
+    uint64_t later = revision_client_write(&a, 1);
     CU_ASSERT_TRUE_FATAL(answered(&s, &question, true, &answer));
-    CU_ASSERT_TRUE_FATAL(asker_answer(&a, &answer, &grant));
+    CU_ASSERT_TRUE_FATAL(revision_client_answer(&a, &answer, &grant));
     CU_ASSERT(first <= grant.through && given_up <= grant.through);
     CU_ASSERT(later > grant.through);
     question = ask(&a);

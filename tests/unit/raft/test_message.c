@@ -25,7 +25,7 @@ static const enum raft_message_type types[] = {RAFT_REQUEST_PRE_VOTE,
                                                RAFT_SEQUENCE_REPLY,
                                                RAFT_READ_REVISION,
                                                RAFT_READ_REVISION_REPLY,
-                                               RAFT_BUNDLE,
+                                               RAFT_BATCH,
                                                RAFT_RELAY};
 
 static struct entries *two_entries(void)
@@ -130,7 +130,7 @@ static struct raft_message full(enum raft_message_type type)
     case RAFT_READ_REVISION:
         m.read_id = 51;
         break;
-    case RAFT_BUNDLE:
+    case RAFT_BATCH:
         m.chunk = bytes_copy(view_of_text("lines"));
         break;
     case RAFT_RELAY:

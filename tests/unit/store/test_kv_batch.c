@@ -61,7 +61,7 @@ static void a_batch_beyond_the_cache_reads_each_page_at_most_once(void)
     (void)reads_for_batch(f.writer, 2);
     kv_writer_figures(f.writer, &figures);
     uint64_t pages = figures.file_bytes / 4096;
-    kv_writer_rest(f.writer);
+    kv_writer_release_idle(f.writer);
     CU_ASSERT(reads_for_batch(f.writer, 3) <= pages);
     CU_ASSERT(reads_for_batch(f.writer, 4) < pages / 10);
     fixture_end(&f);
@@ -83,7 +83,7 @@ static void the_cache_shrinks_after_a_refused_batch_and_in_other_groups(void)
     CU_ASSERT_EQUAL(kv_writer_write(f.writer, &(struct kv_batch){.applied_index = 9}), ERR_DISK_FULL);
     CU_ASSERT(sqlite3_memory_used() < SMALL_BYTES);
 
-    kv_writer_rest(f.writer);
+    kv_writer_release_idle(f.writer);
     CU_ASSERT_EQUAL_FATAL(kv_writer_open(f.directory, 1, 0, &other, &meta, problem, sizeof(problem)), OK);
     (void)reads_for_batch(other, 2);
     CU_ASSERT(sqlite3_memory_used() < SMALL_BYTES);

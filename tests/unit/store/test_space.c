@@ -15,9 +15,9 @@ static uint64_t reserve_on_disk(const char *folder)
     return stat(path, &there) == 0 ? (uint64_t)there.st_size : 0;
 }
 
-static struct space_facts look(const char *folder, uint64_t reserve_bytes, uint64_t low_bytes)
+static struct disk_usage look(const char *folder, uint64_t reserve_bytes, uint64_t low_bytes)
 {
-    struct space_facts facts = {0};
+    struct disk_usage facts = {0};
     struct space *s = space_open(folder, reserve_bytes, low_bytes);
     CU_ASSERT_EQUAL(space_look(s, true, &facts), OK);
     space_close(&s);
@@ -29,7 +29,7 @@ static void the_reserve_is_made_with_blocks(void)
 {
     char folder[TEST_PATH_MAX];
     test_folder_make(folder);
-    struct space_facts facts = look(folder, RESERVE, 4096);
+    struct disk_usage facts = look(folder, RESERVE, 4096);
     CU_ASSERT_FALSE(facts.low);
     CU_ASSERT_EQUAL(facts.reserve_bytes, RESERVE);
     CU_ASSERT_TRUE(facts.free_bytes > 4096);
@@ -52,7 +52,7 @@ static void below_the_watermark_there_is_little_room(void)
 {
     char folder[TEST_PATH_MAX];
     test_folder_make(folder);
-    struct space_facts facts = look(folder, RESERVE, UINT64_C(1) << 60);
+    struct disk_usage facts = look(folder, RESERVE, UINT64_C(1) << 60);
     CU_ASSERT_TRUE(facts.low);
     CU_ASSERT_EQUAL(facts.reserve_bytes, 0);
     CU_ASSERT_TRUE(look(folder, 0, UINT64_C(1) << 60).low);
@@ -67,7 +67,7 @@ static void a_reserve_that_does_not_fit_is_not_made(void)
 {
     char folder[TEST_PATH_MAX];
     test_folder_make(folder);
-    struct space_facts facts = look(folder, UINT64_C(1) << 60, 0);
+    struct disk_usage facts = look(folder, UINT64_C(1) << 60, 0);
     CU_ASSERT_TRUE(facts.low);
     CU_ASSERT_EQUAL(reserve_on_disk(folder), 0);
     test_folder_remove(folder);
@@ -75,7 +75,7 @@ static void a_reserve_that_does_not_fit_is_not_made(void)
 
 static void a_folder_that_is_gone_says_nothing(void)
 {
-    struct space_facts facts = {.free_bytes = 7};
+    struct disk_usage facts = {.free_bytes = 7};
     struct space *s = space_open("/nonexistent/holdfast", RESERVE, 0);
     CU_ASSERT_EQUAL(space_look(s, false, &facts), ERR_IO);
     CU_ASSERT_EQUAL(facts.free_bytes, 7);

@@ -27,7 +27,7 @@ static void ask(struct client_actor *a, struct client_call *call, bool serializa
 {
     const struct query key = {.key = view_of_text(HEALTH_KEY), .count_only = true, .serializable = serializable};
     const struct query revision = {.kind = QUERY_REVISION, .serializable = serializable};
-    call_query(a, call, a->span != NULL ? &revision : &key);
+    call_query(a, call, a->multi != NULL ? &revision : &key);
 }
 
 /* ---- /health -------------------------------------------------------------------------------------- */
@@ -99,7 +99,7 @@ struct health_probe {
 static void ask_all_partitions(struct client_actor *a, struct client_call *call)
 {
     struct health_probe *probe = call->state;
-    if (a->span == NULL) {
+    if (a->multi == NULL) {
         ask(a, call, false);
     } else if (route_expects_map(a) || a->groups->map.transfer.phase == TRANSFER_SWITCHING) {
         call_wait_for_map(a, call);

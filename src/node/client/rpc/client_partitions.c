@@ -14,7 +14,7 @@
 
 #include "api/rpc/rpc_partitions.h"
 #include "node/group_links.h"
-#include "node/span/key_sizes.h"
+#include "node/multi/key_sizes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -412,7 +412,7 @@ static void checks_begin(struct client_actor *a, struct client_call *call)
         return;
     }
     call_set_timer(a, call, a->now_us + (until_us - a->now_us) / 3 * 2);
-    if (c->request.action == PARTITION_MOVE || a->span == NULL) {
+    if (c->request.action == PARTITION_MOVE || a->multi == NULL) {
         measure(a, call);
         return;
     }
@@ -422,7 +422,7 @@ static void checks_begin(struct client_actor *a, struct client_call *call)
     client_probe_partitions(a, call, source < other ? source : other, source < other ? other : source);
 }
 
-/* Without a size the change begins anyway. A split or merge gives up by itself if a disk fills (span_transfer.c). */
+/* Without a size the change begins anyway. A split or merge gives up by itself if a disk fills (multi_transfer.c). */
 static void check_failed(struct client_actor *a, struct client_call *call)
 {
     const struct change *c = call->state;

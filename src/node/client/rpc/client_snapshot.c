@@ -10,7 +10,7 @@
  * The first chunk comes when the whole copy is made. Until then the client gets messages without bytes, so that neither it nor a
  * proxy takes the stream for dead.
  *
- * In a partitioned cluster the requests go to the span actor, which asks all groups. If this actor does not know of the partitions
+ * In a partitioned cluster the requests go to the multi actor, which asks all groups. If this actor does not know of the partitions
  * yet, group 0 refuses with ERR_MOVED. The request then waits for the map, but no longer than the request timeout.
  */
 #include "node/client/client_methods.h"
@@ -22,7 +22,7 @@
 
 struct snapshot_state {
     bool snapshot; /* false: a hash */
-    bool spanning; /* the request went to the span actor */
+    bool spanning; /* the request went to the multi actor */
     int64_t hash_revision;
     /* bytes of chunks in the client's queue that the snapshot actor has no acknowledgement for */
     uint64_t unacknowledged;
@@ -30,7 +30,7 @@ struct snapshot_state {
 
 static struct actor *keeper_of_requests(const struct client_actor *a)
 {
-    return a->span != NULL ? a->span : a->apply;
+    return a->multi != NULL ? a->multi : a->apply;
 }
 
 static void send_request(struct client_actor *a, struct client_call *call)
@@ -40,7 +40,7 @@ static void send_request(struct client_actor *a, struct client_call *call)
         call_wait_for_map(a, call);
         return;
     }
-    state->spanning = a->span != NULL;
+    state->spanning = a->multi != NULL;
     struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
     m->group = GROUP_DEFAULT;
     m->number = call_stream_number(a, call);
@@ -62,7 +62,7 @@ static void take_refusal(struct client_actor *a, struct client_call *call, enum 
     const struct snapshot_state *state = call->state;
     if (error != ERR_MOVED || state->spanning) {
         call_fail_with(a, call, error);
-    } else if (a->span == NULL) {
+    } else if (a->multi == NULL) {
         call_wait_for_map(a, call);
     } else {
         send_request(a, call);

@@ -5,7 +5,7 @@
  * and not before (trap 33); what waits for kv.db, until it is there or unwanted; answers in parts; and reads at a
  * revision that this node does not have. Real kv.db. (src/node/apply/apply_actor.c)
  */
-#include "../hand_runner.h"
+#include "../harness_runner.h"
 #include "node/apply/apply_actor.h"
 #include "node/node.h"
 
@@ -49,14 +49,14 @@ static void set_up_with(struct fixture *f, const struct config *config)
     test_folder_make(f->folder);
     CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, &meta, problem, sizeof(problem)), OK);
     CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &reader, problem, sizeof(problem)), OK);
-    f->actors.raft = hand_receiver();
-    f->actors.flush = hand_receiver();
-    f->actors.snapshot = hand_receiver();
+    f->actors.raft = harness_receiver();
+    f->actors.flush = harness_receiver();
+    f->actors.snapshot = harness_receiver();
     f->actors.client_count = 1;
-    f->actors.clients[0] = hand_receiver();
+    f->actors.clients[0] = harness_receiver();
     f->kv = kv_create(&reader, &meta, &limits);
     f->apply = apply_actor_create(f->kv, 7, config, &f->actors);
-    hand_started(f->apply, SECOND_US);
+    harness_started(f->apply, SECOND_US);
 }
 
 static void set_up(struct fixture *f)
@@ -108,7 +108,7 @@ static size_t answers(struct fixture *f)
 {
     size_t count = 0;
     struct msg *m = NULL;
-    while ((m = hand_find(f->actors.clients[0], CLIENT_REPLY)) != NULL) {
+    while ((m = harness_find(f->actors.clients[0], CLIENT_REPLY)) != NULL) {
         CU_ASSERT_EQUAL(((struct client_reply *)m)->error, OK);
         msg_free_base(&m);
         count++;
@@ -124,21 +124,21 @@ static void waits_for_its_index_or_its_time(void)
         ask(&f, i, 5, 3 * SECOND_US);
     }
     ask(&f, 11, 5, 9 * SECOND_US);
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_EQUAL(released, 0);
     /* Nothing is applied; the actor looks by itself when the first have been told. */
     CU_ASSERT_TRUE_FATAL(f.apply->deadline_us > 2 * SECOND_US);
     CU_ASSERT_TRUE_FATAL(f.apply->deadline_us <= 4 * SECOND_US);
-    hand_round(f.apply, f.apply->deadline_us);
+    harness_round(f.apply, f.apply->deadline_us);
     CU_ASSERT_EQUAL(released, 10);
     CU_ASSERT_TRUE(f.apply->deadline_us > 9 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 0);
 
     apply_puts(&f, 1, 4);
-    hand_round(f.apply, 5 * SECOND_US);
+    harness_round(f.apply, 5 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 0); /* one entry short */
     apply_puts(&f, 5, 5);
-    hand_round(f.apply, 6 * SECOND_US);
+    harness_round(f.apply, 6 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 1);
     CU_ASSERT_EQUAL(released, 11);
     tear_down(&f);
@@ -151,20 +151,20 @@ static void large_answers_need_credit(void)
     set_up(&f);
     struct credits *credits = credits_create(120 * 1000);
     f.actors.answer_bytes = credits;
-    hand_started(f.apply, SECOND_US); /* copies the links again */
-    apply_puts(&f, 1, 12000);         /* 108 kB of keys */
-    hand_round(f.apply, SECOND_US);
+    harness_started(f.apply, SECOND_US); /* copies the links again */
+    apply_puts(&f, 1, 12000);            /* 108 kB of keys */
+    harness_round(f.apply, SECOND_US);
 
     ask(&f, 1, 0, 100 * SECOND_US);
     ask(&f, 2, 0, 100 * SECOND_US);
     ask(&f, 3, 0, 100 * SECOND_US);
     for (uint64_t i = 0; i < 60; i++) {
-        hand_round(f.apply, 2 * SECOND_US + i);
+        harness_round(f.apply, 2 * SECOND_US + i);
     }
     size_t sent = 0;
     size_t refused = 0;
     struct msg *m = NULL;
-    while ((m = hand_find(f.actors.clients[0], CLIENT_REPLY)) != NULL) {
+    while ((m = harness_find(f.actors.clients[0], CLIENT_REPLY)) != NULL) {
         const struct client_reply *answer = (struct client_reply *)m;
         sent += answer->error == OK;
         refused += answer->error == ERR_OVERLOAD;
@@ -180,7 +180,7 @@ static void large_answers_need_credit(void)
     CU_ASSERT_EQUAL(credits_left(credits), 120 * 1000);
 
     ask(&f, 4, 0, 100 * SECOND_US); /* begun, and dropped with the actor */
-    hand_round(f.apply, 3 * SECOND_US);
+    harness_round(f.apply, 3 * SECOND_US);
     tear_down(&f);
     CU_ASSERT_EQUAL(credits_left(credits), 120 * 1000);
     credits_destroy(credits);
@@ -192,16 +192,16 @@ static void late_reads_are_not_worked_on(void)
     struct fixture f;
     set_up(&f);
     apply_puts(&f, 1, 3000);
-    hand_round(f.apply, SECOND_US);
+    harness_round(f.apply, SECOND_US);
     for (uint64_t i = 1; i <= 100; i++) {
         ask(&f, i, 0, i <= 90 ? 3 * SECOND_US : 9 * SECOND_US);
     }
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 0); /* 3,000 rows are more than two slices */
-    hand_round(f.apply, 4 * SECOND_US);
+    harness_round(f.apply, 4 * SECOND_US);
     CU_ASSERT_EQUAL(released, 90);
     for (int i = 0; i < 20 && f.apply->deadline_us == 4 * SECOND_US; i++) {
-        hand_round(f.apply, 4 * SECOND_US);
+        harness_round(f.apply, 4 * SECOND_US);
     }
     CU_ASSERT_EQUAL(answers(&f), 10);
     CU_ASSERT_EQUAL(released, 100);
@@ -236,15 +236,15 @@ static void physical_compactions_wait(void)
     apply_puts(&f, 1, 9);
     apply_compaction(&f, 10, 5, false);
     apply_compaction(&f, 11, 7, false);
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 0);
     struct apply_compacted *told = MSG_NEW(struct apply_compacted, APPLY_COMPACTED, NULL);
     told->revision = 6;
     ACTOR_SEND(f.apply, told);
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 1);
     apply_compaction(&f, 12, 8, true);
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 2);
     tear_down(&f);
 }
@@ -265,7 +265,7 @@ static void cancel_snapshot(struct fixture *f, uint64_t number)
 
 static void expect_copy(struct fixture *f, uint32_t kind, uint64_t number)
 {
-    struct msg *m = hand_take(f->actors.snapshot);
+    struct msg *m = harness_take(f->actors.snapshot);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->kind, kind);
     CU_ASSERT_EQUAL(kind == SNAPSHOT_BEGIN ? ((struct snapshot_request *)m)->number
@@ -285,9 +285,9 @@ static void copies_are_cancelled_where_they_are(void)
         ask_snapshot(&f, i);
     }
     cancel_snapshot(&f, 2);
-    hand_round(f.apply, 2 * SECOND_US);
-    CU_ASSERT_PTR_NULL(hand_take(f.actors.snapshot));
-    struct flush_batch *batch = (struct flush_batch *)hand_find(f.actors.flush, FLUSH_BATCH);
+    harness_round(f.apply, 2 * SECOND_US);
+    CU_ASSERT_PTR_NULL(harness_take(f.actors.snapshot));
+    struct flush_batch *batch = (struct flush_batch *)harness_find(f.actors.flush, FLUSH_BATCH);
     CU_ASSERT_PTR_NOT_NULL_FATAL(batch);
     struct apply_flushed *m = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
     m->batch_number = batch->batch->number;
@@ -297,13 +297,13 @@ static void copies_are_cancelled_where_they_are(void)
     cancel_snapshot(&f, 3);
     ask_snapshot(&f, 4);
     cancel_snapshot(&f, 4);
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     expect_copy(&f, SNAPSHOT_BEGIN, 1);
     expect_copy(&f, SNAPSHOT_BEGIN, 3);
     expect_copy(&f, SNAPSHOT_CANCEL, 3);
     expect_copy(&f, SNAPSHOT_BEGIN, 4);
     expect_copy(&f, SNAPSHOT_CANCEL, 4);
-    CU_ASSERT_PTR_NULL(hand_take(f.actors.snapshot));
+    CU_ASSERT_PTR_NULL(harness_take(f.actors.snapshot));
     tear_down(&f);
 }
 
@@ -320,7 +320,7 @@ static void put_one(struct fixture *f)
 }
 
 /* In a child process, drop a table of kv.db and then call ask_for. said: the last words of the process, which ends by
- * SIGABRT, because the actor_fatal of hand_runner.h does that. */
+ * SIGABRT, because the actor_fatal of harness_runner.h does that. */
 static void dies_of(void (*ask_for)(struct fixture *f), char *said, size_t size)
 {
     int ends[2];
@@ -338,7 +338,7 @@ static void dies_of(void (*ask_for)(struct fixture *f), char *said, size_t size)
         if (sqlite3_open_v2(path, &person, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK &&
             sqlite3_exec(person, "DROP VIEW kv_readable; DROP TABLE current", NULL, NULL, NULL) == SQLITE_OK) {
             ask_for(&f);
-            hand_round(f.apply, 2 * SECOND_US);
+            harness_round(f.apply, 2 * SECOND_US);
         }
         _exit(0);
     }
@@ -390,10 +390,10 @@ static void a_later_revision_is_asked_of_the_cluster(void)
         m->query = query_create(&later);
         ACTOR_SEND(f.apply, m);
     }
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 0);
-    struct read_request *first = (struct read_request *)hand_find(f.actors.raft, RAFT_READ);
-    struct read_request *second = (struct read_request *)hand_find(f.actors.raft, RAFT_READ);
+    struct read_request *first = (struct read_request *)harness_find(f.actors.raft, RAFT_READ);
+    struct read_request *second = (struct read_request *)harness_find(f.actors.raft, RAFT_READ);
     CU_ASSERT_PTR_NOT_NULL_FATAL(first);
     CU_ASSERT_PTR_NOT_NULL_FATAL(second);
     CU_ASSERT_TRUE(first->behind && first->query != NULL);
@@ -402,11 +402,11 @@ static void a_later_revision_is_asked_of_the_cluster(void)
     first->base.kind = APPLY_READ;
     first->read_index = 5;
     ACTOR_SEND(f.apply, first);
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 0);
     apply_puts(&f, 4, 5);
-    hand_round(f.apply, 2 * SECOND_US);
-    struct client_reply *reply = (struct client_reply *)hand_find(f.actors.clients[0], CLIENT_REPLY);
+    harness_round(f.apply, 2 * SECOND_US);
+    struct client_reply *reply = (struct client_reply *)harness_find(f.actors.clients[0], CLIENT_REPLY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(reply);
     CU_ASSERT_EQUAL(reply->result->error, OK);
     CU_ASSERT_EQUAL(reply->result->kv_count, 1);
@@ -417,12 +417,12 @@ static void a_later_revision_is_asked_of_the_cluster(void)
     second->base.kind = APPLY_READ;
     second->read_index = 5;
     ACTOR_SEND(f.apply, second);
-    hand_round(f.apply, 2 * SECOND_US);
-    reply = (struct client_reply *)hand_find(f.actors.clients[0], CLIENT_REPLY);
+    harness_round(f.apply, 2 * SECOND_US);
+    reply = (struct client_reply *)harness_find(f.actors.clients[0], CLIENT_REPLY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(reply);
     CU_ASSERT_EQUAL(reply->result->error, ERR_FUTURE_REVISION);
     MSG_FREE(reply);
-    CU_ASSERT_PTR_NULL(hand_find(f.actors.raft, RAFT_READ));
+    CU_ASSERT_PTR_NULL(harness_find(f.actors.raft, RAFT_READ));
     tear_down(&f);
 }
 
@@ -434,13 +434,13 @@ static struct client_reply *read_on(struct fixture *f, uint64_t number, uint64_t
     m->read_id = REQUEST_ID(0, read_id);
     m->over = over;
     ACTOR_SEND(f->apply, m);
-    hand_round(f->apply, 2 * SECOND_US);
-    return (struct client_reply *)hand_find(f->actors.clients[0], CLIENT_REPLY);
+    harness_round(f->apply, 2 * SECOND_US);
+    return (struct client_reply *)harness_find(f->actors.clients[0], CLIENT_REPLY);
 }
 
 static int64_t held(struct fixture *f)
 {
-    struct flush_hold *m = (struct flush_hold *)hand_find(f->actors.flush, FLUSH_HOLD);
+    struct flush_hold *m = (struct flush_hold *)harness_find(f->actors.flush, FLUSH_HOLD);
     if (m == NULL) {
         return 0;
     }
@@ -463,8 +463,8 @@ static void an_answer_in_parts(void)
     m->query = query_create(&all);
     m->parts = (struct kv_parts){.bytes_max = 1, .first_pairs_max = 1};
     ACTOR_SEND(f.apply, m);
-    hand_round(f.apply, 2 * SECOND_US);
-    struct client_reply *reply = (struct client_reply *)hand_find(f.actors.clients[0], CLIENT_REPLY);
+    harness_round(f.apply, 2 * SECOND_US);
+    struct client_reply *reply = (struct client_reply *)harness_find(f.actors.clients[0], CLIENT_REPLY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(reply);
     CU_ASSERT_TRUE(reply->result->partial);
     MSG_FREE(reply);
@@ -472,7 +472,7 @@ static void an_answer_in_parts(void)
 
     apply_puts(&f, 10, 11);
     apply_compaction(&f, 12, 12, false);
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_EQUAL(held(&f), 10);
     reply = read_on(&f, 2, 1, false);
     CU_ASSERT_PTR_NOT_NULL_FATAL(reply);
@@ -492,7 +492,7 @@ static void a_status_is_added_up(void)
     struct fixture f;
     set_up(&f);
     apply_puts(&f, 1, 9);
-    hand_round(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
     for (uint32_t group = 0; group < 2; group++) {
         struct node_status *m = MSG_NEW(struct node_status, APPLY_STATUS, NULL);
         m->group = group;
@@ -500,8 +500,8 @@ static void a_status_is_added_up(void)
         m->applied_index = 3;
         m->db_file_bytes = 1000000;
         ACTOR_SEND(f.apply, m);
-        hand_round(f.apply, 2 * SECOND_US);
-        m = (struct node_status *)hand_find(f.actors.clients[0], CLIENT_STATUS);
+        harness_round(f.apply, 2 * SECOND_US);
+        m = (struct node_status *)harness_find(f.actors.clients[0], CLIENT_STATUS);
         CU_ASSERT_PTR_NOT_NULL_FATAL(m);
         CU_ASSERT_EQUAL(m->revision, group == 0 ? 10 : 50);
         CU_ASSERT_EQUAL(m->applied_index, group == 0 ? 9 : 3);
@@ -518,7 +518,7 @@ static void apply_one(struct fixture *f, uint64_t index, enum entry_type type, s
     m->entries = entries_create(1, data.size);
     entries_add(m->entries, &e);
     ACTOR_SEND(f->apply, m);
-    hand_round(f->apply, 2 * SECOND_US);
+    harness_round(f->apply, 2 * SECOND_US);
 }
 
 static void apply_command(struct fixture *f, uint64_t index, const struct command *c)
@@ -531,7 +531,8 @@ static void apply_command(struct fixture *f, uint64_t index, const struct comman
 /* The raft actor hears of these facts. */
 static void expect_facts(struct fixture *f, int64_t bound, uint64_t term)
 {
-    struct raft_facts *facts = (struct raft_facts *)hand_find(f->actors.raft, RAFT_FACTS);
+    struct raft_sequencer_state *facts =
+        (struct raft_sequencer_state *)harness_find(f->actors.raft, RAFT_SEQUENCER_STATE);
     CU_ASSERT_PTR_NOT_NULL_FATAL(facts);
     CU_ASSERT_EQUAL(facts->bound, bound);
     CU_ASSERT_EQUAL_FATAL(facts->leader_count, term != 0);
@@ -545,10 +546,10 @@ static void the_sequencer_hears_what_is_applied(void)
     struct fixture f;
     set_up(&f);
     apply_puts(&f, 1, 1);
-    hand_round(f.apply, 2 * SECOND_US);
-    CU_ASSERT_PTR_NULL(hand_find(f.actors.raft, RAFT_FACTS));
-    f.actors.groups = hand_receiver();
-    hand_started(f.apply, 2 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
+    CU_ASSERT_PTR_NULL(harness_find(f.actors.raft, RAFT_SEQUENCER_STATE));
+    f.actors.groups = harness_receiver();
+    harness_started(f.apply, 2 * SECOND_US);
     expect_facts(&f, 0, 0);
 
     struct configuration *c = mem_zalloc(sizeof(*c));
@@ -564,8 +565,8 @@ static void the_sequencer_hears_what_is_applied(void)
     apply_command(&f, 4, &(struct command){.op = COMMAND_LEADER, .group = 3, .term = 8});
     expect_facts(&f, 100, 8);
     apply_puts(&f, 5, 5);
-    hand_round(f.apply, 2 * SECOND_US);
-    CU_ASSERT_PTR_NULL(hand_find(f.actors.raft, RAFT_FACTS));
+    harness_round(f.apply, 2 * SECOND_US);
+    CU_ASSERT_PTR_NULL(harness_find(f.actors.raft, RAFT_SEQUENCER_STATE));
     actor_destroy(f.actors.groups);
     tear_down(&f);
 }
@@ -589,10 +590,10 @@ static void a_deletion_that_a_later_entry_completes_is_answered(void)
     m->entries = entries_create(1, sizeof(bytes));
     entries_add(m->entries, &own);
     ACTOR_SEND(f.apply, m);
-    hand_round(f.apply, SECOND_US);
+    harness_round(f.apply, SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 0);
     apply_command(&f, 9002, &(struct command){.op = COMMAND_PUT, .key = view_of_text("k00009000")});
-    hand_round(f.apply, SECOND_US);
+    harness_round(f.apply, SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 1);
     tear_down(&f);
 }
@@ -607,11 +608,11 @@ static void age_and_size_of_a_batch_follow_the_last_write(void)
     set_up_with(&f, &automatic);
     for (size_t i = 0; i < ARRAY_COUNT(age_ms); i++) {
         apply_puts(&f, i + 1, i + 1);
-        hand_round(f.apply, now_us);
+        harness_round(f.apply, now_us);
         now_us += age_ms[i] * 1000;
         CU_ASSERT_EQUAL_FATAL(f.apply->deadline_us, now_us);
         CU_ASSERT_EQUAL(kv_limits_of(f.kv)->batch_changes_max, changes_max[i]);
-        hand_round(f.apply, now_us);
+        harness_round(f.apply, now_us);
         struct apply_flushed *done = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
         done->batch_number = i + 1;
         done->changes = 10000;

@@ -4,7 +4,7 @@
  * renewal it saw, again in a new term, bounded; and the time itself now and then. (src/node/apply/lease_expiry.c;
  * trap 53)
  */
-#include "../hand_runner.h"
+#include "../harness_runner.h"
 #include "node/apply/lease_expiry.h"
 
 #include "../../kv/fixture.h"
@@ -21,7 +21,7 @@ static void set_up(struct keeping *x)
 {
     *x = (struct keeping){0};
     fixture_start(&x->kv);
-    x->raft = hand_receiver();
+    x->raft = harness_receiver();
 }
 
 static void tear_down(struct keeping *x)
@@ -51,7 +51,7 @@ static size_t proposed(struct keeping *x, enum command_op op, bool carry_out)
 {
     struct msg *m = NULL;
     size_t count = 0;
-    while ((m = hand_find(x->raft, RAFT_PROPOSE)) != NULL) {
+    while ((m = harness_find(x->raft, RAFT_PROPOSE)) != NULL) {
         struct raft_propose *propose = (struct raft_propose *)m;
         struct command c;
         CU_ASSERT_TRUE(propose->only_if_leader);
@@ -161,7 +161,7 @@ static void stuck_expiries_make_room_for_others(void)
 {
     struct keeping x;
     set_up(&x);
-    x.k.span = x.raft;
+    x.k.multi = x.raft;
     for (int64_t id = 1; id <= LEASE_EXPIRIES_MAX + 10; id++) {
         grant(&x, id, 10, 0);
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_client_access.c: the checks of rights while time passes, the leader is lost, or rights change between two steps. */
-#include "client_hand.h"
+#include "client_harness.h"
 
 #include "node/client/access/sessions.h"
 
@@ -53,8 +53,8 @@ static void begin_without_users(enum token_kind kind)
     p.settings->config.client_requests_in_flight_max = p.settings->config.client_streams_max = PORT_CREDITS;
     p.settings->token_keys.kind = kind;
     p.actors.checking_count = 2;
-    p.actors.clients[1] = sibling = hand_receiver();
-    p.actors.password = hand_receiver();
+    p.actors.clients[1] = sibling = harness_receiver();
+    p.actors.password = harness_receiver();
     port_start(&p);
     struct client_auth *m = MSG_NEW(struct client_auth, CLIENT_AUTH, release_client_auth);
     m->all = auth_create();
@@ -97,7 +97,8 @@ static int32_t call(const char *path, struct view message)
 /* Answers the next read at raft or apply with one key, or with none. */
 static void answer(struct actor *asked, enum query_kind kind, const char *key)
 {
-    struct read_request *m = (struct read_request *)hand_find(asked, asked == p.actors.raft ? RAFT_READ : APPLY_READ);
+    struct read_request *m =
+        (struct read_request *)harness_find(asked, asked == p.actors.raft ? RAFT_READ : APPLY_READ);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->query->kind, kind);
     struct result *result = result_create();
@@ -151,7 +152,7 @@ static void an_unused_token_expires_unless_another_actor_has_renewed_it(void)
     begin(TOKEN_SIMPLE);
     set_clock(START_S + TTL_S);
     expect_token_works();
-    struct msg *renewal = hand_take(sibling);
+    struct msg *renewal = harness_take(sibling);
     end();
 
     begin(TOKEN_SIMPLE);
@@ -192,7 +193,7 @@ static void wrong_signatures_are_checked_once_and_only_some_in_a_second(void)
     begin(TOKEN_ES256);
     int32_t id = call("/etcdserverpb.Auth/Authenticate", VIEW("\x0a\x01u"));
     answer(p.actors.raft, QUERY_REVISION, NULL);
-    struct password_job *job = (struct password_job *)hand_take(p.actors.password);
+    struct password_job *job = (struct password_job *)harness_take(p.actors.password);
     CU_ASSERT(job->deadline_us < p.now_us + 6 * SECOND); /* the call waits for 7 s, and bcrypt needs some of that */
     job->base.kind = CLIENT_PASSWORD;
     job->token = mem_strdup("own");
@@ -245,7 +246,7 @@ static void an_old_copy_denies_no_write_during_an_election(void)
     CU_ASSERT_FALSE(caller_answer(&c, id)->closed);
     CHANGE(AUTH_ROLE_GRANT, .role = "r", .access = AUTH_WRITE, .key = VIEW("c"));
     answer(p.actors.raft, QUERY_REVISION, NULL);
-    struct msg *proposal = hand_find(p.actors.raft, RAFT_PROPOSE);
+    struct msg *proposal = harness_find(p.actors.raft, RAFT_PROPOSE);
     CU_ASSERT_PTR_NOT_NULL(proposal);
     msg_free_base(&proposal);
     end();
@@ -266,7 +267,7 @@ static void some_calls_go_on_when_the_leader_is_lost(void)
     caller_expect(&c, login, "9", "etcdserver: authentication is not enabled");
     CU_ASSERT_FALSE(caller_answer(&c, list)->closed);
     (void)call("/etcdserverpb.Maintenance/MoveLeader", VIEW("\x08\x05"));
-    struct msg *question = hand_find(p.actors.raft, RAFT_STATUS);
+    struct msg *question = harness_find(p.actors.raft, RAFT_STATUS);
     CU_ASSERT_PTR_NOT_NULL(question);
     msg_free_base(&question);
     end();
@@ -328,7 +329,7 @@ static void clients_leave_while_their_checks_wait(void)
     c = caller_open(&p);
     answer(p.actors.raft, QUERY_REVISION, NULL);
     answer(p.actors.raft, QUERY_REVISION, NULL);
-    struct msg *job = hand_take(p.actors.password);
+    struct msg *job = harness_take(p.actors.password);
     job->kind = CLIENT_PASSWORD;
     actor_send_base(p.client, &job);
     port_run(&p);

@@ -3,7 +3,7 @@
  * test_client_limits.c: limits for clients of the client port: silence, incomplete requests, answers that are not read,
  * and more streams than there are credits. In virtual time.
  */
-#include "client_hand.h"
+#include "client_harness.h"
 
 #include "api/method.h"
 #include "node/client/client_actor.h"
@@ -182,7 +182,7 @@ static void unread_answers_end_the_connection(void)
     int32_t check = caller_unary(&other, HEALTH_CHECK, VIEW(""), NULL);
     int32_t id = caller_unary(&c, PATH_RANGE, VIEW("\x0a\x01k"), NULL);
     CU_ASSERT_FALSE(http2_client_answer(c.client, id)->ended);
-    struct read_request *m = (struct read_request *)hand_find(p.actors.raft, RAFT_READ);
+    struct read_request *m = (struct read_request *)harness_find(p.actors.raft, RAFT_READ);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     uint8_t *value = mem_zalloc(200000);
     struct result *r = result_create();
@@ -209,7 +209,7 @@ static void unread_answers_end_the_connection(void)
 /* Reply to the last read with a value of this size. */
 static void answer_read(struct port *p, size_t size)
 {
-    struct read_request *m = (struct read_request *)hand_find(p->actors.raft, RAFT_READ);
+    struct read_request *m = (struct read_request *)harness_find(p->actors.raft, RAFT_READ);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     uint8_t *value = mem_zalloc(size);
     struct result *r = result_create();
@@ -295,7 +295,7 @@ static void many_who_do_not_read_are_closed_soon(void)
     caller_send(&small);
     for (size_t i = 0; i < ARRAY_COUNT(deaf); i++) {
         deaf[i] = caller_open(&p);
-        struct read_request *first = i == 0 ? (struct read_request *)hand_find(p.actors.raft, RAFT_READ) : NULL;
+        struct read_request *first = i == 0 ? (struct read_request *)harness_find(p.actors.raft, RAFT_READ) : NULL;
         MSG_FREE(first);
         while (ask_unread(&deaf[i], 100000)) {
             asked++;
@@ -323,7 +323,7 @@ static void json_refused_for_room_counts_as_refused(void)
     struct port p;
     port_prepare(&p);
     port_start(&p);
-    struct actor *end = hand_receiver();
+    struct actor *end = harness_receiver();
     struct caller c = caller_open(&p);
     const char *text = "POST /v3/kv/range HTTP/1.1\r\nContent-Length: 14\r\n\r\n{\"key\":\"aw==\"}";
     CU_ASSERT_EQUAL(send(c.fd, text, strlen(text), 0), (ssize_t)strlen(text));
@@ -337,7 +337,7 @@ static void json_refused_for_room_counts_as_refused(void)
     m->stops[0] = (struct metrics_stop){.actor = end, .kind = CLIENT_METRICS};
     ACTOR_SEND(p.client, m);
     port_run(&p);
-    m = (struct node_metrics *)hand_find(end, CLIENT_METRICS);
+    m = (struct node_metrics *)harness_find(end, CLIENT_METRICS);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->clients.handled[METHOD_RANGE][GRPC_OK], 0);
     CU_ASSERT_EQUAL(m->clients.handled[METHOD_RANGE][GRPC_RESOURCE_EXHAUSTED], 1);
@@ -360,7 +360,7 @@ static void unread_answers_over_http1_stay_charged(void)
         const char *text = "GET /kv/k HTTP/1.1\r\n\r\n";
         CU_ASSERT_EQUAL(send(c.fd, text, strlen(text), 0), (ssize_t)strlen(text));
         port_run(&p);
-        struct read_request *m = (struct read_request *)hand_find(p.actors.raft, RAFT_READ);
+        struct read_request *m = (struct read_request *)harness_find(p.actors.raft, RAFT_READ);
         CU_ASSERT_PTR_NOT_NULL_FATAL(m);
         size_t size = 900000;
         uint8_t *value = mem_zalloc(size);
@@ -397,7 +397,7 @@ static void the_next_request_over_http1_waits_for_the_answer_to_go(void)
     CU_ASSERT_EQUAL(send(c.fd, text, strlen(text), 0), (ssize_t)strlen(text));
     port_run(&p);
     for (int i = 0; i < 2; i++) {
-        struct read_request *m = (struct read_request *)hand_find(p.actors.raft, RAFT_READ);
+        struct read_request *m = (struct read_request *)harness_find(p.actors.raft, RAFT_READ);
         CU_ASSERT_PTR_NOT_NULL_FATAL(m);
         CU_ASSERT_TRUE(view_equal(m->query->key, i == 0 ? VIEW("k") : VIEW("l")));
         uint8_t *value = mem_zalloc(900000);
@@ -553,7 +553,7 @@ static void a_range_whose_caller_left_is_not_kept(void)
                             "\x12\x01"
                             "b"),
                        NULL);
-    struct read_request *asked = (struct read_request *)hand_find(p.actors.raft, RAFT_READ);
+    struct read_request *asked = (struct read_request *)harness_find(p.actors.raft, RAFT_READ);
     CU_ASSERT_PTR_NOT_NULL_FATAL(asked);
     uint64_t id = asked->request_id;
     MSG_FREE(asked);
@@ -562,7 +562,7 @@ static void a_range_whose_caller_left_is_not_kept(void)
     struct result *part = result_create();
     part->partial = true;
     port_reply(&p, id, part);
-    struct read_request *told = (struct read_request *)hand_find(p.actors.apply, APPLY_READ_ON);
+    struct read_request *told = (struct read_request *)harness_find(p.actors.apply, APPLY_READ_ON);
     CU_ASSERT_PTR_NOT_NULL_FATAL(told);
     CU_ASSERT_TRUE(told->over);
     CU_ASSERT_EQUAL(told->read_id, id);
@@ -585,7 +585,7 @@ static void a_range_of_small_pairs_takes_little_room(void)
                                        "\x12\x01"
                                        "b"),
                                   NULL);
-        struct read_request *asked = (struct read_request *)hand_find(p.actors.raft, RAFT_READ);
+        struct read_request *asked = (struct read_request *)harness_find(p.actors.raft, RAFT_READ);
         CU_ASSERT_PTR_NOT_NULL_FATAL(asked);
         struct result *part = result_create();
         part->partial = true;

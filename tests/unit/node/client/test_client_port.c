@@ -3,7 +3,7 @@
  * test_client_port.c: how the client port treats connections before its node is a member, and after it was removed:
  * they end in a way that sends clients to another node. (enum client_port, message.h)
  */
-#include "client_hand.h"
+#include "client_harness.h"
 
 #define HEALTH_WATCH "/grpc.health.v1.Health/Watch"
 #define PATH_PUT     "/etcdserverpb.KV/Put"

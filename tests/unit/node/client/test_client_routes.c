@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * test_client_routes.c: in a partitioned cluster, each request goes to the group that has its keys, and to the span
- * actor if several have them. The test plays the groups and the span actor. (src/node/client/client_routes.c)
+ * actor if several have them. The test plays the groups and the multi actor. (src/node/client/client_routes.c)
  */
-#include "client_hand.h"
+#include "client_harness.h"
 
 #include "api/rpc/rpc_partitions.h"
 #include "node/client/client_actor.h"
@@ -108,15 +108,15 @@ static void set_up_with(struct groups *g, enum known known)
 {
     memset(g, 0, sizeof(*g));
     port_prepare(&g->port);
-    g->port.actors.span = hand_receiver();
+    g->port.actors.multi = harness_receiver();
     static const struct partition_map list;
     g->port.settings->config.partitions = known == BY_CONFIGURATION ? &list : NULL;
     g->port.actors.starts_with_map = known == BY_KV_DB;
     g->raft[0] = g->port.actors.raft;
     g->apply[0] = g->port.actors.apply;
     for (size_t i = 1; i < GROUPS; i++) {
-        g->raft[i] = hand_receiver();
-        g->apply[i] = hand_receiver();
+        g->raft[i] = harness_receiver();
+        g->apply[i] = harness_receiver();
     }
     port_start(&g->port);
     g->caller = caller_open(&g->port);
@@ -131,7 +131,7 @@ static void tear_down(struct groups *g)
 {
     caller_close(&g->caller);
     port_end(&g->port);
-    actor_destroy(g->port.actors.span);
+    actor_destroy(g->port.actors.multi);
     for (size_t i = 1; i < GROUPS; i++) {
         actor_destroy(g->raft[i]);
         actor_destroy(g->apply[i]);
@@ -140,7 +140,7 @@ static void tear_down(struct groups *g)
 
 static size_t waiting(const struct groups *g)
 {
-    size_t count = g->port.actors.span->count;
+    size_t count = g->port.actors.multi->count;
     for (size_t i = 0; i < GROUPS; i++) {
         count += g->raft[i]->count + g->apply[i]->count;
     }
@@ -148,10 +148,10 @@ static size_t waiting(const struct groups *g)
 }
 
 /* The write that this actor got, and nothing else was sent. 0: it got none. */
-static uint64_t taken_write(struct groups *g, struct actor *by, uint32_t group)
+static uint64_t refused_write(struct groups *g, struct actor *by, uint32_t group)
 {
     CU_ASSERT_EQUAL(waiting(g), 1);
-    struct raft_propose *m = (struct raft_propose *)hand_find(by, RAFT_PROPOSE);
+    struct raft_propose *m = (struct raft_propose *)harness_find(by, RAFT_PROPOSE);
     if (m == NULL) {
         return 0;
     }
@@ -165,7 +165,7 @@ static uint64_t taken_write(struct groups *g, struct actor *by, uint32_t group)
 static uint64_t taken_read(struct groups *g, struct actor *by, uint32_t group)
 {
     CU_ASSERT_EQUAL(waiting(g), 1);
-    struct read_request *m = (struct read_request *)hand_find(by, RAFT_READ);
+    struct read_request *m = (struct read_request *)harness_find(by, RAFT_READ);
     if (m == NULL) {
         return 0;
     }
@@ -188,7 +188,7 @@ static void each_request_goes_to_the_group_of_its_keys(void)
     struct groups g;
     set_up(&g);
     send_map(&g, 1, "q", GROUPS);
-    struct actor *span = g.port.actors.span;
+    struct actor *multi = g.port.actors.multi;
     const struct {
         const char *method;
         struct view message;
@@ -200,25 +200,25 @@ static void each_request_goes_to_the_group_of_its_keys(void)
         {PUT, PUT_K, g.raft[1], 1, false},
         {PUT, PUT_Z, g.raft[2], 2, false},
         {TXN, TXN_PUT_K_L, g.raft[1], 1, false},
-        {TXN, TXN_PUT_K_Z, span, ROUTE_SPAN, false},
-        {TXN, TXN_IF_A_K, span, ROUTE_SPAN, false}, /* the compare needs another group than the put */
+        {TXN, TXN_PUT_K_Z, multi, ROUTE_MULTI, false},
+        {TXN, TXN_IF_A_K, multi, ROUTE_MULTI, false}, /* the compare needs another group than the put */
         {GRANT, GRANT_5_S, g.raft[0], 0, false},
         {RANGE, RANGE_K, g.raft[1], 1, true},
         {RANGE, RANGE_H_TO_Q, g.raft[1], 1, true},
-        {RANGE, RANGE_A_TO_I, span, ROUTE_SPAN, true},
+        {RANGE, RANGE_A_TO_I, multi, ROUTE_MULTI, true},
     };
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
         int32_t call = caller_unary(&g.caller, rows[i].method, rows[i].message, NULL);
-        uint64_t id =
-            rows[i].reads ? taken_read(&g, rows[i].raft, rows[i].group) : taken_write(&g, rows[i].raft, rows[i].group);
+        uint64_t id = rows[i].reads ? taken_read(&g, rows[i].raft, rows[i].group)
+                                    : refused_write(&g, rows[i].raft, rows[i].group);
         CU_ASSERT_NOT_EQUAL_FATAL(id, 0);
         struct result *answer = result_at(5, OK);
         result_add_lease(answer, &(struct lease_info){.id = 7, .ttl_s = 5}); /* only the grant looks at it */
         port_reply(&g.port, id, answer);
         caller_expect(&g.caller, call, "0", "");
     }
-    int32_t watch = caller_unary(&g.caller, WATCH, WATCH_K, NULL); /* all watches go to the span actor */
-    struct msg *create = hand_find(span, WATCH_CREATE);
+    int32_t watch = caller_unary(&g.caller, WATCH, WATCH_K, NULL); /* all watches go to the multi actor */
+    struct msg *create = harness_find(multi, WATCH_CREATE);
     CU_ASSERT_PTR_NOT_NULL(create);
     msg_free_base(&create);
     UNUSED(watch);
@@ -233,7 +233,7 @@ static void trap_33_a_refused_request_follows_only_a_newer_map(void)
     set_up(&g);
     send_map(&g, 4, "q", GROUPS);
     int32_t put = caller_unary(&g.caller, PUT, PUT_K, NULL);
-    port_reply(&g.port, taken_write(&g, g.raft[1], 1), result_at(5, ERR_MOVED));
+    port_reply(&g.port, refused_write(&g, g.raft[1], 1), result_at(5, ERR_MOVED));
     int32_t range = caller_unary(&g.caller, RANGE, RANGE_K, NULL);
     port_reply(&g.port, taken_read(&g, g.raft[1], 1), result_at(5, ERR_MOVED));
     send_map(&g, 3, "i", GROUPS);
@@ -241,7 +241,7 @@ static void trap_33_a_refused_request_follows_only_a_newer_map(void)
     send_map(&g, 5, "i", GROUPS);
     CU_ASSERT_EQUAL_FATAL(g.raft[2]->count, 2);
     for (int i = 0; i < 2; i++) {
-        struct msg *m = hand_take(g.raft[2]);
+        struct msg *m = harness_take(g.raft[2]);
         uint64_t id =
             m->kind == RAFT_PROPOSE ? ((struct raft_propose *)m)->request_id : ((struct read_request *)m)->request_id;
         msg_free_base(&m);
@@ -259,10 +259,10 @@ static void a_late_refusal_uses_the_newer_map(void)
     set_up(&g);
     send_map(&g, 4, "q", GROUPS);
     int32_t put = caller_unary(&g.caller, PUT, PUT_K, NULL);
-    uint64_t id = taken_write(&g, g.raft[1], 1);
+    uint64_t id = refused_write(&g, g.raft[1], 1);
     send_map(&g, 5, "i", GROUPS);
     port_reply(&g.port, id, result_at(5, ERR_MOVED));
-    port_reply(&g.port, taken_write(&g, g.raft[2], 2), result_at(6, OK));
+    port_reply(&g.port, refused_write(&g, g.raft[2], 2), result_at(6, OK));
     caller_expect(&g.caller, put, "0", "");
     tear_down(&g);
 }
@@ -277,7 +277,7 @@ static void requests_wait_for_map_and_group(void)
     send_map(&g, 1, "q", 1);
     CU_ASSERT_EQUAL(waiting(&g), 0);
     send_map(&g, 1, "q", 2);
-    port_reply(&g.port, taken_write(&g, g.raft[1], 1), result_at(5, OK));
+    port_reply(&g.port, refused_write(&g, g.raft[1], 1), result_at(5, OK));
     caller_expect(&g.caller, put, "0", "");
     put = caller_unary(&g.caller, PUT, PUT_Z, NULL);
     port_wait(&g.port, g.port.now_us + 8 * SECOND);
@@ -293,15 +293,15 @@ static void a_barrier_concerns_one_group(void)
     set_up(&g);
     send_map(&g, 1, "q", GROUPS);
     int32_t first = caller_unary(&g.caller, PUT, PUT_K, NULL);
-    uint64_t of_one = taken_write(&g, g.raft[1], 1);
+    uint64_t of_one = refused_write(&g, g.raft[1], 1);
     int32_t second = caller_unary(&g.caller, PUT, PUT_Z, NULL);
-    uint64_t of_two = taken_write(&g, g.raft[2], 2);
+    uint64_t of_two = refused_write(&g, g.raft[2], 2);
     struct client_barrier *barrier = MSG_NEW(struct client_barrier, CLIENT_BARRIER, NULL);
     barrier->group = 2;
     barrier->request_id = of_two;
     ACTOR_SEND(g.port.client, barrier);
     port_run(&g.port);
-    port_reply(&g.port, taken_write(&g, g.raft[2], 2), result_at(8, OK));
+    port_reply(&g.port, refused_write(&g, g.raft[2], 2), result_at(8, OK));
     port_reply(&g.port, of_one, result_at(7, OK));
     caller_expect(&g.caller, first, "0", "");
     caller_expect(&g.caller, second, "0", "");
@@ -321,18 +321,18 @@ static void parts_come_from_where_the_first_came(void)
     part->partial = true;
     part->whole_bytes = 100;
     part->pair_bytes = 10;
-    hand_running = g.apply[1];
+    harness_running = g.apply[1];
     port_reply(&g.port, id, part);
-    hand_running = NULL;
+    harness_running = NULL;
     caller_run(&reader);
-    struct read_request *next = (struct read_request *)hand_find(g.apply[1], APPLY_READ_ON);
+    struct read_request *next = (struct read_request *)harness_find(g.apply[1], APPLY_READ_ON);
     CU_ASSERT_PTR_NOT_NULL_FATAL(next);
     CU_ASSERT_EQUAL(next->read_id, id);
     CU_ASSERT_EQUAL(next->group, 1);
     CU_ASSERT_FALSE(next->over);
     MSG_FREE(next);
     caller_close(&reader);
-    next = (struct read_request *)hand_find(g.apply[1], APPLY_READ_ON);
+    next = (struct read_request *)harness_find(g.apply[1], APPLY_READ_ON);
     CU_ASSERT_PTR_NOT_NULL_FATAL(next);
     CU_ASSERT_TRUE(next->over);
     MSG_FREE(next);
@@ -342,7 +342,7 @@ static void parts_come_from_where_the_first_came(void)
 
 static struct node_status *taken_status(struct actor *by, uint32_t kind)
 {
-    struct node_status *m = (struct node_status *)hand_find(by, kind);
+    struct node_status *m = (struct node_status *)harness_find(by, kind);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     m->base.kind = CLIENT_STATUS;
     return m;
@@ -406,7 +406,7 @@ static void a_change_of_partitions_waits_for_the_map(void)
     CU_ASSERT_FALSE_FATAL(caller_answer(&g.caller, call)->closed); /* not "no such partition" */
     CU_ASSERT_EQUAL(waiting(&g), 0);
     send_map(&g, 1, "q", GROUPS);
-    port_reply(&g.port, taken_write(&g, g.raft[0], 0), result_create());
+    port_reply(&g.port, refused_write(&g, g.raft[0], 0), result_create());
     caller_expect(&g.caller, call, "0", "");
     tear_down(&g);
 }
@@ -423,7 +423,7 @@ static void hashes_and_snapshots_wait_for_the_map(void)
         int32_t call = caller_unary(&g.caller, whole_store_paths[i], VIEW(""), NULL);
         CU_ASSERT_EQUAL_FATAL(waiting(&g), 0);
         send_map(&g, 1, "q", GROUPS);
-        struct snapshot_request *m = (struct snapshot_request *)hand_find(g.port.actors.span, APPLY_SNAPSHOT);
+        struct snapshot_request *m = (struct snapshot_request *)harness_find(g.port.actors.multi, APPLY_SNAPSHOT);
         CU_ASSERT_PTR_NOT_NULL_FATAL(m);
         CU_ASSERT_EQUAL(m->snapshot, i == 2);
         MSG_FREE(m);
@@ -436,7 +436,7 @@ static void hashes_and_snapshots_wait_for_the_map(void)
 /* The number of the request for a hash or snapshot that this actor got. */
 static uint64_t taken_snapshot(struct actor *by)
 {
-    struct snapshot_request *m = (struct snapshot_request *)hand_find(by, APPLY_SNAPSHOT);
+    struct snapshot_request *m = (struct snapshot_request *)harness_find(by, APPLY_SNAPSHOT);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     uint64_t number = m->number;
     MSG_FREE(m);
@@ -453,7 +453,7 @@ static void refuse_snapshot(struct groups *g, uint64_t number)
 }
 
 /* The node has just joined, or the cluster is split for the first time. The map arrives before or after the refusal of group 0.
- * A refusal of the span actor is final. */
+ * A refusal of the multi actor is final. */
 static void hashes_and_snapshots_follow_the_first_map(void)
 {
     for (size_t i = 0; i < 2 * ARRAY_COUNT(whole_store_paths); i++) {
@@ -469,7 +469,7 @@ static void hashes_and_snapshots_follow_the_first_map(void)
             CU_ASSERT_EQUAL(waiting(&g), 0);
             send_map(&g, 1, "q", GROUPS);
         }
-        refuse_snapshot(&g, taken_snapshot(g.port.actors.span));
+        refuse_snapshot(&g, taken_snapshot(g.port.actors.multi));
         caller_expect(&g.caller, call, "14", "etcdserver: leader changed");
         tear_down(&g);
     }
@@ -484,7 +484,7 @@ static void a_refused_hash_waits_no_longer_than_a_request(void)
     port_wait(&g.port, g.port.now_us + 60 * SECOND);
     caller_expect(&g.caller, call, "14", "etcdserver: request timed out");
     send_map(&g, 1, "q", GROUPS);
-    CU_ASSERT_EQUAL(g.port.actors.span->count, 0);
+    CU_ASSERT_EQUAL(g.port.actors.multi->count, 0);
     tear_down(&g);
 }
 

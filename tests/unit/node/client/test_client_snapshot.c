@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_client_snapshot.c: the stream of a snapshot is not silent while the copy is made. (src/node/client/rpc/client_snapshot.c) */
-#include "client_hand.h"
+#include "client_harness.h"
 
 #include "net/grpc.h"
 #include "rpc.pb-c.h"
@@ -12,7 +12,7 @@ static void messages_without_bytes_come_until_the_first_chunk(void)
     port_start(&p);
     struct caller c = caller_open(&p);
     int32_t call = caller_unary(&c, "/etcdserverpb.Maintenance/Snapshot", VIEW(""), NULL);
-    struct snapshot_request *request = (struct snapshot_request *)hand_find(p.actors.apply, APPLY_SNAPSHOT);
+    struct snapshot_request *request = (struct snapshot_request *)harness_find(p.actors.apply, APPLY_SNAPSHOT);
     CU_ASSERT_PTR_NOT_NULL_FATAL(request);
     const struct buffer *body = &caller_answer(&c, call)->body;
     for (int second = 0; second < 30; second++) {
@@ -26,7 +26,7 @@ static void messages_without_bytes_come_until_the_first_chunk(void)
         etcdserverpb__snapshot_response__free_unpacked(r, NULL);
     }
 
-    p.actors.snapshot = hand_receiver();
+    p.actors.snapshot = harness_receiver();
     struct client_snapshot *chunk = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
     chunk->number = request->number;
     chunk->content = bytes_copy(VIEW("page"));

@@ -3,7 +3,7 @@
  * deadline, and their size is limited. A refusal from an earlier term does not stop forwards to a leader that was
  * elected again. Ticks count however busy the actor was. A leader stamps what it appends, and proposals for the leader
  * go to no other node. Traps 51, 52, 53. */
-#include "../hand_runner.h"
+#include "../harness_runner.h"
 #include "node/consensus/bootstrap.h"
 #include "node/node.h"
 
@@ -55,15 +55,15 @@ static void set_up_voters(struct fixture *f, size_t voters)
     memcpy(c->node, c->members[0].name, sizeof(c->node));
 
     struct node_actors *a = &f->actors;
-    a->timer = hand_receiver();
-    a->log = hand_receiver();
-    a->apply = hand_receiver();
-    a->flush = hand_receiver();
+    a->timer = harness_receiver();
+    a->log = harness_receiver();
+    a->apply = harness_receiver();
+    a->flush = harness_receiver();
     a->client_count = 1;
-    a->clients[0] = hand_receiver();
+    a->clients[0] = harness_receiver();
     a->peer_count = 2;
     for (size_t i = 0; i < 2; i++) {
-        a->peers[i] = hand_receiver();
+        a->peers[i] = harness_receiver();
         memcpy(a->peer_names[i], c->members[i + 1].name, sizeof(a->peer_names[i]));
     }
 
@@ -103,7 +103,7 @@ static void set_up_voters(struct fixture *f, size_t voters)
         settings.boot.term_run_count = 1;
     }
     f->raft = raft_actor_create(&settings);
-    hand_started(f->raft, SECOND_US);
+    harness_started(f->raft, SECOND_US);
 }
 
 static void set_up(struct fixture *f, bool cluster)
@@ -147,7 +147,7 @@ static void play_timer(struct fixture *f, uint64_t end_us)
 {
     for (int rounds = 0; rounds < 10000; rounds++) {
         struct msg *m = NULL;
-        while ((m = hand_find(f->actors.timer, TIMER_ARM)) != NULL) {
+        while ((m = harness_find(f->actors.timer, TIMER_ARM)) != NULL) {
             f->armed_at_us = ((struct timer_arm *)m)->at_us;
             f->armed_generation = ((struct timer_arm *)m)->generation;
             msg_free_base(&m);
@@ -160,7 +160,7 @@ static void play_timer(struct fixture *f, uint64_t end_us)
         tick->generation = f->armed_generation;
         f->armed_at_us = UINT64_MAX;
         ACTOR_SEND(f->raft, tick);
-        hand_round(f->raft, now_us);
+        harness_round(f->raft, now_us);
     }
     CU_FAIL("the actor arms its timer without end");
 }
@@ -174,7 +174,7 @@ static void waiting_requests_end(void)
         propose(&f, i, 3 * SECOND_US, 100);
         read_at(&f, 100 + i, 3 * SECOND_US);
     }
-    hand_round(f.raft, SECOND_US + 1);
+    harness_round(f.raft, SECOND_US + 1);
     play_timer(&f, 2 * SECOND_US);
     CU_ASSERT_EQUAL(released, 0);
     play_timer(&f, 6 * SECOND_US);
@@ -194,10 +194,10 @@ static void waiting_requests_are_bounded(void)
     for (size_t i = 0; i < reads; i++) {
         read_at(&f, 3 + i, 100 * SECOND_US);
     }
-    hand_round(f.raft, SECOND_US + 1);
+    harness_round(f.raft, SECOND_US + 1);
     size_t refused = 0;
     struct msg *m = NULL;
-    while ((m = hand_find(f.actors.clients[0], CLIENT_REPLY)) != NULL) {
+    while ((m = harness_find(f.actors.clients[0], CLIENT_REPLY)) != NULL) {
         uint64_t number = ((struct client_reply *)m)->request_id;
         CU_ASSERT_EQUAL(((struct client_reply *)m)->error, ERR_OVERLOAD);
         CU_ASSERT_TRUE(number == REQUEST_ID(0, 2) || number >= REQUEST_ID(0, 3 + reads / 2));
@@ -240,7 +240,7 @@ static struct entries *one_command(uint64_t origin, uint64_t request_id)
 static struct peer_send *sent_to_peer(struct fixture *f, enum raft_message_type type)
 {
     struct msg *m = NULL;
-    while ((m = hand_find(f->actors.peers[0], PEER_SEND)) != NULL) {
+    while ((m = harness_find(f->actors.peers[0], PEER_SEND)) != NULL) {
         if (((struct peer_send *)m)->message.type == type) {
             return (struct peer_send *)m;
         }
@@ -267,7 +267,7 @@ static void refusal_of_an_earlier_term(void)
     receive(&f, (struct raft_message){
                     .type = RAFT_APPEND_ENTRIES, .from = PEER_ID, .term = 3, .prev_log_index = 1, .prev_log_term = 1});
     propose(&f, 1, 100 * SECOND_US, 10);
-    hand_round(f.raft, SECOND_US + 1);
+    harness_round(f.raft, SECOND_US + 1);
     struct peer_send *forward = sent_to_peer(&f, RAFT_FORWARD);
     CU_ASSERT_PTR_NOT_NULL_FATAL(forward);
     CU_ASSERT_EQUAL(forward->message.term, 3);
@@ -280,14 +280,14 @@ static void refusal_of_an_earlier_term(void)
                                       .refusal = ERR_NOT_LEADER,
                                       .entries = one_command(7, REQUEST_ID(0, 1))});
     MSG_FREE(forward);
-    hand_round(f.raft, SECOND_US + 2);
-    struct msg *told = hand_find(f.actors.clients[0], CLIENT_REPLY);
+    harness_round(f.raft, SECOND_US + 2);
+    struct msg *told = harness_find(f.actors.clients[0], CLIENT_REPLY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(told);
     CU_ASSERT_EQUAL(((struct client_reply *)told)->error, ERR_LEADER_CHANGED);
     msg_free_base(&told);
 
     propose(&f, 2, 100 * SECOND_US, 10);
-    hand_round(f.raft, SECOND_US + 3);
+    harness_round(f.raft, SECOND_US + 3);
     forward = sent_to_peer(&f, RAFT_FORWARD);
     CU_ASSERT_PTR_NOT_NULL_FATAL(forward);
     CU_ASSERT_EQUAL(forward->message.term, 5);
@@ -300,7 +300,7 @@ static void refusal_of_an_earlier_term(void)
                                       .refusal = ERR_NOT_LEADER,
                                       .entries = one_command(7, REQUEST_ID(0, 2))});
     propose(&f, 3, 100 * SECOND_US, 10);
-    hand_round(f.raft, SECOND_US + 4);
+    harness_round(f.raft, SECOND_US + 4);
     CU_ASSERT_PTR_NULL(sent_to_peer(&f, RAFT_FORWARD));
     tear_down(&f);
 }
@@ -316,7 +316,7 @@ static void what_a_leader_refuses_while_it_hands_over(void)
         .type = RAFT_APPEND_ENTRIES, .from = PEER_ID, .term = 3, .prev_log_index = 1, .prev_log_term = 1};
     receive(&f, lead);
     propose(&f, 1, 100 * SECOND_US, 10);
-    hand_round(f.raft, SECOND_US + 1);
+    harness_round(f.raft, SECOND_US + 1);
     let_go(sent_to_peer(&f, RAFT_FORWARD));
     const uint64_t heartbeat_us = f.config.raft.heartbeat_ms * UINT64_C(1000);
     uint64_t at_us = SECOND_US + heartbeat_us;
@@ -326,23 +326,23 @@ static void what_a_leader_refuses_while_it_hands_over(void)
                                           .term = 3,
                                           .refusal = ERR_LEADER_CHANGED,
                                           .entries = one_command(7, REQUEST_ID(0, number - 1))});
-        hand_round(f.raft, at_us);
-        struct msg *told = hand_find(f.actors.clients[0], CLIENT_REPLY); /* it accepts proposals again */
+        harness_round(f.raft, at_us);
+        struct msg *told = harness_find(f.actors.clients[0], CLIENT_REPLY); /* it accepts proposals again */
         CU_ASSERT_PTR_NOT_NULL_FATAL(told);
         CU_ASSERT_EQUAL(((struct client_reply *)told)->error, ERR_LEADER_CHANGED);
         msg_free_base(&told);
         propose(&f, number, 100 * SECOND_US, 10);
-        hand_round(f.raft, at_us + 1);
+        harness_round(f.raft, at_us + 1);
         CU_ASSERT_PTR_NULL(sent_to_peer(&f, RAFT_FORWARD));
         receive(&f, lead); /* it is still alive, so there is no election */
-        hand_round(f.raft, at_us + 2);
+        harness_round(f.raft, at_us + 2);
         CU_ASSERT_PTR_NULL(sent_to_peer(&f, RAFT_FORWARD));
         if (number == 2) {
             play_timer(&f, at_us + heartbeat_us); /* by itself */
         } else {
             lead.term = 4;
             receive(&f, lead);
-            hand_round(f.raft, at_us + 3);
+            harness_round(f.raft, at_us + 3);
         }
         struct peer_send *forward = sent_to_peer(&f, RAFT_FORWARD);
         CU_ASSERT_PTR_NOT_NULL_FATAL(forward);
@@ -363,7 +363,7 @@ static void refusal_names_the_term_of_the_forward(void)
                     .type = RAFT_APPEND_ENTRIES, .from = PEER_ID, .term = 5, .prev_log_index = 1, .prev_log_term = 1});
     receive(&f, (struct raft_message){
                     .type = RAFT_FORWARD, .from = PEER_ID, .term = 3, .entries = one_command(20, REQUEST_ID(0, 1))});
-    hand_round(f.raft, SECOND_US + 1);
+    harness_round(f.raft, SECOND_US + 1);
     struct peer_send *refused = sent_to_peer(&f, RAFT_FORWARD_REFUSED);
     CU_ASSERT_PTR_NOT_NULL_FATAL(refused);
     CU_ASSERT_EQUAL(refused->message.term, 3);
@@ -379,7 +379,7 @@ static void refusal_names_the_term_of_the_forward(void)
     struct entries *block = entries_create(1, 5);
     entries_add(block, &newer);
     receive(&f, (struct raft_message){.type = RAFT_FORWARD, .from = PEER_ID, .term = 3, .entries = block});
-    hand_round(f.raft, SECOND_US + 2);
+    harness_round(f.raft, SECOND_US + 2);
     CU_ASSERT_PTR_NULL(sent_to_peer(&f, RAFT_FORWARD_REFUSED));
     tear_down(&f);
 }
@@ -387,7 +387,7 @@ static void refusal_names_the_term_of_the_forward(void)
 /* The tick that the timer would send for the last setting, and when. */
 static struct tick *armed_tick(struct fixture *f, uint64_t *at_us)
 {
-    struct msg *armed = hand_find(f->actors.timer, TIMER_ARM);
+    struct msg *armed = harness_find(f->actors.timer, TIMER_ARM);
     CU_ASSERT_PTR_NOT_NULL_FATAL(armed);
     *at_us = ((struct timer_arm *)armed)->at_us;
     struct tick *tick = MSG_NEW(struct tick, RAFT_TICK, NULL);
@@ -403,17 +403,17 @@ static void a_tick_counts_in_a_busy_actor(void)
     uint64_t at_us = 0;
     set_up(&f, true);
     peer_up(&f, 0);
-    hand_round(f.raft, SECOND_US + 1);
+    harness_round(f.raft, SECOND_US + 1);
     struct tick *tick = armed_tick(&f, &at_us); /* this tick is for clients; the next one is for the election */
     ACTOR_SEND(f.raft, tick);
-    hand_round(f.raft, at_us);
+    harness_round(f.raft, at_us);
     tick = armed_tick(&f, &at_us);
 
     for (uint64_t i = 0; i < 5; i++) {
-        hand_round(f.raft, at_us + i);
+        harness_round(f.raft, at_us + i);
     }
     ACTOR_SEND(f.raft, tick);
-    hand_round(f.raft, at_us + 5);
+    harness_round(f.raft, at_us + 5);
     let_go(sent_to_peer(&f, RAFT_REQUEST_PRE_VOTE));
     tear_down(&f);
 }
@@ -427,7 +427,7 @@ static int64_t persist_all(struct fixture *f, enum command_op op, size_t *count)
     struct msg *m = NULL;
     int64_t stamp = -1;
     *count = 0;
-    while ((m = hand_find(f->actors.log, LOG_PERSIST)) != NULL) {
+    while ((m = harness_find(f->actors.log, LOG_PERSIST)) != NULL) {
         struct log_persist *persist = (struct log_persist *)m;
         struct raft_durable *durable = MSG_NEW(struct raft_durable, RAFT_DURABLE, NULL);
         durable->sequence = persist->persist.sequence;
@@ -462,7 +462,7 @@ static struct apply_clock clock_told(struct fixture *f, size_t *count)
     struct apply_clock last = {0};
     struct msg *m = NULL;
     *count = 0;
-    while ((m = hand_find(f->actors.apply, APPLY_CLOCK)) != NULL) {
+    while ((m = harness_find(f->actors.apply, APPLY_CLOCK)) != NULL) {
         last = *(struct apply_clock *)m;
         (*count)++;
         msg_free_base(&m);
@@ -489,9 +489,9 @@ static uint64_t lead(struct fixture *f)
     set_up_voters(f, 1);
     for (size_t i = 0; i < 100; i++, at_us += 100000) {
         play_timer(f, at_us);
-        hand_round(f->raft, at_us);
+        harness_round(f->raft, at_us);
         (void)persist_all(f, COMMAND_CLOCK, &count);
-        hand_round(f->raft, at_us);
+        harness_round(f->raft, at_us);
         if (clock_told(f, &count).leads) {
             return at_us;
         }
@@ -507,12 +507,12 @@ static void a_leader_stamps_what_it_appends(void)
     size_t count = 0;
     uint64_t at_us = lead(&f);
     propose_command(&f, &grant_command, 1, false);
-    hand_round(f.raft, at_us);
+    harness_round(f.raft, at_us);
     int64_t first = persist_all(&f, COMMAND_LEASE_GRANT, &count);
     CU_ASSERT_EQUAL(count, 1);
     CU_ASSERT_TRUE(first >= 0);
     propose_command(&f, &grant_command, 2, false);
-    hand_round(f.raft, at_us + 1234);
+    harness_round(f.raft, at_us + 1234);
     CU_ASSERT_EQUAL(persist_all(&f, COMMAND_LEASE_GRANT, &count), first + 1234);
     tear_down(&f);
 }
@@ -536,10 +536,10 @@ static void a_leader_stamps_what_is_forwarded_to_it(void)
     struct entries *block = entries_create(1, e.data.size);
     entries_add(block, &e);
     propose_command(&f, &grant_command, 1, false);
-    hand_round(f.raft, at_us);
+    harness_round(f.raft, at_us);
     int64_t own = persist_all(&f, COMMAND_LEASE_GRANT, &count);
     receive(&f, (struct raft_message){.type = RAFT_FORWARD, .from = PEER_ID, .term = 2, .entries = block});
-    hand_round(f.raft, at_us + 5);
+    harness_round(f.raft, at_us + 5);
     CU_ASSERT_EQUAL(persist_all(&f, COMMAND_LEASE_GRANT, &count), own + 5);
     CU_ASSERT_EQUAL(count, 1);
     tear_down(&f);
@@ -552,13 +552,13 @@ static void what_is_due_is_proposed_by_a_leader_or_not_at_all(void)
     size_t count = 0;
     set_up(&f, true);
     propose_command(&f, &expire_command, 0, true);
-    hand_round(f.raft, SECOND_US + 1);
+    harness_round(f.raft, SECOND_US + 1);
     CU_ASSERT_EQUAL(released, 1);
     peer_up(&f, 0);
     receive(&f, (struct raft_message){
                     .type = RAFT_APPEND_ENTRIES, .from = PEER_ID, .term = 3, .prev_log_index = 1, .prev_log_term = 1});
     propose_command(&f, &expire_command, 0, true);
-    hand_round(f.raft, SECOND_US + 2);
+    harness_round(f.raft, SECOND_US + 2);
     CU_ASSERT_EQUAL(released, 2);
     CU_ASSERT_PTR_NULL(sent_to_peer(&f, RAFT_FORWARD));
     (void)persist_all(&f, COMMAND_LEASE_EXPIRE, &count);
@@ -570,7 +570,7 @@ static void what_is_due_is_proposed_by_a_leader_or_not_at_all(void)
     uint64_t at_us = lead(&f);
     propose_command(&f, &expire_command, 0, true);
     propose_command(&f, &grant_command, 1, false);
-    hand_round(f.raft, at_us);
+    harness_round(f.raft, at_us);
     CU_ASSERT_TRUE(persist_all(&f, COMMAND_LEASE_EXPIRE, &count) >= 0);
     CU_ASSERT_EQUAL(count, 1);
     tear_down(&f);
@@ -585,7 +585,7 @@ static void apply_hears_the_time(void)
     uint64_t end_us = at_us + 5 * SECOND_US;
     for (; at_us < end_us; at_us += 50000) {
         play_timer(&f, at_us);
-        hand_round(f.raft, at_us);
+        harness_round(f.raft, at_us);
     }
     struct apply_clock before = clock_told(&f, &count);
     CU_ASSERT_TRUE(count >= 4);
@@ -596,7 +596,7 @@ static void apply_hears_the_time(void)
     end_us = at_us + 5 * SECOND_US;
     for (; at_us < end_us; at_us += 50000) {
         play_timer(&f, at_us);
-        hand_round(f.raft, at_us);
+        harness_round(f.raft, at_us);
     }
     struct apply_clock after = clock_told(&f, &count);
     CU_ASSERT_TRUE(count >= 40);
@@ -607,8 +607,8 @@ static void apply_hears_the_time(void)
     peer_up(&f, 0);
     receive(&f, (struct raft_message){
                     .type = RAFT_APPEND_ENTRIES, .from = PEER_ID, .term = 9, .prev_log_index = 1, .prev_log_term = 1});
-    hand_round(f.raft, at_us);
-    hand_round(f.raft, at_us + SECOND_US);
+    harness_round(f.raft, at_us);
+    harness_round(f.raft, at_us + SECOND_US);
     after = clock_told(&f, &count);
     CU_ASSERT_EQUAL(count, 1);
     CU_ASSERT_FALSE(after.leads);
@@ -623,7 +623,7 @@ static void a_lease_is_looked_up_at_a_time(void)
     uint64_t end_us = at_us + 2 * SECOND_US;
     for (; at_us < end_us; at_us += 50000) {
         play_timer(&f, at_us);
-        hand_round(f.raft, at_us);
+        harness_round(f.raft, at_us);
     }
     const struct query query = {.kind = QUERY_LEASE_TTL, .lease = 7};
     struct read_request *m = MSG_NEW(struct read_request, RAFT_READ, release_read_request);
@@ -631,8 +631,8 @@ static void a_lease_is_looked_up_at_a_time(void)
     m->deadline_us = UINT64_MAX;
     m->query = query_create(&query);
     ACTOR_SEND(f.raft, m);
-    hand_round(f.raft, at_us);
-    struct msg *asked = hand_find(f.actors.apply, APPLY_READ);
+    harness_round(f.raft, at_us);
+    struct msg *asked = harness_find(f.actors.apply, APPLY_READ);
     CU_ASSERT_PTR_NOT_NULL_FATAL(asked);
     uint64_t time_us = ((struct read_request *)asked)->query->cluster_time_us;
     CU_ASSERT_TRUE(time_us >= SECOND_US);
@@ -652,15 +652,15 @@ static void follow(struct fixture *f)
                                      .prev_log_index = 1,
                                      .prev_log_term = 1,
                                      .leader_commit = 1});
-    hand_round(f->raft, SECOND_US);
+    harness_round(f->raft, SECOND_US);
     struct msg *m = NULL; /* the new term is on disk */
-    while ((m = hand_find(f->actors.log, LOG_PERSIST)) != NULL) {
+    while ((m = harness_find(f->actors.log, LOG_PERSIST)) != NULL) {
         struct raft_durable *durable = MSG_NEW(struct raft_durable, RAFT_DURABLE, NULL);
         durable->sequence = ((struct log_persist *)m)->persist.sequence;
         ACTOR_SEND(f->raft, durable);
         msg_free_base(&m);
     }
-    hand_round(f->raft, SECOND_US);
+    harness_round(f->raft, SECOND_US);
 }
 
 static void read_stale(struct fixture *f, uint64_t number, uint64_t max_staleness_us)
@@ -687,7 +687,7 @@ static void answer_question(struct fixture *f, uint64_t read_id, uint64_t index)
 /* The index that the next read is given to apply with; 0: none. */
 static uint64_t passed_on(struct fixture *f)
 {
-    struct msg *m = hand_find(f->actors.apply, APPLY_READ);
+    struct msg *m = harness_find(f->actors.apply, APPLY_READ);
     uint64_t index = m == NULL ? 0 : ((struct read_request *)m)->read_index;
     if (m != NULL) {
         msg_free_base(&m);
@@ -702,26 +702,26 @@ static void a_bounded_staleness_saves_the_question(void)
     struct fixture f;
     follow(&f);
     read_stale(&f, 1, 100000);
-    hand_round(f.raft, SECOND_US + 1000);
+    harness_round(f.raft, SECOND_US + 1000);
     struct peer_send *question = sent_to_peer(&f, RAFT_READ_INDEX);
     CU_ASSERT_PTR_NOT_NULL_FATAL(question);
     CU_ASSERT_EQUAL(passed_on(&f), 0);
     answer_question(&f, question->message.read_id, 5);
     MSG_FREE(question);
-    hand_round(f.raft, SECOND_US + 16000);
+    harness_round(f.raft, SECOND_US + 16000);
     CU_ASSERT_EQUAL(passed_on(&f), 5);
 
     read_stale(&f, 2, 100000);
-    hand_round(f.raft, SECOND_US + 101000);
+    harness_round(f.raft, SECOND_US + 101000);
     CU_ASSERT_EQUAL(passed_on(&f), 5);
     CU_ASSERT_PTR_NULL(sent_to_peer(&f, RAFT_READ_INDEX));
     read_stale(&f, 3, 100000);
-    hand_round(f.raft, SECOND_US + 101001);
+    harness_round(f.raft, SECOND_US + 101001);
     CU_ASSERT_EQUAL(passed_on(&f), 0);
     let_go(sent_to_peer(&f, RAFT_READ_INDEX));
     /* a linearizable read never uses an earlier answer */
     read_stale(&f, 4, 0);
-    hand_round(f.raft, SECOND_US + 101002);
+    harness_round(f.raft, SECOND_US + 101002);
     CU_ASSERT_EQUAL(passed_on(&f), 0);
     tear_down(&f);
 }
@@ -737,14 +737,14 @@ static void who_is_far_behind_refuses(void)
     } cases[] = {{51, false}, {52, true}};
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         read_stale(&f, 10 + i, 0);
-        hand_round(f.raft, SECOND_US + 1000 + 2 * i);
+        harness_round(f.raft, SECOND_US + 1000 + 2 * i);
         struct peer_send *question = sent_to_peer(&f, RAFT_READ_INDEX);
         CU_ASSERT_PTR_NOT_NULL_FATAL(question);
         answer_question(&f, question->message.read_id, cases[i].index);
         MSG_FREE(question);
-        hand_round(f.raft, SECOND_US + 1001 + 2 * i);
+        harness_round(f.raft, SECOND_US + 1001 + 2 * i);
         CU_ASSERT_EQUAL(passed_on(&f), cases[i].refused ? 0 : cases[i].index);
-        struct msg *told = hand_find(f.actors.clients[0], CLIENT_REPLY);
+        struct msg *told = harness_find(f.actors.clients[0], CLIENT_REPLY);
         CU_ASSERT_EQUAL(told != NULL, cases[i].refused);
         if (told != NULL) {
             CU_ASSERT_EQUAL(((struct client_reply *)told)->error, ERR_TOO_FAR_BEHIND);
@@ -752,8 +752,8 @@ static void who_is_far_behind_refuses(void)
         }
     }
     read_stale(&f, 20, SECOND_US);
-    hand_round(f.raft, SECOND_US + 2000);
-    struct msg *told = hand_find(f.actors.clients[0], CLIENT_REPLY);
+    harness_round(f.raft, SECOND_US + 2000);
+    struct msg *told = harness_find(f.actors.clients[0], CLIENT_REPLY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(told);
     msg_free_base(&told);
     tear_down(&f);
@@ -766,8 +766,8 @@ static void a_leader_keeps_its_own_deadline(void)
     uint64_t at_us = lead(&f) + 2 * SECOND_US;
     play_timer(&f, at_us); /* the last tick from before its election */
     for (int i = 0; i < 10; i++) {
-        hand_round(f.raft, at_us);
-        CU_ASSERT_PTR_NULL(hand_find(f.actors.timer, TIMER_ARM));
+        harness_round(f.raft, at_us);
+        CU_ASSERT_PTR_NULL(harness_find(f.actors.timer, TIMER_ARM));
         CU_ASSERT_FATAL(f.raft->deadline_us > at_us && f.raft->deadline_us <= at_us + SECOND_US);
         at_us = f.raft->deadline_us;
     }

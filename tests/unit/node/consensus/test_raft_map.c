@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_raft_map.c: the first leader of a new cluster with partitions proposes their map, with the voters of the new
  * groups. Clients may use a node only when it knows the map. */
-#include "raft_hand.h"
+#include "raft_harness.h"
 
 static struct partition_map partitions;
 
@@ -17,59 +17,59 @@ static void make_partitions(void)
 }
 
 /* A node whose configuration has partitions. level: the one that the cluster uses. */
-static void start_at(struct raft_hand *h, size_t members, size_t voters, unsigned level)
+static void start_at(struct raft_harness *h, size_t members, size_t voters, unsigned level)
 {
     make_partitions();
-    raft_hand_create(h, members, voters);
+    raft_harness_create(h, members, voters);
     h->raft->config.partitions = &partitions;
     h->raft->map_waits = true;
     h->raft->own.feature_level = FEATURE_LEVEL_PARTITIONS;
     h->raft->boot_configuration.feature_level = level;
-    hand_started(h->actor, h->now_us);
+    harness_started(h->actor, h->now_us);
     for (uint64_t node = 2; node <= members; node++) {
-        struct peer_hello hello = raft_hand_hello(node);
+        struct peer_hello hello = raft_harness_hello(node);
         hello.feature_level = FEATURE_LEVEL_PARTITIONS;
-        raft_hand_up_as(h, node, &hello);
+        raft_harness_up_as(h, node, &hello);
     }
-    raft_hand_round(h);
+    raft_harness_round(h);
 }
 
-static void start(struct raft_hand *h, size_t members, size_t voters)
+static void start(struct raft_harness *h, size_t members, size_t voters)
 {
     start_at(h, members, voters, FEATURE_LEVEL_PARTITIONS);
 }
 
-static void finish(struct raft_hand *h)
+static void finish(struct raft_harness *h)
 {
-    raft_hand_destroy(h);
+    raft_harness_destroy(h);
     partition_map_free(&partitions);
 }
 
-static void lead(struct raft_hand *h)
+static void lead(struct raft_harness *h)
 {
-    for (size_t i = 0; i < 500 && !raft_hand_leads(h); i++) {
-        raft_hand_run(h, HAND_STEP);
+    for (size_t i = 0; i < 500 && !raft_harness_leads(h); i++) {
+        raft_harness_run(h, HARNESS_STEP);
     }
-    CU_ASSERT_TRUE_FATAL(raft_hand_leads(h));
+    CU_ASSERT_TRUE_FATAL(raft_harness_leads(h));
 }
 
 /* apply has found a map, or keys without one (version 0) */
-static void tell(struct raft_hand *h, uint64_t version)
+static void tell(struct raft_harness *h, uint64_t version)
 {
     struct groups_map *m = MSG_NEW(struct groups_map, RAFT_MAP, release_groups_map);
     m->map.version = version;
     ACTOR_SEND(h->actor, m);
-    raft_hand_round(h);
+    raft_harness_round(h);
 }
 
 static void the_first_leader_proposes_the_map(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     struct command command;
     struct partition_map map;
     start(&h, 4, 3);
     lead(&h);
-    raft_hand_run(&h, HAND_STEP);
+    raft_harness_run(&h, HARNESS_STEP);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 1);
     CU_ASSERT_EQUAL_FATAL(command_decode(bytes_view(&h.last_command), &command), OK);
     CU_ASSERT_EQUAL(command.op, COMMAND_MAP);
@@ -80,7 +80,7 @@ static void the_first_leader_proposes_the_map(void)
     CU_ASSERT_EQUAL(map.items[0].founder_count, 0); /* group 0 has begun already */
     CU_ASSERT_EQUAL_FATAL(map.items[1].founder_count, 3);
     for (size_t i = 0; i < 3; i++) {
-        CU_ASSERT_EQUAL(map.items[1].founders[i], HAND_ID((i + 1) % 3 + 1));
+        CU_ASSERT_EQUAL(map.items[1].founders[i], HARNESS_ID((i + 1) % 3 + 1));
     }
     partition_map_free(&map);
     finish(&h);
@@ -88,7 +88,7 @@ static void the_first_leader_proposes_the_map(void)
 
 static void clients_wait_for_the_map(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     start(&h, 3, 3);
     lead(&h);
     CU_ASSERT_EQUAL(h.raft->port, PORT_PROBES);
@@ -100,13 +100,13 @@ static void clients_wait_for_the_map(void)
 /* The proposal may be lost. It is repeated until apply knows a map, and then no more. */
 static void the_proposal_is_repeated(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     start(&h, 3, 3);
     lead(&h);
-    raft_hand_run(&h, 2 * HAND_SECOND + HAND_SECOND / 2);
+    raft_harness_run(&h, 2 * HARNESS_SECOND + HARNESS_SECOND / 2);
     CU_ASSERT_EQUAL(h.command_count, 3);
     tell(&h, 1);
-    raft_hand_run(&h, 5 * HAND_SECOND);
+    raft_harness_run(&h, 5 * HARNESS_SECOND);
     CU_ASSERT_EQUAL(h.command_count, 3);
     finish(&h);
 }
@@ -114,12 +114,12 @@ static void the_proposal_is_repeated(void)
 /* The cluster was created without partitions or from a backup. The new groups have none of its keys. */
 static void keys_stay_in_group_0(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     start(&h, 3, 3);
     tell(&h, 0);
     CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
     lead(&h);
-    raft_hand_run(&h, 2 * HAND_SECOND);
+    raft_harness_run(&h, 2 * HARNESS_SECOND);
     CU_ASSERT_EQUAL(h.command_count, 0);
     finish(&h);
 }
@@ -127,18 +127,18 @@ static void keys_stay_in_group_0(void)
 /* n3 runs an older version, which could not read the map. It is upgraded. */
 static void all_members_must_know_partitions(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     start_at(&h, 3, 3, FEATURE_LEVEL_0_1);
-    struct peer_hello hello = raft_hand_hello(3);
+    struct peer_hello hello = raft_harness_hello(3);
     hello.feature_level = FEATURE_LEVEL_0_1;
-    raft_hand_up_as(&h, 3, &hello);
+    raft_harness_up_as(&h, 3, &hello);
     lead(&h);
-    raft_hand_run(&h, 3 * HAND_SECOND);
+    raft_harness_run(&h, 3 * HARNESS_SECOND);
     CU_ASSERT_EQUAL(h.command_count, 0);
     CU_ASSERT_TRUE(h.raft->map_delay_logged);
     hello.feature_level = FEATURE_LEVEL_PARTITIONS;
-    raft_hand_up_as(&h, 3, &hello);
-    raft_hand_run(&h, 4 * HAND_SECOND);
+    raft_harness_up_as(&h, 3, &hello);
+    raft_harness_run(&h, 4 * HARNESS_SECOND);
     CU_ASSERT_TRUE(h.command_count > 0);
     finish(&h);
 }

@@ -2,7 +2,7 @@
 /* test_raft_revisions.c: the raft actors of a partitioned cluster. The leader of a group gets a revision for a write
  * before it appends it, and answers a read with the last index of its log and the present revision. The leader of group
  * 0 gives out the revisions. */
-#include "raft_hand.h"
+#include "raft_harness.h"
 
 #define GROUP 3
 
@@ -18,16 +18,16 @@ static struct bytes wrapped_put(void)
     return out;
 }
 
-static void propose(struct raft_hand *h, uint64_t number)
+static void propose(struct raft_harness *h, uint64_t number)
 {
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     m->request_id = REQUEST_ID(0, number);
-    m->deadline_us = h->now_us + 60 * HAND_SECOND;
+    m->deadline_us = h->now_us + 60 * HARNESS_SECOND;
     m->command = wrapped_put();
     ACTOR_SEND(h->actor, m);
 }
 
-static void forward(struct raft_hand *h, uint64_t term, uint64_t number)
+static void forward(struct raft_harness *h, uint64_t term, uint64_t number)
 {
     struct bytes put = wrapped_put();
     const struct entry e = {
@@ -35,21 +35,21 @@ static void forward(struct raft_hand *h, uint64_t term, uint64_t number)
     struct entries *block = entries_create(1, put.size);
     entries_add(block, &e);
     bytes_free(&put);
-    raft_hand_receive(h,
-                      (struct raft_message){.type = RAFT_FORWARD, .from = HAND_ID(2), .term = term, .entries = block});
+    raft_harness_receive(
+        h, (struct raft_message){.type = RAFT_FORWARD, .from = HARNESS_ID(2), .term = term, .entries = block});
 }
 
-static void read_keys(struct raft_hand *h, uint64_t number)
+static void read_keys(struct raft_harness *h, uint64_t number)
 {
     struct read_request *m = MSG_NEW(struct read_request, RAFT_READ, release_read_request);
     const struct query query = {.key = view_of("k", 1)};
     m->request_id = REQUEST_ID(0, number);
-    m->deadline_us = h->now_us + 60 * HAND_SECOND;
+    m->deadline_us = h->now_us + 60 * HARNESS_SECOND;
     m->query = query_create(&query);
     ACTOR_SEND(h->actor, m);
 }
 
-static uint64_t term_of(const struct raft_hand *h)
+static uint64_t term_of(const struct raft_harness *h)
 {
     struct raft_status status;
     raft_status(h->raft->core, &status);
@@ -57,7 +57,7 @@ static uint64_t term_of(const struct raft_hand *h)
 }
 
 /* The newest message about revisions that this node has sent; its type must be this one. */
-static struct raft_message sent(const struct raft_hand *h, enum raft_message_type type)
+static struct raft_message sent(const struct raft_harness *h, enum raft_message_type type)
 {
     CU_ASSERT_FATAL(h->revision_count > 0);
     const struct raft_message *m = &h->revisions[h->revision_count - 1];
@@ -66,298 +66,300 @@ static struct raft_message sent(const struct raft_hand *h, enum raft_message_typ
 }
 
 /* The sequencer answers the newest question of this group's leader. */
-static void answer(struct raft_hand *h, int64_t revision)
+static void answer(struct raft_harness *h, int64_t revision)
 {
     struct raft_message reply = sent(h, RAFT_SEQUENCE);
     reply.type = RAFT_SEQUENCE_REPLY;
-    reply.from = HAND_ID(2);
+    reply.from = HARNESS_ID(2);
     reply.revision = (uint64_t)revision;
-    raft_hand_receive(h, reply);
-    raft_hand_round(h);
+    raft_harness_receive(h, reply);
+    raft_harness_round(h);
 }
 
 /* ---- the leader of a group ------------------------------------------------------------------------- */
 
 static void a_write_gets_a_revision_before_it_is_appended(void)
 {
-    struct raft_hand h;
-    raft_hand_start_group(&h, GROUP, 3, 3);
-    raft_hand_await_lead(&h);
+    struct raft_harness h;
+    raft_harness_start_group(&h, GROUP, 3, 3);
+    raft_harness_await_lead(&h);
     propose(&h, 1);
     propose(&h, 2);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     CU_ASSERT_EQUAL(h.command_count, 0);
     const struct raft_message question = sent(&h, RAFT_SEQUENCE);
     CU_ASSERT_EQUAL(question.group, GROUP);
     CU_ASSERT_EQUAL(question.group_term, term_of(&h));
     CU_ASSERT_EQUAL(question.writes, 2);
     propose(&h, 3); /* too late for the question */
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     answer(&h, 40);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 2);
     CU_ASSERT_EQUAL(h.commands[0].request_id, REQUEST_ID(0, 1));
     CU_ASSERT_EQUAL(h.commands[0].content.revision, 41);
     CU_ASSERT_EQUAL(h.commands[1].content.revision, 42);
     CU_ASSERT_EQUAL(sent(&h, RAFT_SEQUENCE).writes, 1);
     answer(&h, 50);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 3);
     CU_ASSERT_EQUAL(h.commands[2].content.revision, 51);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* The state machine of the leader proposes the end of a lease. It deletes keys, so it needs a revision, too. */
 static void the_end_of_a_lease_gets_a_revision(void)
 {
-    struct raft_hand h;
-    raft_hand_start_group(&h, 0, 3, 3);
-    raft_hand_await_lead(&h);
+    struct raft_harness h;
+    raft_harness_start_group(&h, 0, 3, 3);
+    raft_harness_await_lead(&h);
     const struct command expire = {.op = COMMAND_LEASE_EXPIRE, .lease_id = 5, .deadline_us = 6};
     propose_as_leader(h.actor, 0, &expire);
-    raft_hand_run(&h, 2 * HAND_STEP);
+    raft_harness_run(&h, 2 * HARNESS_STEP);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 2);
     CU_ASSERT_EQUAL(h.commands[1].content.op, COMMAND_AT);
     CU_ASSERT_EQUAL(h.commands[1].content.revision, 1);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* The question may get lost, so it is repeated. The second answer to it gives nothing. */
 static void a_question_is_repeated(void)
 {
-    struct raft_hand h;
-    raft_hand_start_group(&h, GROUP, 3, 3);
-    raft_hand_await_lead(&h);
+    struct raft_harness h;
+    raft_harness_start_group(&h, GROUP, 3, 3);
+    raft_harness_await_lead(&h);
     propose(&h, 1);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     size_t once = h.revision_count;
     const struct raft_message first = sent(&h, RAFT_SEQUENCE);
-    raft_hand_run(&h, 100 * HAND_MS);
+    raft_harness_run(&h, 100 * HARNESS_MS);
     CU_ASSERT(h.revision_count > once);
     CU_ASSERT_EQUAL(sent(&h, RAFT_SEQUENCE).read_id, first.read_id);
     answer(&h, 9);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     CU_ASSERT_EQUAL(h.command_count, 1);
     propose(&h, 2);
     answer(&h, 17);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     CU_ASSERT_EQUAL(h.command_count, 1);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* A leader that is replaced while commands wait gives them back: only the leader of their term may append them, so that
  * a barrier can tell their clients that nothing happened. */
 static void a_replaced_leader_gives_back_what_waits(void)
 {
-    struct raft_hand h;
-    raft_hand_start_group(&h, GROUP, 3, 3);
-    raft_hand_await_lead(&h);
+    struct raft_harness h;
+    raft_harness_start_group(&h, GROUP, 3, 3);
+    raft_harness_await_lead(&h);
     uint64_t term = term_of(&h);
     propose(&h, 1);
     forward(&h, term, 5);
-    raft_hand_round(&h);
-    raft_hand_led_by(&h, 2, term + 1, 1, NULL, 1, 1);
-    raft_hand_round(&h);
-    CU_ASSERT_EQUAL(raft_hand_told(&h, 1), ERR_LEADER_CHANGED);
+    raft_harness_round(&h);
+    raft_harness_led_by(&h, 2, term + 1, 1, NULL, 1, 1);
+    raft_harness_round(&h);
+    CU_ASSERT_EQUAL(raft_harness_told(&h, 1), ERR_LEADER_CHANGED);
     CU_ASSERT_EQUAL_FATAL(h.forward_count, 1);
     CU_ASSERT_EQUAL(h.forwards[0].type, RAFT_FORWARD_REFUSED);
     CU_ASSERT_EQUAL(h.forwards[0].refusal, ERR_NOT_LEADER);
     CU_ASSERT_EQUAL(h.forwards[0].term, term);
     answer(&h, 9); /* too late */
-    raft_hand_run(&h, 50 * HAND_MS);
+    raft_harness_run(&h, 50 * HARNESS_MS);
     CU_ASSERT_EQUAL(h.command_count, 0);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* A read is told the last index of the log, not the last committed one: a write below its revision is on its way. */
 static void trap_4_a_read_waits_for_writes_on_their_way(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     struct raft_status status;
-    raft_hand_start_group(&h, GROUP, 3, 3);
-    raft_hand_await_lead(&h);
+    raft_harness_start_group(&h, GROUP, 3, 3);
+    raft_harness_await_lead(&h);
     propose(&h, 1);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     struct raft_message reply = sent(&h, RAFT_SEQUENCE);
     reply.type = RAFT_SEQUENCE_REPLY;
     reply.revision = 9;
-    raft_hand_receive(&h, reply);
-    hand_round(h.actor, h.now_us); /* appended, and no other node has it */
-    raft_hand_receive(
-        &h, (struct raft_message){.type = RAFT_READ_REVISION, .from = HAND_ID(3), .term = term_of(&h), .read_id = 77});
-    hand_round(h.actor, h.now_us);
+    raft_harness_receive(&h, reply);
+    harness_round(h.actor, h.now_us); /* appended, and no other node has it */
+    raft_harness_receive(
+        &h,
+        (struct raft_message){.type = RAFT_READ_REVISION, .from = HARNESS_ID(3), .term = term_of(&h), .read_id = 77});
+    harness_round(h.actor, h.now_us);
     reply.read_id++;
     reply.revision = 20;
-    raft_hand_receive(&h, reply);
-    hand_round(h.actor, h.now_us);
+    raft_harness_receive(&h, reply);
+    harness_round(h.actor, h.now_us);
     raft_status(h.raft->core, &status);
     CU_ASSERT(status.commit_index < status.last_log_index);
-    hand_play_others(&h);
+    harness_play_others(&h);
     const struct raft_message told = sent(&h, RAFT_READ_REVISION_REPLY);
-    CU_ASSERT_EQUAL(told.to, HAND_ID(3));
+    CU_ASSERT_EQUAL(told.to, HARNESS_ID(3));
     CU_ASSERT_EQUAL(told.read_id, 77);
     CU_ASSERT_EQUAL(told.read_index, status.last_log_index);
     CU_ASSERT_EQUAL(told.revision, 20);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* ---- a node that reads ----------------------------------------------------------------------------- */
 
-static struct read_request *passed_on(struct raft_hand *h)
+static struct read_request *passed_on(struct raft_harness *h)
 {
-    return (struct read_request *)hand_find(h->actors.apply, APPLY_READ);
+    return (struct read_request *)harness_find(h->actors.apply, APPLY_READ);
 }
 
 /* The leader's answer names an entry that is not committed yet. The read waits for it here, and asks again if another
  * node leads before it comes. */
 static void trap_8_a_read_asks_the_next_leader(void)
 {
-    struct raft_hand h;
-    raft_hand_start_group(&h, GROUP, 3, 3);
-    raft_hand_led_by(&h, 2, 3, 1, NULL, 1, 1);
-    raft_hand_round(&h);
+    struct raft_harness h;
+    raft_harness_start_group(&h, GROUP, 3, 3);
+    raft_harness_led_by(&h, 2, 3, 1, NULL, 1, 1);
+    raft_harness_round(&h);
     read_keys(&h, 1);
-    hand_round(h.actor, h.now_us);
-    hand_play_others(&h);
+    harness_round(h.actor, h.now_us);
+    harness_play_others(&h);
     struct raft_message question = sent(&h, RAFT_READ_REVISION);
-    CU_ASSERT_EQUAL(question.to, HAND_ID(2));
+    CU_ASSERT_EQUAL(question.to, HARNESS_ID(2));
     struct raft_message reply = {.type = RAFT_READ_REVISION_REPLY,
-                                 .from = HAND_ID(2),
+                                 .from = HARNESS_ID(2),
                                  .term = 3,
                                  .read_id = question.read_id,
                                  .read_index = 2,
                                  .revision = 30};
-    raft_hand_receive(&h, reply);
-    hand_round(h.actor, h.now_us);
+    raft_harness_receive(&h, reply);
+    harness_round(h.actor, h.now_us);
     CU_ASSERT_PTR_NULL(passed_on(&h));
-    raft_hand_led_by(&h, 3, 4, 1, NULL, 1, 1);
-    hand_round(h.actor, h.now_us);
-    hand_play_others(&h);
+    raft_harness_led_by(&h, 3, 4, 1, NULL, 1, 1);
+    harness_round(h.actor, h.now_us);
+    harness_play_others(&h);
     question = sent(&h, RAFT_READ_REVISION);
-    CU_ASSERT_EQUAL(question.to, HAND_ID(3));
-    reply.from = HAND_ID(3);
+    CU_ASSERT_EQUAL(question.to, HARNESS_ID(3));
+    reply.from = HARNESS_ID(3);
     reply.term = 4;
     reply.read_index = 1;
     reply.revision = 35;
-    raft_hand_receive(&h, reply);
-    hand_round(h.actor, h.now_us);
+    raft_harness_receive(&h, reply);
+    harness_round(h.actor, h.now_us);
     struct read_request *request = passed_on(&h);
     CU_ASSERT_PTR_NOT_NULL_FATAL(request);
     CU_ASSERT_EQUAL(request->read_index, 1);
     CU_ASSERT_EQUAL(request->query->at_revision, 35);
     MSG_FREE(request);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* ---- group 0 --------------------------------------------------------------------------------------- */
 
-static void question_from(struct raft_hand *h, uint64_t node, uint64_t term, uint64_t group_term, uint64_t number)
+static void question_from(struct raft_harness *h, uint64_t node, uint64_t term, uint64_t group_term, uint64_t number)
 {
-    raft_hand_receive(h, (struct raft_message){.type = RAFT_SEQUENCE,
-                                               .from = HAND_ID(node),
-                                               .term = term,
-                                               .group = GROUP,
-                                               .group_term = group_term,
-                                               .read_id = number,
-                                               .writes = 2});
+    raft_harness_receive(h, (struct raft_message){.type = RAFT_SEQUENCE,
+                                                  .from = HARNESS_ID(node),
+                                                  .term = term,
+                                                  .group = GROUP,
+                                                  .group_term = group_term,
+                                                  .read_id = number,
+                                                  .writes = 2});
 }
 
 /* The leader of group 0 registers the leader that asks, raises the bound, and answers. Its own writes get revisions of
  * the same order. */
 static void the_leader_of_group_0_gives_out_revisions(void)
 {
-    struct raft_hand h;
-    raft_hand_start_group(&h, 0, 3, 3);
-    raft_hand_await_lead(&h);
+    struct raft_harness h;
+    raft_harness_start_group(&h, 0, 3, 3);
+    raft_harness_await_lead(&h);
     propose(&h, 1);
-    raft_hand_run(&h, 2 * HAND_STEP);
+    raft_harness_run(&h, 2 * HARNESS_STEP);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 2);
     CU_ASSERT_EQUAL(h.commands[0].content.op, COMMAND_BOUND);
     CU_ASSERT_EQUAL(h.commands[1].content.op, COMMAND_AT);
     CU_ASSERT_EQUAL(h.commands[1].content.revision, 1);
     question_from(&h, 2, term_of(&h), 8, 1);
-    raft_hand_run(&h, 2 * HAND_STEP);
+    raft_harness_run(&h, 2 * HARNESS_STEP);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 3);
     CU_ASSERT_EQUAL(h.commands[2].content.op, COMMAND_LEADER);
     CU_ASSERT_EQUAL(h.commands[2].content.term, 8);
     const struct raft_message reply = sent(&h, RAFT_SEQUENCE_REPLY);
-    CU_ASSERT_EQUAL(reply.to, HAND_ID(2));
+    CU_ASSERT_EQUAL(reply.to, HARNESS_ID(2));
     CU_ASSERT_EQUAL(reply.group_term, 8);
     CU_ASSERT_EQUAL(reply.revision, 1);
     propose(&h, 2);
-    raft_hand_run(&h, 2 * HAND_STEP);
+    raft_harness_run(&h, 2 * HARNESS_STEP);
     CU_ASSERT_EQUAL(h.commands[3].content.revision, 4);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* Among three voters, the question of one proves that this node still leads. If the voter is in an earlier term, or is
  * no quorum with this node, the others must confirm it first. */
 static void an_unconfirmed_sequencer_does_not_answer(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     for (size_t voters = 3; voters <= 5; voters += 2) {
-        raft_hand_start_group(&h, 0, 5, voters);
-        raft_hand_await_lead(&h);
+        raft_harness_start_group(&h, 0, 5, voters);
+        raft_harness_await_lead(&h);
         uint64_t term = term_of(&h);
         question_from(&h, 2, term, 8, 1);
-        raft_hand_run(&h, 2 * HAND_STEP);
+        raft_harness_run(&h, 2 * HARNESS_STEP);
         CU_ASSERT_EQUAL(h.revision_count, 1);
         for (uint64_t node = 2; node <= 5; node++) {
-            hand_other(&h, node)->silent = node != 2;
+            harness_other(&h, node)->silent = node != 2;
         }
-        hand_other(&h, 2)->refuses_votes = true;
-        hand_other(&h, 2)->silent = true;
+        harness_other(&h, 2)->refuses_votes = true;
+        harness_other(&h, 2)->silent = true;
         question_from(&h, 2, term - 1, 8, 2);
-        raft_hand_run(&h, 2 * HAND_STEP);
+        raft_harness_run(&h, 2 * HARNESS_STEP);
         CU_ASSERT_EQUAL(h.revision_count, 1);
         question_from(&h, 2, term, 8, 3);
-        raft_hand_round(&h);
+        raft_harness_round(&h);
         CU_ASSERT_EQUAL(h.raft->revisions.sequencer.revision, voters == 3 ? 4 : 2);
         for (uint64_t node = 2; node <= 5; node++) {
-            hand_other(&h, node)->silent = false;
+            harness_other(&h, node)->silent = false;
         }
-        raft_hand_run(&h, 30 * HAND_STEP);
+        raft_harness_run(&h, 30 * HARNESS_STEP);
         CU_ASSERT_EQUAL(h.raft->revisions.sequencer.revision, 4);
-        raft_hand_destroy(&h);
+        raft_harness_destroy(&h);
     }
 }
 
 /* A node that does not lead group 0 passes questions of its groups on, and says which term it follows. */
 static void a_follower_passes_questions_on(void)
 {
-    struct raft_hand h;
-    raft_hand_start_group(&h, 0, 3, 3);
-    raft_hand_led_by(&h, 2, 3, 1, NULL, 1, 1);
-    raft_hand_round(&h);
+    struct raft_harness h;
+    raft_harness_start_group(&h, 0, 3, 3);
+    raft_harness_led_by(&h, 2, 3, 1, NULL, 1, 1);
+    raft_harness_round(&h);
     question_from(&h, 1, 0, 8, 5);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     const struct raft_message question = sent(&h, RAFT_SEQUENCE);
-    CU_ASSERT_EQUAL(question.to, HAND_ID(2));
-    CU_ASSERT_EQUAL(question.from, HAND_ID(1));
+    CU_ASSERT_EQUAL(question.to, HARNESS_ID(2));
+    CU_ASSERT_EQUAL(question.from, HARNESS_ID(1));
     CU_ASSERT_EQUAL(question.term, 3);
     CU_ASSERT_EQUAL(question.group_term, 8);
     CU_ASSERT_EQUAL(question.writes, 2);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* The same leader would have to register again, which the real store refuses. */
 static void the_sequencer_forgets_a_group_that_has_ended(void)
 {
-    struct raft_hand h;
-    raft_hand_start_group(&h, 0, 3, 3);
-    raft_hand_await_lead(&h);
+    struct raft_harness h;
+    raft_harness_start_group(&h, 0, 3, 3);
+    raft_harness_await_lead(&h);
     propose(&h, 1);
-    raft_hand_run(&h, 2 * HAND_STEP);
+    raft_harness_run(&h, 2 * HARNESS_STEP);
     question_from(&h, 2, term_of(&h), 8, 1);
-    raft_hand_run(&h, 2 * HAND_STEP);
+    raft_harness_run(&h, 2 * HARNESS_STEP);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 3);
-    struct raft_facts *none = MSG_NEW(struct raft_facts, RAFT_FACTS, release_facts);
+    struct raft_sequencer_state *none =
+        MSG_NEW(struct raft_sequencer_state, RAFT_SEQUENCER_STATE, release_sequencer_state);
     ACTOR_SEND(h.actor, none);
     question_from(&h, 2, term_of(&h), 8, 2);
-    raft_hand_run(&h, 2 * HAND_STEP);
+    raft_harness_run(&h, 2 * HARNESS_STEP);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 4);
     CU_ASSERT_EQUAL(h.commands[3].content.op, COMMAND_LEADER);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 SUITE("node: revisions", TEST(the_sequencer_forgets_a_group_that_has_ended),

@@ -4,16 +4,16 @@
  * accepts chunks of its leader, answers "done" when raft.db names the received file and not before (trap 46), and
  * rejects what it has already (trap 47). With a real core. test_snapshot_actor.c and test_install.c test the other
  * actors. */
-#include "raft_hand.h"
+#include "raft_harness.h"
 
 #define INDEX 20 /* of the snapshot that is received */
 
 /* ---- what the copy actor is told ------------------------------------------------------------------------------ */
 
 /* The next message of this kind to the snapshot actor. Earlier ones are freed. False: none. */
-static bool snapshot_actor_told(struct raft_hand *h, enum snapshot_kind kind, struct snapshot_go *out)
+static bool snapshot_actor_told(struct raft_harness *h, enum snapshot_kind kind, struct snapshot_go *out)
 {
-    struct msg *m = hand_find(h->actors.snapshot, kind);
+    struct msg *m = harness_find(h->actors.snapshot, kind);
     if (m == NULL) {
         return false;
     }
@@ -22,67 +22,68 @@ static bool snapshot_actor_told(struct raft_hand *h, enum snapshot_kind kind, st
     return true;
 }
 
-static void snapshot_made(struct raft_hand *h, uint64_t node, uint64_t index, enum err error)
+static void snapshot_made(struct raft_harness *h, uint64_t node, uint64_t index, enum err error)
 {
     struct snapshot_ready *m = MSG_NEW(struct snapshot_ready, RAFT_SNAPSHOT_READY, NULL);
-    m->member = HAND_ID(node);
+    m->member = HARNESS_ID(node);
     m->error = error;
     m->index = index;
     m->term = raft_term_at(h->raft->core, index);
     m->total_bytes = 100;
     ACTOR_SEND(h->actor, m);
-    raft_hand_round(h);
+    raft_harness_round(h);
 }
 
-static void chunk_made(struct raft_hand *h, uint64_t node, uint64_t index, uint64_t offset)
+static void chunk_made(struct raft_harness *h, uint64_t node, uint64_t index, uint64_t offset)
 {
     struct snapshot_chunk *m = MSG_NEW(struct snapshot_chunk, RAFT_SNAPSHOT_CHUNK, release_snapshot_chunk);
-    m->member = HAND_ID(node);
+    m->member = HARNESS_ID(node);
     m->index = index;
     m->term = raft_term_at(h->raft->core, index);
     m->offset = offset;
     m->total_bytes = 100;
     m->content = bytes_copy(view_of_text("content"));
     ACTOR_SEND(h->actor, m);
-    raft_hand_round(h);
+    raft_harness_round(h);
 }
 
-static void member_says(struct raft_hand *h, uint64_t node, uint64_t index, uint64_t offset, bool granted, bool done)
+static void member_says(struct raft_harness *h, uint64_t node, uint64_t index, uint64_t offset, bool granted, bool done)
 {
     struct raft_status status;
     raft_status(h->raft->core, &status);
-    raft_hand_receive(h, (struct raft_message){.type = RAFT_INSTALL_SNAPSHOT_REPLY,
-                                               .from = HAND_ID(node),
+    raft_harness_receive(h,
+                         (struct raft_message){.type = RAFT_INSTALL_SNAPSHOT_REPLY,
+                                               .from = HARNESS_ID(node),
                                                .term = status.current_term,
                                                .last_included_index = index,
                                                .last_included_term = raft_term_at(h->raft->core, status.commit_index),
                                                .offset = offset,
                                                .granted = granted,
                                                .done = done});
-    raft_hand_round(h);
+    raft_harness_round(h);
 }
 
 /* ---- sending --------------------------------------------------------------------------------------------------- */
 
 /* n1 leads n2, and the disk of n3 is empty. A snapshot is made for n3, up to the returned entry. */
-static uint64_t sending(struct raft_hand *h)
+static uint64_t sending(struct raft_harness *h)
 {
     struct snapshot_go go;
-    raft_hand_create_log(h, 3, 3, true);
-    hand_other(h, 3)->last_index = 0;
-    hand_started(h->actor, h->now_us);
-    raft_hand_up(h, 2);
-    raft_hand_up(h, 3);
+    raft_harness_create_log(h, 3, 3, true);
+    harness_other(h, 3)->last_index = 0;
+    harness_started(h->actor, h->now_us);
+    raft_harness_up(h, 2);
+    raft_harness_up(h, 3);
     for (size_t i = 0; i < 500 && h->snapshots_asked == 0; i++) {
-        raft_hand_run(h, HAND_STEP);
+        raft_harness_run(h, HARNESS_STEP);
     }
-    CU_ASSERT_TRUE_FATAL(raft_hand_leads(h));
+    CU_ASSERT_TRUE_FATAL(raft_harness_leads(h));
     CU_ASSERT_EQUAL(h->snapshots_asked, 1);
     struct raft_status status;
     raft_status(h->raft->core, &status);
     snapshot_made(h, 3, status.commit_index, OK);
     CU_ASSERT_TRUE(snapshot_actor_told(h, SNAPSHOT_GO, &go));
-    CU_ASSERT_EQUAL(go.member, HAND_ID(3));
+    CU_ASSERT_EQUAL(go.member, HARNESS_ID(3));
     CU_ASSERT_EQUAL(go.offset, 0);
     CU_ASSERT_FALSE(go.again);
     return status.commit_index;
@@ -90,13 +91,13 @@ static uint64_t sending(struct raft_hand *h)
 
 static void who_lacks_the_start_is_sent_all(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     struct snapshot_go go;
     uint64_t index = sending(&h);
     chunk_made(&h, 3, index, 0);
     CU_ASSERT_EQUAL_FATAL(h.chunk_count, 1);
     CU_ASSERT_EQUAL(h.chunks[0].type, RAFT_INSTALL_SNAPSHOT);
-    CU_ASSERT_EQUAL(h.chunks[0].to, HAND_ID(3));
+    CU_ASSERT_EQUAL(h.chunks[0].to, HARNESS_ID(3));
     CU_ASSERT_EQUAL(h.chunks[0].index, index);
     CU_ASSERT_TRUE(h.chunks[0].whole);
     member_says(&h, 3, index, 6, true, false);
@@ -106,21 +107,21 @@ static void who_lacks_the_start_is_sent_all(void)
     /* done: the snapshot is no longer needed, and the member gets the entries after it */
     member_says(&h, 3, index, 100, true, true);
     CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_STOP, &go));
-    CU_ASSERT_EQUAL(go.member, HAND_ID(3));
-    hand_other(&h, 3)->last_index = index;
-    raft_hand_run(&h, HAND_SECOND);
+    CU_ASSERT_EQUAL(go.member, HARNESS_ID(3));
+    harness_other(&h, 3)->last_index = index;
+    raft_harness_run(&h, HARNESS_SECOND);
     struct raft_progress progress;
-    CU_ASSERT_TRUE(raft_progress_of(h.raft->core, HAND_ID(3), &progress));
+    CU_ASSERT_TRUE(raft_progress_of(h.raft->core, HARNESS_ID(3), &progress));
     CU_ASSERT_FALSE(progress.needs_snapshot);
     CU_ASSERT_EQUAL(progress.match_index, index);
     CU_ASSERT_EQUAL(h.snapshots_asked, 1);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* Chunks of another snapshot, answers about another one, or for a member that needs none: they are ignored. */
 static void what_belongs_to_another_is_dropped(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     struct snapshot_go go;
     uint64_t index = sending(&h);
     chunk_made(&h, 3, index - 1, 0);
@@ -131,113 +132,113 @@ static void what_belongs_to_another_is_dropped(void)
     CU_ASSERT_FALSE(snapshot_actor_told(&h, SNAPSHOT_GO, &go));
     snapshot_made(&h, 2, index, OK); /* no node asked for it */
     CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_STOP, &go));
-    CU_ASSERT_EQUAL(go.member, HAND_ID(2));
-    raft_hand_destroy(&h);
+    CU_ASSERT_EQUAL(go.member, HARNESS_ID(2));
+    raft_harness_destroy(&h);
 }
 
 /* Trap 48: after a broken connection, or silence, sending continues where the member acknowledged, not from the start.
  */
 static void a_cut_transfer_goes_on(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     struct snapshot_go go;
     uint64_t index = sending(&h);
     member_says(&h, 3, index, 60, true, false);
     CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_GO, &go));
-    raft_hand_down(&h, 3);
-    raft_hand_up(&h, 3);
-    raft_hand_round(&h);
+    raft_harness_down(&h, 3);
+    raft_harness_up(&h, 3);
+    raft_harness_round(&h);
     CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_GO, &go));
     CU_ASSERT_EQUAL(go.offset, 60);
     CU_ASSERT_TRUE(go.again);
-    raft_hand_run(&h, HAND_ELECTION);
+    raft_harness_run(&h, HARNESS_ELECTION);
     CU_ASSERT_FALSE(snapshot_actor_told(&h, SNAPSHOT_GO, &go));
-    raft_hand_run(&h, 2 * HAND_ELECTION);
+    raft_harness_run(&h, 2 * HARNESS_ELECTION);
     CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_GO, &go));
     CU_ASSERT_EQUAL(go.offset, 60);
     CU_ASSERT_TRUE(go.again);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* If the snapshot cannot be made, or the member gives it up, another one is made after a while. */
 static void a_failed_one_is_made_again_later(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     struct snapshot_go go;
     uint64_t index = sending(&h);
     member_says(&h, 3, index, 0, false, false);
     CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_STOP, &go));
-    raft_hand_run(&h, HAND_ELECTION / 2);
+    raft_harness_run(&h, HARNESS_ELECTION / 2);
     CU_ASSERT_EQUAL(h.snapshots_asked, 1);
-    raft_hand_run(&h, 2 * HAND_ELECTION);
+    raft_harness_run(&h, 2 * HARNESS_ELECTION);
     CU_ASSERT_EQUAL(h.snapshots_asked, 2);
     snapshot_made(&h, 3, index, ERR_DISK_FULL);
     CU_ASSERT_FALSE(snapshot_actor_told(&h, SNAPSHOT_GO, &go));
-    raft_hand_run(&h, 3 * HAND_ELECTION);
+    raft_harness_run(&h, 3 * HARNESS_ELECTION);
     CU_ASSERT_EQUAL(h.snapshots_asked, 3);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 static void who_leads_no_more_sends_no_more(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     struct snapshot_go go;
     struct raft_status status;
     uint64_t index = sending(&h);
     raft_status(h.raft->core, &status);
-    raft_hand_led_by(&h, 2, status.current_term + 1, status.commit_index, NULL, status.last_log_index,
-                     status.current_term);
+    raft_harness_led_by(&h, 2, status.current_term + 1, status.commit_index, NULL, status.last_log_index,
+                        status.current_term);
     /* Sending ends at once. Otherwise a chunk that is on its way inside this node would go out under the term of
      * another leader, and its receiver would see two leaders. */
     size_t before = h.chunk_count;
     chunk_made(&h, 3, index, 0);
     CU_ASSERT_EQUAL(h.chunk_count, before);
-    raft_hand_run(&h, 3 * HAND_ELECTION);
+    raft_harness_run(&h, 3 * HARNESS_ELECTION);
     CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_STOP, &go));
-    CU_ASSERT_EQUAL(go.member, HAND_ID(3));
+    CU_ASSERT_EQUAL(go.member, HARNESS_ID(3));
     chunk_made(&h, 3, index, 6);
     CU_ASSERT_EQUAL(h.chunk_count, before);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* ---- receiving --------------------------------------------------------------------------------------------------- */
 
-static void chunk_comes(struct raft_hand *h, uint64_t from, uint64_t term, uint64_t index, uint64_t offset,
+static void chunk_comes(struct raft_harness *h, uint64_t from, uint64_t term, uint64_t index, uint64_t offset,
                         bool spoiled)
 {
     struct bytes content = bytes_copy(view_of_text("content"));
-    raft_hand_receive(h, (struct raft_message){.type = RAFT_INSTALL_SNAPSHOT,
-                                               .from = HAND_ID(from),
-                                               .term = term,
-                                               .last_included_index = index,
-                                               .last_included_term = 3,
-                                               .offset = offset,
-                                               .total_bytes = 100,
-                                               .chunk_checksum = checksum64(bytes_view(&content)) + spoiled,
-                                               .chunk = content});
-    raft_hand_round(h);
+    raft_harness_receive(h, (struct raft_message){.type = RAFT_INSTALL_SNAPSHOT,
+                                                  .from = HARNESS_ID(from),
+                                                  .term = term,
+                                                  .last_included_index = index,
+                                                  .last_included_term = 3,
+                                                  .offset = offset,
+                                                  .total_bytes = 100,
+                                                  .chunk_checksum = checksum64(bytes_view(&content)) + spoiled,
+                                                  .chunk = content});
+    raft_harness_round(h);
 }
 
-static void taken(struct raft_hand *h, uint64_t index, uint64_t offset, bool complete, enum err error)
+static void taken(struct raft_harness *h, uint64_t index, uint64_t offset, bool complete, enum err error)
 {
     struct snapshot_taken *m = MSG_NEW(struct snapshot_taken, RAFT_CHUNK_TAKEN, NULL);
-    m->member = HAND_ID(2);
+    m->member = HARNESS_ID(2);
     m->index = m->meta.applied_index = index;
     m->term = m->meta.applied_term = 3;
     m->offset = offset;
     m->error = error;
     m->complete = complete;
     m->meta.generation = 2;
-    m->meta.configuration = *raft_hand_members(h);
+    m->meta.configuration = *raft_harness_members(h);
     ACTOR_SEND(h->actor, m);
-    raft_hand_round(h);
+    raft_harness_round(h);
 }
 
 /* The last answer to a chunk has these values of granted, done and offset. */
-static void answered(const struct raft_hand *h, size_t count, uint64_t offset, bool granted, bool done)
+static void answered(const struct raft_harness *h, size_t count, uint64_t offset, bool granted, bool done)
 {
     CU_ASSERT_EQUAL_FATAL(h->chunk_count, count);
-    const struct hand_chunk *c = &h->chunks[count - 1];
+    const struct harness_chunk *c = &h->chunks[count - 1];
     CU_ASSERT_EQUAL(c->type, RAFT_INSTALL_SNAPSHOT_REPLY);
     CU_ASSERT_EQUAL(c->offset, offset);
     CU_ASSERT_EQUAL(c->granted, granted);
@@ -246,13 +247,13 @@ static void answered(const struct raft_hand *h, size_t count, uint64_t offset, b
 
 static void chunks_of_the_leader_are_taken(void)
 {
-    struct raft_hand h;
-    raft_hand_follow(&h, 3, 3);
+    struct raft_harness h;
+    raft_harness_follow(&h, 3, 3);
     chunk_comes(&h, 2, 3, INDEX, 0, false);
-    struct msg *m = hand_find(h.actors.snapshot, SNAPSHOT_CHUNK);
+    struct msg *m = harness_find(h.actors.snapshot, SNAPSHOT_CHUNK);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     const struct snapshot_chunk *chunk = (const struct snapshot_chunk *)m;
-    CU_ASSERT_EQUAL(chunk->member, HAND_ID(2));
+    CU_ASSERT_EQUAL(chunk->member, HARNESS_ID(2));
     CU_ASSERT_EQUAL(chunk->index, INDEX);
     CU_ASSERT_TRUE(view_equal(bytes_view(&chunk->content), view_of_text("content")));
     msg_free_base(&m);
@@ -263,32 +264,32 @@ static void chunks_of_the_leader_are_taken(void)
     answered(&h, 2, 0, false, false);
     /* the sender repeats a chunk that was damaged on the way */
     chunk_comes(&h, 2, 3, INDEX, 6, true);
-    CU_ASSERT_PTR_NULL(hand_find(h.actors.snapshot, SNAPSHOT_CHUNK));
+    CU_ASSERT_PTR_NULL(harness_find(h.actors.snapshot, SNAPSHOT_CHUNK));
     CU_ASSERT_EQUAL(h.chunk_count, 2);
     /* another node leads: chunks of the former leader are refused */
-    raft_hand_led_by(&h, 3, 4, 1, NULL, 1, 1);
-    raft_hand_round(&h);
+    raft_harness_led_by(&h, 3, 4, 1, NULL, 1, 1);
+    raft_harness_round(&h);
     chunk_comes(&h, 2, 3, INDEX, 6, false);
-    CU_ASSERT_PTR_NULL(hand_find(h.actors.snapshot, SNAPSHOT_CHUNK));
+    CU_ASSERT_PTR_NULL(harness_find(h.actors.snapshot, SNAPSHOT_CHUNK));
     CU_ASSERT_EQUAL(h.chunks[h.chunk_count - 1].granted, false);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* Trap 47: a snapshot of what this node has committed already is answered as done, and changes nothing. */
 static void what_is_not_newer_is_not_needed(void)
 {
-    struct raft_hand h;
+    struct raft_harness h;
     struct snapshot_go go;
-    raft_hand_follow(&h, 3, 3);
+    raft_harness_follow(&h, 3, 3);
     chunk_comes(&h, 2, 3, 1, 0, false);
-    CU_ASSERT_PTR_NULL(hand_find(h.actors.snapshot, SNAPSHOT_CHUNK));
+    CU_ASSERT_PTR_NULL(harness_find(h.actors.snapshot, SNAPSHOT_CHUNK));
     answered(&h, 1, 0, true, true);
     /* also if that became so while it arrived */
     taken(&h, 1, 100, true, OK);
     CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_DISCARD, &go));
     answered(&h, 2, 100, true, true);
     CU_ASSERT_EQUAL(h.installs, 0);
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 /* Trap 46: when the file is complete and on disk, the node does not use it yet. Only when raft.db names it, the leader
@@ -296,19 +297,19 @@ static void what_is_not_newer_is_not_needed(void)
  * would be written to the same place (trap 47). */
 static void done_is_said_when_raft_db_stands_for_it(void)
 {
-    struct raft_hand h;
-    raft_hand_follow(&h, 3, 3);
+    struct raft_harness h;
+    raft_harness_follow(&h, 3, 3);
     h.disk_waits = true;
     taken(&h, INDEX, 100, true, OK);
-    raft_hand_run(&h, HAND_SECOND / 2);
+    raft_harness_run(&h, HARNESS_SECOND / 2);
     CU_ASSERT_EQUAL(h.chunk_count, 0);
     CU_ASSERT_EQUAL(h.installs, 0);
     chunk_comes(&h, 2, 3, INDEX + 5, 0, false);
-    CU_ASSERT_PTR_NULL(hand_find(h.actors.snapshot, SNAPSHOT_CHUNK));
+    CU_ASSERT_PTR_NULL(harness_find(h.actors.snapshot, SNAPSHOT_CHUNK));
     h.disk_waits = false;
-    raft_hand_round(&h);
-    raft_hand_round(&h);
-    hand_play_apply(&h);
+    raft_harness_round(&h);
+    raft_harness_round(&h);
+    harness_play_apply(&h);
     answered(&h, 1, 100, true, true);
     CU_ASSERT_EQUAL(h.installs, 1);
     struct raft_status status;
@@ -316,18 +317,18 @@ static void done_is_said_when_raft_db_stands_for_it(void)
     CU_ASSERT_EQUAL(status.commit_index, INDEX);
     CU_ASSERT_EQUAL(status.first_log_index, INDEX + 1);
     chunk_comes(&h, 2, 3, INDEX + 5, 0, false);
-    CU_ASSERT_PTR_NULL(hand_find(h.actors.snapshot, SNAPSHOT_CHUNK));
+    CU_ASSERT_PTR_NULL(harness_find(h.actors.snapshot, SNAPSHOT_CHUNK));
     struct raft_index *installed = MSG_NEW(struct raft_index, RAFT_INSTALLED, NULL);
     installed->index = 2;
     ACTOR_SEND(h.actor, installed);
-    raft_hand_round(&h);
+    raft_harness_round(&h);
     chunk_comes(&h, 2, 3, INDEX + 5, 0, false);
-    struct msg *m = hand_find(h.actors.snapshot, SNAPSHOT_CHUNK);
+    struct msg *m = harness_find(h.actors.snapshot, SNAPSHOT_CHUNK);
     CU_ASSERT_PTR_NOT_NULL(m);
     if (m != NULL) {
         msg_free_base(&m);
     }
-    raft_hand_destroy(&h);
+    raft_harness_destroy(&h);
 }
 
 SUITE("node: snapshots", TEST(who_lacks_the_start_is_sent_all), TEST(what_belongs_to_another_is_dropped),

@@ -7,7 +7,7 @@
  * foreign lock does is in test_disk_actors.c)
  */
 #include "fault_vfs.h"
-#include "../hand_runner.h"
+#include "../harness_runner.h"
 #include "../last_words.h"
 #include "node/node.h"
 
@@ -41,10 +41,10 @@ static void begin(struct fixture *f, struct log_recovered *found)
     CU_ASSERT_EQUAL_FATAL(log_db_recover(f->db, 0, kv, found), OK);
     mem_free(found->term_runs);
     found->term_runs = NULL;
-    f->actors = (struct node_actors){.raft = hand_receiver()};
+    f->actors = (struct node_actors){.raft = harness_receiver()};
     f->log = log_actor_create(f->db, &f->actors);
     f->now_us = 1000 * MS;
-    hand_started(f->log, f->now_us);
+    harness_started(f->log, f->now_us);
 }
 
 static void set_up(struct fixture *f)
@@ -69,7 +69,7 @@ static void tear_down(struct fixture *f)
 static void turn(struct fixture *f)
 {
     f->now_us += MS;
-    hand_round(f->log, f->now_us);
+    harness_round(f->log, f->now_us);
 }
 
 static struct log_persist *persist_of(uint64_t sequence, uint64_t first, uint64_t last, uint64_t term)
@@ -91,7 +91,7 @@ static void persist(struct fixture *f, uint64_t sequence, uint64_t first, uint64
 /* The next "durable up to"; 0: none was said. */
 static uint64_t durable(struct fixture *f)
 {
-    struct msg *m = hand_find(f->actors.raft, RAFT_DURABLE);
+    struct msg *m = harness_find(f->actors.raft, RAFT_DURABLE);
     uint64_t sequence = m == NULL ? 0 : ((struct raft_durable *)m)->sequence;
     if (m != NULL) {
         msg_free_base(&m);
@@ -116,7 +116,7 @@ static int64_t entries_read(struct fixture *f, uint64_t first, uint64_t last)
     m->bytes_max = 1 << 20;
     ACTOR_SEND(f->log, m);
     turn(f);
-    struct msg *answer = hand_find(f->actors.raft, RAFT_LOG_ENTRIES);
+    struct msg *answer = harness_find(f->actors.raft, RAFT_LOG_ENTRIES);
     CU_ASSERT_PTR_NOT_NULL_FATAL(answer);
     const struct raft_log_entries *got = (const struct raft_log_entries *)answer;
     CU_ASSERT_EQUAL(got->from_index, first);
@@ -212,11 +212,11 @@ static void what_waits_is_written_at_the_stop(void)
     struct log_recovered found;
     set_up(&f);
     persist(&f, 1, 1, 3);
-    struct msg *m = hand_take(f.log); /* it has come, and its round has not ended */
-    hand_running = f.log;
+    struct msg *m = harness_take(f.log); /* it has come, and its round has not ended */
+    harness_running = f.log;
     f.log->ops->handle(f.log->self, m, f.now_us);
     f.log->ops->stop(f.log->self, f.now_us);
-    hand_running = NULL;
+    harness_running = NULL;
     CU_ASSERT_TRUE(f.log->stopped);
     CU_ASSERT_EQUAL(durable(&f), 1);
     end(&f);
@@ -298,12 +298,12 @@ static void without_room_it_waits(void)
     for (size_t i = 0; i < 5; i++) {
         CU_ASSERT_TRUE_FATAL(f.log->deadline_us > f.now_us);
         f.now_us = f.log->deadline_us;
-        hand_round(f.log, f.now_us);
+        harness_round(f.log, f.now_us);
     }
     CU_ASSERT_EQUAL(durable(&f), 0);
     fault_vfs_disarm();
     f.now_us = f.log->deadline_us;
-    hand_round(f.log, f.now_us);
+    harness_round(f.log, f.now_us);
     CU_ASSERT_EQUAL(durable(&f), 3);
     end(&f);
     begin(&f, &found);
@@ -313,7 +313,7 @@ static void without_room_it_waits(void)
     fault_vfs_remove();
 }
 
-/* hand_runner's actor_fatal aborts: is there a word of the last batch? */
+/* harness_runner's actor_fatal aborts: is there a word of the last batch? */
 static bool is_silent(const void *of)
 {
     const struct fixture *f = of;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_password_actor.c: each job gets one answer, also when there are too many. */
-#include "../hand_runner.h"
+#include "../harness_runner.h"
 
 #include "auth/password.h"
 #include "node/message.h"
@@ -15,7 +15,7 @@ static char hash[AUTH_HASH_SIZE + 1];
 static void begin(void)
 {
     actor = password_actor_create(&(struct token_keys){0}, 4);
-    client = hand_receiver();
+    client = harness_receiver();
     password_hash("right", 4, hash);
 }
 
@@ -35,7 +35,7 @@ static void ask_from(uint64_t origin, const char *user, uint64_t number, const c
     job->want_token = true;
     text_copy(job->password, sizeof(job->password), password);
     text_copy(job->hash, sizeof(job->hash), hash);
-    hand_running = client;
+    harness_running = client;
     ACTOR_SEND(actor, job);
 }
 
@@ -46,9 +46,9 @@ static void ask(uint64_t number, const char *password)
 
 static void expect_one(uint64_t now_us, uint64_t number, enum err error)
 {
-    hand_round(actor, now_us);
+    harness_round(actor, now_us);
     CU_ASSERT_EQUAL_FATAL(client->count, 1);
-    struct password_job *job = (struct password_job *)hand_take(client);
+    struct password_job *job = (struct password_job *)harness_take(client);
     CU_ASSERT(job->number == number && job->error == error && (job->token != NULL) == (error == OK));
     MSG_FREE(job);
 }

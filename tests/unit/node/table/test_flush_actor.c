@@ -7,7 +7,7 @@
  * installation in test_install.c)
  */
 #include "fault_vfs.h"
-#include "../hand_runner.h"
+#include "../harness_runner.h"
 #include "../last_words.h"
 #include "node/node.h"
 
@@ -30,10 +30,10 @@ static void begin(struct fixture *f, struct kv_meta *meta)
 {
     char problem[TEST_PROBLEM_MAX] = "";
     CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, meta, problem, sizeof(problem)), OK);
-    f->actors = (struct node_actors){.raft = hand_receiver(), .apply = hand_receiver()};
+    f->actors = (struct node_actors){.raft = harness_receiver(), .apply = harness_receiver()};
     f->flush = flush_actor_create(f->writer, f->folder, &f->actors);
     f->now_us = SECOND;
-    hand_started(f->flush, f->now_us);
+    harness_started(f->flush, f->now_us);
 }
 
 static void set_up(struct fixture *f)
@@ -59,7 +59,7 @@ static void tear_down(struct fixture *f)
 static void turn(struct fixture *f)
 {
     f->now_us += MS;
-    hand_round(f->flush, f->now_us);
+    harness_round(f->flush, f->now_us);
 }
 
 /* Batch `number`: one key is put once more, at revision number + 1; what lies below `compact` may go. */
@@ -91,7 +91,7 @@ static void send_batch(struct fixture *f, uint64_t number, int64_t compact)
 /* The next batch that apply was told of; 0: none. Raft was told of it too. */
 static uint64_t told(struct fixture *f)
 {
-    struct msg *m = hand_find(f->actors.apply, APPLY_FLUSHED);
+    struct msg *m = harness_find(f->actors.apply, APPLY_FLUSHED);
     if (m == NULL) {
         CU_ASSERT_EQUAL(f->actors.raft->count, 0);
         return 0;
@@ -99,7 +99,7 @@ static uint64_t told(struct fixture *f)
     uint64_t number = ((struct apply_flushed *)m)->batch_number;
     CU_ASSERT(((struct apply_flushed *)m)->changes > 0 && ((struct apply_flushed *)m)->pages > 0);
     msg_free_base(&m);
-    m = hand_find(f->actors.raft, RAFT_KV_DURABLE);
+    m = harness_find(f->actors.raft, RAFT_KV_DURABLE);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(((struct raft_index *)m)->index, 10 * number);
     msg_free_base(&m);
@@ -135,11 +135,11 @@ static void what_waits_is_written_at_the_stop(void)
     struct fixture f;
     set_up(&f);
     send_batch(&f, 1, 0);
-    struct msg *m = hand_take(f.flush);
-    hand_running = f.flush;
+    struct msg *m = harness_take(f.flush);
+    harness_running = f.flush;
     f.flush->ops->handle(f.flush->self, m, f.now_us);
     f.flush->ops->stop(f.flush->self, f.now_us);
-    hand_running = NULL;
+    harness_running = NULL;
     CU_ASSERT_TRUE(f.flush->stopped);
     CU_ASSERT_EQUAL(told(&f), 1);
     CU_ASSERT_EQUAL(applied_on_disk(&f), 10);
@@ -167,12 +167,12 @@ static void without_room_it_waits(void)
     for (size_t i = 0; i < 5; i++) {
         CU_ASSERT_TRUE_FATAL(f.flush->deadline_us > f.now_us);
         f.now_us = f.flush->deadline_us;
-        hand_round(f.flush, f.now_us);
+        harness_round(f.flush, f.now_us);
     }
     CU_ASSERT_EQUAL(told(&f), 0);
     fault_vfs_disarm();
     f.now_us = f.flush->deadline_us;
-    hand_round(f.flush, f.now_us);
+    harness_round(f.flush, f.now_us);
     CU_ASSERT_EQUAL(told(&f), 2);
     CU_ASSERT_EQUAL(told(&f), 3);
     CU_ASSERT_EQUAL(applied_on_disk(&f), 30);
@@ -280,7 +280,7 @@ static void what_was_compacted_goes_by_itself(void)
     int64_t revision = 0;
     for (size_t rounds = 0; rounds < 200; rounds++) {
         struct msg *m = NULL;
-        while ((m = hand_take(f.actors.apply)) != NULL) {
+        while ((m = harness_take(f.actors.apply)) != NULL) {
             if (m->kind == APPLY_COMPACTED) {
                 compacted++;
                 revision = ((struct apply_compacted *)m)->revision;
@@ -292,7 +292,7 @@ static void what_was_compacted_goes_by_itself(void)
         }
         CU_ASSERT_TRUE_FATAL(f.flush->deadline_us > f.now_us);
         f.now_us = f.flush->deadline_us;
-        hand_round(f.flush, f.now_us);
+        harness_round(f.flush, f.now_us);
     }
     CU_ASSERT_EQUAL(f.flush->deadline_us, UINT64_MAX); /* it comes to rest */
     CU_ASSERT_EQUAL(compacted, 1);

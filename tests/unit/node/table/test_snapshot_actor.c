@@ -5,7 +5,7 @@
  * after their requests. When the last one leaves, the slot is free. Requests beyond the limits are refused.
  * (src/node/table/snapshot_actor.c)
  */
-#include "../hand_runner.h"
+#include "../harness_runner.h"
 #include "node/node.h"
 
 #include "../../kv/fixture.h"
@@ -37,10 +37,10 @@ static void set_up(struct copies *c, int keys)
     }
     fixture_flush(&c->kv);
     c->actors.client_count = 1;
-    c->actors.clients[0] = hand_receiver();
-    c->actors.raft = hand_receiver();
+    c->actors.clients[0] = harness_receiver();
+    c->actors.raft = harness_receiver();
     c->snapshot = snapshot_actor_create(c->kv.directory, 0, 0, &c->actors);
-    hand_started(c->snapshot, 1);
+    harness_started(c->snapshot, 1);
 }
 
 static void tear_down(struct copies *c)
@@ -72,15 +72,15 @@ static void tell(struct copies *c, uint64_t number, uint32_t kind, uint64_t byte
 /* Rounds until it has nothing to do but wait. */
 static void work(struct copies *c)
 {
-    hand_round(c->snapshot, ++c->now_us);
+    harness_round(c->snapshot, ++c->now_us);
     while (c->snapshot->deadline_us <= c->now_us) {
-        hand_round(c->snapshot, c->now_us);
+        harness_round(c->snapshot, c->now_us);
     }
 }
 
 static struct client_snapshot *take(struct copies *c)
 {
-    return (struct client_snapshot *)hand_find(c->actors.clients[0], CLIENT_SNAPSHOT);
+    return (struct client_snapshot *)harness_find(c->actors.clients[0], CLIENT_SNAPSHOT);
 }
 
 /* What receivers 1 to 7 got. */
@@ -275,12 +275,12 @@ static void one_group_does_not_answer_for_the_store(void)
         MSG_FREE(m);
     }
     CU_ASSERT_EQUAL(c.actors.clients[0]->count, 0);
-    struct snapshot_ready *ready = (struct snapshot_ready *)hand_find(c.actors.raft, RAFT_SNAPSHOT_READY);
+    struct snapshot_ready *ready = (struct snapshot_ready *)harness_find(c.actors.raft, RAFT_SNAPSHOT_READY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(ready);
     CU_ASSERT_EQUAL(ready->error, OK);
     MSG_FREE(ready);
     ask(&c, 3, true, 0); /* without another receiver, no copy is made */
-    hand_round(c.snapshot, ++c.now_us);
+    harness_round(c.snapshot, ++c.now_us);
     CU_ASSERT_EQUAL(c.actors.clients[0]->count, 1);
     CU_ASSERT_FALSE(slot_exists(&c, 1));
     tear_down(&c);
@@ -309,7 +309,7 @@ static void too_many_are_refused(void)
     for (uint64_t i = 1; i <= 17; i++) {
         ask(&c, i, true, 0);
     }
-    hand_round(c.snapshot, 1000);
+    harness_round(c.snapshot, 1000);
     m = take(&c);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->error, ERR_OVERLOAD);
@@ -326,7 +326,7 @@ static void leftovers_are_removed(void)
     test_file_write(c.kv.directory, "group-0/snapshot-1.db", view_of_text("half a copy"));
     CU_ASSERT_TRUE(slot_exists(&c, 1));
     struct actor *again = snapshot_actor_create(c.kv.directory, 0, 0, &c.actors);
-    hand_started(again, 2);
+    harness_started(again, 2);
     CU_ASSERT_FALSE(slot_exists(&c, 1));
     actor_destroy(again);
     tear_down(&c);
@@ -376,7 +376,7 @@ static uint64_t member_ready(struct copies *c)
     m->member = MEMBER;
     ACTOR_SEND(c->snapshot, m);
     work(c);
-    struct snapshot_ready *ready = (struct snapshot_ready *)hand_find(c->actors.raft, RAFT_SNAPSHOT_READY);
+    struct snapshot_ready *ready = (struct snapshot_ready *)harness_find(c->actors.raft, RAFT_SNAPSHOT_READY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(ready);
     CU_ASSERT_EQUAL_FATAL(ready->error, OK);
     uint64_t bytes = ready->total_bytes;
@@ -397,7 +397,7 @@ static void member_go(struct copies *c, uint64_t offset, bool again)
 static void chunks_lose(struct copies *c)
 {
     struct msg *m = NULL;
-    while ((m = hand_take(c->actors.raft)) != NULL) {
+    while ((m = harness_take(c->actors.raft)) != NULL) {
         msg_free_base(&m);
     }
 }
@@ -406,7 +406,7 @@ static void chunks_lose(struct copies *c)
 static bool member_take(struct copies *c, struct buffer *content, uint64_t until, uint8_t *digest)
 {
     struct snapshot_chunk *m = NULL;
-    while (content->size < until && (m = (struct snapshot_chunk *)hand_take(c->actors.raft)) != NULL) {
+    while (content->size < until && (m = (struct snapshot_chunk *)harness_take(c->actors.raft)) != NULL) {
         CU_ASSERT_EQUAL_FATAL(m->base.kind, RAFT_SNAPSHOT_CHUNK);
         CU_ASSERT_EQUAL_FATAL(m->offset, content->size);
         bool done = m->done;
@@ -475,7 +475,7 @@ static void expect_taken(struct copies *c, uint64_t total_bytes, size_t size, ui
     m->content = (struct bytes){.data = mem_zalloc(size), .size = size};
     ACTOR_SEND(c->snapshot, m);
     work(c);
-    struct snapshot_taken *taken = (struct snapshot_taken *)hand_find(c->actors.raft, RAFT_CHUNK_TAKEN);
+    struct snapshot_taken *taken = (struct snapshot_taken *)harness_find(c->actors.raft, RAFT_CHUNK_TAKEN);
     CU_ASSERT_PTR_NOT_NULL_FATAL(taken);
     CU_ASSERT_EQUAL(taken->error, OK);
     CU_ASSERT_EQUAL(taken->offset, offset);
@@ -503,7 +503,7 @@ static void raft_hears_that_the_next_table_may_come(void)
     m->index = 1;
     ACTOR_SEND(c.snapshot, m);
     work(&c);
-    m = (struct raft_index *)hand_find(c.actors.raft, RAFT_INSTALLED);
+    m = (struct raft_index *)harness_find(c.actors.raft, RAFT_INSTALLED);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->index, 1);
     MSG_FREE(m);
@@ -518,7 +518,7 @@ static void a_member_of_another_copy_is_refused(void)
     set_up(&c, 10);
     uint64_t bytes = member_ready(&c);
     member_go(&c, bytes + 1, false);
-    struct snapshot_ready *m = (struct snapshot_ready *)hand_find(c.actors.raft, RAFT_SNAPSHOT_READY);
+    struct snapshot_ready *m = (struct snapshot_ready *)harness_find(c.actors.raft, RAFT_SNAPSHOT_READY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->error, ERR_INVALID);
     MSG_FREE(m);
@@ -540,12 +540,12 @@ static void abandon_copy(struct copies *c, int rounds)
 {
     ask(c, 1, true, 0);
     for (int i = 0; i < rounds; i++) {
-        hand_round(c->snapshot, ++c->now_us);
+        harness_round(c->snapshot, ++c->now_us);
     }
     uint64_t before = first_slot_bytes(c);
     CU_ASSERT_FATAL(before > KV_SNAPSHOT_SHRINK_BYTES);
     tell(c, 1, SNAPSHOT_CANCEL, 0);
-    hand_round(c->snapshot, ++c->now_us);
+    harness_round(c->snapshot, ++c->now_us);
     CU_ASSERT_EQUAL(first_slot_bytes(c), before - KV_SNAPSHOT_SHRINK_BYTES);
 }
 
@@ -561,16 +561,16 @@ static void a_copy_is_removed_in_slices_unless_something_waits(void)
 
     abandon_copy(&c, FINISHED);
     ask(&c, 2, true, 0);
-    hand_round(c.snapshot, ++c.now_us);
+    harness_round(c.snapshot, ++c.now_us);
     CU_ASSERT_FALSE(slot_exists(&c, 1)); /* the new copy has the room of the old one */
     receive_all(&c, 2, all);
     check_file(&all[2], "9000");
     buffer_free(&all[1].content);
 
     abandon_copy(&c, FINISHED);
-    hand_running = c.snapshot;
+    harness_running = c.snapshot;
     c.snapshot->ops->stop(c.snapshot->self, c.now_us);
-    hand_running = NULL;
+    harness_running = NULL;
     CU_ASSERT_FALSE(slot_exists(&c, 0));
     tear_down(&c);
 }

@@ -6,7 +6,7 @@
  * revisions, once, in order, whole revisions at a time, whether they came live, from the ring or from
  * history, and with the right previous values. (src/node/watch/watch_actor.c and its parts)
  */
-#include "../hand_runner.h"
+#include "../harness_runner.h"
 #include "node/apply/apply_actor.h"
 #include "node/node.h"
 #include "node/watch/watch_actor.h"
@@ -96,17 +96,17 @@ static void set_up(struct fixture *f, uint64_t seed)
     CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, &meta, problem, sizeof(problem)), OK);
     CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &reader, problem, sizeof(problem)), OK);
     CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &watch_reader, problem, sizeof(problem)), OK);
-    f->actors.raft = hand_receiver();
-    f->actors.flush = hand_receiver();
+    f->actors.raft = harness_receiver();
+    f->actors.flush = harness_receiver();
     f->actors.client_count = 2;
-    f->actors.clients[0] = hand_receiver();
-    f->actors.clients[1] = hand_receiver();
+    f->actors.clients[0] = harness_receiver();
+    f->actors.clients[1] = harness_receiver();
     f->kv = kv_create(&reader, &meta, &limits);
     f->revision = meta.revision;
     f->actors.apply = apply_actor_create(f->kv, 7, NULL, &f->actors);
     f->actors.watch = watch_actor_create(&watch_reader, &f->config, seed, &f->actors);
-    hand_started(f->actors.apply, f->now_us);
-    hand_started(f->actors.watch, f->now_us);
+    harness_started(f->actors.apply, f->now_us);
+    harness_started(f->actors.watch, f->now_us);
 }
 
 static void tear_down(struct fixture *f)
@@ -182,8 +182,8 @@ static void draw_entry(struct fixture *f, struct entries *entries)
     int key = (int)random_below(&f->seed, KEYS);
     f->next_revision = f->revision + 1 + (f->gaps ? (int64_t)random_below(&f->seed, 5) : 0);
     if (f->compacts && random_below(&f->seed, 300) == 0 && f->revision > f->compact_revision) {
-        uint64_t span = (uint64_t)(f->next_revision - 1 - f->compact_revision);
-        f->compact_revision += 1 + (int64_t)random_below(&f->seed, span);
+        uint64_t multi = (uint64_t)(f->next_revision - 1 - f->compact_revision);
+        f->compact_revision += 1 + (int64_t)random_below(&f->seed, multi);
         f->revision = f->compact_revision > f->revision ? f->compact_revision : f->revision;
         const struct command compact = {.op = COMMAND_COMPACT, .revision = f->compact_revision};
         add_entry(f, entries, &compact);
@@ -232,7 +232,7 @@ static void write_some(struct fixture *f, size_t count)
 static void flush_step(struct fixture *f)
 {
     if (f->sealed == NULL) {
-        f->sealed = (struct flush_batch *)hand_find(f->actors.flush, FLUSH_BATCH);
+        f->sealed = (struct flush_batch *)harness_find(f->actors.flush, FLUSH_BATCH);
         return;
     }
     CU_ASSERT_EQUAL_FATAL(kv_writer_write(f->writer, f->sealed->batch), OK);
@@ -439,7 +439,7 @@ static void clients_take(struct fixture *f)
 {
     for (size_t i = 0; i < f->actors.client_count; i++) {
         struct msg *m = NULL;
-        while ((m = hand_take(f->actors.clients[i])) != NULL) {
+        while ((m = harness_take(f->actors.clients[i])) != NULL) {
             if (m->kind == CLIENT_WATCH) {
                 const struct watch_batch *b = ((struct client_watch *)m)->batch;
                 for (size_t k = 0; k < b->response_count; k++) {
@@ -473,9 +473,9 @@ static void watch_round(struct fixture *f)
     size_t hidden = f->deaf ? a->count : (size_t)random_below(&f->seed, a->count + 1);
     a->count -= hidden;
     size_t place = a->first + a->count;
-    struct msg *later[HAND_QUEUE_MAX];
+    struct msg *later[HARNESS_QUEUE_MAX];
     memcpy(later, &a->queue[place], hidden * sizeof(later[0]));
-    hand_round(a, f->now_us);
+    harness_round(a, f->now_us);
     memcpy(&a->queue[a->first + a->count], later, hidden * sizeof(later[0]));
     a->count += hidden;
 }
@@ -493,7 +493,7 @@ static void some_step(struct fixture *f)
         break;
     case 2:
     case 3:
-        hand_round(f->actors.apply, f->now_us);
+        harness_round(f->actors.apply, f->now_us);
         break;
     case 4:
     case 5:
@@ -547,16 +547,16 @@ static void settle(struct fixture *f)
             all = all && w->created && (!w->open || next_of(f, w) == f->event_count);
         }
         f->now_us += 1000;
-        hand_round(f->actors.apply, f->now_us);
+        harness_round(f->actors.apply, f->now_us);
         seal(f);
         flush_step(f);
-        hand_round(f->actors.watch, f->now_us);
+        harness_round(f->actors.watch, f->now_us);
         clients_take(f);
         for (size_t stream = 0; stream < STREAMS; stream++) {
             acknowledge(f, stream);
         }
     }
-    hand_round(f->actors.watch, f->now_us);
+    harness_round(f->actors.watch, f->now_us);
     for (size_t i = 0; i < f->watcher_count; i++) {
         struct watcher_model *w = &f->watchers[i];
         CU_ASSERT(w->created);
@@ -632,15 +632,15 @@ static void rounds(struct fixture *f, int count)
 {
     for (int i = 0; i < count; i++) {
         f->now_us += 10;
-        hand_round(f->actors.apply, f->now_us);
+        harness_round(f->actors.apply, f->now_us);
         flush_step(f);
-        hand_round(f->actors.watch, f->now_us);
+        harness_round(f->actors.watch, f->now_us);
     }
 }
 
 static struct client_watch *take_batch(struct fixture *f)
 {
-    return (struct client_watch *)hand_find(f->actors.clients[0], CLIENT_WATCH);
+    return (struct client_watch *)harness_find(f->actors.clients[0], CLIENT_WATCH);
 }
 
 static void expect_response(struct fixture *f, enum watch_response_kind kind, int64_t id, const char *reason)
@@ -787,7 +787,7 @@ static void falling_behind_apply(void)
     for (; blocks < 3500; blocks++) {
         write_some(f, 200);
         f->now_us += 10;
-        hand_round(f->actors.apply, f->now_us);
+        harness_round(f->actors.apply, f->now_us);
         seal(f);
         flush_step(f);
         flush_step(f);
@@ -797,7 +797,7 @@ static void falling_behind_apply(void)
     }
     CU_ASSERT(blocks < 3500);
     write_some(f, 100);
-    hand_round(f->actors.apply, f->now_us);
+    harness_round(f->actors.apply, f->now_us);
     f->watcher_count = 2;
     f->watchers[1] = (struct watcher_model){
         .open = true, .stream = stream_number(0), .id = 2, .end_key = KEYS, .present = kv_revision(f->kv)};
@@ -853,20 +853,20 @@ static void compacted_history_cancels(void)
     struct watch_create *m = create_message(stream_number(0), view_of_text("k"), view_of("", 0), 2);
     m->watch_id = 1;
     ACTOR_SEND(f->actors.watch, m);
-    hand_round(f->actors.watch, f->now_us); /* asks apply, which is us */
+    harness_round(f->actors.watch, f->now_us); /* asks apply, which is us */
     say_changes(f, 1, 1, 0);
-    hand_round(f->actors.watch, f->now_us);
+    harness_round(f->actors.watch, f->now_us);
     expect_response(f, WATCH_RESPONSE_CREATED, 1, NULL);
     say_changes(f, 1, 400, 0);
-    hand_round(f->actors.watch, f->now_us); /* more than its credit: it lags from some revision on */
+    harness_round(f->actors.watch, f->now_us); /* more than its credit: it lags from some revision on */
     struct watch_metrics metrics;
     watch_actor_metrics(f->actors.watch->self, &metrics);
     CU_ASSERT_EQUAL(metrics.behind, 1);
     say_changes(f, 400, 401, 399);
-    hand_round(f->actors.watch, f->now_us);
+    harness_round(f->actors.watch, f->now_us);
     struct msg *taken = NULL;
     uint64_t owed = 0;
-    while ((taken = hand_find(f->actors.clients[0], CLIENT_WATCH)) != NULL) {
+    while ((taken = harness_find(f->actors.clients[0], CLIENT_WATCH)) != NULL) {
         const struct watch_batch *b = ((struct client_watch *)taken)->batch;
         for (size_t i = 0; i < b->response_count; i++) {
             CU_ASSERT_EQUAL(b->responses[i].kind, WATCH_RESPONSE_EVENTS);
@@ -876,7 +876,7 @@ static void compacted_history_cancels(void)
     }
     f->streams[0].owed = owed;
     acknowledge(f, 0); /* it reads again, too late */
-    hand_round(f->actors.watch, f->now_us);
+    harness_round(f->actors.watch, f->now_us);
     struct client_watch *told = take_batch(f);
     CU_ASSERT_PTR_NOT_NULL_FATAL(told);
     CU_ASSERT_EQUAL_FATAL(told->batch->response_count, 1);
@@ -888,8 +888,8 @@ static void compacted_history_cancels(void)
         m->watch_id = start;
         ACTOR_SEND(f->actors.watch, m);
     }
-    hand_round(f->actors.watch, f->now_us);
-    hand_round(f->actors.watch, f->now_us);
+    harness_round(f->actors.watch, f->now_us);
+    harness_round(f->actors.watch, f->now_us);
     told = take_batch(f);
     CU_ASSERT_PTR_NOT_NULL_FATAL(told);
     CU_ASSERT_EQUAL_FATAL(told->batch->response_count, 4);
@@ -933,16 +933,16 @@ static void previous_values_of_a_locked_file(void)
     m->entries = entries_create(1, 300);
     add_entry(f, m->entries, &put);
     ACTOR_SEND(f->actors.apply, m);
-    hand_round(f->actors.apply, f->now_us);
+    harness_round(f->actors.apply, f->now_us);
     fault_vfs_arm(FAULT_READ, "", 1, SQLITE_BUSY, FAULT_STAY);
-    hand_round(f->actors.watch, f->now_us);
+    harness_round(f->actors.watch, f->now_us);
     CU_ASSERT_TRUE(fault_vfs_struck());
     expect_response(f, WATCH_RESPONSE_EVENTS, 2, NULL);
     watch_actor_metrics(f->actors.watch->self, &metrics);
     CU_ASSERT_EQUAL(metrics.behind, 1);
     CU_ASSERT(f->actors.watch->deadline_us > f->now_us); /* not asked all the time */
     f->now_us = f->actors.watch->deadline_us;
-    hand_round(f->actors.watch, f->now_us); /* still locked */
+    harness_round(f->actors.watch, f->now_us); /* still locked */
     CU_ASSERT_PTR_NULL(take_batch(f));
     fault_vfs_disarm();
     CU_ASSERT_TRUE_FATAL(f->actors.watch->deadline_us < UINT64_MAX);

@@ -4,7 +4,7 @@
  * client disconnects during each step (trap 54). The test calls the actor's handlers itself, so it chooses the order of
  * events.
  */
-#include "../client_hand.h"
+#include "../client_harness.h"
 
 #include "node/client/client_watch.h"
 
@@ -96,7 +96,7 @@ static struct result *looked_result(int64_t revision, int64_t own, const char *b
 
 static uint64_t take_look(void)
 {
-    struct read_request *m = (struct read_request *)hand_find(port.actors.raft, RAFT_READ);
+    struct read_request *m = (struct read_request *)harness_find(port.actors.raft, RAFT_READ);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->query->kind, QUERY_TXN);
     uint64_t id = m->request_id;
@@ -107,7 +107,7 @@ static uint64_t take_look(void)
 /* Take the next request for a watch: for this key, from this revision on, only deletions. */
 static int64_t expect_watch(const char *key, int64_t start_revision, uint64_t *stream)
 {
-    struct watch_create *m = (struct watch_create *)hand_find(port.actors.watch, WATCH_CREATE);
+    struct watch_create *m = (struct watch_create *)harness_find(port.actors.watch, WATCH_CREATE);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_TRUE(view_equal(bytes_view(&m->key), view_of_text(key)));
     CU_ASSERT_EQUAL(m->start_revision, start_revision);
@@ -300,10 +300,10 @@ static void cancelled_wait_removes_its_key(void)
     int32_t call = wait_in_line(&stream, &own, &before);
     http2_client_reset(caller.client, call, 8);
     caller_run(&caller);
-    struct msg *closed = hand_find(port.actors.watch, WATCH_STREAM_CLOSED);
+    struct msg *closed = harness_find(port.actors.watch, WATCH_STREAM_CLOSED);
     CU_ASSERT_PTR_NULL(closed); /* not before the key is removed: the worker still needs its watches */
     expect_removal(20);
-    closed = hand_find(port.actors.watch, WATCH_STREAM_CLOSED);
+    closed = harness_find(port.actors.watch, WATCH_STREAM_CLOSED);
     CU_ASSERT_PTR_NOT_NULL_FATAL(closed);
     msg_free_base(&closed);
 
@@ -377,7 +377,7 @@ static void stop_is_bounded(void)
         port_wait(&port, port.now_us + 4 * SECOND);
         CU_ASSERT_TRUE(port.client->stopped);
         struct msg *m = NULL;
-        while ((m = hand_take(port.actors.raft)) != NULL) {
+        while ((m = harness_take(port.actors.raft)) != NULL) {
             msg_free_base(&m);
         }
         end();

@@ -3,7 +3,7 @@
  * test_client_snapshot.c: Hash and Snapshot at the client port. If a client disconnects, the cancellation takes the
  * same way as the request, so that it cannot arrive first. (src/node/client/rpc/client_snapshot.c)
  */
-#include "../client_hand.h"
+#include "../client_harness.h"
 
 #define PATH_SNAPSHOT "/etcdserverpb.Maintenance/Snapshot"
 #define PATH_HASH     "/etcdserverpb.Maintenance/Hash"
@@ -14,21 +14,21 @@ static void a_cancel_follows_its_request(void)
     for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
         struct port p;
         port_prepare(&p);
-        p.actors.snapshot = hand_receiver();
+        p.actors.snapshot = harness_receiver();
         port_start(&p);
         struct caller c = caller_open(&p);
         int32_t id = caller_unary(&c, paths[i], VIEW(""), NULL);
         CU_ASSERT_FALSE(caller_answer(&c, id)->closed);
         caller_close(&c); /* before the request was processed */
-        struct snapshot_request *asked = (struct snapshot_request *)hand_take(p.actors.apply);
+        struct snapshot_request *asked = (struct snapshot_request *)harness_take(p.actors.apply);
         CU_ASSERT_PTR_NOT_NULL_FATAL(asked);
         CU_ASSERT_EQUAL_FATAL(asked->base.kind, APPLY_SNAPSHOT);
         CU_ASSERT_EQUAL(asked->snapshot, i == 0);
-        struct snapshot_ack *cancelled = (struct snapshot_ack *)hand_take(p.actors.apply);
+        struct snapshot_ack *cancelled = (struct snapshot_ack *)harness_take(p.actors.apply);
         CU_ASSERT_PTR_NOT_NULL_FATAL(cancelled);
         CU_ASSERT_EQUAL_FATAL(cancelled->base.kind, APPLY_SNAPSHOT_CANCEL);
         CU_ASSERT_EQUAL(cancelled->number, asked->number);
-        CU_ASSERT_PTR_NULL(hand_take(p.actors.snapshot));
+        CU_ASSERT_PTR_NULL(harness_take(p.actors.snapshot));
         MSG_FREE(asked);
         MSG_FREE(cancelled);
         port_end(&p);
@@ -43,7 +43,7 @@ static void hashes_in_the_clusters_way(void)
     static const unsigned levels[] = {FEATURE_LEVEL_0_1, FEATURE_LEVEL_0_2};
     struct port p;
     port_prepare(&p);
-    p.actors.snapshot = hand_receiver();
+    p.actors.snapshot = harness_receiver();
     port_start(&p);
     struct caller c = caller_open(&p);
     for (size_t i = 0; i < ARRAY_COUNT(levels); i++) {
@@ -53,13 +53,13 @@ static void hashes_in_the_clusters_way(void)
         ACTOR_SEND(p.client, state);
         port_run(&p);
         (void)caller_unary(&c, "/etcdserverpb.Maintenance/HashKV", VIEW(""), NULL);
-        struct snapshot_request *asked = (struct snapshot_request *)hand_take(p.actors.apply);
+        struct snapshot_request *asked = (struct snapshot_request *)harness_take(p.actors.apply);
         CU_ASSERT_PTR_NOT_NULL_FATAL(asked);
         CU_ASSERT_EQUAL(asked->hash_form, levels[i] == FEATURE_LEVEL_0_1 ? KV_HASH_HISTORY : KV_HASH_STATE);
         MSG_FREE(asked);
     }
     caller_close(&c);
-    for (struct msg *cancel; (cancel = hand_take(p.actors.apply)) != NULL;) {
+    for (struct msg *cancel; (cancel = harness_take(p.actors.apply)) != NULL;) {
         CU_ASSERT_EQUAL(cancel->kind, APPLY_SNAPSHOT_CANCEL);
         msg_free_base(&cancel);
     }

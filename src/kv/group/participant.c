@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * participant.c: applies the commands of changes over several groups (include/two_phase.h). This group may be taken, or it may
+ * decide.
+ *
+ * A taken group refuses every write, so its keys stay as they were when PREPARE was applied. Therefore the compares that
+ * PREPARE has answered still hold when the outcome comes, and the changes of the outcome get the revision of the decision,
+ * although this group's log has entries with greater numbers in between.
+ */
+#include "participant.h"
+
+#include "kv/lease/lease.h"
+#include "ranges.h"
+#include "kv/write/txn.h"
+#include "group_lease.h"
+
+_Static_assert(TWO_PHASE_CHANGES_MAX == CHANGE_SUB_MAX,
+               "the changes of all groups share the sub numbers of one revision");
+
+/* ---- rows -------------------------------------------------------------------------------------------- */
+
+#define ROWS_PREFIX "change/"
+
+static struct view full_name(struct view name, struct buffer *room)
+{
+    buffer_append(room, ROWS_PREFIX, sizeof(ROWS_PREFIX) - 1);
+    buffer_append(room, name.data, name.size);
+    return view_of(room->data, room->size);
+}
+
+static void row_put(void *context, struct view name, struct view value)
+{
+    struct buffer room = {0};
+    system_put(context, full_name(name, &room), value);
+    buffer_free(&room);
+}
+
+static void row_remove(void *context, struct view name)
+{
+    struct buffer room = {0};
+    system_remove(context, full_name(name, &room));
+    buffer_free(&room);
+}
+
+enum err participant_load(struct kv *kv)
+{
+    const struct view prefix = view_of(ROWS_PREFIX, sizeof(ROWS_PREFIX) - 1);
+    const struct two_phase_rows rows = {.put = row_put, .remove = row_remove, .context = kv};
+    struct view name = {0};
+    struct view value;
+    enum err error = OK;
+    kv->changes = two_phase_create(&rows);
+    while (error == OK && kv_system_next(kv, prefix, &name, &value)) {
+        error = two_phase_load(kv->changes, view_of(name.data + prefix.size, name.size - prefix.size), value);
+    }
+    return error;
+}
+
+/* ---- parts ------------------------------------------------------------------------------------------- */
+
+static const uint8_t to_the_end[] = {0};
+
+/* Cuts a range to the keys of the part. An empty key says that there are none. */
+static void clip(const struct two_phase_part *part, struct view *key, struct view *range_end)
+{
+    struct key_range range = key_range_of(*key, *range_end);
+    bool empty = !range.single && !range.unbounded && view_compare(range.end, range.start) <= 0;
+    bool before = view_compare(*key, part->from) < 0;
+    bool after = part->to.size > 0 && view_compare(*key, part->to) >= 0;
+    if (after ||
+        (before && (range.single || empty || (!range.unbounded && view_compare(range.end, part->from) <= 0)))) {
+        *key = view_of(NULL, 0);
+        return;
+    }
+    if (range.single || empty) {
+        return;
+    }
+    if (before) {
+        *key = part->from;
+    }
+    if (part->to.size > 0 && (range.unbounded || view_compare(range.end, part->to) > 0)) {
+        *range_end = part->to;
+    } else if (range.unbounded) {
+        *range_end = view_of(to_the_end, sizeof(to_the_end));
+    }
+}
+
+/* The transaction as this group carries it out; none for leases. Free it with mem_free.
+ * ERR_MOVED: this group does not serve the keys. */
+static enum err part_decode(const struct kv *kv, const struct two_phase_part *part, struct txn_body **out)
+{
+    size_t compares = 0;
+    size_t ops = 0;
+    if (part->kind != TWO_PHASE_TXN) {
+        return OK;
+    }
+    enum err error = txn_body_decode(part->body, out);
+    if (error != OK) {
+        return error;
+    }
+    txn_body_totals(*out, &compares, &ops);
+    for (size_t i = 0; i < compares; i++) {
+        clip(part, &(*out)->compares[i].key, &(*out)->compares[i].range_end);
+    }
+    for (size_t i = 0; i < ops; i++) {
+        struct txn_op *op = &(*out)->success[i];
+        if (op->kind == TXN_RANGE) {
+            clip(part, &op->range.key, &op->range.range_end);
+        } else if (op->kind != TXN_TXN) {
+            clip(part, &op->key, &op->range_end);
+        }
+    }
+    if (!ranges_have_txn(kv, *out)) {
+        mem_free(*out);
+        *out = NULL;
+        return ERR_MOVED;
+    }
+    return OK;
+}
+
+/* ---- commands ---------------------------------------------------------------------------------------- */
+
+/* The number of the entry that is being applied. */
+static int64_t number_of(const struct kv *kv)
+{
+    return kv->present + 1;
+}
+
+static void answer(struct result *result, struct buffer *message)
+{
+    if (result != NULL) {
+        result_add(result, &(struct key_value){.value = view_of(message->data, message->size)}, false);
+    }
+    buffer_free(message);
+}
+
+static enum err take(struct kv *kv, struct view second, struct result *result, enum err *refusal)
+{
+    struct two_phase_prepare take;
+    struct txn_body *body = NULL;
+    struct buffer compares = {0};
+    struct buffer ops = {0};
+    struct buffer message = {0};
+    struct two_phase_checks facts = {0};
+    *refusal = two_phase_prepared(kv->changes) != 0 ? ERR_PREPARED : two_phase_prepare_decode(second, &take);
+    if (*refusal == OK) {
+        *refusal = part_decode(kv, &take.part, &body);
+    }
+    if (*refusal != OK) {
+        return OK;
+    }
+    enum err error = body == NULL ? group_lease_count_keys(kv, take.part.body, &facts.changes)
+                                  : txn_examine(kv, body, TWO_PHASE_CHANGES_MAX, &compares, &ops, &facts.changes);
+    if (error == OK && body == NULL) {
+        group_lease_examine(kv, take.part.body, &ops);
+    }
+    if (error == OK) {
+        *refusal = two_phase_prepare_group(kv->changes, (uint64_t)number_of(kv), &take);
+    }
+    if (error == OK && *refusal == OK) {
+        facts.compares = view_of(compares.data, compares.size);
+        facts.ops = view_of(ops.data, ops.size);
+        two_phase_prepared_encode((uint64_t)number_of(kv), &facts, &message);
+        answer(result, &message);
+    }
+    buffer_free(&compares);
+    buffer_free(&ops);
+    mem_free(body);
+    return error;
+}
+
+/* Chooses the branches from the facts of all groups. */
+static enum err choose(struct kv *kv, const struct two_phase_decide *d, const struct txn_body *here,
+                       struct buffer *path, enum err *refusal)
+{
+    struct txn_body *whole = NULL;
+    struct buffer compares = {0};
+    struct buffer ops = {0};
+    uint64_t changes = 0;
+    uint64_t changes_max = TWO_PHASE_CHANGES_MAX - d->first_sub;
+    enum err error = txn_examine(kv, here, changes_max, &compares, &ops, &changes);
+    if (error == OK) {
+        two_phase_checks_join(&compares, &ops, &d->facts);
+        *refusal = txn_body_decode(d->part.body, &whole);
+    }
+    if (error == OK && *refusal == OK) {
+        const struct two_phase_checks facts = {.compares = view_of(compares.data, compares.size),
+                                               .ops = view_of(ops.data, ops.size)};
+        *refusal = two_phase_txn_choose(whole, &facts, kv->present, path);
+    }
+    if (*refusal == OK && changes > changes_max) {
+        *refusal = ERR_TOO_MANY_OPS;
+    }
+    mem_free(whole);
+    buffer_free(&compares);
+    buffer_free(&ops);
+    return error;
+}
+
+static enum err choose_leases(struct kv *kv, const struct two_phase_decide *d, struct buffer *path, enum err *refusal)
+{
+    uint64_t changes = 0;
+    enum err error = group_lease_count_keys(kv, d->part.body, &changes);
+    group_lease_choose(kv, d, path);
+    *refusal =
+        d->first_sub + changes > lease_keys_max(kv, d->part.kind == TWO_PHASE_WIDE_LEASE) ? ERR_TOO_MANY_OPS : OK;
+    return error;
+}
+
+/* here: from part_decode. */
+static enum err run_part(struct kv *kv, const struct two_phase_part *part, struct txn_body *here, struct view path,
+                         uint64_t first_sub, struct result *result)
+{
+    return here == NULL ? group_lease_end(kv, part, path, first_sub) : txn_run_part(kv, here, path, first_sub, result);
+}
+
+static void commit(struct kv *kv, const struct two_phase_decide *d, int64_t revision, struct view path,
+                   struct result *result)
+{
+    struct buffer message = {0};
+    struct two_phase_decision decision = {.change = two_phase_id(d),
+                                          .state = TWO_PHASE_COMMITTED,
+                                          .revision = revision,
+                                          .path = path,
+                                          .taken_count = d->taken_count};
+    for (size_t i = 0; i < d->taken_count; i++) {
+        decision.taken[i] = d->taken[i];
+    }
+    two_phase_commit(kv->changes, &decision);
+    two_phase_decision_encode(&decision, &message);
+    answer(result, &message);
+}
+
+static enum err decide(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
+{
+    struct two_phase_decide d;
+    struct txn_body *here = NULL;
+    struct buffer path = {0};
+    int64_t revision = number_of(kv);
+    *refusal = two_phase_decide_decode(c->second, &d);
+    if (*refusal == OK) {
+        *refusal = two_phase_may_decide(kv->changes, two_phase_id(&d));
+    }
+    if (*refusal == OK) {
+        bool wide = d.part.kind == TWO_PHASE_WIDE_LEASE;
+        bool sound = wide ? (c->flags & COMMAND_WIDE) != 0 : d.first_sub <= TWO_PHASE_CHANGES_MAX;
+        *refusal = sound ? part_decode(kv, &d.part, &here) : ERR_MALFORMED;
+    }
+    if (*refusal != OK) {
+        return OK;
+    }
+    enum err error = here == NULL ? choose_leases(kv, &d, &path, refusal) : choose(kv, &d, here, &path, refusal);
+    if (error == OK && *refusal == OK) {
+        error = run_part(kv, &d.part, here, view_of(path.data, path.size), d.first_sub, result);
+    }
+    if (error == OK && *refusal == OK) {
+        commit(kv, &d, revision, view_of(path.data, path.size), result);
+        kv->revision = kv->present = revision; /* also if only other groups have changes */
+    } else if (error == OK) {
+        two_phase_abort(kv->changes, two_phase_id(&d));
+    }
+    mem_free(here);
+    buffer_free(&path);
+    return error;
+}
+
+/* Carries out the part that PREPARE has left here, at the revision of the decision. */
+static enum err outcome(struct kv *kv, struct view second, struct result *result, enum err *refusal)
+{
+    struct two_phase_finish o;
+    struct txn_body *here = NULL;
+    enum err error = OK;
+    *refusal = two_phase_finish_decode(second, &o);
+    if (*refusal == OK && !two_phase_is_finished_by(kv->changes, &o)) {
+        *refusal = ERR_DECIDED;
+    }
+    if (*refusal != OK) {
+        return OK;
+    }
+    if (o.committed) {
+        *refusal = part_decode(kv, &two_phase_prepare_of(kv->changes)->part, &here);
+        ASSERT(*refusal == OK); /* PREPARE has checked it */
+        ASSERT(o.revision > (int64_t)two_phase_prepared(kv->changes));
+        ASSERT(o.revision < number_of(kv));
+        kv->present = o.revision - 1;
+        error = run_part(kv, &two_phase_prepare_of(kv->changes)->part, here, o.path, o.first_sub, result);
+        kv->revision = kv->present = o.revision;
+        mem_free(here);
+    }
+    if (error == OK) {
+        two_phase_release(kv->changes);
+    }
+    return error;
+}
+
+static void ask(struct kv *kv, uint64_t change, struct result *result)
+{
+    struct two_phase_decision decision;
+    struct buffer message = {0};
+    two_phase_resolve(kv->changes, change, &decision);
+    two_phase_decision_encode(&decision, &message);
+    answer(result, &message);
+}
+
+enum err participant_apply(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
+{
+    if (!kv->at) {
+        *refusal = ERR_MALFORMED; /* these commands need a number */
+        return OK;
+    }
+    switch (c->op) {
+    case COMMAND_PREPARE:
+        return take(kv, c->second, result, refusal);
+    case COMMAND_DECIDE:
+        return decide(kv, c, result, refusal);
+    case COMMAND_FINISH:
+        return outcome(kv, c->second, result, refusal);
+    case COMMAND_RESOLVE:
+        ask(kv, (uint64_t)c->number, result);
+        return OK;
+    case COMMAND_DONE:
+        two_phase_done(kv->changes, (uint64_t)c->number);
+        return OK;
+    default:
+        *refusal = ERR_UNIMPLEMENTED;
+        return OK;
+    }
+}
+
+bool participant_blocks(const struct kv *kv, enum command_op op)
+{
+    bool writes = op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_COMPACT ||
+                  op == COMMAND_LEASE_REVOKE || op == COMMAND_LEASE_EXPIRE;
+    return writes && two_phase_prepared(kv->changes) != 0;
+}
+
+int64_t kv_prepared(const struct kv *kv)
+{
+    return (int64_t)two_phase_prepared(kv->changes);
+}
+
+bool kv_unfinished_commit(const struct kv *kv, struct kv_commit *out)
+{
+    const struct two_phase *c = kv->changes;
+    if (two_phase_prepared(c) != 0) {
+        const struct two_phase_prepare *take = two_phase_prepare_of(c);
+        *out = (struct kv_commit){
+            .holds = true, .decider = take->decider, .change = take->change, .number = two_phase_prepared(c)};
+        return true;
+    }
+    if (two_phase_open_count(c) == 0) {
+        return false;
+    }
+    *out = (struct kv_commit){.change = two_phase_open_at(c, 0)};
+    return true;
+}

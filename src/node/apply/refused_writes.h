@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * refused_writes.h: keeps the answers to writes that a change over several groups has refused with ERR_PREPARED. The writes had no
+ * effect, and are proposed again when they are answered. So they are answered when the change is over.
+ */
+#ifndef HOLDFAST_NODE_REFUSED_WRITES_H
+#define HOLDFAST_NODE_REFUSED_WRITES_H
+
+#include "node/node_actors.h"
+
+struct refused_write;
+
+/* Zero-initialised: empty. */
+struct refused_writes {
+    struct refused_write *items;
+    size_t count, capacity;
+};
+
+/* False: the result is no such refusal. Otherwise it moves. */
+bool refused_writes_add(struct refused_writes *t, const struct entry *e, struct result **result);
+/* The group is free. Answers the writes of clients. Of the changes that wait for this group, only the first one is answered,
+ * because it takes the group again and the others would wait again. */
+void refused_writes_next(struct refused_writes *t, const struct node_actors *links);
+/* Answers all. */
+void refused_writes_end(struct refused_writes *t, const struct node_actors *links);
+void refused_writes_free(struct refused_writes *t);
+
+#endif

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * key_sizes.h: which keys of a group take its bytes, with their history. A replica reads its rows in short steps
+ * (TRANSFER_READ_SIZES), and answers with a sample of some hundred keys. Each stands for an equal share of the bytes.
+ */
+#ifndef HOLDFAST_MULTI_KEY_SIZES_H
+#define HOLDFAST_MULTI_KEY_SIZES_H
+
+#include "command.h"
+#include "txn_body.h"
+
+/* Zero-initialised: nothing was read yet. */
+struct key_sizes {
+    uint64_t after, bytes;  /* the rows so far: their last change, and their size */
+    struct result *samples; /* key, and in `version` the bytes that it stands for; NULL: none */
+};
+
+/* The next question to the group that has this key. It points into `body`. A group that uses at most used_bytes_min answers as
+ * if it had no rows. */
+struct query key_sizes_question(const struct key_sizes *s, struct view key, uint64_t used_bytes_min,
+                                struct buffer *body);
+/* Takes the answer. True: there are further rows. */
+bool key_sizes_take(struct key_sizes *s, const struct result *answer);
+/* The bytes of the keys [from, to), as in partition.h. */
+uint64_t key_sizes_between(const struct key_sizes *s, struct view from, struct view to);
+/*
+ * The bound that halves the bytes, or the beginning of its outermost "directory" that leaves a quarter of the bytes before it.
+ * It is borrowed. Empty: no bound leaves an eighth on both sides, because one key has nearly all bytes.
+ */
+struct view key_sizes_middle(struct key_sizes *s);
+/* Afterwards it is as new. */
+void key_sizes_free(struct key_sizes *s);
+
+#endif

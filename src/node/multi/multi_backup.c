@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * multi_backup.c: a client's snapshot of a cluster with partitions. The file is that of a cluster without partitions.
+ *
+ *  1. A range over all keys begins, in parts. So all groups are read as of one revision (trap 40 of partitions).
+ *  2. The snapshot actor of group 0 copies its table, for members, leases and users, and removes the keys.
+ *  3. It gets the parts of the range, one at a time. After the last one it sends the file to the client.
+ */
+#include "route.h"
+#include "multi_job.h"
+
+#define BACKUP_PART_BYTES (512 << 10)
+
+/* job.kept is the part that the snapshot actor gets next. */
+struct multi_backup {
+    struct multi_job job;
+    uint64_t number;
+    uint64_t read_id;
+    uint64_t until_us; /* for the part that is being read */
+    bool complete;     /* the snapshot actor has got the last part */
+};
+
+static void end(struct multi_actor *a, struct multi_backup *b)
+{
+    multi_read_over(a->actor, ROUTE_MULTI, b->read_id);
+    (void)pending_take(&a->backups, b->number);
+    multi_job_end(a, &b->job);
+}
+
+void multi_backup_cancel(struct multi_actor *a, uint64_t number)
+{
+    struct multi_backup *b = pending_find(&a->backups, number);
+    const struct group_actors *first = multi_group(a, GROUP_DEFAULT);
+    if (b != NULL) {
+        end(a, b);
+    }
+    if (first != NULL) {
+        struct snapshot_ack *m = MSG_NEW(struct snapshot_ack, APPLY_SNAPSHOT_CANCEL, NULL);
+        m->number = number;
+        ACTOR_SEND(first->apply, m);
+    }
+}
+
+static void fail(struct multi_actor *a, const struct multi_backup *b, enum err error)
+{
+    multi_refuse_snapshot(a, b->number, error);
+    multi_backup_cancel(a, b->number);
+}
+
+static struct read_request *read_new(struct multi_actor *a, struct multi_backup *b, uint32_t kind, multi_job_fn *then)
+{
+    struct read_request *m = MSG_NEW(struct read_request, kind, release_read_request);
+    m->deadline_us = multi_timeout_us(a);
+    m->request_id = multi_job_expect(a, &b->job, m->deadline_us, then);
+    return m;
+}
+
+static multi_job_fn take_part, read_all;
+
+/* A part has come, or the snapshot actor wants one. */
+static void go_on(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_backup *b = job;
+    struct result **part = b->job.kept != NULL ? &b->job.kept : &b->job.result;
+    if (error != OK) {
+        fail(a, b, error);
+    } else if (b->complete) {
+        end(a, b);
+    } else if (*part == NULL) {
+        struct read_request *m = read_new(a, b, APPLY_READ_ON, take_part);
+        b->until_us = m->deadline_us;
+        m->read_id = b->read_id;
+        ACTOR_SEND(a->actor, m);
+    } else {
+        struct snapshot_fill *m = MSG_NEW(struct snapshot_fill, SNAPSHOT_FILL, release_snapshot_fill);
+        m->part = *part;
+        *part = NULL;
+        b->complete = !m->part->partial;
+        m->number = b->number;
+        m->request_id = multi_job_expect(a, &b->job, UINT64_MAX, go_on);
+        ACTOR_SEND(multi_group(a, GROUP_DEFAULT)->snapshot, m);
+    }
+}
+
+static const struct query all_keys = {.key = {.data = (const uint8_t *)"", .size = 1},
+                                      .range_end = {.data = (const uint8_t *)"", .size = 1}};
+static const struct kv_parts all_parts = {.bytes_max = BACKUP_PART_BYTES, .first_pairs_max = 1};
+
+static void take_part(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_backup *b = job;
+    if (read_cursor_is_elsewhere(error) && a->now_us < b->until_us) {
+        multi_job_wait(a, &b->job, MULTI_JOB_PAUSE_US, read_all);
+        return;
+    }
+    bool first = error == OK && b->job.rest == NULL;
+    if (first) {
+        b->job.rest = read_cursor_create(&all_keys, &all_parts, b->job.result);
+    }
+    error = error == OK ? read_cursor_take(b->job.rest, b->job.result) : error;
+    if (error != OK || !first) {
+        go_on(a, b, error);
+        return;
+    }
+    b->job.kept = b->job.result;
+    b->job.result = NULL;
+    struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
+    m->number = b->number;
+    m->snapshot = true;
+    m->fill_id = multi_job_expect(a, &b->job, UINT64_MAX, go_on);
+    ACTOR_SEND(multi_group(a, GROUP_DEFAULT)->apply, m);
+}
+
+static void read_all(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_backup *b = job;
+    struct read_request *m = read_new(a, b, RAFT_READ, take_part);
+    UNUSED(error);
+    m->parts = all_parts;
+    m->query = b->job.rest != NULL ? read_cursor_query(b->job.rest, &m->parts) : query_create(&all_keys);
+    b->read_id = m->request_id;
+    ACTOR_SEND(a->actor, m);
+}
+
+void multi_backup_begin(struct multi_actor *a, uint64_t number)
+{
+    struct multi_backup *b = multi_job_create(a, sizeof(*b), NULL);
+    b->number = number;
+    b->until_us = multi_timeout_us(a);
+    pending_add(&a->backups, number, b);
+    read_all(a, b, OK);
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * multi_compact.c: a client's compaction in a cluster with partitions. Group 0 accepts or refuses it, and then the other
+ * groups follow. If this node fails in between, the leader of group 0 completes it (multi_upkeep.c).
+ *
+ * Each group gets it as an entry with a later revision. So the group has all of its changes up to the compacted one
+ * (trap 38 of partitions). The entry does not use that revision up (command_revision_count).
+ */
+#include "multi_job.h"
+
+/* job->kept is the answer of group 0. */
+static void compacted(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_job *j = job;
+    const struct raft_propose *request = (const struct raft_propose *)j->request;
+    bool needless = j->kept != NULL && (error == ERR_COMPACTED || error == ERR_MOVED);
+    if (error != OK && !needless) {
+        multi_job_answer(a, j, request->request_id, error);
+        return;
+    }
+    if (j->kept == NULL) {
+        j->kept = j->result;
+        j->result = NULL;
+    }
+    uint32_t next = multi_group_after(a, j->group);
+    if (next == GROUP_DEFAULT) {
+        multi_answer(a, request->request_id, &j->kept, 0);
+        multi_job_end(a, j);
+        return;
+    }
+    const struct command command = multi_command_of(request);
+    multi_job_propose(a, j, next, &command, request->deadline_us, compacted);
+}
+
+void multi_compact_take(struct multi_actor *a, struct raft_propose *request)
+{
+    const struct command command = multi_command_of(request);
+    struct multi_job *job = multi_job_create(a, sizeof(*job), request);
+    multi_job_propose(a, job, GROUP_DEFAULT, &command, request->deadline_us, compacted);
+}

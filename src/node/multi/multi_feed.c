@@ -1,0 +1,530 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * multi_feed.c: feeds, their parts in the groups, and the responses of the groups. Read multi_watch.h first.
+ *
+ * The events of a feed with one part stay in the batch that the group's watch actor has sent. Only the names in its
+ * responses change, so that 10,000 watchers of one key cost no copies here.
+ *
+ * A watcher that begins in the past gets a feed of its own, so that it delays no other one. When that feed has reached the
+ * present, its watchers move to another feed of their range.
+ */
+#include "multi_watch.h"
+
+#include "feature.h"
+
+#include <string.h>
+
+/* ---- parts -------------------------------------------------------------------------------------------- */
+
+static void part_request(const struct multi_part *p, enum watch_kind kind)
+{
+    struct watch_request *m = MSG_NEW(struct watch_request, kind, NULL);
+    m->group = p->closer->group;
+    m->stream = p->number;
+    ACTOR_SEND(p->watch, m);
+}
+
+void part_ask_progress(struct multi_part *p)
+{
+    p->asked = true;
+    part_request(p, WATCH_PROGRESS);
+}
+
+void part_ack(const struct multi_part *p, uint64_t cost)
+{
+    struct watermark_query *c = p != NULL && cost > 0 ? p->closer : NULL;
+    if (c != NULL) {
+        ARRAY_RESERVE(c->acks, c->ack_capacity, c->ack_count + 1);
+        c->acks[c->ack_count++] = (struct watch_acked){.stream = p->number, .cost = cost};
+    }
+}
+
+/* The events that the part holds stay. */
+static void part_leave(struct multi_actor *a, struct multi_part *p)
+{
+    if (p->number != 0) {
+        (void)pending_take(&a->parts, p->number);
+        part_request(p, WATCH_STREAM_CLOSED);
+    }
+    for (struct held_events *h = p->first; h != NULL; h = h->next) {
+        h->cost = 0; /* their stream has ended */
+    }
+    part_set_awaited(a, p, false);
+    p->number = 0;
+    p->closer = NULL;
+    p->closing = (struct closing){0};
+    p->asked = p->retry = false;
+}
+
+/* like: has `through` and `resumes`. */
+static void part_insert(struct multi_feed *f, size_t at, struct view key, struct view range_end,
+                        const struct multi_part *like)
+{
+    struct multi_part *p = mem_alloc(sizeof(*p));
+    *p = (struct multi_part){.feed = f,
+                             .key = bytes_copy(key),
+                             .range_end = bytes_copy(range_end),
+                             .through = like->through,
+                             .resumes = like->resumes};
+    ARRAY_RESERVE(f->parts, f->part_capacity, f->part_count + 1);
+    memmove(&f->parts[at + 1], &f->parts[at], (f->part_count++ - at) * sizeof(struct multi_part *));
+    f->parts[at] = p;
+}
+
+static bool is_settled(const struct multi_actor *a, const struct multi_part *p, uint32_t group)
+{
+    const struct partition_transfer *t = &a->groups->map.transfer;
+    const struct partition *home = partition_map_of_group(&a->groups->map, group);
+    if (home == NULL) {
+        return false;
+    }
+    struct view from = bytes_view(&home->from);
+    struct view to = bytes_view(&home->to);
+    if (t->phase == TRANSFER_SWITCHING && t->source == group) {
+        if (!t->has_spare) {
+            return false; /* a merge leaves no keys there */
+        }
+        if (view_equal(from, bytes_view(&t->from))) {
+            from = bytes_view(&t->to);
+        } else {
+            to = bytes_view(&t->from);
+        }
+    }
+    return partition_bounds_cover(from, to, bytes_view(&p->key), bytes_view(&p->range_end));
+}
+
+static void part_begin(struct multi_actor *a, struct multi_part *p, const struct group_actors *group)
+{
+    struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
+    const struct watch_create *range = &p->feed->range;
+    bool understood = group->link == 0 || (a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_3);
+    p->number = PART_NUMBER(p->feed->client, ++a->counter);
+    p->closer = watermark_query(a, group->group);
+    p->watch = group->watch;
+    p->link = group->link;
+    p->settled = true;
+    p->begun_turn = a->turn;
+    pending_add(&a->parts, p->number, p);
+    m->group = group->group;
+    m->stream = p->number;
+    m->key = bytes_copy(bytes_view(&p->key));
+    m->range_end = bytes_copy(bytes_view(&p->range_end));
+    m->start_revision = p->through + 1;
+    m->resumes = p->resumes && understood;
+    m->no_put = range->no_put;
+    m->no_delete = range->no_delete;
+    m->prev_kv = range->prev_kv;
+    m->fragment = range->fragment;
+    ACTOR_SEND(group->watch, m);
+}
+
+/* ---- feeds of the same range -------------------------------------------------------------------------- */
+
+static int filters_of(const struct watch_create *m)
+{
+    return m->no_put + 2 * m->no_delete + 4 * m->prev_kv + 8 * m->fragment;
+}
+
+static int range_order(const void *left, const void *right)
+{
+    const struct watch_create *a = left;
+    const struct watch_create *b = right;
+    int order = filters_of(a) - filters_of(b);
+    order = order != 0 ? order : view_compare(bytes_view(&a->key), bytes_view(&b->key));
+    return order != 0 ? order : view_compare(bytes_view(&a->range_end), bytes_view(&b->range_end));
+}
+
+static void share(struct multi_actor *a, struct multi_feed *f)
+{
+    void **place = tsearch(f, &a->shared, range_order);
+    ASSERT(place != NULL);
+    struct multi_feed *first = *place;
+    f->shared = true;
+    f->same_next = first;
+    f->same_previous = first == f ? f : first->same_previous;
+    f->same_previous->same_next = f->same_next->same_previous = f;
+    if (first != f && !f->live) { /* so that they become one without waiting for an event */
+        feed_want_turn(a, first, first->live ? 0 : a->turn + 1);
+        feed_want_turn(a, f, a->turn + 1);
+    }
+}
+
+static void unshare(struct multi_actor *a, struct multi_feed *f)
+{
+    if (f->same_next == f) {
+        (void)tdelete(f, &a->shared, range_order);
+        return;
+    }
+    void **place = tfind(f, &a->shared, range_order);
+    *place = *place == f ? f->same_next : *place;
+    f->same_previous->same_next = f->same_next;
+    f->same_next->same_previous = f->same_previous;
+}
+
+/* A feed for a watcher that has everything up to `through`; NULL: there is none. A group must see a first revision that may be
+ * compacted, so such a watcher joins only a feed that is about to ask for the same one. */
+static struct multi_feed *find_shared(const struct multi_actor *a, const struct watch_create *range, int64_t through,
+                                      bool accepted, const struct multi_feed *other_than)
+{
+    void *const *place = tfind(range, &a->shared, range_order);
+    struct multi_feed *first = place != NULL ? *place : NULL;
+    for (struct multi_feed *f = first; f != NULL; f = f->same_next != first ? f->same_next : NULL) {
+        if (f != other_than && f->accepted == accepted && (f->live ? f->through <= through : f->through == through)) {
+            return f;
+        }
+    }
+    return NULL;
+}
+
+/* ---- feeds -------------------------------------------------------------------------------------------- */
+
+void feed_set_due(struct multi_actor *a, struct multi_feed *f)
+{
+    if (!f->due) {
+        f->due = true;
+        TAILQ_INSERT_TAIL(&a->due, f, of_due);
+    }
+}
+
+void feed_place(struct multi_actor *a, struct multi_feed *f)
+{
+    for (size_t i = 0; a->groups != NULL && a->groups->map.count > 0 && i < f->part_count; i++) {
+        struct multi_part *p = f->parts[i];
+        size_t first = 0;
+        size_t last = 0;
+        if (p->number != 0) {
+            continue;
+        }
+        partition_map_span(&a->groups->map, bytes_view(&p->key), bytes_view(&p->range_end), &first, &last);
+        const struct partition *home = &a->groups->map.items[first];
+        const struct group_actors *group = multi_group(a, home->group);
+        if (first < last) {
+            part_insert(f, i + 1, bytes_view(&home->to), bytes_view(&p->range_end), p);
+            bytes_free(&p->range_end);
+            p->range_end = bytes_copy(bytes_view(&home->to));
+        }
+        if (group != NULL && is_settled(a, p, home->group)) {
+            part_begin(a, p, group);
+        }
+    }
+    if (f->part_count > 1 && !f->shared) {
+        share(a, f);
+    }
+}
+
+static struct multi_feed *feed_create(struct multi_actor *a, const struct multi_watcher *w)
+{
+    const struct watch_create *request = w->request;
+    struct multi_feed *f = mem_alloc(sizeof(*f));
+    *f = (struct multi_feed){.range = *request,
+                             .client = w->stream->client,
+                             .through = w->through,
+                             .accepted = w->accepted,
+                             .live = w->accepted && w->through >= a->known};
+    f->range.key = bytes_copy(bytes_view(&request->key));
+    f->range.range_end = bytes_copy(bytes_view(&request->range_end));
+    LIST_INSERT_HEAD(&a->feeds, f, of_all);
+    part_insert(f, 0, bytes_view(&request->key), bytes_view(&request->range_end),
+                &(struct multi_part){.through = w->through, .resumes = w->accepted});
+    feed_place(a, f);
+    feed_set_due(a, f);
+    return f;
+}
+
+void feed_free(struct multi_actor *a, struct multi_feed *f)
+{
+    LIST_INIT(&f->watchers);
+    feed_trim(a, f);
+    feed_set_waiting(a, f, false);
+    LIST_REMOVE(f, of_all);
+    if (f->due) {
+        TAILQ_REMOVE(&a->due, f, of_due);
+    }
+    if (f->shared) {
+        unshare(a, f);
+    }
+    for (size_t i = 0; i < f->part_count; i++) {
+        part_drop_held(f->parts[i]);
+        bytes_free(&f->parts[i]->key);
+        bytes_free(&f->parts[i]->range_end);
+        mem_free(f->parts[i]);
+    }
+    bytes_free(&f->range.key);
+    bytes_free(&f->range.range_end);
+    mem_free(f->parts);
+    mem_free(f);
+}
+
+static void feed_end(struct multi_actor *a, struct multi_feed *f)
+{
+    for (size_t i = 0; i < f->part_count; i++) {
+        part_leave(a, f->parts[i]);
+    }
+    feed_free(a, f);
+}
+
+static void attach(struct multi_actor *a, struct multi_watcher *w, struct multi_feed *f)
+{
+    w->feed = f;
+    LIST_INSERT_HEAD(&f->watchers, w, of_feed);
+    feed_want_turn(a, f, w->progress_turn);
+    feed_want_turn(a, f, w->stream->progress_turn);
+    if (w->through < w->stream->limit) {
+        feed_need(a, f, w->stream->limit);
+    }
+    if (f->first != NULL || f->waits || f->part_count > 1) { /* its other watchers may have stopped it */
+        feed_set_due(a, f);
+    }
+}
+
+static void detach(struct multi_watcher *w)
+{
+    w->through = watcher_through(w);
+    w->accepted = w->feed->accepted;
+    if (w->chunk != NULL) {
+        w->chunk->readers--;
+    }
+    LIST_REMOVE(w, of_feed);
+    w->chunk = NULL;
+    w->feed = NULL;
+}
+
+void feed_join(struct multi_actor *a, struct multi_watcher *w)
+{
+    struct multi_feed *f = find_shared(a, w->request, w->through, w->accepted, NULL);
+    attach(a, w, f != NULL ? f : feed_create(a, w));
+}
+
+void feed_leave(struct multi_actor *a, struct multi_watcher *w)
+{
+    struct multi_feed *f = w->feed;
+    detach(w);
+    if (LIST_EMPTY(&f->watchers)) {
+        feed_end(a, f);
+    } else {
+        feed_trim(a, f);
+    }
+}
+
+void feed_advance(struct multi_actor *a, struct multi_feed *f)
+{
+    struct multi_watcher *w = NULL;
+    f->closed_turn = UINT64_MAX;
+    f->closed = INT64_MAX;
+    for (size_t i = 0; i < f->part_count; i++) {
+        const struct multi_part *p = f->parts[i];
+        f->closed_turn = p->closed_turn < f->closed_turn ? p->closed_turn : f->closed_turn;
+        f->closed = p->closed < f->closed ? p->closed : f->closed;
+    }
+    f->live = f->live || (f->accepted && f->closed_turn != 0);
+    feed_deliver(a, f);
+    LIST_FOREACH (w, &f->watchers, of_feed) {
+        watcher_tell_progress(a, w);
+        if (w->stream->progress_turn != 0) {
+            stream_set_ready(a, w->stream);
+        }
+    }
+    struct multi_feed *other =
+        f->shared && f->live && f->first == NULL ? find_shared(a, &f->range, f->through, true, f) : NULL;
+    if (other == NULL) {
+        feed_ask_groups(a, f);
+        return;
+    }
+    while ((w = LIST_FIRST(&f->watchers)) != NULL) {
+        detach(w);
+        attach(a, w, other);
+    }
+    feed_need(a, other, f->needed > f->through ? f->needed : 0);
+    feed_end(a, f);
+}
+
+/* A part stays in a group that has lost its keys until that group cancels it, and so tells how far it has come. */
+void multi_watch_groups(struct multi_actor *a)
+{
+    struct multi_feed *f = NULL;
+    LIST_FOREACH (f, &a->feeds, of_all) {
+        for (size_t i = 0; i < f->part_count; i++) {
+            struct multi_part *p = f->parts[i];
+            const struct group_actors *group = p->number != 0 ? multi_group(a, p->closer->group) : NULL;
+            if (group == NULL || group->watch != p->watch || group->link != p->link) {
+                part_leave(a, p);
+            } else {
+                p->settled = is_settled(a, p, group->group);
+            }
+        }
+        feed_set_due(a, f);
+    }
+    LIST_FOREACH (f, &a->feeds, of_all) { /* no part has the closer of an ended group any more */
+        feed_place(a, f);
+    }
+    for (size_t i = 0; i < a->streams.capacity; i++) {
+        if (a->streams.slots[i].id != 0) {
+            stream_set_ready(a, a->streams.slots[i].call);
+        }
+    }
+}
+
+/* ---- responses of groups ---------------------------------------------------------------------------------- */
+
+/* The newest revision in the events of a response. */
+static int64_t last_revision(const struct watch_batch *b, const struct watch_response *r)
+{
+    return change_revision(b->events.items[b->refs[r->ref_first + r->ref_count - 1]].change);
+}
+
+static void part_reached(struct multi_actor *a, struct multi_part *p, int64_t revision)
+{
+    p->through = revision > p->through ? revision : p->through;
+    a->known = revision > a->known ? revision : a->known;
+    part_check_closing(a, p, p->through);
+}
+
+/* Whether the events of the part can go to its client as they are. */
+static bool passes_on(const struct multi_part *p)
+{
+    const struct multi_feed *f = p->feed;
+    return f->part_count == 1 && p->first == NULL && f->first == NULL && LIST_FIRST(&f->watchers)->stream->limit == 0;
+}
+
+/* The response goes on under the client's names. */
+static void pass_on(struct multi_actor *a, struct multi_part *p, const struct watch_batch *b, struct watch_response *r)
+{
+    struct multi_watcher *w = LIST_FIRST(&p->feed->watchers);
+    r->revision = w->told = p->feed->through = last_revision(b, r);
+    r->stream = w->stream->number;
+    r->watch_id = w->id;
+    stream_owes(a, w->stream, p->number, r->cost);
+    w->quiet = false;
+    part_reached(a, p, r->revision);
+    if (p->feed->waits) {
+        feed_set_due(a, p->feed);
+    }
+}
+
+static bool is_moved(const struct watch_response *r)
+{
+    return r->cancel_reason != NULL && strcmp(r->cancel_reason, WATCH_REASON_MOVED) == 0;
+}
+
+/* Frees the feed. A watcher that is already past the compaction goes on with another one. */
+static void feed_cancel(struct multi_actor *a, struct multi_feed *f, const struct watch_response *r)
+{
+    for (struct multi_watcher *w; (w = LIST_FIRST(&f->watchers)) != NULL;) {
+        detach(w);
+        if (r->compact_revision > 0 && w->through + 1 >= r->compact_revision) {
+            watcher_set_hungry(w, true);
+            stream_set_ready(a, w->stream);
+        } else {
+            watcher_cancel(a, w, r->cancel_reason, r->compact_revision);
+        }
+    }
+    feed_end(a, f);
+}
+
+/* The group cancels by the last revision that it has sent to the part. A closing may have shown that the part is further. */
+static bool is_past_compaction(const struct multi_part *p, const struct watch_response *r)
+{
+    return r->compact_revision > 0 && p->through + 1 >= r->compact_revision;
+}
+
+/* Any other response. The feed may end. */
+static void take_response(struct multi_actor *a, struct multi_part *p, const struct watch_batch *b,
+                          const struct watch_response *r)
+{
+    struct multi_feed *f = p->feed;
+    switch (r->kind) {
+    case WATCH_RESPONSE_EVENTS:
+        part_hold(p, b, r);
+        part_reached(a, p, last_revision(b, r));
+        f->since = a->turn;
+        feed_set_due(a, f);
+        return; /* they are acknowledged when they are joined */
+    case WATCH_RESPONSE_PROGRESS:
+        part_check_closing(a, p, r->revision);
+        break;
+    case WATCH_RESPONSE_TAKEN:
+        p->asked = false;
+        if (p->closing.turn != 0) {
+            p->retry = true;
+            multi_retry_soon(a);
+        }
+        return;
+    case WATCH_RESPONSE_CANCELED:
+    case WATCH_RESPONSE_REFUSED:
+        if (is_moved(r) || is_past_compaction(p, r)) {
+            p->through = is_moved(r) && r->revision > p->through ? r->revision : p->through;
+            part_leave(a, p);
+            feed_set_due(a, f);
+            multi_retry_soon(a); /* the map may have changed already, or the replica lags */
+        } else {
+            feed_cancel(a, f, r);
+        }
+        return;
+    case WATCH_RESPONSE_CREATED: /* a cancellation for its first revision would follow at once */
+        p->resumes = f->accepted = true;
+        break;
+    }
+    part_ack(p, r->cost);
+}
+
+/* Each client actor gets the events with its own responses. A relay has the responses for all of them in one batch. */
+static void send_to_clients(struct multi_actor *a, struct client_watch *m)
+{
+    struct watch_batch *b = m->batch;
+    while (b->response_count > 0) {
+        size_t client = REQUEST_CLIENT_OF(b->responses[0].stream);
+        size_t own = 0;
+        for (size_t i = 0; i < b->response_count; i++) {
+            own += REQUEST_CLIENT_OF(b->responses[i].stream) == client ? 1 : 0;
+        }
+        if (own == b->response_count) {
+            ACTOR_SEND(a->links->clients[client], m);
+            return;
+        }
+        struct client_watch *copy = MSG_NEW(struct client_watch, CLIENT_WATCH, release_client_watch);
+        copy->batch = watch_batch_copy(b);
+        copy->batch->response_count = 0;
+        size_t left = 0;
+        for (size_t i = 0; i < b->response_count; i++) {
+            bool its = REQUEST_CLIENT_OF(b->responses[i].stream) == client;
+            *(its ? &copy->batch->responses[copy->batch->response_count++] : &b->responses[left++]) = b->responses[i];
+        }
+        b->response_count = left;
+        ACTOR_SEND(a->links->clients[client], copy);
+    }
+    MSG_FREE(m);
+}
+
+void multi_watch_take(struct multi_actor *a, struct client_watch *m)
+{
+    struct watch_batch *b = m->batch;
+    size_t kept = 0;
+    multi_outputs_send(a); /* what was said before */
+    for (size_t i = 0; i < b->response_count; i++) {
+        struct watch_response *r = &b->responses[i];
+        struct multi_part *p = pending_find(&a->parts, r->stream);
+        if (p == NULL) {
+            continue; /* the feed has ended */
+        }
+        if (r->kind == WATCH_RESPONSE_EVENTS && passes_on(p)) {
+            pass_on(a, p, b, r);
+            b->responses[kept++] = *r;
+        } else {
+            take_response(a, p, b, r);
+        }
+    }
+    b->response_count = kept;
+    send_to_clients(a, m);
+}
+
+uint64_t multi_watch_held_bytes(const struct multi_actor *a)
+{
+    uint64_t bytes = a->chunk_bytes;
+    for (size_t i = 0; i < a->parts.capacity; i++) {
+        const struct multi_part *p = a->parts.slots[i].id != 0 ? a->parts.slots[i].call : NULL;
+        for (const struct held_events *h = p != NULL ? p->first : NULL; h != NULL; h = h->next) {
+            bytes += event_block_bytes(&h->events.events) + event_block_bytes(&h->events.previous);
+        }
+    }
+    return bytes;
+}

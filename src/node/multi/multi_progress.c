@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * multi_progress.c: tells clients the progress of their watches. Read multi_watch.h first.
+ *
+ * A client resumes after the revision of a note. So the note must not be above an event that a watcher lacks, and not below one
+ * that it has had. A note for a whole stream needs one revision that fits all of its watchers:
+ *
+ *  1. Watcher A has had an event of revision 20. The group of watcher B is closed only at 18.
+ *  2. The stream gets the *limit* 20, so later events wait. Otherwise A would always be ahead.
+ *  3. B reaches 20. The client gets the note, and the events go on.
+ *
+ * If the group of B stops answering at step 3, the limit ends after a moment, and the search for a note begins again.
+ */
+#include "multi_watch.h"
+
+#define LIMIT_US_MAX UINT64_C(1000000)
+
+static void tell(struct multi_actor *a, struct multi_stream *s, int64_t watch_id, int64_t revision)
+{
+    struct watch_response *r = multi_respond(a, s, WATCH_RESPONSE_PROGRESS, watch_id, revision);
+    r->cost = WATCH_RESPONSE_COST;
+    stream_owes(a, s, 0, r->cost);
+}
+
+/* The watcher has all events that the cluster had before this turn. */
+static bool is_fresh(const struct multi_watcher *w, uint64_t turn)
+{
+    return w->feed != NULL && w->feed->closed_turn >= turn && watcher_through(w) >= w->feed->closed;
+}
+
+/* A watcher that begins in the future is through a revision that does not exist yet. As in etcd, it gets no note. */
+static int64_t progress_of(const struct multi_actor *a, const struct multi_watcher *w)
+{
+    return watcher_through(w) < a->known ? watcher_through(w) : a->known;
+}
+
+void watcher_tell_progress(struct multi_actor *a, struct multi_watcher *w)
+{
+    if (w->progress_turn == 0 || w->stream->limit != 0 || !is_fresh(w, w->progress_turn)) {
+        return;
+    }
+    w->progress_turn = 0;
+    if (progress_of(a, w) >= w->told && stream_has_room(a, w->stream)) {
+        w->told = progress_of(a, w);
+        tell(a, w->stream, w->id, w->told);
+    }
+}
+
+/* ---- streams ------------------------------------------------------------------------------------------ */
+
+static void set_limit(struct multi_actor *a, struct multi_stream *s, int64_t revision)
+{
+    struct multi_watcher *w = NULL;
+    s->limit = revision;
+    LIST_FOREACH (w, &s->watchers, of_stream) {
+        if (w->feed != NULL && watcher_through(w) < revision) {
+            feed_need(a, w->feed, revision);
+        }
+    }
+    stream_set_ready(a, s); /* for its hungry watchers */
+    if (revision != 0 && a->limits_end.place == DEADLINE_NONE) {
+        deadlines_set(&a->deadlines, &a->limits_end, a->now_us + LIMIT_US_MAX);
+    }
+}
+
+void stream_want_progress(struct multi_actor *a, struct multi_stream *s)
+{
+    struct multi_watcher *w = NULL;
+    s->progress_again = s->progress_turn != 0;
+    if (s->progress_again || LIST_EMPTY(&s->watchers)) {
+        return;
+    }
+    s->progress_turn = a->turn + 1;
+    LIST_FOREACH (w, &s->watchers, of_stream) {
+        if (w->feed != NULL) {
+            feed_want_turn(a, w->feed, s->progress_turn);
+        }
+    }
+}
+
+/* The search for a note is over. */
+static void conclude(struct multi_actor *a, struct multi_stream *s)
+{
+    s->progress_turn = 0;
+    if (s->limit != 0) {
+        set_limit(a, s, 0);
+    }
+    if (s->progress_again) {
+        stream_want_progress(a, s);
+    }
+}
+
+void stream_tell_progress(struct multi_actor *a, struct multi_stream *s)
+{
+    struct multi_watcher *w = NULL;
+    int64_t least = a->known;
+    int64_t told = 0;
+    if (s->progress_turn == 0) {
+        return;
+    }
+    LIST_FOREACH (w, &s->watchers, of_stream) {
+        if (s->limit == 0 && !is_fresh(w, s->progress_turn)) {
+            return;
+        }
+        least = progress_of(a, w) < least ? progress_of(a, w) : least;
+        told = w->told > told ? w->told : told;
+    }
+    if (least < told && told <= a->known) {
+        if (told > s->limit) {
+            set_limit(a, s, told);
+        }
+        return;
+    }
+    if (told <= a->known && !LIST_EMPTY(&s->watchers) && stream_has_room(a, s)) {
+        LIST_FOREACH (w, &s->watchers, of_stream) {
+            w->told = least;
+        }
+        tell(a, s, -1, least);
+    }
+    conclude(a, s);
+}
+
+void multi_watch_end_limits(struct multi_actor *a)
+{
+    for (size_t i = 0; i < a->streams.capacity; i++) {
+        struct multi_stream *s = a->streams.slots[i].id != 0 ? a->streams.slots[i].call : NULL;
+        if (s != NULL && s->limit != 0) {
+            s->progress_again = true;
+            conclude(a, s);
+        }
+    }
+}
+
+/* ---- notifications ------------------------------------------------------------------------------------ */
+
+void multi_progress_later(struct multi_actor *a)
+{
+    deadlines_set(&a->deadlines, &a->progress, a->now_us + (uint64_t)a->config.watch.progress_interval_ms * 1000);
+}
+
+/* As in etcd, tell the progress of watchers that have had no event for a while and asked for that. */
+void multi_watch_tick(struct multi_actor *a)
+{
+    struct multi_feed *f = NULL;
+    struct multi_watcher *w = NULL;
+    LIST_FOREACH (f, &a->feeds, of_all) {
+        LIST_FOREACH (w, &f->watchers, of_feed) {
+            if (w->request->progress_notify && w->quiet) {
+                w->progress_turn = w->progress_turn != 0 ? w->progress_turn : a->turn + 1;
+                feed_want_turn(a, f, w->progress_turn);
+            }
+            w->quiet = true;
+        }
+    }
+    if (a->notified_count > 0) {
+        multi_progress_later(a);
+    }
+}

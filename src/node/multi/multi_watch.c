@@ -1,0 +1,443 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* multi_watch.c: streams and watchers of clients, their requests, and the responses for them. Read multi_watch.h first. */
+#include "multi_watch.h"
+
+#include "node/watch/watch_index.h"
+
+#include <string.h>
+
+/* ---- responses ---------------------------------------------------------------------------------------- */
+
+static void output_send(struct multi_actor *a, size_t client)
+{
+    struct watch_batch *b = a->outputs[client].batch;
+    if (b == NULL || b->response_count == 0) {
+        return;
+    }
+    struct client_watch *m = MSG_NEW(struct client_watch, CLIENT_WATCH, release_client_watch);
+    m->batch = b;
+    a->outputs[client] = (struct multi_output){0};
+    ACTOR_SEND(a->links->clients[client], m);
+}
+
+void multi_outputs_send(struct multi_actor *a)
+{
+    for (size_t i = 0; i < a->links->client_count; i++) {
+        output_send(a, i);
+    }
+}
+
+static struct watch_batch *batch_of(struct multi_output *out)
+{
+    out->batch = out->batch != NULL ? out->batch : mem_zalloc(sizeof(*out->batch));
+    return out->batch;
+}
+
+struct multi_output *multi_output(struct multi_actor *a, size_t client)
+{
+    struct multi_output *out = &a->outputs[client];
+    if (out->batch != NULL && out->batch->events.bytes.size >= MULTI_RESPONSE_BYTES) {
+        output_send(a, client);
+    }
+    (void)batch_of(out);
+    return out;
+}
+
+struct watch_response *multi_respond(struct multi_actor *a, const struct multi_stream *s, enum watch_response_kind kind,
+                                     int64_t watch_id, int64_t revision)
+{
+    struct watch_batch *b = batch_of(&a->outputs[s->client]);
+    ARRAY_RESERVE(b->responses, b->response_capacity, b->response_count + 1);
+    struct watch_response *r = &b->responses[b->response_count++];
+    *r = (struct watch_response){.stream = s->number, .kind = kind, .watch_id = watch_id, .revision = revision};
+    r->ref_first = b->ref_count;
+    return r;
+}
+
+static void refuse(struct multi_actor *a, const struct multi_stream *s, const char *reason)
+{
+    multi_respond(a, s, WATCH_RESPONSE_REFUSED, -1, a->known > 1 ? a->known : 1)->cancel_reason = reason;
+}
+
+static void taken(struct multi_actor *a, const struct multi_stream *s)
+{
+    (void)multi_respond(a, s, WATCH_RESPONSE_TAKEN, 1, 0);
+}
+
+/* ---- acknowledgements --------------------------------------------------------------------------------- */
+
+static void acks_send(const struct multi_actor *a, struct watermark_query *c)
+{
+    const struct group_actors *group = c->ack_count > 0 ? multi_group(a, c->group) : NULL;
+    if (group != NULL) {
+        struct watch_ack *m = msg_new(sizeof(*m) + c->ack_count * sizeof(m->items[0]), WATCH_ACK, NULL);
+        m->group = group->group;
+        m->count = c->ack_count;
+        memcpy(m->items, c->acks, c->ack_count * sizeof(m->items[0]));
+        ACTOR_SEND(group->watch, m);
+    }
+    c->ack_count = 0;
+}
+
+void stream_owes(struct multi_actor *a, struct multi_stream *s, uint64_t number, uint64_t cost)
+{
+    struct owed *last = s->owed_count > 0 ? &s->owed[s->owed_first + s->owed_count - 1] : NULL;
+    s->in_flight += cost;
+    a->in_flight += cost;
+    if (last != NULL && last->number == number) {
+        last->cost += cost;
+        return;
+    }
+    ASSERT(s->owed_capacity == 0 ? s->owed_first == 0 : s->owed != NULL);
+    QUEUE_RESERVE(s->owed, s->owed_first, s->owed_count, s->owed_capacity);
+    ASSERT(s->owed != NULL);
+    s->owed[s->owed_first + s->owed_count++] = (struct owed){.number = number, .cost = cost};
+}
+
+bool stream_has_room(const struct multi_actor *a, const struct multi_stream *s)
+{
+    return s->in_flight < WATCH_STREAM_SHARE ||
+           (s->in_flight < a->config.watch.stream_bytes_max && a->in_flight < a->config.watch.bytes_max);
+}
+
+/* Responses are acknowledged in the order in which they were sent. */
+static void stream_acked(struct multi_actor *a, struct multi_stream *s, uint64_t cost)
+{
+    ASSERT(cost <= s->in_flight);
+    s->in_flight -= cost;
+    a->in_flight -= cost;
+    while (cost > 0) {
+        struct owed *first = &s->owed[s->owed_first];
+        uint64_t part = first->cost < cost ? first->cost : cost;
+        part_ack(pending_find(&a->parts, first->number), part);
+        first->cost -= part;
+        cost -= part;
+        if (first->cost == 0) {
+            s->owed_first++;
+            s->owed_count--;
+        }
+    }
+    s->owed_first = s->owed_count == 0 ? 0 : s->owed_first;
+    if (!TAILQ_EMPTY(&s->hungry)) {
+        stream_set_ready(a, s);
+    }
+}
+
+void multi_watch_ack(struct multi_actor *a, const struct watch_ack *m)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        struct multi_stream *s = pending_find(&a->streams, m->items[i].stream);
+        if (s != NULL) {
+            stream_acked(a, s, m->items[i].cost);
+        }
+    }
+}
+
+/* ---- watchers ----------------------------------------------------------------------------------------- */
+
+static int id_order(const void *left, const void *right)
+{
+    int64_t a = *(const int64_t *)left;
+    int64_t b = *(const int64_t *)right;
+    return (a > b) - (a < b);
+}
+
+static struct multi_watcher *watcher_find(const struct multi_stream *s, int64_t id)
+{
+    void *const *place = tfind(&id, &s->by_id, id_order);
+    return place != NULL ? *place : NULL;
+}
+
+static uint64_t range_bytes(const struct watch_create *m)
+{
+    return m->key.size + m->range_end.size;
+}
+
+int64_t watcher_through(const struct multi_watcher *w)
+{
+    return w->feed != NULL && w->chunk == NULL && w->feed->through > w->through ? w->feed->through : w->through;
+}
+
+void watcher_set_hungry(struct multi_watcher *w, bool hungry)
+{
+    if (hungry && !w->hungry) {
+        TAILQ_INSERT_TAIL(&w->stream->hungry, w, of_hungry);
+    } else if (!hungry && w->hungry) {
+        TAILQ_REMOVE(&w->stream->hungry, w, of_hungry);
+    }
+    w->hungry = hungry;
+}
+
+/* The revision up to which the watcher has everything, for a response without events. It exists already. */
+static int64_t header_of(const struct multi_actor *a, const struct multi_watcher *w)
+{
+    int64_t revision = watcher_through(w) < a->known ? watcher_through(w) : a->known;
+    return revision > 1 ? revision : 1;
+}
+
+/* The request moves. */
+static void watcher_create(struct multi_actor *a, struct multi_stream *s, struct watch_create *request)
+{
+    struct multi_watcher *w = mem_zalloc(sizeof(*w));
+    w->stream = s;
+    w->request = request;
+    w->through = w->told = request->start_revision != 0 ? request->start_revision - 1 : a->known;
+    w->accepted = request->start_revision == 0 || request->handed_over;
+    w->id = request->watch_id;
+    while (request->watch_id == 0 && !request->handed_over && watcher_find(s, w->id = s->next_id++) != NULL) {}
+    const void *place = tsearch(w, &s->by_id, id_order);
+    ASSERT(place != NULL);
+    LIST_INSERT_HEAD(&s->watchers, w, of_stream);
+    a->watcher_count++;
+    a->watcher_bytes += range_bytes(request);
+    if (request->progress_notify && a->notified_count++ == 0) {
+        multi_progress_later(a);
+    }
+    feed_join(a, w);
+    if (!request->handed_over) {
+        (void)multi_respond(a, s, WATCH_RESPONSE_CREATED, w->id, header_of(a, w));
+    }
+}
+
+/* It has no feed. */
+static void watcher_free(struct multi_actor *a, struct multi_watcher *w)
+{
+    watcher_set_hungry(w, false);
+    (void)tdelete(w, &w->stream->by_id, id_order);
+    LIST_REMOVE(w, of_stream);
+    a->watcher_count--;
+    a->watcher_bytes -= range_bytes(w->request);
+    a->notified_count -= w->request->progress_notify ? 1 : 0;
+    MSG_FREE(w->request);
+    mem_free(w);
+}
+
+void watcher_cancel(struct multi_actor *a, struct multi_watcher *w, const char *reason, int64_t compact_revision)
+{
+    int64_t revision = compact_revision != 0 ? 0 : header_of(a, w); /* as in etcd */
+    struct watch_response *r = multi_respond(a, w->stream, WATCH_RESPONSE_CANCELED, w->id, revision);
+    r->cancel_reason = reason;
+    r->compact_revision = compact_revision;
+    stream_set_ready(a, w->stream);
+    if (w->feed != NULL) {
+        feed_leave(a, w);
+    }
+    watcher_free(a, w);
+}
+
+/* ---- streams ------------------------------------------------------------------------------------------ */
+
+static struct multi_stream *stream_of(struct multi_actor *a, uint64_t number)
+{
+    struct multi_stream *s = pending_find(&a->streams, number);
+    size_t client = REQUEST_CLIENT_OF(number);
+    if (s == NULL && client < a->links->client_count) {
+        s = mem_zalloc(sizeof(*s));
+        s->number = number;
+        s->client = client;
+        TAILQ_INIT(&s->hungry);
+        pending_add(&a->streams, number, s);
+    }
+    return s;
+}
+
+void stream_set_ready(struct multi_actor *a, struct multi_stream *s)
+{
+    if (!s->ready) {
+        s->ready = true;
+        TAILQ_INSERT_TAIL(&a->ready, s, of_ready);
+    }
+}
+
+/* Its watchers have no feeds. */
+static void stream_free(struct multi_actor *a, struct multi_stream *s)
+{
+    for (struct multi_watcher *w = LIST_FIRST(&s->watchers), *next = NULL; w != NULL; w = next) {
+        next = LIST_NEXT(w, of_stream);
+        watcher_free(a, w);
+    }
+    if (s->ready) {
+        TAILQ_REMOVE(&a->ready, s, of_ready);
+    }
+    if (s->begins) {
+        LIST_REMOVE(s, of_beginning);
+    }
+    for (size_t i = 0; i < s->deferred_count; i++) {
+        msg_free_base(&s->deferred[s->deferred_first + i].request);
+    }
+    a->in_flight -= s->in_flight;
+    mem_free(s->deferred);
+    mem_free(s->owed);
+    mem_free(s);
+}
+
+static void stream_end(struct multi_actor *a, struct multi_stream *s)
+{
+    struct multi_watcher *w = NULL;
+    LIST_FOREACH (w, &s->watchers, of_stream) {
+        if (w->feed != NULL) {
+            feed_leave(a, w);
+        }
+    }
+    (void)pending_take(&a->streams, s->number);
+    stream_free(a, s);
+}
+
+/* The hungry watchers take turns while the stream has room. One that stays hungry comes last. */
+static void serve_hungry(struct multi_actor *a, struct multi_stream *s)
+{
+    const struct multi_watcher *first_again = NULL;
+    for (struct multi_watcher *w; (w = TAILQ_FIRST(&s->hungry)) != first_again && stream_has_room(a, s);) {
+        watcher_set_hungry(w, false);
+        if (w->feed == NULL) {
+            feed_join(a, w);
+        } else if (watcher_can_take(a, w)) {
+            watcher_deliver(a, w);
+            feed_set_due(a, w->feed);
+        } else {
+            watcher_set_hungry(w, true);
+        }
+        first_again = first_again == NULL && w->hungry ? w : first_again;
+    }
+}
+
+/* ---- requests of clients -------------------------------------------------------------------------------- */
+
+static const char *refusal_of(const struct multi_actor *a, const struct multi_stream *s, const struct watch_create *m)
+{
+    if (m->start_revision < 0) {
+        return WATCH_REASON_COMPACTED;
+    }
+    if (watch_range_is_empty(bytes_view(&m->key), bytes_view(&m->range_end))) {
+        return WATCH_REASON_EMPTY;
+    }
+    if (m->watch_id != 0 && watcher_find(s, m->watch_id) != NULL) {
+        return WATCH_REASON_DUPLICATE;
+    }
+    if (a->watcher_count >= a->config.watchers_max || a->watcher_bytes + range_bytes(m) > a->config.watch.bytes_max) {
+        return WATCH_REASON_TOO_MANY;
+    }
+    return NULL;
+}
+
+static void take_request(struct multi_actor *a, struct multi_stream *s, struct msg *m)
+{
+    const char *reason = m->kind == WATCH_CREATE ? refusal_of(a, s, (const struct watch_create *)m) : NULL;
+    if (reason != NULL) {
+        refuse(a, s, reason);
+    } else if (m->kind == WATCH_CREATE) {
+        watcher_create(a, s, (struct watch_create *)m);
+        return;
+    } else if (m->kind == WATCH_CANCEL) {
+        struct multi_watcher *w = watcher_find(s, ((const struct watch_request *)m)->watch_id);
+        if (w != NULL) {
+            watcher_cancel(a, w, NULL, 0);
+        }
+        taken(a, s);
+    } else {
+        stream_want_progress(a, s);
+        taken(a, s);
+    }
+    msg_free_base(&m);
+}
+
+static void take_over(struct multi_actor *a, struct multi_stream *s, struct watch_create *m)
+{
+    if (m->start_revision != 0) {
+        watcher_create(a, s, m);
+        return;
+    }
+    s->next_id = m->watch_id;
+    if (m->in_flight > 0) {
+        stream_owes(a, s, 0, m->in_flight);
+    }
+    MSG_FREE(m);
+}
+
+/* One answer of a group gives all watchers that came before its question their first revision. */
+static void take_deferred(struct multi_actor *a, struct multi_stream *s)
+{
+    while (s->deferred_count > 0 && a->groups != NULL && a->groups->map.count > 0) {
+        const struct deferred next = s->deferred[s->deferred_first];
+        if (next.request->kind == WATCH_CREATE && ((const struct watch_create *)next.request)->start_revision == 0 &&
+            !stream_knows_present(a, s, next.turn)) {
+            return;
+        }
+        s->deferred_first = --s->deferred_count > 0 ? s->deferred_first + 1 : 0;
+        take_request(a, s, next.request);
+    }
+}
+
+/* Requests that wait are limited, because a client has at most WATCH_REQUESTS_MAX in progress. */
+void multi_watch_request(struct multi_actor *a, struct msg *m)
+{
+    uint64_t number =
+        m->kind == WATCH_CREATE ? ((const struct watch_create *)m)->stream : ((const struct watch_request *)m)->stream;
+    if (m->kind == WATCH_STREAM_CLOSED) {
+        struct multi_stream *closed = pending_find(&a->streams, number);
+        if (closed != NULL) {
+            stream_end(a, closed);
+        }
+        msg_free_base(&m);
+        return;
+    }
+    struct multi_stream *s = stream_of(a, number);
+    if (s == NULL) {
+        msg_free_base(&m);
+    } else if (m->kind == WATCH_CREATE && ((const struct watch_create *)m)->handed_over) {
+        take_over(a, s, (struct watch_create *)m);
+    } else {
+        QUEUE_RESERVE(s->deferred, s->deferred_first, s->deferred_count, s->deferred_capacity);
+        s->deferred[s->deferred_first + s->deferred_count++] = (struct deferred){.request = m, .turn = a->turn};
+        stream_set_ready(a, s);
+    }
+}
+
+/* ---- rounds --------------------------------------------------------------------------------------------- */
+
+void multi_watch_flush(struct multi_actor *a)
+{
+    while (!TAILQ_EMPTY(&a->due) || !TAILQ_EMPTY(&a->ready)) {
+        struct multi_feed *f = TAILQ_FIRST(&a->due);
+        struct multi_stream *s = TAILQ_FIRST(&a->ready);
+        if (f != NULL) {
+            TAILQ_REMOVE(&a->due, f, of_due);
+            f->due = false;
+            feed_advance(a, f);
+            continue;
+        }
+        TAILQ_REMOVE(&a->ready, s, of_ready);
+        s->ready = false;
+        stream_tell_progress(a, s);
+        serve_hungry(a, s);
+        take_deferred(a, s);
+    }
+    multi_outputs_send(a);
+    for (size_t i = 0; i < a->closer_count; i++) {
+        acks_send(a, &a->closers[i]);
+    }
+}
+
+void multi_watch_free(struct multi_actor *a)
+{
+    for (struct multi_feed *f = LIST_FIRST(&a->feeds), *next = NULL; f != NULL; f = next) {
+        next = LIST_NEXT(f, of_all);
+        feed_free(a, f);
+    }
+    for (size_t i = 0; i < a->streams.capacity; i++) {
+        if (a->streams.slots[i].id != 0) {
+            stream_free(a, a->streams.slots[i].call);
+        }
+    }
+    for (size_t i = 0; i < CLIENTS_MAX; i++) {
+        watch_batch_free(&a->outputs[i].batch);
+    }
+    for (size_t i = 0; i < a->closer_count; i++) {
+        mem_free(a->closers[i].acks);
+    }
+    pending_free(&a->streams);
+    pending_free(&a->parts);
+    deadlines_clear(&a->deadlines, &a->retry);
+    deadlines_clear(&a->deadlines, &a->progress);
+    deadlines_clear(&a->deadlines, &a->limits_end);
+}

@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * multi_watch.h: watches of clients in a partitioned cluster, shared by these files:
+ *
+ *   multi_watch.c     streams and watchers: requests of clients, responses for them, acknowledgements
+ *   multi_feed.c      feeds and their parts: which watchers share one, and the responses of groups
+ *   multi_merge.c     joins the events of several groups, and gives them to the watchers
+ *   multi_watermark.c   finds out up to which revision a group has told all of its events
+ *   multi_progress.c  progress notes
+ *
+ * A watcher gets its events from a *feed*. A feed has a *part* in each group that has keys of its range. A part is a watcher of
+ * the group's watch actor, alone on a stream of its own. If there is only one part, the feed has one watcher, and events go to
+ * its client as they come. Otherwise they are *held* until all other groups have told their events up to the same revision.
+ * They are then joined into *chunks* of whole revisions. Watchers with the same range and filters share such a feed.
+ *
+ * A group is *closed* at a revision if it changes nothing at or below it any more. Groups are asked for it only while events
+ * are held, or while a client wants to know its progress:
+ *
+ *   1. QUERY_REVISION gives a revision C at which the group is closed, and the group's own newest revision (C may belong to
+ *      another group).
+ *   2. A part that has got everything up to the own newest revision has everything up to C. If the part's last event is
+ *      older, WATCH_PROGRESS asks the watch actor how far it is.
+ *
+ * A part *leaves* its group when its keys or the replica do. It is then cut at the bounds of the map, and each piece begins
+ * again after `through`. The other group has the history of the keys, so no event is lost.
+ *
+ * Memory: the group's watch actor charges what it has sent to a part until it is acknowledged, and stops at a limit. So if
+ * one group is silent, the others stop for the feeds that need it, and read the rest from history later (trap 15 of
+ * partitions). A feed makes a chunk only when one of its watchers can take it. A watcher that is more than
+ * watch.stream_bytes_max behind loses its feed, and gets another one when its client reads again.
+ *
+ * Invariants
+ *  1. A client gets the responses to its requests on one stream in the order of the requests. While a watcher waits for its
+ *     first revision, later requests on its stream wait, too.
+ *  2. Every event of a part at or below part->through has arrived. `through` only rises.
+ *  3. A feed is in a->waiting while it waits for a group or for a map.
+ *  4. No progress note is below an event or a note that one of its watchers has had. Clients resume after it.
+ */
+#ifndef HOLDFAST_MULTI_WATCH_H
+#define HOLDFAST_MULTI_WATCH_H
+
+#include "multi_state.h"
+
+#define entry search_entry /* this header has a struct entry of its own */
+#include <search.h>
+#undef entry
+
+/* Numbers of parts' streams. The upper bits are those of a client, so that a group's watch actor puts all parts of one
+ * client into one batch. This bit separates them from the client's own numbers. */
+#define PART_NUMBER(client, counter) (REQUEST_ID((client), (counter)) | WATCH_STREAM_OF_MULTI)
+
+#define MULTI_RESPONSE_BYTES (1 << 20) /* a batch for a client actor is sent when it has this size */
+
+LIST_HEAD(multi_watchers, multi_watcher);
+
+/* Events of a group that are held, from one or a few of its responses. */
+struct held_events {
+    struct held_events *next;
+    struct watch_batch events;
+    size_t at;     /* the next one to join */
+    uint64_t cost; /* to be acknowledged when all are joined */
+};
+
+/* Joined events, kept until all watchers of the feed have them. */
+struct chunk {
+    struct chunk *next;
+    struct watch_batch events;
+    uint64_t number, bytes;
+    size_t readers; /* watchers that get it next */
+};
+
+/* A closed revision that does not count yet, because the part may lack events. */
+struct closing {
+    int64_t revision;
+    int64_t own;   /* it counts when the part has everything up to this revision */
+    uint64_t turn; /* when the group was asked; 0: there is none */
+};
+
+struct multi_part {
+    struct multi_feed *feed;
+    uint64_t number;                /* of its stream; 0: it is in no group now. Otherwise: */
+    struct watermark_query *closer; /* names the group */
+    struct actor *watch;            /* has its stream, under this link: */
+    uint64_t link;
+    bool settled; /* by the map, the group has all of its keys, and they are not switching to another one */
+    bool resumes; /* as in struct watch_create */
+    struct bytes key, range_end;
+    uint64_t begun_turn; /* earlier questions may be from before the group had its keys */
+    int64_t through;
+    int64_t closed;       /* the last closed revision that counts */
+    uint64_t closed_turn; /* when the group was asked for it */
+    struct closing closing;
+    bool asked;   /* WATCH_PROGRESS is under way */
+    bool retry;   /* its watch actor was not far enough: ask it again */
+    bool awaited; /* its feed needs another closing */
+    LIST_ENTRY(multi_part) of_closer;
+    struct held_events *first, *last;
+};
+
+struct multi_feed {
+    struct watch_create range; /* only keys and filters; first, because a->shared orders feeds by it */
+    size_t client;             /* of its first watcher */
+    struct multi_watchers watchers;
+    size_t part_count, part_capacity;
+    struct multi_part **parts; /* in the order of their keys */
+    size_t awaited;            /* parts */
+    int64_t through;           /* all events up to here are in chunks, or were delivered */
+    struct chunk *first, *last;
+    uint64_t chunk_bytes;
+
+    int64_t needed;       /* all parts are to reach this revision, although no event waits */
+    uint64_t since;       /* groups must be asked after this turn, to close what is held or needed */
+    uint64_t fresh_turn;  /* all groups are to answer a question with at least this turn; 0: no need */
+    uint64_t closed_turn; /* the least of the parts ... */
+    int64_t closed;       /* ... and their least closed revision */
+
+    bool accepted; /* no group can refuse its first revision any more */
+    bool live;     /* it has reached the present once, so it does not delay other watchers */
+    bool shared;   /* it is in a->shared, in a ring with the other feeds of its range: */
+    struct multi_feed *same_next, *same_previous;
+    bool waits, due;
+    LIST_ENTRY(multi_feed) of_all, of_waiting;
+    TAILQ_ENTRY(multi_feed) of_due;
+};
+
+struct multi_watcher {
+    int64_t id; /* first, because stream->by_id orders watchers by it */
+    struct multi_stream *stream;
+    struct watch_create *request;
+    struct multi_feed *feed; /* NULL: it has lost it, and is hungry */
+    struct chunk *chunk;     /* the next one that it gets; NULL: it has all of its feed */
+    int64_t through;         /* the client has all events up to here, at least: see watcher_through */
+    int64_t told;            /* the client would resume after this revision */
+    bool accepted;           /* as for a feed */
+    bool hungry;             /* it waits until its stream can take more */
+    bool quiet;              /* no event since the last progress tick */
+    uint64_t progress_turn;  /* it wants a note, by answers to questions with at least this turn; 0: no */
+    LIST_ENTRY(multi_watcher) of_stream, of_feed;
+    TAILQ_ENTRY(multi_watcher) of_hungry;
+};
+
+/* A cost that the client has to acknowledge, and the part to which it belongs. */
+struct owed {
+    uint64_t number; /* 0: of this actor itself */
+    uint64_t cost;
+};
+
+/* A request that waits. */
+struct deferred {
+    struct msg *request;
+    uint64_t turn; /* when it came */
+};
+
+struct multi_stream {
+    uint64_t number;
+    size_t client;
+    int64_t next_id;
+    struct multi_watchers watchers;
+    void *by_id; /* a tree of tsearch */
+    TAILQ_HEAD(hungry_watchers, multi_watcher) hungry;
+    struct deferred *deferred; /* a queue */
+    size_t deferred_first, deferred_count, deferred_capacity;
+    bool ready;  /* in a->ready: at the end of the round, see whether it can go on */
+    bool begins; /* in a->beginning: a request waits for the present revision */
+    TAILQ_ENTRY(multi_stream) of_ready;
+    LIST_ENTRY(multi_stream) of_beginning;
+    struct owed *owed; /* a queue */
+    size_t owed_first, owed_count, owed_capacity;
+    uint64_t in_flight;
+    uint64_t progress_turn; /* as for a watcher, but for a note about all of them */
+    bool progress_again;
+    int64_t limit; /* later events wait until that note is told; 0: none wait */
+};
+
+/* ---- multi_watch.c ------------------------------------------------------------------------------------- */
+
+/* A response for the client, to be filled in. It is sent at the end of the round. */
+struct watch_response *multi_respond(struct multi_actor *a, const struct multi_stream *s, enum watch_response_kind kind,
+                                     int64_t watch_id, int64_t revision);
+/* The responses that the client actor gets next. They are sent first if they are many. */
+struct multi_output *multi_output(struct multi_actor *a, size_t client);
+void multi_outputs_send(struct multi_actor *a);
+/* The client will acknowledge this cost. number: of the part to which it belongs; 0: none. */
+void stream_owes(struct multi_actor *a, struct multi_stream *s, uint64_t number, uint64_t cost);
+bool stream_has_room(const struct multi_actor *a, const struct multi_stream *s);
+void stream_set_ready(struct multi_actor *a, struct multi_stream *s);
+void watcher_set_hungry(struct multi_watcher *w, bool hungry);
+/* The client has got all events of the watcher up to this revision. */
+int64_t watcher_through(const struct multi_watcher *w);
+/* Tell the client, and free the watcher. */
+void watcher_cancel(struct multi_actor *a, struct multi_watcher *w, const char *reason, int64_t compact_revision);
+
+/* ---- multi_feed.c -------------------------------------------------------------------------------------- */
+
+/* Give the watcher a feed, or take it away. A feed without watchers is freed. */
+void feed_join(struct multi_actor *a, struct multi_watcher *w);
+void feed_leave(struct multi_actor *a, struct multi_watcher *w);
+/* Begin the parts that are in no group, as far as the map allows. */
+void feed_place(struct multi_actor *a, struct multi_feed *f);
+/* Something has changed for the feed: advance it at the end of the round. */
+void feed_set_due(struct multi_actor *a, struct multi_feed *f);
+/* Deliver what can be delivered, tell progress, and ask groups for what is missing. May free the feed. */
+void feed_advance(struct multi_actor *a, struct multi_feed *f);
+void part_ask_progress(struct multi_part *p);
+/* Return this cost to the group's watch actor at the end of the round. */
+void part_ack(const struct multi_part *p, uint64_t cost);
+/* Without a message to any group. Its watchers stay. */
+void feed_free(struct multi_actor *a, struct multi_feed *f);
+
+/* ---- multi_merge.c ------------------------------------------------------------------------------------- */
+
+/* Hold the events of a response. The batch is borrowed. */
+void part_hold(struct multi_part *p, const struct watch_batch *batch, const struct watch_response *r);
+void part_drop_held(struct multi_part *p);
+/* Join the events that all groups have reached, as far as watchers take them. */
+void feed_deliver(struct multi_actor *a, struct multi_feed *f);
+/* Free the chunks that no watcher needs. */
+void feed_trim(struct multi_actor *a, struct multi_feed *f);
+/* The revision of the newest held event; 0: none is held. */
+int64_t feed_held(const struct multi_feed *f);
+/* Give the watcher the chunks that it lacks, as far as its stream takes them. */
+void watcher_deliver(struct multi_actor *a, struct multi_watcher *w);
+/* Whether its stream takes further events of it now. */
+bool watcher_can_take(const struct multi_actor *a, const struct multi_watcher *w);
+
+/* ---- multi_watermark.c ----------------------------------------------------------------------------------- */
+
+/* Ask the groups for the closings that the feed lacks. */
+void feed_ask_groups(struct multi_actor *a, struct multi_feed *f);
+/* All parts are to reach this revision, which was given out already. */
+void feed_need(struct multi_actor *a, struct multi_feed *f, int64_t revision);
+/* All groups of the feed are to answer a question with at least this turn; 0: nothing. */
+void feed_want_turn(struct multi_actor *a, struct multi_feed *f, uint64_t turn);
+void feed_set_waiting(struct multi_actor *a, struct multi_feed *f, bool waits);
+void part_set_awaited(struct multi_actor *a, struct multi_part *p, bool awaited);
+/* Has the part everything up to its closing now? */
+void part_check_closing(struct multi_actor *a, struct multi_part *p, int64_t revision);
+/* Whether a->known is at least the revision that the cluster had at this turn. If not, the stream becomes ready when it is. */
+bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t turn);
+/* Ask the group again soon, or try again what failed. */
+void multi_retry_soon(struct multi_actor *a);
+
+/* ---- multi_progress.c ---------------------------------------------------------------------------------- */
+
+/* The client wants to know the progress of all watchers of the stream. */
+void stream_want_progress(struct multi_actor *a, struct multi_stream *s);
+/* Tell a wanted note, once it is known. */
+void stream_tell_progress(struct multi_actor *a, struct multi_stream *s);
+void watcher_tell_progress(struct multi_actor *a, struct multi_watcher *w);
+/* Set the time for the next notifications of progress. */
+void multi_progress_later(struct multi_actor *a);
+
+#endif

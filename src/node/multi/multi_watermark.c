@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * multi_watermark.c: asks groups for closed revisions while feeds wait for them. Read multi_watch.h first.
+ *
+ * Each question has a turn. A feed that waits remembers the present turn, and needs an answer to a later question. So
+ * one question serves all feeds, and an answer that is too old for a feed is never used for it. An answer visits only the
+ * parts that wait for its group, and a feed goes on when the last of its parts has one.
+ */
+#include "multi_watch.h"
+
+#define CLOSING_RETRY_US   UINT64_C(5000)    /* until a group or its watch actor is asked again */
+#define CLOSING_TIMEOUT_US UINT64_C(1000000) /* for the answer of a group */
+
+static void retry_at(struct multi_actor *a, uint64_t at_us)
+{
+    if (a->retry.place == DEADLINE_NONE || a->retry.at_us > at_us) {
+        deadlines_set(&a->deadlines, &a->retry, at_us);
+    }
+}
+
+void multi_retry_soon(struct multi_actor *a)
+{
+    retry_at(a, a->now_us + CLOSING_RETRY_US);
+}
+
+/* ---- asking groups ------------------------------------------------------------------------------------ */
+
+static void take_revision(struct multi_actor *a, struct multi_asker *asker, uint64_t step, struct client_reply *reply);
+
+static void closer_ask(struct multi_actor *a, struct watermark_query *c)
+{
+    const struct query q = {.kind = QUERY_REVISION};
+    if (!c->wanted || c->step != 0) {
+        return;
+    }
+    const struct group_actors *group = multi_group(a, c->group);
+    if (group == NULL) {
+        c->wanted = false; /* the feeds ask again when the groups change */
+        return;
+    }
+    c->asker.reply = take_revision;
+    c->turn = ++a->turn;
+    c->until_us = a->now_us + CLOSING_TIMEOUT_US;
+    c->step = multi_ask(a, &c->asker, group, true, &q, NULL, c->until_us);
+    retry_at(a, c->until_us + 1);
+}
+
+static void closer_want(struct multi_actor *a, struct watermark_query *c, uint64_t since)
+{
+    if (c->step != 0 && c->turn > since) {
+        return; /* the answer under way will do */
+    }
+    c->since = since > c->since ? since : c->since;
+    c->wanted = true;
+    closer_ask(a, c);
+}
+
+/* Group 0 is asked, so that a partition without a leader does not delay the other requests of the stream. */
+bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t turn)
+{
+    if (a->answered_turn > turn) {
+        return true;
+    }
+    if (!s->begins) {
+        s->begins = true;
+        LIST_INSERT_HEAD(&a->beginning, s, of_beginning);
+    }
+    closer_want(a, watermark_query(a, GROUP_DEFAULT), turn);
+    return false;
+}
+
+/* ---- parts --------------------------------------------------------------------------------------------- */
+
+void part_set_awaited(struct multi_actor *a, struct multi_part *p, bool awaited)
+{
+    if (awaited == p->awaited) {
+        return;
+    }
+    p->awaited = awaited;
+    if (awaited) {
+        LIST_INSERT_HEAD(&p->closer->parts, p, of_closer);
+        p->feed->awaited++;
+        return;
+    }
+    LIST_REMOVE(p, of_closer);
+    if (--p->feed->awaited == 0) {
+        feed_set_due(a, p->feed);
+    }
+}
+
+void part_check_closing(struct multi_actor *a, struct multi_part *p, int64_t revision)
+{
+    const struct closing *c = &p->closing;
+    if (c->turn == 0 || revision < c->own) {
+        return;
+    }
+    p->through = c->revision > p->through ? c->revision : p->through;
+    p->closed = c->revision;
+    p->closed_turn = c->turn;
+    p->closing = (struct closing){0};
+    p->retry = false;
+    part_set_awaited(a, p, false);
+}
+
+/* The group was closed at this revision. */
+static void part_close(struct multi_actor *a, struct multi_part *p, const struct closing *closing)
+{
+    if (closing->turn <= p->begun_turn || !p->settled) {
+        return; /* it says nothing about these keys (trap 13 of partitions) */
+    }
+    p->closing = *closing;
+    part_check_closing(a, p, p->through);
+    if (p->closing.turn != 0 && !p->asked) {
+        part_ask_progress(p);
+    }
+}
+
+/* ---- feeds --------------------------------------------------------------------------------------------- */
+
+void feed_set_waiting(struct multi_actor *a, struct multi_feed *f, bool waits)
+{
+    if (waits && !f->waits) {
+        LIST_INSERT_HEAD(&a->waiting, f, of_waiting);
+    } else if (!waits && f->waits) {
+        LIST_REMOVE(f, of_waiting);
+    }
+    f->waits = waits;
+}
+
+void feed_need(struct multi_actor *a, struct multi_feed *f, int64_t revision)
+{
+    f->needed = revision > f->needed ? revision : f->needed;
+    f->since = a->turn;
+    feed_set_due(a, f);
+}
+
+void feed_want_turn(struct multi_actor *a, struct multi_feed *f, uint64_t turn)
+{
+    f->fresh_turn = turn > f->fresh_turn ? turn : f->fresh_turn;
+    if (turn != 0) {
+        feed_set_due(a, f);
+    }
+}
+
+void feed_ask_groups(struct multi_actor *a, struct multi_feed *f)
+{
+    int64_t held = feed_held(f);
+    int64_t needed = f->needed > held ? f->needed : held;
+    bool waits = false;
+    for (size_t i = 0; i < f->part_count; i++) {
+        struct multi_part *p = f->parts[i];
+        bool stale = p->closed_turn < f->fresh_turn;
+        uint64_t since = p->through < needed ? f->since : 0;
+        since = stale && f->fresh_turn - 1 > since ? f->fresh_turn - 1 : since;
+        since = p->begun_turn > since ? p->begun_turn : since;
+        bool placed = p->number != 0 && p->settled; /* otherwise it waits for a map, or until its group cancels it */
+        bool awaited = placed && (p->through < needed || stale);
+        part_set_awaited(a, p, awaited);
+        if (awaited && p->closing.turn <= since) { /* otherwise only its watch actor is behind */
+            closer_want(a, p->closer, since);
+        }
+        waits = waits || awaited || !placed;
+    }
+    feed_set_waiting(a, f, waits);
+}
+
+/* ---- answers of groups --------------------------------------------------------------------------------- */
+
+static void take_revision(struct multi_actor *a, struct multi_asker *asker, uint64_t step, struct client_reply *reply)
+{
+    struct watermark_query *c = (struct watermark_query *)(void *)asker;
+    UNUSED(step);
+    c->step = 0;
+    if (reply->error != OK || reply->result->error != OK || reply->result->map_version > a->groups->map.version) {
+        c->wanted = true;
+        multi_retry_soon(a);
+        MSG_FREE(reply);
+        return;
+    }
+    const struct closing closing = {.revision = reply->result->revision, .own = reply->result->count, .turn = c->turn};
+    MSG_FREE(reply);
+    a->known = closing.revision > a->known ? closing.revision : a->known;
+    a->answered_turn = c->turn > a->answered_turn ? c->turn : a->answered_turn;
+    c->wanted = c->wanted && c->turn <= c->since;
+    for (struct multi_part *p = LIST_FIRST(&c->parts), *next = NULL; p != NULL; p = next) {
+        next = LIST_NEXT(p, of_closer);
+        part_close(a, p, &closing);
+    }
+    for (struct multi_stream *s; (s = LIST_FIRST(&a->beginning)) != NULL;) {
+        LIST_REMOVE(s, of_beginning);
+        s->begins = false;
+        stream_set_ready(a, s);
+    }
+    closer_ask(a, c);
+}
+
+void multi_watch_retry(struct multi_actor *a)
+{
+    struct multi_feed *f = NULL;
+    LIST_FOREACH (f, &a->waiting, of_waiting) {
+        feed_place(a, f);
+        feed_set_due(a, f);
+        for (size_t i = 0; i < f->part_count; i++) {
+            if (f->parts[i]->retry) {
+                f->parts[i]->retry = false;
+                part_ask_progress(f->parts[i]);
+            }
+        }
+    }
+    for (size_t i = 0; i < a->closer_count; i++) {
+        struct watermark_query *c = &a->closers[i];
+        if (c->step != 0 && c->until_us < a->now_us) {
+            multi_forget(a, c->step);
+            c->step = 0;
+            c->wanted = true;
+        }
+        c->wanted = c->wanted && (!LIST_EMPTY(&c->parts) || (c->group == GROUP_DEFAULT && !LIST_EMPTY(&a->beginning)));
+        closer_ask(a, c);
+        if (c->step != 0) {
+            retry_at(a, c->until_us + 1);
+        }
+    }
+}
+
+void multi_watch_reach(struct multi_actor *a, int64_t revision)
+{
+    struct multi_feed *f = NULL;
+    LIST_FOREACH (f, &a->feeds, of_all) {
+        feed_need(a, f, revision);
+    }
+}
