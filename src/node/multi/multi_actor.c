@@ -23,20 +23,20 @@ static bool is_unused(const struct multi_actor *a, const struct watermark_query 
 
 struct watermark_query *watermark_query(struct multi_actor *a, uint32_t group)
 {
-    for (size_t i = 0; i < a->closer_count; i++) {
-        if (a->closers[i].group == group) {
-            return &a->closers[i];
+    for (size_t i = 0; i < a->watermark_query_count; i++) {
+        if (a->watermark_queries[i].group == group) {
+            return &a->watermark_queries[i];
         }
     }
     size_t free = 0;
-    while (free < a->closer_count && !is_unused(a, &a->closers[free])) {
+    while (free < a->watermark_query_count && !is_unused(a, &a->watermark_queries[free])) {
         free++;
     }
     ASSERT(free < MULTI_PLACES_MAX);
-    a->closer_count += free == a->closer_count ? 1 : 0;
-    mem_free(a->closers[free].acks);
-    a->closers[free] = (struct watermark_query){.group = group};
-    return &a->closers[free];
+    a->watermark_query_count += free == a->watermark_query_count ? 1 : 0;
+    mem_free(a->watermark_queries[free].acks);
+    a->watermark_queries[free] = (struct watermark_query){.group = group};
+    return &a->watermark_queries[free];
 }
 
 uint64_t multi_step(struct multi_actor *a, struct multi_asker *asker)

@@ -19,7 +19,7 @@
 static void part_request(const struct multi_part *p, enum watch_kind kind)
 {
     struct watch_request *m = MSG_NEW(struct watch_request, kind, NULL);
-    m->group = p->closer->group;
+    m->group = p->query->group;
     m->stream = p->number;
     ACTOR_SEND(p->watch, m);
 }
@@ -32,7 +32,7 @@ void part_ask_progress(struct multi_part *p)
 
 void part_ack(const struct multi_part *p, uint64_t cost)
 {
-    struct watermark_query *c = p != NULL && cost > 0 ? p->closer : NULL;
+    struct watermark_query *c = p != NULL && cost > 0 ? p->query : NULL;
     if (c != NULL) {
         ARRAY_RESERVE(c->acks, c->ack_capacity, c->ack_count + 1);
         c->acks[c->ack_count++] = (struct watch_acked){.stream = p->number, .cost = cost};
@@ -51,8 +51,8 @@ static void part_leave(struct multi_actor *a, struct multi_part *p)
     }
     part_set_awaited(a, p, false);
     p->number = 0;
-    p->closer = NULL;
-    p->closing = (struct closing){0};
+    p->query = NULL;
+    p->candidate = (struct watermark){0};
     p->asked = p->retry = false;
 }
 
@@ -99,11 +99,11 @@ static void part_begin(struct multi_actor *a, struct multi_part *p, const struct
     const struct watch_create *range = &p->feed->range;
     bool understood = group->link == 0 || (a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_3);
     p->number = PART_NUMBER(p->feed->client, ++a->counter);
-    p->closer = watermark_query(a, group->group);
+    p->query = watermark_query(a, group->group);
     p->watch = group->watch;
     p->link = group->link;
     p->settled = true;
-    p->begun_turn = a->turn;
+    p->begun_serial = a->serial;
     pending_add(&a->parts, p->number, p);
     m->group = group->group;
     m->stream = p->number;
@@ -144,8 +144,8 @@ static void share(struct multi_actor *a, struct multi_feed *f)
     f->same_previous = first == f ? f : first->same_previous;
     f->same_previous->same_next = f->same_next->same_previous = f;
     if (first != f && !f->live) { /* so that they become one without waiting for an event */
-        feed_want_turn(a, first, first->live ? 0 : a->turn + 1);
-        feed_want_turn(a, f, a->turn + 1);
+        feed_want_serial(a, first, first->live ? 0 : a->serial + 1);
+        feed_want_serial(a, f, a->serial + 1);
     }
 }
 
@@ -267,8 +267,8 @@ static void attach(struct multi_actor *a, struct multi_watcher *w, struct multi_
 {
     w->feed = f;
     LIST_INSERT_HEAD(&f->watchers, w, of_feed);
-    feed_want_turn(a, f, w->progress_turn);
-    feed_want_turn(a, f, w->stream->progress_turn);
+    feed_want_serial(a, f, w->progress_serial);
+    feed_want_serial(a, f, w->stream->progress_serial);
     if (w->through < w->stream->limit) {
         feed_need(a, f, w->stream->limit);
     }
@@ -309,18 +309,18 @@ void feed_leave(struct multi_actor *a, struct multi_watcher *w)
 void feed_advance(struct multi_actor *a, struct multi_feed *f)
 {
     struct multi_watcher *w = NULL;
-    f->closed_turn = UINT64_MAX;
-    f->closed = INT64_MAX;
+    f->watermark_serial = UINT64_MAX;
+    f->watermark = INT64_MAX;
     for (size_t i = 0; i < f->part_count; i++) {
         const struct multi_part *p = f->parts[i];
-        f->closed_turn = p->closed_turn < f->closed_turn ? p->closed_turn : f->closed_turn;
-        f->closed = p->closed < f->closed ? p->closed : f->closed;
+        f->watermark_serial = p->watermark_serial < f->watermark_serial ? p->watermark_serial : f->watermark_serial;
+        f->watermark = p->watermark < f->watermark ? p->watermark : f->watermark;
     }
-    f->live = f->live || (f->accepted && f->closed_turn != 0);
+    f->live = f->live || (f->accepted && f->watermark_serial != 0);
     feed_deliver(a, f);
     LIST_FOREACH (w, &f->watchers, of_feed) {
         watcher_tell_progress(a, w);
-        if (w->stream->progress_turn != 0) {
+        if (w->stream->progress_serial != 0) {
             stream_set_ready(a, w->stream);
         }
     }
@@ -345,7 +345,7 @@ void multi_watch_groups(struct multi_actor *a)
     LIST_FOREACH (f, &a->feeds, of_all) {
         for (size_t i = 0; i < f->part_count; i++) {
             struct multi_part *p = f->parts[i];
-            const struct group_actors *group = p->number != 0 ? multi_group(a, p->closer->group) : NULL;
+            const struct group_actors *group = p->number != 0 ? multi_group(a, p->query->group) : NULL;
             if (group == NULL || group->watch != p->watch || group->link != p->link) {
                 part_leave(a, p);
             } else {
@@ -354,7 +354,7 @@ void multi_watch_groups(struct multi_actor *a)
         }
         feed_set_due(a, f);
     }
-    LIST_FOREACH (f, &a->feeds, of_all) { /* no part has the closer of an ended group any more */
+    LIST_FOREACH (f, &a->feeds, of_all) { /* no part has the query of an ended group any more */
         feed_place(a, f);
     }
     for (size_t i = 0; i < a->streams.capacity; i++) {
@@ -376,7 +376,7 @@ static void part_reached(struct multi_actor *a, struct multi_part *p, int64_t re
 {
     p->through = revision > p->through ? revision : p->through;
     a->known = revision > a->known ? revision : a->known;
-    part_check_closing(a, p, p->through);
+    part_check_candidate(a, p, p->through);
 }
 
 /* Whether the events of the part can go to its client as they are. */
@@ -421,7 +421,8 @@ static void feed_cancel(struct multi_actor *a, struct multi_feed *f, const struc
     feed_end(a, f);
 }
 
-/* The group cancels by the last revision that it has sent to the part. A closing may have shown that the part is further. */
+/* The group cancels by the last revision that it has sent to the part. A watermark may have moved the part past
+ * the compaction since then. */
 static bool is_past_compaction(const struct multi_part *p, const struct watch_response *r)
 {
     return r->compact_revision > 0 && p->through + 1 >= r->compact_revision;
@@ -436,15 +437,15 @@ static void take_response(struct multi_actor *a, struct multi_part *p, const str
     case WATCH_RESPONSE_EVENTS:
         part_hold(p, b, r);
         part_reached(a, p, last_revision(b, r));
-        f->since = a->turn;
+        f->since = a->serial;
         feed_set_due(a, f);
         return; /* they are acknowledged when they are joined */
     case WATCH_RESPONSE_PROGRESS:
-        part_check_closing(a, p, r->revision);
+        part_check_candidate(a, p, r->revision);
         break;
     case WATCH_RESPONSE_TAKEN:
         p->asked = false;
-        if (p->closing.turn != 0) {
+        if (p->candidate.serial != 0) {
             p->retry = true;
             multi_retry_soon(a);
         }

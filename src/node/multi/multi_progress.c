@@ -2,14 +2,14 @@
 /*
  * multi_progress.c: tells clients the progress of their watches. Read multi_watch.h first.
  *
- * A client resumes after the revision of a note. So the note must not be above an event that a watcher lacks, and not below one
- * that it has had. A note for a whole stream needs one revision that fits all of its watchers:
+ * A client resumes after the revision of a notification. So that revision must not be above an event that a watcher lacks, and
+ * not below one that it has received. A notification for a whole stream needs one revision that fits all of its watchers:
  *
- *  1. Watcher A has had an event of revision 20. The group of watcher B is closed only at 18.
+ *  1. Watcher A has received an event of revision 20. The watermark of the group of watcher B is only 18.
  *  2. The stream gets the *limit* 20, so later events wait. Otherwise A would always be ahead.
- *  3. B reaches 20. The client gets the note, and the events go on.
+ *  3. B reaches 20. The client gets the notification, and the events continue.
  *
- * If the group of B stops answering at step 3, the limit ends after a moment, and the search for a note begins again.
+ * If the group of B stops answering at step 3, the limit ends after LIMIT_US_MAX, and the search begins again.
  */
 #include "multi_watch.h"
 
@@ -22,13 +22,13 @@ static void tell(struct multi_actor *a, struct multi_stream *s, int64_t watch_id
     stream_owes(a, s, 0, r->cost);
 }
 
-/* The watcher has all events that the cluster had before this turn. */
-static bool is_fresh(const struct multi_watcher *w, uint64_t turn)
+/* The watcher has all events that the cluster had before the query with this serial. */
+static bool is_fresh(const struct multi_watcher *w, uint64_t serial)
 {
-    return w->feed != NULL && w->feed->closed_turn >= turn && watcher_through(w) >= w->feed->closed;
+    return w->feed != NULL && w->feed->watermark_serial >= serial && watcher_through(w) >= w->feed->watermark;
 }
 
-/* A watcher that begins in the future is through a revision that does not exist yet. As in etcd, it gets no note. */
+/* A watcher that begins in the future is through a revision that does not exist yet. As in etcd, it gets no notification. */
 static int64_t progress_of(const struct multi_actor *a, const struct multi_watcher *w)
 {
     return watcher_through(w) < a->known ? watcher_through(w) : a->known;
@@ -36,10 +36,10 @@ static int64_t progress_of(const struct multi_actor *a, const struct multi_watch
 
 void watcher_tell_progress(struct multi_actor *a, struct multi_watcher *w)
 {
-    if (w->progress_turn == 0 || w->stream->limit != 0 || !is_fresh(w, w->progress_turn)) {
+    if (w->progress_serial == 0 || w->stream->limit != 0 || !is_fresh(w, w->progress_serial)) {
         return;
     }
-    w->progress_turn = 0;
+    w->progress_serial = 0;
     if (progress_of(a, w) >= w->told && stream_has_room(a, w->stream)) {
         w->told = progress_of(a, w);
         tell(a, w->stream, w->id, w->told);
@@ -66,22 +66,22 @@ static void set_limit(struct multi_actor *a, struct multi_stream *s, int64_t rev
 void stream_want_progress(struct multi_actor *a, struct multi_stream *s)
 {
     struct multi_watcher *w = NULL;
-    s->progress_again = s->progress_turn != 0;
+    s->progress_again = s->progress_serial != 0;
     if (s->progress_again || LIST_EMPTY(&s->watchers)) {
         return;
     }
-    s->progress_turn = a->turn + 1;
+    s->progress_serial = a->serial + 1;
     LIST_FOREACH (w, &s->watchers, of_stream) {
         if (w->feed != NULL) {
-            feed_want_turn(a, w->feed, s->progress_turn);
+            feed_want_serial(a, w->feed, s->progress_serial);
         }
     }
 }
 
-/* The search for a note is over. */
+/* The search for the revision of a notification is over. */
 static void conclude(struct multi_actor *a, struct multi_stream *s)
 {
-    s->progress_turn = 0;
+    s->progress_serial = 0;
     if (s->limit != 0) {
         set_limit(a, s, 0);
     }
@@ -95,11 +95,11 @@ void stream_tell_progress(struct multi_actor *a, struct multi_stream *s)
     struct multi_watcher *w = NULL;
     int64_t least = a->known;
     int64_t told = 0;
-    if (s->progress_turn == 0) {
+    if (s->progress_serial == 0) {
         return;
     }
     LIST_FOREACH (w, &s->watchers, of_stream) {
-        if (s->limit == 0 && !is_fresh(w, s->progress_turn)) {
+        if (s->limit == 0 && !is_fresh(w, s->progress_serial)) {
             return;
         }
         least = progress_of(a, w) < least ? progress_of(a, w) : least;
@@ -146,8 +146,8 @@ void multi_watch_tick(struct multi_actor *a)
     LIST_FOREACH (f, &a->feeds, of_all) {
         LIST_FOREACH (w, &f->watchers, of_feed) {
             if (w->request->progress_notify && w->quiet) {
-                w->progress_turn = w->progress_turn != 0 ? w->progress_turn : a->turn + 1;
-                feed_want_turn(a, f, w->progress_turn);
+                w->progress_serial = w->progress_serial != 0 ? w->progress_serial : a->serial + 1;
+                feed_want_serial(a, f, w->progress_serial);
             }
             w->quiet = true;
         }

@@ -54,15 +54,15 @@ enum multi_deadline {
     MULTI_DEADLINE_JOB,
 };
 
-/* Asks one group for closed revisions, one question at a time, for all feeds (multi_watermark.c). */
+/* Asks one group for its watermark, one query at a time, for all feeds (multi_watermark.c). */
 struct watermark_query {
     struct multi_asker asker;
     uint32_t group;
     uint64_t step;     /* under way; 0: none */
     uint64_t until_us; /* after this time no reply comes */
-    uint64_t turn;     /* of the question under way */
+    uint64_t serial;   /* of the query under way */
     bool wanted;
-    uint64_t since;                             /* the wanted answer belongs to a question after this turn */
+    uint64_t since;                             /* the wanted answer belongs to a query with a greater serial */
     LIST_HEAD(awaited_parts, multi_part) parts; /* that wait for an answer */
     struct watch_acked *acks;                   /* for the group's watch actor, at the end of the round */
     size_t ack_count, ack_capacity;
@@ -103,13 +103,13 @@ struct multi_actor {
     LIST_HEAD(beginning_streams, multi_stream) beginning;
     uint64_t in_flight, chunk_bytes; /* of all streams, and of all feeds */
     size_t watcher_count;
-    uint64_t watcher_bytes; /* of their ranges */
-    size_t notified_count;  /* watchers with progress_notify */
-    uint64_t turn;          /* counts questions for closed revisions */
-    uint64_t answered_turn; /* the last one that has an answer */
-    int64_t known;          /* the newest revision that this actor has heard of */
-    struct watermark_query closers[MULTI_PLACES_MAX];
-    size_t closer_count;
+    uint64_t watcher_bytes;   /* of their ranges */
+    size_t notified_count;    /* watchers with progress_notify */
+    uint64_t serial;          /* of the newest watermark query */
+    uint64_t answered_serial; /* of the newest one that has an answer */
+    int64_t known;            /* the newest revision that this actor has heard of */
+    struct watermark_query watermark_queries[MULTI_PLACES_MAX];
+    size_t watermark_query_count;
     struct deadline retry, progress, limits_end;
     struct multi_output outputs[CLIENTS_MAX];
     struct multi_commit *changes;

@@ -354,13 +354,13 @@ static void take_over(struct multi_actor *a, struct multi_stream *s, struct watc
     MSG_FREE(m);
 }
 
-/* One answer of a group gives all watchers that came before its question their first revision. */
+/* One answer of a group gives all watchers that came before its query their first revision. */
 static void take_deferred(struct multi_actor *a, struct multi_stream *s)
 {
     while (s->deferred_count > 0 && a->groups != NULL && a->groups->map.count > 0) {
         const struct deferred next = s->deferred[s->deferred_first];
         if (next.request->kind == WATCH_CREATE && ((const struct watch_create *)next.request)->start_revision == 0 &&
-            !stream_knows_present(a, s, next.turn)) {
+            !stream_knows_present(a, s, next.serial)) {
             return;
         }
         s->deferred_first = --s->deferred_count > 0 ? s->deferred_first + 1 : 0;
@@ -388,7 +388,7 @@ void multi_watch_request(struct multi_actor *a, struct msg *m)
         take_over(a, s, (struct watch_create *)m);
     } else {
         QUEUE_RESERVE(s->deferred, s->deferred_first, s->deferred_count, s->deferred_capacity);
-        s->deferred[s->deferred_first + s->deferred_count++] = (struct deferred){.request = m, .turn = a->turn};
+        s->deferred[s->deferred_first + s->deferred_count++] = (struct deferred){.request = m, .serial = a->serial};
         stream_set_ready(a, s);
     }
 }
@@ -413,8 +413,8 @@ void multi_watch_flush(struct multi_actor *a)
         take_deferred(a, s);
     }
     multi_outputs_send(a);
-    for (size_t i = 0; i < a->closer_count; i++) {
-        acks_send(a, &a->closers[i]);
+    for (size_t i = 0; i < a->watermark_query_count; i++) {
+        acks_send(a, &a->watermark_queries[i]);
     }
 }
 
@@ -432,8 +432,8 @@ void multi_watch_free(struct multi_actor *a)
     for (size_t i = 0; i < CLIENTS_MAX; i++) {
         watch_batch_free(&a->outputs[i].batch);
     }
-    for (size_t i = 0; i < a->closer_count; i++) {
-        mem_free(a->closers[i].acks);
+    for (size_t i = 0; i < a->watermark_query_count; i++) {
+        mem_free(a->watermark_queries[i].acks);
     }
     pending_free(&a->streams);
     pending_free(&a->parts);

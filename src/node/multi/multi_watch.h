@@ -2,24 +2,25 @@
 /*
  * multi_watch.h: watches of clients in a partitioned cluster, shared by these files:
  *
- *   multi_watch.c     streams and watchers: requests of clients, responses for them, acknowledgements
- *   multi_feed.c      feeds and their parts: which watchers share one, and the responses of groups
- *   multi_merge.c     joins the events of several groups, and gives them to the watchers
- *   multi_watermark.c   finds out up to which revision a group has told all of its events
- *   multi_progress.c  progress notes
+ *   multi_watch.c      streams and watchers: requests of clients, responses for them, acknowledgements
+ *   multi_feed.c       feeds and their parts: which watchers share one, and the responses of groups
+ *   multi_merge.c      joins the events of several groups, and gives them to the watchers
+ *   multi_watermark.c  finds out up to which revision a group has sent all of its events
+ *   multi_progress.c   progress notifications
  *
  * A watcher gets its events from a *feed*. A feed has a *part* in each group that has keys of its range. A part is a watcher of
  * the group's watch actor, alone on a stream of its own. If there is only one part, the feed has one watcher, and events go to
- * its client as they come. Otherwise they are *held* until all other groups have told their events up to the same revision.
+ * its client as they come. Otherwise they are *held* until all other groups have sent their events up to the same revision.
  * They are then joined into *chunks* of whole revisions. Watchers with the same range and filters share such a feed.
  *
- * A group is *closed* at a revision if it changes nothing at or below it any more. Groups are asked for it only while events
- * are held, or while a client wants to know its progress:
+ * A *watermark* of a group is a revision at or below which the group changes nothing any more. The actor queries watermarks
+ * only while events are held, or while a client wants to know its progress:
  *
- *   1. QUERY_REVISION gives a revision C at which the group is closed, and the group's own newest revision (C may belong to
- *      another group).
- *   2. A part that has got everything up to the own newest revision has everything up to C. If the part's last event is
- *      older, WATCH_PROGRESS asks the watch actor how far it is.
+ *   1. QUERY_REVISION returns a watermark W and the group's own newest revision. W may be the revision of another group.
+ *   2. A part that has all events up to the group's own revision has all events up to W. If the part's last event is
+ *      older, W is only a *candidate*, and WATCH_PROGRESS asks the watch actor how far it is.
+ *
+ * The queries to all groups are numbered in the order in which they are sent. This number is the *serial* of a query.
  *
  * A part *leaves* its group when its keys or the replica do. It is then cut at the bounds of the map, and each piece begins
  * again after `through`. The other group has the history of the keys, so no event is lost.
@@ -34,7 +35,7 @@
  *     first revision, later requests on its stream wait, too.
  *  2. Every event of a part at or below part->through has arrived. `through` only rises.
  *  3. A feed is in a->waiting while it waits for a group or for a map.
- *  4. No progress note is below an event or a note that one of its watchers has had. Clients resume after it.
+ *  4. No progress notification is below a revision that one of its watchers has been sent. Clients resume after it.
  */
 #ifndef HOLDFAST_MULTI_WATCH_H
 #define HOLDFAST_MULTI_WATCH_H
@@ -69,31 +70,31 @@ struct chunk {
     size_t readers; /* watchers that get it next */
 };
 
-/* A closed revision that does not count yet, because the part may lack events. */
-struct closing {
+/* The answer of a group to a watermark query. */
+struct watermark {
     int64_t revision;
-    int64_t own;   /* it counts when the part has everything up to this revision */
-    uint64_t turn; /* when the group was asked; 0: there is none */
+    int64_t own_revision; /* the watermark holds for a part that has all events up to here */
+    uint64_t serial;      /* of the query; 0: there is no answer */
 };
 
 struct multi_part {
     struct multi_feed *feed;
-    uint64_t number;                /* of its stream; 0: it is in no group now. Otherwise: */
-    struct watermark_query *closer; /* names the group */
-    struct actor *watch;            /* has its stream, under this link: */
+    uint64_t number;               /* of its stream; 0: it is in no group now. Otherwise: */
+    struct watermark_query *query; /* names the group */
+    struct actor *watch;           /* has its stream, under this link: */
     uint64_t link;
     bool settled; /* by the map, the group has all of its keys, and they are not switching to another one */
     bool resumes; /* as in struct watch_create */
     struct bytes key, range_end;
-    uint64_t begun_turn; /* earlier questions may be from before the group had its keys */
+    uint64_t begun_serial; /* queries up to this one may be from before the group had the keys */
     int64_t through;
-    int64_t closed;       /* the last closed revision that counts */
-    uint64_t closed_turn; /* when the group was asked for it */
-    struct closing closing;
-    bool asked;   /* WATCH_PROGRESS is under way */
-    bool retry;   /* its watch actor was not far enough: ask it again */
-    bool awaited; /* its feed needs another closing */
-    LIST_ENTRY(multi_part) of_closer;
+    int64_t watermark;          /* the newest one that holds for the part */
+    uint64_t watermark_serial;  /* of the query that returned it */
+    struct watermark candidate; /* does not hold yet, because the part may lack events */
+    bool asked;                 /* WATCH_PROGRESS is under way */
+    bool retry;                 /* its watch actor was not far enough: ask it again */
+    bool awaited;               /* its feed needs another watermark */
+    LIST_ENTRY(multi_part) of_query;
     struct held_events *first, *last;
 };
 
@@ -108,11 +109,11 @@ struct multi_feed {
     struct chunk *first, *last;
     uint64_t chunk_bytes;
 
-    int64_t needed;       /* all parts are to reach this revision, although no event waits */
-    uint64_t since;       /* groups must be asked after this turn, to close what is held or needed */
-    uint64_t fresh_turn;  /* all groups are to answer a question with at least this turn; 0: no need */
-    uint64_t closed_turn; /* the least of the parts ... */
-    int64_t closed;       /* ... and their least closed revision */
+    int64_t needed;            /* all parts are to reach this revision, although no event waits */
+    uint64_t since;            /* what is held or needed takes the answer to a query with a greater serial */
+    uint64_t fresh_serial;     /* all groups must answer a query with at least this serial; 0: no need */
+    uint64_t watermark_serial; /* the least of the parts ... */
+    int64_t watermark;         /* ... and their least watermark */
 
     bool accepted; /* no group can refuse its first revision any more */
     bool live;     /* it has reached the present once, so it does not delay other watchers */
@@ -127,14 +128,14 @@ struct multi_watcher {
     int64_t id; /* first, because stream->by_id orders watchers by it */
     struct multi_stream *stream;
     struct watch_create *request;
-    struct multi_feed *feed; /* NULL: it has lost it, and is hungry */
-    struct chunk *chunk;     /* the next one that it gets; NULL: it has all of its feed */
-    int64_t through;         /* the client has all events up to here, at least: see watcher_through */
-    int64_t told;            /* the client would resume after this revision */
-    bool accepted;           /* as for a feed */
-    bool hungry;             /* it waits until its stream can take more */
-    bool quiet;              /* no event since the last progress tick */
-    uint64_t progress_turn;  /* it wants a note, by answers to questions with at least this turn; 0: no */
+    struct multi_feed *feed;  /* NULL: it has lost it, and is hungry */
+    struct chunk *chunk;      /* the next one that it gets; NULL: it has all of its feed */
+    int64_t through;          /* the client has all events up to here, at least: see watcher_through */
+    int64_t told;             /* the client would resume after this revision */
+    bool accepted;            /* as for a feed */
+    bool hungry;              /* it waits until its stream can take more */
+    bool quiet;               /* no event since the last progress tick */
+    uint64_t progress_serial; /* it waits for a notification that is based on queries from this one on; 0: no */
     LIST_ENTRY(multi_watcher) of_stream, of_feed;
     TAILQ_ENTRY(multi_watcher) of_hungry;
 };
@@ -148,7 +149,7 @@ struct owed {
 /* A request that waits. */
 struct deferred {
     struct msg *request;
-    uint64_t turn; /* when it came */
+    uint64_t serial; /* of the newest query when the request came */
 };
 
 struct multi_stream {
@@ -167,9 +168,9 @@ struct multi_stream {
     struct owed *owed; /* a queue */
     size_t owed_first, owed_count, owed_capacity;
     uint64_t in_flight;
-    uint64_t progress_turn; /* as for a watcher, but for a note about all of them */
+    uint64_t progress_serial; /* as for a watcher, but for a notification about all of them */
     bool progress_again;
-    int64_t limit; /* later events wait until that note is told; 0: none wait */
+    int64_t limit; /* later events wait until that notification is sent; 0: none wait */
 };
 
 /* ---- multi_watch.c ------------------------------------------------------------------------------------- */
@@ -225,18 +226,19 @@ bool watcher_can_take(const struct multi_actor *a, const struct multi_watcher *w
 
 /* ---- multi_watermark.c ----------------------------------------------------------------------------------- */
 
-/* Ask the groups for the closings that the feed lacks. */
+/* Ask the groups for the watermarks that the feed lacks. */
 void feed_ask_groups(struct multi_actor *a, struct multi_feed *f);
 /* All parts are to reach this revision, which was given out already. */
 void feed_need(struct multi_actor *a, struct multi_feed *f, int64_t revision);
-/* All groups of the feed are to answer a question with at least this turn; 0: nothing. */
-void feed_want_turn(struct multi_actor *a, struct multi_feed *f, uint64_t turn);
+/* All groups of the feed must answer a query with at least this serial; 0: nothing. */
+void feed_want_serial(struct multi_actor *a, struct multi_feed *f, uint64_t serial);
 void feed_set_waiting(struct multi_actor *a, struct multi_feed *f, bool waits);
 void part_set_awaited(struct multi_actor *a, struct multi_part *p, bool awaited);
-/* Has the part everything up to its closing now? */
-void part_check_closing(struct multi_actor *a, struct multi_part *p, int64_t revision);
-/* Whether a->known is at least the revision that the cluster had at this turn. If not, the stream becomes ready when it is. */
-bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t turn);
+/* The part has all events up to this revision. Accepts its candidate if that is enough. */
+void part_check_candidate(struct multi_actor *a, struct multi_part *p, int64_t revision);
+/* Whether a->known is at least the revision that the cluster had after the query with this serial. If not,
+ * the stream becomes ready when it is. */
+bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t serial);
 /* Ask the group again soon, or try again what failed. */
 void multi_retry_soon(struct multi_actor *a);
 
@@ -244,7 +246,7 @@ void multi_retry_soon(struct multi_actor *a);
 
 /* The client wants to know the progress of all watchers of the stream. */
 void stream_want_progress(struct multi_actor *a, struct multi_stream *s);
-/* Tell a wanted note, once it is known. */
+/* Send a wanted notification, once its revision is known. */
 void stream_tell_progress(struct multi_actor *a, struct multi_stream *s);
 void watcher_tell_progress(struct multi_actor *a, struct multi_watcher *w);
 /* Set the time for the next notifications of progress. */

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_watermark.c: asks groups for closed revisions while feeds wait for them. Read multi_watch.h first.
+ * multi_watermark.c: asks groups for their watermarks while feeds wait for them. Read multi_watch.h first.
  *
- * Each question has a turn. A feed that waits remembers the present turn, and needs an answer to a later question. So
- * one question serves all feeds, and an answer that is too old for a feed is never used for it. An answer visits only the
- * parts that wait for its group, and a feed goes on when the last of its parts has one.
+ * Each query gets the next serial number. A feed that waits remembers the newest serial, and needs the answer to a later
+ * query. So one query serves all feeds, and no feed uses an answer that is too old for it. An answer visits only the parts
+ * that wait for its group. A feed continues when the last of its parts has an answer.
  */
 #include "multi_watch.h"
 
-#define CLOSING_RETRY_US   UINT64_C(5000)    /* until a group or its watch actor is asked again */
-#define CLOSING_TIMEOUT_US UINT64_C(1000000) /* for the answer of a group */
+#define WATERMARK_RETRY_US   UINT64_C(5000)    /* until a group or its watch actor is asked again */
+#define WATERMARK_TIMEOUT_US UINT64_C(1000000) /* for the answer of a group */
 
 static void retry_at(struct multi_actor *a, uint64_t at_us)
 {
@@ -20,14 +20,14 @@ static void retry_at(struct multi_actor *a, uint64_t at_us)
 
 void multi_retry_soon(struct multi_actor *a)
 {
-    retry_at(a, a->now_us + CLOSING_RETRY_US);
+    retry_at(a, a->now_us + WATERMARK_RETRY_US);
 }
 
 /* ---- asking groups ------------------------------------------------------------------------------------ */
 
 static void take_revision(struct multi_actor *a, struct multi_asker *asker, uint64_t step, struct client_reply *reply);
 
-static void closer_ask(struct multi_actor *a, struct watermark_query *c)
+static void query_send(struct multi_actor *a, struct watermark_query *c)
 {
     const struct query q = {.kind = QUERY_REVISION};
     if (!c->wanted || c->step != 0) {
@@ -39,33 +39,33 @@ static void closer_ask(struct multi_actor *a, struct watermark_query *c)
         return;
     }
     c->asker.reply = take_revision;
-    c->turn = ++a->turn;
-    c->until_us = a->now_us + CLOSING_TIMEOUT_US;
+    c->serial = ++a->serial;
+    c->until_us = a->now_us + WATERMARK_TIMEOUT_US;
     c->step = multi_ask(a, &c->asker, group, true, &q, NULL, c->until_us);
     retry_at(a, c->until_us + 1);
 }
 
-static void closer_want(struct multi_actor *a, struct watermark_query *c, uint64_t since)
+static void query_want(struct multi_actor *a, struct watermark_query *c, uint64_t since)
 {
-    if (c->step != 0 && c->turn > since) {
-        return; /* the answer under way will do */
+    if (c->step != 0 && c->serial > since) {
+        return; /* the query under way is new enough */
     }
     c->since = since > c->since ? since : c->since;
     c->wanted = true;
-    closer_ask(a, c);
+    query_send(a, c);
 }
 
 /* Group 0 is asked, so that a partition without a leader does not delay the other requests of the stream. */
-bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t turn)
+bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t serial)
 {
-    if (a->answered_turn > turn) {
+    if (a->answered_serial > serial) {
         return true;
     }
     if (!s->begins) {
         s->begins = true;
         LIST_INSERT_HEAD(&a->beginning, s, of_beginning);
     }
-    closer_want(a, watermark_query(a, GROUP_DEFAULT), turn);
+    query_want(a, watermark_query(a, GROUP_DEFAULT), serial);
     return false;
 }
 
@@ -78,39 +78,38 @@ void part_set_awaited(struct multi_actor *a, struct multi_part *p, bool awaited)
     }
     p->awaited = awaited;
     if (awaited) {
-        LIST_INSERT_HEAD(&p->closer->parts, p, of_closer);
+        LIST_INSERT_HEAD(&p->query->parts, p, of_query);
         p->feed->awaited++;
         return;
     }
-    LIST_REMOVE(p, of_closer);
+    LIST_REMOVE(p, of_query);
     if (--p->feed->awaited == 0) {
         feed_set_due(a, p->feed);
     }
 }
 
-void part_check_closing(struct multi_actor *a, struct multi_part *p, int64_t revision)
+void part_check_candidate(struct multi_actor *a, struct multi_part *p, int64_t revision)
 {
-    const struct closing *c = &p->closing;
-    if (c->turn == 0 || revision < c->own) {
+    const struct watermark *c = &p->candidate;
+    if (c->serial == 0 || revision < c->own_revision) {
         return;
     }
     p->through = c->revision > p->through ? c->revision : p->through;
-    p->closed = c->revision;
-    p->closed_turn = c->turn;
-    p->closing = (struct closing){0};
+    p->watermark = c->revision;
+    p->watermark_serial = c->serial;
+    p->candidate = (struct watermark){0};
     p->retry = false;
     part_set_awaited(a, p, false);
 }
 
-/* The group was closed at this revision. */
-static void part_close(struct multi_actor *a, struct multi_part *p, const struct closing *closing)
+static void part_take_watermark(struct multi_actor *a, struct multi_part *p, const struct watermark *watermark)
 {
-    if (closing->turn <= p->begun_turn || !p->settled) {
-        return; /* it says nothing about these keys (trap 13 of partitions) */
+    if (watermark->serial <= p->begun_serial || !p->settled) {
+        return; /* the group may not have had these keys when it answered (trap 13 of partitions) */
     }
-    p->closing = *closing;
-    part_check_closing(a, p, p->through);
-    if (p->closing.turn != 0 && !p->asked) {
+    p->candidate = *watermark;
+    part_check_candidate(a, p, p->through);
+    if (p->candidate.serial != 0 && !p->asked) {
         part_ask_progress(p);
     }
 }
@@ -130,14 +129,14 @@ void feed_set_waiting(struct multi_actor *a, struct multi_feed *f, bool waits)
 void feed_need(struct multi_actor *a, struct multi_feed *f, int64_t revision)
 {
     f->needed = revision > f->needed ? revision : f->needed;
-    f->since = a->turn;
+    f->since = a->serial;
     feed_set_due(a, f);
 }
 
-void feed_want_turn(struct multi_actor *a, struct multi_feed *f, uint64_t turn)
+void feed_want_serial(struct multi_actor *a, struct multi_feed *f, uint64_t serial)
 {
-    f->fresh_turn = turn > f->fresh_turn ? turn : f->fresh_turn;
-    if (turn != 0) {
+    f->fresh_serial = serial > f->fresh_serial ? serial : f->fresh_serial;
+    if (serial != 0) {
         feed_set_due(a, f);
     }
 }
@@ -149,15 +148,15 @@ void feed_ask_groups(struct multi_actor *a, struct multi_feed *f)
     bool waits = false;
     for (size_t i = 0; i < f->part_count; i++) {
         struct multi_part *p = f->parts[i];
-        bool stale = p->closed_turn < f->fresh_turn;
+        bool stale = p->watermark_serial < f->fresh_serial;
         uint64_t since = p->through < needed ? f->since : 0;
-        since = stale && f->fresh_turn - 1 > since ? f->fresh_turn - 1 : since;
-        since = p->begun_turn > since ? p->begun_turn : since;
+        since = stale && f->fresh_serial - 1 > since ? f->fresh_serial - 1 : since;
+        since = p->begun_serial > since ? p->begun_serial : since;
         bool placed = p->number != 0 && p->settled; /* otherwise it waits for a map, or until its group cancels it */
         bool awaited = placed && (p->through < needed || stale);
         part_set_awaited(a, p, awaited);
-        if (awaited && p->closing.turn <= since) { /* otherwise only its watch actor is behind */
-            closer_want(a, p->closer, since);
+        if (awaited && p->candidate.serial <= since) { /* otherwise only its watch actor is behind */
+            query_want(a, p->query, since);
         }
         waits = waits || awaited || !placed;
     }
@@ -177,21 +176,22 @@ static void take_revision(struct multi_actor *a, struct multi_asker *asker, uint
         MSG_FREE(reply);
         return;
     }
-    const struct closing closing = {.revision = reply->result->revision, .own = reply->result->count, .turn = c->turn};
+    const struct watermark watermark = {
+        .revision = reply->result->revision, .own_revision = reply->result->count, .serial = c->serial};
     MSG_FREE(reply);
-    a->known = closing.revision > a->known ? closing.revision : a->known;
-    a->answered_turn = c->turn > a->answered_turn ? c->turn : a->answered_turn;
-    c->wanted = c->wanted && c->turn <= c->since;
+    a->known = watermark.revision > a->known ? watermark.revision : a->known;
+    a->answered_serial = c->serial > a->answered_serial ? c->serial : a->answered_serial;
+    c->wanted = c->wanted && c->serial <= c->since;
     for (struct multi_part *p = LIST_FIRST(&c->parts), *next = NULL; p != NULL; p = next) {
-        next = LIST_NEXT(p, of_closer);
-        part_close(a, p, &closing);
+        next = LIST_NEXT(p, of_query);
+        part_take_watermark(a, p, &watermark);
     }
     for (struct multi_stream *s; (s = LIST_FIRST(&a->beginning)) != NULL;) {
         LIST_REMOVE(s, of_beginning);
         s->begins = false;
         stream_set_ready(a, s);
     }
-    closer_ask(a, c);
+    query_send(a, c);
 }
 
 void multi_watch_retry(struct multi_actor *a)
@@ -207,15 +207,15 @@ void multi_watch_retry(struct multi_actor *a)
             }
         }
     }
-    for (size_t i = 0; i < a->closer_count; i++) {
-        struct watermark_query *c = &a->closers[i];
+    for (size_t i = 0; i < a->watermark_query_count; i++) {
+        struct watermark_query *c = &a->watermark_queries[i];
         if (c->step != 0 && c->until_us < a->now_us) {
             multi_forget(a, c->step);
             c->step = 0;
             c->wanted = true;
         }
         c->wanted = c->wanted && (!LIST_EMPTY(&c->parts) || (c->group == GROUP_DEFAULT && !LIST_EMPTY(&a->beginning)));
-        closer_ask(a, c);
+        query_send(a, c);
         if (c->step != 0) {
             retry_at(a, c->until_us + 1);
         }
