@@ -205,32 +205,10 @@ static void ready(void *self, int fd, void *tag, uint32_t events, uint64_t now_u
 
 /* ---- time ------------------------------------------------------------------------------------------ */
 
-static struct client_call *call_of_timer(struct deadline *d)
+static void connection_is_due(void *self, struct deadline *d)
 {
-    uint8_t *at = (void *)d;
-    return (void *)(at - offsetof(struct client_call, timer));
-}
-
-static void run_deadlines(struct client_actor *a)
-{
-    struct deadline *d;
-    while ((d = deadlines_first(&a->deadlines)) != NULL && d->at_us <= a->now_us) {
-        deadlines_clear(&a->deadlines, d);
-        switch ((enum deadline_kind)d->kind) {
-        case DEADLINE_OF_CALL:
-            call_expired(a, (struct client_call *)(void *)d);
-            break;
-        case DEADLINE_OF_TIMER:
-            call_timer_expired(a, call_of_timer(d));
-            break;
-        case DEADLINE_OF_CONNECTION:
-            connection_expired((struct client_connection *)(void *)d, a->now_us);
-            break;
-        case DEADLINE_OF_LEADERLESS:
-            calls_leaderless(a);
-            break;
-        }
-    }
+    const struct client_actor *a = self;
+    connection_expired(CONTAINER_OF(d, struct client_connection, deadline), a->now_us);
 }
 
 static void end_now(struct client_actor *a)
@@ -248,7 +226,7 @@ static void expired(void *self, uint64_t now_us)
     struct client_actor *a = self;
     a->now_us = now_us;
     a->armed_us = UINT64_MAX;
-    run_deadlines(a);
+    deadlines_run(&a->deadlines, a, a->now_us);
 }
 
 static void flush(void *self, uint64_t now_us)
@@ -317,8 +295,8 @@ static void destroy(void *self)
     auth_free(&a->auth);
     sessions_free(&a->sessions);
     MSG_FREE(a->groups);
-    pending_free(&a->pending);
-    pending_free(&a->numbers);
+    id_map_free(&a->pending);
+    id_map_free(&a->numbers);
     deadlines_clear(&a->deadlines, &a->leaderless); /* set if the node stopped while there was no leader */
     deadlines_free(&a->deadlines);
     http2_shared_destroy(&a->shared.http2);
@@ -354,7 +332,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
     a->requests = settings->requests;
     a->streams = settings->streams;
     a->bytes = settings->bytes;
-    a->leaderless = (struct deadline){.place = DEADLINE_NONE, .kind = DEADLINE_OF_LEADERLESS};
+    a->leaderless.expired = calls_leaderless;
     a->links = settings->actors;
     /* etcd's: 5 s and two election timeouts */
     uint64_t timeout_ms = settings->config.request_timeout_ms != 0
@@ -372,6 +350,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
         .http2 = http2_shared_create(&client_http2_callbacks, &http2_limits),
         .http1_callbacks = &client_http1_callbacks,
         .deadlines = &a->deadlines,
+        .expired = connection_is_due,
         .bytes = a->bytes,
         .bytes_max = settings->config.client_bytes_in_flight_max,
         .idle_timeout_us = settings->config.client_idle_timeout_s != 0

@@ -40,9 +40,9 @@
 #include "call_transport.h"
 #include "client_connection.h"
 #include "client_settings.h"
-#include "deadlines.h"
+#include "base/deadlines.h"
 #include "node/message.h"
-#include "pending.h"
+#include "base/id_map.h"
 
 #include "api/method.h"
 #include "api/rpc/rpc_error.h"
@@ -116,7 +116,7 @@ struct call_ops {
  * connection is closed (HTTP/1.1), or when it is answered (internal).
  */
 struct client_call {
-    struct deadline deadline; /* must be the first member */
+    struct deadline deadline;
     struct deadline timer;
     struct client_connection *connection; /* NULL: internal */
     const struct call_transport *transport;
@@ -202,8 +202,8 @@ struct client_actor {
     uint64_t now_us; /* the time of the current handler */
     uint64_t counter;
     uint64_t armed_us;
-    struct pending pending; /* calls by the number of their current step */
-    struct pending numbers; /* calls by their stream number */
+    struct id_map pending; /* calls by the number of their current step */
+    struct id_map numbers; /* calls by their stream number */
     struct deadlines deadlines;
     struct connection_shared shared;
     struct client_call *pool;
@@ -438,11 +438,11 @@ void calls_ignore_list(struct client_actor *a);
 void calls_take_unknown(struct client_actor *a, const struct client_barrier *unknown);
 void calls_take_barrier(struct client_actor *a, const struct client_barrier *barrier);
 void calls_take_state(struct client_actor *a, const struct client_state *state);
-void call_expired(struct client_actor *a, struct client_call *call);
-void call_timer_expired(struct client_actor *a, struct client_call *call);
+void call_expired(void *self, struct deadline *d);
+void call_timer_expired(void *self, struct deadline *d);
 /* Call `what` once for every long-lived call that exists now. It may end any of them or create new ones. */
 void calls_each_long_lived(struct client_actor *a, void (*what)(struct client_actor *a, struct client_call *call));
-void calls_leaderless(struct client_actor *a);
+void calls_leaderless(void *self, struct deadline *d);
 /* The node is about to stop: end long-lived calls. */
 void calls_stop(struct client_actor *a);
 /* The time to stop is over: fail all calls that wait for a step. */

@@ -82,10 +82,8 @@ static struct client_call *call_create(struct client_actor *a)
     }
     *call = (struct client_call){
         .client_until_us = UINT64_MAX, .step_until_us = UINT64_MAX, .message_until_us = UINT64_MAX};
-    call->deadline.place = DEADLINE_NONE;
-    call->deadline.kind = DEADLINE_OF_CALL;
-    call->timer.place = DEADLINE_NONE;
-    call->timer.kind = DEADLINE_OF_TIMER;
+    call->deadline.expired = call_expired;
+    call->timer.expired = call_timer_expired;
     a->call_count++;
     return call;
 }
@@ -99,7 +97,7 @@ static void call_settle(struct client_actor *a, struct client_call *call)
     deadlines_clear(&a->deadlines, &call->deadline);
     deadlines_clear(&a->deadlines, &call->timer);
     if (call->stream_number != 0) {
-        (void)pending_take(&a->numbers, call->stream_number);
+        (void)id_map_take(&a->numbers, call->stream_number);
     }
     list_remove(call);
     call->drain_wanted = false;
@@ -546,14 +544,14 @@ uint64_t call_stream_number(struct client_actor *a, struct client_call *call)
     ASSERT(!call->answered);
     if (call->stream_number == 0) {
         call->stream_number = REQUEST_ID(a->index, ++a->counter);
-        pending_add(&a->numbers, call->stream_number, call);
+        id_map_add(&a->numbers, call->stream_number, call);
     }
     return call->stream_number;
 }
 
 struct client_call *call_of_stream_number(struct client_actor *a, uint64_t number)
 {
-    return pending_find(&a->numbers, number);
+    return id_map_find(&a->numbers, number);
 }
 
 void calls_take_state(struct client_actor *a, const struct client_state *state)
@@ -583,13 +581,17 @@ static void end_leaderless(struct client_actor *a, struct client_call *call)
     }
 }
 
-void calls_leaderless(struct client_actor *a)
+void calls_leaderless(void *self, struct deadline *d)
 {
+    struct client_actor *a = self;
+    UNUSED(d);
     calls_each_long_lived(a, end_leaderless);
 }
 
-void call_expired(struct client_actor *a, struct client_call *call)
+void call_expired(void *self, struct deadline *d)
 {
+    struct client_actor *a = self;
+    struct client_call *call = CONTAINER_OF(d, struct client_call, deadline);
     if (a->now_us >= call->client_until_us) {
         call_fail(a, call, rpc_error_deadline);
     } else if ((!call->long_lived && !call->unhurried) || a->now_us >= call->message_until_us) {
@@ -599,8 +601,10 @@ void call_expired(struct client_actor *a, struct client_call *call)
     }
 }
 
-void call_timer_expired(struct client_actor *a, struct client_call *call)
+void call_timer_expired(void *self, struct deadline *d)
 {
+    struct client_actor *a = self;
+    struct client_call *call = CONTAINER_OF(d, struct client_call, timer);
     call->ops->timer(a, call);
 }
 
@@ -629,7 +633,7 @@ void calls_end_now(struct client_actor *a)
 {
     for (size_t i = 0; i < a->pending.capacity; i++) {
         while (a->pending.slots[i].id != 0) { /* taking one may move another into this slot */
-            call_fail_with(a, a->pending.slots[i].call, ERR_STOPPED);
+            call_fail_with(a, a->pending.slots[i].value, ERR_STOPPED);
         }
     }
     calls_each_long_lived(a, end_internal); /* calls that wait for a timer, not for a reply */

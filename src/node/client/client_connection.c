@@ -62,7 +62,7 @@ static void watch(struct client_connection *c)
 /* Check the connection at this time at the latest. */
 static void look_at(struct client_connection *c, uint64_t at_us)
 {
-    if (at_us != UINT64_MAX && (c->deadline.place == DEADLINE_NONE || at_us < c->deadline.at_us)) {
+    if (at_us != UINT64_MAX && (!deadline_is_set(&c->deadline) || at_us < c->deadline.at_us)) {
         deadlines_set(c->shared->deadlines, &c->deadline, at_us);
     }
 }
@@ -175,8 +175,7 @@ void connection_expired(struct client_connection *c, uint64_t now_us)
 struct client_connection *connection_open(struct connection_shared *shared, int fd, uint64_t now_us)
 {
     struct client_connection *c = mem_zalloc(sizeof *c);
-    c->deadline.place = DEADLINE_NONE;
-    c->deadline.kind = DEADLINE_OF_CONNECTION;
+    c->deadline.expired = shared->expired;
     c->fd = fd;
     c->shared = shared;
     socket_remote_text(fd, c->remote, sizeof c->remote);

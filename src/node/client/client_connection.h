@@ -21,7 +21,7 @@
 #define HOLDFAST_CLIENT_CONNECTION_H
 
 #include "actor.h"
-#include "deadlines.h"
+#include "base/deadlines.h"
 
 #include "net/http1.h"
 #include "net/http2.h"
@@ -43,13 +43,6 @@
 /* Read ahead while an HTTP/1.1 answer takes long, to notice when the client disconnects. */
 #define CONNECTION_WAITING_BYTES_MAX (64 * 1024)
 #define CONNECTION_KEEP_BYTES        (16 * 1024) /* capacity of the output buffer that is kept when it is empty */
-
-enum deadline_kind {
-    DEADLINE_OF_CALL,
-    DEADLINE_OF_TIMER, /* of a call */
-    DEADLINE_OF_CONNECTION,
-    DEADLINE_OF_LEADERLESS, /* the actor's */
-};
 
 #define CONNECTION_LINGER_US    UINT64_C(2000000)  /* for a client to read an answer that it did not expect */
 #define CONNECTION_REQUEST_US   UINT64_C(30000000) /* to send the rest of a request */
@@ -80,13 +73,14 @@ struct connection_shared {
     struct http2_shared *http2;
     const struct http1_callbacks *http1_callbacks;
     struct deadlines *deadlines;
-    struct credits *bytes;    /* for bytes in flight, over all clients of the node */
-    uint64_t bytes_max;       /* the number of these credits */
-    uint64_t idle_timeout_us; /* UINT64_MAX: forever */
-    uint8_t *input;           /* CONNECTION_INPUT_BYTES */
-    bool probes_only;         /* the port does not accept HTTP/2: PORT_PROBES */
-    struct buffer scratch;    /* output is prepared here. Usually the socket takes all of it */
-    uint64_t waiting_bytes;   /* HTTP/2: the sum of waiting_bytes of all connections */
+    void (*expired)(void *owner, struct deadline *d); /* of a connection; it calls connection_expired */
+    struct credits *bytes;                            /* for bytes in flight, over all clients of the node */
+    uint64_t bytes_max;                               /* the number of these credits */
+    uint64_t idle_timeout_us;                         /* UINT64_MAX: forever */
+    uint8_t *input;                                   /* CONNECTION_INPUT_BYTES */
+    bool probes_only;                                 /* the port does not accept HTTP/2: PORT_PROBES */
+    struct buffer scratch;                            /* output is prepared here. Usually the socket takes all of it */
+    uint64_t waiting_bytes;                           /* HTTP/2: the sum of waiting_bytes of all connections */
     struct client_connection *all, *dirty, *dead;
     size_t count;
 
@@ -99,7 +93,7 @@ struct connection_shared {
 };
 
 struct client_connection {
-    struct deadline deadline; /* the first member, so that a pointer to it is one to the connection */
+    struct deadline deadline;
     bool dirty;
     bool blocked;   /* the socket takes no more: `out` waits */
     bool draining;  /* no new requests; close when those under way are answered */

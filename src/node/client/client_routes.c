@@ -80,11 +80,11 @@ static void send_waiting(struct client_actor *a)
 {
     struct waiting waiting = {0};
     for (size_t i = 0; i < a->pending.capacity; i++) {
-        const struct pending_slot *slot = &a->pending.slots[i];
-        const struct client_call *call = slot->call;
+        const struct id_map_slot *slot = &a->pending.slots[i];
+        const struct client_call *call = slot->value;
         if (slot->id != 0 && call->waits_for_map) {
             ARRAY_RESERVE(waiting.calls, waiting.capacity, waiting.count + 1);
-            waiting.calls[waiting.count++] = slot->call;
+            waiting.calls[waiting.count++] = slot->value;
         }
     }
     for (size_t i = 0; i < waiting.count; i++) {

@@ -39,7 +39,7 @@ static void drop_command(struct client_call *call)
 void call_forget_step(struct client_actor *a, struct client_call *call)
 {
     if (call->request_id != 0) {
-        (void)pending_take(&a->pending, call->request_id);
+        (void)id_map_take(&a->pending, call->request_id);
         call->request_id = 0;
         if (call->step_is_write) {
             access_audit_write(a, call, ERR_TIMEOUT);
@@ -60,7 +60,7 @@ static uint64_t step_number(struct client_actor *a, struct client_call *call)
     ASSERT(!call->answered);
     ASSERT(call->request_id == 0);
     call->request_id = REQUEST_ID(a->index, ++a->counter);
-    pending_add(&a->pending, call->request_id, call);
+    id_map_add(&a->pending, call->request_id, call);
     if (call->long_lived || call->unhurried) {
         call->step_until_us = a->now_us + a->request_timeout_us;
         call_arm_deadline(a, call);
@@ -165,7 +165,7 @@ static void propose_again(struct client_actor *a, struct client_call *call)
 {
     ASSERT(call->step_is_write);
     if (call->request_id != 0) {
-        (void)pending_take(&a->pending, call->request_id);
+        (void)id_map_take(&a->pending, call->request_id);
         call->request_id = 0;
     }
     send_proposal(a, call);
@@ -240,7 +240,7 @@ void call_send_again(struct client_actor *a, struct client_call *call)
         return;
     }
     if (call->request_id != 0) {
-        (void)pending_take(&a->pending, call->request_id);
+        (void)id_map_take(&a->pending, call->request_id);
         call->request_id = 0;
     }
     send_read(a, call, call->kept->query, call->kept->parts.bytes_max > 0 ? &call->kept->parts : NULL);
@@ -259,7 +259,7 @@ void calls_go_without_leader(struct client_actor *a)
     struct client_call **found = mem_alloc((a->pending.count + 1) * sizeof(struct client_call *));
     size_t count = 0;
     for (size_t i = 0; i < a->pending.capacity; i++) {
-        struct client_call *call = a->pending.slots[i].call;
+        struct client_call *call = a->pending.slots[i].value;
         if (a->pending.slots[i].id != 0 && call->leader_optional && !call->went_without_leader) {
             found[count++] = call;
         }
@@ -363,7 +363,7 @@ static bool take_part(struct client_actor *a, struct client_call *call, const st
 
 void calls_take_long_read(struct client_actor *a, const struct client_barrier *told)
 {
-    struct client_call *call = pending_find(&a->pending, told->request_id);
+    struct client_call *call = id_map_find(&a->pending, told->request_id);
     if (call != NULL && !call->long_lived) {
         call->read_by = reader_of(a, &told->base);
         call->read_id = told->request_id; /* so that apply is told when the client is gone */
@@ -462,7 +462,7 @@ static void keys_moved(struct client_actor *a, struct client_call *call)
         call_send_again(a, call);
     } else {
         call->waits_for_map = true;
-        pending_add(&a->pending, call->request_id, call);
+        id_map_add(&a->pending, call->request_id, call);
     }
 }
 
@@ -489,7 +489,7 @@ static void read_again(struct client_actor *a, struct client_call *call, const s
 
 void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
 {
-    struct client_call *call = pending_take(&a->pending, reply->request_id);
+    struct client_call *call = id_map_take(&a->pending, reply->request_id);
     if (call == NULL) {
         if (reply->result != NULL && reply->result->partial) { /* the call ended before it knew that there is a rest */
             read_is_over(reader_of(a, &reply->base), GROUP_DEFAULT, reply->request_id);
@@ -567,10 +567,10 @@ static bool status_goes_on(const struct client_actor *a, struct node_status **st
 
 void calls_take_status(struct client_actor *a, struct node_status *status)
 {
-    if (pending_find(&a->pending, status->request_id) != NULL && status_goes_on(a, &status)) {
+    if (id_map_find(&a->pending, status->request_id) != NULL && status_goes_on(a, &status)) {
         return;
     }
-    struct client_call *call = pending_take(&a->pending, status->request_id);
+    struct client_call *call = id_map_take(&a->pending, status->request_id);
     if (call != NULL) {
         step_done(a, call);
         call->ops->status(a, call, status);
@@ -625,7 +625,7 @@ void calls_take_metrics(struct client_actor *a, struct node_metrics **metrics)
         node_metrics_pass_on(metrics);
         return;
     }
-    struct client_call *call = pending_take(&a->pending, m->request_id);
+    struct client_call *call = id_map_take(&a->pending, m->request_id);
     if (call != NULL) {
         step_done(a, call);
         call->ops->metrics(a, call, m);
@@ -642,12 +642,12 @@ static void each_write(struct client_actor *a, const struct client_barrier *thro
     size_t count = 0;
     size_t capacity = 0;
     for (size_t i = 0; i < a->pending.capacity; i++) {
-        const struct pending_slot *slot = &a->pending.slots[i];
-        const struct client_call *call = slot->call;
+        const struct id_map_slot *slot = &a->pending.slots[i];
+        const struct client_call *call = slot->value;
         if (slot->id != 0 && slot->id <= through->request_id && call->step_is_write && call->group == through->group &&
             !call->waits_for_map && !call->waits_for_access) {
             ARRAY_RESERVE(found, capacity, count + 1);
-            found[count++] = slot->call;
+            found[count++] = slot->value;
         }
     }
     for (size_t i = 0; i < count; i++) {

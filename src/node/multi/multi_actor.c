@@ -42,7 +42,7 @@ struct watermark_query *watermark_query(struct multi_actor *a, uint32_t group)
 uint64_t multi_step(struct multi_actor *a, struct multi_asker *asker)
 {
     uint64_t step = REQUEST_ID(a->index, ++a->counter);
-    pending_add(&a->steps, step, asker);
+    id_map_add(&a->steps, step, asker);
     return step;
 }
 
@@ -78,7 +78,7 @@ uint64_t multi_ask_on(struct multi_actor *a, struct multi_asker *asker, const st
 
 void multi_forget(struct multi_actor *a, uint64_t step)
 {
-    (void)pending_take(&a->steps, step);
+    (void)id_map_take(&a->steps, step);
 }
 
 void multi_read_over(struct actor *apply, uint32_t group, uint64_t read_id)
@@ -149,7 +149,7 @@ void multi_tell_long(struct multi_actor *a, uint64_t request_id)
 
 static void take_reply(struct multi_actor *a, struct client_reply *reply)
 {
-    struct multi_asker *asker = pending_take(&a->steps, reply->request_id);
+    struct multi_asker *asker = id_map_take(&a->steps, reply->request_id);
     if (asker != NULL) {
         asker->reply(a, asker, reply->request_id, reply);
         return;
@@ -162,7 +162,7 @@ static void take_reply(struct multi_actor *a, struct client_reply *reply)
 
 static void take_long_read(struct multi_actor *a, const struct client_barrier *told)
 {
-    struct multi_asker *asker = pending_find(&a->steps, told->request_id);
+    struct multi_asker *asker = id_map_find(&a->steps, told->request_id);
     if (asker != NULL && asker->is_long != NULL) {
         asker->is_long(a, asker);
     }
@@ -341,41 +341,9 @@ static void started(void *self, uint64_t now_us)
 static void expired(void *self, uint64_t now_us)
 {
     struct multi_actor *a = self;
-    struct deadline *d = NULL;
     a->now_us = now_us;
     a->armed_us = UINT64_MAX;
-    while ((d = deadlines_first(&a->deadlines)) != NULL && d->at_us <= now_us) {
-        deadlines_clear(&a->deadlines, d);
-        switch ((enum multi_deadline)d->kind) {
-        case MULTI_DEADLINE_RANGE:
-            multi_range_expired(a, d);
-            break;
-        case MULTI_DEADLINE_TXN:
-            multi_txn_expired(a, d);
-            break;
-        case MULTI_DEADLINE_RETRY:
-            multi_watch_retry(a);
-            break;
-        case MULTI_DEADLINE_PROGRESS:
-            multi_watch_tick(a);
-            break;
-        case MULTI_DEADLINE_LIMITS:
-            multi_watch_end_limits(a);
-            break;
-        case MULTI_DEADLINE_POINT:
-            multi_point_expired(a, d);
-            break;
-        case MULTI_DEADLINE_JOB:
-            multi_job_expired(a, d);
-            break;
-        case MULTI_DEADLINE_CHANGE:
-            multi_commit_expired(a, d);
-            break;
-        case MULTI_DEADLINE_CHANGE_AGAIN:
-            multi_commit_again(a, d);
-            break;
-        }
-    }
+    deadlines_run(&a->deadlines, a, now_us);
 }
 
 static void flush(void *self, uint64_t now_us)
@@ -408,8 +376,8 @@ static void destroy(void *self)
     multi_jobs_free(a);
     MSG_FREE(a->state);
     MSG_FREE(a->groups);
-    pending_free(&a->steps);
-    pending_free(&a->ranges);
+    id_map_free(&a->steps);
+    id_map_free(&a->ranges);
     deadlines_free(&a->deadlines);
     mem_free(a);
 }
@@ -431,9 +399,9 @@ struct actor *multi_actor_create(size_t client_index, const struct config *confi
     a->config = *config;
     a->links = actors;
     a->armed_us = UINT64_MAX;
-    a->retry = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_RETRY};
-    a->progress = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_PROGRESS};
-    a->limits_end = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_LIMITS};
+    a->retry.expired = multi_watch_retry;
+    a->progress.expired = multi_watch_tick;
+    a->limits_end.expired = multi_watch_end_limits;
     TAILQ_INIT(&a->due);
     TAILQ_INIT(&a->ready);
     return actor_create(&multi_ops, a, "span");

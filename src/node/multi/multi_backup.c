@@ -23,13 +23,13 @@ struct multi_backup {
 static void end(struct multi_actor *a, struct multi_backup *b)
 {
     multi_read_over(a->actor, ROUTE_MULTI, b->read_id);
-    (void)pending_take(&a->backups, b->number);
+    (void)id_map_take(&a->backups, b->number);
     multi_job_end(a, &b->job);
 }
 
 void multi_backup_cancel(struct multi_actor *a, uint64_t number)
 {
-    struct multi_backup *b = pending_find(&a->backups, number);
+    struct multi_backup *b = id_map_find(&a->backups, number);
     const struct group_actors *first = multi_group(a, GROUP_DEFAULT);
     if (b != NULL) {
         end(a, b);
@@ -127,6 +127,6 @@ void multi_backup_begin(struct multi_actor *a, uint64_t number)
     struct multi_backup *b = multi_job_create(a, sizeof(*b), NULL);
     b->number = number;
     b->until_us = multi_timeout_us(a);
-    pending_add(&a->backups, number, b);
+    id_map_add(&a->backups, number, b);
     read_all(a, b, OK);
 }

@@ -68,8 +68,8 @@ static void change_continue(struct multi_actor *a, struct multi_commit *c);
 static struct multi_commit *change_create(struct multi_actor *a)
 {
     struct multi_commit *c = mem_zalloc(sizeof(*c));
-    c->until = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_CHANGE};
-    c->again = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_CHANGE_AGAIN};
+    c->until.expired = multi_commit_expired;
+    c->again.expired = multi_commit_again;
     c->next = a->changes;
     if (a->changes != NULL) {
         a->changes->previous = c;
@@ -180,7 +180,7 @@ static struct bytes command_of(const struct multi_commit *c, struct coordinator_
 
 static void again_at(struct multi_actor *a, struct multi_commit *c, uint64_t at_us)
 {
-    if (c->again.place == DEADLINE_NONE || at_us < c->again.at_us) {
+    if (!deadline_is_set(&c->again) || at_us < c->again.at_us) {
         deadlines_set(&a->deadlines, &c->again, at_us);
     }
 }
@@ -308,10 +308,10 @@ static void propose_next(struct multi_actor *a, struct multi_commit *c)
     }
 }
 
-void multi_commit_again(struct multi_actor *a, struct deadline *d)
+void multi_commit_again(void *self, struct deadline *d)
 {
-    uint8_t *at = (void *)d;
-    struct multi_commit *c = (void *)(at - offsetof(struct multi_commit, again));
+    struct multi_actor *a = self;
+    struct multi_commit *c = CONTAINER_OF(d, struct multi_commit, again);
     if (c->probes > 0 && c->probe_until_us != 0) {
         if (c->probe_until_us <= a->now_us) {
             change_stop(a, c);
@@ -501,10 +501,10 @@ void multi_commit_take(struct multi_actor *a, struct raft_propose *request)
 }
 
 /* The client has had its error. */
-void multi_commit_expired(struct multi_actor *a, struct deadline *d)
+void multi_commit_expired(void *self, struct deadline *d)
 {
-    uint8_t *at = (void *)d;
-    struct multi_commit *c = (void *)(at - offsetof(struct multi_commit, until));
+    struct multi_actor *a = self;
+    struct multi_commit *c = CONTAINER_OF(d, struct multi_commit, until);
     MSG_FREE(c->request);
     change_stop(a, c);
 }

@@ -43,7 +43,7 @@ void part_ack(const struct multi_part *p, uint64_t cost)
 static void part_leave(struct multi_actor *a, struct multi_part *p)
 {
     if (p->number != 0) {
-        (void)pending_take(&a->parts, p->number);
+        (void)id_map_take(&a->parts, p->number);
         part_request(p, WATCH_STREAM_CLOSED);
     }
     for (struct held_events *h = p->first; h != NULL; h = h->next) {
@@ -104,7 +104,7 @@ static void part_begin(struct multi_actor *a, struct multi_part *p, const struct
     p->link = group->link;
     p->settled = true;
     p->begun_serial = a->serial;
-    pending_add(&a->parts, p->number, p);
+    id_map_add(&a->parts, p->number, p);
     m->group = group->group;
     m->stream = p->number;
     m->key = bytes_copy(bytes_view(&p->key));
@@ -359,7 +359,7 @@ void multi_watch_groups(struct multi_actor *a)
     }
     for (size_t i = 0; i < a->streams.capacity; i++) {
         if (a->streams.slots[i].id != 0) {
-            stream_set_ready(a, a->streams.slots[i].call);
+            stream_set_ready(a, a->streams.slots[i].value);
         }
     }
 }
@@ -503,7 +503,7 @@ void multi_watch_take(struct multi_actor *a, struct client_watch *m)
     multi_outputs_send(a); /* what was said before */
     for (size_t i = 0; i < b->response_count; i++) {
         struct watch_response *r = &b->responses[i];
-        struct multi_part *p = pending_find(&a->parts, r->stream);
+        struct multi_part *p = id_map_find(&a->parts, r->stream);
         if (p == NULL) {
             continue; /* the feed has ended */
         }
@@ -522,7 +522,7 @@ uint64_t multi_watch_held_bytes(const struct multi_actor *a)
 {
     uint64_t bytes = a->chunk_bytes;
     for (size_t i = 0; i < a->parts.capacity; i++) {
-        const struct multi_part *p = a->parts.slots[i].id != 0 ? a->parts.slots[i].call : NULL;
+        const struct multi_part *p = a->parts.slots[i].id != 0 ? a->parts.slots[i].value : NULL;
         for (const struct held_events *h = p != NULL ? p->first : NULL; h != NULL; h = h->next) {
             bytes += event_block_bytes(&h->events.events) + event_block_bytes(&h->events.previous);
         }

@@ -35,7 +35,7 @@ static void parts_drop(struct multi_actor *a, struct multi_hash *h)
     for (size_t i = 0; i < h->part_count; i++) {
         struct hash_part *p = &h->parts[i];
         if (p->number != 0) {
-            (void)pending_take(&a->hash_parts, p->number);
+            (void)id_map_take(&a->hash_parts, p->number);
             struct snapshot_ack *cancel = MSG_NEW(struct snapshot_ack, APPLY_SNAPSHOT_CANCEL, NULL);
             cancel->number = p->number;
             ACTOR_SEND(p->group.apply, cancel);
@@ -48,7 +48,7 @@ static void hash_end(struct multi_actor *a, struct multi_hash *h)
 {
     parts_drop(a, h);
     multi_point_drop(a, &h->point);
-    (void)pending_take(&a->hashes, h->request->number);
+    (void)id_map_take(&a->hashes, h->request->number);
     MSG_FREE(h->request);
     mem_free(h);
 }
@@ -70,7 +70,7 @@ static void ask_parts(struct multi_actor *a, struct multi_hash *h, int64_t revis
         }
         struct hash_part *p = &h->parts[h->part_count++];
         *p = (struct hash_part){.group = *group, .number = REQUEST_ID(a->index, ++a->counter)};
-        pending_add(&a->hash_parts, p->number, h);
+        id_map_add(&a->hash_parts, p->number, h);
         struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
         m->group = group->group;
         m->number = p->number;
@@ -121,8 +121,7 @@ void multi_hash_take(struct multi_actor *a, struct snapshot_request *request)
     struct multi_hash *h = mem_zalloc(sizeof(*h));
     h->request = request;
     h->point.done = point_done;
-    h->point.deadline.place = DEADLINE_NONE;
-    pending_add(&a->hashes, request->number, h);
+    id_map_add(&a->hashes, request->number, h);
     ask_point(a, h);
 }
 
@@ -146,7 +145,7 @@ static void answer(struct multi_actor *a, struct multi_hash *h)
 
 void multi_hash_answer(struct multi_actor *a, const struct client_snapshot *m)
 {
-    struct multi_hash *h = pending_take(&a->hash_parts, m->number);
+    struct multi_hash *h = id_map_take(&a->hash_parts, m->number);
     if (h == NULL) {
         return;
     }
@@ -174,7 +173,7 @@ void multi_hash_answer(struct multi_actor *a, const struct client_snapshot *m)
 
 void multi_hash_cancel(struct multi_actor *a, uint64_t number)
 {
-    struct multi_hash *h = pending_find(&a->hashes, number);
+    struct multi_hash *h = id_map_find(&a->hashes, number);
     if (h != NULL) {
         hash_end(a, h);
     }
@@ -184,12 +183,12 @@ void multi_hashes_free(struct multi_actor *a)
 {
     for (size_t i = 0; i < a->hashes.capacity; i++) {
         if (a->hashes.slots[i].id != 0) {
-            struct multi_hash *h = a->hashes.slots[i].call;
+            struct multi_hash *h = a->hashes.slots[i].value;
             deadlines_clear(&a->deadlines, &h->point.deadline);
             MSG_FREE(h->request);
             mem_free(h);
         }
     }
-    pending_free(&a->hashes);
-    pending_free(&a->hash_parts);
+    id_map_free(&a->hashes);
+    id_map_free(&a->hash_parts);
 }

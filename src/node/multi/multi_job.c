@@ -121,10 +121,10 @@ static void take_is_long(struct multi_actor *a, struct multi_asker *asker)
     deadlines_clear(&a->deadlines, &job->deadline);
 }
 
-void multi_job_expired(struct multi_actor *a, struct deadline *d)
+void multi_job_expired(void *self, struct deadline *d)
 {
-    uint8_t *at = (void *)d;
-    struct multi_job *job = (void *)(at - offsetof(struct multi_job, deadline));
+    struct multi_actor *a = self;
+    struct multi_job *job = CONTAINER_OF(d, struct multi_job, deadline);
     if (job->waits) {
         go_on(a, job, OK);
     } else if (job->until_us <= a->now_us) {
@@ -222,7 +222,7 @@ void *multi_job_create(struct multi_actor *a, size_t size, void *request)
 {
     struct multi_job *job = mem_zalloc(size);
     job->asker = (struct multi_asker){.reply = take_reply, .is_long = take_is_long};
-    job->deadline = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_JOB};
+    job->deadline.expired = multi_job_expired;
     job->request = request;
     if (request != NULL && job->request->kind == RAFT_PROPOSE) {
         job->checked_index = command_checked_index(bytes_view(&((const struct raft_propose *)request)->command));
@@ -269,7 +269,7 @@ void multi_jobs_free(struct multi_actor *a)
         next = job->next;
         multi_job_end(a, job);
     }
-    pending_free(&a->expiries);
-    pending_free(&a->backups);
+    id_map_free(&a->expiries);
+    id_map_free(&a->backups);
     auto_compact_free(&a->auto_compact);
 }

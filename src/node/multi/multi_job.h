@@ -81,7 +81,7 @@ struct command multi_command_of(const struct raft_propose *request);
 
 /* ---- for multi_actor.c; requests move ------------------------------------------------------------------ */
 
-void multi_job_expired(struct multi_actor *a, struct deadline *d);
+void multi_job_expired(void *self, struct deadline *d);
 void multi_jobs_wake(struct multi_actor *a);
 /* As multi_commits_lost. */
 void multi_jobs_lost(struct multi_actor *a, const struct client_barrier *through, enum err error);

@@ -69,7 +69,7 @@ static void conclude(struct multi_actor *a, struct lease_end *e, enum err error)
     if (expiry ? (error != OK || e->due_again) && multi_leads(a) : error == ERR_MOVED) {
         multi_job_wait(a, &e->job, MULTI_JOB_PAUSE_US, ask);
     } else if (expiry) {
-        (void)pending_take(&a->expiries, (uint64_t)e->lease.id);
+        (void)id_map_take(&a->expiries, (uint64_t)e->lease.id);
         multi_job_end(a, &e->job);
     } else {
         multi_job_answer(a, &e->job, e->request->request_id, error);
@@ -104,7 +104,7 @@ static void ask(struct multi_actor *a, void *job, enum err error)
 void multi_lease_end(struct multi_actor *a, struct raft_propose *request)
 {
     const struct command command = multi_command_of(request);
-    struct lease_end *e = request->request_id == 0 ? pending_find(&a->expiries, (uint64_t)command.lease_id) : NULL;
+    struct lease_end *e = request->request_id == 0 ? id_map_find(&a->expiries, (uint64_t)command.lease_id) : NULL;
     if (e != NULL) {
         e->lease.deadline_us = command.deadline_us;
         e->due_again = true;
@@ -116,7 +116,7 @@ void multi_lease_end(struct multi_actor *a, struct raft_propose *request)
     e->lease =
         (struct two_phase_lease){.id = command.lease_id, .deadline_us = command.deadline_us, .within = command.within};
     if (request->request_id == 0) {
-        pending_add(&a->expiries, (uint64_t)command.lease_id, e);
+        id_map_add(&a->expiries, (uint64_t)command.lease_id, e);
     }
     ask(a, e, OK);
 }

@@ -47,10 +47,10 @@ static void take_reply(struct multi_actor *a, struct multi_asker *asker, uint64_
     }
 }
 
-void multi_point_expired(struct multi_actor *a, struct deadline *d)
+void multi_point_expired(void *self, struct deadline *d)
 {
-    uint8_t *at = (void *)d;
-    end(a, (void *)(at - offsetof(struct multi_point, deadline)), ERR_TIMEOUT);
+    struct multi_actor *a = self;
+    end(a, CONTAINER_OF(d, struct multi_point, deadline), ERR_TIMEOUT);
 }
 
 bool multi_point_ask(struct multi_actor *a, struct multi_point *p)
@@ -66,7 +66,7 @@ bool multi_point_ask(struct multi_actor *a, struct multi_point *p)
     }
     uint64_t until_us = a->now_us + (uint64_t)a->config.request_timeout_ms * 1000;
     p->asker = (struct multi_asker){.reply = take_reply};
-    p->deadline = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_POINT};
+    p->deadline.expired = multi_point_expired;
     p->revision = INT64_MAX;
     for (size_t i = 0; i < count; i++) {
         p->steps[i] = multi_ask(a, &p->asker, groups[i], true, &q, NULL, until_us);

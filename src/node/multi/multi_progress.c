@@ -58,7 +58,7 @@ static void set_limit(struct multi_actor *a, struct multi_stream *s, int64_t rev
         }
     }
     stream_set_ready(a, s); /* for its hungry watchers */
-    if (revision != 0 && a->limits_end.place == DEADLINE_NONE) {
+    if (revision != 0 && !deadline_is_set(&a->limits_end)) {
         deadlines_set(&a->deadlines, &a->limits_end, a->now_us + LIMIT_US_MAX);
     }
 }
@@ -120,10 +120,12 @@ void stream_tell_progress(struct multi_actor *a, struct multi_stream *s)
     conclude(a, s);
 }
 
-void multi_watch_end_limits(struct multi_actor *a)
+void multi_watch_end_limits(void *self, struct deadline *d)
 {
+    struct multi_actor *a = self;
+    UNUSED(d);
     for (size_t i = 0; i < a->streams.capacity; i++) {
-        struct multi_stream *s = a->streams.slots[i].id != 0 ? a->streams.slots[i].call : NULL;
+        struct multi_stream *s = a->streams.slots[i].id != 0 ? a->streams.slots[i].value : NULL;
         if (s != NULL && s->limit != 0) {
             s->progress_again = true;
             conclude(a, s);
@@ -139,8 +141,10 @@ void multi_progress_later(struct multi_actor *a)
 }
 
 /* As in etcd, tell the progress of watchers that have had no event for a while and asked for that. */
-void multi_watch_tick(struct multi_actor *a)
+void multi_watch_tick(void *self, struct deadline *d)
 {
+    struct multi_actor *a = self;
+    UNUSED(d);
     struct multi_feed *f = NULL;
     struct multi_watcher *w = NULL;
     LIST_FOREACH (f, &a->feeds, of_all) {

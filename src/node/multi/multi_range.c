@@ -126,7 +126,7 @@ static void range_end(struct multi_actor *a, struct multi_range *r)
         piece_reset(a, r, &r->pieces[i]);
     }
     deadlines_clear(&a->deadlines, &r->deadline);
-    (void)pending_take(&a->ranges, r->read_id);
+    (void)id_map_take(&a->ranges, r->read_id);
     range_release(r);
 }
 
@@ -538,7 +538,7 @@ static struct multi_range *range_create(struct multi_actor *a, struct read_reque
     size_t count = last - first + 1;
     struct multi_range *r = mem_zalloc(sizeof(*r) + count * sizeof(r->pieces[0]));
     r->asker = (struct multi_asker){.reply = take_reply, .is_long = take_is_long};
-    r->deadline = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_RANGE};
+    r->deadline.expired = multi_range_expired;
     r->read_id = request->request_id;
     r->piece_count = count;
     bool backwards = q->sort_target == SORT_KEY && q->sort_order == SORT_DESCEND;
@@ -567,14 +567,14 @@ void multi_range_take(struct multi_actor *a, struct read_request *request)
         MSG_FREE(request);
         return;
     }
-    pending_add(&a->ranges, r->read_id, r);
+    id_map_add(&a->ranges, r->read_id, r);
     arm(a, r);
     ask_revisions(a, r);
 }
 
 void multi_range_on(struct multi_actor *a, struct read_request *request)
 {
-    struct multi_range *r = pending_find(&a->ranges, request->read_id);
+    struct multi_range *r = id_map_find(&a->ranges, request->read_id);
     if (r == NULL || request->over) {
         if (r != NULL) {
             range_end(a, r);
@@ -592,10 +592,10 @@ void multi_range_on(struct multi_actor *a, struct read_request *request)
 }
 
 /* The client has had its error. */
-void multi_range_expired(struct multi_actor *a, struct deadline *d)
+void multi_range_expired(void *self, struct deadline *d)
 {
-    uint8_t *at = (void *)d;
-    range_end(a, (void *)(at - offsetof(struct multi_range, deadline)));
+    struct multi_actor *a = self;
+    range_end(a, CONTAINER_OF(d, struct multi_range, deadline));
 }
 
 /* The groups' actors may be gone. */
@@ -603,7 +603,7 @@ void multi_ranges_free(struct multi_actor *a)
 {
     for (size_t i = 0; i < a->ranges.capacity; i++) {
         if (a->ranges.slots[i].id != 0) {
-            struct multi_range *r = a->ranges.slots[i].call;
+            struct multi_range *r = a->ranges.slots[i].value;
             deadlines_clear(&a->deadlines, &r->deadline);
             range_release(r);
         }

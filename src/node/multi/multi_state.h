@@ -22,8 +22,8 @@
 #include "route.h"
 #include "multi_actor.h"
 
-#include "node/client/deadlines.h"
-#include "node/client/pending.h"
+#include "base/deadlines.h"
+#include "base/id_map.h"
 #include "node/apply/auto_compact.h"
 
 #include <sys/queue.h>
@@ -41,18 +41,6 @@ struct multi_asker {
 
 #define MULTI_COMMITS_MAX 4096
 #define MULTI_PLACES_MAX  (2 * GROUPS_MAX) /* groups that have just ended keep their places for a moment */
-
-enum multi_deadline {
-    MULTI_DEADLINE_RANGE,
-    MULTI_DEADLINE_TXN,
-    MULTI_DEADLINE_CHANGE,
-    MULTI_DEADLINE_CHANGE_AGAIN,
-    MULTI_DEADLINE_RETRY,
-    MULTI_DEADLINE_PROGRESS,
-    MULTI_DEADLINE_LIMITS,
-    MULTI_DEADLINE_POINT,
-    MULTI_DEADLINE_JOB,
-};
 
 /* Asks one group for its watermark, one query at a time, for all feeds (multi_watermark.c). */
 struct watermark_query {
@@ -85,17 +73,17 @@ struct multi_actor {
     uint64_t counter;
     uint64_t armed_us;
     struct client_groups *groups; /* the newest map; NULL: none yet */
-    struct pending steps;         /* struct multi_asker by the number of its step */
+    struct id_map steps;          /* struct multi_asker by the number of its step */
     struct deadlines deadlines;
-    struct pending ranges; /* struct multi_range by the id of the request that began it */
+    struct id_map ranges; /* struct multi_range by the id of the request that began it */
 
-    struct pending txns; /* struct multi_txn by the id of its request */
+    struct id_map txns; /* struct multi_txn by the id of its request */
 
-    struct pending hashes;     /* struct multi_hash by the number of the client's call */
-    struct pending hash_parts; /* struct multi_hash by the numbers of the questions to its groups */
+    struct id_map hashes;     /* struct multi_hash by the number of the client's call */
+    struct id_map hash_parts; /* struct multi_hash by the numbers of the questions to its groups */
 
-    struct pending streams;                            /* struct multi_stream by number */
-    struct pending parts;                              /* struct multi_part by the number of its stream */
+    struct id_map streams;                             /* struct multi_stream by number */
+    struct id_map parts;                               /* struct multi_part by the number of its stream */
     LIST_HEAD(multi_feeds, multi_feed) feeds, waiting; /* see multi_watch.h */
     TAILQ_HEAD(due_feeds, multi_feed) due;
     void *shared; /* a tree of tsearch with one feed of each range that has several parts */
@@ -121,8 +109,8 @@ struct multi_actor {
     struct multi_job *transfer, *upkeep; /* NULL: it does not run */
     struct lease_batch *lease_batches;
     struct auto_compact auto_compact;
-    struct pending expiries; /* jobs by the id of their lease */
-    struct pending backups;  /* jobs by the number of the client's call */
+    struct id_map expiries; /* jobs by the id of their lease */
+    struct id_map backups;  /* jobs by the number of the client's call */
 };
 
 /* ---- multi_actor.c ------------------------------------------------------------------------------------- */
@@ -157,7 +145,7 @@ struct actor *multi_client_of(const struct multi_actor *a, uint64_t request_id);
 
 /* ---- multi_point.c ------------------------------------------------------------------------------------- */
 
-/* First member of a struct that needs such a revision. Set `done`, and the place of the deadline to DEADLINE_NONE. */
+/* First member of a struct that needs such a revision. Set `done`. */
 struct multi_point {
     struct multi_asker asker;
     struct deadline deadline;
@@ -173,7 +161,7 @@ struct multi_point {
 bool multi_point_ask(struct multi_actor *a, struct multi_point *p);
 /* Forget the question, if there is one. */
 void multi_point_drop(struct multi_actor *a, struct multi_point *p);
-void multi_point_expired(struct multi_actor *a, struct deadline *d);
+void multi_point_expired(void *self, struct deadline *d);
 
 /* ---- multi_hash.c -------------------------------------------------------------------------------------- */
 
@@ -192,8 +180,8 @@ void multi_commit_take(struct multi_actor *a, struct raft_propose *request);
 void multi_recover(struct multi_actor *a, const struct client_recover *m);
 /* Writes up to this one are lost (ERR_LEADER_CHANGED), or their outcome is unknown (ERR_TIMEOUT). */
 void multi_commits_lost(struct multi_actor *a, const struct client_barrier *through, enum err error);
-void multi_commit_expired(struct multi_actor *a, struct deadline *d);
-void multi_commit_again(struct multi_actor *a, struct deadline *d);
+void multi_commit_expired(void *self, struct deadline *d);
+void multi_commit_again(void *self, struct deadline *d);
 void multi_commits_free(struct multi_actor *a);
 
 /* ---- multi_range.c ------------------------------------------------------------------------------------- */
@@ -201,14 +189,14 @@ void multi_commits_free(struct multi_actor *a);
 /* RAFT_READ, APPLY_READ and APPLY_READ_ON; the message moves. */
 void multi_range_take(struct multi_actor *a, struct read_request *request);
 void multi_range_on(struct multi_actor *a, struct read_request *request);
-void multi_range_expired(struct multi_actor *a, struct deadline *d);
+void multi_range_expired(void *self, struct deadline *d);
 void multi_ranges_free(struct multi_actor *a);
 
 /* ---- multi_txn.c --------------------------------------------------------------------------------------- */
 
 /* RAFT_READ and APPLY_READ with a QUERY_TXN; the message moves. */
 void multi_txn_take(struct multi_actor *a, struct read_request *request);
-void multi_txn_expired(struct multi_actor *a, struct deadline *d);
+void multi_txn_expired(void *self, struct deadline *d);
 void multi_txns_free(struct multi_actor *a);
 
 /* ---- watches (multi_watch.h) --------------------------------------------------------------------------- */
@@ -222,9 +210,9 @@ void multi_watch_take(struct multi_actor *a, struct client_watch *m);
 void multi_watch_groups(struct multi_actor *a);
 /* Find out that all watchers have got everything up to this compacted revision, so that they can begin again elsewhere. */
 void multi_watch_reach(struct multi_actor *a, int64_t revision);
-void multi_watch_retry(struct multi_actor *a);
-void multi_watch_tick(struct multi_actor *a);
-void multi_watch_end_limits(struct multi_actor *a);
+void multi_watch_retry(void *self, struct deadline *d);
+void multi_watch_tick(void *self, struct deadline *d);
+void multi_watch_end_limits(void *self, struct deadline *d);
 /* At the end of a round: send responses and acknowledgements. */
 void multi_watch_flush(struct multi_actor *a);
 uint64_t multi_watch_held_bytes(const struct multi_actor *a);

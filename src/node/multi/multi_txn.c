@@ -75,7 +75,7 @@ static void txn_end(struct multi_actor *a, struct multi_txn *t)
 {
     parts_reset(a, t);
     deadlines_clear(&a->deadlines, &t->deadline);
-    (void)pending_take(&a->txns, t->request->request_id);
+    (void)id_map_take(&a->txns, t->request->request_id);
     txn_release(t);
 }
 
@@ -408,7 +408,7 @@ static struct multi_txn *txn_create(struct multi_actor *a, struct read_request *
     }
     struct multi_txn *t = mem_zalloc(sizeof(*t) + count * sizeof(t->parts[0]));
     t->asker = (struct multi_asker){.reply = take_reply};
-    t->deadline = (struct deadline){.place = DEADLINE_NONE, .kind = MULTI_DEADLINE_TXN};
+    t->deadline.expired = multi_txn_expired;
     t->body = body;
     txn_body_totals(body, &t->compare_count, &t->op_count);
     partition_map_copy(map, &t->map);
@@ -434,7 +434,7 @@ void multi_txn_take(struct multi_actor *a, struct read_request *request)
         MSG_FREE(request);
         return;
     }
-    pending_add(&a->txns, request->request_id, t);
+    id_map_add(&a->txns, request->request_id, t);
     if (request->deadline_us != UINT64_MAX) {
         deadlines_set(&a->deadlines, &t->deadline, request->deadline_us);
     }
@@ -442,20 +442,20 @@ void multi_txn_take(struct multi_actor *a, struct read_request *request)
 }
 
 /* The client has had its error. */
-void multi_txn_expired(struct multi_actor *a, struct deadline *d)
+void multi_txn_expired(void *self, struct deadline *d)
 {
-    uint8_t *at = (void *)d;
-    txn_end(a, (void *)(at - offsetof(struct multi_txn, deadline)));
+    struct multi_actor *a = self;
+    txn_end(a, CONTAINER_OF(d, struct multi_txn, deadline));
 }
 
 void multi_txns_free(struct multi_actor *a)
 {
     for (size_t i = 0; i < a->txns.capacity; i++) {
         if (a->txns.slots[i].id != 0) {
-            struct multi_txn *t = a->txns.slots[i].call;
+            struct multi_txn *t = a->txns.slots[i].value;
             deadlines_clear(&a->deadlines, &t->deadline);
             txn_release(t);
         }
     }
-    pending_free(&a->txns);
+    id_map_free(&a->txns);
 }

@@ -109,7 +109,7 @@ static void stream_acked(struct multi_actor *a, struct multi_stream *s, uint64_t
     while (cost > 0) {
         struct owed *first = &s->owed[s->owed_first];
         uint64_t part = first->cost < cost ? first->cost : cost;
-        part_ack(pending_find(&a->parts, first->number), part);
+        part_ack(id_map_find(&a->parts, first->number), part);
         first->cost -= part;
         cost -= part;
         if (first->cost == 0) {
@@ -126,7 +126,7 @@ static void stream_acked(struct multi_actor *a, struct multi_stream *s, uint64_t
 void multi_watch_ack(struct multi_actor *a, const struct watch_ack *m)
 {
     for (size_t i = 0; i < m->count; i++) {
-        struct multi_stream *s = pending_find(&a->streams, m->items[i].stream);
+        struct multi_stream *s = id_map_find(&a->streams, m->items[i].stream);
         if (s != NULL) {
             stream_acked(a, s, m->items[i].cost);
         }
@@ -229,14 +229,14 @@ void watcher_cancel(struct multi_actor *a, struct multi_watcher *w, const char *
 
 static struct multi_stream *stream_of(struct multi_actor *a, uint64_t number)
 {
-    struct multi_stream *s = pending_find(&a->streams, number);
+    struct multi_stream *s = id_map_find(&a->streams, number);
     size_t client = REQUEST_CLIENT_OF(number);
     if (s == NULL && client < a->links->client_count) {
         s = mem_zalloc(sizeof(*s));
         s->number = number;
         s->client = client;
         TAILQ_INIT(&s->hungry);
-        pending_add(&a->streams, number, s);
+        id_map_add(&a->streams, number, s);
     }
     return s;
 }
@@ -279,7 +279,7 @@ static void stream_end(struct multi_actor *a, struct multi_stream *s)
             feed_leave(a, w);
         }
     }
-    (void)pending_take(&a->streams, s->number);
+    (void)id_map_take(&a->streams, s->number);
     stream_free(a, s);
 }
 
@@ -374,7 +374,7 @@ void multi_watch_request(struct multi_actor *a, struct msg *m)
     uint64_t number =
         m->kind == WATCH_CREATE ? ((const struct watch_create *)m)->stream : ((const struct watch_request *)m)->stream;
     if (m->kind == WATCH_STREAM_CLOSED) {
-        struct multi_stream *closed = pending_find(&a->streams, number);
+        struct multi_stream *closed = id_map_find(&a->streams, number);
         if (closed != NULL) {
             stream_end(a, closed);
         }
@@ -426,7 +426,7 @@ void multi_watch_free(struct multi_actor *a)
     }
     for (size_t i = 0; i < a->streams.capacity; i++) {
         if (a->streams.slots[i].id != 0) {
-            stream_free(a, a->streams.slots[i].call);
+            stream_free(a, a->streams.slots[i].value);
         }
     }
     for (size_t i = 0; i < CLIENTS_MAX; i++) {
@@ -435,8 +435,8 @@ void multi_watch_free(struct multi_actor *a)
     for (size_t i = 0; i < a->watermark_query_count; i++) {
         mem_free(a->watermark_queries[i].acks);
     }
-    pending_free(&a->streams);
-    pending_free(&a->parts);
+    id_map_free(&a->streams);
+    id_map_free(&a->parts);
     deadlines_clear(&a->deadlines, &a->retry);
     deadlines_clear(&a->deadlines, &a->progress);
     deadlines_clear(&a->deadlines, &a->limits_end);

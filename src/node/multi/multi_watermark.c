@@ -13,7 +13,7 @@
 
 static void retry_at(struct multi_actor *a, uint64_t at_us)
 {
-    if (a->retry.place == DEADLINE_NONE || a->retry.at_us > at_us) {
+    if (!deadline_is_set(&a->retry) || a->retry.at_us > at_us) {
         deadlines_set(&a->deadlines, &a->retry, at_us);
     }
 }
@@ -194,8 +194,10 @@ static void take_revision(struct multi_actor *a, struct multi_asker *asker, uint
     query_send(a, c);
 }
 
-void multi_watch_retry(struct multi_actor *a)
+void multi_watch_retry(void *self, struct deadline *d)
 {
+    struct multi_actor *a = self;
+    UNUSED(d);
     struct multi_feed *f = NULL;
     LIST_FOREACH (f, &a->waiting, of_waiting) {
         feed_place(a, f);

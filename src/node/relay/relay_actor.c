@@ -52,12 +52,12 @@ struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream)
     return m;
 }
 
-void **relay_list(const struct pending *table)
+void **relay_list(const struct id_map *table)
 {
     void **list = mem_zalloc((table->count + 1) * sizeof(void *));
     for (size_t i = 0, count = 0; i < table->capacity; i++) {
         if (table->slots[i].id != 0) {
-            list[count++] = table->slots[i].call;
+            list[count++] = table->slots[i].value;
         }
     }
     return list;

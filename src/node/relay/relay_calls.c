@@ -22,7 +22,7 @@ static struct relay_call *call_create(struct relay_actor *a, struct msg *request
     call->id = *fields.id;
     call->deadline_us = relay_deadline_us(a, request);
     call->request = request;
-    pending_add(&a->calls, call->id, call);
+    id_map_add(&a->calls, call->id, call);
     return call;
 }
 
@@ -57,7 +57,7 @@ static struct msg *call_take(struct relay_actor *a, struct relay_call *call)
 {
     struct msg *request = call->request;
     call_detach(a, call);
-    (void)pending_take(&a->calls, call->id);
+    (void)id_map_take(&a->calls, call->id);
     mem_free(call);
     return request;
 }
@@ -81,7 +81,7 @@ static struct relay_session *open_session(const struct relay_route *route)
 /* A message that continues or ends the call `id`. */
 static void follow_up(struct relay_actor *a, struct msg *m, uint64_t id, bool ends)
 {
-    struct relay_call *first = pending_find(&a->calls, id);
+    struct relay_call *first = id_map_find(&a->calls, id);
     struct relay_session *session = first != NULL ? first->session : NULL;
     if (session == NULL) {
         retired_refuse(a->links, m, ERR_LEADER_CHANGED);
@@ -153,7 +153,7 @@ void relay_calls_resume(struct relay_actor *a, struct relay_route *route)
     bool ended = route->waiting_count > 0 && partition_map_running(&a->replicas->map, route->group) == NULL;
     size_t left = 0;
     for (size_t i = 0; i < route->waiting_count; i++) {
-        struct relay_call *call = pending_find(&a->calls, route->waiting[i]);
+        struct relay_call *call = id_map_find(&a->calls, route->waiting[i]);
         if (call == NULL || call->session != NULL) {
             continue;
         }
@@ -184,7 +184,7 @@ void relay_calls_answer(struct relay_actor *a, struct relay_session *session, st
         msg_free_base(&m);
         return;
     }
-    struct relay_call *call = pending_find(&a->calls, *relay_fields_of(m).id);
+    struct relay_call *call = id_map_find(&a->calls, *relay_fields_of(m).id);
     if (call == NULL || call->session != session) {
         msg_free_base(&m);
         return;
@@ -192,7 +192,7 @@ void relay_calls_answer(struct relay_actor *a, struct relay_session *session, st
     struct actor *client = links->clients[REQUEST_CLIENT_OF(call->id)];
     bool last = relay_is_last_answer(m);
     if (call->request->kind == APPLY_READ_ON && m->kind == CLIENT_REPLY) {
-        call_end(a, last ? pending_find(&a->calls, ((const struct read_request *)call->request)->read_id) : NULL);
+        call_end(a, last ? id_map_find(&a->calls, ((const struct read_request *)call->request)->read_id) : NULL);
         call_end(a, call);
     } else if (last) {
         call_end(a, call);
@@ -241,5 +241,5 @@ void relay_calls_expire(struct relay_actor *a)
 void relay_calls_free(struct relay_actor *a)
 {
     end_calls_until(a, UINT64_MAX);
-    pending_free(&a->calls);
+    id_map_free(&a->calls);
 }

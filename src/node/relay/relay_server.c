@@ -13,8 +13,8 @@
 struct relay_client {
     struct relay_stream stream;
     struct group_actors replica;
-    struct pending remote_requests; /* by the guest's id */
-    int64_t closed;                 /* the replica has all its changes up to this revision */
+    struct id_map remote_requests; /* by the guest's id */
+    int64_t closed;                /* the replica has all its changes up to this revision */
     struct relay_client *next;
 };
 
@@ -37,16 +37,16 @@ static struct remote_request *remote_request_create(struct relay_actor *a, struc
                                  .guest_id = *relay_fields_of(m).id,
                                  .deadline_us = relay_deadline_us(a, m),
                                  .kind = m->kind};
-    pending_add(&a->remote_requests, v->id, v);
-    pending_add(&g->remote_requests, v->guest_id, v);
+    id_map_add(&a->remote_requests, v->id, v);
+    id_map_add(&g->remote_requests, v->guest_id, v);
     return v;
 }
 
 static void remote_request_end(struct relay_actor *a, struct remote_request *v)
 {
     if (v != NULL) {
-        (void)pending_take(&a->remote_requests, v->id);
-        (void)pending_take(&v->guest->remote_requests, v->guest_id);
+        (void)id_map_take(&a->remote_requests, v->id);
+        (void)id_map_take(&v->guest->remote_requests, v->guest_id);
         msg_free_base(&v->held);
         mem_free(v);
     }
@@ -134,7 +134,7 @@ static void take_first(struct relay_actor *a, struct relay_client *g, struct msg
 
 static void take_read_on(struct relay_actor *a, struct relay_client *g, struct read_request *m)
 {
-    struct remote_request *first = pending_find(&g->remote_requests, m->read_id);
+    struct remote_request *first = id_map_find(&g->remote_requests, m->read_id);
     if (m->over || m->request_id == 0) {
         if (first != NULL) {
             remote_request_cancel(a, first);
@@ -155,7 +155,7 @@ static void take_read_on(struct relay_actor *a, struct relay_client *g, struct r
 static void take_request(struct relay_actor *a, struct relay_client *g, struct msg *m)
 {
     uint64_t id = *relay_fields_of(m).id;
-    struct remote_request *v = id != 0 ? pending_find(&g->remote_requests, id) : NULL;
+    struct remote_request *v = id != 0 ? id_map_find(&g->remote_requests, id) : NULL;
     bool of_watch = relay_role_of(m) == GROUP_WATCH;
     bool begins = of_watch ? m->kind == WATCH_CREATE : relay_fields_of(m).group != NULL;
     if (v == NULL && m->kind == APPLY_READ_ON) {
@@ -222,7 +222,7 @@ static void answer_watchers(struct relay_actor *a, const struct client_watch *m)
     for (struct relay_client *g = a->guests; g != NULL; g = g->next) {
         own.response_count = 0;
         for (size_t i = 0; g->stream.group == m->group && !g->stream.over && i < all->response_count; i++) {
-            struct remote_request *v = pending_find(&a->remote_requests, all->responses[i].stream);
+            struct remote_request *v = id_map_find(&a->remote_requests, all->responses[i].stream);
             if (v != NULL && v->guest == g) {
                 v->owed += all->responses[i].cost;
                 own.responses[own.response_count] = all->responses[i];
@@ -264,7 +264,7 @@ void relay_server_answer(struct relay_actor *a, struct msg *m)
         return;
     }
     uint64_t *id = relay_fields_of(m).id;
-    struct remote_request *v = pending_find(&a->remote_requests, *id);
+    struct remote_request *v = id_map_find(&a->remote_requests, *id);
     bool last = relay_is_last_answer(m);
     if (v == NULL && !last && m->kind == CLIENT_REPLY) {
         read_is_over(m->from, *id);
@@ -275,7 +275,7 @@ void relay_server_answer(struct relay_actor *a, struct msg *m)
     *id = v->guest_id;
     relay_write(a, &v->guest->stream, m);
     if (v->kind == APPLY_READ_ON && m->kind == CLIENT_REPLY) {
-        remote_request_end(a, last ? pending_find(&a->remote_requests, v->read_id) : NULL);
+        remote_request_end(a, last ? id_map_find(&a->remote_requests, v->read_id) : NULL);
         remote_request_end(a, v);
     } else if (last) {
         remote_request_end(a, v);
@@ -303,7 +303,7 @@ static void guest_free(struct relay_client **at)
     struct relay_client *g = *at;
     *at = g->next;
     relay_stream_end(&g->stream);
-    pending_free(&g->remote_requests);
+    id_map_free(&g->remote_requests);
     mem_free(g);
 }
 
@@ -354,7 +354,7 @@ size_t relay_server_flush(struct relay_actor *a)
 void relay_server_free(struct relay_actor *a)
 {
     end_visits_until(a, UINT64_MAX);
-    pending_free(&a->remote_requests);
+    id_map_free(&a->remote_requests);
     while (a->guests != NULL) {
         guest_free(&a->guests);
     }

@@ -24,7 +24,7 @@
 #ifndef HOLDFAST_RELAY_STATE_H
 #define HOLDFAST_RELAY_STATE_H
 
-#include "node/client/pending.h"
+#include "base/id_map.h"
 #include "node/group_links.h"
 #include "relay_actor.h"
 #include "relay_stream.h"
@@ -79,10 +79,10 @@ struct relay_actor {
     uint64_t connected[PEER_SLOTS_MAX]; /* members, by the place of their peer actors; 0: none */
     struct relay_route *routes;
     struct relay_session *sessions;
-    struct pending calls; /* struct relay_call by the client's id */
+    struct id_map calls; /* struct relay_call by the client's id */
     struct relay_client *guests;
-    struct pending remote_requests; /* struct visit by its id on this node */
-    bool caught_up;                 /* invariant 4 */
+    struct id_map remote_requests; /* struct visit by its id on this node */
+    bool caught_up;                /* invariant 4 */
     uint64_t catch_up_id, catch_up_until_us;
     bool stopping;
     uint64_t stop_at_us;
@@ -100,7 +100,7 @@ void relay_write(const struct relay_actor *a, struct relay_stream *stream, struc
 /* The next message of the stream; NULL: there is none. One that cannot be read ends the session. */
 struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream);
 /* A copy of the values in the table, to change it meanwhile. It ends with NULL; free it with mem_free. */
-void **relay_list(const struct pending *table);
+void **relay_list(const struct id_map *table);
 /* Sends what the stream has to say. */
 void relay_send(const struct relay_actor *a, struct relay_stream *stream);
 

@@ -20,7 +20,7 @@ static uint64_t id_of(const uint8_t digest[SESSION_DIGEST_BYTES])
 
 const struct auth_login *sessions_find(const struct sessions *s, const uint8_t digest[SESSION_DIGEST_BYTES])
 {
-    const struct session *session = pending_find(&s->table, id_of(digest));
+    const struct session *session = id_map_find(&s->table, id_of(digest));
     return session != NULL && memcmp(session->digest, digest, SESSION_DIGEST_BYTES) == 0 ? &session->login : NULL;
 }
 
@@ -28,25 +28,25 @@ static void evict(struct sessions *s, uint64_t first_slot)
 {
     const struct session *earliest = NULL;
     for (uint64_t at = first_slot, looks = 0; looks < EVICTION_LOOKS; at++) {
-        const struct pending_slot *slot = &s->table.slots[at % s->table.capacity];
+        const struct id_map_slot *slot = &s->table.slots[at % s->table.capacity];
         if (slot->id != 0) {
-            const struct session *session = slot->call;
+            const struct session *session = slot->value;
             earliest = looks++ == 0 || session->login.expires_s < earliest->login.expires_s ? session : earliest;
         }
     }
-    mem_free(pending_take(&s->table, id_of(earliest->digest)));
+    mem_free(id_map_take(&s->table, id_of(earliest->digest)));
 }
 
 void sessions_put(struct sessions *s, const uint8_t digest[SESSION_DIGEST_BYTES], const struct auth_login *login)
 {
     uint64_t id = id_of(digest);
-    struct session *session = pending_find(&s->table, id);
+    struct session *session = id_map_find(&s->table, id);
     if (session == NULL) {
         if (s->table.count == SESSIONS_MAX) {
             evict(s, id);
         }
         session = mem_alloc(sizeof(*session));
-        pending_add(&s->table, id, session);
+        id_map_add(&s->table, id, session);
     }
     memcpy(session->digest, digest, SESSION_DIGEST_BYTES);
     session->login = *login;
@@ -56,8 +56,8 @@ void sessions_free(struct sessions *s)
 {
     for (size_t i = 0; i < s->table.capacity; i++) {
         if (s->table.slots[i].id != 0) {
-            mem_free(s->table.slots[i].call);
+            mem_free(s->table.slots[i].value);
         }
     }
-    pending_free(&s->table);
+    id_map_free(&s->table);
 }

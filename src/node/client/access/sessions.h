@@ -7,13 +7,13 @@
 #define HOLDFAST_CLIENT_SESSIONS_H
 
 #include "auth.h"
-#include "node/client/pending.h"
+#include "base/id_map.h"
 
 #define SESSIONS_MAX 16384 /* about 6 MiB; then a new session replaces one that expires early */
 
 /* Zero-initialised is empty. */
 struct sessions {
-    struct pending table;
+    struct id_map table;
     size_t wrong_count; /* signatures that were wrong in the second before wrong_until_us */
     uint64_t wrong_until_us;
 };

@@ -7,7 +7,7 @@
 static void put(struct deadlines *heap, size_t place, struct deadline *d)
 {
     heap->items[place] = d;
-    d->place = place;
+    d->place = place + 1;
 }
 
 static void rise(struct deadlines *heap, size_t place)
@@ -46,43 +46,52 @@ static void sink(struct deadlines *heap, size_t place)
 
 void deadlines_set(struct deadlines *heap, struct deadline *d, uint64_t at_us)
 {
-    if (d->place == DEADLINE_NONE) {
+    if (!deadline_is_set(d)) {
         ARRAY_RESERVE(heap->items, heap->capacity, heap->count + 1);
         d->at_us = at_us;
         put(heap, heap->count++, d);
-        rise(heap, d->place);
+        rise(heap, d->place - 1);
         return;
     }
-    ASSERT(heap->items[d->place] == d);
+    ASSERT(heap->items[d->place - 1] == d);
     bool earlier = at_us < d->at_us;
     d->at_us = at_us;
     if (earlier) {
-        rise(heap, d->place);
+        rise(heap, d->place - 1);
     } else {
-        sink(heap, d->place);
+        sink(heap, d->place - 1);
     }
 }
 
 void deadlines_clear(struct deadlines *heap, struct deadline *d)
 {
-    size_t place = d->place;
-    if (place == DEADLINE_NONE) {
+    if (!deadline_is_set(d)) {
         return;
     }
+    size_t place = d->place - 1;
     ASSERT(heap->items[place] == d);
-    d->place = DEADLINE_NONE;
+    d->place = 0;
     struct deadline *last = heap->items[--heap->count];
     if (last == d) {
         return;
     }
     put(heap, place, last);
     rise(heap, place);
-    sink(heap, last->place);
+    sink(heap, last->place - 1);
 }
 
 struct deadline *deadlines_first(const struct deadlines *heap)
 {
     return heap->count > 0 ? heap->items[0] : NULL;
+}
+
+void deadlines_run(struct deadlines *heap, void *self, uint64_t now_us)
+{
+    while (heap->count > 0 && heap->items[0]->at_us <= now_us) {
+        struct deadline *d = heap->items[0];
+        deadlines_clear(heap, d);
+        d->expired(self, d);
+    }
 }
 
 void deadlines_free(struct deadlines *heap)
@@ -95,7 +104,7 @@ void deadlines_free(struct deadlines *heap)
 void deadlines_check(const struct deadlines *heap)
 {
     for (size_t i = 0; i < heap->count; i++) {
-        ASSERT(heap->items[i]->place == i);
+        ASSERT(heap->items[i]->place == i + 1);
         ASSERT(i == 0 || heap->items[(i - 1) / 2]->at_us <= heap->items[i]->at_us);
     }
 }

@@ -5,12 +5,12 @@
 #include "base.h"
 #include "suite.h"
 
-#include "node/client/deadlines.h"
+#include "base/deadlines.h"
 
 static void first_is_the_earliest(void)
 {
     struct deadlines heap = {0};
-    struct deadline a = {.place = DEADLINE_NONE}, b = a, c = a;
+    struct deadline a = {0}, b = a, c = a;
     CU_ASSERT_PTR_NULL(deadlines_first(&heap));
     deadlines_clear(&heap, &a); /* harmless */
     deadlines_set(&heap, &a, 30);
@@ -37,7 +37,7 @@ static void agrees_with_a_search(void)
     struct deadlines heap = {0};
     uint64_t seed = 11;
     for (size_t i = 0; i < COUNT; i++) {
-        items[i].place = DEADLINE_NONE;
+        items[i] = (struct deadline){0};
     }
     for (int step = 0; step < 20000; step++) {
         struct deadline *d = &items[random_below(&seed, COUNT)];
@@ -49,7 +49,7 @@ static void agrees_with_a_search(void)
         deadlines_check(&heap);
         uint64_t least = UINT64_MAX;
         for (size_t i = 0; i < COUNT; i++) {
-            if (items[i].place != DEADLINE_NONE && items[i].at_us < least) {
+            if (deadline_is_set(&items[i]) && items[i].at_us < least) {
                 least = items[i].at_us;
             }
         }
@@ -62,4 +62,4 @@ static void agrees_with_a_search(void)
     deadlines_free(&heap);
 }
 
-SUITE("node deadlines", TEST(first_is_the_earliest), TEST(agrees_with_a_search))
+SUITE("deadlines", TEST(first_is_the_earliest), TEST(agrees_with_a_search))
