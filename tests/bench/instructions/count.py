@@ -26,6 +26,7 @@ CONFIG = """cluster = "count"; node = "n1"; data_dir = "data";
 listen_client = "127.0.0.1:1"; listen_peer = "127.0.0.1:2";
 members = ({ name = "n1"; peer = "127.0.0.1:2"; client = "127.0.0.1:1"; });
 """  # lockstep.c replaces both addresses
+PARTITIONS = 'partitions = ({ name = "low"; to_hex = "00000000000001f4"; }, { name = "high"; from_hex = "00000000000001f4"; });'
 
 
 def instructions_in(path: str) -> int:
@@ -41,17 +42,19 @@ def instructions_in(path: str) -> int:
     return total
 
 
-def count(program: str, folder: str) -> dict[str, int]:
+def count(program: str, profiles: str, partitions: bool) -> dict[str, int]:
+    """Runs one node. The profile of its phase N goes to the file PROFILES.N."""
+    environment = {**os.environ, "WORKLOAD_PARTITIONS": "1"} if partitions else None
     with tempfile.TemporaryDirectory(prefix="holdfast-count-") as node:
         with open(os.path.join(node, "node.conf"), "w", encoding="ascii") as file:
-            file.write(CONFIG)
+            file.write(CONFIG + (PARTITIONS if partitions else ""))
         done = subprocess.run(["valgrind", "--quiet", "--tool=callgrind", "--compress-strings=no", "--compress-pos=no",
-                               "--dump-before=workload_phase_ended", f"--callgrind-out-file={folder}/callgrind", program,
-                               "-c", "node.conf"], cwd=node, capture_output=True, text=True, check=False)
+                               "--dump-before=workload_phase_ended", f"--callgrind-out-file={profiles}", program,
+                               "-c", "node.conf"], cwd=node, env=environment, capture_output=True, text=True, check=False)
     phases = [line.split(" ", 1) for line in done.stdout.splitlines()]
     if done.returncode != 0 or not phases:
         raise SystemExit(f"instructions: {program} ended with code {done.returncode}:\n{done.stdout}{done.stderr}")
-    return {name: instructions_in(f"{folder}/callgrind.{number}") // int(requests)
+    return {name: instructions_in(f"{profiles}.{number}") // int(requests)
             for number, (requests, name) in enumerate(phases, 1) if name != "start"}
 
 
@@ -70,7 +73,8 @@ def main() -> None:
     folder, build = os.path.dirname(program), build_name(program)
     with open(BASELINE, encoding="ascii") as file:
         baselines = json.load(file)
-    counts, baseline = count(program, folder), baselines.get(build, {})
+    counts = count(program, f"{folder}/callgrind", False) | count(program, f"{folder}/callgrind-partitions", True)
+    baseline = baselines.get(build, {})
     changes = {name: now / baseline[name] - 1 if name in baseline else float("inf") for name, now in counts.items()}
     print(f"{build:32}{'now':>10}{'baseline':>10}{'change':>9}")
     for name, now in counts.items():
@@ -82,7 +86,8 @@ def main() -> None:
         print(f"instructions: nothing was compared, because {build} has no baseline; make instructions-renew adds one")
     elif any(abs(change) > TOLERANCE for change in changes.values()):
         raise SystemExit(f"instructions: a count differs by more than {TOLERANCE:.0%}. {os.path.relpath(folder)}/callgrind.2 has "
-                         "the profile of the first row, .3 of the second. If the change is intended: make instructions-renew")
+                         "the profile of the first row, .3 of the second; callgrind-partitions.2 and so on are those with "
+                         "partitions. If the change is intended: make instructions-renew")
 
 
 if __name__ == "__main__":
