@@ -315,46 +315,40 @@ format:
 
 -include tests/bench/bench.mk
 
-.PHONY: bench-scale
-bench-scale:
-	@.ci/deps bench
-	@$(MAKE) --no-print-directory -j$(CORES) all
-	@/usr/bin/python3 tests/bench/scale.py --write
-
 .PHONY: bench-snapshot bench-reads bench-pages
 bench-snapshot:
 	@.ci/deps bench
 	@$(MAKE) --no-print-directory -j$(CORES) all
-	@/usr/bin/python3 tests/bench/snapshot.py --write
+	@/usr/bin/python3 tests/bench/snapshot.py
 
 .PHONY: bench-partitions
 bench-partitions:
 	@.ci/deps test bench
 	@$(MAKE) --no-print-directory -j$(CORES) all $(OUT)/tests/bench/sequencer
-	@/usr/bin/python3 tests/bench/partitions.py
+	@/usr/bin/python3 tests/bench/partitions.py $(BENCH)
 
 bench-reads:
 	@.ci/deps bench
 	@$(MAKE) --no-print-directory -j$(CORES) all
-	@/usr/bin/python3 tests/bench/reads.py --write
+	@/usr/bin/python3 tests/bench/reads.py
 
 # ETCD=PROGRAM compares with another etcd than Debian's.
 bench-pages:
 	@.ci/deps bench
 	@$(MAKE) --no-print-directory -j2 all
-	@/usr/bin/python3 tests/bench/pages.py --write $(if $(ETCD),--etcd $(ETCD))
+	@/usr/bin/python3 tests/bench/pages.py $(if $(ETCD),--etcd $(ETCD))
 
 .PHONY: bench-tls
 bench-tls:
 	@.ci/deps bench
 	@$(MAKE) --no-print-directory -j$(CORES) all
-	@/usr/bin/python3 tests/bench/tls.py --write $(if $(ETCD),--etcd $(ETCD))
+	@/usr/bin/python3 tests/bench/tls.py $(if $(ETCD),--etcd $(ETCD))
 
 .PHONY: prove-five
 prove-five:
 	@.ci/deps test
 	@$(MAKE) --no-print-directory -j$(CORES) all
-	@/usr/bin/python3 tests/e2e/five.py --write
+	@/usr/bin/python3 tests/e2e/five.py
 
 # Debian's zsh has its own folder below /usr; below /usr/local all zsh use the same one.
 ZSH_FOLDER := $(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)

@@ -2,10 +2,9 @@
 # Benchmarks with targets, and the count of instructions. docs/benchmarks.md describes them.
 # ETCD=PROGRAM compares with another etcd than Debian's. BENCH="--quick" passes options to the script.
 
-.PHONY: bench bench-requests bench-tail bench-growth bench-start
-bench: BENCH_SCRIPT := targets
-bench-requests: BENCH_SCRIPT := bench
-bench bench-requests bench-tail bench-growth bench-start:
+.PHONY: bench bench-requests bench-tail bench-growth bench-start bench-scale
+bench bench-requests: BENCH_SCRIPT := targets
+bench bench-requests bench-tail bench-growth bench-start bench-scale:
 	@.ci/deps bench
 	@$(MAKE) --no-print-directory -j$(CORES) all
 	@/usr/bin/python3 tests/bench/$(or $(BENCH_SCRIPT),$(@:bench-%=%)).py $(if $(ETCD),--etcd "$(ETCD)") $(BENCH)

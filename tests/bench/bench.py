@@ -1,30 +1,15 @@
-#!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """
-bench.py: three nodes of holdfast and three of Debian's etcd, in turn on one machine, under the same load.
-
-    tests/bench/bench.py [--etcd PROGRAM] [--rounds N] [--seconds S] [--quick] [--only WORDS]... [--no-doc]
-
-Each round starts a fresh cluster of one system, measures everything, stops it, and does the same with the
-other; the order alternates, so that a machine that slows down or has other work to do hurts both. Printed
-and written to docs/measurements/requests.md: medians over the rounds, and the ratio holdfast / etcd.
-
-Why the numbers are comparable
- 1. Same machine, same file system, same load generator, nodes and generator sharing the processors.
- 2. Both with their default durability: an acknowledged write is synced on a majority.
- 3. "At the leader" goes to the node that says it leads, for both.
- 4. Before anything is timed a real answer is checked byte for byte; after each run of puts the store's
-    revision must have grown by at least as many as were counted (h2load looks at HTTP statuses only).
- 5. Fresh data for each round: no run profits from what another left behind.
+bench.py: what all benchmarks share: three nodes of holdfast or of etcd, their costs, the machine, and the page of figures.
+docs/benchmarks.md has the method.
 """
 from __future__ import annotations
 
-import argparse
-import datetime
 import json
 import os
 import re
 import shutil
+import signal
 import statistics
 import subprocess
 import sys
@@ -43,10 +28,7 @@ KEY = b"bench/one"
 VALUE = bytes(ord("a") + i % 26 for i in range(256))
 PUT = "/etcdserverpb.KV/Put"
 RANGE = "/etcdserverpb.KV/Range"
-SHAPES = ((1, 1), (10, 10), (100, 10))  # connections, streams on each
-KEYS = 100000
-MEASUREMENTS = os.path.join(e2e.ROOT, "docs", "measurements")
-BEGIN, END = "<!-- bench.py begins -->", "<!-- bench.py ends -->"
+PAGE = os.path.join(e2e.ROOT, "docs", "benchmarks.md")
 FOREIGN_SHARE_MAX = 0.10  # with more of other work going on, the figures are not worth keeping
 CLOCK_TICK = os.sysconf("SC_CLK_TCK")
 
@@ -65,7 +47,7 @@ class System:
     def stop(self) -> None:
         raise NotImplementedError
 
-    def end_node(self, index: int) -> None:
+    def end_node(self, index: int, how: int = signal.SIGTERM) -> None:
         raise NotImplementedError
 
     def start_node(self, index: int) -> None:
@@ -85,8 +67,12 @@ class Holdfast(System):
     def stop(self) -> None:
         self.cluster.stop()
 
-    def end_node(self, index: int) -> None:
-        list(self.cluster)[index].terminate()
+    def end_node(self, index: int, how: int = signal.SIGTERM) -> None:
+        node = list(self.cluster)[index]
+        if how == signal.SIGKILL:
+            node.kill9()
+        else:
+            node.terminate()
 
     def start_node(self, index: int) -> None:
         node = list(self.cluster)[index]
@@ -133,8 +119,8 @@ class Etcd(System):
         with open(os.path.join(self.directory, f"n{index + 1}.log"), "ab") as log:
             return e2e.start_process(self.commands[index], stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
 
-    def end_node(self, index: int) -> None:
-        self.processes[index].terminate()
+    def end_node(self, index: int, how: int = signal.SIGTERM) -> None:
+        self.processes[index].send_signal(how)
         self.processes[index].wait(e2e.LIMIT_S)
 
     def start_node(self, index: int) -> None:
@@ -194,47 +180,8 @@ class Result(dict[str, float]):
     """per_second, p50_us, p99_us, cpu_us: processor time of the three nodes for one operation."""
 
 
-Results = dict[str, Result]  # by the name of the measurement
-Rounds = list[Results]
-Sizes = list[dict[str, float]]  # of each round
-
-
 def percentile(ordered: Sequence[float], share: float) -> float:
     return ordered[min(len(ordered) - 1, int(len(ordered) * share))] if ordered else 0
-
-
-def h2load(system: System, address: str, path: str, body: bytes, connections: int, streams: int, seconds: float,
-           scratch: str) -> tuple[Result, int]:
-    """Closed loop of one request against one node."""
-    file = os.path.join(scratch, "body")
-    with open(file, "wb") as message:
-        message.write(b"\0" + len(body).to_bytes(4, "big") + body)
-    log = os.path.join(scratch, "log")
-    if os.path.exists(log):
-        os.unlink(log)
-    warm_up = 1
-    before = processor_s(system.pids)
-    code, out, err = e2e.run(
-        ["h2load", "-D", str(seconds), f"--warm-up-time={warm_up}", "-c", str(connections), "-m", str(streams), "-t", "1",
-         "-d", file, "-H", "content-type: application/grpc", "-H", "te: trailers", f"--log-file={log}",
-         f"http://{address}{path}"], timeout_s=seconds + 120)
-    spent = processor_s(system.pids) - before
-    if code != 0:
-        raise SystemExit(f"bench: h2load: {err}")
-    counts = re.search(r"requests: (\d+) total, (\d+) started, (\d+) done, (\d+) succeeded, (\d+) failed, (\d+) errored", out)
-    _, _, _, succeeded, failed, errored = (int(n) for n in counts.groups())
-    if failed or errored or not succeeded:
-        raise SystemExit(f"bench: {system.name}: {path} {connections}x{streams}: {counts.group(0)}")
-    latencies = []
-    with open(log, encoding="ascii") as lines:
-        for line in lines:
-            _, status, micros = line.split("\t")
-            if status == "200":
-                latencies.append(int(micros))
-    latencies.sort()
-    operations = succeeded / seconds * (seconds + warm_up)  # processor time was spent in the warm-up too
-    return Result(per_second=succeeded / seconds, p50_us=percentile(latencies, 0.5), p99_us=percentile(latencies, 0.99),
-                  cpu_us=spent / operations * 1e6), succeeded
 
 
 def ctl_bench(system: System, endpoints: Sequence[str], what: str, connections: int, streams: int, requests: int,
@@ -273,63 +220,7 @@ def check_real_answers(addresses: Sequence[str], put_body: bytes, get_body: byte
             assert [(kv.key, kv.value) for kv in got.kvs] == [(KEY, VALUE)], got
 
 
-# ---- all measurements of one system in one round -------------------------------------------------
-
-
-def measure(system: System, seconds: float, only: Sequence[str], scratch: str) -> tuple[Results, dict[str, float]]:
-    types = rpc.proto("rpc")
-    put_body = types.PutRequest(key=KEY, value=VALUE).SerializeToString()
-    get_body = types.RangeRequest(key=KEY).SerializeToString()
-    serializable_body = types.RangeRequest(key=KEY, serializable=True).SerializeToString()
-    addresses = leader_first(system)
-    check_real_answers(addresses, put_body, get_body, serializable_body)
-    results = {}
-
-    def wanted(name: str) -> bool:
-        return not only or any(word in name for word in only)
-
-    def keep(name: str, result: Result) -> None:
-        results[name] = result
-        print(f"    {system.name:9} {name:45} {result['per_second']:9.0f}/s  p50 {result['p50_us']:7.0f} us  "
-              f"p99 {result['p99_us']:7.0f} us  node CPU {result['cpu_us']:5.1f} us/op", flush=True)
-
-    def h2(name: str, path: str, body: bytes, where: str, puts: bool = False) -> None:
-        for connections, streams in SHAPES:
-            full = f"{name} {connections}x{streams}"
-            if not wanted(full):
-                continue
-            before = revision(where) if puts else 0
-            result, succeeded = h2load(system, where, path, body, connections, streams, seconds, scratch)
-            if puts and revision(where) - before < succeeded:
-                raise SystemExit(f"bench: {system.name}: {succeeded} puts counted, but only {revision(where) - before} "
-                                 "revisions were made")
-            keep(full, result)
-
-    # Reads first: the store is small for both. Then one hot key, then the many.
-    h2("serializable range, one key, leader", RANGE, serializable_body, addresses[0])
-    h2("linearizable range, one key, leader", RANGE, get_body, addresses[0])
-    h2("linearizable range, one key, follower", RANGE, get_body, addresses[1])
-    for connections, streams in SHAPES[1:]:
-        name = f"linearizable range, one key, all nodes {connections}x{streams}"
-        if wanted(name):
-            ctl_bench(system, addresses, "put", 1, 1, 1, 1)
-            keep(name, ctl_bench(system, addresses, "get", connections, streams, int(15000 * seconds), 1))
-    h2("put, one key, leader", PUT, put_body, addresses[0], puts=True)
-    h2("put, one key, follower", PUT, put_body, addresses[1], puts=True)
-    for endpoints, where in ((addresses[:1], "leader"), (addresses, "all nodes")):
-        for connections, streams in SHAPES[1:]:
-            name = f"put, random of {KEYS} keys, {where} {connections}x{streams}"
-            if wanted(name):
-                keep(name, ctl_bench(system, endpoints, "put", connections, streams, int(15000 * seconds), KEYS))
-    name = f"linearizable range, random of {KEYS} keys, all nodes 100x10"
-    if wanted(name):
-        keep(name, ctl_bench(system, addresses, "get", 100, 10, int(15000 * seconds), KEYS))
-    assert leader_first(system)[0] == addresses[0], f"{system.name}: the leader changed during the round"
-    sizes = {"rss": resident_mib(system.pids), "disk": disk_mib(system.directory),
-             "revisions": revision(addresses[0])}
-    print(f"    {system.name:9} largest node {sizes['rss']:.0f} MiB resident, {sizes['disk']:.0f} MiB on disk per node, "
-          f"revision {sizes['revisions']}", flush=True)
-    return results, sizes
+# ---- the machine ---------------------------------------------------------------------------------
 
 
 class ForeignWork:
@@ -355,9 +246,6 @@ class ForeignWork:
         return max(0.0, (busy - busy_before) - (self._own_s() - own_before)) / ((now - at) * os.cpu_count())
 
 
-# ---- the machine ---------------------------------------------------------------------------------
-
-
 def sync_p50_us(directory: str) -> float:
     """What one fdatasync of 4 KiB costs here."""
     times = []
@@ -368,11 +256,6 @@ def sync_p50_us(directory: str) -> float:
             os.fdatasync(file.fileno())
             times.append((time.perf_counter() - began) * 1e6)
     return statistics.median(times)
-
-
-def package(name: str) -> str:
-    done = subprocess.run(["dpkg-query", "-W", "-f", "${Version}", name], capture_output=True, text=True, check=False)
-    return done.stdout.strip() or "not installed as a package"
 
 
 def file_system(directory: str) -> str:
@@ -395,158 +278,12 @@ def our_version() -> str:
     return f"{version} (commit {done.stdout.strip()})" if done.returncode == 0 else version
 
 
-# ---- the account ---------------------------------------------------------------------------------
+# ---- the page ------------------------------------------------------------------------------------
 
 
-def median(rounds: Rounds, name: str, field: str) -> float:
-    values = [r[name][field] for r in rounds if name in r]
-    return statistics.median(values) if values else 0.0
-
-
-def spread(rounds: Rounds, name: str) -> float:
-    values = [r[name]["per_second"] for r in rounds if name in r]
-    middle = statistics.median(values)
-    return max(abs(v - middle) for v in values) / middle * 100 if middle else 0
-
-
-def table(ours: Rounds, theirs: Rounds) -> tuple[list[str], list[str]]:
-    names = [n for n in ours[0] if all(n in r for r in ours + theirs)]
-    lines = ["| what, connections x streams | holdfast /s | etcd /s | ratio | p50 us | etcd | p99 us | etcd | CPU us/op | etcd |",
-             "|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|"]
-    for n in names:
-        a, b = median(ours, n, "per_second"), median(theirs, n, "per_second")
-        lines.append(f"| {n} | {a:,.0f} | {b:,.0f} | **{a / b:.2f}** | {median(ours, n, 'p50_us'):,.0f} | "
-                     f"{median(theirs, n, 'p50_us'):,.0f} | {median(ours, n, 'p99_us'):,.0f} | "
-                     f"{median(theirs, n, 'p99_us'):,.0f} | {median(ours, n, 'cpu_us'):,.0f} | "
-                     f"{median(theirs, n, 'cpu_us'):,.0f} |")
-    return names, lines
-
-
-def losses(names: Sequence[str], ours: Rounds, theirs: Rounds) -> list[str]:
-    lines = []
-    for n in names:
-        a, b = median(ours, n, "per_second"), median(theirs, n, "per_second")
-        if a < b:
-            lines.append(f"* {n}: {a:,.0f}/s against {b:,.0f}/s.")
-        a, b = median(ours, n, "p99_us"), median(theirs, n, "p99_us")
-        if a > b:
-            lines.append(f"* {n}: the slowest hundredth takes {a:,.0f} us and more, against {b:,.0f} us.")
-    return lines or ["* None in this table."]
-
-
-def as_text(arguments: argparse.Namespace, ours: Rounds, theirs: Rounds, our_sizes: Sizes, their_sizes: Sizes,
-            sync_us: float, directory: str, foreign: float) -> str:
-    names, lines = table(ours, theirs)
-    widest = max(spread(r, n) for r in (ours, theirs) for n in names)
-
-    def size(sizes: Sizes, field: str) -> float:
-        return statistics.median(s[field] for s in sizes)
-
-    def per_revision(sizes: Sizes) -> float:
-        return size(sizes, "disk") * 2**20 / size(sizes, "revisions")
-
-    return "\n".join([
-        "Written by `make bench-requests` (tests/bench/bench.py); run it on your own machine, the ratio is what carries over.",
-        "",
-        f"Three nodes of holdfast {our_version()} and three of etcd {Etcd.version()}, in turn on one virtual",
-        f"machine with {os.cpu_count()} processors that nodes and load generator share, {datetime.date.today().isoformat()}. "
-        f"File system {file_system(os.path.realpath(directory))}, fdatasync of",
-        f"4 KiB: median {sync_us:,.0f} us. Values of 256 bytes. Each figure is the median of {arguments.rounds} rounds of "
-        f"{arguments.seconds:g} s, the systems taking",
-        "turns, each round on fresh data. Both with their default durability: acknowledged means synced on a majority.",
-        "",
-        *lines,
-        "",
-        "Latencies are the client's. *CPU us/op* is the processor time of all three nodes together for one operation.",
-        f"The largest deviation of a single round from its median was {widest:.0f} %. Other work on the machine took",
-        f"{foreign * 100:.0f} % of the processors meanwhile.",
-        "",
-        "| after each round | holdfast | etcd |",
-        "|---|--:|--:|",
-        f"| resident memory of the largest node, MiB | {size(our_sizes, 'rss'):.0f} | {size(their_sizes, 'rss'):.0f} |",
-        f"| files of one node, MiB | {size(our_sizes, 'disk'):.0f} | {size(their_sizes, 'disk'):.0f} |",
-        f"| revisions made | {size(our_sizes, 'revisions'):,.0f} | {size(their_sizes, 'revisions'):,.0f} |",
-        f"| bytes on disk for one revision of 256 bytes | {per_revision(our_sizes):.0f} | {per_revision(their_sizes):.0f} |",
-        "",
-        "The faster system wrote more in the same time, so its files are larger; neither compacts here.",
-        "",
-        "## Where holdfast loses",
-        "",
-        *losses(names, ours, theirs),
-        "",
-        "## How it was taken",
-        "",
-        f"* One key, leader or follower: h2load ({package('nghttp2-client')}), one thread, one request repeated in a closed loop; C x S "
-        "is connections x",
-        "  concurrent streams on each. One second of warm-up. Percentiles from its per-request log.",
-        "* Random keys and \"all nodes\": `holdfastctl bench`, a closed loop in one thread; connections are dealt out over "
-        "the nodes.",
-        "* \"At the leader\" is the node that names itself leader; the round is thrown away if that changes.",
-        "* Before timing, the request's very bytes are sent once and the answer is compared; after each run of puts the",
-        "  store's revision must have grown by at least as many as were counted.",
-        "* etcd runs with its defaults; holdfast too (election 1000 ms, heartbeat 100 ms, as etcd).",
-        "* What this does not show: a network between the nodes, several machines, large",
-        "  values, and what happens when a node is down. scale.md has transactions, watches, leases and compaction.",
-        "",
-    ])
-
-
-def write(page: str, begin: str, end: str, text: str) -> None:
-    """The text into a page of docs/measurements, between the script's two comments."""
-    path = os.path.join(MEASUREMENTS, page)
-    document.replace_section(path, begin, end, "\n" + text.strip() + "\n")
-    print(f"written: {os.path.relpath(path)}", flush=True)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description="Compare three nodes of holdfast with three of etcd.")
-    parser.add_argument("--etcd", default="etcd", metavar="PROGRAM")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=4)
-    parser.add_argument("--quick", action="store_true", help="one round of one second each; writes no document")
-    parser.add_argument("--only", action="append", default=[], metavar="WORDS", help="only measurements whose name has these words")
-    parser.add_argument("--no-doc", action="store_true", help="do not write docs/measurements/requests.md")
-    parser.add_argument("--ours-only", action="store_true", help="without etcd; writes no document")
-    arguments = parser.parse_args()
-    if arguments.quick:
-        arguments.rounds, arguments.seconds = 1, 1
-    Etcd.use(arguments.etcd)
-    if shutil.which("h2load") is None:
-        raise SystemExit("bench: h2load is missing; install the Debian package nghttp2-client")
-    only = arguments.only
-    scratch = tempfile.mkdtemp(prefix="holdfast-bench-")
-    sync_us = sync_p50_us(scratch)
-    print(f"fdatasync of 4 KiB: {sync_us:.0f} us; load average {os.getloadavg()[0]:.1f} before the start", flush=True)
-    work = ForeignWork()
-    runs: dict[str, Rounds] = {"holdfast": [], "etcd": []}
-    sizes: dict[str, Sizes] = {"holdfast": [], "etcd": []}
-    try:
-        for number in range(arguments.rounds):
-            order: list[type[System]] = [Holdfast] if arguments.ours_only else [Holdfast, Etcd] if number % 2 == 0 else [Etcd, Holdfast]
-            for kind in order:
-                print(f"round {number + 1} of {arguments.rounds}: {kind.name}", flush=True)
-                system = kind()
-                try:
-                    results, after = measure(system, arguments.seconds, only, scratch)
-                finally:
-                    system.stop()
-                runs[kind.name].append(results)
-                sizes[kind.name].append(after)
-        if arguments.ours_only:
-            return
-        text = as_text(arguments, runs["holdfast"], runs["etcd"], sizes["holdfast"], sizes["etcd"], sync_us, scratch,
-                       foreign := work.share())
-        print("\n" + text, flush=True)
-        if only or arguments.quick or arguments.no_doc:
-            return
-        if foreign > FOREIGN_SHARE_MAX:
-            print(f"not written: other work took {foreign * 100:.0f} % of the processors; repeat on a quiet machine", flush=True)
-        else:
-            write("requests.md", BEGIN, END, text)
-    finally:
-        shutil.rmtree(scratch, ignore_errors=True)
-        e2e.close_all()
-
-
-if __name__ == "__main__":
-    main()
+def write(script: str, text: str, foreign_share: float) -> None:
+    """Replaces the block of this script in the page. SystemExit: the machine was busy."""
+    if foreign_share > FOREIGN_SHARE_MAX:
+        raise SystemExit(f"bench: not written: other work took {foreign_share * 100:.0f} % of the processors; repeat on a quiet machine")
+    document.replace_section(PAGE, f"<!-- {script}.py begins -->", f"<!-- {script}.py ends -->", "\n" + text.strip() + "\n")
+    print(f"written: {os.path.relpath(PAGE)}", flush=True)

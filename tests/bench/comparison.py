@@ -22,6 +22,7 @@ import drive
 
 Figures = Iterator[tuple[str, float]]
 SYSTEMS = (bench.Holdfast, bench.Etcd)
+PAGE_ETCD = "3.7"
 TARGET_COLUMNS = ("holdfast", "beside", "ratio", "target", "")
 
 
@@ -56,20 +57,24 @@ class Comparison:
         parser.add_argument("--etcd", default="etcd", metavar="PROGRAM")
         parser.add_argument("--quick", action="store_true", help="small sizes and one round")
         parser.add_argument("--only", action="append", choices=parts)
-        parser.add_argument("--write", action="store_true", help=f"into docs/measurements/{name}.md")
+        parser.add_argument("--write", action="store_true", help=f"into docs/benchmarks.md; needs etcd {PAGE_ETCD} and a quiet machine")
         sizes = {"rounds": (3, 1, "figures are medians over the rounds"), **sizes}
         for option, (usual, quick, text) in sizes.items():
             parser.add_argument(f"--{option}", type=positive, metavar="N", help=f"{text} ({usual:,}; quick {quick:,})")
         self.options = parser.parse_args()
         if self.options.write and self.options.only:
-            parser.error("--write replaces the whole page, so it cannot be used with --only")
+            parser.error("--write replaces all tables of this script, so it cannot be used with --only")
         for option, (usual, quick, _) in sizes.items():
             setattr(self.options, option, getattr(self.options, option) or (quick if self.options.quick else usual))
+            if self.options.write and (self.options.quick or getattr(self.options, option) <= quick < usual):
+                parser.error("--write cannot be used with the sizes of --quick")
         self.name, self.parts = name, self.options.only or parts
         self.sizes = " ".join(f"--{option} {getattr(self.options, option)}" for option in sizes)
         self.values: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
         self.failures: list[str] = []
         bench.Etcd.use(self.options.etcd)
+        if self.options.write and not bench.Etcd.version().startswith(PAGE_ETCD + "."):
+            parser.error(f"--write needs etcd {PAGE_ETCD}, and {bench.Etcd.program} is {bench.Etcd.version()}; use ETCD=PROGRAM")
         os.environ["ETCD_QUOTA_BACKEND_BYTES"] = str(32 << 30)
         _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
@@ -109,8 +114,8 @@ class Comparison:
                 ("." if foreign <= bench.FOREIGN_SHARE_MAX else ": **the machine was busy, so rates, times and verdicts are rough**."))
         if self.failures:
             head += " **Some parts ended early; the medians lack those rounds.**"
-        failures = ["## Parts that ended early", "\n".join(self.failures)] if self.failures else []
+        failures = ["Parts that ended early:", "\n".join(self.failures)] if self.failures else []
         text = "\n\n".join([textwrap.fill(head, 140), f"Options: `{self.sizes}`", *sections, *failures])
         print("\n" + text, flush=True)
         if self.options.write:
-            bench.write(f"{self.name}.md", f"<!-- {self.name}.py begins -->", f"<!-- {self.name}.py ends -->", text)
+            bench.write(self.name, text, foreign)

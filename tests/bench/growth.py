@@ -148,22 +148,23 @@ def main() -> None:
     largest = {name: (all_points[-1], quick, f"most {label}") for name, (_, label, all_points, quick, _) in CURVES.items()}
     run = Comparison("growth", __doc__, list(CURVES), rounds=(1, 1, "figures are medians over the rounds"),
                      seconds=(4, 1, "of each load"), **largest)
-    folder = bench.MEASUREMENTS if run.options.write else bench.e2e.BIN
-    sections = []
+    sections, plots = [], {}
     run.run("keys", few_and_many, (bench.Holdfast,))
     for name in run.parts:
         measure, label, _, _, whats = CURVES[name]
         run.run(name, measure)
         xs = points(name, run.options)
         series = {f"{kind.name}, {what}": [run.median(kind.name, f"{name} {x}, {what}") for x in xs] for what in whats for kind in SYSTEMS}
-        with open(os.path.join(folder, f"growth-{name}.svg"), "w", encoding="utf-8") as file:
-            file.write(plot.lines(label, "per second", xs, series))
-        print(f"written: {os.path.relpath(file.name)}", flush=True)
+        plots[f"growth-{name}.svg"] = plot.lines(label, "per second", xs, series)
         sections.append(table((label, *series), [[f"{x:,}", *map(number, row)] for x, *row in zip(xs, *series.values())]))
-    run.report(few_and_many_table(run), *sections)
     if run.options.write:
-        bench.write("../benchmarks.md", "<!-- growth.py begins -->", "<!-- growth.py ends -->",
-                    "\n".join(f"![Rates by {curve[1]}](measurements/growth-{name}.svg)" for name, curve in CURVES.items()))
+        sections.append("\n".join(f"![Rates by {curve[1]}](images/growth-{name}.svg)" for name, curve in CURVES.items()))
+    run.report(few_and_many_table(run), *sections)
+    folder = os.path.join(os.path.dirname(bench.PAGE), "images") if run.options.write else bench.e2e.BIN
+    for name, picture in plots.items():
+        with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
+            file.write(picture)
+        print(f"written: {os.path.relpath(file.name)}", flush=True)
 
 
 if __name__ == "__main__":

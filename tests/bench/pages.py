@@ -4,11 +4,11 @@
 pages.py: what pages, counts and large lists cost a server: its processor time and its memory, one node of holdfast
 beside one of etcd.
 
-    tests/bench/pages.py [--etcd PROGRAM] [--keys N] [--many N] [--rounds N] [--list-mib N ...] [--write]
+    tests/bench/pages.py [--etcd PROGRAM] [--keys N] [--many N] [--rounds N] [--list-mib N ...]
 
 PROGRAM is the etcd to compare with (default: Debian's). --keys are read in pages of 500 at one revision, as Kubernetes'
 clients do, and by questions for one key with the count of all; --many are read in pages once. --list-mib: sizes of
-lists that are read with one Range. --write puts the table into docs/measurements/pages.md (make bench-pages).
+lists that are read with one Range.
 """
 from __future__ import annotations
 
@@ -30,7 +30,6 @@ import etcd  # noqa: E402
 import rpc  # noqa: E402
 
 e2e = bench.e2e
-BEGIN, END = "<!-- pages.py begins -->", "<!-- pages.py ends -->"
 PAGE = 500
 QUESTIONS = 200
 VALUE = b"v" * 256
@@ -156,7 +155,6 @@ def main() -> None:
     parser.add_argument("--many", type=int, default=1000000, help="0: none")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--list-mib", type=int, nargs="*", default=[150, 400])
-    parser.add_argument("--write", action="store_true", help="into docs/measurements/pages.md")
     arguments = parser.parse_args()
     etcd.ETCD = arguments.etcd
     version = subprocess.run([arguments.etcd, "--version"], capture_output=True, text=True, check=True).stdout.splitlines()[0]
@@ -175,8 +173,6 @@ def main() -> None:
         e2e.close_all()
     text = section(arguments, runs, version.replace("etcd Version:", "etcd"), work.share())
     print("\n" + text)
-    if arguments.write:
-        bench.write("pages.md", BEGIN, END, text)
 
 
 if __name__ == "__main__":

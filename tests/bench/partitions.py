@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-partitions.py: what Raft groups cost, on three nodes on loopback. It prints the tables of docs/scaling.md.
+partitions.py: what Raft groups cost, on three nodes on loopback. docs/benchmarks.md has the method.
 
-usage: partitions.py [--quick] [idle] [rates] [calls] [sequencer] [pauses]     (default: all; --quick only tries the script)
+usage: partitions.py [--write | [--quick] [idle] [rates] [calls] [sequencer] [pauses]]
+
+The default is all parts. --quick only tries the script. --write puts the tables into docs/benchmarks.md.
 
 Clusters that are compared run at the same time and take turns. Processor time is that of all three nodes.
 """
 from __future__ import annotations
 
 import contextlib
+import datetime
 import json
 import os
 import pathlib
@@ -18,16 +21,15 @@ import sys
 import time
 from collections.abc import Iterable, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "upgrade"))
+import bench  # puts tests/e2e on the path
 
-import cluster as e2e  # noqa: E402
-import ctl  # noqa: E402
-import groups  # noqa: E402
-import released  # noqa: E402
-import rpc  # noqa: E402
+import cluster as e2e
+import ctl
+import groups
+import rpc
 
 KEYS = 6400
+PRINTED: list[str] = []
 QUICK = "--quick" in sys.argv
 TURNS, IDLE_S, REQUESTS, SINGLE_REQUESTS = (1, 1, 2000, 20) if QUICK else (5, 4, 25000, 200)
 
@@ -38,11 +40,9 @@ def key(number: int) -> str:
 
 
 @contextlib.contextmanager
-def running(bounds: list[str], program: str = e2e.HOLDFASTD) -> Iterator[e2e.Cluster]:
+def running(bounds: list[str]) -> Iterator[e2e.Cluster]:
     cluster = e2e.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100, extra=groups.listed(bounds) if bounds else "")
     try:
-        for node in cluster:
-            node.program = program
         if not bounds:
             yield cluster.start()
             return
@@ -93,12 +93,17 @@ def median(runs: list[dict[str, float]], field: str) -> float:
     return statistics.median(run[field] for run in runs)
 
 
+def say(text: str) -> None:
+    PRINTED.append(text)
+    e2e.say(text)
+
+
 def row(*cells: object) -> None:
-    e2e.say("| " + " | ".join(f"{cell:,.0f}" if isinstance(cell, float) else str(cell) for cell in cells) + " |")
+    say("| " + " | ".join(f"{cell:,.0f}" if isinstance(cell, float) else str(cell) for cell in cells) + " |")
 
 
 def head(*titles: str) -> None:
-    e2e.say("\n| " + " | ".join(titles) + " |\n|---" + "|--:" * (len(titles) - 1) + "|")
+    say("\n| " + " | ".join(titles) + " |\n|---" + "|--:" * (len(titles) - 1) + "|")
 
 
 def sent(cluster: e2e.Cluster) -> tuple[float, float]:
@@ -128,8 +133,7 @@ def idle() -> None:
 def rates() -> None:
     head("groups", "puts/s", "processor µs per put", "reads/s", "processor µs per read", "largest difference of turns, %")
     with contextlib.ExitStack() as stack:
-        clusters = {"1, holdfast 0.1": stack.enter_context(running([], str(released.programs(optimized=True) / "holdfastd")))}
-        clusters.update({str(count): stack.enter_context(running(even_bounds(count))) for count in (1, 2, 4, 8)})
+        clusters = {str(count): stack.enter_context(running(even_bounds(count))) for count in (1, 2, 4, 8)}
         runs: dict[tuple[str, str], list[dict[str, float]]] = {}
         for kind in ("put", "get") * TURNS:
             for name, cluster in clusters.items():
@@ -209,11 +213,22 @@ def pauses() -> None:
                 1000 * max(w.longest_s for w in writers), sum(w.tried - len(w.acknowledged) for w in writers))
 
 
-if __name__ == "__main__":
-    PARTS = {part.__name__: part for part in (idle, rates, calls, sequencer, pauses)}
-    CHOSEN = [word for word in sys.argv[1:] if word != "--quick"]
-    if not set(CHOSEN) <= set(PARTS):
+def main() -> None:
+    parts = {part.__name__: part for part in (idle, rates, calls, sequencer, pauses)}
+    writes = sys.argv[1:] == ["--write"]
+    chosen = [] if writes else [word for word in sys.argv[1:] if word != "--quick"]
+    if not set(chosen) <= set(parts):
         sys.exit(__doc__)
-    for chosen in CHOSEN or PARTS:
-        PARTS[chosen]()
-        e2e.say(f"load average {os.getloadavg()[0]:.1f} on {os.cpu_count()} processors")
+    work = bench.ForeignWork()
+    for name in chosen or parts:
+        parts[name]()
+    share = work.share()
+    title = (f"Three nodes of holdfast {bench.our_version()}, {datetime.date.today()}. Nodes and load share {os.cpu_count()} processors. "
+             f"Other work took {share * 100:.0f} % of them.")
+    e2e.say("\n" + title)
+    if writes:
+        bench.write("partitions", "\n".join([title, *PRINTED]), share)
+
+
+if __name__ == "__main__":
+    main()

@@ -4,9 +4,9 @@
 reads.py: what linearizable reads at all three nodes cost the leader: its messages from and to other nodes, and its
 processor time, for 1,000 reads. holdfast beside Debian's etcd, and beside an older build if one is given.
 
-    tests/bench/reads.py [--rounds N] [--reads N] [--before DIRECTORY] [--write]
+    tests/bench/reads.py [--rounds N] [--reads N] [--before DIRECTORY]
 
-DIRECTORY holds another holdfastd. --write replaces the table in docs/measurements/reads.md (make bench-reads). The load is
+DIRECTORY holds another holdfastd. The load is
 `holdfastctl bench get`, whose connections go to all nodes, so followers receive two thirds of the reads. The systems take turns.
 
 A message here is a TCP segment with data on the leader's connections to other nodes, as `ss` counts them: one count
@@ -33,7 +33,6 @@ e2e = bench.e2e
 SHAPES = ((3, 1), (9, 10), (99, 10))
 Results = dict[tuple[int, int], dict[str, float]]  # by connections and streams
 FIELDS = ("sent", "received", "leader_ms", "all_ms", "per_second", "p50_us", "p99_us")
-BEGIN, END = "<!-- reads.py begins -->", "<!-- reads.py ends -->"
 
 
 class Leased(bench.Holdfast):
@@ -135,7 +134,6 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="What reads at all nodes cost the leader.")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--reads", type=int, default=60000)
-    parser.add_argument("--write", action="store_true", help="into docs/measurements/reads.md")
     parser.add_argument("--before", metavar="DIRECTORY", help="with another holdfastd in it")
     arguments = parser.parse_args()
     print(f"load average {os.getloadavg()[0]:.1f} before the start", flush=True)
@@ -158,8 +156,6 @@ def main() -> None:
         e2e.close_all()
     text = section(arguments, runs, [kind.name for kind, _ in kinds], work.share())
     print("\n" + text)
-    if arguments.write:
-        bench.write("reads.md", BEGIN, END, text)
 
 
 if __name__ == "__main__":

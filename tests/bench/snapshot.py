@@ -4,7 +4,7 @@
 snapshot.py: a node joins a cluster of three whose store is large, while puts go on: what the puts notice, how long it takes,
 and what it costs in memory, processor time and disk. holdfast beside Debian's etcd, in turn.
 
-    tests/bench/snapshot.py [--gib G] [--rate N] [--seconds S] [--rounds N] [--write]
+    tests/bench/snapshot.py [--gib G] [--rate N] [--seconds S] [--rounds N]
 
 The figures
  1. The store: puts of VALUE_BYTES under random keys until it holds G GiB; enough of them that both systems have cut off
@@ -42,7 +42,6 @@ VALUE_BYTES = 8192
 CONNECTIONS = 10
 BEFORE_S = 8
 SAMPLE_S = 0.02
-BEGIN, END = "<!-- snapshot.py begins -->", "<!-- snapshot.py ends -->"
 
 Rows = list[tuple[int, int]]  # sent at, microseconds since 1970; answered after, microseconds
 
@@ -248,7 +247,6 @@ def main() -> None:
     parser.add_argument("--rest", type=int, default=10, help="seconds between filling and load")
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--only", choices=("holdfast", "etcd"))
-    parser.add_argument("--write", action="store_true", help="into docs/measurements/snapshot.md")
     arguments = parser.parse_args()
     work = bench.ForeignWork()
     systems: tuple[type[Holdfast] | type[Etcd], ...] = (Holdfast, Etcd)
@@ -272,8 +270,6 @@ def main() -> None:
             f"Nodes, load and measurement\nshare {os.cpu_count()} processors and one disk.\n\n"
             + as_table(runs, [kind.name for kind in kinds]))
     print("\n" + text)
-    if arguments.write:
-        bench.write("snapshot.md", BEGIN, END, text)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,6 @@ from collections.abc import Callable
 
 import bench
 import drive
-import scale
 from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
 
 RATES = (2000, 4000)
@@ -20,6 +19,8 @@ EVENTS = ("checkpoints only", "snapshot", "deletion", "compaction")
 QUANTILES = {"p50": 0.5, "p99": 0.99, "p99.9": 0.999}
 RATIO_MOST = 0.5
 PREFIX = b"deleted/"
+SETTLE_S = 3
+COMPACTION_LIMIT_S = 240
 
 
 def latencies_ms(system: bench.System, address: str, rate: int, seconds: int, event: Callable[[], object]) -> list[float]:
@@ -60,6 +61,17 @@ def times_out(call: Callable[[], object]) -> bool:
     return False
 
 
+def wait_until_shrunk(client: bench.rpc.Client, first: int) -> None:
+    """Until dbSizeInUse has fallen from `first`, and then stayed for SETTLE_S. A compaction may take a while to begin."""
+    least = first
+    began = fell = time.monotonic()
+    while time.monotonic() - began < COMPACTION_LIMIT_S and (least > first * 0.9 or time.monotonic() - fell < SETTLE_S):
+        time.sleep(0.05)
+        size = client.status().dbSizeInUse
+        if size < least - least // 100:
+            least, fell = size, time.monotonic()
+
+
 def measure(rate: int, system: bench.System, options: argparse.Namespace) -> Figures:
     address = bench.leader_first(system)[0]
     drive.fill(address, 0, options.keys, PREFIX)
@@ -76,7 +88,7 @@ def measure(rate: int, system: bench.System, options: argparse.Namespace) -> Fig
             request = client.rpc.CompactionRequest(revision=bench.revision(address), physical=True)
             size = client.status().dbSizeInUse
             if times_out(lambda: client.call("/etcdserverpb.KV/Compact", request, client.rpc.CompactionResponse)):
-                scale.settled(client, size, time.monotonic())
+                wait_until_shrunk(client, size)
 
         for name, event in zip(EVENTS, (lambda: None, snapshot, deletion, compaction)):
             drive.settle(system)

@@ -3,7 +3,7 @@
 """
 tls.py: what TLS costs. Three nodes of holdfast with TLS, of etcd with the same certificates, and of holdfast without TLS, in turn.
 
-    tests/bench/tls.py [--etcd PROGRAM] [--rounds N] [--seconds S] [--write]
+    tests/bench/tls.py [--etcd PROGRAM] [--rounds N] [--seconds S]
 """
 from __future__ import annotations
 
@@ -24,7 +24,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(
 
 import bench  # noqa: E402
 import cluster as e2e  # noqa: E402
-import document  # noqa: E402
 import secured  # noqa: E402
 
 OURS, ETCD, PLAIN = SYSTEMS = ("holdfast", "etcd", "holdfast without TLS")
@@ -118,7 +117,6 @@ def main() -> None:
     parser.add_argument("--etcd", default="etcd")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=3)
-    parser.add_argument("--write", action="store_true", help="write docs/measurements/tls.md")
     arguments = parser.parse_args()
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
@@ -137,8 +135,6 @@ def main() -> None:
         form = ",.0f" if ours >= 100 else ",.1f"
         text += f"| {name} | {ours:{form}} | {etcd:{form}} | {ours / etcd:.2f} | {plain:{form}} | {ours / plain:.2f} |\n"
     print(text)
-    if arguments.write:
-        document.replace_section(os.path.join(bench.MEASUREMENTS, "tls.md"), "<!-- tls.py begins -->", "<!-- tls.py ends -->", text)
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ known by its name (a real name server), under load.
 Each of it is a *phase*; how long which operation did not work is said for each (load.py). `tests/e2e/test_five.py` runs it
 small and judges; run as a program it runs it long, with the default timeouts, and tells:
 
-    tests/e2e/five.py [--quiet-s S] [--heal-after-s S] [--write]     --write: into docs/measurements/changes.md
+    tests/e2e/five.py [--quiet-s S] [--heal-after-s S]
 """
 from __future__ import annotations
 
@@ -24,13 +24,10 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
 import cluster as e2e  # noqa: E402
-import document  # noqa: E402
 import load as loads  # noqa: E402
 import netns  # noqa: E402
 from test_members import ask, leader_name, members, voters  # noqa: E402
 
-DOCUMENT = os.path.join(e2e.ROOT, "docs", "measurements", "changes.md")
-BEGIN, END = "<!-- five.py begins -->", "<!-- five.py ends -->"
 UNPLANNED = "the leader dies for good"
 
 
@@ -206,7 +203,6 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Five nodes with names, under load, and all that happens to them.")
     parser.add_argument("--quiet-s", type=float, default=5, help="how long each phase is looked at after it")
     parser.add_argument("--heal-after-s", type=int, default=10)
-    parser.add_argument("--write", action="store_true", help="into docs/measurements/changes.md")
     arguments = parser.parse_args()
     why_not = netns.why_not()
     if why_not:
@@ -224,8 +220,6 @@ def main() -> None:
             f"together {sum(a.ok for a in five.seen):,} calls,\nof which {sum(not a.ok for a in five.seen)} were tried again elsewhere.\n\n"
             + five.as_text())
     e2e.say("\n" + text)
-    if arguments.write:
-        document.replace_section(DOCUMENT, BEGIN, END, "\n" + text)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 Five nodes and four partitions. Partitions are split, moved and merged under load, and a node is killed in each step. The change
-completes, and nothing that was acknowledged is lost or happens twice. tests/bench/kills.py measures the pauses.
+completes, and nothing that was acknowledged is lost or happens twice.
 
 A kill counts only if its step shows before and after it. Otherwise the test repeats that change. Copying and switching are over
 in milliseconds, so the test holds them: both wait for the source's kv.db, which it locks.
