@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """
-cost.py: measures the console for docs/console.md: its size, the time to the first view, lists of a million keys, and what ten open
+cost.py: measures the console: its size, the time to the first view, lists of a million keys, and what ten open
 consoles cost the node that serves them. It starts three nodes on loopback, and takes about five minutes.
 
   tests/web/cost.py [first-view] [consoles] [million]      default: all
