@@ -26,6 +26,28 @@
 #define UNUSED(x)                        ((void)(x))
 #define ARRAY_COUNT(a)                   (sizeof(a) / sizeof((a)[0]))
 
+/* ---- the lesser and the greater of two numbers ------------------------------------------------- */
+
+/* MIN and MAX evaluate each argument once. The result has the type of a + b, and is not a constant expression. */
+#define MIN(a, b) MIN_MAX_FUNCTION(min, (a) + (b))(a, b)
+#define MAX(a, b) MIN_MAX_FUNCTION(max, (a) + (b))(a, b)
+
+/* clang-format off */
+#define MIN_MAX_FUNCTION(name, sum) \
+    _Generic((sum), int: name##_int, long: name##_long, long long: name##_llong, double: name##_double, \
+             unsigned: name##_uint, unsigned long: name##_ulong, unsigned long long: name##_ullong)
+#define MIN_MAX_DEFINE(suffix, type) \
+    static inline type min_##suffix(type a, type b) { return a < b ? a : b; } \
+    static inline type max_##suffix(type a, type b) { return a > b ? a : b; }
+MIN_MAX_DEFINE(int, int)
+MIN_MAX_DEFINE(long, long)
+MIN_MAX_DEFINE(llong, long long)
+MIN_MAX_DEFINE(double, double)
+MIN_MAX_DEFINE(uint, unsigned)
+MIN_MAX_DEFINE(ulong, unsigned long)
+MIN_MAX_DEFINE(ullong, unsigned long long)
+/* clang-format on */
+
 /* ---- errors ---------------------------------------------------------------------------------- */
 
 /* Code and text for operators. src/api maps errors to etcd's texts and gRPC codes. */

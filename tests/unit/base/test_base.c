@@ -216,7 +216,20 @@ static void checksums_never_change(void)
     }
 }
 
+static void min_and_max_keep_the_type_and_evaluate_once(void)
+{
+    uint64_t seed = 1;
+    uint64_t same_seed = 1;
+    CU_ASSERT_EQUAL(MIN(INT64_MIN, 1), INT64_MIN);
+    CU_ASSERT_EQUAL(MAX(UINT64_MAX, 1), UINT64_MAX);
+    CU_ASSERT_EQUAL(MAX(-2, MIN(-1, 3)), -1);
+    CU_ASSERT_TRUE(MIN(0.5, 1) > 0);
+    CU_ASSERT_EQUAL(MAX(random_next(&seed), 0), random_next(&same_seed));
+    CU_ASSERT_EQUAL(seed, same_seed);
+}
+
 SUITE("base", TEST(every_error_has_a_text), TEST(broken_assert_aborts_and_says_where), TEST(assert_evaluates_once),
       TEST(exhausted_memory_ends_the_process), TEST(size_zero_gives_a_pointer),
       TEST(reserve_keeps_items_and_at_least_doubles), TEST(random_numbers_are_the_published_ones),
-      TEST(random_below_stays_below_and_reaches_all), TEST(checksums_never_change))
+      TEST(random_below_stays_below_and_reaches_all), TEST(checksums_never_change),
+      TEST(min_and_max_keep_the_type_and_evaluate_once))
