@@ -12,6 +12,7 @@
 #ifndef HOLDFAST_ACTOR_INTERNAL_H
 #define HOLDFAST_ACTOR_INTERNAL_H
 
+#include "base/deadlines.h"
 #include "inbox.h"
 #include "poller.h"
 #include "idle_release.h"
@@ -54,7 +55,7 @@ struct actor {
     /* Used only by actor_thread.c. */
     struct msg wake_up;              /* in the thread's inbox: this actor has something to do */
     struct actor *next_to_run;       /* if listed */
-    size_t deadline_place;           /* used by actor_deadlines.c */
+    struct deadline due;             /* in the heap of the thread */
     int16_t first_event, last_event; /* places in the poller's report */
     bool begun;                      /* `started` was called */
     bool listed;                     /* to run in the next round */

@@ -27,7 +27,6 @@
  *     `ended`, `abandoned`, and after its end `wake_up_coming`.
  */
 #include "actor_internal.h"
-#include "actor_deadlines.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -43,7 +42,7 @@ struct actor_thread {
     struct inbox inbox;
     struct msg end_request; /* queued by actor_thread_destroy */
     struct poller *poller;
-    struct actor_deadlines deadlines;
+    struct deadlines deadlines;
     struct actor *first, *last;            /* listed to run, linked by next_to_run */
     int16_t next_event[POLLER_EVENTS_MAX]; /* of the same actor */
     uint64_t checked_us;                   /* when the descriptors were looked at */
@@ -129,9 +128,9 @@ static void list_ready(struct actor_thread *t, uint64_t now_us)
 
 static void list_expired(struct actor_thread *t, uint64_t now_us)
 {
-    struct actor *a = NULL;
-    while ((a = actor_deadlines_take_due(&t->deadlines, now_us)) != NULL) {
-        list_actor(t, a);
+    for (struct deadline *d; (d = deadlines_first(&t->deadlines)) != NULL && d->at_us <= now_us;) {
+        deadlines_clear(&t->deadlines, d);
+        list_actor(t, CONTAINER_OF(d, struct actor, due));
     }
 }
 
@@ -160,7 +159,7 @@ static void let_sleep(struct actor_thread *t, struct actor *a)
 
 static void end_actor(struct actor_thread *t, struct actor *a)
 {
-    actor_deadlines_set(&t->deadlines, a, UINT64_MAX);
+    deadlines_clear(&t->deadlines, &a->due);
     poller_forget(t->poller, a);
     pthread_mutex_lock(&t->lock);
     a->ended = true;
@@ -193,7 +192,12 @@ static void run_actor(struct actor_thread *t, struct actor *a)
         end_actor(t, a);
         return;
     }
-    actor_deadlines_set(&t->deadlines, a, actor_due_us(a));
+    uint64_t due_us = actor_due_us(a);
+    if (due_us == UINT64_MAX) {
+        deadlines_clear(&t->deadlines, &a->due);
+    } else {
+        deadlines_set(&t->deadlines, &a->due, due_us);
+    }
     if (more) {
         list_actor(t, a);
     } else {
@@ -219,7 +223,8 @@ static void sleep_until_woken(struct actor_thread *t)
 {
     struct msg *m = inbox_park(&t->inbox);
     if (m == NULL) {
-        poller_arm(t->poller, actor_deadlines_first_us(&t->deadlines));
+        const struct deadline *first = deadlines_first(&t->deadlines);
+        poller_arm(t->poller, first != NULL ? first->at_us : UINT64_MAX);
         poller_collect(t->poller, -1);
     }
     (void)inbox_unpark(&t->inbox);
@@ -287,7 +292,7 @@ void actor_thread_destroy(struct actor_thread *t)
     ASSERT(failed == 0);
     pthread_cond_destroy(&t->actor_ended);
     pthread_mutex_destroy(&t->lock);
-    actor_deadlines_free(&t->deadlines);
+    deadlines_free(&t->deadlines);
     poller_destroy(t->poller);
     mem_free(t);
 }

@@ -301,7 +301,7 @@ void kv_prefetch(const struct kv *kv, const struct entry *entries, size_t count)
 {
     struct key_set set = {0};
     void *unused[KV_PREFETCH_MAX];
-    if (count < 2 || kv->overlay.node_count < PREFETCH_NODES_MIN) {
+    if (count < 2 || kv->overlay.nodes.count < PREFETCH_NODES_MIN) {
         return;
     }
     count = count < KV_PREFETCH_MAX ? count : KV_PREFETCH_MAX;

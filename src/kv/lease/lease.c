@@ -352,7 +352,8 @@ uint64_t kv_leases_renewed(const struct kv *kv)
 
 size_t kv_leases_take_due(struct kv *kv, uint64_t time_us, struct lease_due *out, size_t count_max)
 {
-    if (kv->leases.heap_count == 0 || kv->leases.heap[0].due_us > time_us) {
+    const struct deadline *first = deadlines_first(&kv->leases.queue);
+    if (first == NULL || first->at_us > time_us) {
         return 0; /* the usual case */
     }
     struct lease **due = mem_alloc(count_max * sizeof(struct lease *));
@@ -366,7 +367,7 @@ size_t kv_leases_take_due(struct kv *kv, uint64_t time_us, struct lease_due *out
 
 size_t kv_leases_taken(const struct kv *kv)
 {
-    return kv->leases.taken_count;
+    return kv->leases.taken.count;
 }
 
 void kv_leases_untake(struct kv *kv)

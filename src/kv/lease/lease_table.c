@@ -5,14 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LEASE_BUCKETS_FIRST ((size_t)16) /* a power of two */
-
-_Static_assert((LEASE_BUCKETS_FIRST & (LEASE_BUCKETS_FIRST - 1)) == 0, "a power of two");
-_Static_assert(LEASES_MAX <= UINT32_MAX, "a place is 32 bits");
-
 /* ---- hashes ----------------------------------------------------------------------------------------- */
-
-typedef uint64_t link_hash_fn(const struct lease_link *link);
 
 /* The last step of splitmix64, because clients may choose the ids 1, 2, 3 ... */
 static uint64_t hash_of_id(int64_t id)
@@ -23,186 +16,65 @@ static uint64_t hash_of_id(int64_t id)
     return z ^ (z >> 31);
 }
 
-static uint64_t hash_of_lease(const struct lease_link *link)
+static uint64_t hash_of_lease(const struct hash_link *link)
 {
     return hash_of_id(((const struct lease *)link)->id);
 }
 
-static uint64_t hash_of_key(const struct lease_link *link)
+static uint64_t hash_of_key(const struct hash_link *link)
 {
     return ((const struct lease_key *)link)->hash;
 }
 
-static void hash_init(struct lease_hash *h)
+/* ---- the queue --------------------------------------------------------------------------------------- */
+
+static struct lease *lease_of(struct deadline *due)
 {
-    *h = (struct lease_hash){.capacity = LEASE_BUCKETS_FIRST, .round = LEASE_BUCKETS_FIRST};
-    h->buckets = mem_zalloc(h->capacity * sizeof(struct lease_link *));
+    return CONTAINER_OF(due, struct lease, due);
 }
 
-static struct lease_link **bucket_of(const struct lease_hash *h, uint64_t hash)
+/* Index 0 .. leases.count - 1 gives each lease once. */
+static const struct lease *lease_at(const struct lease_table *t, size_t index)
 {
-    size_t at = (size_t)hash & (h->round - 1);
-    return &h->buckets[at < h->split ? (size_t)hash & (2 * h->round - 1) : at];
+    return lease_of(index < t->queue.count ? t->queue.items[index] : t->taken.items[index - t->queue.count]);
 }
 
-static void split_next(struct lease_hash *h, link_hash_fn *hash_of)
+static void unqueue(struct lease_table *t, struct lease *lease)
 {
-    size_t to = h->round + h->split;
-    ARRAY_RESERVE(h->buckets, h->capacity, to + 1);
-    struct lease_link *link = h->buckets[h->split];
-    h->buckets[h->split] = NULL;
-    h->buckets[to] = NULL;
-    h->split++;
-    while (link != NULL) {
-        struct lease_link *next = link->next;
-        struct lease_link **bucket = bucket_of(h, hash_of(link));
-        link->next = *bucket;
-        *bucket = link;
-        link = next;
-    }
-    if (h->split == h->round) {
-        h->round *= 2;
-        h->split = 0;
-    }
+    deadlines_clear(lease->taken ? &t->taken : &t->queue, &lease->due);
 }
 
-static void hash_add(struct lease_hash *h, struct lease_link *link, link_hash_fn *hash_of)
+static void set_taken(struct lease_table *t, struct lease *lease, bool taken)
 {
-    if (h->count >= h->round + h->split) {
-        split_next(h, hash_of);
-    }
-    struct lease_link **bucket = bucket_of(h, hash_of(link));
-    link->next = *bucket;
-    *bucket = link;
-    h->count++;
-}
-
-static void hash_remove(struct lease_hash *h, struct lease_link *link, link_hash_fn *hash_of)
-{
-    struct lease_link **at = bucket_of(h, hash_of(link));
-    while (*at != link) {
-        ASSERT(*at != NULL);
-        at = &(*at)->next;
-    }
-    *at = link->next;
-    h->count--;
-}
-
-/* ---- the queue: a heap by due_us, each lease knowing its place --------------------------------------- */
-
-static void place_put(struct lease_table *t, size_t at, struct lease_place place)
-{
-    t->heap[at] = place;
-    place.lease->place = (uint32_t)at;
-}
-
-static void sift_up(struct lease_table *t, size_t at)
-{
-    struct lease_place moved = t->heap[at];
-    while (at > 0) {
-        size_t parent = (at - 1) / 2;
-        if (t->heap[parent].due_us <= moved.due_us) {
-            break;
-        }
-        place_put(t, at, t->heap[parent]);
-        at = parent;
-    }
-    place_put(t, at, moved);
-}
-
-static void sift_down(struct lease_table *t, size_t at)
-{
-    struct lease_place moved = t->heap[at];
-    for (;;) {
-        size_t child = 2 * at + 1;
-        if (child >= t->heap_count) {
-            break;
-        }
-        if (child + 1 < t->heap_count && t->heap[child + 1].due_us < t->heap[child].due_us) {
-            child++;
-        }
-        if (moved.due_us <= t->heap[child].due_us) {
-            break;
-        }
-        place_put(t, at, t->heap[child]);
-        at = child;
-    }
-    place_put(t, at, moved);
-}
-
-static void queue_add(struct lease_table *t, struct lease *lease)
-{
-    ARRAY_RESERVE(t->heap, t->heap_capacity, t->heap_count + 1);
-    size_t at = t->heap_count++;
-    lease->taken = false;
-    place_put(t, at, (struct lease_place){.due_us = lease->deadline_us, .lease = lease});
-    sift_up(t, at);
-}
-
-static void queue_remove(struct lease_table *t, const struct lease *lease)
-{
-    size_t at = lease->place;
-    ASSERT(at < t->heap_count);
-    struct lease_place last = t->heap[--t->heap_count];
-    if (at == t->heap_count) {
-        return;
-    }
-    place_put(t, at, last);
-    sift_up(t, at);
-    sift_down(t, last.lease->place);
-}
-
-static void taken_add(struct lease_table *t, struct lease *lease)
-{
-    ARRAY_RESERVE(t->taken, t->taken_capacity, t->taken_count + 1);
-    lease->taken = true;
-    lease->place = (uint32_t)t->taken_count;
-    t->taken[t->taken_count++] = lease;
-}
-
-static void taken_remove(struct lease_table *t, const struct lease *lease)
-{
-    size_t at = lease->place;
-    ASSERT(at < t->taken_count);
-    ASSERT(t->taken[at] == lease);
-    t->taken[at] = t->taken[--t->taken_count];
-    t->taken[at]->place = (uint32_t)at;
-}
-
-static void unqueue(struct lease_table *t, const struct lease *lease)
-{
-    if (lease->taken) {
-        taken_remove(t, lease);
-    } else {
-        queue_remove(t, lease);
-    }
+    unqueue(t, lease);
+    lease->taken = taken;
+    deadlines_set(taken ? &t->taken : &t->queue, &lease->due, taken ? 0 : lease->deadline_us);
 }
 
 size_t lease_table_take_due(struct lease_table *t, uint64_t time_us, size_t looks_max, struct lease **out,
                             size_t count_max)
 {
     size_t count = 0;
-    for (size_t looks = 0; looks < looks_max && count < count_max && t->heap_count > 0; looks++) {
-        struct lease *lease = t->heap[0].lease;
-        if (t->heap[0].due_us > time_us) {
+    for (size_t looks = 0; looks < looks_max && count < count_max; looks++) {
+        struct deadline *first = deadlines_first(&t->queue);
+        if (first == NULL || first->at_us > time_us) {
             break;
         }
-        if (lease->deadline_us > t->heap[0].due_us) { /* it was renewed since it got its place */
-            t->heap[0].due_us = lease->deadline_us;
-            sift_down(t, 0);
-            continue;
+        struct lease *lease = lease_of(first);
+        if (lease->deadline_us > first->at_us) { /* it was renewed since it got its place */
+            deadlines_set(&t->queue, first, lease->deadline_us);
+        } else {
+            set_taken(t, lease, true);
+            out[count++] = lease;
         }
-        queue_remove(t, lease);
-        taken_add(t, lease);
-        out[count++] = lease;
     }
     return count;
 }
 
 void lease_table_untake(struct lease_table *t)
 {
-    while (t->taken_count > 0) {
-        queue_add(t, t->taken[--t->taken_count]);
+    while (t->taken.count > 0) {
+        set_taken(t, lease_of(t->taken.items[t->taken.count - 1]), false);
     }
 }
 
@@ -211,36 +83,22 @@ void lease_table_untake(struct lease_table *t)
 void lease_table_init(struct lease_table *t)
 {
     *t = (struct lease_table){0};
-    hash_init(&t->leases);
-    hash_init(&t->keys);
-}
-
-static void links_free(struct lease_hash *h)
-{
-    for (size_t i = 0; h->buckets != NULL && i < h->round + h->split; i++) {
-        struct lease_link *link = h->buckets[i];
-        while (link != NULL) {
-            struct lease_link *next = link->next;
-            mem_free(link);
-            link = next;
-        }
-    }
-    mem_free(h->buckets);
 }
 
 void lease_table_free(struct lease_table *t)
 {
-    links_free(&t->leases);
-    links_free(&t->keys);
-    mem_free(t->heap);
-    mem_free(t->taken);
+    hash_table_free(&t->leases, mem_free);
+    hash_table_free(&t->keys, mem_free);
+    t->queue.count = t->taken.count = 0; /* their members are freed */
+    deadlines_free(&t->queue);
+    deadlines_free(&t->taken);
     mem_free(t->changed);
     *t = (struct lease_table){0};
 }
 
 struct lease *lease_table_find(const struct lease_table *t, int64_t id)
 {
-    struct lease_link *link = *bucket_of(&t->leases, hash_of_id(id));
+    struct hash_link *link = hash_table_chain(&t->leases, hash_of_id(id));
     while (link != NULL && ((struct lease *)link)->id != id) {
         link = link->next;
     }
@@ -257,8 +115,8 @@ struct lease *lease_table_add(struct lease_table *t, int64_t id, int64_t ttl_s, 
     lease->ttl_s = ttl_s;
     lease->deadline_us = deadline_us;
     lease->granted_us = granted_us;
-    hash_add(&t->leases, &lease->link, hash_of_lease);
-    queue_add(t, lease);
+    hash_table_add(&t->leases, &lease->link, hash_of_lease);
+    deadlines_set(&t->queue, &lease->due, deadline_us);
     return lease;
 }
 
@@ -267,8 +125,7 @@ void lease_table_renew(struct lease_table *t, struct lease *lease, uint64_t dead
     ASSERT(deadline_us >= lease->deadline_us);
     lease->deadline_us = deadline_us;
     if (lease->taken) {
-        taken_remove(t, lease);
-        queue_add(t, lease);
+        set_taken(t, lease, false);
     }
 }
 
@@ -283,7 +140,7 @@ void lease_table_mark(struct lease_table *t, struct lease *lease)
 
 static size_t key_bytes(size_t size)
 {
-    return sizeof(struct lease_key) + size + sizeof(struct lease_link *);
+    return sizeof(struct lease_key) + size + sizeof(struct hash_link *);
 }
 
 static struct view view_of_key(const struct lease_key *key)
@@ -349,7 +206,7 @@ static void key_list(struct lease_key *key, struct lease *lease)
 static void key_remove(struct lease_table *t, struct lease_key *key)
 {
     key_unlist(key);
-    hash_remove(&t->keys, &key->link, hash_of_key);
+    hash_table_remove(&t->keys, &key->link, hash_of_key);
     t->key_bytes -= key_bytes(key->size);
     mem_free(key);
 }
@@ -363,7 +220,7 @@ void lease_table_remove(struct lease_table *t, struct lease **lease)
     }
     lease_table_mark(t, removed);
     unqueue(t, removed);
-    hash_remove(&t->leases, &removed->link, hash_of_lease);
+    hash_table_remove(&t->leases, &removed->link, hash_of_lease);
     mem_free(removed);
 }
 
@@ -371,7 +228,7 @@ void lease_table_remove(struct lease_table *t, struct lease **lease)
 
 static struct lease_key *key_find(const struct lease_table *t, struct view key, uint32_t hash)
 {
-    struct lease_link *link = *bucket_of(&t->keys, hash);
+    struct hash_link *link = hash_table_chain(&t->keys, hash);
     for (; link != NULL; link = link->next) {
         struct lease_key *found = (struct lease_key *)link;
         if (found->hash == hash && view_equal(view_of(found->bytes, found->size), key)) {
@@ -405,7 +262,7 @@ void lease_table_attach(struct lease_table *t, struct lease *lease, struct view 
     added->size = (uint32_t)key.size;
     memcpy(added->bytes, key.data, key.size);
     key_list(added, lease);
-    hash_add(&t->keys, &added->link, hash_of_key);
+    hash_table_add(&t->keys, &added->link, hash_of_key);
     t->key_bytes += key_bytes(key.size);
 }
 
@@ -465,8 +322,8 @@ struct view lease_table_key_outside(const struct lease *lease, const struct key_
 struct view lease_table_any_key_outside(const struct lease_table *t, const struct key_spans *spans)
 {
     struct view key = {0};
-    for (size_t i = 0; key.size == 0 && i < t->heap_count + t->taken_count; i++) {
-        key = lease_table_key_outside(i < t->heap_count ? t->heap[i].lease : t->taken[i - t->heap_count], spans);
+    for (size_t i = 0; key.size == 0 && i < t->leases.count; i++) {
+        key = lease_table_key_outside(lease_at(t, i), spans);
     }
     return key;
 }
@@ -501,12 +358,11 @@ static void line_sift_down(struct lease_line *lines, size_t count, size_t at)
 struct lease_line *lease_table_lines(const struct lease_table *t)
 {
     struct lease_line *lines = mem_alloc(t->leases.count * sizeof(*lines));
-    size_t count = 0;
-    for (size_t i = 0; i < t->heap_count + t->taken_count; i++) {
-        const struct lease *lease = i < t->heap_count ? t->heap[i].lease : t->taken[i - t->heap_count];
-        lines[count++] = (struct lease_line){.deadline_us = lease->deadline_us, .id = lease->id};
+    size_t count = t->leases.count;
+    for (size_t i = 0; i < count; i++) {
+        const struct lease *lease = lease_at(t, i);
+        lines[i] = (struct lease_line){.deadline_us = lease->deadline_us, .id = lease->id};
     }
-    ASSERT(count == t->leases.count);
     for (size_t i = count / 2; i > 0; i--) {
         line_sift_down(lines, count, i - 1);
     }
@@ -528,38 +384,32 @@ struct lease_line lease_lines_pop(struct lease_line *lines, size_t *count)
 
 size_t lease_table_bytes(const struct lease_table *t)
 {
-    return t->leases.count * (sizeof(struct lease) + sizeof(struct lease_link *)) + t->key_bytes +
-           t->heap_capacity * sizeof(*t->heap) + t->taken_capacity * sizeof(struct lease *) +
+    return t->leases.count * (sizeof(struct lease) + sizeof(struct hash_link *)) + t->key_bytes +
+           (t->queue.capacity + t->taken.capacity) * sizeof(struct deadline *) +
            t->changed_capacity * sizeof(*t->changed);
 }
 
 void lease_table_check(const struct lease_table *t)
 {
     size_t keys = 0;
-    ASSERT(t->heap_count + t->taken_count == t->leases.count);
-    for (size_t i = 0; i < t->heap_count; i++) {
-        const struct lease *lease = t->heap[i].lease;
-        ASSERT(lease->place == i);
-        ASSERT(!lease->taken);
-        ASSERT(t->heap[i].due_us <= lease->deadline_us);
-        ASSERT(i == 0 || t->heap[(i - 1) / 2].due_us <= t->heap[i].due_us);
+    hash_table_check(&t->leases, hash_of_lease);
+    hash_table_check(&t->keys, hash_of_key);
+    deadlines_check(&t->queue);
+    deadlines_check(&t->taken);
+    ASSERT(t->queue.count + t->taken.count == t->leases.count);
+    for (size_t i = 0; i < t->leases.count; i++) {
+        const struct lease *lease = lease_at(t, i);
+        ASSERT(lease->taken == (i >= t->queue.count));
+        ASSERT(lease->due.at_us <= lease->deadline_us);
         ASSERT(lease_table_find(t, lease->id) == lease);
         keys += lease->key_count;
     }
-    for (size_t i = 0; i < t->taken_count; i++) {
-        ASSERT(t->taken[i]->taken);
-        ASSERT(t->taken[i]->place == i);
-        ASSERT(lease_table_find(t, t->taken[i]->id) == t->taken[i]);
-        keys += t->taken[i]->key_count;
-    }
     ASSERT(keys == t->keys.count);
-    for (size_t i = 0; i < t->keys.round + t->keys.split; i++) {
-        for (const struct lease_link *link = t->keys.buckets[i]; link != NULL; link = link->next) {
-            const struct lease_key *key = (const struct lease_key *)link;
-            ASSERT(lease_table_find(t, key->lease->id) == key->lease);
-            ASSERT(key_from(key->lease, view_of_key(key)) == key);
-            ASSERT(key->left == NULL || key->left->hash <= key->hash);
-            ASSERT(key->right == NULL || key->right->hash <= key->hash);
-        }
+    struct hash_cursor cursor = {0};
+    for (const struct lease_key *key; (key = hash_table_next(&t->keys, &cursor)) != NULL;) {
+        ASSERT(lease_table_find(t, key->lease->id) == key->lease);
+        ASSERT(key_from(key->lease, view_of_key(key)) == key);
+        ASSERT(key->left == NULL || key->left->hash <= key->hash);
+        ASSERT(key->right == NULL || key->right->hash <= key->hash);
     }
 }

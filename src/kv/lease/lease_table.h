@@ -7,38 +7,26 @@
  * leases by id, leases that are due, the keys of a lease in order, and which leases changed since the last sealing, for
  * kv.db.
  *
- * The queue is lazy. A renewal only changes the lease's deadline, which never falls. Its place in the heap still
+ * The queue is lazy. A renewal only changes the lease's deadline, which never falls. Its place in the queue still
  * belongs to an earlier deadline, and is corrected when that time has come. So a renewal costs one look-up, and a lease
- * moves in the heap once per TTL, however often it is renewed.
+ * moves in the queue once per TTL, however often it is renewed.
  *
  * Invariants
- *  1. A lease is either in the heap or *taken*: returned as due, and not yet ended or renewed. Whether a lease is taken
+ *  1. A lease is either in the queue or *taken*: returned as due, and not yet ended or renewed. Whether a lease is taken
  *     concerns only this node and changes nothing that clients or other nodes can see.
- *  2. The heap's time for a lease is never later than its deadline.
+ *  2. The queue's time for a lease is never later than its deadline.
  *  3. A key is in the hash exactly if it is in the tree of the one lease that it refers to.
  *  4. `changed` contains every lease whose row in kv.db may differ from the table.
  */
 #ifndef HOLDFAST_KV_LEASE_TABLE_H
 #define HOLDFAST_KV_LEASE_TABLE_H
 
+#include "base/deadlines.h"
+#include "base/hash_table.h"
 #include "key_spans.h"
 
-/* Links of the hashes; the first member of each hashed struct. */
-struct lease_link {
-    struct lease_link *next;
-};
-
-/* Linear hashing, as in overlay.c: the table grows by a bucket per item, so no grant waits for a rehash. */
-struct lease_hash {
-    struct lease_link **buckets;
-    size_t capacity;
-    size_t round; /* a power of two; buckets 0 .. round + split - 1 are in use */
-    size_t split;
-    size_t count;
-};
-
 struct lease_key {
-    struct lease_link link;
+    struct hash_link link;
     struct lease *lease;
     struct lease_key *left, *right; /* the keys of a lease are a treap: ordered by key, and a heap by `hash` */
     uint32_t hash;
@@ -48,30 +36,23 @@ struct lease_key {
 
 /* One lease. Other files only read it and change it through the functions below. */
 struct lease {
-    struct lease_link link;
+    struct hash_link link;
     int64_t id;
     int64_t ttl_s;
     uint64_t deadline_us;   /* cluster time */
     uint64_t granted_us;    /* cluster time, for operators */
     struct lease_key *keys; /* the root */
     size_t key_count;
-    uint32_t place; /* index in the heap, or among the taken leases */
+    struct deadline due; /* in lease_table.queue or lease_table.taken */
     bool taken;
     bool changed; /* the lease is in lease_table.changed */
 };
 
-struct lease_place {
-    uint64_t due_us;
-    struct lease *lease;
-};
-
 struct lease_table {
-    struct lease_hash leases, keys;
-    struct lease_place *heap;
-    size_t heap_count, heap_capacity;
-    struct lease **taken;
-    size_t taken_count, taken_capacity;
-    int64_t *changed; /* ids; some may be gone, some may appear twice */
+    struct hash_table leases, keys;
+    struct deadlines queue;
+    struct deadlines taken; /* only a set: all times are 0 */
+    int64_t *changed;       /* ids; some may be gone, some may appear twice */
     size_t changed_count, changed_capacity;
     size_t key_bytes; /* memory used for keys, for metrics */
 };
@@ -109,7 +90,7 @@ struct view lease_table_any_key_outside(const struct lease_table *t, const struc
 /*
  * Takes leases out of the queue whose deadline is at or before time_us.
  *
- * looks_max  entries of the heap looked at. A lease with a later deadline than its place says is only moved
+ * looks_max  entries of the queue looked at. A lease with a later deadline than its place says is only moved
  * out        room for count_max; the leases are borrowed as from lease_table_find
  *
  * Returns how many leases it took. If looks_max was used up, the next call may find more.

@@ -10,23 +10,16 @@
 
 #include <string.h>
 
-#define OVERLAY_BUCKETS_FIRST  ((size_t)64)      /* a power of two */
 #define OVERLAY_ROWS_KEPT_MAX  ((size_t)1 << 16) /* a larger array of rows is freed with its batch */
 #define OVERLAY_KEY_BYTES_MAX  UINT32_MAX
 #define OVERLAY_PREFETCH_BYTES (sizeof(struct overlay_node) + 64) /* a node, and a key of usual length */
 /* The jump pointers of a shorter chain save no read (history.c). */
 #define OVERLAY_JUMPS_DEPTH_MIN 4
 
-_Static_assert((OVERLAY_BUCKETS_FIRST & (OVERLAY_BUCKETS_FIRST - 1)) == 0, "a power of two");
-
 void overlay_init(struct overlay *o, size_t cache_bytes_max)
 {
-    *o = (struct overlay){
-        .bucket_capacity = OVERLAY_BUCKETS_FIRST,
-        .bucket_round = OVERLAY_BUCKETS_FIRST,
-        .cache_bytes_max = cache_bytes_max,
-    };
-    o->buckets = mem_zalloc(o->bucket_capacity * sizeof(struct overlay_node *));
+    *o = (struct overlay){.cache_bytes_max = cache_bytes_max};
+    hash_table_make_buckets(&o->nodes);
 }
 
 static void batch_reset(struct overlay_batch *b)
@@ -52,8 +45,9 @@ static uint8_t *value_copy(struct view from)
     return copy;
 }
 
-static void node_free(struct overlay_node *node)
+static void node_free(void *item)
 {
+    struct overlay_node *node = item;
     mem_free(node->owned);
     mem_free(node);
 }
@@ -111,61 +105,29 @@ struct kv_current overlay_current(const struct overlay_node *node)
 
 void overlay_free(struct overlay *o)
 {
-    for (size_t i = 0; o->buckets != NULL && i < o->bucket_round + o->bucket_split; i++) {
-        struct overlay_node *node = o->buckets[i];
-        while (node != NULL) {
-            struct overlay_node *next = node->hash_next;
-            node_free(node);
-            node = next;
-        }
-    }
+    hash_table_free(&o->nodes, node_free);
     batch_reset(&o->open);
     batch_reset(&o->sealed);
     batch_reset(&o->flushed);
     mem_free(o->open.rows);
     mem_free(o->sealed.rows);
     mem_free(o->clean);
-    mem_free(o->buckets);
     *o = (struct overlay){0};
 }
 
-/* ---- hash (linear hashing: Litwin 1980) ------------------------------------------------------------ */
+/* ---- finding nodes ----------------------------------------------------------------------------------- */
 
-static size_t bucket_of(const struct overlay *o, uint64_t hash)
+static uint64_t hash_of_node(const struct hash_link *link)
 {
-    size_t at = (size_t)hash & (o->bucket_round - 1);
-    return at < o->bucket_split ? (size_t)hash & (2 * o->bucket_round - 1) : at;
-}
-
-/* Splits one bucket in two, so that the table grows by one. */
-static void bucket_split_next(struct overlay *o)
-{
-    size_t from = o->bucket_split;
-    size_t to = o->bucket_round + o->bucket_split;
-    ARRAY_RESERVE(o->buckets, o->bucket_capacity, to + 1);
-    struct overlay_node *node = o->buckets[from];
-    o->buckets[from] = NULL;
-    o->buckets[to] = NULL;
-    o->bucket_split++;
-    while (node != NULL) {
-        struct overlay_node *next = node->hash_next;
-        size_t at = bucket_of(o, node->hash);
-        node->hash_next = o->buckets[at];
-        o->buckets[at] = node;
-        node = next;
-    }
-    if (o->bucket_split == o->bucket_round) {
-        o->bucket_round *= 2;
-        o->bucket_split = 0;
-    }
+    return ((const struct overlay_node *)link)->hash;
 }
 
 struct overlay_node *overlay_find(struct overlay *o, struct view key)
 {
     uint64_t hash = checksum64(key);
-    struct overlay_node *node = o->buckets[bucket_of(o, hash)];
+    struct overlay_node *node = (struct overlay_node *)*hash_table_bucket(&o->nodes, hash);
     while (node != NULL && (node->hash != hash || !view_equal(overlay_key(node), key))) {
-        node = node->hash_next;
+        node = (struct overlay_node *)node->link.next;
     }
     if (node != NULL) {
         node->referenced = true;
@@ -179,15 +141,15 @@ void overlay_prefetch(const struct overlay *o, const struct key_set *set)
     const struct overlay_node *nodes[KV_PREFETCH_MAX];
     for (size_t i = 0; i < set->count; i++) {
         hashes[i] = checksum64(set->keys[i]);
-        mem_prefetch(&o->buckets[bucket_of(o, hashes[i])], 1);
+        mem_prefetch(hash_table_bucket(&o->nodes, hashes[i]), 1);
     }
     for (size_t i = 0; i < set->count; i++) {
-        nodes[i] = o->buckets[bucket_of(o, hashes[i])];
+        nodes[i] = (const struct overlay_node *)*hash_table_bucket(&o->nodes, hashes[i]);
         mem_prefetch(nodes[i], nodes[i] != NULL ? OVERLAY_PREFETCH_BYTES : 0);
     }
     for (size_t i = 0; i < set->count; i++) {
-        if (nodes[i] != NULL && nodes[i]->hash != hashes[i] && nodes[i]->hash_next != NULL) {
-            mem_prefetch(nodes[i]->hash_next, OVERLAY_PREFETCH_BYTES);
+        if (nodes[i] != NULL && nodes[i]->hash != hashes[i] && nodes[i]->link.next != NULL) {
+            mem_prefetch(nodes[i]->link.next, OVERLAY_PREFETCH_BYTES);
         }
     }
 }
@@ -196,9 +158,6 @@ static struct overlay_node *node_add(struct overlay *o, struct view key, const s
 {
     ASSERT(key.size > 0);
     ASSERT(key.size <= OVERLAY_KEY_BYTES_MAX);
-    if (o->node_count >= o->bucket_round + o->bucket_split) {
-        bucket_split_next(o);
-    }
     struct overlay_node *node = mem_zalloc(sizeof(*node) + key.size);
     node->key_size = (uint32_t)key.size;
     memcpy(node->key, key.data, key.size);
@@ -211,22 +170,13 @@ static struct overlay_node *node_add(struct overlay *o, struct view key, const s
         node->depth = row->depth;
         node->deleted = row->deleted;
     }
-    struct overlay_node **bucket = &o->buckets[bucket_of(o, node->hash)];
-    node->hash_next = *bucket;
-    *bucket = node;
-    o->node_count++;
+    hash_table_add(&o->nodes, &node->link, hash_of_node);
     return node;
 }
 
 static void node_remove(struct overlay *o, struct overlay_node *node)
 {
-    struct overlay_node **link = &o->buckets[bucket_of(o, node->hash)];
-    while (*link != node) {
-        ASSERT(*link != NULL);
-        link = &(*link)->hash_next;
-    }
-    *link = node->hash_next;
-    o->node_count--;
+    hash_table_remove(&o->nodes, &node->link, hash_of_node);
     node_free(node);
 }
 
@@ -332,7 +282,7 @@ void overlay_release_idle(struct overlay *o)
     if (cache_bytes_max > OVERLAY_RESTING_BYTES_MAX) {
         return;
     }
-    if (!o->has_sealed && o->node_count == o->clean_count) { /* the hash table and the batches shrink, too */
+    if (!o->has_sealed && o->nodes.count == o->clean_count) { /* the hash table and the batches shrink, too */
         overlay_free(o);
         overlay_init(o, cache_bytes_max);
         return;
@@ -591,13 +541,9 @@ void overlay_check(const struct overlay *o)
     }
     ASSERT(cache == o->cache_bytes);
     ASSERT(o->cache_bytes <= o->cache_bytes_max);
-    size_t nodes = 0;
-    for (size_t i = 0; i < o->bucket_round + o->bucket_split; i++) {
-        for (const struct overlay_node *node = o->buckets[i]; node != NULL; node = node->hash_next) {
-            ASSERT(bucket_of(o, node->hash) == i);
-            ASSERT(node->clean || node->dirty_open || node->dirty_sealed);
-            nodes++;
-        }
+    hash_table_check(&o->nodes, hash_of_node);
+    struct hash_cursor cursor = {0};
+    for (const struct overlay_node *node; (node = hash_table_next(&o->nodes, &cursor)) != NULL;) {
+        ASSERT(node->clean || node->dirty_open || node->dirty_sealed);
     }
-    ASSERT(nodes == o->node_count);
 }

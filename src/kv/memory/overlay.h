@@ -20,6 +20,7 @@
 #define HOLDFAST_KV_OVERLAY_H
 
 #include "base.h"
+#include "base/hash_table.h"
 #include "arena.h"
 #include "key_cache.h"
 #include "key_index.h"
@@ -44,7 +45,7 @@ static inline bool overlay_is_far(uint64_t change, int64_t revision)
 
 /* One key. Other files only read it and change it through the functions below. */
 struct overlay_node {
-    struct overlay_node *hash_next;
+    struct hash_link link;
     uint64_t hash;
     uint64_t change; /* newest change id; 0: the key never existed (only until overlay_write) */
     int64_t create_revision, version, lease;
@@ -86,11 +87,7 @@ struct overlay_batch {
 };
 
 struct overlay {
-    struct overlay_node **buckets; /* linear hashing: grows by one bucket per insertion, without a rehash */
-    size_t bucket_capacity;
-    size_t bucket_round; /* a power of two; buckets 0 .. bucket_round + bucket_split - 1 are in use */
-    size_t bucket_split;
-    size_t node_count;
+    struct hash_table nodes;
 
     struct overlay_batch open, sealed;
     bool has_sealed;

@@ -1,39 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * timer_actor.c: keeps the times that other actors have asked for in a binary heap. The only clock is the `now_us` of
+ * timer_actor.c: keeps the times that other actors have asked for in a sorted array. The only clock is the `now_us` of
  * the runner and the only alarm its deadline, so the same code keeps real and simulated time.
  *
- * A timer is named by (to, timer). To find out whether it is armed, the actor searches the heap: there are less than a
- * hundred timers, so this is cheaper than a hash table.
+ * A timer is named by (to, timer). To find out whether it is armed, the actor searches the array. There are less than a
+ * hundred timers, so neither a hash table nor a heap would be faster.
  *
  * The timer does not drop stale ticks. A tick may already be in the receiver's inbox when the receiver arms again or
  * disarms. The receiver recognises it by its generation.
  *
  * Invariants
- *  1. Each (to, timer) is in the heap at most once.
+ *  1. Each (to, timer) is in the array at most once.
  *  2. A tick is sent at or after its at_us. Ticks that are due together are sent in the order of their times, then in
  *     the order in which they were armed.
- *  3. After every batch the runner's deadline is the first time in the heap.
+ *  3. After every batch the runner's deadline is the first time in the array.
  */
 #include "timer_actor.h"
 
 #include "node/message.h"
+
+#include <string.h>
 
 /* More than all actors need together. An actor that reaches it uses a new number each time, which is a bug. */
 #define TIMERS_MAX 4096
 
 struct armed {
     uint64_t at_us;
-    uint64_t order; /* in which they were armed; decides between equal times */
     struct actor *to;
     uint64_t generation;
     uint32_t timer, kind;
 };
 
 struct timer_actor {
-    struct armed *heap; /* heap[0] is due first */
+    struct armed *armed; /* in the order of invariant 2 */
     size_t count, capacity;
-    uint64_t order_last;
 };
 
 void timer_arm(struct actor *timer, struct actor *to, uint32_t number, uint32_t kind, uint64_t generation,
@@ -48,84 +48,31 @@ void timer_arm(struct actor *timer, struct actor *to, uint32_t number, uint32_t 
     ACTOR_SEND(timer, m);
 }
 
-/* ---- heap -------------------------------------------------------------------------------------- */
-
-static bool earlier(const struct armed *a, const struct armed *b)
-{
-    return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
-}
-
-static void heap_swap(struct timer_actor *t, size_t i, size_t j)
-{
-    struct armed kept = t->heap[i];
-    t->heap[i] = t->heap[j];
-    t->heap[j] = kept;
-}
-
-/* Move the item at i to its place after its time has changed. */
-static void heap_settle(struct timer_actor *t, size_t i)
-{
-    while (i > 0 && earlier(&t->heap[i], &t->heap[(i - 1) / 2])) {
-        heap_swap(t, i, (i - 1) / 2);
-        i = (i - 1) / 2;
-    }
-    for (;;) {
-        size_t least = i;
-        for (size_t child = 2 * i + 1; child <= 2 * i + 2 && child < t->count; child++) {
-            if (earlier(&t->heap[child], &t->heap[least])) {
-                least = child;
-            }
-        }
-        if (least == i) {
-            return;
-        }
-        heap_swap(t, i, least);
-        i = least;
-    }
-}
-
-static void heap_remove(struct timer_actor *t, size_t i)
+static void disarm(struct timer_actor *t, size_t at)
 {
     t->count--;
-    if (i < t->count) {
-        t->heap[i] = t->heap[t->count];
-        heap_settle(t, i);
-    }
+    memmove(&t->armed[at], &t->armed[at + 1], (t->count - at) * sizeof(t->armed[0]));
 }
-
-static void heap_check(const struct timer_actor *t)
-{
-    for (size_t i = 1; i < t->count; i++) {
-        CHECK_SLOW(!earlier(&t->heap[i], &t->heap[(i - 1) / 2]));
-    }
-}
-
-/* ---- handlers ---------------------------------------------------------------------------------- */
 
 static void arm(struct timer_actor *t, const struct timer_arm *m)
 {
     size_t at = 0;
-    while (at < t->count && (t->heap[at].to != m->to || t->heap[at].timer != m->timer)) {
+    while (at < t->count && (t->armed[at].to != m->to || t->armed[at].timer != m->timer)) {
         at++;
     }
+    if (at < t->count) {
+        disarm(t, at);
+    }
     if (m->at_us == UINT64_MAX) {
-        if (at < t->count) {
-            heap_remove(t, at);
-        }
         return;
     }
-    if (at == t->count) {
-        ASSERT(t->count < TIMERS_MAX);
-        ARRAY_RESERVE(t->heap, t->capacity, t->count + 1);
-        t->count++;
+    ASSERT(t->count < TIMERS_MAX);
+    ARRAY_RESERVE(t->armed, t->capacity, t->count + 1);
+    for (at = t->count++; at > 0 && t->armed[at - 1].at_us > m->at_us; at--) {
+        t->armed[at] = t->armed[at - 1];
     }
-    t->heap[at] = (struct armed){.at_us = m->at_us,
-                                 .order = ++t->order_last,
-                                 .to = m->to,
-                                 .generation = m->generation,
-                                 .timer = m->timer,
-                                 .kind = m->kind};
-    heap_settle(t, at);
+    t->armed[at] =
+        (struct armed){.at_us = m->at_us, .to = m->to, .generation = m->generation, .timer = m->timer, .kind = m->kind};
 }
 
 static void timer_handle(void *self, struct msg *m, uint64_t now_us)
@@ -147,9 +94,9 @@ static void timer_expired(void *self, uint64_t now_us)
 {
     struct timer_actor *t = self;
     /* This ends: each round removes one, and new TIMER_ARM messages are handled later. */
-    while (t->count > 0 && t->heap[0].at_us <= now_us) {
-        struct armed due = t->heap[0];
-        heap_remove(t, 0);
+    while (t->count > 0 && t->armed[0].at_us <= now_us) {
+        struct armed due = t->armed[0];
+        disarm(t, 0);
         struct tick *tick = MSG_NEW(struct tick, due.kind, NULL);
         tick->timer = due.timer;
         tick->generation = due.generation;
@@ -161,8 +108,7 @@ static void timer_flush(void *self, uint64_t now_us)
 {
     struct timer_actor *t = self;
     UNUSED(now_us);
-    heap_check(t);
-    actor_set_deadline(actor_self(), t->count > 0 ? t->heap[0].at_us : UINT64_MAX);
+    actor_set_deadline(actor_self(), t->count > 0 ? t->armed[0].at_us : UINT64_MAX);
 }
 
 /* The other actors were stopped before, so no actor waits for a tick. */
@@ -177,7 +123,7 @@ static void timer_stop(void *self, uint64_t now_us)
 static void timer_destroy(void *self)
 {
     struct timer_actor *t = self;
-    mem_free(t->heap);
+    mem_free(t->armed);
     mem_free(t);
 }
 

@@ -41,7 +41,6 @@ static struct {
 } world;
 
 #include "actor/actor.c"
-#include "actor/actor_deadlines.c"
 #include "actor/actor_thread.c"
 #include "actor/inbox.c"
 

@@ -77,7 +77,7 @@ static void due_leases_come_in_order_and_in_slices(void)
         lease_table_renew(&t, lease_table_find(&t, id), 2000);
     }
     CU_ASSERT_EQUAL(lease_table_take_due(&t, 1000, 3, due, 4), 0);
-    CU_ASSERT_EQUAL(t.heap[0].due_us, 400); /* 100, 200 and 300 were looked at */
+    CU_ASSERT_EQUAL(deadlines_first(&t.queue)->at_us, 400); /* 100, 200 and 300 were looked at */
     lease_table_check(&t);
     lease_table_free(&t);
 }

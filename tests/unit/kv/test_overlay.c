@@ -45,7 +45,7 @@ static void written_keys_are_found(void)
     for (uint64_t i = 0; i < KEYS; i++) {
         write_key(&o, text_key(text, i), (int64_t)i + 2, view_of_text("v"));
     }
-    CU_ASSERT_EQUAL(o.node_count, KEYS);
+    CU_ASSERT_EQUAL(o.nodes.count, KEYS);
     for (uint64_t i = 0; i < KEYS; i++) {
         struct overlay_node *node = overlay_find(&o, text_key(text, i));
         CU_ASSERT_PTR_NOT_NULL_FATAL(node);
