@@ -19,7 +19,7 @@ struct http2_shared {
     struct http2_limits limits;
     nghttp2_session_callbacks *table;
     nghttp2_option *option;
-    struct http2_stream *pool;
+    LIST_HEAD(http2_stream_list, http2_stream) pool;
     size_t pool_count;
     struct block_pool blocks; /* for nghttp2 */
 };
@@ -28,7 +28,7 @@ struct http2 {
     struct http2_shared *shared;
     void *context;
     nghttp2_session *session;
-    struct http2_stream *streams; /* open streams, newest first */
+    struct http2_stream_list streams; /* open streams, newest first */
     size_t stream_count;
     size_t unread;                /* streams for which is_unread holds */
     struct http2_stream *reading; /* its header block is being read */
@@ -91,9 +91,9 @@ void http2_chunk_free(struct http2_chunk **chunk)
 static struct http2_stream *stream_create(struct http2 *h, int32_t id)
 {
     struct http2_shared *shared = h->shared;
-    struct http2_stream *s = shared->pool;
+    struct http2_stream *s = LIST_FIRST(&shared->pool);
     if (s != NULL) {
-        shared->pool = s->next;
+        LIST_REMOVE(s, link);
         shared->pool_count--;
     } else {
         s = mem_alloc(sizeof *s);
@@ -110,12 +110,7 @@ static struct http2_stream *stream_create(struct http2 *h, int32_t id)
     s->deferred = s->with_trailers = s->drain_wanted = s->drain_listed = false;
     s->trailer_status = NULL;
     s->trailer_message = NULL;
-    s->previous = NULL;
-    s->next = h->streams;
-    if (h->streams != NULL) {
-        h->streams->previous = s;
-    }
-    h->streams = s;
+    LIST_INSERT_HEAD(&h->streams, s, link);
     h->stream_count++;
     return s;
 }
@@ -177,19 +172,11 @@ static void stream_destroy(struct http2_stream *s)
     if (h->reading == s) {
         h->reading = NULL;
     }
-    if (s->previous != NULL) {
-        s->previous->next = s->next;
-    } else {
-        h->streams = s->next;
-    }
-    if (s->next != NULL) {
-        s->next->previous = s->previous;
-    }
+    LIST_REMOVE(s, link);
     ASSERT(h->stream_count > 0);
     h->stream_count--;
     if (h->shared->pool_count < HTTP2_POOL_MAX) {
-        s->next = h->shared->pool;
-        h->shared->pool = s;
+        LIST_INSERT_HEAD(&h->shared->pool, s, link);
         h->shared->pool_count++;
     } else {
         mem_free(s);
@@ -665,9 +652,9 @@ struct http2_shared *http2_shared_create(const struct http2_callbacks *callbacks
 
 void http2_shared_release_idle(struct http2_shared *shared)
 {
-    for (; shared->pool != NULL; shared->pool_count--) {
-        struct http2_stream *s = shared->pool;
-        shared->pool = s->next;
+    for (; shared->pool_count > 0; shared->pool_count--) {
+        struct http2_stream *s = LIST_FIRST(&shared->pool);
+        LIST_REMOVE(s, link);
         mem_free(s);
     }
     block_pool_free(&shared->blocks);
@@ -713,8 +700,8 @@ void http2_destroy(struct http2 **h)
     }
     ASSERT(!(*h)->feeding);
     /* nghttp2 forgets its streams without a callback, so ours are closed first */
-    while ((*h)->streams != NULL) {
-        stream_destroy((*h)->streams);
+    while (!LIST_EMPTY(&(*h)->streams)) {
+        stream_destroy(LIST_FIRST(&(*h)->streams));
     }
     nghttp2_session_del((*h)->session);
     mem_free(*h);

@@ -24,6 +24,8 @@
 #include "base.h"
 #include "http_fields.h"
 
+#include <sys/queue.h>
+
 #define HTTP2_PREFACE             "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 #define HTTP2_PREFACE_BYTES       24
 #define HTTP2_STREAM_WINDOW_BYTES (1 << 20)
@@ -82,9 +84,9 @@ struct http2_stream {
     size_t drain_mark;
     struct http2_stream *next_drained;
     bool with_trailers;
-    const char *trailer_status; /* static */
-    char *trailer_message;      /* owned; NULL: none */
-    struct http2_stream *next, *previous;
+    const char *trailer_status;    /* static */
+    char *trailer_message;         /* owned; NULL: none */
+    LIST_ENTRY(http2_stream) link; /* in the open streams of its connection, or in the pool */
 };
 
 /* All callbacks run inside http2_feed, http2_take or http2_destroy. */

@@ -202,8 +202,8 @@ bool port_asks_health(const struct port *port)
 static void hang_up(struct port *port)
 {
     struct connection_shared *shared = &port->actor->shared;
-    if (shared->all != NULL) {
-        connection_close(shared->all);
+    if (!LIST_EMPTY(&shared->all)) {
+        connection_close(LIST_FIRST(&shared->all));
     }
     connections_flush(shared, port->actor->now_us);
     (void)close(port->health_fd);

@@ -22,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -34,10 +35,10 @@
 
 struct grpc_call {
     struct grpc_channel *channel;
-    struct grpc_call *previous, *next; /* list of all calls */
-    int32_t stream_id;                 /* <= 0: never submitted; the next work or close ends the call */
-    grpc_message_fn *message;          /* NULL: unary */
-    grpc_done_fn *done;                /* NULL: cancelled */
+    TAILQ_ENTRY(grpc_call) link;
+    int32_t stream_id;        /* <= 0: never submitted; the next work or close ends the call */
+    grpc_message_fn *message; /* NULL: unary */
+    grpc_done_fn *done;       /* NULL: cancelled */
     void *context;
     const char *path;
     bool has_leader;
@@ -76,8 +77,8 @@ struct grpc_channel {
     uint64_t connect_end_ms; /* deadline of the present address; 0: not set yet */
     nghttp2_session *session;
     size_t calls;
-    struct grpc_call *first;
-    struct buffer greeting; /* the first bytes sent on each connection */
+    TAILQ_HEAD(grpc_calls, grpc_call) all; /* the newest first */
+    struct buffer greeting;                /* the first bytes sent on each connection */
     struct buffer out;
     bool heard; /* bytes have arrived since the last tick */
     uint64_t quiet_since_ms, ping_sent_ms;
@@ -208,14 +209,7 @@ static void end_call(struct grpc_channel *channel, struct grpc_call *call)
         (void)nghttp2_session_set_stream_user_data(channel->session, call->stream_id, NULL);
     }
     channel->calls--;
-    if (call->previous != NULL) {
-        call->previous->next = call->next;
-    } else {
-        channel->first = call->next;
-    }
-    if (call->next != NULL) {
-        call->next->previous = call->previous;
-    }
+    TAILQ_REMOVE(&channel->all, call, link);
     if (call->done != NULL) {
         struct grpc_answer answer = {.transport = call->status < 0,
                                      .refused = call->status < 0 && call->refused,
@@ -286,7 +280,8 @@ static int on_frame_not_sent(nghttp2_session *session, const nghttp2_frame *fram
     UNUSED(code);
     struct grpc_channel *channel = user_data;
     if (frame->hd.type == NGHTTP2_HEADERS) {
-        for (struct grpc_call *call = channel->first; call != NULL; call = call->next) {
+        struct grpc_call *call = NULL;
+        TAILQ_FOREACH (call, &channel->all, link) {
             if (call->stream_id == frame->hd.stream_id) {
                 call->refused = true;
                 end_call(channel, call);
@@ -305,9 +300,9 @@ static enum err break_off(struct grpc_channel *channel, const char *why)
     }
     bool nothing_left = channel->state == CHANNEL_CONNECTING || channel->state == CHANNEL_GREETING;
     channel->state = CHANNEL_BROKEN;
-    while (channel->first != NULL) {
-        channel->first->refused = channel->first->refused || nothing_left || channel->first->waits_for_token;
-        end_call(channel, channel->first);
+    for (struct grpc_call *call; (call = TAILQ_FIRST(&channel->all)) != NULL;) {
+        call->refused = call->refused || nothing_left || call->waits_for_token;
+        end_call(channel, call);
     }
     return ERR_CLOSED;
 }
@@ -446,6 +441,7 @@ enum err grpc_channel_start_found(const char *address, struct addrinfo *found, u
                                   struct grpc_channel **out, char *problem, size_t problem_size)
 {
     struct grpc_channel *channel = mem_zalloc(sizeof(*channel));
+    TAILQ_INIT(&channel->all);
     channel->fd = -1;
     channel->timeout_ms = timeout_ms;
     channel->found = found;
@@ -552,11 +548,7 @@ static struct grpc_call *add_call(struct grpc_channel *channel, const struct grp
         add_message(call, settings->first);
     }
     channel->calls++;
-    call->next = channel->first;
-    if (call->next != NULL) {
-        call->next->previous = call;
-    }
-    channel->first = call;
+    TAILQ_INSERT_HEAD(&channel->all, call, link);
     return call;
 }
 
@@ -605,12 +597,9 @@ static void logged_in(void *context, const struct grpc_answer *answer)
         return;
     }
     bool accepted = credentials_take_answer(answer);
-    struct grpc_call *call = channel->first;
+    struct grpc_call *call = NULL;
     channel->logs_in = false;
-    while (call != NULL && call->next != NULL) {
-        call = call->next;
-    }
-    for (; call != NULL; call = call->previous) {
+    TAILQ_FOREACH_REVERSE (call, &channel->all, grpc_calls, link) {
         if (call->waits_for_token && !accepted) {
             call->status = GRPC_UNAUTHENTICATED;
             (void)snprintf(call->text, sizeof(call->text), "%s",
@@ -777,13 +766,13 @@ static enum err read_some(struct grpc_channel *channel)
 /* End the calls that nghttp2 did not accept, for example because it has no stream ids left. */
 static void end_unsubmitted(struct grpc_channel *channel)
 {
-    struct grpc_call *call = channel->first;
+    struct grpc_call *call = TAILQ_FIRST(&channel->all);
     while (call != NULL) {
-        struct grpc_call *next = call->next;
+        struct grpc_call *next = TAILQ_NEXT(call, link);
         if (call->stream_id <= 0 && !call->waits_for_token) {
             call->refused = true;
             end_call(channel, call);
-            next = channel->first; /* `done` may have started or ended other calls */
+            next = TAILQ_FIRST(&channel->all); /* `done` may have started or ended other calls */
         }
         call = next;
     }

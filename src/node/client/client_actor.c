@@ -62,7 +62,7 @@ static void take_snapshot(struct client_actor *a, const struct client_snapshot *
 static void end_connections(struct client_actor *a)
 {
     calls_stop(a);
-    for (struct client_connection *c = a->shared.all; c != NULL; c = c->next) {
+    for (struct client_connection *c = LIST_FIRST(&a->shared.all); c != NULL; c = LIST_NEXT(c, link)) {
         connection_drain(c);
     }
 }
@@ -215,8 +215,8 @@ static void end_now(struct client_actor *a)
 {
     calls_end_now(a);
     connections_flush(&a->shared, a->now_us);
-    while (a->shared.all != NULL) {
-        connection_close(a->shared.all);
+    while (!LIST_EMPTY(&a->shared.all)) {
+        connection_close(LIST_FIRST(&a->shared.all));
     }
     calls_end_now(a); /* calls that were created for clients that were disconnected just now */
 }

@@ -181,11 +181,7 @@ struct client_connection *connection_open(struct connection_shared *shared, int 
     socket_remote_text(fd, c->remote, sizeof c->remote);
     const char *port = strrchr(c->remote, ':');
     c->origin = checksum64(view_of(c->remote, port != NULL ? (size_t)(port - c->remote) : 0));
-    c->next = shared->all;
-    if (c->next != NULL) {
-        c->next->previous = c;
-    }
-    shared->all = c;
+    LIST_INSERT_HEAD(&shared->all, c, link);
     shared->count++;
     c->watched = EPOLLIN;
     actor_watch(shared->actor, fd, EPOLLIN, c);
@@ -265,18 +261,10 @@ void connection_close(struct client_connection *c)
     buffer_free(&c->out);
     count_waiting(c);
     let_go(c, 0);
-    if (c->previous != NULL) {
-        c->previous->next = c->next;
-    } else {
-        shared->all = c->next;
-    }
-    if (c->next != NULL) {
-        c->next->previous = c->previous;
-    }
+    LIST_REMOVE(c, link);
     ASSERT(shared->count > 0);
     shared->count--;
-    c->next = shared->dead;
-    shared->dead = c;
+    LIST_INSERT_HEAD(&shared->dead, c, link);
 }
 
 /* Closing a socket with unread input would reset the connection, and the client might lose the end of the output. So end
@@ -547,8 +535,8 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
 void connections_close_revoked(struct connection_shared *shared, uint64_t now_us)
 {
     struct client_connection *next = NULL;
-    for (struct client_connection *c = shared->all; c != NULL; c = next) {
-        next = c->next;
+    for (struct client_connection *c = LIST_FIRST(&shared->all); c != NULL; c = next) {
+        next = LIST_NEXT(c, link);
         if (tls_must_end(c->tls, &shared->certificates.ports[TLS_CLIENT_PORT])) {
             if (!tls_in_handshake(c->tls)) {
                 log_refusal(c, "client closed", "its certificate is revoked", now_us);
@@ -583,9 +571,8 @@ void connections_flush(struct connection_shared *shared, uint64_t now_us)
     if (shared->dirty != NULL) {
         return; /* a closed connection may still be in that list */
     }
-    while (shared->dead != NULL) {
-        struct client_connection *c = shared->dead;
-        shared->dead = c->next;
+    for (struct client_connection *c; (c = LIST_FIRST(&shared->dead)) != NULL;) {
+        LIST_REMOVE(c, link);
         ASSERT(c->charged_bytes == 0);
         tls_free(&c->tls);
         mem_free(c);

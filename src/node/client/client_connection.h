@@ -30,6 +30,8 @@
 #include "node/service/certificates_actor.h"
 #include "node_metrics.h"
 
+#include <sys/queue.h>
+
 #define CONNECTION_INPUT_BYTES  (64 * 1024)  /* one read */
 #define CONNECTION_OUTPUT_BYTES (256 * 1024) /* prepared at a time */
 
@@ -81,7 +83,8 @@ struct connection_shared {
     bool probes_only;                                 /* the port does not accept HTTP/2: PORT_PROBES */
     struct buffer scratch;                            /* output is prepared here. Usually the socket takes all of it */
     uint64_t waiting_bytes;                           /* HTTP/2: the sum of waiting_bytes of all connections */
-    struct client_connection *all, *dirty, *dead;
+    LIST_HEAD(client_connection_list, client_connection) all, dead;
+    struct client_connection *dirty;
     size_t count;
 
     enum tls_mode tls_mode;
@@ -129,7 +132,7 @@ struct client_connection {
     uint64_t sent_bytes;       /* to the socket, since the connection began */
     uint64_t stall_sent_bytes; /* sent_bytes when stall_until_us was set */
     uint64_t scarce_until_us, scarce_sent_bytes; /* the same two, while credits for bytes are scarce */
-    struct client_connection *next, *previous;
+    LIST_ENTRY(client_connection) link;          /* in `all` or `dead` */
     struct client_connection *next_dirty;
 };
 

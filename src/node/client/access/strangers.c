@@ -42,7 +42,7 @@ static void make_room(struct client_actor *a, bool long_lived, struct stranger_q
         struct stranger_queue *queue = &a->strangers.queues[long_lived][i];
         longest = queue->count > longest->count ? queue : longest;
     }
-    struct client_call *oldest = longest->oldest;
+    struct client_call *oldest = TAILQ_FIRST(&longest->calls);
     /* If new log-ins of one address ended those that the node works on, none of them would finish. */
     if (longest != own || long_lived || !oldest->dispatched || oldest->answered) {
         turn_out(a, oldest);
@@ -58,10 +58,11 @@ bool strangers_add(struct client_actor *a, struct client_call *call)
     if (is_full(a, call->long_lived)) {
         return false;
     }
-    call->stranger = (struct stranger){.queue = queue, .older = queue->newest};
-    *(queue->newest != NULL ? &queue->newest->stranger.newer : &queue->oldest) = call;
-    queue->newest = call;
-    queue->count++;
+    if (queue->count++ == 0) {
+        TAILQ_INIT(&queue->calls);
+    }
+    call->stranger = (struct stranger){.queue = queue};
+    TAILQ_INSERT_TAIL(&queue->calls, call, stranger.link);
     a->strangers.counts[call->long_lived]++;
     return true;
 }
@@ -72,8 +73,7 @@ void strangers_remove(struct client_actor *a, struct client_call *call)
     if (s->queue == NULL) {
         return;
     }
-    *(s->older != NULL ? &s->older->stranger.newer : &s->queue->oldest) = s->newer;
-    *(s->newer != NULL ? &s->newer->stranger.older : &s->queue->newest) = s->older;
+    TAILQ_REMOVE(&s->queue->calls, call, stranger.link);
     s->queue->count--;
     a->strangers.counts[call->long_lived]--;
     a->strangers.bytes -= s->bytes;

@@ -11,6 +11,8 @@
 
 #include "base.h"
 
+#include <sys/queue.h>
+
 #define STRANGERS_SHARE   8   /* they get this fraction of each limit */
 #define STRANGERS_ORIGINS 256 /* addresses share these queues by their checksum */
 /* Up to this size a call is limited only by the number of calls. A log-in is always smaller. */
@@ -23,14 +25,14 @@ struct client_call;
 struct client_connection;
 
 struct stranger_queue {
-    struct client_call *oldest, *newest;
+    TAILQ_HEAD(stranger_calls, client_call) calls; /* the oldest first; valid while count > 0 */
     size_t count;
 };
 
 /* In each call. */
 struct stranger {
     struct stranger_queue *queue; /* NULL: the call is not limited here */
-    struct client_call *older, *newer;
+    TAILQ_ENTRY(client_call) link;
     uint64_t bytes; /* its part of strangers.bytes */
 };
 

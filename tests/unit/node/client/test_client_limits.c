@@ -267,7 +267,7 @@ static void output_for_deaf_clients_is_bounded_in_sum(void)
     struct caller deaf = caller_open(&p);
     port_run(&p);
     struct connection_shared *shared = &((struct client_actor *)p.client->self)->shared;
-    struct client_connection *c = shared->all;
+    struct client_connection *c = LIST_FIRST(&shared->all);
     int least = 1; /* the kernel raises it to a few KiB */
     CU_ASSERT_EQUAL_FATAL(setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &least, sizeof least), 0);
     shared->waiting_bytes = CONNECTIONS_WAITING_BYTES; /* of other connections */
