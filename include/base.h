@@ -26,6 +26,9 @@
 #define UNUSED(x)                        ((void)(x))
 #define ARRAY_COUNT(a)                   (sizeof(a) / sizeof((a)[0]))
 
+/* The struct of this type whose member `pointer` points to. */
+#define CONTAINER_OF(pointer, type, member) ((type *)(void *)((uint8_t *)(pointer)-offsetof(type, member)))
+
 /* ---- the lesser and the greater of two numbers ------------------------------------------------- */
 
 /* MIN and MAX evaluate each argument once. The result has the type of a + b, and is not a constant expression. */

@@ -46,6 +46,16 @@ size_t event_block_bytes(const struct event_block *b);
 void event_block_clear(struct event_block *b); /* empties it and keeps the memory */
 void event_block_free(struct event_block *b);
 
+/* ---- requests ----------------------------------------------------------------------------------- */
+
+/* The settings of a watcher, apart from its range and its first revision. */
+struct watch_options {
+    bool no_put, no_delete; /* leave out these events */
+    bool prev_kv;           /* include the previous value in each event */
+    bool progress_notify;   /* send the revision from time to time while there are no events */
+    bool fragment;          /* large responses may be split */
+};
+
 /* ---- responses ---------------------------------------------------------------------------------- */
 
 enum watch_response_kind {

@@ -13,11 +13,6 @@
 
 #include "base.h"
 
-#include <stddef.h>
-
-/* The struct of this type whose member `pointer` points to. */
-#define CONTAINER_OF(pointer, type, member) ((type *)(void *)((uint8_t *)(pointer)-offsetof(type, member)))
-
 struct deadline {
     uint64_t at_us;
     size_t place;                                    /* 0: not in a heap */

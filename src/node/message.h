@@ -600,6 +600,7 @@ enum watch_kind {
     WATCH_ACK,
     WATCH_METRICS,
     WATCH_INSTALL,
+    WATCH_HAND_OVER,
 };
 
 /* Limit for the changes that apply has sent and watch has not processed. Beyond it apply stops to record changes and
@@ -648,12 +649,18 @@ struct watch_create {
     int64_t watch_id; /* 0: the watch actor chooses */
     struct bytes key, range_end;
     int64_t start_revision; /* 0: from now on */
-    bool no_put, no_delete, prev_kv, progress_notify, fragment;
+    struct watch_options options;
     bool resumes; /* multi -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
-    /* watch -> multi, when a cluster gets partitions: the client has this watcher already. With start_revision 0 the
-     * message is about the stream: watch_id is its next id, and the client has yet to acknowledge `in_flight`. */
-    bool handed_over;
-    uint64_t in_flight;
+    bool handed_over; /* watch -> multi, after WATCH_HAND_OVER: the client has this watcher already, with this id */
+};
+
+/* watch -> multi, when a cluster gets partitions: the multi actor continues this stream of a client. A WATCH_CREATE follows
+ * for each of its watchers. */
+struct watch_hand_over {
+    struct msg base;
+    uint64_t stream;
+    int64_t next_id;    /* the search for a free watch id begins here */
+    uint64_t in_flight; /* cost of the responses that the client actor has not acknowledged */
 };
 
 /* client -> watch: WATCH_CANCEL (with watch_id), WATCH_PROGRESS and WATCH_STREAM_CLOSED, the last message for a

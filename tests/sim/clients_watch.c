@@ -27,11 +27,11 @@ static void send_create(const struct client_settings *s, const struct watches_st
     m->key = bytes_copy(view_of(sub->key, sub->key_size));
     m->range_end = bytes_copy(view_of(sub->end, sub->end_size));
     m->start_revision = sub->next_revision;
-    m->no_put = sub->no_put;
-    m->no_delete = sub->no_delete;
-    m->prev_kv = sub->prev_kv;
-    m->progress_notify = sub->progress_notify;
-    m->fragment = sub->fragment;
+    m->options.no_put = sub->no_put;
+    m->options.no_delete = sub->no_delete;
+    m->options.prev_kv = sub->prev_kv;
+    m->options.progress_notify = sub->progress_notify;
+    m->options.fragment = sub->fragment;
     ACTOR_SEND(s->to.watch, m);
 }
 

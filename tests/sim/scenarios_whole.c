@@ -200,7 +200,7 @@ static void watchers_come_and_go(struct cluster *c)
         m->stream = REQUEST_ID(CLUSTER_RESTING_CLIENT, 1);
         m->key = bytes_copy(view_of("", 1));
         m->range_end = bytes_copy(view_of("", 1));
-        m->no_put = m->no_delete = true;
+        m->options.no_put = m->options.no_delete = true;
         ACTOR_SEND(c->machines[i].actors->multi, m);
     }
     go_on(c, ANSWERS, SWITCHES);

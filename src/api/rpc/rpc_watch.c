@@ -29,8 +29,8 @@ enum filter { FILTER_NO_PUT = 0, FILTER_NO_DELETE = 1 };
 /* An unknown filter has no effect, as in etcd. */
 static void filter_add(struct watch_call *c, uint64_t number)
 {
-    c->no_put = c->no_put || (int32_t)number == FILTER_NO_PUT;
-    c->no_delete = c->no_delete || (int32_t)number == FILTER_NO_DELETE;
+    c->options.no_put = c->options.no_put || (int32_t)number == FILTER_NO_PUT;
+    c->options.no_delete = c->options.no_delete || (int32_t)number == FILTER_NO_DELETE;
 }
 
 /* A repeated enum is either packed (bytes with varints) or has one field per value. Both forms are valid. */
@@ -63,19 +63,19 @@ static bool create_decode(struct view in, struct watch_call *c)
             c->start_revision = (int64_t)proto_number(&r);
             break;
         case CREATE_PROGRESS_NOTIFY:
-            c->progress_notify = proto_number(&r) != 0;
+            c->options.progress_notify = proto_number(&r) != 0;
             break;
         case CREATE_FILTERS:
             filters_add(c, &r);
             break;
         case CREATE_PREV_KV:
-            c->prev_kv = proto_number(&r) != 0;
+            c->options.prev_kv = proto_number(&r) != 0;
             break;
         case CREATE_WATCH_ID:
             c->watch_id = (int64_t)proto_number(&r);
             break;
         case CREATE_FRAGMENT:
-            c->fragment = proto_number(&r) != 0;
+            c->options.fragment = proto_number(&r) != 0;
             break;
         default:
             break;

@@ -24,7 +24,7 @@ struct watch_call {
     struct view key, range_end; /* create; an empty key has been replaced by a zero byte */
     int64_t start_revision;
     int64_t watch_id; /* create: 0 lets the server choose; cancel */
-    bool no_put, no_delete, prev_kv, progress_notify, fragment;
+    struct watch_options options;
 };
 
 /* Views in *out point into `in` or at static bytes. ERR_MALFORMED: *out is unchanged. */

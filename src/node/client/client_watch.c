@@ -71,11 +71,7 @@ static void send_create(struct client_actor *a, uint64_t stream, const struct wa
     m->key = bytes_copy(request->key);
     m->range_end = bytes_copy(request->range_end);
     m->start_revision = request->start_revision;
-    m->no_put = request->no_put;
-    m->no_delete = request->no_delete;
-    m->prev_kv = request->prev_kv;
-    m->progress_notify = request->progress_notify;
-    m->fragment = request->fragment;
+    m->options = request->options;
     ACTOR_SEND(a->watch, m);
 }
 

@@ -203,6 +203,7 @@ enum multi_kind {
     MULTI_WATCH_PROGRESS = WATCH_PROGRESS,
     MULTI_WATCH_CLOSED = WATCH_STREAM_CLOSED,
     MULTI_WATCH_ACK = WATCH_ACK,
+    MULTI_WATCH_HAND_OVER = WATCH_HAND_OVER,
     MULTI_REPLY = CLIENT_REPLY,
     MULTI_WATCHED = CLIENT_WATCH,
     MULTI_READ_IS_LONG = CLIENT_READ_IS_LONG,
@@ -278,6 +279,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case MULTI_WATCH_CLOSED:
         multi_watch_request(a, m);
         return;
+    case MULTI_WATCH_HAND_OVER:
+        multi_watch_hand_over(a, (const struct watch_hand_over *)m);
+        break;
     case MULTI_WATCH_ACK:
         multi_watch_ack(a, (const struct watch_ack *)m);
         break;
@@ -402,6 +406,7 @@ struct actor *multi_actor_create(size_t client_index, const struct config *confi
     a->retry.expired = multi_watch_retry;
     a->progress.expired = multi_watch_tick;
     a->limits_end.expired = multi_watch_end_limits;
+    watch_table_init(&a->table, &a->config);
     TAILQ_INIT(&a->due);
     TAILQ_INIT(&a->ready);
     return actor_create(&multi_ops, a, "span");
@@ -414,8 +419,8 @@ void multi_actor_metrics(const void *self, struct multi_metrics *out)
         .reads = a->ranges.count + a->txns.count,
         .steps = a->steps.count,
         .hashes = a->hashes.count + a->hash_parts.count,
-        .streams = a->streams.count,
-        .watchers = a->watcher_count,
+        .streams = a->table.streams.count,
+        .watchers = a->table.watchers.count,
         .parts = a->parts.count,
         .held_bytes = multi_watch_held_bytes(a),
     };

@@ -2,7 +2,7 @@
 /*
  * multi_feed.c: feeds, their parts in the groups, and the responses of the groups. Read multi_watch.h first.
  *
- * The events of a feed with one part stay in the batch that the group's watch actor has sent. Only the names in its
+ * The events of a feed with one part stay in the batch that the group's watch actor has sent. Only stream and watch id of its
  * responses change, so that 10,000 watchers of one key cost no copies here.
  *
  * A watcher that begins in the past gets a feed of its own, so that it delays no other one. When that feed has reached the
@@ -56,7 +56,7 @@ static void part_leave(struct multi_actor *a, struct multi_part *p)
     p->asked = p->retry = false;
 }
 
-/* like: has `through` and `resumes`. */
+/* The new part gets `through` and `resumes` from `like`. */
 static void part_insert(struct multi_feed *f, size_t at, struct view key, struct view range_end,
                         const struct multi_part *like)
 {
@@ -96,7 +96,6 @@ static bool is_settled(const struct multi_actor *a, const struct multi_part *p, 
 static void part_begin(struct multi_actor *a, struct multi_part *p, const struct group_actors *group)
 {
     struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
-    const struct watch_create *range = &p->feed->range;
     bool understood = group->link == 0 || (a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_3);
     p->number = PART_NUMBER(p->feed->client, ++a->counter);
     p->query = watermark_query(a, group->group);
@@ -111,27 +110,27 @@ static void part_begin(struct multi_actor *a, struct multi_part *p, const struct
     m->range_end = bytes_copy(bytes_view(&p->range_end));
     m->start_revision = p->through + 1;
     m->resumes = p->resumes && understood;
-    m->no_put = range->no_put;
-    m->no_delete = range->no_delete;
-    m->prev_kv = range->prev_kv;
-    m->fragment = range->fragment;
+    m->options = p->feed->range.options;
     ACTOR_SEND(group->watch, m);
 }
 
 /* ---- feeds of the same range -------------------------------------------------------------------------- */
 
-static int filters_of(const struct watch_create *m)
+static struct feed_range range_of(const struct multi_watcher *w)
 {
-    return m->no_put + 2 * m->no_delete + 4 * m->prev_kv + 8 * m->fragment;
+    struct feed_range range = {
+        .key = watcher_key(&w->base), .range_end = watcher_end(&w->base), .options = w->base.options};
+    range.options.progress_notify = false;
+    return range;
 }
 
 static int range_order(const void *left, const void *right)
 {
-    const struct watch_create *a = left;
-    const struct watch_create *b = right;
-    int order = filters_of(a) - filters_of(b);
-    order = order != 0 ? order : view_compare(bytes_view(&a->key), bytes_view(&b->key));
-    return order != 0 ? order : view_compare(bytes_view(&a->range_end), bytes_view(&b->range_end));
+    const struct feed_range *a = left;
+    const struct feed_range *b = right;
+    int order = memcmp(&a->options, &b->options, sizeof(a->options));
+    order = order != 0 ? order : view_compare(a->key, b->key);
+    return order != 0 ? order : view_compare(a->range_end, b->range_end);
 }
 
 static void share(struct multi_actor *a, struct multi_feed *f)
@@ -163,7 +162,7 @@ static void unshare(struct multi_actor *a, struct multi_feed *f)
 
 /* A feed for a watcher that has everything up to `through`; NULL: there is none. A group must see a first revision that may be
  * compacted, so such a watcher joins only a feed that is about to ask for the same one. */
-static struct multi_feed *find_shared(const struct multi_actor *a, const struct watch_create *range, int64_t through,
+static struct multi_feed *find_shared(const struct multi_actor *a, const struct feed_range *range, int64_t through,
                                       bool accepted, const struct multi_feed *other_than)
 {
     void *const *place = tfind(range, &a->shared, range_order);
@@ -214,18 +213,18 @@ void feed_place(struct multi_actor *a, struct multi_feed *f)
 
 static struct multi_feed *feed_create(struct multi_actor *a, const struct multi_watcher *w)
 {
-    const struct watch_create *request = w->request;
-    struct multi_feed *f = mem_alloc(sizeof(*f));
-    *f = (struct multi_feed){.range = *request,
-                             .client = w->stream->client,
+    const struct feed_range range = range_of(w);
+    struct multi_feed *f = mem_alloc(sizeof(*f) + range.key.size + range.range_end.size);
+    uint8_t *bytes = (uint8_t *)(f + 1);
+    *f = (struct multi_feed){.range = range,
+                             .client = w->base.stream->client,
                              .through = w->through,
                              .accepted = w->accepted,
                              .live = w->accepted && w->through >= a->known};
-    f->range.key = bytes_copy(bytes_view(&request->key));
-    f->range.range_end = bytes_copy(bytes_view(&request->range_end));
+    f->range.key = view_put(&bytes, range.key);
+    f->range.range_end = view_put(&bytes, range.range_end);
     LIST_INSERT_HEAD(&a->feeds, f, of_all);
-    part_insert(f, 0, bytes_view(&request->key), bytes_view(&request->range_end),
-                &(struct multi_part){.through = w->through, .resumes = w->accepted});
+    part_insert(f, 0, range.key, range.range_end, &(struct multi_part){.through = w->through, .resumes = w->accepted});
     feed_place(a, f);
     feed_set_due(a, f);
     return f;
@@ -249,8 +248,6 @@ void feed_free(struct multi_actor *a, struct multi_feed *f)
         bytes_free(&f->parts[i]->range_end);
         mem_free(f->parts[i]);
     }
-    bytes_free(&f->range.key);
-    bytes_free(&f->range.range_end);
     mem_free(f->parts);
     mem_free(f);
 }
@@ -268,9 +265,9 @@ static void attach(struct multi_actor *a, struct multi_watcher *w, struct multi_
     w->feed = f;
     LIST_INSERT_HEAD(&f->watchers, w, of_feed);
     feed_want_serial(a, f, w->progress_serial);
-    feed_want_serial(a, f, w->stream->progress_serial);
-    if (w->through < w->stream->limit) {
-        feed_need(a, f, w->stream->limit);
+    feed_want_serial(a, f, stream_of(w)->progress_serial);
+    if (w->through < stream_of(w)->limit) {
+        feed_need(a, f, stream_of(w)->limit);
     }
     if (f->first != NULL || f->waits || f->part_count > 1) { /* its other watchers may have stopped it */
         feed_set_due(a, f);
@@ -291,7 +288,8 @@ static void detach(struct multi_watcher *w)
 
 void feed_join(struct multi_actor *a, struct multi_watcher *w)
 {
-    struct multi_feed *f = find_shared(a, w->request, w->through, w->accepted, NULL);
+    const struct feed_range range = range_of(w);
+    struct multi_feed *f = find_shared(a, &range, w->through, w->accepted, NULL);
     attach(a, w, f != NULL ? f : feed_create(a, w));
 }
 
@@ -320,8 +318,8 @@ void feed_advance(struct multi_actor *a, struct multi_feed *f)
     feed_deliver(a, f);
     LIST_FOREACH (w, &f->watchers, of_feed) {
         watcher_tell_progress(a, w);
-        if (w->stream->progress_serial != 0) {
-            stream_set_ready(a, w->stream);
+        if (stream_of(w)->progress_serial != 0) {
+            stream_set_ready(a, stream_of(w));
         }
     }
     struct multi_feed *other =
@@ -357,10 +355,9 @@ void multi_watch_groups(struct multi_actor *a)
     LIST_FOREACH (f, &a->feeds, of_all) { /* no part has the query of an ended group any more */
         feed_place(a, f);
     }
-    for (size_t i = 0; i < a->streams.capacity; i++) {
-        if (a->streams.slots[i].id != 0) {
-            stream_set_ready(a, a->streams.slots[i].value);
-        }
+    struct hash_cursor cursor = {0};
+    for (struct multi_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
+        stream_set_ready(a, s);
     }
 }
 
@@ -383,17 +380,18 @@ static void part_reached(struct multi_actor *a, struct multi_part *p, int64_t re
 static bool passes_on(const struct multi_part *p)
 {
     const struct multi_feed *f = p->feed;
-    return f->part_count == 1 && p->first == NULL && f->first == NULL && LIST_FIRST(&f->watchers)->stream->limit == 0;
+    return f->part_count == 1 && p->first == NULL && f->first == NULL &&
+           stream_of(LIST_FIRST(&f->watchers))->limit == 0;
 }
 
-/* The response goes on under the client's names. */
+/* Gives the response the stream number and the watch id that the client knows. */
 static void pass_on(struct multi_actor *a, struct multi_part *p, const struct watch_batch *b, struct watch_response *r)
 {
     struct multi_watcher *w = LIST_FIRST(&p->feed->watchers);
     r->revision = w->told = p->feed->through = last_revision(b, r);
-    r->stream = w->stream->number;
-    r->watch_id = w->id;
-    stream_owes(a, w->stream, p->number, r->cost);
+    r->stream = w->base.stream->number;
+    r->watch_id = w->base.id;
+    stream_owes(a, stream_of(w), p->number, r->cost);
     w->quiet = false;
     part_reached(a, p, r->revision);
     if (p->feed->waits) {
@@ -406,14 +404,14 @@ static bool is_moved(const struct watch_response *r)
     return r->cancel_reason != NULL && strcmp(r->cancel_reason, WATCH_REASON_MOVED) == 0;
 }
 
-/* Frees the feed. A watcher that is already past the compaction goes on with another one. */
+/* Frees the feed. A watcher that is already past the compaction continues with another feed. */
 static void feed_cancel(struct multi_actor *a, struct multi_feed *f, const struct watch_response *r)
 {
     for (struct multi_watcher *w; (w = LIST_FIRST(&f->watchers)) != NULL;) {
         detach(w);
         if (r->compact_revision > 0 && w->through + 1 >= r->compact_revision) {
             watcher_set_hungry(w, true);
-            stream_set_ready(a, w->stream);
+            stream_set_ready(a, stream_of(w));
         } else {
             watcher_cancel(a, w, r->cancel_reason, r->compact_revision);
         }
@@ -500,7 +498,7 @@ void multi_watch_take(struct multi_actor *a, struct client_watch *m)
 {
     struct watch_batch *b = m->batch;
     size_t kept = 0;
-    multi_outputs_send(a); /* what was said before */
+    multi_outputs_send(a); /* earlier responses go first */
     for (size_t i = 0; i < b->response_count; i++) {
         struct watch_response *r = &b->responses[i];
         struct multi_part *p = id_map_find(&a->parts, r->stream);

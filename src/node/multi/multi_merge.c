@@ -98,7 +98,8 @@ int64_t feed_held(const struct multi_feed *f)
 
 bool watcher_can_take(const struct multi_actor *a, const struct multi_watcher *w)
 {
-    return stream_has_room(a, w->stream) && (w->stream->limit == 0 || watcher_through(w) < w->stream->limit);
+    return watch_table_has_credit(&a->table, w->base.stream) &&
+           (stream_of(w)->limit == 0 || watcher_through(w) < stream_of(w)->limit);
 }
 
 /* The place of the chunk's events among the refs of the output. Watchers that follow each other share one copy. */
@@ -120,21 +121,21 @@ static size_t place_in(struct multi_output *out, const struct chunk *chunk)
 static void send_events(struct multi_actor *a, struct multi_watcher *w, size_t first, size_t end)
 {
     const struct watch_batch *events = &w->chunk->events;
-    size_t place = place_in(multi_output(a, w->stream->client), w->chunk);
+    size_t place = place_in(multi_output(a, w->base.stream->client), w->chunk);
     w->through = w->told = revision_at(events, end - 1);
     w->quiet = false;
-    struct watch_response *r = multi_respond(a, w->stream, WATCH_RESPONSE_EVENTS, w->id, w->told);
+    struct watch_response *r = multi_respond(a, stream_of(w), WATCH_RESPONSE_EVENTS, w->base.id, w->told);
     r->ref_first = place + first;
     r->ref_count = end - first;
-    r->prev_kv = w->request->prev_kv;
-    r->fragment = w->request->fragment;
+    r->prev_kv = w->base.options.prev_kv;
+    r->fragment = w->base.options.fragment;
     r->cost = WATCH_RESPONSE_COST + w->chunk->bytes * r->ref_count / events->events.count;
-    stream_owes(a, w->stream, 0, r->cost);
+    stream_owes(a, stream_of(w), 0, r->cost);
 }
 
 void watcher_deliver(struct multi_actor *a, struct multi_watcher *w)
 {
-    int64_t limit = w->stream->limit != 0 ? w->stream->limit : INT64_MAX;
+    int64_t limit = stream_of(w)->limit != 0 ? stream_of(w)->limit : INT64_MAX;
     while (w->chunk != NULL && watcher_can_take(a, w)) {
         const struct watch_batch *events = &w->chunk->events;
         size_t first = 0;

@@ -36,13 +36,13 @@ static int64_t progress_of(const struct multi_actor *a, const struct multi_watch
 
 void watcher_tell_progress(struct multi_actor *a, struct multi_watcher *w)
 {
-    if (w->progress_serial == 0 || w->stream->limit != 0 || !is_fresh(w, w->progress_serial)) {
+    if (w->progress_serial == 0 || stream_of(w)->limit != 0 || !is_fresh(w, w->progress_serial)) {
         return;
     }
     w->progress_serial = 0;
-    if (progress_of(a, w) >= w->told && stream_has_room(a, w->stream)) {
+    if (progress_of(a, w) >= w->told && watch_table_has_credit(&a->table, w->base.stream)) {
         w->told = progress_of(a, w);
-        tell(a, w->stream, w->id, w->told);
+        tell(a, stream_of(w), w->base.id, w->told);
     }
 }
 
@@ -52,7 +52,7 @@ static void set_limit(struct multi_actor *a, struct multi_stream *s, int64_t rev
 {
     struct multi_watcher *w = NULL;
     s->limit = revision;
-    LIST_FOREACH (w, &s->watchers, of_stream) {
+    WATCHERS_FOREACH (w, s) {
         if (w->feed != NULL && watcher_through(w) < revision) {
             feed_need(a, w->feed, revision);
         }
@@ -67,11 +67,11 @@ void stream_want_progress(struct multi_actor *a, struct multi_stream *s)
 {
     struct multi_watcher *w = NULL;
     s->progress_again = s->progress_serial != 0;
-    if (s->progress_again || LIST_EMPTY(&s->watchers)) {
+    if (s->progress_again || LIST_EMPTY(&s->base.watchers)) {
         return;
     }
     s->progress_serial = a->serial + 1;
-    LIST_FOREACH (w, &s->watchers, of_stream) {
+    WATCHERS_FOREACH (w, s) {
         if (w->feed != NULL) {
             feed_want_serial(a, w->feed, s->progress_serial);
         }
@@ -98,7 +98,7 @@ void stream_tell_progress(struct multi_actor *a, struct multi_stream *s)
     if (s->progress_serial == 0) {
         return;
     }
-    LIST_FOREACH (w, &s->watchers, of_stream) {
+    WATCHERS_FOREACH (w, s) {
         if (s->limit == 0 && !is_fresh(w, s->progress_serial)) {
             return;
         }
@@ -111,8 +111,8 @@ void stream_tell_progress(struct multi_actor *a, struct multi_stream *s)
         }
         return;
     }
-    if (told <= a->known && !LIST_EMPTY(&s->watchers) && stream_has_room(a, s)) {
-        LIST_FOREACH (w, &s->watchers, of_stream) {
+    if (told <= a->known && !LIST_EMPTY(&s->base.watchers) && watch_table_has_credit(&a->table, &s->base)) {
+        WATCHERS_FOREACH (w, s) {
             w->told = least;
         }
         tell(a, s, -1, least);
@@ -124,9 +124,9 @@ void multi_watch_end_limits(void *self, struct deadline *d)
 {
     struct multi_actor *a = self;
     UNUSED(d);
-    for (size_t i = 0; i < a->streams.capacity; i++) {
-        struct multi_stream *s = a->streams.slots[i].id != 0 ? a->streams.slots[i].value : NULL;
-        if (s != NULL && s->limit != 0) {
+    struct hash_cursor cursor = {0};
+    for (struct multi_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
+        if (s->limit != 0) {
             s->progress_again = true;
             conclude(a, s);
         }
@@ -149,7 +149,7 @@ void multi_watch_tick(void *self, struct deadline *d)
     struct multi_watcher *w = NULL;
     LIST_FOREACH (f, &a->feeds, of_all) {
         LIST_FOREACH (w, &f->watchers, of_feed) {
-            if (w->request->progress_notify && w->quiet) {
+            if (w->base.options.progress_notify && w->quiet) {
                 w->progress_serial = w->progress_serial != 0 ? w->progress_serial : a->serial + 1;
                 feed_want_serial(a, f, w->progress_serial);
             }

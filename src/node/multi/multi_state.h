@@ -25,6 +25,7 @@
 #include "base/deadlines.h"
 #include "base/id_map.h"
 #include "node/apply/auto_compact.h"
+#include "node/watch/watch_table.h"
 
 #include <sys/queue.h>
 
@@ -82,16 +83,14 @@ struct multi_actor {
     struct id_map hashes;     /* struct multi_hash by the number of the client's call */
     struct id_map hash_parts; /* struct multi_hash by the numbers of the questions to its groups */
 
-    struct id_map streams;                             /* struct multi_stream by number */
+    struct watch_table table;                          /* of struct multi_stream and struct multi_watcher */
     struct id_map parts;                               /* struct multi_part by the number of its stream */
     LIST_HEAD(multi_feeds, multi_feed) feeds, waiting; /* see multi_watch.h */
     TAILQ_HEAD(due_feeds, multi_feed) due;
     void *shared; /* a tree of tsearch with one feed of each range that has several parts */
     TAILQ_HEAD(ready_streams, multi_stream) ready;
     LIST_HEAD(beginning_streams, multi_stream) beginning;
-    uint64_t in_flight, chunk_bytes; /* of all streams, and of all feeds */
-    size_t watcher_count;
-    uint64_t watcher_bytes;   /* of their ranges */
+    uint64_t chunk_bytes;     /* of all feeds */
     size_t notified_count;    /* watchers with progress_notify */
     uint64_t serial;          /* of the newest watermark query */
     uint64_t answered_serial; /* of the newest one that has an answer */
@@ -203,6 +202,7 @@ void multi_txns_free(struct multi_actor *a);
 
 /* WATCH_CREATE, WATCH_CANCEL, WATCH_PROGRESS, WATCH_STREAM_CLOSED; the message moves. */
 void multi_watch_request(struct multi_actor *a, struct msg *m);
+void multi_watch_hand_over(struct multi_actor *a, const struct watch_hand_over *m);
 void multi_watch_ack(struct multi_actor *a, const struct watch_ack *m);
 /* CLIENT_WATCH of a group's watch actor; the message moves. */
 void multi_watch_take(struct multi_actor *a, struct client_watch *m);

@@ -2,8 +2,6 @@
 /* multi_watch.c: streams and watchers of clients, their requests, and the responses for them. Read multi_watch.h first. */
 #include "multi_watch.h"
 
-#include "node/watch/watch_index.h"
-
 #include <string.h>
 
 /* ---- responses ---------------------------------------------------------------------------------------- */
@@ -46,17 +44,12 @@ struct multi_output *multi_output(struct multi_actor *a, size_t client)
 struct watch_response *multi_respond(struct multi_actor *a, const struct multi_stream *s, enum watch_response_kind kind,
                                      int64_t watch_id, int64_t revision)
 {
-    struct watch_batch *b = batch_of(&a->outputs[s->client]);
+    struct watch_batch *b = batch_of(&a->outputs[s->base.client]);
     ARRAY_RESERVE(b->responses, b->response_capacity, b->response_count + 1);
     struct watch_response *r = &b->responses[b->response_count++];
-    *r = (struct watch_response){.stream = s->number, .kind = kind, .watch_id = watch_id, .revision = revision};
+    *r = (struct watch_response){.stream = s->base.number, .kind = kind, .watch_id = watch_id, .revision = revision};
     r->ref_first = b->ref_count;
     return r;
-}
-
-static void refuse(struct multi_actor *a, const struct multi_stream *s, const char *reason)
-{
-    multi_respond(a, s, WATCH_RESPONSE_REFUSED, -1, a->known > 1 ? a->known : 1)->cancel_reason = reason;
 }
 
 static void taken(struct multi_actor *a, const struct multi_stream *s)
@@ -82,8 +75,7 @@ static void acks_send(const struct multi_actor *a, struct watermark_query *c)
 void stream_owes(struct multi_actor *a, struct multi_stream *s, uint64_t number, uint64_t cost)
 {
     struct owed *last = s->owed_count > 0 ? &s->owed[s->owed_first + s->owed_count - 1] : NULL;
-    s->in_flight += cost;
-    a->in_flight += cost;
+    watch_table_charge(&a->table, &s->base, cost);
     if (last != NULL && last->number == number) {
         last->cost += cost;
         return;
@@ -94,18 +86,10 @@ void stream_owes(struct multi_actor *a, struct multi_stream *s, uint64_t number,
     s->owed[s->owed_first + s->owed_count++] = (struct owed){.number = number, .cost = cost};
 }
 
-bool stream_has_room(const struct multi_actor *a, const struct multi_stream *s)
-{
-    return s->in_flight < WATCH_STREAM_SHARE ||
-           (s->in_flight < a->config.watch.stream_bytes_max && a->in_flight < a->config.watch.bytes_max);
-}
-
 /* Responses are acknowledged in the order in which they were sent. */
 static void stream_acked(struct multi_actor *a, struct multi_stream *s, uint64_t cost)
 {
-    ASSERT(cost <= s->in_flight);
-    s->in_flight -= cost;
-    a->in_flight -= cost;
+    watch_table_give_back(&a->table, &s->base, cost);
     while (cost > 0) {
         struct owed *first = &s->owed[s->owed_first];
         uint64_t part = first->cost < cost ? first->cost : cost;
@@ -126,7 +110,7 @@ static void stream_acked(struct multi_actor *a, struct multi_stream *s, uint64_t
 void multi_watch_ack(struct multi_actor *a, const struct watch_ack *m)
 {
     for (size_t i = 0; i < m->count; i++) {
-        struct multi_stream *s = id_map_find(&a->streams, m->items[i].stream);
+        struct multi_stream *s = watch_table_find_stream(&a->table, m->items[i].stream);
         if (s != NULL) {
             stream_acked(a, s, m->items[i].cost);
         }
@@ -134,24 +118,6 @@ void multi_watch_ack(struct multi_actor *a, const struct watch_ack *m)
 }
 
 /* ---- watchers ----------------------------------------------------------------------------------------- */
-
-static int id_order(const void *left, const void *right)
-{
-    int64_t a = *(const int64_t *)left;
-    int64_t b = *(const int64_t *)right;
-    return (a > b) - (a < b);
-}
-
-static struct multi_watcher *watcher_find(const struct multi_stream *s, int64_t id)
-{
-    void *const *place = tfind(&id, &s->by_id, id_order);
-    return place != NULL ? *place : NULL;
-}
-
-static uint64_t range_bytes(const struct watch_create *m)
-{
-    return m->key.size + m->range_end.size;
-}
 
 int64_t watcher_through(const struct multi_watcher *w)
 {
@@ -161,9 +127,9 @@ int64_t watcher_through(const struct multi_watcher *w)
 void watcher_set_hungry(struct multi_watcher *w, bool hungry)
 {
     if (hungry && !w->hungry) {
-        TAILQ_INSERT_TAIL(&w->stream->hungry, w, of_hungry);
+        TAILQ_INSERT_TAIL(&stream_of(w)->hungry, w, of_hungry);
     } else if (!hungry && w->hungry) {
-        TAILQ_REMOVE(&w->stream->hungry, w, of_hungry);
+        TAILQ_REMOVE(&stream_of(w)->hungry, w, of_hungry);
     }
     w->hungry = hungry;
 }
@@ -175,27 +141,17 @@ static int64_t header_of(const struct multi_actor *a, const struct multi_watcher
     return revision > 1 ? revision : 1;
 }
 
-/* The request moves. */
-static void watcher_create(struct multi_actor *a, struct multi_stream *s, struct watch_create *request)
+static void watcher_create(struct multi_actor *a, struct multi_stream *s, const struct watch_create *request)
 {
-    struct multi_watcher *w = mem_zalloc(sizeof(*w));
-    w->stream = s;
-    w->request = request;
+    struct multi_watcher *w = watch_table_add_watcher(&a->table, &s->base, request, sizeof(*w));
     w->through = w->told = request->start_revision != 0 ? request->start_revision - 1 : a->known;
     w->accepted = request->start_revision == 0 || request->handed_over;
-    w->id = request->watch_id;
-    while (request->watch_id == 0 && !request->handed_over && watcher_find(s, w->id = s->next_id++) != NULL) {}
-    const void *place = tsearch(w, &s->by_id, id_order);
-    ASSERT(place != NULL);
-    LIST_INSERT_HEAD(&s->watchers, w, of_stream);
-    a->watcher_count++;
-    a->watcher_bytes += range_bytes(request);
-    if (request->progress_notify && a->notified_count++ == 0) {
+    if (request->options.progress_notify && a->notified_count++ == 0) {
         multi_progress_later(a);
     }
     feed_join(a, w);
     if (!request->handed_over) {
-        (void)multi_respond(a, s, WATCH_RESPONSE_CREATED, w->id, header_of(a, w));
+        (void)multi_respond(a, s, WATCH_RESPONSE_CREATED, w->base.id, header_of(a, w));
     }
 }
 
@@ -203,22 +159,17 @@ static void watcher_create(struct multi_actor *a, struct multi_stream *s, struct
 static void watcher_free(struct multi_actor *a, struct multi_watcher *w)
 {
     watcher_set_hungry(w, false);
-    (void)tdelete(w, &w->stream->by_id, id_order);
-    LIST_REMOVE(w, of_stream);
-    a->watcher_count--;
-    a->watcher_bytes -= range_bytes(w->request);
-    a->notified_count -= w->request->progress_notify ? 1 : 0;
-    MSG_FREE(w->request);
-    mem_free(w);
+    a->notified_count -= w->base.options.progress_notify ? 1 : 0;
+    watch_table_remove_watcher(&a->table, &w->base);
 }
 
 void watcher_cancel(struct multi_actor *a, struct multi_watcher *w, const char *reason, int64_t compact_revision)
 {
     int64_t revision = compact_revision != 0 ? 0 : header_of(a, w); /* as in etcd */
-    struct watch_response *r = multi_respond(a, w->stream, WATCH_RESPONSE_CANCELED, w->id, revision);
+    struct watch_response *r = multi_respond(a, stream_of(w), WATCH_RESPONSE_CANCELED, w->base.id, revision);
     r->cancel_reason = reason;
     r->compact_revision = compact_revision;
-    stream_set_ready(a, w->stream);
+    stream_set_ready(a, stream_of(w));
     if (w->feed != NULL) {
         feed_leave(a, w);
     }
@@ -227,16 +178,13 @@ void watcher_cancel(struct multi_actor *a, struct multi_watcher *w, const char *
 
 /* ---- streams ------------------------------------------------------------------------------------------ */
 
-static struct multi_stream *stream_of(struct multi_actor *a, uint64_t number)
+/* Finds or creates the stream. NULL: there is no client actor with this index. */
+static struct multi_stream *stream_open(struct multi_actor *a, uint64_t number)
 {
-    struct multi_stream *s = id_map_find(&a->streams, number);
-    size_t client = REQUEST_CLIENT_OF(number);
-    if (s == NULL && client < a->links->client_count) {
-        s = mem_zalloc(sizeof(*s));
-        s->number = number;
-        s->client = client;
+    struct multi_stream *s = watch_table_find_stream(&a->table, number);
+    if (s == NULL && REQUEST_CLIENT_OF(number) < a->links->client_count) {
+        s = watch_table_add_stream(&a->table, number, sizeof(*s));
         TAILQ_INIT(&s->hungry);
-        id_map_add(&a->streams, number, s);
     }
     return s;
 }
@@ -252,9 +200,8 @@ void stream_set_ready(struct multi_actor *a, struct multi_stream *s)
 /* Its watchers have no feeds. */
 static void stream_free(struct multi_actor *a, struct multi_stream *s)
 {
-    for (struct multi_watcher *w = LIST_FIRST(&s->watchers), *next = NULL; w != NULL; w = next) {
-        next = LIST_NEXT(w, of_stream);
-        watcher_free(a, w);
+    while (!LIST_EMPTY(&s->base.watchers)) {
+        watcher_free(a, (struct multi_watcher *)LIST_FIRST(&s->base.watchers));
     }
     if (s->ready) {
         TAILQ_REMOVE(&a->ready, s, of_ready);
@@ -265,21 +212,19 @@ static void stream_free(struct multi_actor *a, struct multi_stream *s)
     for (size_t i = 0; i < s->deferred_count; i++) {
         msg_free_base(&s->deferred[s->deferred_first + i].request);
     }
-    a->in_flight -= s->in_flight;
     mem_free(s->deferred);
     mem_free(s->owed);
-    mem_free(s);
+    watch_table_remove_stream(&a->table, &s->base);
 }
 
 static void stream_end(struct multi_actor *a, struct multi_stream *s)
 {
     struct multi_watcher *w = NULL;
-    LIST_FOREACH (w, &s->watchers, of_stream) {
+    WATCHERS_FOREACH (w, s) {
         if (w->feed != NULL) {
             feed_leave(a, w);
         }
     }
-    (void)id_map_take(&a->streams, s->number);
     stream_free(a, s);
 }
 
@@ -287,7 +232,8 @@ static void stream_end(struct multi_actor *a, struct multi_stream *s)
 static void serve_hungry(struct multi_actor *a, struct multi_stream *s)
 {
     const struct multi_watcher *first_again = NULL;
-    for (struct multi_watcher *w; (w = TAILQ_FIRST(&s->hungry)) != first_again && stream_has_room(a, s);) {
+    for (struct multi_watcher *w;
+         (w = TAILQ_FIRST(&s->hungry)) != first_again && watch_table_has_credit(&a->table, &s->base);) {
         watcher_set_hungry(w, false);
         if (w->feed == NULL) {
             feed_join(a, w);
@@ -303,33 +249,23 @@ static void serve_hungry(struct multi_actor *a, struct multi_stream *s)
 
 /* ---- requests of clients -------------------------------------------------------------------------------- */
 
-static const char *refusal_of(const struct multi_actor *a, const struct multi_stream *s, const struct watch_create *m)
+static void take_create(struct multi_actor *a, struct multi_stream *s, const struct watch_create *m)
 {
-    if (m->start_revision < 0) {
-        return WATCH_REASON_COMPACTED;
+    const char *refusal = watch_table_refusal(&a->table, &s->base, m);
+    if (refusal != NULL) {
+        multi_respond(a, s, WATCH_RESPONSE_REFUSED, -1, MAX(a->known, 1))->cancel_reason = refusal;
+    } else {
+        watcher_create(a, s, m);
     }
-    if (watch_range_is_empty(bytes_view(&m->key), bytes_view(&m->range_end))) {
-        return WATCH_REASON_EMPTY;
-    }
-    if (m->watch_id != 0 && watcher_find(s, m->watch_id) != NULL) {
-        return WATCH_REASON_DUPLICATE;
-    }
-    if (a->watcher_count >= a->config.watchers_max || a->watcher_bytes + range_bytes(m) > a->config.watch.bytes_max) {
-        return WATCH_REASON_TOO_MANY;
-    }
-    return NULL;
 }
 
 static void take_request(struct multi_actor *a, struct multi_stream *s, struct msg *m)
 {
-    const char *reason = m->kind == WATCH_CREATE ? refusal_of(a, s, (const struct watch_create *)m) : NULL;
-    if (reason != NULL) {
-        refuse(a, s, reason);
-    } else if (m->kind == WATCH_CREATE) {
-        watcher_create(a, s, (struct watch_create *)m);
-        return;
+    if (m->kind == WATCH_CREATE) {
+        take_create(a, s, (const struct watch_create *)m);
     } else if (m->kind == WATCH_CANCEL) {
-        struct multi_watcher *w = watcher_find(s, ((const struct watch_request *)m)->watch_id);
+        int64_t id = ((const struct watch_request *)m)->watch_id;
+        struct multi_watcher *w = watch_table_find_watcher(&a->table, &s->base, id);
         if (w != NULL) {
             watcher_cancel(a, w, NULL, 0);
         }
@@ -341,17 +277,16 @@ static void take_request(struct multi_actor *a, struct multi_stream *s, struct m
     msg_free_base(&m);
 }
 
-static void take_over(struct multi_actor *a, struct multi_stream *s, struct watch_create *m)
+void multi_watch_hand_over(struct multi_actor *a, const struct watch_hand_over *m)
 {
-    if (m->start_revision != 0) {
-        watcher_create(a, s, m);
+    struct multi_stream *s = stream_open(a, m->stream);
+    if (s == NULL) {
         return;
     }
-    s->next_id = m->watch_id;
+    s->base.next_id = m->next_id;
     if (m->in_flight > 0) {
         stream_owes(a, s, 0, m->in_flight);
     }
-    MSG_FREE(m);
 }
 
 /* One answer of a group gives all watchers that came before its query their first revision. */
@@ -374,18 +309,19 @@ void multi_watch_request(struct multi_actor *a, struct msg *m)
     uint64_t number =
         m->kind == WATCH_CREATE ? ((const struct watch_create *)m)->stream : ((const struct watch_request *)m)->stream;
     if (m->kind == WATCH_STREAM_CLOSED) {
-        struct multi_stream *closed = id_map_find(&a->streams, number);
+        struct multi_stream *closed = watch_table_find_stream(&a->table, number);
         if (closed != NULL) {
             stream_end(a, closed);
         }
         msg_free_base(&m);
         return;
     }
-    struct multi_stream *s = stream_of(a, number);
+    struct multi_stream *s = stream_open(a, number);
     if (s == NULL) {
         msg_free_base(&m);
     } else if (m->kind == WATCH_CREATE && ((const struct watch_create *)m)->handed_over) {
-        take_over(a, s, (struct watch_create *)m);
+        watcher_create(a, s, (const struct watch_create *)m);
+        msg_free_base(&m);
     } else {
         QUEUE_RESERVE(s->deferred, s->deferred_first, s->deferred_count, s->deferred_capacity);
         s->deferred[s->deferred_first + s->deferred_count++] = (struct deferred){.request = m, .serial = a->serial};
@@ -424,10 +360,9 @@ void multi_watch_free(struct multi_actor *a)
         next = LIST_NEXT(f, of_all);
         feed_free(a, f);
     }
-    for (size_t i = 0; i < a->streams.capacity; i++) {
-        if (a->streams.slots[i].id != 0) {
-            stream_free(a, a->streams.slots[i].value);
-        }
+    struct hash_cursor cursor = {0};
+    for (struct multi_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
+        stream_free(a, s);
     }
     for (size_t i = 0; i < CLIENTS_MAX; i++) {
         watch_batch_free(&a->outputs[i].batch);
@@ -435,7 +370,7 @@ void multi_watch_free(struct multi_actor *a)
     for (size_t i = 0; i < a->watermark_query_count; i++) {
         mem_free(a->watermark_queries[i].acks);
     }
-    id_map_free(&a->streams);
+    watch_table_free(&a->table);
     id_map_free(&a->parts);
     deadlines_clear(&a->deadlines, &a->retry);
     deadlines_clear(&a->deadlines, &a->progress);

@@ -52,8 +52,6 @@
 
 #define MULTI_RESPONSE_BYTES (1 << 20) /* a batch for a client actor is sent when it has this size */
 
-LIST_HEAD(multi_watchers, multi_watcher);
-
 /* Events of a group that are held, from one or a few of its responses. */
 struct held_events {
     struct held_events *next;
@@ -98,10 +96,16 @@ struct multi_part {
     struct held_events *first, *last;
 };
 
+/* All watchers of a feed have these keys and options. */
+struct feed_range {
+    struct view key, range_end;
+    struct watch_options options; /* without progress_notify, which this actor serves itself */
+};
+
 struct multi_feed {
-    struct watch_create range; /* only keys and filters; first, because a->shared orders feeds by it */
-    size_t client;             /* of its first watcher */
-    struct multi_watchers watchers;
+    struct feed_range range; /* first, because a->shared orders feeds by it; the bytes follow this struct */
+    size_t client;           /* of its first watcher */
+    LIST_HEAD(multi_watcher_list, multi_watcher) watchers;
     size_t part_count, part_capacity;
     struct multi_part **parts; /* in the order of their keys */
     size_t awaited;            /* parts */
@@ -125,9 +129,7 @@ struct multi_feed {
 };
 
 struct multi_watcher {
-    int64_t id; /* first, because stream->by_id orders watchers by it */
-    struct multi_stream *stream;
-    struct watch_create *request;
+    struct watcher_base base;
     struct multi_feed *feed;  /* NULL: it has lost it, and is hungry */
     struct chunk *chunk;      /* the next one that it gets; NULL: it has all of its feed */
     int64_t through;          /* the client has all events up to here, at least: see watcher_through */
@@ -136,7 +138,7 @@ struct multi_watcher {
     bool hungry;              /* it waits until its stream can take more */
     bool quiet;               /* no event since the last progress tick */
     uint64_t progress_serial; /* it waits for a notification that is based on queries from this one on; 0: no */
-    LIST_ENTRY(multi_watcher) of_stream, of_feed;
+    LIST_ENTRY(multi_watcher) of_feed;
     TAILQ_ENTRY(multi_watcher) of_hungry;
 };
 
@@ -153,11 +155,7 @@ struct deferred {
 };
 
 struct multi_stream {
-    uint64_t number;
-    size_t client;
-    int64_t next_id;
-    struct multi_watchers watchers;
-    void *by_id; /* a tree of tsearch */
+    struct stream_base base;
     TAILQ_HEAD(hungry_watchers, multi_watcher) hungry;
     struct deferred *deferred; /* a queue */
     size_t deferred_first, deferred_count, deferred_capacity;
@@ -167,11 +165,15 @@ struct multi_stream {
     LIST_ENTRY(multi_stream) of_beginning;
     struct owed *owed; /* a queue */
     size_t owed_first, owed_count, owed_capacity;
-    uint64_t in_flight;
     uint64_t progress_serial; /* as for a watcher, but for a notification about all of them */
     bool progress_again;
     int64_t limit; /* later events wait until that notification is sent; 0: none wait */
 };
+
+static inline struct multi_stream *stream_of(const struct multi_watcher *w)
+{
+    return (struct multi_stream *)w->base.stream;
+}
 
 /* ---- multi_watch.c ------------------------------------------------------------------------------------- */
 
@@ -183,7 +185,6 @@ struct multi_output *multi_output(struct multi_actor *a, size_t client);
 void multi_outputs_send(struct multi_actor *a);
 /* The client will acknowledge this cost. number: of the part to which it belongs; 0: none. */
 void stream_owes(struct multi_actor *a, struct multi_stream *s, uint64_t number, uint64_t cost);
-bool stream_has_room(const struct multi_actor *a, const struct multi_stream *s);
 void stream_set_ready(struct multi_actor *a, struct multi_stream *s);
 void watcher_set_hungry(struct multi_watcher *w, bool hungry);
 /* The client has got all events of the watcher up to this revision. */

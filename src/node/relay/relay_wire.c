@@ -177,11 +177,11 @@ static void code_watch_create(struct codec *c, struct msg *base)
     owned(c, &m->key);
     owned(c, &m->range_end);
     FIELD(c, m->start_revision);
-    FIELD(c, m->no_put);
-    FIELD(c, m->no_delete);
-    FIELD(c, m->prev_kv);
-    FIELD(c, m->progress_notify);
-    FIELD(c, m->fragment);
+    FIELD(c, m->options.no_put);
+    FIELD(c, m->options.no_delete);
+    FIELD(c, m->options.prev_kv);
+    FIELD(c, m->options.progress_notify);
+    FIELD(c, m->options.fragment);
     m->resumes = last_number(c, m->resumes) != 0;
 }
 

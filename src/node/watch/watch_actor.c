@@ -92,7 +92,7 @@ static void take_changes(struct watch_actor *a, struct watch_changes *m)
         ASSERT(m->from_revision > a->ring.revision);
         log_event(LOG_NOTICE, "watchers read from history",
                   "reason=\"changes came faster than they could be sent\" revision=%" PRId64 " watchers=%zu",
-                  m->from_revision, a->watcher_count);
+                  m->from_revision, a->table.watchers.count);
         catch_up_gap(a, m->from_revision);
     }
     if (m->committed_revision > a->committed_revision) {
@@ -124,36 +124,19 @@ static void take_changes(struct watch_actor *a, struct watch_changes *m)
 
 /* ---- requests --------------------------------------------------------------------------------------- */
 
-static void refuse(struct watch_actor *a, struct watch_stream *s, const char *reason)
-{
-    deliver_plain(a, s, WATCH_RESPONSE_REFUSED, -1, a->ring.revision, reason);
-}
-
 static void take_create(struct watch_actor *a, const struct watch_create *m)
 {
-    struct watch_stream *s = stream_of(a, m->stream);
+    struct watch_stream *s = stream_open(a, m->stream);
     if (s == NULL) {
         return;
     }
-    if (m->start_revision < 0) {
-        refuse(a, s, WATCH_REASON_COMPACTED);
+    const char *refusal = watch_table_refusal(&a->table, &s->base, m);
+    if (refusal != NULL) {
+        deliver_plain(a, s, WATCH_RESPONSE_REFUSED, -1, a->ring.revision, refusal);
         return;
     }
-    if (watch_range_is_empty(bytes_view(&m->key), bytes_view(&m->range_end))) {
-        refuse(a, s, WATCH_REASON_EMPTY);
-        return;
-    }
-    if (m->watch_id != 0 && watcher_find(a, s, m->watch_id) != NULL) {
-        refuse(a, s, WATCH_REASON_DUPLICATE);
-        return;
-    }
-    if (a->watcher_count >= a->watchers_max || a->watcher_bytes + m->key.size + m->range_end.size > a->bytes_max) {
-        refuse(a, s, WATCH_REASON_TOO_MANY);
-        return;
-    }
-    int64_t id = m->watch_id != 0 ? m->watch_id : stream_next_id(a, s);
-    struct watcher *w = watcher_create(a, s, id, m);
-    deliver_plain(a, s, WATCH_RESPONSE_CREATED, id, a->ring.revision, NULL);
+    struct watcher *w = watcher_create(a, s, m);
+    deliver_plain(a, s, WATCH_RESPONSE_CREATED, w->base.id, a->ring.revision, NULL);
     w->next_revision = m->start_revision != 0 ? m->start_revision : a->ring.revision + 1;
     if (moved_cancel(a, w)) {
         return;
@@ -167,11 +150,11 @@ static void take_create(struct watch_actor *a, const struct watch_create *m)
 
 static void take_cancel(struct watch_actor *a, const struct watch_request *m)
 {
-    struct watch_stream *s = stream_of(a, m->stream);
+    struct watch_stream *s = stream_open(a, m->stream);
     if (s == NULL) {
         return;
     }
-    struct watcher *w = watcher_find(a, s, m->watch_id);
+    struct watcher *w = watch_table_find_watcher(&a->table, &s->base, m->watch_id);
     if (w != NULL) {
         deliver_cancel(a, w, NULL);
     }
@@ -180,11 +163,11 @@ static void take_cancel(struct watch_actor *a, const struct watch_request *m)
 
 static void take_progress(struct watch_actor *a, const struct watch_request *m)
 {
-    struct watch_stream *s = stream_of(a, m->stream);
+    struct watch_stream *s = stream_open(a, m->stream);
     if (s == NULL) {
         return;
     }
-    if (s->watcher_count > 0 && stream_may_send(a, s) && stream_is_synced(a, s)) {
+    if (!LIST_EMPTY(&s->base.watchers) && watch_table_has_credit(&a->table, &s->base) && stream_is_synced(a, s)) {
         deliver_plain(a, s, WATCH_RESPONSE_PROGRESS, -1, a->ring.revision, NULL);
     }
     deliver_plain(a, s, WATCH_RESPONSE_TAKEN, 1, 0, NULL);
@@ -192,7 +175,7 @@ static void take_progress(struct watch_actor *a, const struct watch_request *m)
 
 static void take_closed(struct watch_actor *a, const struct watch_request *m)
 {
-    struct watch_stream *s = stream_find(a, m->stream);
+    struct watch_stream *s = watch_table_find_stream(&a->table, m->stream);
     if (s != NULL) {
         stream_destroy(a, s);
     }
@@ -201,7 +184,7 @@ static void take_closed(struct watch_actor *a, const struct watch_request *m)
 static void take_ack(struct watch_actor *a, const struct watch_ack *m)
 {
     for (size_t i = 0; i < m->count; i++) {
-        struct watch_stream *s = stream_find(a, m->items[i].stream);
+        struct watch_stream *s = watch_table_find_stream(&a->table, m->items[i].stream);
         if (s != NULL) {
             stream_give_back(a, s, m->items[i].cost);
         }
@@ -247,11 +230,9 @@ static void take_request(struct watch_actor *a, struct msg *m)
         break;
     case WATCH_CHANGES:
     case WATCH_INSTALL:
-    case WATCH_METRICS: /* no requests */
-        ASSERT(kind != WATCH_CHANGES);
-        ASSERT(kind != WATCH_METRICS);
-        ASSERT(kind != WATCH_INSTALL);
-        break;
+    case WATCH_METRICS:
+    case WATCH_HAND_OVER:
+        assert_failed("ASSERT", "a request of a client", __FILE__, __LINE__);
     }
     msg_free_base(&m);
 }
@@ -266,9 +247,10 @@ static uint64_t progress_next_us(struct watch_actor *a, uint64_t now_us)
 
 static void progress_tick(struct watch_actor *a)
 {
-    for (struct watcher *w = a->progress; w != NULL; w = w->progress_next) {
-        if (w->quiet && watcher_is_synced(a, w) && stream_may_send(a, w->stream)) {
-            deliver_plain(a, w->stream, WATCH_RESPONSE_PROGRESS, w->id, a->ring.revision, NULL);
+    struct watcher *w = NULL;
+    LIST_FOREACH (w, &a->progress, of_progress) {
+        if (w->quiet && watcher_is_synced(a, w) && watch_table_has_credit(&a->table, w->base.stream)) {
+            deliver_plain(a, stream_of(w), WATCH_RESPONSE_PROGRESS, w->base.id, a->ring.revision, NULL);
         }
         w->quiet = true;
     }
@@ -283,7 +265,7 @@ static uint64_t next_deadline_us(const struct watch_actor *a, bool more, uint64_
     if (a->off_at_us < at_us) {
         at_us = a->off_at_us;
     }
-    if (a->progress != NULL && a->progress_at_us < at_us) {
+    if (!LIST_EMPTY(&a->progress) && a->progress_at_us < at_us) {
         at_us = a->progress_at_us;
     }
     return at_us;
@@ -295,12 +277,13 @@ static void started(void *self, uint64_t now_us)
 {
     struct watch_actor *a = self;
     a->group = a->links->group;
-    a->spanned = a->links->multi != NULL && a->group != GROUP_DEFAULT;
+    a->partitioned = a->links->multi != NULL && a->group != GROUP_DEFAULT;
     a->apply = a->links->apply;
     a->client_count = a->links->client_count;
     for (size_t i = 0; i < a->client_count; i++) {
         /* The multi actor collects the events of all groups, for all clients. */
-        a->clients[i] = a->spanned && a->links->clients[i] != a->links->relay ? a->links->multi : a->links->clients[i];
+        a->clients[i] =
+            a->partitioned && a->links->clients[i] != a->links->relay ? a->links->multi : a->links->clients[i];
     }
     a->progress_at_us = progress_next_us(a, now_us);
 }
@@ -326,9 +309,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     if (m->kind == WATCH_METRICS) {
         struct node_metrics *metrics = (struct node_metrics *)m;
         metrics->has_watch = true;
-        metrics->watch_streams = a->stream_count;
-        metrics->watchers = a->watcher_count;
-        metrics->watchers_behind = a->watcher_count - a->live.entry_count;
+        metrics->watch_streams = a->table.streams.count;
+        metrics->watchers = a->table.watchers.count;
+        metrics->watchers_behind = a->table.watchers.count - a->live.entry_count;
         metrics->watch_events = a->events_sent;
         metrics->open_reads += a->reader != NULL && kv_reader_is_open(a->reader) ? 1 : 0;
         node_metrics_pass_on(&metrics);
@@ -347,7 +330,7 @@ static void flush(void *self, uint64_t now_us)
     bool more = catch_up_work(a, now_us);
     kv_reader_release(a->reader);
     deliver_flush(a);
-    if (a->watcher_count > 0 || a->deferred_count > 0 || a->source != SOURCE_ON) {
+    if (a->table.watchers.count > 0 || a->deferred_count > 0 || a->source != SOURCE_ON) {
         a->off_at_us = UINT64_MAX;
     } else if (a->off_at_us == UINT64_MAX) {
         a->off_at_us = now_us + WATCH_LINGER_US;
@@ -377,7 +360,7 @@ static void stop(void *self, uint64_t now_us)
     actor_stopped(actor_self()); /* the client actors were stopped before and have ended their streams */
 }
 
-static void rest(void *self)
+static void release_idle(void *self)
 {
     struct watch_actor *a = self;
     kv_reader_release_idle(a->reader);
@@ -405,7 +388,7 @@ static const struct actor_ops watch_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .release_idle = rest,
+    .release_idle = release_idle,
     .stop = stop,
     .destroy = destroy,
 };
@@ -417,10 +400,10 @@ struct actor *watch_actor_create(struct kv_reader **reader, const struct config 
     a->reader = *reader;
     *reader = NULL;
     a->links = actors;
-    a->watchers_max = config->watchers_max;
+    watch_table_init(&a->table, config);
+    TAILQ_INIT(&a->waiting);
+    TAILQ_INIT(&a->resumable);
     a->progress_interval_us = (uint64_t)config->watch.progress_interval_ms * 1000;
-    a->stream_bytes_max = config->watch.stream_bytes_max;
-    a->bytes_max = config->watch.bytes_max;
     a->response_bytes_max = config->watch.response_bytes_max;
     a->ring.bytes_max = config->watch.ring_bytes_max;
     a->slice_events = WATCH_SLICE_EVENTS;
@@ -446,11 +429,11 @@ void watch_actor_metrics(const void *self, struct watch_metrics *out)
 {
     const struct watch_actor *a = self;
     *out = (struct watch_metrics){
-        .streams = a->stream_count,
-        .watchers = a->watcher_count,
+        .streams = a->table.streams.count,
+        .watchers = a->table.watchers.count,
         .live = a->live.entry_count,
-        .behind = a->watcher_count - a->live.entry_count,
-        .in_flight_bytes = a->in_flight,
+        .behind = a->table.watchers.count - a->live.entry_count,
+        .in_flight_bytes = a->table.in_flight,
         .ring_bytes = a->ring.bytes,
         .history_rows = a->history_rows,
         .revision = a->ring.revision,
@@ -460,43 +443,34 @@ void watch_actor_metrics(const void *self, struct watch_metrics *out)
     };
 }
 
-static void stream_check(const struct watch_stream *s, size_t *watchers, uint64_t *in_flight)
+static void stream_check(const struct watch_stream *s)
 {
-    size_t count = 0;
+    const struct watcher *w = NULL;
     size_t behind = 0;
     size_t parked = 0;
-    for (const struct watcher *w = s->watchers; w != NULL; w = w->next) {
-        ASSERT(w->stream == s);
+    WATCHERS_FOREACH (w, s) {
         ASSERT(w->place != WATCHER_NOWHERE);
         ASSERT(w->gathered_first == 0);
         ASSERT((w->entry.place != NULL) == (w->place == WATCHER_LIVE || w->place == WATCHER_SCAN));
         ASSERT((w->scan != NULL) == (w->place == WATCHER_SCAN));
         behind += w->place != WATCHER_LIVE;
         parked += w->place == WATCHER_PARKED;
-        count++;
     }
-    ASSERT(count == s->watcher_count);
     ASSERT(behind == s->behind_count);
-    ASSERT(parked == s->parked.count);
-    *watchers += count;
-    *in_flight += s->in_flight;
+    TAILQ_FOREACH (w, &s->parked, of_queue) {
+        parked--;
+    }
+    ASSERT(parked == 0);
 }
 
 void watch_actor_check(const void *self)
 {
     const struct watch_actor *a = self;
-    size_t streams = 0;
-    size_t watchers = 0;
-    uint64_t in_flight = 0;
-    for (size_t i = 0; i < a->stream_buckets; i++) {
-        for (const struct watch_stream *s = a->streams[i]; s != NULL; s = s->hash_next) {
-            stream_check(s, &watchers, &in_flight);
-            streams++;
-        }
+    watch_table_check(&a->table);
+    struct hash_cursor cursor = {0};
+    for (const struct watch_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
+        stream_check(s);
     }
-    ASSERT(streams == a->stream_count);
-    ASSERT(watchers == a->watcher_count);
-    ASSERT(in_flight == a->in_flight);
     watch_index_check(&a->live);
     size_t indexed = a->live.entry_count;
     for (size_t i = 0; i < WATCH_SCANS_MAX; i++) {
@@ -505,6 +479,6 @@ void watch_actor_check(const void *self)
         ASSERT(s->used || s->index.entry_count == 0);
         indexed += s->index.entry_count;
     }
-    ASSERT(indexed <= a->watcher_count);
+    ASSERT(indexed <= a->table.watchers.count);
     watch_ring_check(&a->ring);
 }

@@ -8,7 +8,7 @@
  * share the next one.
  *
  * Changes up to watch_ring_seam are read from kv.db, later ones from the ring. A slice reads kv.db in one read
- * transaction, and also up to which revision kv.db is compacted. For rows may be deleted before apply has reported the
+ * transaction, and also up to which revision kv.db is compacted. That is needed because rows may be deleted before apply has reported the
  * compaction.
  */
 #include "watch_state.h"
@@ -68,7 +68,7 @@ void catch_up_add(struct watch_actor *a, struct watcher *w)
         return;
     }
     /* A previous value may be older than the ring, and not in kv.db yet. */
-    bool may_need_history = w->prev_kv && a->committed_revision < a->ring.floor;
+    bool may_need_history = w->base.options.prev_kv && a->committed_revision < a->ring.floor;
     if (w->next_revision > a->ring.revision && !may_need_history) {
         watcher_place_live(a, w);
         return;
@@ -83,9 +83,10 @@ void catch_up_add(struct watch_actor *a, struct watcher *w)
 /* Move waiting watchers into scans. The one with the earliest revision begins a scan, and the others join it. */
 static void admit_waiting(struct watch_actor *a)
 {
-    while (a->waiting.count > 0) {
+    while (!TAILQ_EMPTY(&a->waiting)) {
         int64_t least = INT64_MAX;
-        for (const struct watcher *w = a->waiting.first; w != NULL; w = w->queue_next) {
+        struct watcher *w = NULL;
+        TAILQ_FOREACH (w, &a->waiting, of_queue) {
             least = w->next_revision < least ? w->next_revision : least;
         }
         struct watch_scan *scan = scan_to_join(a, least);
@@ -95,9 +96,7 @@ static void admit_waiting(struct watch_actor *a)
         if (scan == NULL) {
             return;
         }
-        struct watcher *next = NULL;
-        for (struct watcher *w = a->waiting.first; w != NULL; w = next) {
-            next = w->queue_next;
+        while ((w = TAILQ_FIRST(&a->waiting)) != NULL) {
             watcher_displace(a, w);
             watcher_place_behind(a, w, scan);
         }
@@ -129,8 +128,8 @@ void catch_up_gap(struct watch_actor *a, int64_t from_revision)
 /* Does the watcher's range overlap the keys from `key` on and before `range_end`? Ranges are encoded as in etcd. */
 static bool watches_some_of(const struct watcher *w, struct view key, struct view range_end)
 {
-    struct view from = watcher_key(w);
-    struct view to = watcher_end(w);
+    struct view from = watcher_key(&w->base);
+    struct view to = watcher_end(&w->base);
     bool single = to.size == 0;
     bool unbounded = to.size == 1 && to.data[0] == 0;
     bool to_the_end = range_end.size == 1 && range_end.data[0] == 0;
@@ -142,13 +141,13 @@ void catch_up_unrecorded(struct watch_actor *a, struct view key, struct view ran
 {
     int64_t lacking = a->ring.revision + 1;
     watch_ring_skip(&a->ring, revision);
-    for (size_t i = 0; i < a->stream_buckets; i++) {
-        for (struct watch_stream *s = a->streams[i]; s != NULL; s = s->hash_next) {
-            for (struct watcher *w = s->watchers; w != NULL; w = w->next) {
-                if (w->place == WATCHER_LIVE && w->next_revision <= revision && !w->no_delete &&
-                    watches_some_of(w, key, range_end)) {
-                    fall_behind(a, w, lacking);
-                }
+    struct hash_cursor cursor = {0};
+    for (struct watch_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
+        struct watcher *w = NULL;
+        WATCHERS_FOREACH (w, s) {
+            if (w->place == WATCHER_LIVE && w->next_revision <= revision && !w->base.options.no_delete &&
+                watches_some_of(w, key, range_end)) {
+                fall_behind(a, w, lacking);
             }
         }
     }
@@ -171,7 +170,7 @@ static void scan_drop_compacted(struct watch_actor *a, struct watch_scan *scan)
         struct watcher *w = watcher_of(e);
         watch_index_remove(&old, e);
         w->scan = NULL;
-        w->stream->behind_count--;
+        stream_of(w)->behind_count--;
         w->place = WATCHER_NOWHERE;
         w->next_revision = w->next_revision > next ? w->next_revision : next;
         if (w->next_revision < watch_first_revision(a)) {
@@ -346,8 +345,8 @@ static bool unpark(struct watch_actor *a)
     size_t streams = a->resume_count;
     bool any = false;
     while (streams-- > 0 && (s = stream_take_resumable(a)) != NULL) {
-        for (size_t i = 0; i < WATCH_UNPARK_MAX && s->parked.count > 0; i++) {
-            struct watcher *w = s->parked.first;
+        for (size_t i = 0; i < WATCH_UNPARK_MAX && !TAILQ_EMPTY(&s->parked); i++) {
+            struct watcher *w = TAILQ_FIRST(&s->parked);
             watcher_displace(a, w);
             catch_up_add(a, w);
             any = true;

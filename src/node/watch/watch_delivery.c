@@ -78,7 +78,7 @@ static struct watch_response *response_add(struct watch_batch *b, const struct w
 {
     ARRAY_RESERVE(b->responses, b->response_capacity, b->response_count + 1);
     struct watch_response *r = &b->responses[b->response_count++];
-    *r = (struct watch_response){.stream = s->number,
+    *r = (struct watch_response){.stream = s->base.number,
                                  .kind = kind,
                                  .watch_id = watch_id,
                                  .revision = revision,
@@ -90,28 +90,28 @@ static struct watch_response *response_add(struct watch_batch *b, const struct w
 void deliver_plain(struct watch_actor *a, struct watch_stream *s, enum watch_response_kind kind, int64_t watch_id,
                    int64_t revision, const char *reason)
 {
-    struct watch_response *r = response_add(batch_of(a, s->client), s, kind, watch_id, revision);
+    struct watch_response *r = response_add(batch_of(a, s->base.client), s, kind, watch_id, revision);
     r->cancel_reason = reason;
     if (kind == WATCH_RESPONSE_TAKEN) {
         r->cost = 0;
     }
-    stream_charge(a, s, r->cost);
-    send_if_full(a, s->client);
+    watch_table_charge(&a->table, &s->base, r->cost);
+    send_if_full(a, s->base.client);
 }
 
 void deliver_compacted(struct watch_actor *a, struct watcher *w)
 {
-    struct watch_stream *s = w->stream;
-    struct watch_response *r = response_add(batch_of(a, s->client), s, WATCH_RESPONSE_CANCELED, w->id, 0);
+    struct watch_stream *s = stream_of(w);
+    struct watch_response *r = response_add(batch_of(a, s->base.client), s, WATCH_RESPONSE_CANCELED, w->base.id, 0);
     r->compact_revision = a->compact_revision > a->events_from ? a->compact_revision : a->events_from;
-    stream_charge(a, s, r->cost);
+    watch_table_charge(&a->table, &s->base, r->cost);
     watcher_destroy(a, w);
-    send_if_full(a, s->client);
+    send_if_full(a, s->base.client);
 }
 
 void deliver_cancel(struct watch_actor *a, struct watcher *w, const char *reason)
 {
-    deliver_plain(a, w->stream, WATCH_RESPONSE_CANCELED, w->id, a->ring.revision, reason);
+    deliver_plain(a, stream_of(w), WATCH_RESPONSE_CANCELED, w->base.id, a->ring.revision, reason);
     watcher_destroy(a, w);
 }
 
@@ -150,9 +150,10 @@ bool gather_event(struct watch_actor *a, const struct watch_index *x, struct vie
     bool taken = false;
     watch_index_match(x, key, &g->matches);
     for (size_t i = 0; i < g->matches.count; i++) {
-        for (struct watch_entry *e = g->matches.items[i]->entries; e != NULL; e = e->next) {
+        struct watch_entry *e = NULL;
+        LIST_FOREACH (e, &g->matches.items[i]->entries, of_place) {
             struct watcher *w = watcher_of(e);
-            if (w->next_revision <= revision && !(deleted ? w->no_delete : w->no_put)) {
+            if (w->next_revision <= revision && !(deleted ? w->base.options.no_delete : w->base.options.no_put)) {
                 gather_add(g, w, index);
                 taken = true;
             }
@@ -284,7 +285,7 @@ static int64_t revision_at(const struct watch_actor *a, const struct event_block
 static enum err add_revision(struct watch_actor *a, const struct watcher *w, const struct event_block *block,
                              uint32_t *at, uint64_t *bytes)
 {
-    struct watch_output *o = &a->outputs[w->stream->client];
+    struct watch_output *o = &a->outputs[w->base.stream->client];
     struct watch_batch *b = o->batch;
     size_t count_before = b->ref_count;
     int64_t revision = revision_at(a, block, *at);
@@ -295,7 +296,7 @@ static enum err add_revision(struct watch_actor *a, const struct watcher *w, con
         uint32_t index = output_event(o, block, ref->event);
         enum err error = OK;
         sum += event_cost(&block->items[ref->event]);
-        if (w->prev_kv) {
+        if (w->base.options.prev_kv) {
             error = previous_cost(a, b, index, &sum);
         }
         if (error == OK && sum > a->response_bytes_max) {
@@ -320,8 +321,8 @@ static enum err add_revision(struct watch_actor *a, const struct watcher *w, con
 static enum err respond(struct watch_actor *a, struct watcher *w, const struct event_block *block, int64_t revision,
                         uint32_t *at)
 {
-    struct watch_stream *s = w->stream;
-    struct watch_batch *b = batch_of(a, s->client);
+    struct watch_stream *s = stream_of(w);
+    struct watch_batch *b = batch_of(a, s->base.client);
     size_t first = b->ref_count;
     uint64_t bytes = 0;
     enum err error = OK;
@@ -332,14 +333,14 @@ static enum err respond(struct watch_actor *a, struct watcher *w, const struct e
     if (count == 0) {
         return error;
     }
-    struct watch_response *r = response_add(b, s, WATCH_RESPONSE_EVENTS, w->id, revision);
+    struct watch_response *r = response_add(b, s, WATCH_RESPONSE_EVENTS, w->base.id, revision);
     r->ref_first = first;
     r->ref_count = count;
-    r->prev_kv = w->prev_kv;
-    r->fragment = w->fragment;
+    r->prev_kv = w->base.options.prev_kv;
+    r->fragment = w->base.options.fragment;
     r->cost += bytes;
     a->events_sent += count;
-    stream_charge(a, s, r->cost);
+    watch_table_charge(&a->table, &s->base, r->cost);
     w->quiet = false;
     return OK;
 }
@@ -355,11 +356,11 @@ static void put_off(struct watch_actor *a, struct watcher *w, const struct event
 static void deliver_gathered(struct watch_actor *a, struct watcher *w, const struct event_block *block,
                              int64_t revision)
 {
-    struct watch_stream *s = w->stream;
+    struct watch_stream *s = stream_of(w);
     uint32_t at = w->gathered_first;
     w->gathered_first = 0;
     while (at != 0) {
-        if (!stream_may_send(a, s)) {
+        if (!watch_table_has_credit(&a->table, &s->base)) {
             put_off(a, w, block, at);
             watcher_park(a, w);
             return;
@@ -374,7 +375,7 @@ static void deliver_gathered(struct watch_actor *a, struct watcher *w, const str
             deliver_cancel(a, w, WATCH_REASON_TOO_LARGE);
             return;
         }
-        send_if_full(a, s->client);
+        send_if_full(a, s->base.client);
     }
 }
 

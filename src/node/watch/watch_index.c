@@ -7,8 +7,6 @@
 
 #include <string.h>
 
-#define BUCKETS_LEAST 16
-
 /* ---- ranges ---------------------------------------------------------------------------------------- */
 
 static bool is_unbounded(struct view range_end)
@@ -54,8 +52,8 @@ static bool ends_behind(const struct watch_place *p, struct view key)
 static struct watch_place *place_create(struct view key, struct view range_end)
 {
     struct watch_place *p = mem_zalloc(sizeof(*p) + key.size + range_end.size);
-    p->start_size = key.size;
-    p->end_size = range_end.size;
+    p->start_size = (uint32_t)key.size;
+    p->end_size = (uint32_t)range_end.size;
     p->single = range_end.size == 0;
     p->unbounded = is_unbounded(range_end);
     p->height = 1;
@@ -209,69 +207,31 @@ static void tree_match(struct watch_place *p, struct view key, struct watch_matc
 
 /* ---- the hash -------------------------------------------------------------------------------------- */
 
-static struct watch_place **bucket_of(const struct watch_index *x, uint64_t hash)
+static uint64_t hash_of_place(const struct hash_link *link)
 {
-    return &x->buckets[hash & (x->bucket_count - 1)];
+    return ((const struct watch_place *)link)->hash;
 }
 
-static struct watch_place *hash_find(const struct watch_index *x, struct view key, uint64_t hash)
+static struct watch_place *single_find(const struct watch_index *x, struct view key, uint64_t hash)
 {
-    if (x->bucket_count == 0) {
-        return NULL;
-    }
-    struct watch_place *p = *bucket_of(x, hash);
+    struct watch_place *p = (struct watch_place *)hash_table_chain(&x->singles, hash);
     while (p != NULL && (p->hash != hash || !view_equal(place_start(p), key))) {
-        p = p->left;
+        p = (struct watch_place *)p->link.next;
     }
     return p;
 }
 
-static void hash_grow(struct watch_index *x)
-{
-    struct watch_place **old = x->buckets;
-    size_t old_count = x->bucket_count;
-    x->bucket_count = old_count == 0 ? BUCKETS_LEAST : old_count * 2;
-    x->buckets = mem_zalloc(x->bucket_count * sizeof(x->buckets[0]));
-    for (size_t i = 0; i < old_count; i++) {
-        struct watch_place *next = NULL;
-        for (struct watch_place *p = old[i]; p != NULL; p = next) {
-            next = p->left;
-            struct watch_place **bucket = bucket_of(x, p->hash);
-            p->left = *bucket;
-            *bucket = p;
-        }
-    }
-    mem_free(old);
-}
-
-static struct watch_place *hash_add(struct watch_index *x, struct view key)
+static struct watch_place *single_add(struct watch_index *x, struct view key)
 {
     uint64_t hash = checksum64(key);
-    struct watch_place *p = hash_find(x, key, hash);
-    if (p != NULL) {
-        return p;
+    struct watch_place *p = single_find(x, key, hash);
+    if (p == NULL) {
+        p = place_create(key, (struct view){0});
+        p->hash = hash;
+        hash_table_add(&x->singles, &p->link, hash_of_place);
+        x->empty_buckets = 0;
     }
-    if (x->single_count == x->bucket_count) {
-        hash_grow(x);
-    }
-    p = place_create(key, (struct view){0});
-    p->hash = hash;
-    struct watch_place **bucket = bucket_of(x, hash);
-    p->left = *bucket;
-    *bucket = p;
-    x->single_count++;
     return p;
-}
-
-static void hash_remove(struct watch_index *x, const struct watch_place *removed)
-{
-    struct watch_place **link = bucket_of(x, removed->hash);
-    while (*link != removed) {
-        ASSERT(*link != NULL);
-        link = &(*link)->left;
-    }
-    *link = removed->left;
-    x->single_count--;
 }
 
 /* ---- entries --------------------------------------------------------------------------------------- */
@@ -293,14 +253,9 @@ void watch_index_add(struct watch_index *x, struct watch_entry *e, struct view k
 {
     ASSERT(e->place == NULL);
     ASSERT(!watch_range_is_empty(key, range_end));
-    struct watch_place *p = range_end.size == 0 ? hash_add(x, key) : range_add(x, key, range_end);
+    struct watch_place *p = range_end.size == 0 ? single_add(x, key) : range_add(x, key, range_end);
     e->place = p;
-    e->previous = NULL;
-    e->next = p->entries;
-    if (e->next != NULL) {
-        e->next->previous = e;
-    }
-    p->entries = e;
+    LIST_INSERT_HEAD(&p->entries, e, of_place);
     x->entry_count++;
 }
 
@@ -308,21 +263,14 @@ void watch_index_remove(struct watch_index *x, struct watch_entry *e)
 {
     struct watch_place *p = e->place;
     ASSERT(p != NULL);
-    if (e->previous != NULL) {
-        e->previous->next = e->next;
-    } else {
-        p->entries = e->next;
-    }
-    if (e->next != NULL) {
-        e->next->previous = e->previous;
-    }
+    LIST_REMOVE(e, of_place);
     *e = (struct watch_entry){0};
     x->entry_count--;
-    if (p->entries != NULL) {
+    if (!LIST_EMPTY(&p->entries)) {
         return;
     }
     if (p->single) {
-        hash_remove(x, p);
+        hash_table_remove(&x->singles, &p->link, hash_of_place);
     } else {
         x->root = tree_remove(x->root, p);
         x->range_count--;
@@ -330,24 +278,23 @@ void watch_index_remove(struct watch_index *x, struct watch_entry *e)
     mem_free(p);
 }
 
-struct watch_entry *watch_index_any(const struct watch_index *x)
+/* Callers empty an index with this function, so it does not look at the same empty buckets again. */
+struct watch_entry *watch_index_any(struct watch_index *x)
 {
-    if (x->root != NULL) {
-        return x->root->entries;
+    const struct watch_place *p = x->root;
+    if (p == NULL && x->singles.count > 0) {
+        struct hash_cursor cursor = {.bucket = x->empty_buckets};
+        p = hash_table_next(&x->singles, &cursor);
+        x->empty_buckets = cursor.bucket - 1;
     }
-    for (size_t i = 0; i < x->bucket_count && x->single_count > 0; i++) {
-        if (x->buckets[i] != NULL) {
-            return x->buckets[i]->entries;
-        }
-    }
-    return NULL;
+    return p != NULL ? LIST_FIRST(&p->entries) : NULL;
 }
 
 void watch_index_match(const struct watch_index *x, struct view key, struct watch_matches *out)
 {
     out->count = 0;
-    if (x->single_count > 0) {
-        struct watch_place *p = hash_find(x, key, checksum64(key));
+    if (x->singles.count > 0) {
+        struct watch_place *p = single_find(x, key, checksum64(key));
         if (p != NULL) {
             matches_add(out, p);
         }
@@ -367,14 +314,7 @@ static void tree_free(struct watch_place *p)
 void watch_index_free(struct watch_index *x)
 {
     tree_free(x->root);
-    for (size_t i = 0; i < x->bucket_count; i++) {
-        struct watch_place *next = NULL;
-        for (struct watch_place *p = x->buckets[i]; p != NULL; p = next) {
-            next = p->left;
-            mem_free(p);
-        }
-    }
-    mem_free(x->buckets);
+    hash_table_free(&x->singles, mem_free);
     *x = (struct watch_index){0};
 }
 
@@ -383,11 +323,11 @@ void watch_index_free(struct watch_index *x)
 static size_t place_check(const struct watch_place *p)
 {
     size_t count = 0;
-    ASSERT(p->entries != NULL);
-    ASSERT(p->entries->previous == NULL);
-    for (const struct watch_entry *e = p->entries; e != NULL; e = e->next) {
+    const struct watch_entry *e = NULL;
+    ASSERT(!LIST_EMPTY(&p->entries));
+    LIST_FOREACH (e, &p->entries, of_place) {
         ASSERT(e->place == p);
-        ASSERT(e->next == NULL || e->next->previous == e);
+        ASSERT(*e->of_place.le_prev == e);
         count++;
     }
     return count;
@@ -423,15 +363,12 @@ void watch_index_check(const struct watch_index *x)
     size_t places = 0;
     size_t entries = tree_check(x->root, &previous, &places);
     ASSERT(places == x->range_count);
-    size_t singles = 0;
-    for (size_t i = 0; i < x->bucket_count; i++) {
-        for (const struct watch_place *p = x->buckets[i]; p != NULL; p = p->left) {
-            ASSERT(p->single);
-            ASSERT(bucket_of(x, p->hash) == &x->buckets[i]);
-            entries += place_check(p);
-            singles++;
-        }
+    hash_table_check(&x->singles, hash_of_place);
+    struct hash_cursor cursor = {0};
+    for (const struct watch_place *p; (p = hash_table_next(&x->singles, &cursor)) != NULL;) {
+        ASSERT(p->single);
+        ASSERT(cursor.bucket > x->empty_buckets);
+        entries += place_check(p);
     }
-    ASSERT(singles == x->single_count);
     ASSERT(entries == x->entry_count);
 }

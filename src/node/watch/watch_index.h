@@ -14,25 +14,28 @@
  *     one. `greatest_end` of a node is the greatest end of its subtree.
  *  3. Cost: add and remove O(log n) of places; match O(m log n) for m places found.
  */
-#ifndef HOLDFAST_KV_WATCH_INDEX_H
-#define HOLDFAST_KV_WATCH_INDEX_H
+#ifndef HOLDFAST_WATCH_INDEX_H
+#define HOLDFAST_WATCH_INDEX_H
 
-#include "base.h"
+#include "base/hash_table.h"
+
+#include <sys/queue.h>
 
 struct watch_place;
 
 /* Embedded in the caller's struct for a watcher. */
 struct watch_entry {
-    struct watch_entry *next, *previous; /* other entries of the same place */
-    struct watch_place *place;           /* NULL: in no index */
+    LIST_ENTRY(watch_entry) of_place;
+    struct watch_place *place; /* NULL: in no index */
 };
 
 /* The watchers of one range. */
 struct watch_place {
-    struct watch_entry *entries;
-    struct watch_place *left, *right; /* in the tree; `left` also links the chains of the hash */
+    struct hash_link link; /* of a single key */
+    LIST_HEAD(watch_entry_list, watch_entry) entries;
+    struct watch_place *left, *right; /* of a range, in the tree */
     uint64_t hash;                    /* of a single key */
-    size_t start_size, end_size;
+    uint32_t start_size, end_size;
     const struct watch_place *greatest_end; /* the place in this subtree that ends last */
     int height;
     bool single, unbounded;
@@ -42,9 +45,9 @@ struct watch_place {
 /* Zero-initialised is empty. */
 struct watch_index {
     struct watch_place *root;
-    struct watch_place **buckets;
-    size_t bucket_count; /* a power of two, or 0 */
-    size_t single_count, range_count;
+    struct hash_table singles;
+    size_t empty_buckets; /* at the beginning of `singles`, as far as watch_index_any has seen */
+    size_t range_count;
     size_t entry_count;
 };
 
@@ -57,7 +60,7 @@ void watch_index_add(struct watch_index *x, struct watch_entry *e, struct view k
 void watch_index_remove(struct watch_index *x, struct watch_entry *e);
 
 /* Returns any entry; NULL: the index is empty. */
-struct watch_entry *watch_index_any(const struct watch_index *x);
+struct watch_entry *watch_index_any(struct watch_index *x);
 
 /* Places whose range contains the key, in no particular order. */
 struct watch_matches {

@@ -17,30 +17,23 @@ static int64_t lacking(const struct watch_actor *a, const struct watcher *w)
     return reached > w->next_revision ? reached : w->next_revision;
 }
 
-static struct watch_create *handed(const struct watch_stream *s, int64_t id)
-{
-    struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
-    m->stream = s->number;
-    m->watch_id = id;
-    m->handed_over = true;
-    return m;
-}
-
 static void hand_over_stream(struct watch_actor *a, struct watch_stream *s)
 {
-    struct watch_create *m = handed(s, s->next_id);
-    m->in_flight = s->in_flight;
-    ACTOR_SEND(a->links->multi, m);
-    for (const struct watcher *w = s->watchers; w != NULL; w = w->next) {
-        m = handed(s, w->id);
-        m->key = bytes_copy(watcher_key(w));
-        m->range_end = bytes_copy(watcher_end(w));
+    struct watch_hand_over *stream = MSG_NEW(struct watch_hand_over, WATCH_HAND_OVER, NULL);
+    stream->stream = s->base.number;
+    stream->next_id = s->base.next_id;
+    stream->in_flight = s->base.in_flight;
+    ACTOR_SEND(a->links->multi, stream);
+    const struct watcher *w = NULL;
+    WATCHERS_FOREACH (w, s) {
+        struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
+        m->stream = s->base.number;
+        m->watch_id = w->base.id;
+        m->key = bytes_copy(watcher_key(&w->base));
+        m->range_end = bytes_copy(watcher_end(&w->base));
         m->start_revision = lacking(a, w);
-        m->no_put = w->no_put;
-        m->no_delete = w->no_delete;
-        m->prev_kv = w->prev_kv;
-        m->progress_notify = w->progress_notify;
-        m->fragment = w->fragment;
+        m->options = w->base.options;
+        m->handed_over = true;
         ACTOR_SEND(a->links->multi, m);
     }
     stream_destroy(a, s);
@@ -48,19 +41,18 @@ static void hand_over_stream(struct watch_actor *a, struct watch_stream *s)
 
 static void hand_over(struct watch_actor *a)
 {
-    if (a->spanned || a->links->multi == NULL) {
+    if (a->partitioned || a->links->multi == NULL) {
         return;
     }
     deliver_flush(a);
-    for (size_t i = 0; i < a->stream_buckets; i++) {
-        while (a->streams[i] != NULL) {
-            hand_over_stream(a, a->streams[i]);
-        }
+    struct hash_cursor cursor = {0};
+    for (struct watch_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
+        hand_over_stream(a, s);
     }
     for (size_t i = 0; i < a->client_count; i++) {
         a->clients[i] = a->links->multi;
     }
-    a->spanned = true;
+    a->partitioned = true;
 }
 
 static uint64_t stream_in(const struct msg *m)
@@ -79,7 +71,7 @@ bool moved_pass_on(struct watch_actor *a, struct msg *m)
         hand_over(a);
         return false;
     }
-    if (!a->spanned || a->group != GROUP_DEFAULT) {
+    if (!a->partitioned || a->group != GROUP_DEFAULT) {
         return false;
     }
     actor_send_base(a->links->multi, &m);
@@ -88,12 +80,12 @@ bool moved_pass_on(struct watch_actor *a, struct msg *m)
 
 bool moved_cancel(struct watch_actor *a, struct watcher *w)
 {
-    bool served = !a->serves_none &&
-                  partition_bounds_cover(bytes_view(&a->from), bytes_view(&a->to), watcher_key(w), watcher_end(w));
-    if (served || !a->spanned) {
+    bool served = !a->serves_none && partition_bounds_cover(bytes_view(&a->from), bytes_view(&a->to),
+                                                            watcher_key(&w->base), watcher_end(&w->base));
+    if (served || !a->partitioned) {
         return false;
     }
-    deliver_plain(a, w->stream, WATCH_RESPONSE_CANCELED, w->id, lacking(a, w) - 1, WATCH_REASON_MOVED);
+    deliver_plain(a, stream_of(w), WATCH_RESPONSE_CANCELED, w->base.id, lacking(a, w) - 1, WATCH_REASON_MOVED);
     watcher_destroy(a, w);
     return true;
 }
@@ -107,13 +99,11 @@ void moved_take_keys(struct watch_actor *a, const struct watch_changes *m)
     a->serves_none = m->serves_none;
     a->map_version = m->map_version;
     hand_over(a);
-    for (size_t i = 0; i < a->stream_buckets; i++) {
-        for (struct watch_stream *s = a->streams[i]; s != NULL; s = s->hash_next) {
-            struct watcher *next = NULL;
-            for (struct watcher *w = s->watchers; w != NULL; w = next) {
-                next = w->next;
-                (void)moved_cancel(a, w);
-            }
+    struct hash_cursor cursor = {0};
+    for (struct watch_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
+        for (struct watcher_base *w = LIST_FIRST(&s->base.watchers), *next = NULL; w != NULL; w = next) {
+            next = LIST_NEXT(w, of_stream);
+            (void)moved_cancel(a, (struct watcher *)w);
         }
     }
 }

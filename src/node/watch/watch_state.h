@@ -3,7 +3,8 @@
  * watch_state.h: the state of the watch actor, shared by its files.
  *
  *   watch_actor.c     messages, requests of clients, time
- *   watch_streams.c   streams and watchers: how they are found, where they are, and the credit of each stream
+ *   watch_table.c     finds streams and watchers, and counts the credit of each stream; the multi actor uses it too
+ *   watch_streams.c   the places of watchers, and the streams that wait for credit
  *   watch_delivery.c  from changes to responses: which watcher gets which event, and the batches for the client actors
  *   watch_catch_up.c  watchers that lag, and the scans of history that serve them
  *   watch_moved.c     watchers that leave this actor in a cluster with partitions
@@ -24,19 +25,16 @@
  *  2. Watchers that are behind read kv.db only while watch_ring_seam <= committed_revision (source_ready). Then kv.db
  *     holds everything that the ring does not. A watcher that may need changes from before ring.floor is LIVE only
  *     while ring.floor <= committed_revision.
- *  3. A stream's in_flight is the cost of the responses that were sent to its client actor and not acknowledged. Events
- *     are added only while stream_may_send. The actor's in_flight is the sum over all streams.
+ *  3. A stream gets events only while it has credit (watch_table_has_credit).
  *  4. stream->behind_count is the number of its watchers that are not LIVE.
  */
 #ifndef HOLDFAST_WATCH_STATE_H
 #define HOLDFAST_WATCH_STATE_H
 
-#include "config.h"
-#include "node/message.h"
 #include "watch_actor.h"
-#include "watch_ring.h"
-
 #include "watch_index.h"
+#include "watch_ring.h"
+#include "watch_table.h"
 
 #ifdef HOLDFAST_SMALL_BOUNDS
 #define WATCH_SLICE_EVENTS 5 /* small limits for the simulator; explained below */
@@ -56,55 +54,42 @@
 #define WATCH_BATCH_COUNT   8192                  /* ... or this many responses */
 #define WATCH_BUSY_RETRY_US (50 * UINT64_C(1000)) /* kv.db is locked by another process */
 
-struct watch_actor;
-struct watch_stream;
-
 enum watcher_place { WATCHER_NOWHERE, WATCHER_LIVE, WATCHER_SCAN, WATCHER_WAITING, WATCHER_PARKED };
 
 struct watcher {
-    struct watch_entry entry; /* in `live` or in a scan's index; first, see watcher_of */
-    struct watch_stream *stream;
-    struct watcher *hash_next;
-    struct watcher *next, *previous;                   /* of the stream */
-    struct watcher *queue_next, *queue_previous;       /* in actor.waiting or stream.parked */
-    struct watcher *progress_next, *progress_previous; /* of the watchers with progress_notify */
+    struct watcher_base base;
+    struct watch_entry entry;        /* in `live` or in a scan's index */
+    TAILQ_ENTRY(watcher) of_queue;   /* in actor.waiting or stream.parked */
+    LIST_ENTRY(watcher) of_progress; /* if it has progress_notify */
     struct watch_scan *scan;
-    int64_t id;
     int64_t start_revision; /* in the request */
     int64_t next_revision;
     enum watcher_place place;
-    bool no_put, no_delete, prev_kv, progress_notify, fragment;
     bool quiet; /* no event since the last progress tick */
     /* Its events of the current block: place in gather.refs + 1; 0: none. */
     uint32_t gathered_first, gathered_last;
-    uint32_t key_size, end_size;
-    uint8_t range[]; /* key, then range_end */
+};
+
+TAILQ_HEAD(watcher_queue, watcher);
+
+struct watch_stream {
+    struct stream_base base;
+    TAILQ_ENTRY(watch_stream) of_resumable;
+    bool resuming;     /* it is in actor.resumable */
+    int64_t start_max; /* at least the greatest start_revision of its watchers; too great after a cancel */
+    size_t behind_count;
+    struct watcher_queue parked;
 };
 
 static inline struct watcher *watcher_of(struct watch_entry *entry)
 {
-    _Static_assert(offsetof(struct watcher, entry) == 0, "an entry begins where its watcher does");
-    return (struct watcher *)(void *)entry;
+    return CONTAINER_OF(entry, struct watcher, entry);
 }
 
-struct watcher_queue {
-    struct watcher *first, *last;
-    size_t count;
-};
-
-struct watch_stream {
-    struct watch_stream *hash_next;
-    struct watch_stream *resume_next; /* in the queue of streams with parked watchers and credit */
-    bool resuming;
-    uint64_t number;
-    size_t client;
-    uint64_t in_flight;
-    int64_t next_id;
-    int64_t start_max; /* at least the greatest start_revision of its watchers; too great after a cancel */
-    struct watcher *watchers;
-    size_t watcher_count, behind_count;
-    struct watcher_queue parked;
-};
+static inline struct watch_stream *stream_of(const struct watcher *w)
+{
+    return (struct watch_stream *)w->base.stream;
+}
 
 struct watch_scan {
     bool used;
@@ -145,16 +130,15 @@ struct watch_actor {
     struct actor *apply;
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
-    bool spanned; /* the cluster has partitions: the multi actor has the streams of clients */
+    bool partitioned; /* the cluster has partitions: the multi actor has the streams of clients */
     /* The keys of the group, as in struct kv_served. */
     bool serves_none;
     uint64_t map_version;
     struct bytes from, to;
 
     uint32_t group;
-    uint32_t watchers_max;
     uint64_t progress_interval_us;
-    uint64_t stream_bytes_max, bytes_max, response_bytes_max;
+    uint64_t response_bytes_max;
     uint64_t slice_events, slice_bytes;
     int64_t scan_join;
     uint64_t seed;
@@ -173,21 +157,17 @@ struct watch_actor {
     struct watch_scan scans[WATCH_SCANS_MAX];
     size_t scan_turn;
     struct watcher_queue waiting;
-    struct watch_stream *resume_first, *resume_last;
+    TAILQ_HEAD(watch_stream_queue, watch_stream)
+    resumable; /* streams with parked watchers that may have credit again */
     size_t resume_count;
     bool busy;            /* kv.db was locked: do not read it before retry_at_us */
     uint64_t retry_at_us; /* UINT64_MAX: kv.db can be read */
     struct event_block scratch;
 
-    struct watch_stream **streams; /* hash tables, whose sizes are powers of two */
-    size_t stream_count, stream_buckets;
-    struct watcher **watchers;
-    size_t watcher_count, watcher_buckets;
-    uint64_t watcher_bytes;   /* of their ranges; at most bytes_max */
-    struct watcher *progress; /* watchers with progress_notify */
+    struct watch_table table;
+    LIST_HEAD(watcher_list, watcher) progress; /* watchers with progress_notify */
     uint64_t progress_at_us;
 
-    uint64_t in_flight;
     uint64_t stamp;
     struct gather gather;
     struct watch_output outputs[CLIENTS_MAX];
@@ -203,23 +183,17 @@ static inline int64_t watch_first_revision(const struct watch_actor *a)
 
 /* ---- watch_streams.c -------------------------------------------------------------------------------- */
 
-struct watch_stream *stream_find(const struct watch_actor *a, uint64_t number);
 /* Find or create the stream. NULL: there is no client actor with this index. */
-struct watch_stream *stream_of(struct watch_actor *a, uint64_t number);
+struct watch_stream *stream_open(struct watch_actor *a, uint64_t number);
 /* Destroy the stream and all its watchers. */
 void stream_destroy(struct watch_actor *a, struct watch_stream *s);
-bool stream_may_send(const struct watch_actor *a, const struct watch_stream *s);
-void stream_charge(struct watch_actor *a, struct watch_stream *s, uint64_t cost);
+/* Return credit to the stream, and queue it if it has parked watchers. */
 void stream_give_back(struct watch_actor *a, struct watch_stream *s, uint64_t cost);
-/* A watch id that no watcher of the stream has. */
-int64_t stream_next_id(struct watch_actor *a, struct watch_stream *s);
 /* Have all its watchers got all events up to the ring's revision? */
 bool stream_is_synced(const struct watch_actor *a, struct watch_stream *s);
 
-struct watcher *watcher_find(const struct watch_actor *a, const struct watch_stream *s, int64_t id);
 /* The new watcher has no place yet. */
-struct watcher *watcher_create(struct watch_actor *a, struct watch_stream *s, int64_t id,
-                               const struct watch_create *request);
+struct watcher *watcher_create(struct watch_actor *a, struct watch_stream *s, const struct watch_create *request);
 void watcher_destroy(struct watch_actor *a, struct watcher *w);
 bool watcher_is_synced(const struct watch_actor *a, const struct watcher *w);
 /* Remove it from the index or queue that it is in. */
@@ -228,8 +202,6 @@ void watcher_place_live(struct watch_actor *a, struct watcher *w);
 /* Add it to a scan. scan NULL: let it wait for one. */
 void watcher_place_behind(struct watch_actor *a, struct watcher *w, struct watch_scan *scan);
 void watcher_park(struct watch_actor *a, struct watcher *w);
-struct view watcher_key(const struct watcher *w);
-struct view watcher_end(const struct watcher *w);
 /* Take the next stream that has parked watchers and may send from the queue. NULL: there is none. */
 struct watch_stream *stream_take_resumable(struct watch_actor *a);
 void streams_free(struct watch_actor *a);

@@ -181,13 +181,13 @@ static void observe_reply(struct client_actor *a, struct client_call *call, cons
                                  .range_end = bytes_view(&o->queue.end),
                                  .start_revision = result->revision + 1,
                                  .watch_id = ++o->watch_id,
-                                 .no_delete = true};
+                                 .options.no_delete = true};
     o->has_head = result->kv_count > 0;
     if (o->has_head) {
         const struct key_value *head = &result->kvs[0];
         request.key = head->key;
         request.range_end = (struct view){0};
-        request.no_delete = false;
+        request.options.no_delete = false;
         tell_head(a, call, result->revision, head);
     }
     o->watching = true;

@@ -326,8 +326,11 @@ static struct rpc_error expired_error(const struct lock_waiter *w)
 
 static void watch_key(struct client_actor *a, struct lock_waiter *w, struct view key, int64_t revision)
 {
-    struct watch_call request = {
-        .kind = WATCH_CALL_CREATE, .key = key, .start_revision = revision, .watch_id = ++w->watch_id, .no_put = true};
+    struct watch_call request = {.kind = WATCH_CALL_CREATE,
+                                 .key = key,
+                                 .start_revision = revision,
+                                 .watch_id = ++w->watch_id,
+                                 .options.no_put = true};
     call_watch(a, w->worker, &w->watches, &request);
 }
 

@@ -23,11 +23,11 @@ static void create_from_bytes(void)
     CU_ASSERT(view_equal(c.range_end, VIEW("l")));
     CU_ASSERT_EQUAL(c.start_revision, 7);
     CU_ASSERT_EQUAL(c.watch_id, 9);
-    CU_ASSERT_TRUE(c.progress_notify);
-    CU_ASSERT_TRUE(c.prev_kv);
-    CU_ASSERT_TRUE(c.fragment);
-    CU_ASSERT_FALSE(c.no_put);
-    CU_ASSERT_FALSE(c.no_delete);
+    CU_ASSERT_TRUE(c.options.progress_notify);
+    CU_ASSERT_TRUE(c.options.prev_kv);
+    CU_ASSERT_TRUE(c.options.fragment);
+    CU_ASSERT_FALSE(c.options.no_put);
+    CU_ASSERT_FALSE(c.options.no_delete);
     /* an empty key is the lowest one; a negative revision is a varint of ten bytes */
     CU_ASSERT_EQUAL(rpc_watch_decode(VIEW("\x0a\x0b\x18\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"), &c), OK);
     CU_ASSERT(view_equal(c.key, VIEW("\0")));
@@ -39,14 +39,14 @@ static void filters_packed_and_not(void)
 {
     struct watch_call c;
     CU_ASSERT_EQUAL(rpc_watch_decode(VIEW("\x0a\x04\x2a\x02\x00\x01"), &c), OK);
-    CU_ASSERT_TRUE(c.no_put);
-    CU_ASSERT_TRUE(c.no_delete);
+    CU_ASSERT_TRUE(c.options.no_put);
+    CU_ASSERT_TRUE(c.options.no_delete);
     CU_ASSERT_EQUAL(rpc_watch_decode(VIEW("\x0a\x02\x28\x01"), &c), OK);
-    CU_ASSERT_FALSE(c.no_put);
-    CU_ASSERT_TRUE(c.no_delete);
+    CU_ASSERT_FALSE(c.options.no_put);
+    CU_ASSERT_TRUE(c.options.no_delete);
     CU_ASSERT_EQUAL(rpc_watch_decode(VIEW("\x0a\x06\x28\x01\x2a\x02\x00\x07"), &c), OK);
-    CU_ASSERT_TRUE(c.no_put);
-    CU_ASSERT_TRUE(c.no_delete);
+    CU_ASSERT_TRUE(c.options.no_put);
+    CU_ASSERT_TRUE(c.options.no_delete);
     CU_ASSERT_EQUAL(rpc_watch_decode(VIEW("\x0a\x03\x2a\x01\x80"), &c), ERR_MALFORMED);
     CU_ASSERT_EQUAL(rpc_watch_decode(VIEW("\x0a\x0d\x2a\x0b\xff\xff\xff\xff\xff\xff\xff\xff\xff"
                                           "\xff\x01"),

@@ -125,9 +125,9 @@ static void add_watcher(struct fixture *f, struct watcher_model *w, bool to_the_
         m->range_end = bytes_copy(harness_key(w->end_key, end));
     }
     m->start_revision = w->from;
-    m->no_put = w->no_put;
-    m->no_delete = w->no_delete;
-    m->prev_kv = w->prev_kv;
+    m->options.no_put = w->no_put;
+    m->options.no_delete = w->no_delete;
+    m->options.prev_kv = w->prev_kv;
     ACTOR_SEND(f->h.multi, m);
 }
 

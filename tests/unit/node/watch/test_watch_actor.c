@@ -313,9 +313,9 @@ static void draw_watcher(struct fixture *f)
     }
     struct watch_create *m = create_message(w->stream, key_name(w->first_key), end, w->from);
     m->watch_id = w->id;
-    m->no_put = w->no_put;
-    m->no_delete = w->no_delete;
-    m->prev_kv = w->prev_kv;
+    m->options.no_put = w->no_put;
+    m->options.no_delete = w->no_delete;
+    m->options.prev_kv = w->prev_kv;
     ACTOR_SEND(f->actors.watch, m);
 }
 
@@ -778,7 +778,7 @@ static void falling_behind_apply(void)
         (struct watcher_model){.open = true, .stream = stream_number(0), .id = 1, .end_key = KEYS, .prev_kv = true};
     struct watch_create *m = create_message(stream_number(0), view_of("\0", 1), view_of("\0", 1), 0);
     m->watch_id = 1;
-    m->prev_kv = true;
+    m->options.prev_kv = true;
     ACTOR_SEND(f->actors.watch, m);
     rounds(f, 3);
     clients_take(f);
@@ -924,7 +924,7 @@ static void previous_values_of_a_locked_file(void)
     for (int64_t id = 1; id <= 2; id++) { /* the first one wants previous values */
         struct watch_create *create = create_message(stream_number(0), view_of(keys, 1), view_of("", 0), 0);
         create->watch_id = id;
-        create->prev_kv = id == 1;
+        create->options.prev_kv = id == 1;
         ACTOR_SEND(f->actors.watch, create);
         rounds(f, 4);
         expect_response(f, WATCH_RESPONSE_CREATED, id, NULL);
@@ -986,7 +986,7 @@ static void history_of_large_previous_values(void)
     seal(f);
     rounds(f, 4);
     struct watch_create *create = create_message(stream_number(0), view_of_text("a"), view_of("", 0), 2);
-    create->prev_kv = true;
+    create->options.prev_kv = true;
     ACTOR_SEND(f->actors.watch, create);
     int64_t told = 1;
     for (int round = 0; round < 100; round++) {

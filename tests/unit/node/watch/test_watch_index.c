@@ -42,7 +42,7 @@ static void check_key(struct watch_index *x, struct range_watcher *all, struct v
 {
     watch_index_match(x, key, matches);
     for (size_t i = 0; i < matches->count; i++) {
-        for (struct watch_entry *e = matches->items[i]->entries; e != NULL; e = e->next) {
+        for (struct watch_entry *e = LIST_FIRST(&matches->items[i]->entries); e != NULL; e = LIST_NEXT(e, of_place)) {
             struct range_watcher *w = (struct range_watcher *)(void *)e;
             CU_ASSERT_FALSE(w->found); /* no watcher is found twice */
             w->found = true;

@@ -111,8 +111,8 @@ static int64_t expect_watch(const char *key, int64_t start_revision, uint64_t *s
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_TRUE(view_equal(bytes_view(&m->key), view_of_text(key)));
     CU_ASSERT_EQUAL(m->start_revision, start_revision);
-    CU_ASSERT_TRUE(m->no_put);
-    CU_ASSERT_FALSE(m->no_delete);
+    CU_ASSERT_TRUE(m->options.no_put);
+    CU_ASSERT_FALSE(m->options.no_delete);
     int64_t id = m->watch_id;
     *stream = m->stream;
     MSG_FREE(m);
