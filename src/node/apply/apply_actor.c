@@ -8,9 +8,6 @@
  *     is skipped (trap 19).
  *  2. Changes that kv.db does not hold yet are in the overlay, in memory. While the overlay is full, entries wait here.
  *     The core hands out at most apply_bytes_max of them, so memory is bounded (trap 26).
- *  3. While there are watchers, the changes of a block go to the watch actor before the answers to its writes go to
- *     clients. Apply never waits for the watch actor. When too many changes are on their way there, it stops to record
- *     them and begins again later. Watchers read the changes in between from kv.db.
  */
 #include "apply_actor.h"
 
@@ -18,12 +15,12 @@
 #include "auth_report.h"
 #include "auto_compact.h"
 #include "batch_size.h"
-#include "compaction_grace.h"
 #include "lease_expiry.h"
 #include "map_report.h"
 #include "node/install.h"
 #include "silent_coordinator.h"
 #include "refused_writes.h"
+#include "watch_sender.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -45,17 +42,11 @@ struct waiting_compaction {
     struct result *result;
 };
 
-/* The answer to a write. It waits until the changes were sent to the watch actor. */
-struct held_reply {
-    uint64_t request_id;
-    struct result *result;
-};
-
 struct apply_actor {
     struct kv *kv;
     uint64_t origin; /* marks the entries that hold requests of this node's clients */
     const struct node_actors *links;
-    struct actor *raft, *snapshot, *flush, *watch;
+    struct actor *raft, *snapshot, *flush;
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
 
@@ -77,21 +68,12 @@ struct apply_actor {
     int64_t compacted_revision; /* rows that compaction up to this revision removes are deleted from kv.db */
 
     struct auto_compact auto_compact;
-    struct compaction_grace grace;
     int64_t compaction_told; /* to the multi actor */
     struct lease_expiry leases;
     struct map_report map;
     struct silent_coordinator silent_coordinator;
 
-    uint64_t watch_epoch; /* 0: there are no watchers */
-    uint64_t watch_bytes; /* changes that the watch actor has not processed */
-    /* As in the last WATCH_CHANGES. */
-    int64_t watch_revision, watch_compacted, watch_committed;
-    uint64_t watch_map_version;
-    bool watch_paused;    /* watch_bytes is too large: changes are not recorded */
-    int64_t seal_through; /* the watch actor waits until kv.db holds this revision */
-    struct held_reply *held;
-    size_t held_count, held_capacity;
+    struct watch_sender watchers;
     struct refused_writes taken;
 
     uint64_t puts, delete_ranges, txns; /* applied by this process */
@@ -132,9 +114,8 @@ static bool snapshot_waits(const struct apply_actor *a)
 static void hold_rows(struct apply_actor *a)
 {
     int64_t held = kv_held_revision(a->kv);
-    compaction_grace_follow_keys(&a->grace, a->kv);
-    if (a->grace.kept != 0 && a->grace.held < held) {
-        held = a->grace.held;
+    if (a->watchers.grace.kept != 0 && a->watchers.grace.held < held) {
+        held = a->watchers.grace.held;
     }
     if (held >= kv_compact_revision(a->kv)) {
         held = INT64_MAX; /* it is not compacted, so flush keeps its rows anyway */
@@ -162,7 +143,8 @@ static void adapt_batches(struct apply_actor *a, uint64_t took_us, uint64_t chan
 
 static void seal_if_due(struct apply_actor *a, uint64_t now_us)
 {
-    bool due = kv_should_seal(a->kv, now_us) || snapshot_waits(a) || kv_committed_revision(a->kv) < a->seal_through;
+    bool due =
+        kv_should_seal(a->kv, now_us) || snapshot_waits(a) || kv_committed_revision(a->kv) < a->watchers.seal_through;
     if (a->installing || !due) {
         return;
     }
@@ -176,145 +158,6 @@ static void seal_if_due(struct apply_actor *a, uint64_t now_us)
         flush->batch = batch;
         ACTOR_SEND(a->flush, flush);
     }
-}
-
-/* ---- watching ----------------------------------------------------------------------------------- */
-
-/* A message about the changes up to this revision. The caller adds the changes. */
-static struct watch_changes *changes_until(struct apply_actor *a, int64_t revision)
-{
-    struct watch_changes *m = MSG_NEW(struct watch_changes, WATCH_CHANGES, release_watch_changes);
-    m->group = a->links->group;
-    m->epoch = a->watch_epoch;
-    m->from_revision = a->watch_revision;
-    m->revision = a->watch_revision = revision;
-    m->compact_revision = a->watch_compacted = kv_compact_revision(a->kv);
-    compaction_grace_follow_keys(&a->grace, a->kv);
-    m->kept_revision = a->grace.kept;
-    m->events_from = kv_events_from(a->kv);
-    m->committed_revision = a->watch_committed = kv_committed_revision(a->kv);
-    return m;
-}
-
-/* Send the recorded changes. If too many bytes are on their way now, stop recording. */
-static void send_changes(struct apply_actor *a, int64_t revision)
-{
-    struct watch_changes *m = changes_until(a, revision);
-    kv_events_take(a->kv, &m->events);
-    m->bytes = sizeof(*m) + event_block_bytes(&m->events);
-    a->watch_bytes += m->bytes;
-    compaction_grace_tell(&a->grace, a->watch_bytes);
-    a->watch_paused = a->watch_bytes > WATCH_CHANGES_BYTES_MAX;
-    m->paused = a->watch_paused;
-    if (a->watch_paused) {
-        kv_events_want(a->kv, false);
-    }
-    ACTOR_SEND(a->watch, m);
-}
-
-/* Tell the watch actor which keys the group serves, if that is new. It has got all changes so far. */
-static void send_served(struct apply_actor *a)
-{
-    const struct kv_served served = kv_served(a->kv);
-    if (served.map_version == a->watch_map_version) {
-        return;
-    }
-    struct watch_changes *m = changes_until(a, a->watch_revision);
-    m->map_version = a->watch_map_version = served.map_version;
-    m->serves_none = served.none;
-    m->from = bytes_copy(served.from);
-    m->to = bytes_copy(served.to);
-    m->paused = a->watch_paused;
-    ACTOR_SEND(a->watch, m);
-}
-
-/* Begin to record changes, after the current revision. */
-static void start_recording(struct apply_actor *a)
-{
-    kv_events_want(a->kv, true);
-    a->watch_revision = kv_revision(a->kv);
-    a->seal_through = a->watch_revision;
-    a->watch_map_version = 0;
-    send_served(a);
-    send_changes(a, a->watch_revision);
-}
-
-/* Send the watch actor what is new, if anything is. */
-static void update_watch(struct apply_actor *a)
-{
-    if (a->watch_epoch == 0 || a->watch_paused ||
-        (kv_revision(a->kv) == a->watch_revision && kv_compact_revision(a->kv) == a->watch_compacted &&
-         kv_committed_revision(a->kv) == a->watch_committed && a->grace.kept == a->grace.told)) {
-        return;
-    }
-    send_changes(a, kv_revision(a->kv));
-}
-
-/* If an entry since `revision` has deleted too many keys to record them, tell the watch actor their range. Watchers of
- * these keys read the deletions from kv.db, so a batch is sent to flush soon (seal_through). */
-static void send_unrecorded(struct apply_actor *a, int64_t revision)
-{
-    struct bytes key;
-    struct bytes range_end;
-    if (!kv_unrecorded_take(a->kv, &key, &range_end)) {
-        return;
-    }
-    ASSERT(a->watch_epoch != 0);
-    ASSERT(!a->watch_paused);
-    if (revision > a->watch_revision) {
-        send_changes(a, revision);
-    }
-    a->seal_through = kv_revision(a->kv);
-    struct watch_changes *m = changes_until(a, a->seal_through);
-    m->unrecorded = true;
-    m->key = key;
-    m->range_end = range_end;
-    m->paused = a->watch_paused;
-    ACTOR_SEND(a->watch, m);
-}
-
-static void take_watch(struct apply_actor *a, const struct apply_watch *m)
-{
-    if (m->epoch != a->watch_epoch) {
-        a->watch_epoch = m->epoch;
-        compaction_grace_heard(&a->grace, a->watch_bytes);
-        a->watch_bytes = 0;
-        if (m->epoch != 0) {
-            kv_events_want(a->kv, false); /* drops what was recorded for an older epoch */
-            start_recording(a);
-        } else {
-            kv_events_want(a->kv, false);
-            a->watch_paused = false;
-        }
-        return;
-    }
-    ASSERT(m->taken_bytes <= a->watch_bytes);
-    a->watch_bytes -= m->taken_bytes;
-    compaction_grace_heard(&a->grace, m->taken_bytes);
-    if (a->watch_paused && a->watch_bytes < WATCH_CHANGES_BYTES_MAX / 2) {
-        start_recording(a);
-    }
-}
-
-/* Send the changes to the watch actor, then the answers to the clients. */
-static void update_watch_and_clients(struct apply_actor *a)
-{
-    update_watch(a);
-    for (size_t i = 0; i < a->held_count; i++) {
-        apply_reply(a->links, a->held[i].request_id, &a->held[i].result, 0);
-    }
-    a->held_count = 0;
-}
-
-static void reply_or_hold(struct apply_actor *a, uint64_t request_id, struct result **result)
-{
-    if (a->watch_epoch == 0) {
-        apply_reply(a->links, request_id, result, 0);
-        return;
-    }
-    ARRAY_RESERVE(a->held, a->held_capacity, a->held_count + 1);
-    a->held[a->held_count++] = (struct held_reply){.request_id = request_id, .result = *result};
-    *result = NULL;
 }
 
 /* ---- compactions ---------------------------------------------------------------------------------- */
@@ -415,7 +258,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
                               kv_applied_index(a->kv));
                     a->overlay_full_logged = true;
                 }
-                update_watch_and_clients(a);
+                watch_sender_flush(&a->watchers, a->kv);
                 return;
             }
             if (a->entry_at % KV_PREFETCH_MAX == 0) {
@@ -444,26 +287,22 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             uint64_t ended_us = actor_stopwatch_us();
             a->slow_applies += ended_us - begun_us > APPLY_SLOW_US;
             begun_us = ended_us;
-            send_unrecorded(a, revision_before);
-            if (a->watch_epoch != 0 && !a->watch_paused && kv_served(a->kv).map_version != a->watch_map_version) {
-                update_watch(a);
-                send_served(a);
-            }
+            watch_sender_applied(&a->watchers, a->kv, revision_before);
             if (ours && result == NULL) {
                 answer_deletions(a); /* a large deletion, which is usually not complete yet */
             } else if (ours && result->physical_revision > a->compacted_revision) {
                 wait_for_compaction(a, e->request_id, &result);
             } else if (ours && !refused_writes_add(&a->taken, e, &result)) {
-                reply_or_hold(a, e->request_id, &result);
+                watch_sender_reply(&a->watchers, e->request_id, &result);
             }
             if (a->taken.count > 0 && kv_prepared(a->kv) == 0) {
                 refused_writes_next(&a->taken, a->links);
             }
-            if (a->held_count >= APPLY_REPLIES_HELD_MAX) {
-                update_watch_and_clients(a);
+            if (a->watchers.held_count >= APPLY_REPLIES_HELD_MAX) {
+                watch_sender_flush(&a->watchers, a->kv);
             }
         }
-        update_watch_and_clients(a);
+        watch_sender_flush(&a->watchers, a->kv);
         if (block->barrier_count > 0) {
             /* A barrier says that requests without an answer were not carried out. So answer first those that wait for
              * something else: compactions for the deletion of rows, and large deletions. */
@@ -553,26 +392,12 @@ static void begin_install(struct apply_actor *a, struct install *m)
     ACTOR_SEND(a->flush, m);
 }
 
-static void install_in_watch(struct apply_actor *a, struct install **m)
-{
-    if (a->watch == NULL) {
-        MSG_FREE(*m);
-        return;
-    }
-    (*m)->base.kind = WATCH_INSTALL;
-    ACTOR_SEND(a->watch, *m);
-    if (a->watch_epoch != 0) {
-        start_recording(a);
-    }
-}
-
 static void take_installed(struct apply_actor *a, struct install *m)
 {
     struct kv_limits limits = *kv_limits_of(a->kv);
     kv_destroy(&a->kv);
     a->kv = kv_create(&m->reader, &m->meta, &limits);
     auth_report_all(a->kv, a->links);
-    a->grace = (struct compaction_grace){.wait_us = a->grace.wait_us};
     a->installing = false;
     a->facts_told = false;
     reads_go_on(&a->reads);
@@ -585,7 +410,13 @@ static void take_installed(struct apply_actor *a, struct install *m)
     ACTOR_SEND(a->snapshot, installed);
     log_event(LOG_NOTICE, "snapshot installed", "applied=%" PRIu64 " revision=%" PRId64, kv_applied_index(a->kv),
               kv_revision(a->kv));
-    install_in_watch(a, &m);
+    if (a->links->watch != NULL) {
+        m->base.kind = WATCH_INSTALL;
+        ACTOR_SEND(a->links->watch, m);
+    } else {
+        MSG_FREE(m);
+    }
+    watch_sender_installed(&a->watchers, a->kv);
     forward_snapshots(a);
 }
 
@@ -619,7 +450,6 @@ static void started(void *self, uint64_t now_us)
     a->flush = a->links->flush;
     a->snapshot = a->links->snapshot;
     a->flushed_index = a->sealed_index = kv_applied_index(a->kv);
-    a->watch = a->links->watch;
     a->client_count = a->links->client_count;
     for (size_t i = 0; i < a->client_count; i++) {
         a->clients[i] = a->links->clients[i];
@@ -754,7 +584,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         take_flushed(a, (const struct apply_flushed *)m, now_us);
         break;
     case APPLY_WATCH:
-        take_watch(a, (const struct apply_watch *)m);
+        watch_sender_take(&a->watchers, a->kv, (const struct apply_watch *)m);
         break;
     }
     msg_free_base(&m);
@@ -769,8 +599,8 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
     if (a->auto_compact.next_us < at_us) {
         at_us = a->auto_compact.next_us;
     }
-    if (a->grace.next_us != 0 && a->grace.next_us < at_us) {
-        at_us = a->grace.next_us;
+    if (a->watchers.grace.next_us != 0 && a->watchers.grace.next_us < at_us) {
+        at_us = a->watchers.grace.next_us;
     }
     uint64_t read_us = reads_deadline_us(&a->reads, now_us);
     return read_us < at_us ? read_us : at_us;
@@ -825,8 +655,8 @@ static void flush(void *self, uint64_t now_us)
     }
     map_report_look(&a->map, a->kv, a->links);
     tell_compaction(a);
-    compaction_grace_step(&a->grace, a->kv, now_us, a->compaction_count > 0, a->watch_epoch != 0);
-    update_watch(a); /* a flush or a compaction may be new */
+    compaction_grace_step(&a->watchers.grace, a->kv, now_us, a->compaction_count > 0, a->watchers.epoch != 0);
+    watch_sender_update(&a->watchers, a->kv); /* a flush or a compaction may be new */
     seal_if_due(a, now_us);
     if (!a->installing) {
         hold_rows(a);
@@ -881,8 +711,7 @@ static void destroy(void *self)
     mem_free(a->compactions);
     auto_compact_free(&a->auto_compact);
     mem_free(a->blocks);
-    ASSERT(a->held_count == 0);
-    mem_free(a->held);
+    watch_sender_free(&a->watchers);
     refused_writes_free(&a->taken);
     kv_destroy(&a->kv);
     mem_free(a);
@@ -914,9 +743,8 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     a->adapts_changes = config != NULL && config->kv.flush_changes_max == 0;
     adapt_batches(a, 0, 0, 0);
     a->held_revision = INT64_MAX;
-    a->grace.wait_us =
-        config != NULL ? COMPACTION_GRACE_TIMEOUTS * UINT64_C(1000) * config->raft.election_timeout_ms : 0;
-    compaction_grace_follow_keys(&a->grace, kv);
+    uint64_t timeout_us = config != NULL ? UINT64_C(1000) * config->raft.election_timeout_ms : 0;
+    watch_sender_init(&a->watchers, kv, actors, COMPACTION_GRACE_TIMEOUTS * timeout_us);
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;
     a->reads.hold_max_us = config != NULL ? (uint64_t)config->kv.read_hold_s * 1000000 : UINT64_MAX;
     return group_actor_create(actors, GROUP_APPLY, &apply_actor_ops, a, "apply");

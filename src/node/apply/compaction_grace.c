@@ -7,14 +7,16 @@ static int64_t first_revision(const struct kv *kv)
     return kv_compact_revision(kv) > 1 ? kv_compact_revision(kv) : 1;
 }
 
-void compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *kv)
+bool compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *kv)
 {
-    if (kv_served(kv).map_version != g->map_version) {
-        g->map_version = kv_served(kv).map_version;
-        g->kept = first_revision(kv);
-        g->held = g->held == 0 ? g->kept : g->held;
-        g->next_us = 0;
+    if (kv_served(kv).map_version == g->map_version) {
+        return false;
     }
+    g->map_version = kv_served(kv).map_version;
+    g->kept = first_revision(kv);
+    g->held = g->held == 0 ? g->kept : g->held;
+    g->next_us = 0;
+    return true;
 }
 
 void compaction_grace_tell(struct compaction_grace *g, uint64_t unreturned_bytes)
@@ -32,7 +34,6 @@ void compaction_grace_heard(struct compaction_grace *g, uint64_t bytes)
 
 void compaction_grace_step(struct compaction_grace *g, const struct kv *kv, uint64_t now_us, bool hurry, bool watched)
 {
-    compaction_grace_follow_keys(g, kv);
     if (g->kept == 0) {
         return;
     }

@@ -29,8 +29,9 @@ struct compaction_grace {
     uint64_t told_bytes;  /* ... which has heard it when it has returned so many bytes of changes */
 };
 
-/* Call it before reading `kept` or `held`. A group that has got other keys has only their history after the compaction. */
-void compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *kv);
+/* Call it for a new table and after each entry. True: the group serves other keys now. Their history begins at the compacted
+ * revision, so `kept` moves there. */
+bool compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *kv);
 /* The watch actor is sent `kept` with changes. unreturned_bytes: all changes that it has not processed, these included. */
 void compaction_grace_tell(struct compaction_grace *g, uint64_t unreturned_bytes);
 /* The watch actor has processed or dropped so many bytes of changes. */
