@@ -135,7 +135,7 @@ struct daemon {
 static void create_clients(struct daemon *d)
 {
     /* relay and span take the last places */
-    d->actors.client_count = d->config.client_threads < CLIENTS_MAX - 2 ? d->config.client_threads : CLIENTS_MAX - 2;
+    d->actors.client_count = MIN(d->config.client_threads, CLIENTS_MAX - 2);
     for (size_t i = 0; i < d->actors.client_count; i++) {
         struct client_actor_settings settings = {
             .client_index = i,

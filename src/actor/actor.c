@@ -435,7 +435,7 @@ void actor_call_ready(struct actor *a, int event, uint64_t now_us)
 uint64_t actor_due_us(const struct actor *a)
 {
     uint64_t rest_us = idle_release_look_at_us(&a->rest);
-    return rest_us < a->deadline_us ? rest_us : a->deadline_us;
+    return MIN(rest_us, a->deadline_us);
 }
 
 void actor_call_expired(struct actor *a, uint64_t now_us)

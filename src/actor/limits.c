@@ -125,7 +125,7 @@ uint64_t limits_connections(const struct limits *limits, uint64_t allowed)
         return limits->connections;
     }
     uint64_t left = allowed > 2 * others ? allowed - others : allowed / 2;
-    return left < limits->connections ? left : limits->connections;
+    return MIN(left, limits->connections);
 }
 
 void limits_log_sum(const struct limits *limits, uint64_t replicas)

@@ -82,7 +82,7 @@ static inline void poller_collect(struct poller *p, int timeout_ms)
     /* Signals are blocked, but a debugger, or a stop and continue, can still interrupt the call. An empty round is
      * harmless. Any other error means a broken epoll descriptor. */
     ASSERT(count >= 0 || errno == EINTR);
-    p->event_count = count > 0 ? count : 0;
+    p->event_count = MAX(count, 0);
 }
 
 /* The watch that events[at] reports, and its descriptor. Returns NULL if the report is for the thread itself, or if the

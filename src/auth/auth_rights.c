@@ -29,7 +29,7 @@ static bool is_before(struct place a, struct place b)
     if (a.last || b.last) {
         return !a.last;
     }
-    size_t common = a.key.size < b.key.size ? a.key.size : b.key.size;
+    size_t common = MIN(a.key.size, b.key.size);
     int order = view_compare(view_of(a.key.data, common), view_of(b.key.data, common));
     for (size_t at = common; order == 0 && at < common + 2; at++) {
         order = byte_at(a, at) - byte_at(b, at);

@@ -48,7 +48,7 @@ void bytes_free(struct bytes *b)
 
 int view_compare(struct view a, struct view b)
 {
-    size_t common = a.size < b.size ? a.size : b.size;
+    size_t common = MIN(a.size, b.size);
     int order = common > 0 ? memcmp(a.data, b.data, common) : 0;
     if (order != 0) {
         return order;
@@ -78,7 +78,7 @@ uint8_t *buffer_extend(struct buffer *b, size_t size)
     ASSERT(b->size <= SIZE_MAX / 4);
     size_t needed = b->size + size;
     if (needed > b->capacity || b->data == NULL) {
-        size_t capacity = b->capacity < BUFFER_CAPACITY_MIN ? BUFFER_CAPACITY_MIN : b->capacity;
+        size_t capacity = MAX(b->capacity, BUFFER_CAPACITY_MIN);
         while (capacity < needed) {
             capacity *= 2;
         }

@@ -256,7 +256,7 @@ unsigned command_feature_level(struct view in)
 {
     unsigned outer = level_of(in);
     unsigned inner = level_of(command_innermost(in));
-    return inner > outer ? inner : outer;
+    return MAX(inner, outer);
 }
 
 void command_peek(struct view in, uint8_t *op, uint32_t *key_size)

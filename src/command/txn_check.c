@@ -29,8 +29,8 @@
 static enum err check_head(const struct txn_body *body, size_t ops_max, size_t *left)
 {
     size_t most = body->compare_count;
-    most = body->success_count > most ? body->success_count : most;
-    most = body->failure_count > most ? body->failure_count : most;
+    most = MAX(body->success_count, most);
+    most = MAX(body->failure_count, most);
     if (most > ops_max) {
         return ERR_TOO_MANY_OPS;
     }

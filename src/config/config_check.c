@@ -300,7 +300,7 @@ static uint32_t heartbeat_max_ms(const struct config *c)
 uint32_t config_idle_heartbeat_ms(const struct config *c)
 {
     uint32_t most_ms = heartbeat_max_ms(c);
-    uint32_t automatic_ms = 2 * c->raft.heartbeat_ms < most_ms ? 2 * c->raft.heartbeat_ms : most_ms;
+    uint32_t automatic_ms = MIN(2 * c->raft.heartbeat_ms, most_ms);
     return c->raft.idle_heartbeat_ms != 0 ? c->raft.idle_heartbeat_ms : automatic_ms;
 }
 

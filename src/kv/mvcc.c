@@ -190,7 +190,7 @@ static void compact(struct kv *kv, const struct command *c, struct result *resul
         *refusal = ERR_COMPACTED;
     } else if (!group_transfer_defers(kv, c->revision)) {
         kv->compact_revision = c->revision;
-        kv->revision = c->revision > kv->revision ? c->revision : kv->revision;
+        kv->revision = MAX(c->revision, kv->revision);
         if (result != NULL && (c->flags & COMMAND_PHYSICAL) != 0) {
             result->physical_revision = c->revision;
         }
@@ -304,7 +304,7 @@ void kv_prefetch(const struct kv *kv, const struct entry *entries, size_t count)
     if (count < 2 || kv->overlay.nodes.count < PREFETCH_NODES_MIN) {
         return;
     }
-    count = count < KV_PREFETCH_MAX ? count : KV_PREFETCH_MAX;
+    count = MIN(count, KV_PREFETCH_MAX);
     for (const struct entry *e = entries; e < entries + count; e++) {
         struct command c;
         if (e->type == ENTRY_COMMAND && command_decode(command_innermost(e->data), &c) == OK && c.op == COMMAND_PUT) {

@@ -64,7 +64,7 @@ enum grpc_read grpc_reader_next(struct grpc_reader *r, struct view *in, struct v
     if (r->bytes == NULL) {
         r->bytes = mem_alloc(r->size);
     }
-    size_t part = in->size < missing ? in->size : missing;
+    size_t part = MIN(in->size, missing);
     memcpy(r->bytes + r->used, in->data, part);
     r->used += (uint32_t)part;
     in->data += part;

@@ -50,7 +50,7 @@ static enum err inflate_all(z_stream *z, size_t size_max, struct buffer *out)
     size_t start = out->size;
     for (;;) {
         size_t used = out->size - start;
-        size_t room = size_max - used < INFLATE_STEP_BYTES ? size_max - used : INFLATE_STEP_BYTES;
+        size_t room = MIN(size_max - used, INFLATE_STEP_BYTES);
         /* one byte more than allowed shows whether the message is longer */
         z->next_out = buffer_extend(out, room + 1);
         z->avail_out = (unsigned)(room + 1);

@@ -372,7 +372,7 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *b
         s->deferred = true;
         return NGHTTP2_ERR_DEFERRED;
     }
-    size_t now = s->queued_bytes < size ? s->queued_bytes : size;
+    size_t now = MIN(s->queued_bytes, size);
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (s->finished && now == s->queued_bytes) {
         *flags |= NGHTTP2_DATA_FLAG_EOF;

@@ -71,7 +71,7 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
         break;
     case 10:
         if (NAME_IS(":authority")) {
-            size_t size = value.size < HTTP2_PATH_MAX ? value.size : HTTP2_PATH_MAX;
+            size_t size = MIN(value.size, HTTP2_PATH_MAX);
             memcpy(s->authority, value.data, size);
             s->authority[size] = 0;
         }

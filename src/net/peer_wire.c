@@ -205,7 +205,7 @@ enum err peer_refusal_decode(struct view body, struct peer_refusal *out)
     if (in.failed) {
         return ERR_TRUNCATED;
     }
-    size_t size = sentence.size < PEER_SENTENCE_MAX ? sentence.size : PEER_SENTENCE_MAX;
+    size_t size = MIN(sentence.size, PEER_SENTENCE_MAX);
     memset(out, 0, sizeof(*out));
     out->error = refusal_code_error(code);
     for (size_t i = 0; i < size; i++) {

@@ -140,7 +140,7 @@ static const char *take_block(struct view *rest, struct bytes *out)
     char end[sizeof(END) + LABEL_MAX + sizeof(DASHES)];
     struct view label = after(*rest, strlen(BEGIN));
     struct view body = after(label, find(label, DASHES) + strlen(DASHES));
-    label.size = find(label, DASHES) < LABEL_MAX ? find(label, DASHES) : LABEL_MAX;
+    label.size = MIN(find(label, DASHES), LABEL_MAX);
     (void)snprintf(end, sizeof(end), END "%.*s" DASHES, (int)label.size, (const char *)label.data);
     size_t size = find(body, DASHES);
     if (!begins(after(body, size), end, strlen(end))) {

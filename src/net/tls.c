@@ -47,7 +47,7 @@ static int give_input(BIO *bio, char *data, size_t size, size_t *done)
 {
     struct tls *t = BIO_get_data(bio);
     BIO_clear_retry_flags(bio);
-    *done = size < t->in.size ? size : t->in.size;
+    *done = MIN(size, t->in.size);
     if (*done == 0) {
         BIO_set_retry_read(bio);
         return 0;
@@ -331,7 +331,7 @@ enum err tls_write(struct tls *t, int fd, const void *data, size_t size, size_t 
     size_t taken = t->taken_bytes;
     enum err error = flush(t, fd);
     while (error == OK && t->established && t->out.size == 0 && taken < size) {
-        size_t part = size - taken < TLS_WRITE_BYTES ? size - taken : TLS_WRITE_BYTES;
+        size_t part = MIN(size - taken, TLS_WRITE_BYTES);
         if (t->failed == ERR_PROTOCOL || SSL_write(t->ssl, (const uint8_t *)data + taken, (int)part) != (int)part) {
             ERR_clear_error();
             errno = EPROTO;
@@ -341,7 +341,7 @@ enum err tls_write(struct tls *t, int fd, const void *data, size_t size, size_t 
             error = flush(t, fd);
         }
     }
-    t->taken_bytes = taken < t->out.size ? taken : t->out.size;
+    t->taken_bytes = MIN(taken, t->out.size);
     *done = taken - t->taken_bytes;
     return error;
 }

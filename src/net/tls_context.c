@@ -171,7 +171,7 @@ static enum err trust(struct tls_context *context, const struct tls_files *files
         X509 *ca = sk_X509_value(all, i);
         int64_t *latest_s = own != NULL && X509_check_issued(ca, own) == X509_V_OK ? &signer_s : &any_s;
         int64_t expires_s = x509_seconds(X509_get0_notAfter(ca));
-        *latest_s = expires_s > *latest_s ? expires_s : *latest_s;
+        *latest_s = MAX(expires_s, *latest_s);
         (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(context->ssl), ca);
     }
     context->ca_expires_s = signer_s != 0 ? signer_s : any_s;

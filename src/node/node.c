@@ -207,8 +207,7 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
         .last_log_index = found->last_log_index,
         .applied_index = stores->meta.applied_index,
         .cluster_time_us = stores->meta.cluster_time_us,
-        .configuration_index = found->configuration_index <= stores->meta.applied_index ? found->configuration_index
-                                                                                        : stores->meta.applied_index,
+        .configuration_index = MIN(found->configuration_index, stores->meta.applied_index),
         .voting_suspended = found->may_not_vote,
         .last_persist_sequence = found->persist_sequence,
         .election_timeout_ms = config->raft.election_timeout_ms,

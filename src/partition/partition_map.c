@@ -217,7 +217,7 @@ static enum err check_partition(const struct partition_map *m, size_t at, char *
     }
     if (p->from.size > PARTITION_BOUND_MAX || p->to.size > PARTITION_BOUND_MAX) {
         return refuse(problem, "partition \"%s\" has a bound of %zu bytes; expected %d at most", p->name,
-                      p->from.size > p->to.size ? p->from.size : p->to.size, PARTITION_BOUND_MAX);
+                      MAX(p->from.size, p->to.size), PARTITION_BOUND_MAX);
     }
     if (p->to.size > 0 && view_compare(bytes_view(&p->from), bytes_view(&p->to)) >= 0) {
         return refuse(problem, "partition \"%s\" begins at %s and ends at %s; expected an end after the beginning",

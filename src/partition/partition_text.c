@@ -20,7 +20,7 @@ bool partition_bound_is_text(struct view bound)
 
 const char *partition_bound_text(struct view bound, char *out)
 {
-    size_t shown = bound.size < BOUND_BYTES_SHOWN ? bound.size : BOUND_BYTES_SHOWN, used;
+    size_t shown = MIN(bound.size, BOUND_BYTES_SHOWN), used;
     if (partition_bound_is_text(bound)) {
         used = (size_t)snprintf(out, PARTITION_BOUND_TEXT_MAX, "\"%.*s\"", (int)shown, (const char *)bound.data);
     } else {

@@ -70,7 +70,7 @@ void sequencer_start(struct sequencer *s, int64_t revision)
 {
     ASSERT(s->term > 0);
     s->counts = true;
-    s->revision = revision > s->bound ? revision : s->bound;
+    s->revision = MAX(revision, s->bound);
     s->appended_bound = s->bound;
 }
 

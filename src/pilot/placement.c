@@ -45,7 +45,7 @@ size_t placement_voters(const struct partition *p, const struct configuration *c
             draining += cluster->members[i].draining;
         }
     }
-    wanted = able < wanted ? able : wanted;
+    wanted = MIN(able, wanted);
     return wanted % 2 == 0 && able - draining < wanted ? wanted - 1 : wanted;
 }
 
@@ -277,7 +277,7 @@ uint64_t placement_transfer_bytes(uint64_t row_bytes, uint64_t log_keep_bytes)
 {
     uint64_t log_bytes = log_keep_bytes + LOG_SLACK_BYTES;
     uint64_t copies_bytes = 7 * row_bytes / 2; /* raft.db, both write-ahead logs, and a step that is under way */
-    return row_bytes + (copies_bytes < log_bytes ? copies_bytes : log_bytes);
+    return row_bytes + MIN(copies_bytes, log_bytes);
 }
 
 const struct member *placement_lacks_room(const struct partition *p, const struct configuration *cluster,

@@ -22,7 +22,7 @@ static struct buffer *piece_for(struct kv_batch *b, size_t row_bytes)
         }
     }
     size_t capacity = b->history_bytes + PIECE_BYTES_MIN;
-    capacity = capacity < PIECE_BYTES_MAX ? capacity : PIECE_BYTES_MAX;
+    capacity = MIN(capacity, PIECE_BYTES_MAX);
     capacity = capacity < row_bytes ? row_bytes : capacity - capacity % row_bytes;
     ARRAY_RESERVE(b->history, b->piece_capacity, b->piece_count + 1);
     b->history[b->piece_count] = (struct buffer){.data = mem_alloc(capacity), .capacity = capacity};

@@ -144,7 +144,7 @@ void kv_compact_free(struct kv_compact *c)
 
 static void want(struct kv_compact *c)
 {
-    int64_t revision = c->held < c->durable ? c->held : c->durable;
+    int64_t revision = MIN(c->held, c->durable);
     ASSERT(revision >= c->wanted);
     c->wanted = revision;
 }
@@ -233,7 +233,7 @@ static enum err delete_deletion(struct kv_compact *c, uint64_t change)
 static enum err finish_window(struct kv_compact *c)
 {
     uint64_t most = before_revision(c->target);
-    uint64_t progress = c->looked < most ? c->looked : most;
+    uint64_t progress = MIN(c->looked, most);
     if (progress > c->progress) {
         db_bind_u64(c->progress_write, 1, progress);
         enum err error = db_run(c->db, c->progress_write);

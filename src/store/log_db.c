@@ -243,7 +243,7 @@ static enum err begin_again(struct log_db *db, struct log_group *g, uint64_t ind
 {
     ASSERT(index > g->trimmed_index);
     ASSERT(index <= LOG_INDEX_MAX);
-    uint64_t last = index < g->last_log_index ? index : g->last_log_index;
+    uint64_t last = MIN(index, g->last_log_index);
     if (last > g->trimmed_index) {
         enum err error = log_entries_delete(db, g->group, g->trimmed_index + 1, last);
         if (error != OK) {
@@ -353,7 +353,7 @@ enum err log_db_trim(struct log_db *db, uint32_t group, uint64_t through_index, 
     ASSERT(rows_max > 0);
     struct log_group *g = log_group_find(db, group);
     ASSERT(g != NULL);
-    uint64_t through = through_index < g->last_log_index ? through_index : g->last_log_index;
+    uint64_t through = MIN(through_index, g->last_log_index);
     if (through <= g->trimmed_index) {
         *more = false;
         return OK;

@@ -398,8 +398,7 @@ enum err log_db_drop_group(struct log_db *db, uint32_t group)
         error = raft_mark_load(db->mark, db->identity.member_id, group, &r.mark_state, &r.mark);
     }
     take_greater_term(&r);
-    uint64_t sequence =
-        r.mark.persist_sequence > r.group.persist_sequence ? r.mark.persist_sequence : r.group.persist_sequence;
+    uint64_t sequence = MAX(r.mark.persist_sequence, r.group.persist_sequence);
     struct log_group dropped = {.group = group,
                                 .current_term = r.group.current_term,
                                 .voted_for = r.group.voted_for,

@@ -171,7 +171,7 @@ enum err salvage_look(const char *data_dir, struct salvage *out, char *problem, 
         from = add_range(out, all, from);
     }
     for (struct table *t = all->items; t < all->items + all->count; t++) {
-        out->revision = t->range.revision > out->revision ? t->range.revision : out->revision;
+        out->revision = MAX(t->range.revision, out->revision);
         bytes_free(&t->range.from);
         bytes_free(&t->range.to);
     }

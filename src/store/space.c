@@ -78,7 +78,7 @@ static uint64_t wanted_reserve(const struct space *s, bool starting, const struc
     uint64_t enough = s->low_space_bytes + s->low_space_bytes / LOW_END_PART;
     if (now->reserve_bytes >= s->reserve_bytes / RESERVE_KEEP_PART && now->free_bytes < s->reserve_bytes / 2) {
         uint64_t kept = starting ? 0 : s->reserve_bytes / RESERVE_KEEP_PART;
-        return now->reserve_bytes < kept ? now->reserve_bytes : kept;
+        return MIN(now->reserve_bytes, kept);
     }
     if (now->reserve_bytes > s->reserve_bytes) {
         return s->reserve_bytes; /* the configuration has changed */

@@ -41,8 +41,8 @@ static size_t distance(const char *a, const char *b)
         row[0] = i + 1;
         for (size_t k = 0; k < size; k++) {
             size_t best = diagonal + (a[i] != b[k]);
-            best = row[k] + 1 < best ? row[k] + 1 : best;
-            best = row[k + 1] + 1 < best ? row[k + 1] + 1 : best;
+            best = MIN(row[k] + 1, best);
+            best = MIN(row[k + 1] + 1, best);
             diagonal = row[k + 1];
             row[k + 1] = best;
         }

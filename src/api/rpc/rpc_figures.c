@@ -57,7 +57,7 @@ uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metr
     out.clock_ms = now_us / 1000;
     out.applied_index = metrics->applied_index;
     out.revision = metrics->revision;
-    out.compact_revision = metrics->compact_revision > 0 ? metrics->compact_revision : 0;
+    out.compact_revision = MAX(metrics->compact_revision, 0);
     out.free_bytes = metrics->space.free_bytes;
     out.low_space = metrics->space.low;
     out.disk_hangs = metrics->raft.disk_hangs;

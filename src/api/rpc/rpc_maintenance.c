@@ -30,7 +30,7 @@ enum err rpc_hash_kv_decode(struct view in, int64_t *revision)
     if (r.failed) {
         return ERR_MALFORMED;
     }
-    *revision = found > 0 ? found : 0;
+    *revision = MAX(found, 0);
     return OK;
 }
 

@@ -188,7 +188,7 @@ static size_t most_of(const struct txn_body *body)
     if (body->success_count > most) {
         most = body->success_count;
     }
-    return body->failure_count > most ? body->failure_count : most;
+    return MAX(body->failure_count, most);
 }
 
 /* Count the entries of the three lists and allocate them. */

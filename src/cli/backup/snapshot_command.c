@@ -172,7 +172,7 @@ static uint64_t on_due(void *context)
     if (save->call == NULL) {
         return UINT64_MAX;
     }
-    return report_ms < silence_ends_ms(save) ? report_ms : silence_ends_ms(save);
+    return MIN(report_ms, silence_ends_ms(save));
 }
 
 static void on_tick(void *context, uint64_t now_ms)

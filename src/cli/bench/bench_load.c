@@ -35,7 +35,7 @@ void bench_sample(struct bench_samples *samples, uint64_t took_us)
             return;
         }
         size_t more = samples->capacity == 0 ? 4096 : samples->capacity * 2;
-        samples->capacity = more < BENCH_SAMPLES_MAX ? more : BENCH_SAMPLES_MAX;
+        samples->capacity = MIN(more, BENCH_SAMPLES_MAX);
         samples->us = mem_realloc(samples->us, samples->capacity * sizeof(samples->us[0]));
     }
     samples->us[samples->count++] = took_us > UINT32_MAX ? UINT32_MAX : (uint32_t)took_us;

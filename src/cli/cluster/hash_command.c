@@ -118,7 +118,7 @@ static void print_members(const struct member_hash *all, size_t count, bool json
         listing_value(&l, "hash", NULL, "%" PRIu32, m->hash);
         listing_value(&l, NULL, "HASH", "%08" PRIx32, m->hash);
         listing_value(&l, "compact_revision", NULL, "%" PRId64, m->compact_revision);
-        listing_value(&l, NULL, "COMPACTED", "%" PRId64, m->compact_revision > 0 ? m->compact_revision : 0);
+        listing_value(&l, NULL, "COMPACTED", "%" PRId64, MAX(m->compact_revision, 0));
     }
     listing_end(&l);
 }

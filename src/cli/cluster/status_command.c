@@ -123,7 +123,7 @@ static void read_answers(struct status *s)
             continue;
         }
         read_version(of);
-        s->committed = of->status->raftindex > s->committed ? of->status->raftindex : s->committed;
+        s->committed = MAX(of->status->raftindex, s->committed);
     }
 }
 

@@ -122,7 +122,7 @@ static void work(struct cli_question *q, uint64_t now_ms, uint64_t *due_ms)
             (void)snprintf(q->problem, sizeof(q->problem), "%s", grpc_channel_problem(q->channel));
         }
     }
-    *due_ms = own_due_ms < *due_ms ? own_due_ms : *due_ms;
+    *due_ms = MIN(own_due_ms, *due_ms);
     if (q->done) {
         grpc_channel_close(&q->channel);
     }

@@ -96,7 +96,7 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t
     UNUSED(user_data);
     struct grpc_call *call = source->ptr;
     size_t left = call->request.size - call->request_sent;
-    size_t count = left < size ? left : size;
+    size_t count = MIN(left, size);
     if (count == 0 && call->stays_open) {
         return NGHTTP2_ERR_DEFERRED;
     }

@@ -67,7 +67,7 @@ static uint64_t pause_ms(const struct cli_loop *loop)
         ms *= 2;
         rounds--;
     }
-    return rounds == 0 ? 0 : ms < RETRY_MS_MAX ? ms : RETRY_MS_MAX;
+    return rounds == 0 ? 0 : MIN(ms, RETRY_MS_MAX);
 }
 
 static bool is_news(struct cli_loop *loop, const char *problem)
@@ -181,11 +181,6 @@ void cli_loop_start(struct cli_loop *loop, const struct cli_arguments *arguments
     catch_signals(loop);
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t user_due_ms(const struct cli_loop *loop)
 {
     return loop->user->due_ms != NULL ? loop->user->due_ms(loop->context) : UINT64_MAX;
@@ -214,7 +209,7 @@ static int on_time(struct cli_loop *loop)
             channel_due_ms = loop->dial_at_ms;
         }
     }
-    due_ms = least(due_ms, channel_due_ms);
+    due_ms = MIN(due_ms, channel_due_ms);
     if (due_ms == UINT64_MAX) {
         return -1;
     }

@@ -49,7 +49,7 @@ static void set_request(struct get *g, struct view key, struct view end)
                     r->max_create_revision != 0;
     g->in_pages = !g->single && by_key && !filtered && !arguments->count_only && arguments->output != OUTPUT_TABLE;
     if (g->in_pages) {
-        r->limit = g->left < RANGE_PAGE_KEYS ? g->left : RANGE_PAGE_KEYS;
+        r->limit = MIN(g->left, RANGE_PAGE_KEYS);
     }
 }
 
@@ -115,7 +115,7 @@ static bool go_on(struct get *g, const Etcdserverpb__RangeResponse *page)
         return false;
     }
     g->left -= (int64_t)page->n_kvs;
-    g->request.limit = g->request.limit < g->left ? g->request.limit : g->left;
+    g->request.limit = MIN(g->request.limit, g->left);
     return true;
 }
 

@@ -149,7 +149,7 @@ static uint64_t on_due(void *context)
 {
     const struct hold *hold = context;
     uint64_t due_ms = holder_due_ms(&hold->holder);
-    return due_ms < hold->kill_at_ms ? due_ms : hold->kill_at_ms;
+    return MIN(due_ms, hold->kill_at_ms);
 }
 
 static void on_tick(void *context, uint64_t now_ms)

@@ -291,7 +291,7 @@ uint64_t holder_due_ms(const struct holder *h)
     uint64_t due_ms = lease_keeper_due_ms(&h->keeper);
     if (waits_for_short_answer(h)) {
         uint64_t end_ms = h->sent_ms + h->arguments->timeout_ms;
-        due_ms = end_ms < due_ms ? end_ms : due_ms;
+        due_ms = MIN(end_ms, due_ms);
     }
     if (h->state < HOLDER_HELD && h->give_up_ms < due_ms) {
         due_ms = h->give_up_ms;

@@ -123,7 +123,7 @@ uint64_t lease_keeper_due_ms(const struct lease_keeper *k)
     } else if (k->loop->is_up) {
         next_ms = k->confirmed_ms + third_ms(k);
     }
-    return next_ms < end_ms ? next_ms : end_ms;
+    return MIN(next_ms, end_ms);
 }
 
 void lease_keeper_tick(struct lease_keeper *k, uint64_t now_ms)

@@ -29,7 +29,7 @@ void table_column(struct table *t, const char *title)
 
 void table_widen(struct table *t, size_t column, size_t width)
 {
-    t->widths[column] = width > t->widths[column] ? width : t->widths[column];
+    t->widths[column] = MAX(width, t->widths[column]);
 }
 
 void table_cell(struct table *t, const char *format, ...)

@@ -41,14 +41,13 @@ bool group_transfer_defers(struct kv *kv, int64_t compact_revision)
 
 int64_t group_transfer_compacted(const struct kv *kv)
 {
-    return kv->transfer.wanted_compaction > kv->compact_revision ? kv->transfer.wanted_compaction
-                                                                 : kv->compact_revision;
+    return MAX(kv->transfer.wanted_compaction, kv->compact_revision);
 }
 
 static void compact(struct kv *kv, int64_t revision)
 {
-    kv->compact_revision = revision > kv->compact_revision ? revision : kv->compact_revision;
-    kv->revision = revision > kv->revision ? revision : kv->revision;
+    kv->compact_revision = MAX(revision, kv->compact_revision);
+    kv->revision = MAX(revision, kv->revision);
 }
 
 /* ---- steps ------------------------------------------------------------------------------------------- */

@@ -48,7 +48,7 @@ static enum err look(struct kv *kv, struct transfer_step *s, uint64_t most, stru
     for (size_t i = 0; error == OK && i < STEP_ROWS_MAX && bytes < STEP_LOOK_BYTES_MAX; i++) {
         error = kv_reader_history_next(kv->reader, &row);
         if (error == ERR_NOT_FOUND || (error == OK && row.change > most)) {
-            s->through = most > s->after ? most : s->after;
+            s->through = MAX(most, s->after);
             error = OK;
             break;
         }
@@ -139,9 +139,8 @@ static enum err read_sizes(struct kv *kv, struct transfer_step *s, struct result
         uint64_t shares_before = s->through / share;
         s->through += row.key.size + row.value.size + TRANSFER_ROW_BYTES;
         s->after = row.change;
-        const struct key_value sample = {
-            .key = view_of(row.key.data, row.key.size < PARTITION_BOUND_MAX ? row.key.size : PARTITION_BOUND_MAX),
-            .version = (int64_t)((s->through / share - shares_before) * share)};
+        const struct key_value sample = {.key = view_of(row.key.data, MIN(row.key.size, PARTITION_BOUND_MAX)),
+                                         .version = (int64_t)((s->through / share - shares_before) * share)};
         if (sample.version > 0) {
             result_add(result, &sample, true);
         }
@@ -172,7 +171,7 @@ static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *re
     if (error == OK) {
         error = kv_reader_key_at(kv->reader, count / 2, &middle);
     }
-    size_t most = middle.size < PARTITION_BOUND_MAX ? middle.size : PARTITION_BOUND_MAX;
+    size_t most = MIN(middle.size, PARTITION_BOUND_MAX);
     for (size_t size = 1; size <= most && result->kv_count == 0; size++) {
         struct view at = view_of(middle.data, size);
         if ((size == most || middle.data[size - 1] == '/') &&

@@ -185,7 +185,7 @@ void key_cache_prefetch(const struct key_cache *c, const struct key_set *set)
         const struct key_block *b = blocks[i];
         if (b != NULL) {
             mem_prefetch(b->last.data, 1);
-            mem_prefetch(b->data.data, b->data.size < PREFETCH_BYTES_MAX ? b->data.size : PREFETCH_BYTES_MAX);
+            mem_prefetch(b->data.data, MIN(b->data.size, PREFETCH_BYTES_MAX));
         }
     }
 }

@@ -98,7 +98,7 @@ static void part_absorb(struct key_counts_part *part, const struct key_counts_pa
     }
     const struct version *a = newest(part);
     const struct version *b = &next->versions[next->version_count - 1];
-    part_set(part, a->live + b->live, a->since > b->since ? a->since : b->since);
+    part_set(part, a->live + b->live, MAX(a->since, b->since));
 }
 
 static void join_with_next(struct key_counts *x, size_t at)
@@ -210,7 +210,7 @@ static void cut_known(struct key_counts *x, size_t at, struct view cut, uint64_t
     if (before < KEY_COUNTS_SMALL || whole.live - before < KEY_COUNTS_SMALL) {
         return;
     }
-    since = since > whole.since ? since : whole.since;
+    since = MAX(since, whole.since);
     part_insert(x, at + 1, cut);
     part_set(x->parts[at], before, since);
     part_set(x->parts[at + 1], whole.live - before, since);

@@ -60,7 +60,7 @@ static uint64_t head_of(const struct key_index_page *page, struct view key)
         memcpy(&head, key.data + page->prefix_size, key.size - page->prefix_size);
         return be64toh(head);
     }
-    size_t at = page->prefix_size < key.size - sizeof(head) ? page->prefix_size : key.size - sizeof(head);
+    size_t at = MIN(page->prefix_size, key.size - sizeof(head));
     memcpy(&head, key.data + at, sizeof(head));
     return be64toh(head) << 8 * (page->prefix_size - at);
 }
@@ -70,7 +70,7 @@ static void page_choose_prefix(struct key_index_page *page)
 {
     struct view prefix = page->entries[0].key;
     uint8_t *room = page->prefix;
-    prefix.size = prefix.size < KEY_INDEX_PREFIX_MAX ? prefix.size : KEY_INDEX_PREFIX_MAX;
+    prefix.size = MIN(prefix.size, KEY_INDEX_PREFIX_MAX);
     for (uint32_t i = 1; i < page->count; i++) {
         prefix.size = view_shared(prefix, page->entries[i].key);
     }

@@ -89,7 +89,7 @@ static enum err look(struct count_run *c, struct kv *kv, struct lesson *l, const
     int64_t since = alive ? now->create_revision : change_revision(ended);
     l->seen.live += alive;
     l->seen.rows++;
-    l->seen.since = since > l->seen.since ? since : l->seen.since;
+    l->seen.since = MAX(since, l->seen.since);
     *rows = 1;
     alive = alive || large_delete_is_later(newest, at_most);
     if (now->change > at_most) {
@@ -122,7 +122,7 @@ static enum err look_until(struct count_run *c, struct kv *kv, struct view end, 
         }
         uint64_t rows = 0;
         error = look(c, kv, &lesson, &newest, &rows);
-        *budget -= rows < *budget ? rows : *budget;
+        *budget -= MIN(rows, *budget);
         buffer_key_after(&c->at, newest.current.key);
         if (error == OK && lesson.seen.rows == KEY_COUNTS_PART_ROWS) {
             teach(&lesson, kv, at_of(c));

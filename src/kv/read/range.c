@@ -156,7 +156,7 @@ static void add_size(struct range_run *run, const struct key_value *pair)
 {
     uint64_t size = run->parts->pair_bytes(pair);
     run->whole_bytes += size;
-    run->pair_bytes = size > run->pair_bytes ? size : run->pair_bytes;
+    run->pair_bytes = MAX(size, run->pair_bytes);
 }
 
 static enum err measure(void *context, struct kv *kv, struct scan_row *row, bool *go_on)
@@ -268,7 +268,7 @@ static void sort_slice(struct range_run *run, uint64_t *budget)
 
 static void spend(uint64_t *budget, uint64_t rows)
 {
-    *budget -= rows < *budget ? rows : *budget;
+    *budget -= MIN(rows, *budget);
 }
 
 static enum err fetch_step(struct range_run *run, struct kv *kv, uint64_t *budget)
@@ -331,7 +331,7 @@ static void tell_measured(struct range_run *run)
     struct result *result = run->result;
     uint64_t limit = run->query->limit > 0 ? (uint64_t)run->query->limit : UINT64_MAX;
     add_pairs(run);
-    run->pairs_max = run->pairs < limit ? run->pairs : limit;
+    run->pairs_max = MIN(run->pairs, limit);
     result->partial = result->kv_count < run->pairs_max;
     result->whole_pairs = run->pairs_max;
     run->phase = result->partial ? RANGE_PART : RANGE_DONE;

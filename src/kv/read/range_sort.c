@@ -38,16 +38,11 @@ static int pair_compare(const struct range_sort *s, const struct key_value *a, c
     return (order < 0) - (order > 0);
 }
 
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 static void run_begin(struct range_sort *s, size_t run)
 {
     s->run = run;
     s->left = run;
-    s->right = least(run + s->width, s->count);
+    s->right = MIN(run + s->width, s->count);
     s->at = run;
 }
 
@@ -70,8 +65,8 @@ void range_sort_begin(struct range_sort *s, struct key_value *pairs, size_t coun
 /* Merges what is left of the current two runs, as far as the budget allows. True: both are used up. */
 static bool run_merge(struct range_sort *s, uint64_t *budget)
 {
-    size_t middle = least(s->run + s->width, s->count);
-    size_t end = least(s->run + 2 * s->width, s->count);
+    size_t middle = MIN(s->run + s->width, s->count);
+    size_t end = MIN(s->run + 2 * s->width, s->count);
     while (s->at < end) {
         if (*budget == 0) {
             return false;
@@ -92,7 +87,7 @@ bool range_sort_step(struct range_sort *s, uint64_t *budget)
             if (!run_merge(s, budget)) {
                 return false;
             }
-            run_begin(s, least(s->run + 2 * s->width, s->count));
+            run_begin(s, MIN(s->run + 2 * s->width, s->count));
         }
         struct key_value *sorted = s->to;
         s->to = s->from;

@@ -52,7 +52,7 @@ int64_t kv_held_revision(const struct kv *kv)
 {
     int64_t oldest = INT64_MAX;
     for (const struct kv_read *read = kv->held_reads; read != NULL; read = read->next_held) {
-        oldest = read->revision < oldest ? read->revision : oldest;
+        oldest = MIN(read->revision, oldest);
     }
     return oldest;
 }
@@ -225,7 +225,7 @@ static bool run_passed(struct kv *kv, struct kv_read *read)
     run_free(read);
     result_free(&read->result);
     read->result = result_create();
-    read->result->revision = kv->revision > before ? kv->revision : before;
+    read->result->revision = MAX(kv->revision, before);
     if (!newest) {
         read->result->error = ERR_COMPACTED;
         return false;

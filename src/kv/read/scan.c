@@ -182,7 +182,7 @@ enum err scan_slice(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_
         if (error == OK && alive) {
             error = visit(context, kv, &row, &go_on);
         }
-        *budget -= row.rows_read < *budget ? row.rows_read : *budget;
+        *budget -= MIN(row.rows_read, *budget);
     }
     if (error == OK) { /* continue after the last key: its successor is the key with a zero byte appended */
         s->resume.size = 0;

@@ -267,7 +267,7 @@ enum err write_delete_range(struct write *w, struct key_range range, bool prev_k
     struct victims victims = {0};
     uint64_t room = WRITE_CHANGES_MAX - w->count;
     uint64_t few = large_delete_keys(w->kv);
-    enum err error = victims_find(w->kv, range, room < few ? room : few, &victims);
+    enum err error = victims_find(w->kv, range, MIN(room, few), &victims);
     if (error == OK && victims.count > few) {
         error = delete_very_many(w, range, prev_kv, answer, refusal);
         goto out;

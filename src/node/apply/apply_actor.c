@@ -466,7 +466,7 @@ static void take_status(struct apply_actor *a, struct node_status *status)
     kv_sizes(a->kv, &file_bytes, &used_bytes, &overlay_bytes);
     status->db_file_bytes += file_bytes;
     status->db_used_bytes += used_bytes;
-    status->revision = kv_revision(a->kv) > status->revision ? kv_revision(a->kv) : status->revision;
+    status->revision = MAX(kv_revision(a->kv), status->revision);
     if (status->group == a->links->group) {
         status->applied_index = kv_applied_index(a->kv);
     }
@@ -492,7 +492,7 @@ static void add_metrics(struct apply_actor *a, struct node_metrics *metrics)
         metrics->applied_index = group->applied_index;
         metrics->compact_revision = kv_compact_revision(a->kv);
     }
-    metrics->revision = group->revision > metrics->revision ? group->revision : metrics->revision;
+    metrics->revision = MAX(group->revision, metrics->revision);
     metrics->overlay_bytes += overlay_bytes;
     metrics->key_cache_bytes += kv_key_cache_bytes(a->kv);
     metrics->lease_count += kv_lease_count(a->kv);
@@ -603,7 +603,7 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
         at_us = a->watchers.grace.next_us;
     }
     uint64_t read_us = reads_deadline_us(&a->reads, now_us);
-    return read_us < at_us ? read_us : at_us;
+    return MIN(read_us, at_us);
 }
 
 /* Propose a compaction if history is old enough and this node leads. */
@@ -662,7 +662,7 @@ static void flush(void *self, uint64_t now_us)
         hold_rows(a);
     }
     uint64_t at_us = next_deadline_us(a, now_us);
-    actor_set_deadline(actor_self(), tidy_at_us < at_us ? tidy_at_us : at_us);
+    actor_set_deadline(actor_self(), MIN(tidy_at_us, at_us));
 }
 
 /* The runner calls flush next, which seals batches by age and continues with reads. */

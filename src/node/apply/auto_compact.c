@@ -15,7 +15,7 @@ void auto_compact_init(struct auto_compact *k, uint64_t keep_s, uint64_t keep_re
     ASSERT(keep_revisions <= INT64_MAX);
     k->keep_us = keep_s * 1000000;
     k->keep_revisions = (int64_t)keep_revisions;
-    k->again_us = k->keep_us < AGAIN_US_MAX ? k->keep_us : AGAIN_US_MAX;
+    k->again_us = MIN(k->keep_us, AGAIN_US_MAX);
     k->tick_us = keep_s > 0 ? k->again_us / TICKS : TICK_BY_COUNT_US;
     if (keep_s > 0 || keep_revisions > 0) {
         k->next_us = 0;

@@ -24,14 +24,14 @@
 static inline uint64_t batch_age_us(uint64_t took_us)
 {
     uint64_t age_us = took_us * BATCH_AGE_FACTOR;
-    return age_us < BATCH_AGE_MIN_US ? BATCH_AGE_MIN_US : age_us > BATCH_AGE_MAX_US ? BATCH_AGE_MAX_US : age_us;
+    return age_us < BATCH_AGE_MIN_US ? BATCH_AGE_MIN_US : MIN(age_us, BATCH_AGE_MAX_US);
 }
 
 /* changes, pages: of the last batch. */
 static inline uint64_t batch_changes(uint64_t changes, uint64_t pages)
 {
     uint64_t most = pages == 0 ? 0 : changes * BATCH_PAGES / pages;
-    return most < BATCH_CHANGES_MIN ? BATCH_CHANGES_MIN : most > BATCH_CHANGES_MAX ? BATCH_CHANGES_MAX : most;
+    return most < BATCH_CHANGES_MIN ? BATCH_CHANGES_MIN : MIN(most, BATCH_CHANGES_MAX);
 }
 
 #endif

@@ -4,7 +4,7 @@
 
 static int64_t first_revision(const struct kv *kv)
 {
-    return kv_compact_revision(kv) > 1 ? kv_compact_revision(kv) : 1;
+    return MAX(kv_compact_revision(kv), 1);
 }
 
 bool compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *kv)
@@ -29,7 +29,7 @@ void compaction_grace_tell(struct compaction_grace *g, uint64_t unreturned_bytes
 
 void compaction_grace_heard(struct compaction_grace *g, uint64_t bytes)
 {
-    g->told_bytes -= bytes < g->told_bytes ? bytes : g->told_bytes;
+    g->told_bytes -= MIN(bytes, g->told_bytes);
 }
 
 void compaction_grace_step(struct compaction_grace *g, const struct kv *kv, uint64_t now_us, bool hurry, bool watched)

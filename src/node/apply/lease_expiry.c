@@ -11,7 +11,7 @@ static void propose_due(struct lease_expiry *k, struct kv *kv, struct actor *raf
     } else if (proposed > 0 && k->cluster_time_us - k->progress_us > LEASE_PROPOSE_AGAIN_US) {
         kv_leases_untake(kv); /* raft has refused them, because too much was uncommitted */
         if (k->multi != NULL) {
-            k->stuck = proposed < LEASE_STUCK_MAX ? proposed : LEASE_STUCK_MAX;
+            k->stuck = MIN(proposed, LEASE_STUCK_MAX);
         }
         proposed = 0;
     }

@@ -302,7 +302,7 @@ static void feed(struct client_connection *c, struct view in, uint64_t now_us)
 /* Choose the protocol from the first bytes. False: there are too few yet. */
 static bool sniff(struct client_connection *c, struct view in)
 {
-    size_t size = in.size < SNIFF_BYTES ? in.size : SNIFF_BYTES;
+    size_t size = MIN(in.size, SNIFF_BYTES);
     if (c->metrics_port || memcmp(in.data, HTTP2_PREFACE, size) != 0) {
         c->protocol = PROTOCOL_HTTP1;
         c->http1 = http1_create(c->shared->http1_callbacks, c, &c->out);

@@ -246,7 +246,7 @@ void keepalives_flush(struct client_actor *a)
         return;
     }
     k->next_at_us = a->now_us + KEEPALIVE_PACE_US;
-    k->sent = k->count < KEEPALIVE_BATCH_MAX ? k->count : KEEPALIVE_BATCH_MAX;
+    k->sent = MIN(k->count, KEEPALIVE_BATCH_MAX);
     k->until_us = a->now_us + a->request_timeout_us;
     k->patience_us = a->request_timeout_us / KEEPALIVE_PATIENCES;
     propose_sent(a, k);

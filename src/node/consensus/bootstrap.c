@@ -82,7 +82,7 @@ static unsigned founders_level(const struct config *config, const struct peer_he
 {
     unsigned level = own->feature_level;
     for (size_t i = 0; !config->bootstrap && i < config->member_count - 1; i++) {
-        level = peers[i].hello.feature_level < level ? peers[i].hello.feature_level : level;
+        level = MIN(peers[i].hello.feature_level, level);
     }
     return level;
 }

@@ -10,8 +10,8 @@ struct feature_decision feature_decide(const struct feature_view *view)
     for (size_t i = 0; i < view->count; i++) {
         const struct feature_member *m = &view->members[i];
         unsigned sure = m->heard ? m->level : view->in_use;
-        least = sure < least ? sure : least;
-        most = m->level > most ? m->level : most;
+        least = MIN(sure, least);
+        most = MAX(m->level, most);
     }
     if (least > decision.level) {
         decision.level = least;

@@ -483,7 +483,7 @@ void raft_members_flush(struct raft_actor *a, uint64_t now_us)
 uint64_t raft_members_look_us(const struct raft_actor *a)
 {
     uint64_t timeout_us = (uint64_t)a->config.raft.election_timeout_ms * 1000;
-    return timeout_us < PILOT_LOOK_US ? timeout_us : PILOT_LOOK_US;
+    return MIN(timeout_us, PILOT_LOOK_US);
 }
 
 void raft_members_stop(struct raft_actor *a)

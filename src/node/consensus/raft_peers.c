@@ -84,7 +84,7 @@ void raft_peers_init(struct raft_peers *p, const struct config *config, const st
     p->to = to;
     p->own = *own;
     p->configuration = *configuration;
-    size_t count = to->peer_slot_count > to->peer_count ? to->peer_slot_count : to->peer_count;
+    size_t count = MAX(to->peer_slot_count, to->peer_count);
     peer_slots_init(&p->slots, config, count);
     p->discovery_wanted = true;
     p->patience_us = SEEDS_ELECTION_TIMEOUTS * 1000 * (uint64_t)config->raft.election_timeout_ms;
@@ -102,7 +102,7 @@ void raft_peers_init_follower(struct raft_peers *p, const struct peer_hello *own
     memset(p, 0, sizeof(*p));
     p->to = to;
     p->own = *own;
-    p->slots.count = to->peer_slot_count > to->peer_count ? to->peer_slot_count : to->peer_count;
+    p->slots.count = MAX(to->peer_slot_count, to->peer_count);
     p->lost_at_us = UINT64_MAX;
     p->follows = true;
 }

@@ -40,7 +40,7 @@ static void view_member(const struct raft_actor *a, uint64_t id, uint64_t now_us
     struct raft_progress progress;
     uint64_t heard_us = a->pilot.led_since_us;
     if (raft_progress_of(a->core, id, &progress)) {
-        heard_us = progress.last_heard_us > heard_us ? progress.last_heard_us : heard_us;
+        heard_us = MAX(progress.last_heard_us, heard_us);
         bool votes = configuration_is_voter(raft_configuration(a->core), id);
         out->alive = progress.last_heard_us != 0 && now_us - progress.last_heard_us < timeout_us(a);
         out->caught_up = votes ? !progress.probing && !progress.needs_snapshot : progress.caught_up;
@@ -69,7 +69,7 @@ void raft_pilot_view(const struct raft_actor *a, uint64_t now_us, struct pilot_v
     out->leader_id = a->own.member_id;
     out->settle_us = SETTLE_ELECTION_TIMEOUTS * timeout_us(a);
     out->stable_us = STABLE_ELECTION_TIMEOUTS * timeout_us(a);
-    uint64_t since_us = a->pilot.changed_at_us > a->pilot.led_since_us ? a->pilot.changed_at_us : a->pilot.led_since_us;
+    uint64_t since_us = MAX(a->pilot.changed_at_us, a->pilot.led_since_us);
     out->since_change_us = now_us - since_us;
     out->member_count = c->count;
     for (size_t i = 0; i < c->count; i++) {

@@ -31,7 +31,7 @@ static unsigned level_of(const struct entries *block)
     unsigned level = 0;
     for (size_t i = 0; i < block->count; i++) {
         unsigned needed = command_feature_level(block->items[i].data);
-        level = needed > level ? needed : level;
+        level = MAX(needed, level);
     }
     return level;
 }

@@ -100,7 +100,7 @@ bool raft_revisions_outdate(const struct raft_actor *a, uint64_t checked_index)
 
 static void note_rights(struct raft_revisions *r, uint64_t rights_index)
 {
-    r->rights_index = rights_index > r->rights_index ? rights_index : r->rights_index;
+    r->rights_index = MAX(rights_index, r->rights_index);
 }
 
 static uint32_t revisions_of(const struct entries *block)

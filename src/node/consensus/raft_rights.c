@@ -56,8 +56,7 @@ bool raft_rights_flush(struct raft_actor *a, const struct raft_status *status, u
         if (persist->truncate_from != 0 && persist->truncate_from <= r->index) {
             r->index = persist->truncate_from - 1;
         }
-        r->index =
-            persist->reset_index > r->index ? persist->reset_index : r->index; /* a snapshot may have any users */
+        r->index = MAX(persist->reset_index, r->index); /* a snapshot may have any users */
         note_entries(r, persist->entries);
     }
     if (status->leader != 0 || now_us >= r->leader_due_us) {

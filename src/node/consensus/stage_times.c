@@ -9,17 +9,12 @@ static struct stage_mark *mark_at(struct stage_times *times, uint64_t number)
     return &times->marks[number % STAGE_MARKS_MAX];
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Note entries that were appended since the last call, or truncated by another leader. */
 static void note_log(struct stage_times *times, uint64_t last_index, uint64_t now_us)
 {
     while (times->end > times->committed && mark_at(times, times->end - 1)->index > last_index) {
         times->end--;
-        times->durable = least(times->durable, times->end);
+        times->durable = MIN(times->durable, times->end);
     }
     if (last_index > times->last_index && times->end - times->applied < STAGE_MARKS_MAX) {
         *mark_at(times, times->end++) = (struct stage_mark){.index = last_index, .appended_us = now_us};
@@ -51,7 +46,7 @@ void stage_times_note(struct stage_times *times, const struct raft_status *statu
         histogram_add(&times->commit_us, now_us - mark->appended_us, HISTOGRAM_TIMES);
     }
     /* Only entries that are durable here are applied. An installed snapshot counts as both. */
-    for (; times->applied < least(times->committed, times->durable); times->applied++) {
+    for (; times->applied < MIN(times->committed, times->durable); times->applied++) {
         const struct stage_mark *mark = mark_at(times, times->applied);
         if (mark->index > status->last_applied) {
             break;

@@ -392,7 +392,7 @@ static void flush(void *self, uint64_t now_us)
         }
     }
     if (a->tick_at_us == 0 && a->reports_count > 1) {
-        a->tick_at_us = now_us + (a->timeout_us > TICK_MIN_US ? a->timeout_us : TICK_MIN_US);
+        a->tick_at_us = now_us + MAX(a->timeout_us, TICK_MIN_US);
         actor_set_deadline(actor_self(), a->tick_at_us);
     }
     if (a->outages.count > 0) { /* an outage ends with the first report, not with the next tick */

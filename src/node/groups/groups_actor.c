@@ -111,7 +111,7 @@ static void tell(struct actor *to, uint32_t kind, const struct group_actors *gro
 
 static void tell_senders(const struct groups_actor *a, const struct group_actors *group)
 {
-    size_t peers = a->links->peer_slot_count > a->links->peer_count ? a->links->peer_slot_count : a->links->peer_count;
+    size_t peers = MAX(a->links->peer_slot_count, a->links->peer_count);
     for (size_t i = 0; i < peers; i++) {
         tell(a->links->peers[i], PEER_GROUP, group);
     }
@@ -369,7 +369,7 @@ static void take_log_ready(struct groups_actor *a, const struct group_actors *gr
 
 static void add_numbers(struct groups_actor *a)
 {
-    size_t count = a->map.next_group < GROUP_NUMBERS ? a->map.next_group : GROUP_NUMBERS;
+    size_t count = MIN(a->map.next_group, GROUP_NUMBERS);
     if (count > a->number_count) {
         a->absent = mem_realloc(a->absent, count * sizeof(a->absent[0]));
         memset(a->absent + a->number_count, 0, (count - a->number_count) * sizeof(a->absent[0]));
@@ -484,7 +484,7 @@ static uint64_t work(struct groups_actor *a, uint64_t now_us)
             retire(a, i);
             return UINT64_MAX;
         }
-        at_us = a->replicas[i].ends_at_us < at_us ? a->replicas[i].ends_at_us : at_us;
+        at_us = MIN(a->replicas[i].ends_at_us, at_us);
     }
     uint32_t group = next_to_find(a);
     if (group != GROUP_DEFAULT) {

@@ -16,7 +16,7 @@ void trim_pace_append(struct trim_pace *p, uint64_t rows, uint64_t now_us)
 
 uint64_t trim_pace_hurry_at_us(const struct trim_pace *p)
 {
-    return p->quiet_at_us < p->behind_at_us ? p->quiet_at_us : p->behind_at_us;
+    return MIN(p->quiet_at_us, p->behind_at_us);
 }
 
 uint32_t trim_pace_take(struct trim_pace *p, uint64_t now_us)

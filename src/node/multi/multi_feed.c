@@ -311,8 +311,8 @@ void feed_advance(struct multi_actor *a, struct multi_feed *f)
     f->watermark = INT64_MAX;
     for (size_t i = 0; i < f->part_count; i++) {
         const struct multi_part *p = f->parts[i];
-        f->watermark_serial = p->watermark_serial < f->watermark_serial ? p->watermark_serial : f->watermark_serial;
-        f->watermark = p->watermark < f->watermark ? p->watermark : f->watermark;
+        f->watermark_serial = MIN(p->watermark_serial, f->watermark_serial);
+        f->watermark = MIN(p->watermark, f->watermark);
     }
     f->live = f->live || (f->accepted && f->watermark_serial != 0);
     feed_deliver(a, f);
@@ -371,8 +371,8 @@ static int64_t last_revision(const struct watch_batch *b, const struct watch_res
 
 static void part_reached(struct multi_actor *a, struct multi_part *p, int64_t revision)
 {
-    p->through = revision > p->through ? revision : p->through;
-    a->known = revision > a->known ? revision : a->known;
+    p->through = MAX(revision, p->through);
+    a->known = MAX(revision, a->known);
     part_check_candidate(a, p, p->through);
 }
 

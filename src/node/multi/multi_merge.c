@@ -89,7 +89,7 @@ int64_t feed_held(const struct multi_feed *f)
     for (size_t i = 0; i < f->part_count; i++) {
         const struct held_events *h = f->parts[i]->last;
         int64_t revision = h != NULL ? revision_at(&h->events, h->events.events.count - 1) : 0;
-        newest = revision > newest ? revision : newest;
+        newest = MAX(revision, newest);
     }
     return newest;
 }
@@ -268,7 +268,7 @@ void feed_deliver(struct multi_actor *a, struct multi_feed *f)
     struct multi_watcher *w = NULL;
     int64_t through = INT64_MAX;
     for (size_t i = 0; i < f->part_count; i++) {
-        through = f->parts[i]->through < through ? f->parts[i]->through : through;
+        through = MIN(f->parts[i]->through, through);
     }
     while (next_part(f, through) != NULL && is_wanted(a, f)) {
         make_chunk(a, f, through);

@@ -31,7 +31,7 @@ static bool is_fresh(const struct multi_watcher *w, uint64_t serial)
 /* A watcher that begins in the future is through a revision that does not exist yet. As in etcd, it gets no notification. */
 static int64_t progress_of(const struct multi_actor *a, const struct multi_watcher *w)
 {
-    return watcher_through(w) < a->known ? watcher_through(w) : a->known;
+    return MIN(watcher_through(w), a->known);
 }
 
 void watcher_tell_progress(struct multi_actor *a, struct multi_watcher *w)
@@ -102,8 +102,8 @@ void stream_tell_progress(struct multi_actor *a, struct multi_stream *s)
         if (s->limit == 0 && !is_fresh(w, s->progress_serial)) {
             return;
         }
-        least = progress_of(a, w) < least ? progress_of(a, w) : least;
-        told = w->told > told ? w->told : told;
+        least = MIN(progress_of(a, w), least);
+        told = MAX(w->told, told);
     }
     if (least < told && told <= a->known) {
         if (told > s->limit) {

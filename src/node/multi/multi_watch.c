@@ -92,7 +92,7 @@ static void stream_acked(struct multi_actor *a, struct multi_stream *s, uint64_t
     watch_table_give_back(&a->table, &s->base, cost);
     while (cost > 0) {
         struct owed *first = &s->owed[s->owed_first];
-        uint64_t part = first->cost < cost ? first->cost : cost;
+        uint64_t part = MIN(first->cost, cost);
         part_ack(id_map_find(&a->parts, first->number), part);
         first->cost -= part;
         cost -= part;
@@ -137,8 +137,8 @@ void watcher_set_hungry(struct multi_watcher *w, bool hungry)
 /* The revision up to which the watcher has everything, for a response without events. It exists already. */
 static int64_t header_of(const struct multi_actor *a, const struct multi_watcher *w)
 {
-    int64_t revision = watcher_through(w) < a->known ? watcher_through(w) : a->known;
-    return revision > 1 ? revision : 1;
+    int64_t revision = MIN(watcher_through(w), a->known);
+    return MAX(revision, 1);
 }
 
 static void watcher_create(struct multi_actor *a, struct multi_stream *s, const struct watch_create *request)

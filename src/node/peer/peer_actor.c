@@ -250,11 +250,6 @@ static void peer_destroy(void *self)
     mem_free(p);
 }
 
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 struct actor *peer_actor_create(const struct peer_actor_settings *settings)
 {
     static const struct actor_ops ops = {
@@ -274,8 +269,8 @@ struct actor *peer_actor_create(const struct peer_actor_settings *settings)
     p->configuration = settings->configuration;
     p->random = settings->seed;
     uint64_t election_ms = settings->election_timeout_ms;
-    p->backoff_max_us = greater(election_ms * PEER_US_PER_MS, PEER_BACKOFF_MIN_US);
-    p->dial_timeout_us = greater(election_ms, PEER_DIAL_TIMEOUT_MIN_MS) * PEER_US_PER_MS;
+    p->backoff_max_us = MAX(election_ms * PEER_US_PER_MS, PEER_BACKOFF_MIN_US);
+    p->dial_timeout_us = MAX(election_ms, PEER_DIAL_TIMEOUT_MIN_MS) * PEER_US_PER_MS;
     p->stall_us = peer_stall_us(election_ms);
     p->in.fd = -1;
     peer_outbound_init(p);

@@ -21,7 +21,7 @@
 static inline uint64_t peer_stall_us(uint64_t election_timeout_ms)
 {
     uint64_t stall_ms = PEER_STALL_TIMEOUTS * election_timeout_ms;
-    return (stall_ms > PEER_STALL_MIN_MS ? stall_ms : PEER_STALL_MIN_MS) * 1000;
+    return (MAX(stall_ms, PEER_STALL_MIN_MS)) * 1000;
 }
 
 /* Encoded bytes that wait for the socket, in addition to the core's window. Beyond it the connection is closed. */

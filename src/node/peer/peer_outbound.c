@@ -93,7 +93,7 @@ static void outbound_retry_later(struct peer *p, uint64_t now_us)
     uint64_t half = out->backoff_us / 2;
     out->deadline_us = now_us + half + random_below(&p->random, half + 1);
     uint64_t doubled = out->backoff_us * 2;
-    out->backoff_us = doubled < p->backoff_max_us ? doubled : p->backoff_max_us;
+    out->backoff_us = MIN(doubled, p->backoff_max_us);
 }
 
 static void outbound_fail(struct peer *p, uint64_t now_us, const char *format, ...)
@@ -591,11 +591,6 @@ void peer_outbound_expired(struct peer *p, uint64_t now_us)
     }
 }
 
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t peer_outbound_deadline_us(struct peer *p, uint64_t now_us)
 {
     const struct outbound *out = &p->out;
@@ -607,7 +602,7 @@ uint64_t peer_outbound_deadline_us(struct peer *p, uint64_t now_us)
     case OUT_RESOLVING: {
         uint64_t wait_us = resolve_wait_us(out->resolver);
         at_us = wait_us == UINT64_MAX ? UINT64_MAX : now_us + wait_us;
-        return lesser(at_us, out->deadline_us);
+        return MIN(at_us, out->deadline_us);
     }
     case OUT_WAITING:
     case OUT_CONNECTING:
@@ -615,12 +610,12 @@ uint64_t peer_outbound_deadline_us(struct peer *p, uint64_t now_us)
         return out->deadline_us;
     case OUT_UP: {
         uint64_t wait_us = resolve_wait_us(out->resolver);
-        at_us = wait_us == UINT64_MAX ? out->look_at_us : lesser(out->look_at_us, now_us + wait_us);
+        at_us = wait_us == UINT64_MAX ? out->look_at_us : MIN(out->look_at_us, now_us + wait_us);
         if (out->blocked) {
-            at_us = lesser(at_us, out->stall_deadline_us);
+            at_us = MIN(at_us, out->stall_deadline_us);
         }
         if (out->flapping) {
-            at_us = lesser(at_us, out->up_since_us + p->backoff_max_us);
+            at_us = MIN(at_us, out->up_since_us + p->backoff_max_us);
         }
         return at_us;
     }

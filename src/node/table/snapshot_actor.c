@@ -471,7 +471,7 @@ static uint64_t allowed_bytes(struct snapshot_actor *a, uint64_t now_us)
     uint64_t more = passed_us >= SNAPSHOT_BURST_US ? burst : a->bytes_per_second * passed_us / 1000000;
     if (more > 0) {
         a->allowed_at_us = now_us;
-        a->allowed_bytes = a->allowed_bytes + more < burst ? a->allowed_bytes + more : burst;
+        a->allowed_bytes = MIN(a->allowed_bytes + more, burst);
     }
     return a->allowed_bytes;
 }
@@ -502,7 +502,7 @@ static void chunk_to_member(struct snapshot_actor *a, struct receiver *r, struct
     }
     r->outstanding += size;
     if (a->bytes_per_second != 0) {
-        a->allowed_bytes -= size < a->allowed_bytes ? size : a->allowed_bytes;
+        a->allowed_bytes -= MIN(size, a->allowed_bytes);
     }
     ACTOR_SEND(a->links->raft, m);
 }
@@ -710,7 +710,7 @@ static void flush(void *self, uint64_t now_us)
     }
     for (size_t i = 0; i < SNAPSHOT_RECEIVERS_MAX; i++) {
         uint64_t work_us = receiver_work(a, &a->receivers[i], now_us);
-        at_us = work_us < at_us ? work_us : at_us;
+        at_us = MIN(work_us, at_us);
     }
     slots_update(a, now_us);
     bool shrinking = slots_shrink(a);

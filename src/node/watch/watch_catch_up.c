@@ -87,7 +87,7 @@ static void admit_waiting(struct watch_actor *a)
         int64_t least = INT64_MAX;
         struct watcher *w = NULL;
         TAILQ_FOREACH (w, &a->waiting, of_queue) {
-            least = w->next_revision < least ? w->next_revision : least;
+            least = MIN(w->next_revision, least);
         }
         struct watch_scan *scan = scan_to_join(a, least);
         if (scan == NULL) {
@@ -107,7 +107,7 @@ static void admit_waiting(struct watch_actor *a)
 static void fall_behind(struct watch_actor *a, struct watcher *w, int64_t lacking)
 {
     watcher_displace(a, w);
-    w->next_revision = w->next_revision > lacking ? w->next_revision : lacking;
+    w->next_revision = MAX(w->next_revision, lacking);
     struct watch_scan *scan = scan_to_join(a, w->next_revision);
     if (scan == NULL) {
         scan = scan_begin(a, w->next_revision);
@@ -172,7 +172,7 @@ static void scan_drop_compacted(struct watch_actor *a, struct watch_scan *scan)
         w->scan = NULL;
         stream_of(w)->behind_count--;
         w->place = WATCHER_NOWHERE;
-        w->next_revision = w->next_revision > next ? w->next_revision : next;
+        w->next_revision = MAX(w->next_revision, next);
         if (w->next_revision < watch_first_revision(a)) {
             deliver_compacted(a, w);
         } else {

@@ -85,7 +85,7 @@ static void update(struct watch_place *p)
 {
     int left = height_of(p->left);
     int right = height_of(p->right);
-    p->height = 1 + (left > right ? left : right);
+    p->height = 1 + MAX(left, right);
     p->greatest_end = p;
     take_greater_end(p, p->left);
     take_greater_end(p, p->right);

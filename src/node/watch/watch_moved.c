@@ -14,7 +14,7 @@ _Static_assert(WATCH_STREAM_OF_MULTI << 1 == REQUEST_ID(1, 0), "the bit is below
 static int64_t lacking(const struct watch_actor *a, const struct watcher *w)
 {
     int64_t reached = w->place == WATCHER_LIVE ? a->ring.revision + 1 : w->place == WATCHER_SCAN ? w->scan->next : 0;
-    return reached > w->next_revision ? reached : w->next_revision;
+    return MAX(reached, w->next_revision);
 }
 
 static void hand_over_stream(struct watch_actor *a, struct watch_stream *s)

@@ -33,7 +33,7 @@ void watch_ring_skip(struct watch_ring *r, int64_t revision)
 
 int64_t watch_ring_seam(const struct watch_ring *r)
 {
-    return r->gap > r->floor ? r->gap : r->floor;
+    return MAX(r->gap, r->floor);
 }
 
 void watch_ring_free(struct watch_ring *r)

@@ -57,7 +57,7 @@ bool stream_is_synced(const struct watch_actor *a, struct watch_stream *s)
         s->start_max = 0;
         const struct watcher *w = NULL;
         WATCHERS_FOREACH (w, s) {
-            s->start_max = w->start_revision > s->start_max ? w->start_revision : s->start_max;
+            s->start_max = MAX(w->start_revision, s->start_max);
         }
     }
     return s->start_max <= a->ring.revision;

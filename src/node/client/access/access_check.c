@@ -35,7 +35,7 @@ static void caught_up(struct client_actor *a, struct client_call *helper, const 
     if (!helper->went_without_leader) {
         check_of(helper)->caught_up = true;
         ((struct client_call *)helper->state)->access->has_caught_up = true;
-        a->checked_index = result->applied_index > a->checked_index ? result->applied_index : a->checked_index;
+        a->checked_index = MAX(result->applied_index, a->checked_index);
     }
     helper_done(a, helper, OK);
 }
@@ -240,7 +240,8 @@ static bool reaches_all_leases(const struct client_actor *a, const struct client
 static enum err ask_about_lease(struct client_actor *a, struct client_call *call, const struct need *need, int64_t id)
 {
     struct check_state *check = &call->access->check;
-    bool here = need->kind == NEED_LEASE && !check->lease_in_doubt && (call->access->asked_to_renew || a->multi != NULL);
+    bool here =
+        need->kind == NEED_LEASE && !check->lease_in_doubt && (call->access->asked_to_renew || a->multi != NULL);
     call->access->asked_to_renew = need->kind == NEED_LEASE;
     check->leases_access = id == 0 ? AUTH_READ : AUTH_WRITE;
     struct buffer spans =

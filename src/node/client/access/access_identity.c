@@ -242,7 +242,7 @@ void access_send_job(struct client_actor *a, struct client_call *call, struct pa
     (*job)->origin = call->origin;
     /* In a long queue each job begins just before its deadline. The call must still wait when the job is done. */
     uint64_t left_us = call->client_until_us > a->now_us ? call->client_until_us - a->now_us : 0;
-    (*job)->deadline_us = a->now_us + (left_us < a->request_timeout_us ? left_us : a->request_timeout_us) / 4 * 3;
+    (*job)->deadline_us = a->now_us + MIN(left_us, a->request_timeout_us) / 4 * 3;
     ACTOR_SEND(a->links->password, *job);
 }
 

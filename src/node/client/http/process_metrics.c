@@ -25,7 +25,7 @@ static bool read_file(const char *path, char *out, size_t size)
     }
     ssize_t got = read(fd, out, size - 1);
     (void)close(fd);
-    out[got > 0 ? got : 0] = 0;
+    out[MAX(got, 0)] = 0;
     return got > 0;
 }
 

@@ -407,7 +407,7 @@ static void measure(struct client_actor *a, struct client_call *call)
 static void checks_begin(struct client_actor *a, struct client_call *call)
 {
     struct change *c = call->state;
-    uint64_t until_us = call->deadline.at_us > a->now_us ? call->deadline.at_us : a->now_us;
+    uint64_t until_us = MAX(call->deadline.at_us, a->now_us);
     if (refuse_outage(a, call)) {
         return;
     }
@@ -419,7 +419,7 @@ static void checks_begin(struct client_actor *a, struct client_call *call)
     size_t source = (size_t)(source_of(c) - c->next.items);
     size_t other = c->request.action == PARTITION_MERGE ? (size_t)(target_of(c) - c->next.items) : source;
     c->stage = CHANGE_PROBING;
-    client_probe_partitions(a, call, source < other ? source : other, source < other ? other : source);
+    client_probe_partitions(a, call, MIN(source, other), MAX(source, other));
 }
 
 /* Without a size the change begins anyway. A split or merge gives up by itself if a disk fills (multi_transfer.c). */
