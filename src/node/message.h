@@ -886,7 +886,7 @@ struct client_compacted {
     int64_t revision;
 };
 
-/* Which requests the client port accepts. raft decides it (consensus/raft_port.c). */
+/* Which requests the client port accepts. raft decides it (cluster/duty_port.c). */
 enum client_port {
     PORT_SERVES, /* all: this node is a member */
     PORT_PROBES, /* only questions about the node itself over plain HTTP: this node is not a member yet */
@@ -899,7 +899,7 @@ struct client_state {
     uint64_t cluster_id, member_id, leader_id, term;
     bool voting_suspended;
     bool low_space;       /* a voter is short of disk space: writes that need room are refused */
-    bool rights_in_doubt; /* the cluster may well have newer users and roles than this node (consensus/raft_rights.c) */
+    bool rights_in_doubt; /* the cluster may well have newer users and roles than this node (cluster/duty_rights.c) */
     bool list_ignored;    /* the configuration lists partitions, but the cluster began without them */
     enum client_port port;
     unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */

@@ -40,7 +40,7 @@ struct node_actors {
     const struct audit *audit; /* NULL: there is no audit log */
     size_t peer_count;         /* members that the configuration file lists, without this node, in the file's order */
     /* Actors in `peers`: first those of the listed members, then spare ones, which the raft actor starts when it needs
-     * them (consensus/peer_slots.h). 0: as many as peer_count. */
+     * them (cluster/peer_slots.h). 0: as many as peer_count. */
     size_t peer_slot_count;
     struct actor *peers[PEER_SLOTS_MAX];
     char peer_names[MEMBERS_MAX][MEMBER_NAME_MAX + 1]; /* of the listed members */

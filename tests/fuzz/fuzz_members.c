@@ -6,7 +6,7 @@
  * configuration. libFuzzer: the first two bytes say where the request begins, and which members are alive.
  */
 #include "membership.h"
-#include "node/consensus/member_change.h"
+#include "node/cluster/member_change.h"
 #include "pilot.h"
 
 #include <string.h>

@@ -37,13 +37,13 @@ static void started(void *self, uint64_t now_us)
     a->boot.now_us = now_us;
     a->boot.configuration = &a->boot_configuration;
     a->boot.term_runs = a->boot_term_runs;
-    raft_rights_init(a, now_us);
+    duty_rights_init(a, now_us);
     a->core = raft_create(&a->boot);
     a->boot.tail = NULL;
     mem_free(a->boot_term_runs);
     a->boot_term_runs = NULL;
     a->bootstrap_dirty = true;
-    a->quiet_at_us = now_us + raft_bootstrap_quiet_us(a);
+    a->quiet_at_us = now_us + duty_bootstrap_quiet_us(a);
     a->port = PORT_PROBES;
     a->port_confirm_by_us = now_us + (uint64_t)a->config.raft.election_timeout_ms * 1000;
     raft_snapshots_init(&a->snapshots, a->core, &a->effects, &a->peers, &a->to, a->own.member_id, &a->config);
@@ -96,10 +96,10 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
         raft_proposals_refused(a, message, now_us);
         return;
     case RAFT_MEMBERS:
-        raft_members_forwarded(a, message, now_us);
+        duty_members_forwarded(a, message, now_us);
         return;
     case RAFT_MEMBERS_REPLY:
-        raft_members_replied(a, message);
+        duty_members_replied(a, message);
         return;
     case RAFT_SEQUENCE:
     case RAFT_SEQUENCE_REPLY:
@@ -136,8 +136,8 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
     }
     if (!is_data_group(a)) {
         a->bootstrap_dirty = true;
-        raft_identity_remember(a, &up->hello);
-        raft_groups_up(a, up);
+        duty_identity_remember(a, &up->hello);
+        duty_groups_up(a, up);
     } else {
         a->placement.eager_until_us = now_us + raft_members_look_us(a);
         a->members.look_at_us = 0; /* now */
@@ -149,7 +149,7 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
 
 static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *down, uint64_t now_us)
 {
-    raft_groups_down(a, down); /* also if this group knows already */
+    duty_groups_down(a, down); /* also if this group knows already */
     if (raft_peers_down(&a->peers, down) == SIZE_MAX) {
         return;
     }
@@ -203,7 +203,7 @@ static void take_durable(struct raft_actor *a, uint64_t sequence, uint64_t now_u
     }
     if (a->bootstrap_pending && a->bootstrap_sequence != 0 && sequence >= a->bootstrap_sequence) {
         a->bootstrap_pending = false;
-        raft_actor_identity(a);
+        duty_identity_announce(a);
     }
 }
 
@@ -306,10 +306,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         raft_peers_seeds(&a->peers, (const struct raft_seeds *)m);
         break;
     case RAFT_GROUP:
-        raft_groups_add(a, &((const struct group_told *)m)->actors);
+        duty_groups_add(a, &((const struct group_told *)m)->actors);
         break;
     case RAFT_IDENTITY:
-        raft_groups_follow(a, (const struct peer_identity *)m);
+        raft_placement_follow(a, (const struct peer_identity *)m);
         break;
     case RAFT_ENDS: /* otherwise a later replica's barrier could have a committed write proposed again */
         tell_unknown(a);
@@ -323,7 +323,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         raft_placement_reported(a, (const struct group_reported *)m);
         break;
     case RAFT_REPORTS:
-        raft_placement_take_reports(a, (struct group_reports *)m);
+        duty_reports_take(a, (struct group_reports *)m);
         return;
     case RAFT_REMOVED:
         event.type = RAFT_EVENT_REMOVED;
@@ -360,7 +360,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         raft_actor_step(a, &event);
         break;
     case RAFT_SEQUENCER_STATE:
-        raft_sequencer_take_state(a, (const struct raft_sequencer_state *)m);
+        duty_sequencer_take_state(a, (const struct raft_sequencer_state *)m);
         break;
     case RAFT_METRICS:
         add_metrics(a, (struct node_metrics *)m);
@@ -368,16 +368,16 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case RAFT_SPACE:
         a->space = ((const struct raft_space *)m)->facts;
-        raft_placement_take_space(a);
+        duty_reports_take_space(a);
         event.type = RAFT_EVENT_SPACE;
         event.low_space = a->space.low;
         raft_actor_step(a, &event);
         break;
     case RAFT_OLDER_FILES:
-        raft_identity_renew(a, ((const struct raft_older_files *)m)->told_by);
+        raft_actor_renew(a, ((const struct raft_older_files *)m)->told_by);
         break;
     case RAFT_MAP:
-        raft_map_take(a, &((struct groups_map *)m)->map);
+        duty_map_take(a, &((struct groups_map *)m)->map);
         break;
     case RAFT_PROBE:
         m->kind = LOG_PROBE;
@@ -400,10 +400,10 @@ static void expired(void *self, uint64_t now_us)
 static void step_and_carry_out_once(struct raft_actor *a, uint64_t now_us)
 {
     a->now_us = now_us;
-    raft_bootstrap_consider(a, now_us);
+    duty_bootstrap_consider(a, now_us);
     a->look_for_peers_us = raft_peers_look(&a->peers, now_us);
     raft_proposals_flush(a, now_us);
-    raft_map_flush(a, now_us);
+    duty_map_flush(a, now_us);
     raft_proposals_flush_leader_only(a, now_us);
     raft_members_flush(a, now_us);
     raft_reads_flush(a, now_us);
@@ -414,11 +414,11 @@ static void step_and_carry_out_once(struct raft_actor *a, uint64_t now_us)
     raft_status(a->core, &status);
     stage_times_note(&a->stage_times, &status, now_us);
     raft_status_note_rate(a, &status, now_us);
-    bool doubt_changed = raft_rights_flush(a, &status, now_us);
-    if (raft_port_flush(a, &status, now_us) || doubt_changed) {
+    bool doubt_changed = duty_rights_flush(a, &status, now_us);
+    if (duty_port_flush(a, &status, now_us) || doubt_changed) {
         a->effects.state_changed = true;
     }
-    raft_majority_flush(a, &status, now_us);
+    duty_majority_flush(a, &status, now_us);
     raft_output_send(a, &status, now_us);
     raft_output_clock(a, &status, now_us);
 }
@@ -427,7 +427,7 @@ static void step_and_carry_out(struct raft_actor *a, uint64_t now_us)
 {
     do {
         step_and_carry_out_once(a, now_us);
-    } while (raft_sequencer_can_answer(a)); /* its answers may append entries, for which the core needs another flush */
+    } while (duty_sequencer_can_answer(a)); /* its answers may append entries, for which the core needs another flush */
 }
 
 static void finish(struct raft_actor *a)

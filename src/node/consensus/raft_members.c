@@ -18,7 +18,7 @@
  */
 #include "raft_state.h"
 
-#include "member_change.h"
+#include "node/cluster/member_change.h"
 
 #include <string.h>
 
@@ -133,7 +133,7 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     raft_pilot_view(a, now_us, view);
     enum err error = member_change(view, request, target);
     if (error == OK && target->count < view->configuration->count) {
-        error = raft_placement_allows(a, view, target);
+        error = duty_reports_allow(a, view, target);
     }
     if (error == OK && level > target->feature_level) {
         target->feature_level = level; /* one entry changes both */
@@ -282,7 +282,7 @@ static bool advance(struct raft_actor *a, const struct raft_status *status, stru
 
 /* ---- admission ------------------------------------------------------------------------------------------------- */
 
-static bool wants_in(const struct raft_actor *a, const struct bootstrap_peer *peer)
+static bool wants_in(const struct raft_actor *a, const struct heard_peer *peer)
 {
     const struct peer_hello *hello = &peer->hello;
     return peer->heard && hello->cluster_id == a->own.cluster_id && hello->cluster_id != 0 &&
@@ -376,7 +376,7 @@ void raft_members_take(struct raft_actor *a, const struct raft_change_members *m
     add(a, &w);
 }
 
-void raft_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us)
+void duty_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us)
 {
     for (size_t i = 0; message->entries != NULL && i < message->entries->count; i++) {
         const struct entry *e = &message->entries->items[i];
@@ -403,7 +403,7 @@ void raft_members_forwarded(struct raft_actor *a, const struct raft_message *mes
     }
 }
 
-void raft_members_replied(struct raft_actor *a, const struct raft_message *message)
+void duty_members_replied(struct raft_actor *a, const struct raft_message *message)
 {
     for (size_t i = 0; message->entries != NULL && i < message->entries->count; i++) {
         const struct entry *e = &message->entries->items[i];
@@ -470,7 +470,7 @@ void raft_members_flush(struct raft_actor *a, uint64_t now_us)
     }
     if (now_us >= a->members.look_at_us) {
         a->members.look_at_us = now_us + raft_members_look_us(a);
-        raft_pilot_look(a, now_us);
+        duty_pilot_look(a, now_us);
         raft_placement_report(a);
         raft_status(a->core, &status);
         look_for_nodes(a, &status, now_us);

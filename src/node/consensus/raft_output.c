@@ -122,7 +122,8 @@ void raft_output_send(struct raft_actor *a, const struct raft_status *status, ui
 {
     struct raft_effects *out = &a->effects;
     if (raft_configuration(a->core)->feature_level != a->announced_feature_level && !a->bootstrap_pending) {
-        raft_actor_identity(a); /* before anything below is sent: an older node may just have taken a member's place */
+        duty_identity_announce(
+            a); /* before anything below is sent: an older node may just have taken a member's place */
     }
     if (out->has_persist) {
         send_persist(a, status);
@@ -135,7 +136,7 @@ void raft_output_send(struct raft_actor *a, const struct raft_status *status, ui
     }
     for (size_t i = 0; i < out->read_count; i++) {
         if (a->revisions.on) {
-            raft_sequencer_round(a, &out->reads[i]);
+            duty_sequencer_round(a, &out->reads[i]);
         } else {
             raft_reads_answer(a, &out->reads[i], 0);
         }

@@ -170,7 +170,7 @@ size_t raft_peers_up(struct raft_peers *p, const struct raft_peer_up *up)
     p->dirty = true;
     size_t at = up->peer_index;
     if (p->follows && at < p->slots.count) {
-        p->heard[at] = (struct bootstrap_peer){.heard = true, .hello = up->hello};
+        p->heard[at] = (struct heard_peer){.heard = true, .hello = up->hello};
         return at;
     }
     if (at >= p->slots.count || !p->slots.items[at].used) {

@@ -13,9 +13,9 @@
 #ifndef HOLDFAST_RAFT_PEERS_H
 #define HOLDFAST_RAFT_PEERS_H
 
-#include "bootstrap.h"
+#include "node/cluster/bootstrap.h"
 #include "node/node_actors.h"
-#include "peer_slots.h"
+#include "node/cluster/peer_slots.h"
 
 #define SEEDS_ELECTION_TIMEOUTS 2
 
@@ -23,7 +23,7 @@ struct raft_peers {
     const struct node_actors *to; /* borrowed */
     bool follows; /* another group than 0: only `heard` is used, by the places that group 0 has chosen */
     struct peer_slots slots;
-    struct bootstrap_peer heard[PEER_SLOTS_MAX];
+    struct heard_peer heard[PEER_SLOTS_MAX];
     bool running[PEER_SLOTS_MAX];
     bool discovery_wanted;
     bool has_seeds, dirty; /* there are seeds; something has changed since the last look */

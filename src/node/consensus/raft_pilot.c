@@ -166,7 +166,7 @@ static void leave_the_lead(struct raft_actor *a, const struct pilot_view *view, 
     }
 }
 
-void raft_pilot_look(struct raft_actor *a, uint64_t now_us)
+void duty_pilot_look(struct raft_actor *a, uint64_t now_us)
 {
     if (!a->pilot.leads) {
         return;

@@ -17,7 +17,7 @@ void raft_placement_take(struct raft_actor *a, const struct raft_placement *m)
 
 /* ---- reports ------------------------------------------------------------------------------------------- */
 
-void raft_placement_take_reports(struct raft_actor *a, struct group_reports *reports)
+void duty_reports_take(struct raft_actor *a, struct group_reports *reports)
 {
     if (a->reports != NULL ? memcmp(&a->reports->outages, &reports->outages, sizeof(reports->outages)) != 0
                            : reports->outages.count > 0) {
@@ -32,11 +32,11 @@ void raft_placement_take_reports(struct raft_actor *a, struct group_reports *rep
     MSG_FREE(a->reports);
     a->reports = reports;
     if (new_groups && a->space.free_bytes != 0) { /* a split may begin to copy before the next look at the disk */
-        raft_placement_take_space(a);
+        duty_reports_take_space(a);
     }
 }
 
-void raft_placement_take_space(struct raft_actor *a)
+void duty_reports_take_space(struct raft_actor *a)
 {
     if (is_data_group(a)) {
         return;
@@ -144,8 +144,8 @@ static bool loses_next_voter(const struct raft_actor *a, const struct group_repo
     return false;
 }
 
-enum err raft_placement_allows(const struct raft_actor *a, const struct pilot_view *view,
-                               const struct configuration *cluster)
+enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
+                            const struct configuration *cluster)
 {
     for (size_t i = 0; a->reports != NULL && i < a->reports->count; i++) {
         const struct group_report *report = &a->reports->reports[i];

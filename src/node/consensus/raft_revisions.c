@@ -14,7 +14,7 @@
  *   4. When the index is committed, the reads go to apply, which reads as of the revision.
  *
  * Only group 0 knows the users. So each answer of the sequencer also says up to which entry of group 0 they have changed
- * (raft_rights.c). A write or read that its node has checked with older rights is refused with ERR_RIGHTS_CHANGED.
+ * (duty_rights.c). A write or read that its node has checked with older rights is refused with ERR_RIGHTS_CHANGED.
  *
  * A taken group refuses writes (two_phase.h). If their nodes proposed them again, the next PREPARE could come first each time. So
  * after a PREPARE the leader keeps such commands in a *line*, and lets them follow the FINISH in their order. This is only for
@@ -27,9 +27,9 @@
 #include <string.h>
 
 /* A question that is not answered by then was lost, or had no leader to go to. It is repeated. */
-#define REVISION_RETRY_US   UINT64_C(20000)
-#define LINE_HEARTBEATS_MAX 5 /* that a command waits in the line; for a single outcome it waits one */
-#define HELD_READS_MAX      (MEMBERS_MAX * READ_POINTS_MAX)
+#define REVISION_RETRY_US      UINT64_C(20000)
+#define BLOCKED_HEARTBEATS_MAX 5 /* that a command waits in the line; for a single outcome it waits one */
+#define HELD_READS_MAX         (MEMBERS_MAX * READ_POINTS_MAX)
 
 static void turn_on(struct raft_actor *a, uint64_t now_us)
 {
@@ -53,10 +53,10 @@ void raft_revisions_free(struct raft_actor *a)
     for (size_t i = 0; i < r->write_count; i++) {
         entries_free(&r->writes[i].block);
     }
-    for (size_t i = 0; i < r->line.count; i++) {
-        entries_free(&r->line.items[r->line.first + i].block);
+    for (size_t i = 0; i < r->blocked.count; i++) {
+        entries_free(&r->blocked.items[r->blocked.first + i].block);
     }
-    mem_free(r->line.items);
+    mem_free(r->blocked.items);
     mem_free(r->writes);
     mem_free(r->reads);
     sequencer_free(&r->sequencer);
@@ -116,7 +116,7 @@ static uint32_t revisions_of(const struct entries *block)
 static void refuse_write(struct raft_actor *a, struct held_write *write, enum err error)
 {
     if (write->from != 0) {
-        raft_proposals_give_back(a, write->from, a->revisions.asker.term, &write->block, error);
+        raft_proposals_give_back(a, write->from, a->revisions.client.term, &write->block, error);
         return;
     }
     for (size_t i = 0; i < write->block->count; i++) {
@@ -130,7 +130,7 @@ static void refuse_write(struct raft_actor *a, struct held_write *write, enum er
 static void admit(struct raft_revisions *r, struct held_write write)
 {
     uint32_t count = revisions_of(write.block); /* 0: compactions, which need only the present revision */
-    write.ticket = count > 0 ? revision_client_write(&r->asker, count) : revision_client_read(&r->asker);
+    write.ticket = count > 0 ? revision_client_write(&r->client, count) : revision_client_read(&r->client);
     ARRAY_RESERVE(r->writes, r->write_capacity, r->write_count + 1);
     r->writes[r->write_count++] = write;
     r->write_bytes += write.block->bytes;
@@ -149,53 +149,53 @@ static bool waits_for_outcome(uint8_t op)
 }
 
 /* Admits the commands up to the next PREPARE, or all. */
-static void line_open(struct raft_actor *a, bool all)
+static void blocked_release(struct raft_actor *a, bool all)
 {
     struct raft_revisions *r = &a->revisions;
-    r->line.closed_until_us = 0;
-    while (r->line.count > 0 && r->line.closed_until_us == 0) {
-        const struct held_write write = r->line.items[r->line.first++];
-        r->line.count--;
-        r->line.bytes -= write.block->bytes;
+    r->blocked.until_us = 0;
+    while (r->blocked.count > 0 && r->blocked.until_us == 0) {
+        const struct held_write write = r->blocked.items[r->blocked.first++];
+        r->blocked.count--;
+        r->blocked.bytes -= write.block->bytes;
         if (!all && op_of(&write.block->items[0]) == COMMAND_PREPARE) {
-            r->line.closed_until_us = a->now_us + a->config.raft.heartbeat_ms * UINT64_C(1000);
+            r->blocked.until_us = a->now_us + a->config.raft.heartbeat_ms * UINT64_C(1000);
         }
         admit(r, write);
     }
 }
 
-static void line_limit(struct raft_actor *a)
+static void blocked_limit(struct raft_actor *a)
 {
     const struct raft_revisions *r = &a->revisions;
-    uint64_t waited_us = r->line.count > 0 ? a->now_us - r->line.items[r->line.first].since_us : 0;
-    if (a->now_us >= r->line.closed_until_us || r->line.bytes > a->config.raft.uncommitted_bytes_max / 2 ||
-        waited_us > a->config.raft.heartbeat_ms * UINT64_C(1000) * LINE_HEARTBEATS_MAX) {
-        line_open(a, true);
+    uint64_t waited_us = r->blocked.count > 0 ? a->now_us - r->blocked.items[r->blocked.first].since_us : 0;
+    if (a->now_us >= r->blocked.until_us || r->blocked.bytes > a->config.raft.uncommitted_bytes_max / 2 ||
+        waited_us > a->config.raft.heartbeat_ms * UINT64_C(1000) * BLOCKED_HEARTBEATS_MAX) {
+        blocked_release(a, true);
     }
 }
 
-static void line_take(struct raft_actor *a, struct entry e, uint64_t from)
+static void blocked_take(struct raft_actor *a, struct entry e, uint64_t from)
 {
     struct raft_revisions *r = &a->revisions;
     const struct held_write write = {.since_us = a->now_us, .block = entries_create(1, e.data.size), .from = from};
     e.index = 1;
     entries_add(write.block, &e);
-    line_limit(a);
+    blocked_limit(a);
     if (waits_for_outcome(op_of(&e))) {
-        QUEUE_RESERVE(r->line.items, r->line.first, r->line.count, r->line.capacity);
-        r->line.items[r->line.first + r->line.count++] = write;
-        r->line.bytes += write.block->bytes;
+        QUEUE_RESERVE(r->blocked.items, r->blocked.first, r->blocked.count, r->blocked.capacity);
+        r->blocked.items[r->blocked.first + r->blocked.count++] = write;
+        r->blocked.bytes += write.block->bytes;
     } else {
         admit(r, write);
     }
-    if (r->line.closed_until_us == 0 || op_of(&e) == COMMAND_FINISH) {
-        line_open(a, false);
+    if (r->blocked.until_us == 0 || op_of(&e) == COMMAND_FINISH) {
+        blocked_release(a, false);
     }
 }
 
-static bool meets_line(const struct raft_revisions *r, const struct entries *block)
+static bool may_be_blocked(const struct raft_revisions *r, const struct entries *block)
 {
-    bool meets = r->line.closed_until_us != 0;
+    bool meets = r->blocked.until_us != 0;
     for (size_t i = 0; i < block->count && !meets; i++) {
         meets = op_of(&block->items[i]) == COMMAND_PREPARE;
     }
@@ -206,19 +206,19 @@ static bool meets_line(const struct raft_revisions *r, const struct entries *blo
 static void lead(struct raft_actor *a, uint64_t term)
 {
     struct raft_revisions *r = &a->revisions;
-    if (term == r->asker.term) {
+    if (term == r->client.term) {
         return;
     }
-    line_open(a, true);
+    blocked_release(a, true);
     for (size_t i = 0; i < r->write_count; i++) {
         refuse_write(a, &r->writes[i], ERR_NOT_LEADER);
     }
     r->write_count = 0;
     r->write_bytes = 0;
     r->read_count = 0; /* their nodes ask the next leader */
-    revision_client_stop(&r->asker);
+    revision_client_stop(&r->client);
     if (term != 0) {
-        revision_client_lead(&r->asker, term, r->applied_revision);
+        revision_client_lead(&r->client, term, r->applied_revision);
     }
 }
 
@@ -245,15 +245,15 @@ enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint6
     raft_status(a->core, &status);
     r->wanted = true; /* the proposer has applied the first map, perhaps before this node */
     follow(a, &status);
-    if (r->asker.term == 0) {
+    if (r->client.term == 0) {
         return ERR_NOT_LEADER;
     }
     if (r->write_count > 0 && r->write_bytes + (*block)->bytes > a->config.raft.uncommitted_bytes_max) {
         return ERR_OVERLOAD;
     }
-    if (meets_line(r, *block)) {
+    if (may_be_blocked(r, *block)) {
         for (size_t i = 0; i < (*block)->count; i++) {
-            line_take(a, (*block)->items[i], from);
+            blocked_take(a, (*block)->items[i], from);
         }
         entries_free(block);
     } else {
@@ -318,13 +318,13 @@ static void hold_read(struct raft_actor *a, uint64_t from, uint64_t number)
     if (r->read_count < HELD_READS_MAX) {
         ARRAY_RESERVE(r->reads, r->read_capacity, r->read_count + 1);
         r->reads[r->read_count++] =
-            (struct held_read){.ticket = revision_client_read(&r->asker), .from = from, .number = number};
+            (struct held_read){.ticket = revision_client_read(&r->client), .from = from, .number = number};
     }
 }
 
 static void answer_read(struct raft_actor *a, const struct held_read *read, uint64_t index, int64_t revision)
 {
-    uint64_t term = a->revisions.asker.term;
+    uint64_t term = a->revisions.client.term;
     if (read->from == a->own.member_id) {
         read_points_answer(&a->revisions.points, term, read->number, index, revision);
         return;
@@ -365,7 +365,7 @@ static void send_question(struct raft_actor *a, struct sequence_question *questi
     question->group = a->to.group;
     question->asker = a->own.member_id;
     if (a->to.group == GROUP_DEFAULT) {
-        raft_sequencer_ask(a, question);
+        duty_sequencer_ask(a, question);
         return;
     }
     struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
@@ -383,11 +383,11 @@ static void ask_sequencer(struct raft_actor *a, const struct raft_status *status
 {
     struct raft_revisions *r = &a->revisions;
     struct sequence_question question;
-    if (r->asker.term == 0 || !status->term_committed) {
+    if (r->client.term == 0 || !status->term_committed) {
         return;
     }
     bool due = now_us >= r->asked_us + REVISION_RETRY_US;
-    if (revision_client_ask(&r->asker, &question) || (due && revision_client_repeat(&r->asker, &question))) {
+    if (revision_client_ask(&r->client, &question) || (due && revision_client_repeat(&r->client, &question))) {
         r->asked_us = now_us;
         send_question(a, &question);
     }
@@ -431,7 +431,7 @@ void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *a
     struct revision_grant grant;
     raft_status(a->core, &status);
     follow(a, &status);
-    if (!revision_client_answer(&r->asker, answer, &grant)) {
+    if (!revision_client_answer(&r->client, answer, &grant)) {
         return;
     }
     note_rights(r, rights_index);
@@ -448,7 +448,7 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
         return;
     }
     if (m->type == RAFT_SEQUENCE) {
-        raft_sequencer_received(a, m);
+        duty_sequencer_received(a, m);
         return;
     }
     if (m->type == RAFT_SEQUENCE_REPLY) {
@@ -464,7 +464,7 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
     }
     raft_status(a->core, &status);
     follow(a, &status);
-    if (m->term == a->revisions.asker.term) {
+    if (m->term == a->revisions.client.term) {
         hold_read(a, m->from, m->read_id);
     }
 }
@@ -481,11 +481,11 @@ void raft_revisions_flush(struct raft_actor *a, uint64_t now_us)
     }
     raft_status(a->core, &status);
     follow(a, &status);
-    line_limit(a);
+    blocked_limit(a);
     ask_leader(a, &status, now_us);
     ask_sequencer(a, &status, now_us);
     if (a->to.group == GROUP_DEFAULT) {
-        raft_sequencer_flush(a, &status, now_us);
+        duty_sequencer_flush(a, &status, now_us);
     }
 }
 
@@ -501,7 +501,7 @@ void raft_revisions_committed(struct raft_actor *a, const struct raft_status *st
 
 uint64_t raft_revisions_deadline_us(const struct raft_actor *a, uint64_t now_us)
 {
-    bool waits = a->revisions.on &&
-                 (a->revisions.asker.open || a->revisions.line.count > 0 || read_points_waits(&a->revisions.points));
+    bool waits = a->revisions.on && (a->revisions.client.open || a->revisions.blocked.count > 0 ||
+                                     read_points_waits(&a->revisions.points));
     return waits ? now_us + REVISION_RETRY_US : UINT64_MAX;
 }

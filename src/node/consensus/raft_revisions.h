@@ -5,7 +5,7 @@
  *
  *   raft_revisions.c   each group: its leader asks for revisions before it appends writes; a node asks the leader for the
  *                      index and the revision of its reads
- *   raft_sequencer.c   group 0: its leader gives out the revisions; the other nodes pass questions on to it
+ *   duty_sequencer.c   group 0: its leader gives out the revisions; the other nodes pass questions on to it
  *
  * A question travels from the raft actor of the group's leader to the raft actor of group 0 on the same node, which knows
  * the leader of group 0. The answer goes straight back.
@@ -36,7 +36,7 @@ struct held_read {
 struct raft_revisions {
     bool wanted; /* the cluster has got its first map: `on` follows at the next flush */
     bool on;     /* the cluster is partitioned */
-    struct revision_client asker;
+    struct revision_client client;
     uint64_t asked_us;         /* when the question under way was last sent */
     struct held_write *writes; /* in the order of their tickets */
     size_t write_count, write_capacity;
@@ -45,12 +45,12 @@ struct raft_revisions {
         struct held_write *items; /* one command each, without a ticket */
         size_t first, count, capacity;
         uint64_t bytes;
-        uint64_t closed_until_us; /* 0: commands pass */
-    } line;                       /* commands that wait for the outcome of a PREPARE */
+        uint64_t until_us; /* 0: commands pass */
+    } blocked;             /* commands that wait for the outcome of a PREPARE */
     struct held_read *reads;
     size_t read_count, read_capacity;
     struct read_points points;
-    uint64_t rights_index;    /* the greatest that the sequencer has told (raft_rights.c); 0: none */
+    uint64_t rights_index;    /* the greatest that the sequencer has told (duty_rights.c); 0: none */
     int64_t applied_revision; /* of this group's store */
     uint64_t start_index;     /* sequencer: it counts when this entry is applied */
     struct sequencer sequencer;

@@ -39,7 +39,7 @@ void raft_actor_send(struct raft_actor *a, struct raft_message *message)
 /* The peer actors and the listener announce the committed members, so that a member that is being removed hears of it
  * first. The feature level is that of the configuration in force: as soon as our log needs it, a node that does not
  * understand it must get nothing from us. */
-void raft_actor_identity(struct raft_actor *a)
+void duty_identity_announce(struct raft_actor *a)
 {
     if (is_data_group(a)) {
         return;
@@ -50,7 +50,7 @@ void raft_actor_identity(struct raft_actor *a)
     announced->feature_level = current->feature_level;
     a->announced_feature_level = announced->feature_level;
     raft_peers_identity(&a->peers, &a->own, announced);
-    raft_groups_identity(a);
+    duty_groups_identity(a);
     mem_free(announced);
 }
 

@@ -10,19 +10,19 @@
  *   raft_proposals.c  clients' commands: queued, appended, forwarded to the leader, or refused
  *   raft_reads.c      linearizable reads, and reads of bounded staleness
  *   raft_revisions.c  partitioned cluster: revisions for the writes and reads of this group
- *   raft_sequencer.c  partitioned cluster: group 0 gives out the revisions
- *   raft_bootstrap.c  first start: whether this node creates a cluster or joins one
+ *   duty_sequencer.c  partitioned cluster: group 0 gives out the revisions
+ *   duty_bootstrap.c  first start: whether this node creates a cluster or joins one
  *   raft_members.c    requests that change the members, and nodes that ask to become members
  *   raft_pilot.c      runs the autopilot, which decides which members vote
  *   raft_features.c   raises the feature level after an upgrade
  *   raft_snapshots.c  sends and receives snapshots
- *   raft_rights.c     whether the log has users and roles that the client actors do not know
- *   raft_port.c       whether clients may use this node
+ *   duty_rights.c     whether the log has users and roles that the client actors do not know
+ *   duty_port.c       whether clients may use this node
  *   raft_groups.c     group 0 decides who is a member, the other groups of the node follow
  *   raft_placement.c  the members of a group other than 0
- *   raft_map.c        proposes the first map of partitions
- *   raft_identity.c   a node whose files are older copies becomes a new member
- *   raft_majority.c   logs when the cluster has no leader for long
+ *   duty_map.c        proposes the first map of partitions
+ *   duty_identity.c   a node whose files are older copies becomes a new member
+ *   duty_majority.c   logs when the cluster has no leader for long
  *   raft_status.c     tells the rest of the node, and the log, what has changed
  *   raft_state.c      small functions that the other files share
  *
@@ -32,7 +32,7 @@
 #ifndef HOLDFAST_RAFT_STATE_H
 #define HOLDFAST_RAFT_STATE_H
 
-#include "bootstrap.h"
+#include "node/cluster/bootstrap.h"
 #include "node/group_links.h"
 #include "proposal_queue.h"
 #include "raft_actor.h"
@@ -50,16 +50,16 @@ struct read_batch {
     size_t count, capacity;
 };
 
-/* raft_majority.c */
-struct raft_majority {
+/* duty_majority.c */
+struct duty_majority {
     uint64_t since_us;              /* since when no leader is known; 0: there is one */
     uint64_t stuck_since_us;        /* ... although a majority is connected; 0: none is */
     bool lost_logged, stuck_logged; /* the line about it was logged */
     uint64_t look_at_us;            /* when the next line is due */
 };
 
-/* raft_rights.c; only in group 0 */
-struct raft_rights {
+/* duty_rights.c; only in group 0 */
+struct duty_rights {
     uint64_t index;         /* the rights index */
     uint64_t applied_index; /* as apply has said. The core takes a snapshot as applied before apply has it */
     uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: no longer */
@@ -85,8 +85,8 @@ struct raft_actor {
     uint64_t look_for_peers_us; /* when raft_peers_look is due */
     struct raft_members members;
     struct raft_pilot pilot;
-    struct raft_majority majority;
-    struct raft_rights rights;
+    struct duty_majority majority;
+    struct duty_rights rights;
     struct member_starts starts; /* the newest starts of other members that this node knows of */
     bool renewing;               /* this process is about to restart as another member */
     bool stopping;
@@ -176,7 +176,7 @@ void raft_actor_refuse(struct raft_actor *a, uint64_t request_id, enum err error
 /* Send a message to a member; takes what the message owns. */
 void raft_actor_send(struct raft_actor *a, struct raft_message *message);
 /* Give the peer actors and the listener the identity of this node and the members, which they announce to other nodes. */
-void raft_actor_identity(struct raft_actor *a);
+void duty_identity_announce(struct raft_actor *a);
 /* This node belongs to no cluster yet. */
 bool raft_actor_is_blank(const struct raft_actor *a);
 /* For log lines: "none" for id 0, "unknown" for a node that is no member. */
@@ -199,29 +199,29 @@ void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id);
 /* The core reported state_changed: log what is new and tell the client actors, the supervisor and the listener. */
 void raft_status_changed(struct raft_actor *a, const struct raft_status *status);
 
-/* ---- raft_identity.c ----------------------------------------------------------------------------------- */
+/* ---- duty_identity.c ----------------------------------------------------------------------------------- */
 
 /* Log it if this node is not among the members. */
-void raft_identity_log(const struct raft_actor *a, const struct configuration *members);
+void duty_identity_log(const struct raft_actor *a, const struct configuration *members);
 /* This node's files are older copies, so it may have forgotten votes and acknowledgements. Become another member and
  * restart. */
-void raft_identity_renew(struct raft_actor *a, const char *told_by);
+void raft_actor_renew(struct raft_actor *a, const char *told_by);
 /* Keep the start of another member, so that this node recognises older files of that member, even after its own
  * restart. */
-void raft_identity_remember(struct raft_actor *a, const struct peer_hello *hello);
+void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello);
 
 /* ---- raft_groups.c ------------------------------------------------------------------------------------- */
 
 /* This is the raft actor of another group than 0. */
 bool is_data_group(const struct raft_actor *a);
 /* Group 0: another group runs on this node now. Tell it the members and the connected nodes. */
-void raft_groups_add(struct raft_actor *a, const struct group_actors *actors);
+void duty_groups_add(struct raft_actor *a, const struct group_actors *actors);
 /* Group 0: the members have changed, or a connection was made or broke. */
-void raft_groups_identity(const struct raft_actor *a);
-void raft_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
-void raft_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
+void duty_groups_identity(const struct raft_actor *a);
+void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
+void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
 /* The other groups: these are the members of the cluster. */
-void raft_groups_follow(struct raft_actor *a, const struct peer_identity *m);
+void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m);
 
 /* ---- raft_placement.c ---------------------------------------------------------------------------------- */
 
@@ -229,51 +229,51 @@ void raft_placement_take(struct raft_actor *a, const struct raft_placement *m);
 /* The leader of another group than 0 changes its members and reports them, when it is time to look. */
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* RAFT_REPORTS; the message moves. */
-void raft_placement_take_reports(struct raft_actor *a, struct group_reports *reports);
+void duty_reports_take(struct raft_actor *a, struct group_reports *reports);
 /* a->space is new. */
-void raft_placement_take_space(struct raft_actor *a);
+void duty_reports_take_space(struct raft_actor *a);
 /* If this node leads one of several groups, tell all nodes about the replicas. */
 void raft_placement_report(const struct raft_actor *a);
 /* The leader has reported members without this node. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);
 /* Group 0: whether the other groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED;
  * ERR_CHANGE_PENDING: ask again. */
-MUST_USE enum err raft_placement_allows(const struct raft_actor *a, const struct pilot_view *view,
-                                        const struct configuration *cluster);
+MUST_USE enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
+                                     const struct configuration *cluster);
 
-/* ---- raft_map.c ---------------------------------------------------------------------------------------- */
+/* ---- duty_map.c ---------------------------------------------------------------------------------------- */
 
 /* Propose the first map of partitions if this node leads and there is none. Call it before
  * raft_proposals_flush_leader_only. */
-void raft_map_flush(struct raft_actor *a, uint64_t now_us);
+void duty_map_flush(struct raft_actor *a, uint64_t now_us);
 /* The map is moved. */
-void raft_map_take(struct raft_actor *a, struct partition_map *map);
+void duty_map_take(struct raft_actor *a, struct partition_map *map);
 
-/* ---- raft_majority.c ----------------------------------------------------------------------------------- */
+/* ---- duty_majority.c ----------------------------------------------------------------------------------- */
 
 /* Call it after the core's FLUSH. */
-void raft_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+void duty_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 
-/* ---- raft_rights.c ------------------------------------------------------------------------------------- */
+/* ---- duty_rights.c ------------------------------------------------------------------------------------- */
 
 /* Call it before the core gets the tail of the log. */
-void raft_rights_init(struct raft_actor *a, uint64_t now_us);
+void duty_rights_init(struct raft_actor *a, uint64_t now_us);
 /* Call it after the core's FLUSH, before its effects are carried out. True: rights.in_doubt has changed. */
-bool raft_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* The rights index for an answer of the sequencer. 0: a member may be too old to read it. */
-uint64_t raft_rights_told(const struct raft_actor *a);
+uint64_t duty_rights_told(const struct raft_actor *a);
 
-/* ---- raft_port.c --------------------------------------------------------------------------------------- */
+/* ---- duty_port.c --------------------------------------------------------------------------------------- */
 
 /* Decide what the client port accepts. True: it has changed. */
-bool raft_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 
-/* ---- raft_bootstrap.c ----------------------------------------------------------------------------------- */
+/* ---- duty_bootstrap.c ----------------------------------------------------------------------------------- */
 
 /* How long a node that starts first waits for a call from an existing cluster. */
-uint64_t raft_bootstrap_quiet_us(const struct raft_actor *a);
+uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a);
 /* If this node belongs to no cluster, create one or join one when the answers of the other nodes allow it. */
-void raft_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
+void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
 
 /* ---- raft_members.c ------------------------------------------------------------------------------------ */
 
@@ -281,8 +281,8 @@ void raft_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
 
 void raft_members_take(struct raft_actor *a, const struct raft_change_members *m);
 /* RAFT_MEMBERS and its reply; borrowed. */
-void raft_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us);
-void raft_members_replied(struct raft_actor *a, const struct raft_message *message);
+void duty_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us);
+void duty_members_replied(struct raft_actor *a, const struct raft_message *message);
 /* Call it before the core's FLUSH. */
 void raft_members_flush(struct raft_actor *a, uint64_t now_us);
 uint64_t raft_members_look_us(const struct raft_actor *a);
@@ -296,7 +296,7 @@ void raft_pilot_observe(struct raft_actor *a, uint64_t now_us, struct pilot_view
 /* Note whether this node leads and when the members changed. */
 void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* Ask the autopilot and carry out its decision. Does nothing unless this node leads. */
-void raft_pilot_look(struct raft_actor *a, uint64_t now_us);
+void duty_pilot_look(struct raft_actor *a, uint64_t now_us);
 /* Leader: no change of the members is under way, so another one may begin. */
 bool raft_pilot_settled(const struct raft_actor *a, const struct raft_status *status);
 void raft_pilot_report(const struct raft_actor *a, uint64_t now_us, struct cluster_report *out);
@@ -370,7 +370,7 @@ bool raft_revisions_wanted(const struct entries *block);
 MUST_USE enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint64_t from);
 /* A message of another node, or of another group on this node. */
 void raft_revisions_received(struct raft_actor *a, const struct raft_message *m, uint64_t now_us);
-/* The sequencer answered. rights_index: raft_rights_told. */
+/* The sequencer answered. rights_index: duty_rights_told. */
 void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t rights_index,
                            uint64_t now_us);
 /* Call it before the core's FLUSH, after proposals and reads. */
@@ -380,16 +380,16 @@ void raft_revisions_committed(struct raft_actor *a, const struct raft_status *st
 /* When a question is due again; UINT64_MAX: none is under way. */
 uint64_t raft_revisions_deadline_us(const struct raft_actor *a, uint64_t now_us);
 
-/* ---- raft_sequencer.c ---------------------------------------------------------------------------------- */
+/* ---- duty_sequencer.c ---------------------------------------------------------------------------------- */
 
 /* A question of group 0 itself. */
-void raft_sequencer_ask(struct raft_actor *a, const struct sequence_question *question);
-void raft_sequencer_received(struct raft_actor *a, const struct raft_message *m);
-void raft_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *facts);
-void raft_sequencer_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question);
+void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m);
+void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *facts);
+void duty_sequencer_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* A round of ReadIndex is over. */
-void raft_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer);
+void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer);
 /* The sequencer has answers that the next flush sends. */
-bool raft_sequencer_can_answer(const struct raft_actor *a);
+bool duty_sequencer_can_answer(const struct raft_actor *a);
 
 #endif

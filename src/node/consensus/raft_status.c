@@ -124,7 +124,7 @@ void raft_status_changed(struct raft_actor *a, const struct raft_status *status)
 {
     log_changes(a, status);
     if (status->older_files) {
-        raft_identity_renew(a, raft_actor_member_name(a, status->leader));
+        raft_actor_renew(a, raft_actor_member_name(a, status->leader));
     }
     if (status->leader != 0 && status->leader != a->seen.leader) {
         a->leader_changes++;
@@ -136,10 +136,10 @@ void raft_status_changed(struct raft_actor *a, const struct raft_status *status)
         const struct configuration *configuration = raft_configuration(a->core);
         a->own.empty = a->own.empty && configuration->count == 0;
         if (!is_data_group(a)) {
-            raft_identity_log(a, configuration);
+            duty_identity_log(a, configuration);
         }
         if (!a->bootstrap_pending) {
-            raft_actor_identity(a);
+            duty_identity_announce(a);
         }
     }
     if (!is_data_group(a)) {

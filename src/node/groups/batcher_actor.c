@@ -19,7 +19,7 @@
 #define SILENT_TICKS 4
 #define TICK_MIN_US  UINT64_C(1000000)
 
-enum line_kind { LINE_MESSAGE = 1, LINE_REPORT = 2, LINE_ROOM = 3 };
+enum item_kind { ITEM_MESSAGE = 1, ITEM_REPORT = 2, ITEM_ROOM = 3 };
 
 struct destination {
     uint64_t member_id; /* 0: not connected */
@@ -62,7 +62,7 @@ static void send_batch(struct batcher *a, size_t at)
     ACTOR_SEND(a->links->peers[at], m);
 }
 
-static void add_line(struct batcher *a, size_t at, enum line_kind kind, uint32_t group)
+static void add_item(struct batcher *a, size_t at, enum item_kind kind, uint32_t group)
 {
     struct buffer *batch = &a->destinations[at].batch;
     buffer_u8(batch, (uint8_t)kind);
@@ -73,11 +73,11 @@ static void add_line(struct batcher *a, size_t at, enum line_kind kind, uint32_t
     }
 }
 
-static void add_line_for_all(struct batcher *a, enum line_kind kind, uint32_t group)
+static void add_item_for_all(struct batcher *a, enum item_kind kind, uint32_t group)
 {
     for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
         if (a->destinations[i].member_id != 0) {
-            add_line(a, i, kind, group);
+            add_item(a, i, kind, group);
         }
     }
 }
@@ -88,7 +88,7 @@ static void take_send(struct batcher *a, const struct peer_send *m)
         if (a->destinations[i].member_id == m->message.to) {
             a->body.size = 0;
             raft_message_encode(&m->message, &a->body);
-            add_line(a, i, LINE_MESSAGE, m->group);
+            add_item(a, i, ITEM_MESSAGE, m->group);
             return;
         }
     }
@@ -225,14 +225,14 @@ static void take_own_report(struct batcher *a, const struct group_reported *m)
         buffer_u8(&a->body, r->flags[i]);
     }
     buffer_u32(&a->body, m->decider);
-    add_line_for_all(a, LINE_REPORT, r->group);
+    add_item_for_all(a, ITEM_REPORT, r->group);
 }
 
 static void take_own_room(struct batcher *a, const struct raft_space *m)
 {
     a->body.size = 0;
     buffer_u64(&a->body, m->facts.room_bytes);
-    add_line_for_all(a, LINE_ROOM, GROUP_DEFAULT);
+    add_item_for_all(a, ITEM_ROOM, GROUP_DEFAULT);
 }
 
 static void spread(const struct batcher *a, uint64_t now_us)
@@ -308,11 +308,11 @@ static void take_batch(struct batcher *a, const struct raft_message *m)
         uint8_t kind = reader_u8(&in);
         uint32_t group = reader_u32(&in);
         struct view body = reader_view(&in);
-        if (!in.failed && kind == LINE_MESSAGE) {
+        if (!in.failed && kind == ITEM_MESSAGE) {
             read_message(a, m->from, group, body);
-        } else if (!in.failed && kind == LINE_REPORT) {
+        } else if (!in.failed && kind == ITEM_REPORT) {
             read_report(a, m->from, group, body);
-        } else if (!in.failed && kind == LINE_ROOM) {
+        } else if (!in.failed && kind == ITEM_ROOM) {
             read_room(a, m->from, body);
         }
     }

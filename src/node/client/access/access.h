@@ -24,7 +24,7 @@
  *     watcher or renewal of a stream, and while a member runs holdfast 0.2.
  *  5. Changes of members have no such order either. For them the node always catches up first.
  *  6. A call that works without a leader may be allowed by an old copy. But the node catches up once after its start if it
- *     knows a leader. And it waits for a leader while its rights are in doubt (consensus/raft_rights.c).
+ *     knows a leader. And it waits for a leader while its rights are in doubt (cluster/duty_rights.c).
  */
 #ifndef HOLDFAST_CLIENT_ACCESS_H
 #define HOLDFAST_CLIENT_ACCESS_H

@@ -11,8 +11,8 @@
 #define HOLDFAST_TESTS_RAFT_HARNESS_H
 
 #include "../harness_actor.h"
-#include "node/consensus/bootstrap.h"
-#include "node/consensus/member_change.h"
+#include "node/cluster/bootstrap.h"
+#include "node/cluster/member_change.h"
 #include "node/consensus/raft_state.h"
 
 #define HARNESS_MS         UINT64_C(1000)

@@ -4,7 +4,7 @@
  * elected again. Ticks count however busy the actor was. A leader stamps what it appends, and proposals for the leader
  * go to no other node. Traps 51, 52, 53. */
 #include "../harness_runner.h"
-#include "node/consensus/bootstrap.h"
+#include "node/cluster/bootstrap.h"
 #include "node/node.h"
 
 #define SECOND_US UINT64_C(1000000)

@@ -21,7 +21,7 @@
 #include "node/message.h"
 
 /* The last handshake of a listed member. Indexes are those of the peers. */
-struct bootstrap_peer {
+struct heard_peer {
     bool heard;
     struct peer_hello hello;
 };
@@ -49,11 +49,11 @@ struct bootstrap_decision {
  * quiet  no node has called for long enough; matters only if this node is listed alone
  */
 struct bootstrap_decision bootstrap_decide(const struct config *config, const struct peer_hello *own,
-                                           const struct bootstrap_peer *peers, size_t peer_count, bool quiet);
+                                           const struct heard_peer *peers, size_t peer_count, bool quiet);
 
 /* The first configuration: all listed members vote, with the ids that they announced. With `bootstrap = true`: this
  * node alone. Call it only after BOOTSTRAP_FOUND. */
-void bootstrap_configuration(const struct config *config, const struct peer_hello *own,
-                             const struct bootstrap_peer *peers, uint64_t cluster_id, struct configuration *out);
+void bootstrap_configuration(const struct config *config, const struct peer_hello *own, const struct heard_peer *peers,
+                             uint64_t cluster_id, struct configuration *out);
 
 #endif

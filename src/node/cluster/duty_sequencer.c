@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_sequencer.c: group 0 of a partitioned cluster. If this node leads it, it is the sequencer, which gives out the
+ * duty_sequencer.c: group 0 of a partitioned cluster. If this node leads it, it is the sequencer, which gives out the
  * revisions of all groups. Otherwise it passes the questions of its groups' leaders on to the sequencer.
  *
  * A question that another voter passes on says which term of group 0 that voter is in. If the sequencer and this voter
  * are a quorum, as among three voters, no other node can have become the sequencer before the question was sent. All
  * other questions wait for a round of ReadIndex.
  */
-#include "raft_state.h"
+#include "node/consensus/raft_state.h"
 
 #include <stdlib.h>
 
@@ -23,12 +23,12 @@ static void pass_on(struct raft_actor *a, const struct raft_message *m, const st
     raft_actor_send(a, &question);
 }
 
-void raft_sequencer_ask(struct raft_actor *a, const struct sequence_question *question)
+void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question)
 {
     sequencer_ask(&a->revisions.sequencer, question, false);
 }
 
-void raft_sequencer_received(struct raft_actor *a, const struct raft_message *m)
+void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
 {
     struct raft_status status;
     raft_status(a->core, &status);
@@ -56,44 +56,44 @@ static int compare_group(const void *group, const void *leader)
     return (a > b) - (a < b);
 }
 
-static bool is_unlisted(const struct raft_sequencer_state *facts, uint32_t group)
+static bool is_unlisted(const struct raft_sequencer_state *state, uint32_t group)
 {
     return group != GROUP_DEFAULT &&
-           (facts->leader_count == 0 ||
-            bsearch(&group, facts->leaders, facts->leader_count, sizeof(facts->leaders[0]), compare_group) == NULL);
+           (state->leader_count == 0 ||
+            bsearch(&group, state->leaders, state->leader_count, sizeof(state->leaders[0]), compare_group) == NULL);
 }
 
 /* A registered group has ended when the store no longer lists it. Then late questions of groups that ended earlier go, too. A new group
  * repeats its question. */
-static void forget_ended(struct sequencer *s, const struct raft_sequencer_state *facts)
+static void forget_ended(struct sequencer *s, const struct raft_sequencer_state *state)
 {
     bool ended = false;
     for (size_t i = 0; i < s->group_count; i++) {
-        ended = ended || (s->groups[i].term != 0 && is_unlisted(facts, s->groups[i].group));
+        ended = ended || (s->groups[i].term != 0 && is_unlisted(state, s->groups[i].group));
     }
     for (size_t i = s->group_count; ended && i-- > 0;) {
-        if (is_unlisted(facts, s->groups[i].group)) {
+        if (is_unlisted(state, s->groups[i].group)) {
             sequencer_forget(s, s->groups[i].group);
         }
     }
 }
 
-void raft_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *facts)
+void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *state)
 {
     struct sequencer *s = &a->revisions.sequencer;
-    sequencer_apply_bound(s, facts->bound);
-    forget_ended(s, facts);
-    for (size_t i = 0; i < facts->leader_count; i++) {
-        sequencer_apply_leader(s, facts->leaders[i].group, facts->leaders[i].term);
+    sequencer_apply_bound(s, state->bound);
+    forget_ended(s, state);
+    for (size_t i = 0; i < state->leader_count; i++) {
+        sequencer_apply_leader(s, state->leaders[i].group, state->leaders[i].term);
     }
 }
 
-void raft_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer)
+void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer)
 {
     sequencer_round_ends(&a->revisions.sequencer, answer->batch, answer->error == OK);
 }
 
-bool raft_sequencer_can_answer(const struct raft_actor *a)
+bool duty_sequencer_can_answer(const struct raft_actor *a)
 {
     return sequencer_can_answer(&a->revisions.sequencer);
 }
@@ -134,7 +134,7 @@ static void append_entries(struct raft_actor *a, uint64_t now_us)
 static void send_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t now_us)
 {
     if (answer->group == GROUP_DEFAULT) {
-        raft_revisions_answer(a, answer, raft_rights_told(a), now_us);
+        raft_revisions_answer(a, answer, duty_rights_told(a), now_us);
         return;
     }
     struct raft_message reply = {.type = RAFT_SEQUENCE_REPLY,
@@ -145,7 +145,7 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
                                  .group = answer->group,
                                  .group_term = answer->term,
                                  .revision = (uint64_t)answer->revision,
-                                 .rights_index = raft_rights_told(a)};
+                                 .rights_index = duty_rights_told(a)};
     if (answer->asker != a->own.member_id) {
         raft_peers_send_to(&a->peers, answer->group, &reply);
         return;
@@ -159,7 +159,7 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
     }
 }
 
-void raft_sequencer_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+void duty_sequencer_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     struct sequencer *s = &a->revisions.sequencer;
     struct sequence_answer answer;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_rights.c: what the log of group 0 says about users and roles that the client actors may not know yet.
+ * duty_rights.c: what the log of group 0 says about users and roles that the client actors may not know yet.
  *
  * The *rights index* is the index of the last entry that may change users or roles, or a later one. It has two uses:
  *  - The sequencer tells it with each revision. A group refuses a request whose node has checked it with older rights
@@ -10,7 +10,7 @@
  *
  * The rights are also in doubt while the log may have lost entries, and just after the start while a leader is likely to call.
  */
-#include "raft_state.h"
+#include "node/consensus/raft_state.h"
 
 #include "auth.h"
 
@@ -25,18 +25,18 @@ static bool changes_rights(const struct entry *e)
            auth_change_decode(command.second, &change) == OK && change.kind != AUTH_SIGNER;
 }
 
-static void note_entries(struct raft_rights *r, const struct entries *entries)
+static void note_entries(struct duty_rights *r, const struct entries *entries)
 {
     for (size_t i = 0; entries != NULL && i < entries->count; i++) {
         r->index = changes_rights(&entries->items[i]) ? entries->items[i].index : r->index;
     }
 }
 
-void raft_rights_init(struct raft_actor *a, uint64_t now_us)
+void duty_rights_init(struct raft_actor *a, uint64_t now_us)
 {
     const struct entries *tail = a->boot.tail;
     uint64_t read_index = tail != NULL && tail->count > 0 ? tail->items[tail->count - 1].index : a->boot.applied_index;
-    a->rights = (struct raft_rights){.index = a->boot.applied_index,
+    a->rights = (struct duty_rights){.index = a->boot.applied_index,
                                      .applied_index = a->boot.applied_index,
                                      .leader_due_us = now_us + LEADER_DUE_TIMEOUTS * UINT64_C(1000) *
                                                                    a->config.raft.election_timeout_ms};
@@ -44,9 +44,9 @@ void raft_rights_init(struct raft_actor *a, uint64_t now_us)
     a->rights.index = read_index < a->boot.last_log_index ? a->boot.last_log_index : a->rights.index;
 }
 
-bool raft_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
-    struct raft_rights *r = &a->rights;
+    struct duty_rights *r = &a->rights;
     const struct raft_persist *persist = &a->effects.persist;
     bool before = r->in_doubt;
     if (is_data_group(a)) {
@@ -67,7 +67,7 @@ bool raft_rights_flush(struct raft_actor *a, const struct raft_status *status, u
     return r->in_doubt != before;
 }
 
-uint64_t raft_rights_told(const struct raft_actor *a)
+uint64_t duty_rights_told(const struct raft_actor *a)
 {
     if (raft_settled_configuration(a->core)->feature_level < FEATURE_LEVEL_0_3) {
         return 0;

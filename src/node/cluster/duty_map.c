@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_map.c: the first map of partitions (partition.h). The configuration file says which partitions a new cluster has.
+ * duty_map.c: the first map of partitions (partition.h). The configuration file says which partitions a new cluster has.
  * The first leader of group 0 proposes them as the first command of the log:
  *
  *   1. All nodes that found the cluster have the list of partitions. None of them serves clients until it has applied a
@@ -12,7 +12,7 @@
  * A cluster that was created without partitions, or from a backup, gets no map this way. A node sees that when the store has
  * keys, or when a leader with another configuration proposes no map. Then it ignores its list and serves.
  */
-#include "raft_state.h"
+#include "node/consensus/raft_state.h"
 
 #define PROPOSE_AGAIN_US UINT64_C(1000000) /* the proposal may have been refused or lost */
 
@@ -65,7 +65,7 @@ static bool waits_in_vain(struct raft_actor *a, const struct raft_status *status
     return now_us - a->map_missed_us >= PROPOSE_AGAIN_US && status->last_applied >= status->commit_index;
 }
 
-void raft_map_flush(struct raft_actor *a, uint64_t now_us)
+void duty_map_flush(struct raft_actor *a, uint64_t now_us)
 {
     if (!a->map_waits || (a->map_proposed_us != 0 && now_us - a->map_proposed_us < PROPOSE_AGAIN_US)) {
         return;
@@ -87,7 +87,7 @@ void raft_map_flush(struct raft_actor *a, uint64_t now_us)
     a->map_proposed_us = now_us;
 }
 
-void raft_map_take(struct raft_actor *a, struct partition_map *map)
+void duty_map_take(struct raft_actor *a, struct partition_map *map)
 {
     partition_map_free(&a->map);
     a->map = *map;

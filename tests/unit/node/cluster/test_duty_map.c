@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_raft_map.c: the first leader of a new cluster with partitions proposes their map, with the voters of the new
+/* test_duty_map.c: the first leader of a new cluster with partitions proposes their map, with the voters of the new
  * groups. Clients may use a node only when it knows the map. */
-#include "raft_harness.h"
+#include "../consensus/raft_harness.h"
 
 static struct partition_map partitions;
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_raft_members.c: requests that change the members. A leader carries out one at a time, and answers when the
+/* test_duty_members.c: requests that change the members. A leader carries out one at a time, and answers when the
  * change is committed, not before (trap 39). A follower forwards requests, repeats unanswered ones, and reports an
  * outcome only when it is certain (trap 51). Nodes that call become members or are refused (traps 7, 42). The client
  * that asks for a transfer learns whether it worked (trap 50). With a real core. */
-#include "raft_harness.h"
+#include "../consensus/raft_harness.h"
 
 /* ---- requests ----------------------------------------------------------------------------------------------- */
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_raft_pilot.c: how the leader sees the members, and what its autopilot does over time, with a real core. Standbys
+/* test_duty_pilot.c: how the leader sees the members, and what its autopilot does over time, with a real core. Standbys
  * become voters after they were heard for a while. A silent voter is replaced in one joint step and never just removed
  * (traps 40, 43). There is one change at a time (trap 39). A new leader starts from its own observations.
  * tests/unit/pilot tests the rules one by one. */
-#include "raft_harness.h"
+#include "../consensus/raft_harness.h"
 
 #define SETTLE (2 * HARNESS_ELECTION)
 #define STABLE (5 * HARNESS_ELECTION)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_raft_port.c: when clients may use a node: while it is a member. After a start it must first have heard from the
+/* test_duty_port.c: when clients may use a node: while it is a member. After a start it must first have heard from the
  * cluster, because it may have been removed while it was off. */
-#include "raft_harness.h"
+#include "../consensus/raft_harness.h"
 
 static void start(struct raft_harness *h, size_t members)
 {

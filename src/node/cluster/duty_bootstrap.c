@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raft_bootstrap.c: carries out what bootstrap.h decides at the first start of a node: it creates a cluster, joins one,
+/* duty_bootstrap.c: carries out what bootstrap.h decides at the first start of a node: it creates a cluster, joins one,
  * or logs what it waits for. */
 #include "node/peer/peer_actor.h"
-#include "raft_state.h"
+#include "node/consensus/raft_state.h"
 
 #include <string.h>
 
@@ -94,13 +94,13 @@ static void found_cluster(struct raft_actor *a, uint64_t now_us)
  */
 #define QUIET_DIAL_TIMEOUTS 2
 
-uint64_t raft_bootstrap_quiet_us(const struct raft_actor *a)
+uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a)
 {
     uint64_t timeout_ms = a->config.raft.election_timeout_ms;
     return peer_stall_us(timeout_ms) + QUIET_DIAL_TIMEOUTS * 1000 * timeout_ms;
 }
 
-void raft_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
+void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
 {
     bool quiet = now_us >= a->quiet_at_us;
     if (!raft_actor_is_blank(a) || (!a->bootstrap_dirty && quiet == a->quiet_seen)) {
@@ -121,7 +121,7 @@ void raft_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
         a->own.cluster_id = decision.cluster_id;
         log_event(LOG_NOTICE, "joining the cluster", "cluster_id=%016" PRIx64 " told_by=%s", decision.cluster_id,
                   raft_peers_name(&a->peers, decision.peer_index));
-        raft_actor_identity(a);
+        duty_identity_announce(a);
         break;
     }
     case BOOTSTRAP_WAIT:

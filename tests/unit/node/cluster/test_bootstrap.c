@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_bootstrap.c: when a node creates a cluster, joins one, or waits. Trap 45: one config file must never lead to two
  * clusters. */
-#include "node/consensus/bootstrap.h"
+#include "node/cluster/bootstrap.h"
 
 #include "suite.h"
 
@@ -29,7 +29,7 @@ static struct peer_hello hello_of(const struct config *config, size_t index, uin
 struct fixture {
     struct config config;
     struct peer_hello own;
-    struct bootstrap_peer peers[2];
+    struct heard_peer peers[2];
 };
 
 /* Node `own` of three. Both others are connected and empty. */
@@ -202,7 +202,7 @@ static void nobody_founds_beside_a_founder(void)
 static void a_lone_founder_listens_first(void)
 {
     struct config config;
-    struct bootstrap_peer strangers[2] = {{.heard = false}, {.heard = true}};
+    struct heard_peer strangers[2] = {{.heard = false}, {.heard = true}};
     list_three(&config, 0);
     config.member_count = 1;
     config.bootstrap = true;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_majority.c: logs when the cluster has had no leader for longer than an election takes, and when it has one
+ * duty_majority.c: logs when the cluster has had no leader for longer than an election takes, and when it has one
  * again. Each line appears once and names the missing voters. Every node logs what it sees itself.
  *
  * If a majority is connected and there is still no leader, too many voters have lost files. They may not vote until a
  * leader gives them back what they lack. Only the operator can decide what to do, so the line names the command.
  */
-#include "raft_state.h"
+#include "node/consensus/raft_state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -80,9 +80,9 @@ static void log_stuck(struct raft_actor *a)
         "each, then 'holdfastctl recover --force -f CONFIG' on the one whose log ends last\"");
 }
 
-void raft_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+void duty_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
-    struct raft_majority *m = &a->majority;
+    struct duty_majority *m = &a->majority;
     if (is_data_group(a)) {
         return; /* group 0 logs the line for the node */
     }
@@ -93,7 +93,7 @@ void raft_majority_flush(struct raft_actor *a, const struct raft_status *status,
         if ((m->lost_logged || m->stuck_logged) && status->leader != 0) {
             log_event(LOG_NOTICE, "majority is back", "after_ms=%" PRIu64, (now_us - m->since_us) / 1000);
         }
-        *m = (struct raft_majority){.look_at_us = UINT64_MAX};
+        *m = (struct duty_majority){.look_at_us = UINT64_MAX};
         return;
     }
     m->since_us = m->since_us == 0 ? now_us : m->since_us;

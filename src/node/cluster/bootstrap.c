@@ -11,7 +11,7 @@
 #include <string.h>
 
 struct bootstrap_decision bootstrap_decide(const struct config *config, const struct peer_hello *own,
-                                           const struct bootstrap_peer *peers, size_t peer_count, bool quiet)
+                                           const struct heard_peer *peers, size_t peer_count, bool quiet)
 {
     size_t listed_count = config->member_count - 1;
     ASSERT(peer_count >= listed_count);
@@ -78,7 +78,7 @@ struct bootstrap_decision bootstrap_decide(const struct config *config, const st
 
 /* The level that all members of a new cluster understand. There is no older version that they could go back to. */
 static unsigned founders_level(const struct config *config, const struct peer_hello *own,
-                               const struct bootstrap_peer *peers)
+                               const struct heard_peer *peers)
 {
     unsigned level = own->feature_level;
     for (size_t i = 0; !config->bootstrap && i < config->member_count - 1; i++) {
@@ -87,8 +87,8 @@ static unsigned founders_level(const struct config *config, const struct peer_he
     return level;
 }
 
-void bootstrap_configuration(const struct config *config, const struct peer_hello *own,
-                             const struct bootstrap_peer *peers, uint64_t cluster_id, struct configuration *out)
+void bootstrap_configuration(const struct config *config, const struct peer_hello *own, const struct heard_peer *peers,
+                             uint64_t cluster_id, struct configuration *out)
 {
     memset(out, 0, sizeof(*out));
     out->cluster_id = cluster_id;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_raft_majority.c: a cluster that loses its majority logs this once, with the missing voters, and once more when
+/* test_duty_majority.c: a cluster that loses its majority logs this once, with the missing voters, and once more when
  * there is a leader again. */
-#include "raft_harness.h"
+#include "../consensus/raft_harness.h"
 
 static size_t lost, back, stuck;
 static char missing[128];

@@ -4,7 +4,7 @@
  */
 #include "suite.h"
 
-#include "node/consensus/peer_slots.h"
+#include "node/cluster/peer_slots.h"
 
 static void config_make(struct config *c, size_t listed, size_t seeds)
 {

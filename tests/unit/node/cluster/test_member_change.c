@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_member_change.c: which members each request leads to, why requests are refused, and that a removed or emptied
  * voter never leaves a quorum that cannot work (traps 42, 43). */
-#include "node/consensus/member_change.h"
+#include "node/cluster/member_change.h"
 #include "feature.h"
 #include "suite.h"
 

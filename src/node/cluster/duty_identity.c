@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raft_identity.c: finds out whether the files of this node, or of another member, are older copies
+/* duty_identity.c: finds out whether the files of this node, or of another member, are older copies
  * (docs/decisions/0057-lost-and-older-files.md). Such a node may have forgotten votes, so it gets a new member id. This
  * node also keeps the newest start of every other member, to recognise their older files. */
-#include "raft_state.h"
+#include "node/consensus/raft_state.h"
 
 #include <stdio.h>
 
-void raft_identity_log(const struct raft_actor *a, const struct configuration *members)
+void duty_identity_log(const struct raft_actor *a, const struct configuration *members)
 {
     if (members->count == 0 || configuration_find(members, a->own.member_id) >= 0) {
         return;
@@ -23,7 +23,7 @@ void raft_identity_log(const struct raft_actor *a, const struct configuration *m
               a->own.member_id);
 }
 
-void raft_identity_renew(struct raft_actor *a, const char *told_by)
+void raft_actor_renew(struct raft_actor *a, const char *told_by)
 {
     if (a->renewing) {
         return;
@@ -40,7 +40,7 @@ static bool is_member(const struct raft_actor *a, uint64_t id)
     return configuration_find(raft_configuration(a->core), id) >= 0;
 }
 
-void raft_identity_remember(struct raft_actor *a, const struct peer_hello *hello)
+void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello)
 {
     struct member_start *place = NULL;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {

@@ -7,7 +7,7 @@
  *
  * The members of group 0 are told when they are committed. So a group never follows a change that is taken back.
  */
-#include "raft_state.h"
+#include "node/consensus/raft_state.h"
 
 bool is_data_group(const struct raft_actor *a)
 {
@@ -32,7 +32,7 @@ static void tell_members(const struct raft_actor *a, struct actor *to, uint32_t 
     ACTOR_SEND(to, m);
 }
 
-void raft_groups_add(struct raft_actor *a, const struct group_actors *actors)
+void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
 {
     ASSERT(!is_data_group(a));
     (void)group_links_add(&a->groups, actors);
@@ -53,7 +53,7 @@ void raft_groups_add(struct raft_actor *a, const struct group_actors *actors)
 }
 
 /* The first group of the table is group 0 itself. */
-void raft_groups_identity(const struct raft_actor *a)
+void duty_groups_identity(const struct raft_actor *a)
 {
     if (a->to.groups != NULL && a->groups.count > 1) {
         tell_members(a, a->to.groups, GROUPS_IDENTITY);
@@ -63,14 +63,14 @@ void raft_groups_identity(const struct raft_actor *a)
     }
 }
 
-void raft_groups_up(const struct raft_actor *a, const struct raft_peer_up *up)
+void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up)
 {
     for (size_t i = 1; i < a->groups.count; i++) {
         tell_up(a->groups.items[i].raft, up->peer_index, &up->hello);
     }
 }
 
-void raft_groups_down(const struct raft_actor *a, const struct raft_peer_down *down)
+void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down)
 {
     for (size_t i = 1; i < a->groups.count; i++) {
         struct raft_peer_down *m = MSG_NEW(struct raft_peer_down, RAFT_PEER_DOWN, NULL);
@@ -82,7 +82,7 @@ void raft_groups_down(const struct raft_actor *a, const struct raft_peer_down *d
 
 /* ---- the other groups ---------------------------------------------------------------------------------- */
 
-void raft_groups_follow(struct raft_actor *a, const struct peer_identity *m)
+void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m)
 {
     ASSERT(is_data_group(a));
     a->peers.configuration = m->configuration;

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_port.c: decides whether clients may use this node. Clients know several nodes. They try the next one if a
+ * duty_port.c: decides whether clients may use this node. Clients know several nodes. They try the next one if a
  * connection is refused or ends, but not if a node accepts their call and cannot carry it out. So the state of the
  * client port (enum client_port) depends on whether this node is a member of its cluster:
  *
  *   serves   while a configuration that the node knows includes it
  *   probes   before that. A node that joins waits until it has applied its own admission, and so the users of that time.
- *            In a cluster with partitions the node also waits until it knows their map (raft_map.c). After a
+ *            In a cluster with partitions the node also waits until it knows their map (duty_map.c). After a
  *            start it also waits until it has heard from the cluster, because it may have been removed while it was off.
  *            The first member that it calls tells it so. If no member answers within an election timeout, the node
  *            answers what it can without the others.
  *   closed   when the node knows that it was removed, from the log or because a member refuses to connect
  */
-#include "raft_state.h"
+#include "node/consensus/raft_state.h"
 
 static bool is_member(const struct raft_actor *a)
 {
@@ -26,7 +26,7 @@ static bool hears_cluster(const struct raft_actor *a, const struct raft_status *
     return status->leader != 0 || raft_configuration(a->core)->count == 1 || raft_peers_any(&a->peers);
 }
 
-bool raft_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     if (is_data_group(a)) {
         return false; /* group 0 decides it for the node */
