@@ -158,7 +158,7 @@ $(OUT)/tests/unit/cli/%: $(OUT)/tests/unit/cli/%.o $(TEST_LIB_O) $(CLI_TEST_O) $
 	$(link_test)
 
 # Tests of the raft actor's parts share raft_harness.c. It replaces src/actor, so it cannot be in tests/lib.
-$(patsubst %.c,$(OUT)/%,$(filter-out %/test_raft_actor.c,$(wildcard tests/unit/node/consensus/test_raft_*.c))): \
+$(patsubst %.c,$(OUT)/%,$(filter-out %/test_raft_actor.c,$(wildcard $(addprefix tests/unit/node/,consensus/test_raft_*.c cluster/test_duty_*.c)))): \
 		$(OUT)/tests/unit/node/consensus/raft_harness.o
 
 $(OUT)/tests/%: $(OUT)/tests/%.o $(TEST_LIB_O) $(LIBRARY_FILES)

@@ -84,6 +84,8 @@ struct partition_map {
 void partition_map_add(struct partition_map *m, const struct partition *p);
 /* Makes *to a copy. *to is overwritten, not freed. */
 void partition_map_copy(const struct partition_map *from, struct partition_map *to);
+/* Frees *to, moves *from there, and leaves *from without partitions. */
+void partition_map_move(struct partition_map *from, struct partition_map *to);
 /* Frees what the map owns and leaves a map without partitions. */
 void partition_map_free(struct partition_map *m);
 /* Whether the maps have the same version and the same partitions. */

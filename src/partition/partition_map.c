@@ -52,6 +52,13 @@ void partition_map_copy(const struct partition_map *from, struct partition_map *
     }
 }
 
+void partition_map_move(struct partition_map *from, struct partition_map *to)
+{
+    partition_map_free(to);
+    *to = *from;
+    *from = (struct partition_map){0};
+}
+
 void partition_map_free(struct partition_map *m)
 {
     for (size_t i = 0; i < m->count; i++) {

@@ -16,10 +16,11 @@ static void compare(const struct partition_map *listed, const struct partition_m
     }
 }
 
-static void tell(struct actor *to, uint32_t kind, const struct partition_map *map)
+/* Takes the map. */
+static void tell(struct actor *to, uint32_t kind, struct partition_map *map)
 {
     struct groups_map *told = MSG_NEW(struct groups_map, kind, release_groups_map);
-    partition_map_copy(map, &told->map);
+    partition_map_move(map, &told->map);
     ACTOR_SEND(to, told);
 }
 
@@ -33,10 +34,11 @@ static void tell_map(struct map_report *m, const struct kv *kv, const struct nod
     }
     m->version = map.version;
     if (links->groups != NULL) {
-        tell(links->groups, GROUPS_MAP, &map);
+        struct partition_map copy;
+        partition_map_copy(&map, &copy);
+        tell(links->groups, GROUPS_MAP, &copy);
     }
     tell(links->raft, RAFT_MAP, &map);
-    partition_map_free(&map);
 }
 
 void map_report_look(struct map_report *m, const struct kv *kv, const struct node_actors *links)

@@ -18,13 +18,7 @@
 #define HOLDFAST_BOOTSTRAP_H
 
 #include "config.h"
-#include "node/message.h"
-
-/* The last handshake of a listed member. Indexes are those of the peers. */
-struct heard_peer {
-    bool heard;
-    struct peer_hello hello;
-};
+#include "node/consensus/raft_peers.h"
 
 enum bootstrap_action {
     BOOTSTRAP_WAIT,         /* not all members have answered, or another node will create the cluster */

@@ -2,7 +2,7 @@
 /* duty_bootstrap.c: carries out what bootstrap.h decides at the first start of a node: it creates a cluster, joins one,
  * or logs what it waits for. */
 #include "node/peer/peer_actor.h"
-#include "node/consensus/raft_state.h"
+#include "duties_state.h"
 
 #include <string.h>
 
@@ -26,12 +26,12 @@ static void log_missing_members(const struct raft_actor *a, const struct bootstr
 
 static void log_waiting(struct raft_actor *a, const struct bootstrap_decision *decision)
 {
-    if (decision->action == a->bootstrap_logged && decision->peer_index == a->bootstrap_logged_peer) {
+    if (decision->action == a->duties->bootstrap_logged && decision->peer_index == a->duties->bootstrap_logged_peer) {
         return;
     }
-    a->bootstrap_logged = decision->action;
-    a->bootstrap_logged_peer = decision->peer_index;
-    const char *peer = raft_peers_name(&a->peers, decision->peer_index);
+    a->duties->bootstrap_logged = decision->action;
+    a->duties->bootstrap_logged_peer = decision->peer_index;
+    const char *peer = duty_peers_name(&a->duties->peers, decision->peer_index);
     switch (decision->action) {
     case BOOTSTRAP_LISTS_DIFFER:
         log_event(LOG_ERROR, "cannot create the cluster",
@@ -77,7 +77,7 @@ static void found_cluster(struct raft_actor *a, uint64_t now_us)
     a->own.empty = false;
     struct raft_event event = {.type = RAFT_EVENT_BOOTSTRAP, .now_us = now_us, .configuration = &configuration};
     raft_actor_step(a, &event);
-    a->bootstrap_pending = true;
+    a->duties->bootstrap_pending = true;
     log_event(LOG_NOTICE, "creating the cluster", "cluster=%s cluster_id=%016" PRIx64 " members=%zu", a->own.cluster,
               cluster_id, configuration.count);
 }
@@ -102,14 +102,13 @@ uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a)
 
 void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
 {
-    bool quiet = now_us >= a->quiet_at_us;
-    if (!raft_actor_is_blank(a) || (!a->bootstrap_dirty && quiet == a->quiet_seen)) {
+    bool quiet = now_us >= a->duties->quiet_at_us;
+    if (!raft_actor_is_blank(a) || (!a->duties->bootstrap_dirty && quiet == a->duties->quiet_seen)) {
         return;
     }
-    a->bootstrap_dirty = false;
-    a->quiet_seen = quiet;
-    struct bootstrap_decision decision =
-        bootstrap_decide(&a->config, &a->own, a->peers.heard, a->peers.slots.count, quiet);
+    a->duties->bootstrap_dirty = false;
+    a->duties->quiet_seen = quiet;
+    struct bootstrap_decision decision = bootstrap_decide(&a->config, &a->own, a->peers.heard, a->peers.count, quiet);
     switch (decision.action) {
     case BOOTSTRAP_FOUND:
         found_cluster(a, now_us);
@@ -120,7 +119,7 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
         ACTOR_SEND(a->to.log, id);
         a->own.cluster_id = decision.cluster_id;
         log_event(LOG_NOTICE, "joining the cluster", "cluster_id=%016" PRIx64 " told_by=%s", decision.cluster_id,
-                  raft_peers_name(&a->peers, decision.peer_index));
+                  duty_peers_name(&a->duties->peers, decision.peer_index));
         duty_identity_announce(a);
         break;
     }

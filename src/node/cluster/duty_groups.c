@@ -1,20 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_groups.c: how the raft actors of a node work together when it runs several groups.
+ * duty_groups.c: tells the data groups of this node and the batcher which nodes are connected, and who the members of the
+ * cluster are. raft_placement.c chooses the members of a data group among those.
  *
- * Only group 0 has peers, a first start, and requests that change members. Its raft actor tells the others and the batcher
- * which nodes are connected, and who the members of the cluster are. raft_placement.c chooses among those.
- *
- * The members of group 0 are told when they are committed. So a group never follows a change that is taken back.
+ * It tells only committed members. So a data group never follows a change that is taken back.
  */
-#include "node/consensus/raft_state.h"
-
-bool is_data_group(const struct raft_actor *a)
-{
-    return a->to.group != GROUP_DEFAULT;
-}
-
-/* ---- group 0 ------------------------------------------------------------------------------------------- */
+#include "duties_state.h"
 
 static void tell_up(struct actor *to, size_t peer, const struct peer_hello *hello)
 {
@@ -27,25 +18,24 @@ static void tell_up(struct actor *to, size_t peer, const struct peer_hello *hell
 static void tell_members(const struct raft_actor *a, struct actor *to, uint32_t kind)
 {
     struct peer_identity *m = MSG_NEW(struct peer_identity, kind, NULL);
-    m->own = a->peers.own;
+    m->own = a->duties->peers.own;
     m->configuration = a->peers.configuration;
     ACTOR_SEND(to, m);
 }
 
 void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
 {
-    ASSERT(!is_data_group(a));
-    (void)group_links_add(&a->groups, actors);
+    (void)group_links_add(&a->duties->groups, actors);
     if (actors->raft == NULL) {
         return;
     }
-    if (actors->group ==
-        GROUP_BATCHER) { /* the first map has come; the actors for partitions have heard nothing so far */
+    /* The batcher begins with the first map. The actors for partitions have heard nothing until then. */
+    if (actors->group == GROUP_BATCHER) {
         tell_members(a, a->to.groups, GROUPS_IDENTITY);
         a->effects.state_changed = true;
     }
     tell_members(a, actors->raft, RAFT_IDENTITY);
-    for (size_t i = 0; i < a->peers.slots.count; i++) {
+    for (size_t i = 0; i < a->peers.count; i++) {
         if (a->peers.heard[i].heard) {
             tell_up(actors->raft, i, &a->peers.heard[i].hello);
         }
@@ -55,36 +45,27 @@ void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
 /* The first group of the table is group 0 itself. */
 void duty_groups_identity(const struct raft_actor *a)
 {
-    if (a->to.groups != NULL && a->groups.count > 1) {
+    if (a->to.groups != NULL && a->duties->groups.count > 1) {
         tell_members(a, a->to.groups, GROUPS_IDENTITY);
     }
-    for (size_t i = 1; i < a->groups.count; i++) {
-        tell_members(a, a->groups.items[i].raft, RAFT_IDENTITY);
+    for (size_t i = 1; i < a->duties->groups.count; i++) {
+        tell_members(a, a->duties->groups.items[i].raft, RAFT_IDENTITY);
     }
 }
 
 void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up)
 {
-    for (size_t i = 1; i < a->groups.count; i++) {
-        tell_up(a->groups.items[i].raft, up->peer_index, &up->hello);
+    for (size_t i = 1; i < a->duties->groups.count; i++) {
+        tell_up(a->duties->groups.items[i].raft, up->peer_index, &up->hello);
     }
 }
 
 void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down)
 {
-    for (size_t i = 1; i < a->groups.count; i++) {
+    for (size_t i = 1; i < a->duties->groups.count; i++) {
         struct raft_peer_down *m = MSG_NEW(struct raft_peer_down, RAFT_PEER_DOWN, NULL);
         m->peer_index = down->peer_index;
         m->member_id = down->member_id;
-        ACTOR_SEND(a->groups.items[i].raft, m);
+        ACTOR_SEND(a->duties->groups.items[i].raft, m);
     }
-}
-
-/* ---- the other groups ---------------------------------------------------------------------------------- */
-
-void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m)
-{
-    ASSERT(is_data_group(a));
-    a->peers.configuration = m->configuration;
-    a->members.look_at_us = 0; /* now */
 }

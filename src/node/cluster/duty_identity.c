@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty_identity.c: finds out whether the files of this node, or of another member, are older copies
- * (docs/decisions/0057-lost-and-older-files.md). Such a node may have forgotten votes, so it gets a new member id. This
- * node also keeps the newest start of every other member, to recognise their older files. */
-#include "node/consensus/raft_state.h"
-
-#include <stdio.h>
+/* duty_identity.c: announces this node and the members to the other nodes. It also keeps the newest start of every other
+ * member, to recognise a member whose files are older copies (docs/decisions/0057-lost-and-older-files.md). */
+#include "duties_state.h"
 
 void duty_identity_log(const struct raft_actor *a, const struct configuration *members)
 {
@@ -23,18 +20,6 @@ void duty_identity_log(const struct raft_actor *a, const struct configuration *m
               a->own.member_id);
 }
 
-void raft_actor_renew(struct raft_actor *a, const char *told_by)
-{
-    if (a->renewing) {
-        return;
-    }
-    a->renewing = true;
-    struct log_renew *renew = MSG_NEW(struct log_renew, LOG_RENEW, NULL);
-    renew->seed = random_next(&a->random_state);
-    (void)snprintf(renew->told_by, sizeof(renew->told_by), "%s", told_by);
-    ACTOR_SEND(a->to.log, renew);
-}
-
 static bool is_member(const struct raft_actor *a, uint64_t id)
 {
     return configuration_find(raft_configuration(a->core), id) >= 0;
@@ -44,7 +29,7 @@ void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello
 {
     struct member_start *place = NULL;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        struct member_start *known = &a->starts.items[i];
+        struct member_start *known = &a->duties->starts.items[i];
         if (known->member_id == hello->member_id) {
             place = known;
             break;
@@ -59,6 +44,21 @@ void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello
     }
     *place = (struct member_start){hello->member_id, hello->boot_number, hello->boot_id};
     struct log_member_starts *starts = MSG_NEW(struct log_member_starts, LOG_MEMBER_STARTS, NULL);
-    starts->starts = a->starts;
+    starts->starts = a->duties->starts;
     ACTOR_SEND(a->to.log, starts);
+}
+
+/* The peer actors and the listener announce the committed members, so that a member that is being removed hears of it
+ * first. The feature level is that of the configuration in force: as soon as our log needs it, a node that does not
+ * understand it must get nothing from us. */
+void duty_identity_announce(struct raft_actor *a)
+{
+    const struct configuration *current = raft_configuration(a->core);
+    const struct configuration *settled = raft_settled_configuration(a->core);
+    struct configuration *announced = mem_dup(settled->count > 0 ? settled : current, sizeof(*announced));
+    announced->feature_level = current->feature_level;
+    a->duties->announced_feature_level = announced->feature_level;
+    duty_peers_identity(&a->duties->peers, &a->own, announced);
+    duty_groups_identity(a);
+    mem_free(announced);
 }

@@ -6,7 +6,7 @@
  * If a majority is connected and there is still no leader, too many voters have lost files. They may not vote until a
  * leader gives them back what they lack. Only the operator can decide what to do, so the line names the command.
  */
-#include "node/consensus/raft_state.h"
+#include "duties_state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +18,7 @@
 /* Compares names: a node that lost its files is connected under another id. */
 static bool is_there(const struct raft_actor *a, const struct member *m)
 {
-    size_t at = peer_slots_find(&a->peers.slots, m->name);
+    size_t at = peer_slots_find(&a->duties->peers.slots, m->name);
     return strcmp(m->name, a->own.name) == 0 || (at != SIZE_MAX && a->peers.heard[at].heard);
 }
 
@@ -33,9 +33,7 @@ static bool is_there_by_id(void *context, uint64_t id)
 /* The same under the id that the cluster knows: the node still has its files. */
 static bool is_itself(void *context, uint64_t id)
 {
-    const struct raft_actor *a = context;
-    size_t at = raft_peers_of_member(&a->peers, id);
-    return id == a->own.member_id || (at != SIZE_MAX && a->peers.heard[at].heard);
+    return raft_actor_hello(context, id) != NULL;
 }
 
 /* A majority is connected and cannot elect a leader. If this node is no member, it waits to be taken back and hears of no
@@ -64,7 +62,7 @@ static void log_lost(struct raft_actor *a, const struct configuration *c)
 {
     char missing[MISSING_TEXT_MAX];
     list_missing(a, c, missing);
-    a->majority.lost_logged = true;
+    a->duties->majority.lost_logged = true;
     log_event(LOG_WARNING, "majority lost",
               "missing=\"%s\" voters=%zu consequence=\"no writes and no linearizable reads until there is a leader\"",
               missing, configuration_voter_count(c));
@@ -72,7 +70,7 @@ static void log_lost(struct raft_actor *a, const struct configuration *c)
 
 static void log_stuck(struct raft_actor *a)
 {
-    a->majority.stuck_logged = true;
+    a->duties->majority.stuck_logged = true;
     log_event(
         LOG_ERROR, "no leader can be elected",
         "reason=\"a majority is connected, but too many voters lost files and may not vote\" next=\"start the nodes "
@@ -82,10 +80,7 @@ static void log_stuck(struct raft_actor *a)
 
 void duty_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
-    struct duty_majority *m = &a->majority;
-    if (is_data_group(a)) {
-        return; /* group 0 logs the line for the node */
-    }
+    struct duty_majority *m = &a->duties->majority;
     const struct configuration *c = raft_configuration(a->core);
     uint64_t timeout_us = (uint64_t)a->config.raft.election_timeout_ms * 1000;
     m->look_at_us = UINT64_MAX;

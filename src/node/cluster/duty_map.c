@@ -12,7 +12,7 @@
  * A cluster that was created without partitions, or from a backup, gets no map this way. A node sees that when the store has
  * keys, or when a leader with another configuration proposes no map. Then it ignores its list and serves.
  */
-#include "node/consensus/raft_state.h"
+#include "duties_state.h"
 
 #define PROPOSE_AGAIN_US UINT64_C(1000000) /* the proposal may have been refused or lost */
 
@@ -39,16 +39,16 @@ static void log_delay(struct raft_actor *a)
 {
     struct upgrade_report report;
     raft_features_report(a, &report);
-    if (!a->map_delay_logged) {
-        a->map_delay_logged = true;
+    if (!a->duties->map_delay_logged) {
+        a->duties->map_delay_logged = true;
         log_event(LOG_WARNING, "clients wait until all members know the partitions", "reason=\"%s\"", report.waits_for);
     }
 }
 
 static void ignore_list(struct raft_actor *a)
 {
-    a->map_waits = false;
-    a->list_ignored = true;
+    a->duties->map_waits = false;
+    a->duties->list_ignored = true;
     log_event(LOG_WARNING, "the cluster began without the partitions of the configuration file",
               "node=%s next=\"holdfastctl partition apply -f FILE creates those that are missing\"", a->own.name);
 }
@@ -56,18 +56,18 @@ static void ignore_list(struct raft_actor *a)
 /* This follower has applied the entries of a leader that may have no list, and a map had time to come. */
 static bool waits_in_vain(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
-    size_t peer = status->leader != 0 ? raft_peers_of_member(&a->peers, status->leader) : SIZE_MAX;
-    bool differs =
-        peer != SIZE_MAX && a->peers.heard[peer].heard && a->peers.heard[peer].hello.list_digest != a->own.list_digest;
-    if (!differs || status->last_applied == 0 || a->map_missed_us == 0) {
-        a->map_missed_us = now_us;
+    const struct peer_hello *leader = raft_peers_hello(&a->peers, status->leader);
+    bool differs = leader != NULL && leader->list_digest != a->own.list_digest;
+    if (!differs || status->last_applied == 0 || a->duties->map_missed_us == 0) {
+        a->duties->map_missed_us = now_us;
     }
-    return now_us - a->map_missed_us >= PROPOSE_AGAIN_US && status->last_applied >= status->commit_index;
+    return now_us - a->duties->map_missed_us >= PROPOSE_AGAIN_US && status->last_applied >= status->commit_index;
 }
 
 void duty_map_flush(struct raft_actor *a, uint64_t now_us)
 {
-    if (!a->map_waits || (a->map_proposed_us != 0 && now_us - a->map_proposed_us < PROPOSE_AGAIN_US)) {
+    if (!a->duties->map_waits ||
+        (a->duties->map_proposed_us != 0 && now_us - a->duties->map_proposed_us < PROPOSE_AGAIN_US)) {
         return;
     }
     struct raft_status status;
@@ -81,21 +81,19 @@ void duty_map_flush(struct raft_actor *a, uint64_t now_us)
     }
     if (raft_features_possible(a, FEATURE_LEVEL_PARTITIONS)) {
         propose(a);
-    } else if (a->map_proposed_us != 0) { /* at first, members may not be connected yet */
+    } else if (a->duties->map_proposed_us != 0) { /* at first, members may not be connected yet */
         log_delay(a);
     }
-    a->map_proposed_us = now_us;
+    a->duties->map_proposed_us = now_us;
 }
 
 void duty_map_take(struct raft_actor *a, struct partition_map *map)
 {
-    partition_map_free(&a->map);
-    a->map = *map;
-    *map = (struct partition_map){0};
-    if (a->map.version > 0) {
-        a->map_waits = false;
+    partition_map_move(map, &a->duties->map);
+    if (a->duties->map.version > 0) {
+        a->duties->map_waits = false;
         a->revisions.wanted = a->to.groups != NULL;
-    } else if (a->map_waits) {
+    } else if (a->duties->map_waits) {
         ignore_list(a);
     }
 }

@@ -12,7 +12,7 @@
  *            answers what it can without the others.
  *   closed   when the node knows that it was removed, from the log or because a member refuses to connect
  */
-#include "node/consensus/raft_state.h"
+#include "duties_state.h"
 
 static bool is_member(const struct raft_actor *a)
 {
@@ -28,14 +28,13 @@ static bool hears_cluster(const struct raft_actor *a, const struct raft_status *
 
 bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
-    if (is_data_group(a)) {
-        return false; /* group 0 decides it for the node */
-    }
-    enum client_port before = a->port;
-    a->port_confirmed = a->port_confirmed || now_us >= a->port_confirm_by_us || hears_cluster(a, status);
-    a->joins = !is_member(a) || (a->joins && a->rights.applied_index < status->configuration_index);
-    a->port = status->removed                                   ? PORT_CLOSED
-              : !a->joins && a->port_confirmed && !a->map_waits ? PORT_SERVES
-                                                                : PORT_PROBES;
-    return a->port != before;
+    enum client_port before = a->duties->port;
+    a->duties->port_confirmed =
+        a->duties->port_confirmed || now_us >= a->duties->port_confirm_by_us || hears_cluster(a, status);
+    a->duties->joins =
+        !is_member(a) || (a->duties->joins && a->duties->rights.applied_index < status->configuration_index);
+    a->duties->port = status->removed                                                           ? PORT_CLOSED
+                      : !a->duties->joins && a->duties->port_confirmed && !a->duties->map_waits ? PORT_SERVES
+                                                                                                : PORT_PROBES;
+    return a->duties->port != before;
 }

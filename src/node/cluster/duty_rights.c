@@ -10,7 +10,7 @@
  *
  * The rights are also in doubt while the log may have lost entries, and just after the start while a leader is likely to call.
  */
-#include "node/consensus/raft_state.h"
+#include "duties_state.h"
 
 #include "auth.h"
 
@@ -34,24 +34,23 @@ static void note_entries(struct duty_rights *r, const struct entries *entries)
 
 void duty_rights_init(struct raft_actor *a, uint64_t now_us)
 {
-    const struct entries *tail = a->boot.tail;
-    uint64_t read_index = tail != NULL && tail->count > 0 ? tail->items[tail->count - 1].index : a->boot.applied_index;
-    a->rights = (struct duty_rights){.index = a->boot.applied_index,
-                                     .applied_index = a->boot.applied_index,
-                                     .leader_due_us = now_us + LEADER_DUE_TIMEOUTS * UINT64_C(1000) *
-                                                                   a->config.raft.election_timeout_ms};
-    note_entries(&a->rights, tail);
-    a->rights.index = read_index < a->boot.last_log_index ? a->boot.last_log_index : a->rights.index;
+    const struct entries *tail = a->boot->core.tail;
+    uint64_t read_index =
+        tail != NULL && tail->count > 0 ? tail->items[tail->count - 1].index : a->boot->core.applied_index;
+    a->duties->rights = (struct duty_rights){.index = a->boot->core.applied_index,
+                                             .applied_index = a->boot->core.applied_index,
+                                             .leader_due_us = now_us + LEADER_DUE_TIMEOUTS * UINT64_C(1000) *
+                                                                           a->config.raft.election_timeout_ms};
+    note_entries(&a->duties->rights, tail);
+    a->duties->rights.index =
+        read_index < a->boot->core.last_log_index ? a->boot->core.last_log_index : a->duties->rights.index;
 }
 
 bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
-    struct duty_rights *r = &a->rights;
+    struct duty_rights *r = &a->duties->rights;
     const struct raft_persist *persist = &a->effects.persist;
     bool before = r->in_doubt;
-    if (is_data_group(a)) {
-        return false;
-    }
     if (a->effects.has_persist) {
         if (persist->truncate_from != 0 && persist->truncate_from <= r->index) {
             r->index = persist->truncate_from - 1;
@@ -72,5 +71,5 @@ uint64_t duty_rights_told(const struct raft_actor *a)
     if (raft_settled_configuration(a->core)->feature_level < FEATURE_LEVEL_0_3) {
         return 0;
     }
-    return a->rights.index > 0 ? a->rights.index : 1;
+    return a->duties->rights.index > 0 ? a->duties->rights.index : 1;
 }

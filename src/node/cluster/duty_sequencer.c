@@ -7,7 +7,7 @@
  * are a quorum, as among three voters, no other node can have become the sequencer before the question was sent. All
  * other questions wait for a round of ReadIndex.
  */
-#include "node/consensus/raft_state.h"
+#include "duties_state.h"
 
 #include <stdlib.h>
 
@@ -25,7 +25,7 @@ static void pass_on(struct raft_actor *a, const struct raft_message *m, const st
 
 void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question)
 {
-    sequencer_ask(&a->revisions.sequencer, question, false);
+    sequencer_ask(&a->duties->sequencer, question, false);
 }
 
 void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
@@ -47,7 +47,7 @@ void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
     };
     bool confirmed = !own && m->term == status.current_term && !m->voting_suspended && !status.voting_suspended &&
                      configuration_pair_is_quorum(raft_configuration(a->core), a->own.member_id, m->from);
-    sequencer_ask(&a->revisions.sequencer, &question, confirmed);
+    sequencer_ask(&a->duties->sequencer, &question, confirmed);
 }
 
 static int compare_group(const void *group, const void *leader)
@@ -80,7 +80,7 @@ static void forget_ended(struct sequencer *s, const struct raft_sequencer_state 
 
 void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *state)
 {
-    struct sequencer *s = &a->revisions.sequencer;
+    struct sequencer *s = &a->duties->sequencer;
     sequencer_apply_bound(s, state->bound);
     forget_ended(s, state);
     for (size_t i = 0; i < state->leader_count; i++) {
@@ -90,26 +90,22 @@ void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer
 
 void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer)
 {
-    sequencer_round_ends(&a->revisions.sequencer, answer->batch, answer->error == OK);
-}
-
-bool duty_sequencer_can_answer(const struct raft_actor *a)
-{
-    return sequencer_can_answer(&a->revisions.sequencer);
+    sequencer_round_ends(&a->duties->sequencer, answer->batch, answer->error == OK);
 }
 
 /* Begin or end to be the sequencer. */
 static void follow(struct raft_actor *a, const struct raft_status *status)
 {
-    struct sequencer *s = &a->revisions.sequencer;
+    struct sequencer *s = &a->duties->sequencer;
     uint64_t term = status->role == RAFT_LEADER ? status->current_term : 0;
     if (term != s->term && term == 0) {
         sequencer_stop(s);
     } else if (term != s->term) {
         sequencer_lead(s, term);
-        a->revisions.start_index = status->last_log_index; /* the log has an entry of this term */
+        a->duties->sequencer_start_index = status->last_log_index; /* the log has an entry of this term */
     }
-    if (s->term != 0 && !s->counts && status->term_committed && status->last_applied >= a->revisions.start_index) {
+    if (s->term != 0 && !s->counts && status->term_committed &&
+        status->last_applied >= a->duties->sequencer_start_index) {
         sequencer_start(s, a->revisions.applied_revision);
     }
 }
@@ -117,7 +113,7 @@ static void follow(struct raft_actor *a, const struct raft_status *status)
 /* Append what the sequencer wants to be remembered. */
 static void append_entries(struct raft_actor *a, uint64_t now_us)
 {
-    struct sequencer *s = &a->revisions.sequencer;
+    struct sequencer *s = &a->duties->sequencer;
     struct sequencer_entry entry;
     while (sequencer_wants_entry(s, &entry)) {
         struct command command = {.op = COMMAND_LEADER, .group = entry.group, .term = entry.term};
@@ -140,7 +136,7 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
     struct raft_message reply = {.type = RAFT_SEQUENCE_REPLY,
                                  .from = a->own.member_id,
                                  .to = answer->asker,
-                                 .term = a->revisions.sequencer.term,
+                                 .term = a->duties->sequencer.term,
                                  .read_id = answer->number,
                                  .group = answer->group,
                                  .group_term = answer->term,
@@ -150,20 +146,22 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
         raft_peers_send_to(&a->peers, answer->group, &reply);
         return;
     }
-    size_t at = group_links_find(&a->groups, answer->group);
+    size_t at = group_links_find(&a->duties->groups, answer->group);
     if (at != SIZE_MAX) {
         struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
         m->group = answer->group;
         m->message = reply;
-        ACTOR_SEND(a->groups.items[at].raft, m);
+        ACTOR_SEND(a->duties->groups.items[at].raft, m);
     }
 }
 
-void duty_sequencer_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us)
 {
-    struct sequencer *s = &a->revisions.sequencer;
+    struct sequencer *s = &a->duties->sequencer;
     struct sequence_answer answer;
-    follow(a, status);
+    struct raft_status status;
+    raft_status(a->core, &status);
+    follow(a, &status);
     append_entries(a, now_us);
     if (sequencer_needs_round(s)) {
         struct raft_event event = {.type = RAFT_EVENT_READ, .now_us = now_us};

@@ -12,7 +12,7 @@
  *       to peers: messages for other members
  *       to clients: the state of the cluster, and refusals
  *
- * Read step_and_carry_out first: it is one round of the actor. raft_state.h lists the other files. The actor blocks in
+ * Read data_group_round first: it is one round of the actor. raft_state.h lists the other files. The actor of group 0 also has the duties of the node (cluster/duties.h). The actor blocks in
  * nothing.
  *
  * Invariants
@@ -23,6 +23,7 @@
  *     was not carried out (request_outcome.h), or the request times out with an unknown outcome (traps 51, 52).
  *  4. A node without a cluster ignores messages of the consensus protocol.
  */
+#include "node/cluster/duties.h"
 #include "raft_state.h"
 
 #include <stdio.h>
@@ -30,36 +31,38 @@
 
 /* ---- handlers ------------------------------------------------------------------------------------- */
 
-static void started(void *self, uint64_t now_us)
+void raft_actor_start(struct raft_actor *a, uint64_t now_us)
 {
-    struct raft_actor *a = self;
-    a->to = *a->links;
-    a->boot.now_us = now_us;
-    a->boot.configuration = &a->boot_configuration;
-    a->boot.term_runs = a->boot_term_runs;
-    duty_rights_init(a, now_us);
-    a->core = raft_create(&a->boot);
-    a->boot.tail = NULL;
-    mem_free(a->boot_term_runs);
-    a->boot_term_runs = NULL;
-    a->bootstrap_dirty = true;
-    a->quiet_at_us = now_us + duty_bootstrap_quiet_us(a);
-    a->port = PORT_PROBES;
-    a->port_confirm_by_us = now_us + (uint64_t)a->config.raft.election_timeout_ms * 1000;
+    struct raft_actor_boot *boot = a->boot;
+    boot->core.now_us = now_us;
+    boot->core.configuration = &boot->configuration;
+    boot->core.term_runs = boot->term_runs;
+    a->core = raft_create(&boot->core);
+    mem_free(boot->term_runs);
+    mem_free(boot);
+    a->boot = NULL;
+    raft_peers_init(&a->peers, &a->to);
     raft_snapshots_init(&a->snapshots, a->core, &a->effects, &a->peers, &a->to, a->own.member_id, &a->config);
-    if (is_data_group(a)) {
-        raft_peers_init_follower(&a->peers, &a->own, &a->to);
-        a->port_confirmed = true; /* only group 0 decides about the client port */
-        a->majority.look_at_us = UINT64_MAX;
-        (void)snprintf(a->label, sizeof(a->label), "group=%" PRIu32 " ", a->to.group);
-    } else {
-        raft_peers_init(&a->peers, &a->config, &a->own, raft_configuration(a->core), &a->to);
-        group_links_init(&a->groups, &a->to);
-    }
     raft_revisions_init(a);
     a->effects.state_changed = true;          /* announce the state at the start */
     a->seen.configuration_index = UINT64_MAX; /* so that the first configuration counts as a change */
     a->armed_at_us = UINT64_MAX;
+}
+
+static void started(void *self, uint64_t now_us)
+{
+    struct raft_actor *a = self;
+    a->to = *a->links;
+    a->now_us = now_us;
+    if (a->to.group == GROUP_DEFAULT) {
+        duties_start(a, now_us);
+        return;
+    }
+    a->revisions.on = true;
+    raft_actor_start(a, now_us);
+    a->peers.batcher = a->to.batcher;
+    a->snapshots.low_space_bytes = a->config.store.low_space_bytes;
+    (void)snprintf(a->label, sizeof(a->label), "group=%" PRIu32 " ", a->to.group);
 }
 
 /* The core gets the message without the chunk, for its term and sender. The snapshot actor gets the chunk. */
@@ -95,21 +98,17 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     case RAFT_FORWARD_REFUSED:
         raft_proposals_refused(a, message, now_us);
         return;
-    case RAFT_MEMBERS:
-        duty_members_forwarded(a, message, now_us);
-        return;
-    case RAFT_MEMBERS_REPLY:
-        duty_members_replied(a, message);
-        return;
-    case RAFT_SEQUENCE:
     case RAFT_SEQUENCE_REPLY:
     case RAFT_READ_REVISION:
     case RAFT_READ_REVISION_REPLY:
         raft_revisions_received(a, message, now_us);
         return;
+    case RAFT_MEMBERS:
+    case RAFT_MEMBERS_REPLY:
+    case RAFT_SEQUENCE:
     case RAFT_BATCH:
     case RAFT_RELAY:
-        return; /* meant for the batcher */
+        return; /* meant for the duties or the batcher */
     case RAFT_REQUEST_PRE_VOTE:
     case RAFT_PRE_VOTE_REPLY:
     case RAFT_REQUEST_VOTE:
@@ -129,36 +128,41 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     raft_actor_step(a, &event);
 }
 
-static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, uint64_t now_us)
+void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_us)
 {
-    if (raft_peers_up(&a->peers, up) == SIZE_MAX) {
-        return;
-    }
-    if (!is_data_group(a)) {
-        a->bootstrap_dirty = true;
-        duty_identity_remember(a, &up->hello);
-        duty_groups_up(a, up);
-    } else {
-        a->placement.eager_until_us = now_us + raft_members_look_us(a);
-        a->members.look_at_us = 0; /* now */
-    }
-    struct raft_event event = {.type = RAFT_EVENT_PEER_UP, .now_us = now_us, .peer = up->hello.member_id};
+    struct raft_event event = {.type = RAFT_EVENT_PEER_UP, .now_us = now_us, .peer = member_id};
     raft_actor_step(a, &event);
-    raft_snapshots_peer_up(&a->snapshots, up->hello.member_id, now_us);
+    raft_snapshots_peer_up(&a->snapshots, member_id, now_us);
 }
 
+/* A data group hears of connections from group 0, which has chosen the slots. */
+static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, uint64_t now_us)
+{
+    if (up->peer_index < a->peers.count) {
+        a->peers.heard[up->peer_index] = (struct heard_peer){.heard = true, .hello = up->hello};
+        a->placement.eager_until_us = now_us + raft_members_look_us(a);
+        a->members.look_at_us = 0; /* now */
+        raft_actor_peer_up(a, up->hello.member_id, now_us);
+    }
+}
+
+/* The node may have been the coordinator of a transaction for which this data group is prepared. */
 static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *down, uint64_t now_us)
 {
-    duty_groups_down(a, down); /* also if this group knows already */
-    if (raft_peers_down(&a->peers, down) == SIZE_MAX) {
-        return;
-    }
-    a->bootstrap_dirty = true;
-    if (is_data_group(a)) { /* group 0 is never taken */
+    if (raft_peers_down(&a->peers, down)) {
         a->clock.alert_until_us = now_us + APPLY_CLOCK_ALERT_TIMEOUTS * a->config.raft.election_timeout_ms * 1000;
+        raft_actor_step(a,
+                        &(struct raft_event){.type = RAFT_EVENT_PEER_DOWN, .now_us = now_us, .peer = down->member_id});
     }
-    struct raft_event event = {.type = RAFT_EVENT_PEER_DOWN, .now_us = now_us, .peer = down->member_id};
-    raft_actor_step(a, &event);
+}
+
+static void take_change_members(struct raft_actor *a, const struct raft_change_members *m)
+{
+    if (m->request.action == MEMBER_TRANSFER) {
+        raft_members_take(a, m);
+    } else {
+        raft_actor_refuse(a, m->request_id, ERR_INVALID); /* only group 0 changes members */
+    }
 }
 
 /* This replica will not see some entries, because a snapshot replaces them or because it ends. They may be requests of this node, so
@@ -201,10 +205,6 @@ static void take_durable(struct raft_actor *a, uint64_t sequence, uint64_t now_u
     if (raft_snapshots_durable(&a->snapshots, sequence)) {
         tell_unknown(a);
     }
-    if (a->bootstrap_pending && a->bootstrap_sequence != 0 && sequence >= a->bootstrap_sequence) {
-        a->bootstrap_pending = false;
-        duty_identity_announce(a);
-    }
 }
 
 /* A tick is ignored if the timer has been set again since. */
@@ -239,25 +239,13 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     histogram_merge(&metrics->write_disk_us, &a->stage_times.disk_us);
     histogram_merge(&metrics->write_commit_us, &a->stage_times.commit_us);
     histogram_merge(&metrics->write_apply_us, &a->stage_times.apply_us);
-    if (is_data_group(a)) {
-        node_metrics_pass_on(&metrics);
-        return;
-    }
-    metrics->raft = status;
-    metrics->configuration = *raft_settled_configuration(a->core);
-    metrics->space = a->space;
-    metrics->leader_changes = a->leader_changes;
-    metrics->late_heartbeats = a->late_heartbeats;
-    raft_peers_metrics(&a->peers, metrics);
     node_metrics_pass_on(&metrics);
 }
 
 /* A case that gives the message away sets m to NULL. Otherwise the message is freed at the end. */
-static void handle(void *self, struct msg *m, uint64_t now_us)
+void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
 {
-    struct raft_actor *a = self;
     struct raft_event event = {.now_us = now_us};
-    a->now_us = now_us;
     switch ((enum raft_kind)m->kind) {
     case RAFT_PROPOSE:
         if (a->ends) {
@@ -277,7 +265,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         actor_send_base(a->to.apply, &m);
         break;
     case RAFT_CHANGE_MEMBERS:
-        raft_members_take(a, (const struct raft_change_members *)m);
+        take_change_members(a, (const struct raft_change_members *)m);
         break;
     case RAFT_RECEIVED:
         take_received(a, (struct raft_received *)m, now_us);
@@ -297,17 +285,6 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case RAFT_INSTALLED:
         raft_snapshots_installed(&a->snapshots, ((const struct raft_index *)m)->index);
         break;
-    case RAFT_STRANGER:
-        raft_peers_stranger(&a->peers, (struct peer_socket *)m);
-        m = NULL;
-        a->bootstrap_dirty = true;
-        break;
-    case RAFT_SEEDS:
-        raft_peers_seeds(&a->peers, (const struct raft_seeds *)m);
-        break;
-    case RAFT_GROUP:
-        duty_groups_add(a, &((const struct group_told *)m)->actors);
-        break;
     case RAFT_IDENTITY:
         raft_placement_follow(a, (const struct peer_identity *)m);
         break;
@@ -322,9 +299,6 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case RAFT_REPORT:
         raft_placement_reported(a, (const struct group_reported *)m);
         break;
-    case RAFT_REPORTS:
-        duty_reports_take(a, (struct group_reports *)m);
-        return;
     case RAFT_REMOVED:
         event.type = RAFT_EVENT_REMOVED;
         raft_actor_step(a, &event);
@@ -351,33 +325,24 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         event.cluster_time_us = ((const struct raft_index *)m)->cluster_time_us;
         if (m->kind == RAFT_APPLIED) {
             a->lease_count = ((const struct raft_index *)m)->lease_count;
-            a->rights.applied_index = event.index;
             event.has_leases = a->lease_count > 0;
             a->revisions.applied_revision = ((const struct raft_index *)m)->revision;
             a->placement.decider = ((const struct raft_index *)m)->decider;
-            a->placement.held = a->placement.decider != a->to.group;
+            a->placement.prepared = a->placement.decider != a->to.group;
         }
         raft_actor_step(a, &event);
-        break;
-    case RAFT_SEQUENCER_STATE:
-        duty_sequencer_take_state(a, (const struct raft_sequencer_state *)m);
         break;
     case RAFT_METRICS:
         add_metrics(a, (struct node_metrics *)m);
         m = NULL;
         break;
     case RAFT_SPACE:
-        a->space = ((const struct raft_space *)m)->facts;
-        duty_reports_take_space(a);
         event.type = RAFT_EVENT_SPACE;
-        event.low_space = a->space.low;
+        event.low_space = ((const struct raft_space *)m)->facts.low;
         raft_actor_step(a, &event);
         break;
     case RAFT_OLDER_FILES:
         raft_actor_renew(a, ((const struct raft_older_files *)m)->told_by);
-        break;
-    case RAFT_MAP:
-        duty_map_take(a, &((struct groups_map *)m)->map);
         break;
     case RAFT_PROBE:
         m->kind = LOG_PROBE;
@@ -386,8 +351,26 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case RAFT_TICK:
         take_tick(a, ((const struct tick *)m)->generation, now_us);
         break;
+    case RAFT_STRANGER:
+    case RAFT_SEEDS:
+    case RAFT_GROUP:
+    case RAFT_REPORTS:
+    case RAFT_SEQUENCER_STATE:
+    case RAFT_MAP:
+        break; /* meant for the duties */
     }
     msg_free_base(&m);
+}
+
+static void handle(void *self, struct msg *m, uint64_t now_us)
+{
+    struct raft_actor *a = self;
+    a->now_us = now_us;
+    if (a->duties != NULL) {
+        duties_handle(a, m, now_us);
+    } else {
+        raft_actor_handle(a, m, now_us);
+    }
 }
 
 static void expired(void *self, uint64_t now_us)
@@ -397,37 +380,41 @@ static void expired(void *self, uint64_t now_us)
     take_tick(a, a->timer_generation, now_us);
 }
 
-static void step_and_carry_out_once(struct raft_actor *a, uint64_t now_us)
+void raft_actor_flush_core(struct raft_actor *a, struct raft_status *status, uint64_t now_us)
 {
-    a->now_us = now_us;
-    duty_bootstrap_consider(a, now_us);
-    a->look_for_peers_us = raft_peers_look(&a->peers, now_us);
-    raft_proposals_flush(a, now_us);
-    duty_map_flush(a, now_us);
-    raft_proposals_flush_leader_only(a, now_us);
-    raft_members_flush(a, now_us);
-    raft_reads_flush(a, now_us);
-    raft_revisions_flush(a, now_us);
     struct raft_event event = {.type = RAFT_EVENT_FLUSH, .now_us = now_us};
     raft_actor_step(a, &event);
+    raft_status(a->core, status);
+    stage_times_note(&a->stage_times, status, now_us);
+    raft_status_note_rate(a, status, now_us);
+}
+
+/* Group 0 takes the same steps, with its duties between them (duties_round). A new step belongs in both. */
+static void data_group_round(struct raft_actor *a, uint64_t now_us)
+{
     struct raft_status status;
-    raft_status(a->core, &status);
-    stage_times_note(&a->stage_times, &status, now_us);
-    raft_status_note_rate(a, &status, now_us);
-    bool doubt_changed = duty_rights_flush(a, &status, now_us);
-    if (duty_port_flush(a, &status, now_us) || doubt_changed) {
-        a->effects.state_changed = true;
+    raft_proposals_flush(a, now_us);
+    raft_proposals_flush_leader_only(a, now_us);
+    raft_members_flush(a, &status, now_us);
+    raft_placement_flush(a, &status, now_us);
+    raft_reads_flush(a, now_us);
+    raft_revisions_flush(a, now_us);
+    raft_actor_flush_core(a, &status, now_us);
+    raft_output_send(a, &status);
+    if (a->effects.state_changed) {
+        raft_status_changed(a, &status);
     }
-    duty_majority_flush(a, &status, now_us);
-    raft_output_send(a, &status, now_us);
-    raft_output_clock(a, &status, now_us);
+    raft_output_finish(a, &status, UINT64_MAX, now_us);
 }
 
 static void step_and_carry_out(struct raft_actor *a, uint64_t now_us)
 {
-    do {
-        step_and_carry_out_once(a, now_us);
-    } while (duty_sequencer_can_answer(a)); /* its answers may append entries, for which the core needs another flush */
+    a->now_us = now_us;
+    if (a->duties != NULL) {
+        duties_round(a, now_us);
+    } else {
+        data_group_round(a, now_us);
+    }
 }
 
 static void finish(struct raft_actor *a)
@@ -480,7 +467,7 @@ static void stop(void *self, uint64_t now_us)
     }
 }
 
-static void rest(void *self)
+static void release_idle(void *self)
 {
     struct raft_actor *a = self;
     raft_release_idle(a->core);
@@ -493,15 +480,17 @@ static void destroy(void *self)
     proposal_queue_free(&a->leader_only);
     raft_reads_free(a);
     raft_revisions_free(a);
-    MSG_FREE(a->reports);
-    partition_map_free(&a->map);
+    duties_free(&a->duties);
+    mem_free(a->members.waiting);
     raft_effects_release(&a->effects);
     if (a->core != NULL) {
         raft_destroy(&a->core);
     }
-    entries_free(&a->boot.tail);
-    mem_free(a->boot_term_runs);
-    group_links_free(&a->groups);
+    if (a->boot != NULL) {
+        entries_free(&a->boot->core.tail);
+        mem_free(a->boot->term_runs);
+        mem_free(a->boot);
+    }
     mem_free(a);
 }
 
@@ -510,7 +499,7 @@ static const struct actor_ops raft_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .release_idle = rest,
+    .release_idle = release_idle,
     .stop = stop,
     .destroy = destroy,
     .wakes_late = true,
@@ -521,15 +510,14 @@ struct actor *raft_actor_create(struct raft_actor_settings *settings)
     struct raft_actor *a = mem_zalloc(sizeof(*a));
     a->config = settings->config;
     a->own = settings->hello;
-    a->boot = settings->boot;
+    a->boot = mem_zalloc(sizeof(*a->boot));
+    a->boot->core = settings->boot;
     settings->boot.tail = NULL;
-    a->boot_configuration = settings->configuration;
-    a->starts = settings->starts;
-    a->boot_term_runs = settings->term_runs;
+    a->boot->configuration = settings->configuration;
+    a->boot->starts = settings->starts;
+    a->boot->term_runs = settings->term_runs;
     settings->term_runs = NULL;
     a->links = settings->actors;
     a->random_state = settings->boot.seed ^ settings->hello.boot_id;
-    a->bootstrap_logged_peer = SIZE_MAX - 1;
-    a->map_waits = a->config.partitions != NULL && a->links->group == GROUP_DEFAULT;
     return group_actor_create(a->links, GROUP_RAFT, &raft_actor_ops, a, "raft");
 }

@@ -9,21 +9,12 @@
 #include <stdio.h>
 #include <string.h>
 
-static const struct peer_hello *hello_of(const struct raft_actor *a, uint64_t id)
-{
-    size_t peer = raft_peers_of_member(&a->peers, id);
-    if (id == a->own.member_id) {
-        return &a->own;
-    }
-    return peer != SIZE_MAX && a->peers.heard[peer].heard ? &a->peers.heard[peer].hello : NULL;
-}
-
 static struct feature_decision decide(const struct raft_actor *a)
 {
     const struct configuration *c = raft_configuration(a->core);
     struct feature_view view = {.in_use = c->feature_level, .count = c->count};
     for (size_t i = 0; i < c->count; i++) {
-        const struct peer_hello *hello = hello_of(a, c->members[i].id);
+        const struct peer_hello *hello = raft_actor_hello(a, c->members[i].id);
         view.members[i] = (struct feature_member){
             .id = c->members[i].id, .heard = hello != NULL, .level = hello != NULL ? hello->feature_level : 0};
     }
@@ -79,7 +70,7 @@ void raft_features_look(struct raft_actor *a, uint64_t now_us)
 
 bool raft_features_leader_reads(const struct raft_actor *a, const struct raft_status *status, unsigned level)
 {
-    const struct peer_hello *hello = hello_of(a, status->leader);
+    const struct peer_hello *hello = raft_actor_hello(a, status->leader);
     return level == 0 || (hello != NULL && level <= hello->feature_level);
 }
 
@@ -118,7 +109,7 @@ void raft_features_report(const struct raft_actor *a, struct upgrade_report *out
     memset(out, 0, sizeof(*out));
     out->feature_level = out->possible_level = status.feature_level;
     for (size_t i = 0; i < c->count; i++) {
-        const struct peer_hello *hello = hello_of(a, c->members[i].id);
+        const struct peer_hello *hello = raft_actor_hello(a, c->members[i].id);
         if (hello != NULL) {
             add_release(out, c->members[i].id, hello);
         }

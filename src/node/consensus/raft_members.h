@@ -27,13 +27,9 @@ struct member_waiting {
 };
 
 struct raft_members {
-    struct member_waiting waiting[MEMBER_REQUESTS_MAX];
-    size_t count;
-    /* The node that was last refused as a member, and why, so that each reason is logged once. */
-    uint64_t refused_id;
-    enum err refused_error;
+    struct member_waiting *waiting;
+    size_t count, capacity;
     uint64_t look_at_us;
-    bool removed_logged;
 };
 
 struct raft_pilot {
@@ -43,7 +39,8 @@ struct raft_pilot {
         uint64_t id, alive_since_us; /* 0: silent */
     } seen[MEMBERS_MAX];
     size_t seen_count;
-    struct pilot_decision decision; /* the autopilot's last decision */
+    enum pilot_action action;      /* the autopilot's last decision ... */
+    char reason[PILOT_REASON_MAX]; /* ... and its reason */
     char last_change[PILOT_REASON_MAX];
     uint64_t last_change_us;
 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raft_output.c: carries out what the core asks for after a batch of events (struct raft_effects), in the order that
  * include/raft.h requires. */
+#include "node/cluster/duties.h"
 #include "raft_state.h"
 
 #define RAFT_TIMER     1
@@ -16,9 +17,6 @@ static void send_persist(struct raft_actor *a, const struct raft_status *status)
     persist->kv_generation = raft_snapshots_persist(&a->snapshots, &persist->persist);
     a->effects.persist.entries = NULL;
     a->effects.has_persist = false;
-    if (a->bootstrap_pending && a->bootstrap_sequence == 0) {
-        a->bootstrap_sequence = persist->persist.sequence;
-    }
     ACTOR_SEND(a->to.log, persist);
 }
 
@@ -36,7 +34,7 @@ static void send_apply(struct raft_actor *a)
 }
 
 /* Apply needs cluster time to expire leases. It hears it regularly while this node leads, and once when that ends. */
-void raft_output_clock(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+static void send_clock(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     bool leads = status->role == RAFT_LEADER && status->term_committed;
     bool changed = leads != a->clock.leads || (leads && status->current_term != a->clock.term);
@@ -82,35 +80,23 @@ static uint64_t next_deadline(const struct raft_actor *a, const struct raft_stat
         earliest(&at_us, a->members.look_at_us);
     }
     earliest(&at_us, raft_revisions_deadline_us(a, now_us));
-    earliest(&at_us, a->majority.look_at_us);
-    earliest(&at_us, a->look_for_peers_us);
     if (a->stopping) {
         earliest(&at_us, a->stop_at_us);
-    }
-    if (raft_actor_is_blank(a) && !a->quiet_seen) {
-        earliest(&at_us, a->quiet_at_us);
-    }
-    if (a->rights.in_doubt) {
-        earliest(&at_us, a->rights.leader_due_us);
-    }
-    if (!a->port_confirmed) {
-        earliest(&at_us, a->port_confirm_by_us);
     }
     return at_us;
 }
 
-static void arm(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+static void arm(struct raft_actor *a, const struct raft_status *status, uint64_t at_us)
 {
-    uint64_t at_us = next_deadline(a, status, now_us);
     /* A later deadline needs no message: the tick that is due earlier will set the timer again. A deadline that has
      * passed needs none either, because its tick is on its way. Setting the timer again would make that tick stale, and
      * a node that flushes faster than ticks arrive would never take one. */
     if (at_us < a->armed_at_us) {
         a->timer_generation++;
         a->armed_at_us = at_us;
-        /* A leader has no election timeout, and would wake the timer's thread twice for each heartbeat. Other groups than 0 wake
+        /* A leader has no election timeout, and would wake the timer's thread twice for each heartbeat. Data groups wake
          * in one round of their thread. */
-        bool own = status->role == RAFT_LEADER || (is_data_group(a) && a->to.batcher != NULL);
+        bool own = status->role == RAFT_LEADER || a->peers.batcher != NULL;
         actor_set_deadline(actor_self(), own ? at_us : UINT64_MAX);
         if (!own) {
             timer_arm(a->to.timer, actor_self(), RAFT_TIMER, RAFT_TICK, a->timer_generation, at_us);
@@ -118,13 +104,9 @@ static void arm(struct raft_actor *a, const struct raft_status *status, uint64_t
     }
 }
 
-void raft_output_send(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+void raft_output_send(struct raft_actor *a, const struct raft_status *status)
 {
     struct raft_effects *out = &a->effects;
-    if (raft_configuration(a->core)->feature_level != a->announced_feature_level && !a->bootstrap_pending) {
-        duty_identity_announce(
-            a); /* before anything below is sent: an older node may just have taken a member's place */
-    }
     if (out->has_persist) {
         send_persist(a, status);
     }
@@ -135,7 +117,7 @@ void raft_output_send(struct raft_actor *a, const struct raft_status *status, ui
         send_apply(a);
     }
     for (size_t i = 0; i < out->read_count; i++) {
-        if (a->revisions.on) {
+        if (a->revisions.on) { /* then only the sequencer begins rounds of ReadIndex */
             duty_sequencer_round(a, &out->reads[i]);
         } else {
             raft_reads_answer(a, &out->reads[i], 0);
@@ -157,9 +139,12 @@ void raft_output_send(struct raft_actor *a, const struct raft_status *status, ui
         trim->through = out->trim_index;
         ACTOR_SEND(a->to.log, trim);
     }
-    if (out->state_changed) {
-        raft_status_changed(a, status);
-    }
-    arm(a, status, now_us);
-    raft_effects_clear(out);
+}
+
+void raft_output_finish(struct raft_actor *a, const struct raft_status *status, uint64_t deadline_us, uint64_t now_us)
+{
+    earliest(&deadline_us, next_deadline(a, status, now_us));
+    arm(a, status, deadline_us);
+    raft_effects_clear(&a->effects);
+    send_clock(a, status, now_us);
 }

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raft_pilot.c: runs the autopilot (pilot.h) on the leader. About once a second it describes the members as this leader
- * sees them, asks the autopilot, logs each new decision with its reason, and gives a change to the core. Nothing is
- * remembered from an earlier leadership: a new leader first observes the members for a while. */
+/* raft_pilot.c: describes the members of a group as its leader sees them (struct pilot_view). The autopilot of group 0 and the
+ * placement of a data group decide from this view. A new leader first observes the members for a while, because it keeps
+ * nothing from an earlier leadership. */
 #include "raft_state.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* After a change, and after this node began to lead, no change is made for SETTLE_ELECTION_TIMEOUTS. A standby must be
@@ -113,88 +112,6 @@ void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, ui
     }
 }
 
-static void log_decision(const struct pilot_decision *before, const struct pilot_decision *now)
-{
-    if (before->action == now->action && strcmp(before->reason, now->reason) == 0) {
-        return;
-    }
-    switch (now->action) {
-    case PILOT_REST:
-        log_event(LOG_INFO, "autopilot has nothing to change", "reason=\"the voters are as they should be\"");
-        break;
-    case PILOT_WAIT:
-        log_event(LOG_INFO, "autopilot waits", "reason=\"%s\"", now->reason);
-        break;
-    case PILOT_CHANGE:
-        log_event(LOG_NOTICE, "autopilot changes the voters", "reason=\"%s\"", now->reason);
-        break;
-    }
-}
-
-static void change(struct raft_actor *a, struct pilot_decision *decision, uint64_t now_us)
-{
-    struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
-    struct raft_status status;
-    raft_status(a->core, &status);
-    event.change.target = &decision->target;
-    event.change.expected_index = status.configuration_index;
-    raft_actor_step(a, &event);
-    if (event.change.error != OK) {
-        log_event(LOG_WARNING, "autopilot cannot change the voters", "reason=\"%s\"", err_text(event.change.error));
-        return;
-    }
-    memcpy(a->pilot.last_change, decision->reason, sizeof(a->pilot.last_change));
-    a->pilot.last_change_us = now_us;
-}
-
-/* A leader that is being drained hands over to a voter that can lead and is not being drained itself. */
-static void leave_the_lead(struct raft_actor *a, const struct pilot_view *view, uint64_t now_us)
-{
-    const struct configuration *c = view->configuration;
-    int own = configuration_find(c, a->own.member_id);
-    if (own < 0 || !c->members[own].draining || !view->settled) {
-        return;
-    }
-    for (size_t i = 0; i < view->member_count; i++) {
-        const struct pilot_member *m = &view->members[i];
-        if (configuration_is_voter(c, m->id) && m->alive && m->caught_up && !m->unfit && !m->draining) {
-            struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .now_us = now_us};
-            event.transfer.target = m->id;
-            raft_actor_step(a, &event);
-            return;
-        }
-    }
-}
-
-void duty_pilot_look(struct raft_actor *a, uint64_t now_us)
-{
-    if (!a->pilot.leads) {
-        return;
-    }
-    struct pilot_view *view = mem_alloc(sizeof(*view));
-    struct pilot_decision *decision = mem_zalloc(sizeof(*decision));
-    raft_pilot_observe(a, now_us, view);
-    const struct membership_policy *replicated = &view->configuration->policy;
-    const struct pilot_policy policy = {
-        .voters = replicated->voters,
-        .heal_after_us =
-            replicated->heal_after_s == POLICY_HEAL_NEVER ? UINT64_MAX : (uint64_t)replicated->heal_after_s * 1000000,
-        .paused = replicated->paused,
-    };
-    if (view->configuration->count > 0) {
-        pilot_decide(view, &policy, decision);
-        log_decision(&a->pilot.decision, decision);
-        if (decision->action == PILOT_CHANGE) {
-            change(a, decision, now_us);
-        } else {
-            leave_the_lead(a, view, now_us);
-        }
-        a->pilot.decision = *decision;
-    }
-    mem_free(decision);
-    mem_free(view);
-}
-
 void raft_pilot_report(const struct raft_actor *a, uint64_t now_us, struct cluster_report *out)
 {
     memset(out, 0, sizeof(*out));
@@ -206,8 +123,8 @@ void raft_pilot_report(const struct raft_actor *a, uint64_t now_us, struct clust
     raft_status(a->core, &status);
     struct pilot_view *view = mem_alloc(sizeof(*view));
     raft_pilot_view(a, now_us, view);
-    out->action = a->pilot.decision.action;
-    memcpy(out->reason, a->pilot.decision.reason, sizeof(out->reason));
+    out->action = a->pilot.action;
+    memcpy(out->reason, a->pilot.reason, sizeof(out->reason));
     memcpy(out->last_change, a->pilot.last_change, sizeof(out->last_change));
     out->last_change_ago_us = a->pilot.last_change_us != 0 ? now_us - a->pilot.last_change_us : 0;
     out->member_count = view->member_count;

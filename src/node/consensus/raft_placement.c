@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_placement.c: carries out placement.h in a group other than 0. Its leader changes the members until they are what the
+ * raft_placement.c: carries out placement.h in a data group. Its leader changes the members until they are what the
  * partition asks for, and reports them to all nodes. A replica ends when a report shows that the group goes on without it.
  */
 #include "raft_state.h"
 
 #include <stdio.h>
-#include <string.h>
 
 void raft_placement_take(struct raft_actor *a, const struct raft_placement *m)
 {
@@ -15,41 +14,13 @@ void raft_placement_take(struct raft_actor *a, const struct raft_placement *m)
     a->members.look_at_us = 0; /* now */
 }
 
+void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m)
+{
+    a->peers.configuration = m->configuration;
+    a->members.look_at_us = 0; /* now */
+}
+
 /* ---- reports ------------------------------------------------------------------------------------------- */
-
-void duty_reports_take(struct raft_actor *a, struct group_reports *reports)
-{
-    if (a->reports != NULL ? memcmp(&a->reports->outages, &reports->outages, sizeof(reports->outages)) != 0
-                           : reports->outages.count > 0) {
-        a->effects.state_changed = true;
-    }
-    for (size_t i = 0; i < reports->rooms.count; i++) {
-        if (rooms_note(&a->rooms, reports->rooms.items[i].id, reports->rooms.items[i].bytes)) {
-            a->effects.state_changed = true;
-        }
-    }
-    bool new_groups = a->reports == NULL || a->reports->count != reports->count;
-    MSG_FREE(a->reports);
-    a->reports = reports;
-    if (new_groups && a->space.free_bytes != 0) { /* a split may begin to copy before the next look at the disk */
-        duty_reports_take_space(a);
-    }
-}
-
-void duty_reports_take_space(struct raft_actor *a)
-{
-    if (is_data_group(a)) {
-        return;
-    }
-    if (rooms_note(&a->rooms, a->own.member_id, a->space.room_bytes)) {
-        a->effects.state_changed = true;
-    }
-    if (a->reports != NULL) { /* the batcher runs */
-        struct raft_space *m = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
-        m->facts = a->space;
-        ACTOR_SEND(a->to.batcher, m);
-    }
-}
 
 static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *view, size_t at)
 {
@@ -70,14 +41,13 @@ void raft_placement_report(const struct raft_actor *a)
     struct raft_status status;
     struct pilot_view view;
     raft_status(a->core, &status);
-    bool alone = !is_data_group(a) && (a->reports == NULL || a->reports->count < 2);
-    if (a->to.batcher == NULL || alone || status.role != RAFT_LEADER || !status.term_committed) {
+    if (a->to.batcher == NULL || status.role != RAFT_LEADER || !status.term_committed) {
         return;
     }
     raft_pilot_view(a, a->now_us, &view);
     struct group_reported *m = MSG_NEW(struct group_reported, BATCHER_REPORT, NULL);
     m->settled_index = view.settled ? status.commit_index : 0;
-    m->decider = a->placement.held ? a->placement.decider : a->to.group;
+    m->decider = a->placement.prepared ? a->placement.decider : a->to.group;
     m->report = (struct group_report){
         .group = a->to.group, .count = (uint32_t)view.member_count, .term = status.current_term, .leader = status.id};
     for (size_t i = 0; i < view.member_count; i++) {
@@ -102,79 +72,6 @@ void raft_placement_reported(struct raft_actor *a, const struct group_reported *
     struct group_told *left = MSG_NEW(struct group_told, GROUPS_LEFT, NULL);
     left->actors = group_actors_of(&a->to);
     ACTOR_SEND(a->to.groups, left);
-}
-
-/* The group still counts on a voter that was removed before, and is to lose another replica. That voter may lead without being
- * heard here, and may have given this replica a vote. */
-static bool loses_two(const struct group_report *report, const struct configuration *before,
-                      const struct configuration *after)
-{
-    bool earlier = false, now = false;
-    for (size_t i = 0; i < report->count; i++) {
-        bool member = configuration_find(before, report->ids[i]) >= 0;
-        earlier = earlier || (!member && (report->flags[i] & (REPLICA_VOTES | REPLICA_VOTED)) != 0);
-        now = now || (member && configuration_find(after, report->ids[i]) < 0);
-    }
-    return earlier && now;
-}
-
-/* Whether the change removes a member that may have a replica of the group. */
-static bool loses_replica(const struct group_report *report, const struct configuration *before,
-                          const struct configuration *after)
-{
-    bool loses = report->term == 0;
-    for (size_t i = 0; i < report->count; i++) {
-        loses =
-            loses || (configuration_find(before, report->ids[i]) >= 0 && configuration_find(after, report->ids[i]) < 0);
-    }
-    return loses;
-}
-
-/* Whether the change removes a member on which the group may soon depend. */
-static bool loses_next_voter(const struct raft_actor *a, const struct group_report *report,
-                             const struct pilot_view *view, const struct configuration *after)
-{
-    const struct partition *p = partition_map_running(&a->map, report->group);
-    for (size_t i = 0; p != NULL && i < view->configuration->count; i++) {
-        uint64_t id = view->configuration->members[i].id;
-        if (configuration_find(after, id) < 0 && placement_may_need(view, p, report, id)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
-                            const struct configuration *cluster)
-{
-    for (size_t i = 0; a->reports != NULL && i < a->reports->count; i++) {
-        const struct group_report *report = &a->reports->reports[i];
-        const struct outage *outage = outages_find(&a->reports->outages, report->group);
-        if (report->group == GROUP_DEFAULT) {
-            continue;
-        }
-        if (outage != NULL && outage->cause == report->group) {
-            if (loses_replica(report, view->configuration, cluster)) {
-                return ERR_MEMBER_NEEDED; /* the group cannot change its members, and needs each replica to return */
-            }
-            continue;
-        }
-        if (loses_two(report, view->configuration, cluster)) {
-            return ERR_CHANGE_PENDING;
-        }
-        if (group_report_survives(report, cluster) && !loses_next_voter(a, report, view, cluster)) {
-            continue;
-        }
-        if (!group_report_survives(report, view->configuration)) {
-            return ERR_CHANGE_PENDING; /* the group has not reported yet, or is changing */
-        }
-        log_event(LOG_WARNING, "member not removed",
-                  "group=%" PRIu32 " reason=\"the group would lose its majority\" next=\"drain the member, or move the "
-                  "group's partition to other members\"",
-                  report->group);
-        return ERR_MEMBER_NEEDED;
-    }
-    return OK;
 }
 
 /* ---- changes ------------------------------------------------------------------------------------------- */
@@ -220,7 +117,7 @@ void raft_placement_flush(struct raft_actor *a, const struct raft_status *status
     if (status->role != RAFT_LEADER || now_us < a->members.look_at_us) {
         return;
     }
-    /* All groups look with the same heartbeat, so that their reports share its bundle. */
+    /* All groups look with the same heartbeat, so that their reports share its batch. */
     uint64_t beat_us = (uint64_t)a->config.raft.heartbeat_ms * 1000, look_us = raft_members_look_us(a);
     bool calm = status->term_committed && now_us >= a->placement.eager_until_us;
     uint64_t every_us = calm && look_us > beat_us ? look_us - look_us % beat_us : beat_us;

@@ -136,11 +136,10 @@ void raft_proposals_flush(struct raft_actor *a, uint64_t now_us)
     struct raft_status status;
     raft_status(a->core, &status);
     bool leads = status.role == RAFT_LEADER;
-    size_t peer = leads ? SIZE_MAX : raft_peers_of_member(&a->peers, status.leader);
     if (status.transfer_target != 0) {
         return; /* wait until another member leads, or this node accepts proposals again */
     }
-    if (!leads && (peer == SIZE_MAX || !a->peers.heard[peer].heard || a->refused_term == status.current_term ||
+    if (!leads && (raft_peers_hello(&a->peers, status.leader) == NULL || a->refused_term == status.current_term ||
                    raft_proposals_wait_us(a, status.current_term) > now_us)) {
         return;
     }

@@ -16,19 +16,21 @@
  * Only group 0 knows the users. So each answer of the sequencer also says up to which entry of group 0 they have changed
  * (duty_rights.c). A write or read that its node has checked with older rights is refused with ERR_RIGHTS_CHANGED.
  *
- * A taken group refuses writes (two_phase.h). If their nodes proposed them again, the next PREPARE could come first each time. So
- * after a PREPARE the leader keeps such commands in a *line*, and lets them follow the FINISH in their order. This is only for
- * fairness. If the outcome is late or the line is long, all pass and are refused. Then no PREPARE stays whose coordinator is gone.
+ * A prepared group refuses writes (two_phase.h). If their nodes proposed them again, the next PREPARE could come first each time.
+ * So after a PREPARE the leader blocks such writes, and lets them follow the FINISH in their order. This is only for fairness. If
+ * the FINISH is late or too many writes are blocked, the leader appends them all and the state machine refuses them. That refusal
+ * also starts the recovery of a PREPARE whose coordinator has failed.
  *
  * The commands that a leader holds belong to its term. If it is replaced, it gives them back without having appended them.
  */
+#include "node/cluster/duties.h"
 #include "raft_state.h"
 
 #include <string.h>
 
 /* A question that is not answered by then was lost, or had no leader to go to. It is repeated. */
 #define REVISION_RETRY_US      UINT64_C(20000)
-#define BLOCKED_HEARTBEATS_MAX 5 /* that a command waits in the line; for a single outcome it waits one */
+#define BLOCKED_HEARTBEATS_MAX 5 /* the longest wait of a blocked write; for one FINISH it waits one heartbeat */
 #define HELD_READS_MAX         (MEMBERS_MAX * READ_POINTS_MAX)
 
 static void turn_on(struct raft_actor *a, uint64_t now_us)
@@ -41,8 +43,8 @@ static void turn_on(struct raft_actor *a, uint64_t now_us)
 void raft_revisions_init(struct raft_actor *a)
 {
     struct raft_revisions *r = &a->revisions;
-    if (r->on || a->to.group != GROUP_DEFAULT) {
-        turn_on(a, a->boot.now_us);
+    if (r->on) {
+        turn_on(a, a->now_us);
     }
     read_points_init(&r->points, random_next(&a->random_state));
 }
@@ -59,7 +61,6 @@ void raft_revisions_free(struct raft_actor *a)
     mem_free(r->blocked.items);
     mem_free(r->writes);
     mem_free(r->reads);
-    sequencer_free(&r->sequencer);
 }
 
 /* ---- writes ---------------------------------------------------------------------------------------- */
@@ -364,7 +365,7 @@ static void send_question(struct raft_actor *a, struct sequence_question *questi
 {
     question->group = a->to.group;
     question->asker = a->own.member_id;
-    if (a->to.group == GROUP_DEFAULT) {
+    if (a->duties != NULL) {
         duty_sequencer_ask(a, question);
         return;
     }
@@ -447,10 +448,6 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
     if (!a->revisions.on) {
         return;
     }
-    if (m->type == RAFT_SEQUENCE) {
-        duty_sequencer_received(a, m);
-        return;
-    }
     if (m->type == RAFT_SEQUENCE_REPLY) {
         const struct sequence_answer answer = {
             .term = m->group_term, .number = m->read_id, .revision = (int64_t)m->revision};
@@ -484,9 +481,6 @@ void raft_revisions_flush(struct raft_actor *a, uint64_t now_us)
     blocked_limit(a);
     ask_leader(a, &status, now_us);
     ask_sequencer(a, &status, now_us);
-    if (a->to.group == GROUP_DEFAULT) {
-        duty_sequencer_flush(a, &status, now_us);
-    }
 }
 
 void raft_revisions_committed(struct raft_actor *a, const struct raft_status *status)

@@ -20,7 +20,7 @@
 
 /* Commands that wait for revisions. */
 struct held_write {
-    uint64_t since_us; /* in the line */
+    uint64_t since_us; /* a blocked write: since when it waits */
     uint64_t ticket;
     struct entries *block;
     uint64_t from; /* the member that forwarded them, to which a refusal goes; 0: they are of this node */
@@ -45,15 +45,13 @@ struct raft_revisions {
         struct held_write *items; /* one command each, without a ticket */
         size_t first, count, capacity;
         uint64_t bytes;
-        uint64_t until_us; /* 0: commands pass */
-    } blocked;             /* commands that wait for the outcome of a PREPARE */
+        uint64_t until_us; /* 0: writes are not blocked */
+    } blocked;             /* commands that wait for the FINISH of a PREPARE */
     struct held_read *reads;
     size_t read_count, read_capacity;
     struct read_points points;
     uint64_t rights_index;    /* the greatest that the sequencer has told (duty_rights.c); 0: none */
     int64_t applied_revision; /* of this group's store */
-    uint64_t start_index;     /* sequencer: it counts when this entry is applied */
-    struct sequencer sequencer;
 };
 
 #endif

@@ -19,7 +19,6 @@ void raft_snapshots_init(struct raft_snapshots *s, struct raft *core, struct raf
     s->to = to;
     s->own_id = own_id;
     s->repeat_us = REPEAT_ELECTION_TIMEOUTS * UINT64_C(1000) * config->raft.election_timeout_ms;
-    s->low_space_bytes = config->store.low_space_bytes;
 }
 
 /* Member 0 finds a free place. */
@@ -234,7 +233,7 @@ void raft_snapshots_take_chunk(struct raft_snapshots *s, const struct raft_messa
     m->offset = message->offset;
     m->total_bytes = message->total_bytes;
     /* A new replica of a partition must not make its node short of space, because then the cluster refuses writes. */
-    m->keep_free_bytes = s->to->group != GROUP_DEFAULT && status.commit_index == 0 ? s->low_space_bytes : 0;
+    m->keep_free_bytes = status.commit_index == 0 ? s->low_space_bytes : 0;
     m->done = message->done;
     m->content = *chunk;
     *chunk = (struct bytes){0};

@@ -25,6 +25,7 @@
 #ifndef HOLDFAST_RAFT_SNAPSHOTS_H
 #define HOLDFAST_RAFT_SNAPSHOTS_H
 
+#include "config.h"
 #include "raft_peers.h"
 
 struct snapshot_send {
@@ -41,8 +42,8 @@ struct raft_snapshots {
     struct raft_peers *peers;
     const struct node_actors *to;
     uint64_t own_id;
-    uint64_t repeat_us; /* without progress for this long the window is sent again */
-    uint64_t low_space_bytes;
+    uint64_t repeat_us;       /* without progress for this long the window is sent again */
+    uint64_t low_space_bytes; /* a new replica must leave so much disk space free; 0 in group 0 */
     struct snapshot_send sends[MEMBERS_MAX];
 
     struct snapshot_taken whole; /* a complete snapshot that the core has accepted; member 0: none */

@@ -3,6 +3,8 @@
  * refuse a request. */
 #include "raft_state.h"
 
+#include <stdio.h>
+
 const struct raft *raft_actor_core(const struct raft_actor *self)
 {
     return self->core;
@@ -36,24 +38,6 @@ void raft_actor_send(struct raft_actor *a, struct raft_message *message)
     raft_peers_send(&a->peers, message);
 }
 
-/* The peer actors and the listener announce the committed members, so that a member that is being removed hears of it
- * first. The feature level is that of the configuration in force: as soon as our log needs it, a node that does not
- * understand it must get nothing from us. */
-void duty_identity_announce(struct raft_actor *a)
-{
-    if (is_data_group(a)) {
-        return;
-    }
-    const struct configuration *current = raft_configuration(a->core);
-    const struct configuration *settled = raft_settled_configuration(a->core);
-    struct configuration *announced = mem_dup(settled->count > 0 ? settled : current, sizeof(*announced));
-    announced->feature_level = current->feature_level;
-    a->announced_feature_level = announced->feature_level;
-    raft_peers_identity(&a->peers, &a->own, announced);
-    duty_groups_identity(a);
-    mem_free(announced);
-}
-
 bool raft_actor_is_blank(const struct raft_actor *a)
 {
     return a->own.cluster_id == 0;
@@ -66,4 +50,21 @@ const char *raft_actor_member_name(const struct raft_actor *a, uint64_t id)
         return "none";
     }
     return found < 0 ? "unknown" : raft_configuration(a->core)->members[found].name;
+}
+
+const struct peer_hello *raft_actor_hello(const struct raft_actor *a, uint64_t id)
+{
+    return id == a->own.member_id ? &a->own : raft_peers_hello(&a->peers, id);
+}
+
+void raft_actor_renew(struct raft_actor *a, const char *told_by)
+{
+    if (a->renewing) {
+        return;
+    }
+    a->renewing = true;
+    struct log_renew *renew = MSG_NEW(struct log_renew, LOG_RENEW, NULL);
+    renew->seed = random_next(&a->random_state);
+    (void)snprintf(renew->told_by, sizeof(renew->told_by), "%s", told_by);
+    ACTOR_SEND(a->to.log, renew);
 }

@@ -1,38 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_state.h: the state of the raft actor. Only the actor's own files include it. All of them run in the actor's
- * thread.
+ * raft_state.h: the state of the raft actor, which is one replica of a group. Only the actor's own files include it, here and
+ * in src/node/cluster. All of them run in the actor's thread.
  *
- * The actor's files, in a useful order to read them:
+ * The replica's files, in a useful order to read them:
  *
  *   raft_actor.c      what each message does; start and stop
  *   raft_output.c     carries out what the core asks for
  *   raft_proposals.c  clients' commands: queued, appended, forwarded to the leader, or refused
  *   raft_reads.c      linearizable reads, and reads of bounded staleness
  *   raft_revisions.c  partitioned cluster: revisions for the writes and reads of this group
- *   duty_sequencer.c  partitioned cluster: group 0 gives out the revisions
- *   duty_bootstrap.c  first start: whether this node creates a cluster or joins one
- *   raft_members.c    requests that change the members, and nodes that ask to become members
- *   raft_pilot.c      runs the autopilot, which decides which members vote
- *   raft_features.c   raises the feature level after an upgrade
  *   raft_snapshots.c  sends and receives snapshots
- *   duty_rights.c     whether the log has users and roles that the client actors do not know
- *   duty_port.c       whether clients may use this node
- *   raft_groups.c     group 0 decides who is a member, the other groups of the node follow
- *   raft_placement.c  the members of a group other than 0
- *   duty_map.c        proposes the first map of partitions
- *   duty_identity.c   a node whose files are older copies becomes a new member
- *   duty_majority.c   logs when the cluster has no leader for long
- *   raft_status.c     tells the rest of the node, and the log, what has changed
+ *   raft_peers.c      which nodes are connected; sends messages to them
+ *   raft_members.c    requests about members wait here; hands over the leadership
+ *   raft_pilot.c      the members as the leader sees them
+ *   raft_placement.c  chooses the members of a data group
+ *   raft_features.c   raises the feature level after an upgrade
+ *   raft_status.c     the status of the group, and log lines about its leader
  *   raft_state.c      small functions that the other files share
  *
- * Libraries of the actor, which send no messages: bootstrap.c, feature_gate.c, member_change.c, peer_slots.c,
- * proposal_queue.c, request_outcome.c, stage_times.c. raft_peers.c starts the peer actors and tells them whom to call.
+ * Libraries, which send no messages: feature_gate.c, proposal_queue.c, request_outcome.c, stage_times.c.
  */
 #ifndef HOLDFAST_RAFT_STATE_H
 #define HOLDFAST_RAFT_STATE_H
 
-#include "node/cluster/bootstrap.h"
 #include "node/group_links.h"
 #include "proposal_queue.h"
 #include "raft_actor.h"
@@ -50,20 +41,12 @@ struct read_batch {
     size_t count, capacity;
 };
 
-/* duty_majority.c */
-struct duty_majority {
-    uint64_t since_us;              /* since when no leader is known; 0: there is one */
-    uint64_t stuck_since_us;        /* ... although a majority is connected; 0: none is */
-    bool lost_logged, stuck_logged; /* the line about it was logged */
-    uint64_t look_at_us;            /* when the next line is due */
-};
-
-/* duty_rights.c; only in group 0 */
-struct duty_rights {
-    uint64_t index;         /* the rights index */
-    uint64_t applied_index; /* as apply has said. The core takes a snapshot as applied before apply has it */
-    uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: no longer */
-    bool in_doubt;
+/* The actor needs these only for its start. */
+struct raft_actor_boot {
+    struct raft_boot core;
+    struct configuration configuration;
+    struct raft_term_run *term_runs;
+    struct member_starts starts;
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per group, so fields are ordered by topic */
@@ -72,9 +55,8 @@ struct raft_actor {
     struct raft_effects effects;
     struct config config;
     struct peer_hello own;
-    struct raft_boot boot; /* used until the actor has started */
-    struct configuration boot_configuration;
-    struct raft_term_run *boot_term_runs;
+    struct raft_actor_boot *boot;  /* NULL once the actor has started */
+    struct cluster_duties *duties; /* NULL in a data group */
     const struct node_actors *links;
     struct node_actors to; /* copied at start */
 
@@ -82,26 +64,15 @@ struct raft_actor {
 
     uint64_t now_us; /* time of the handler that is running */
     struct raft_peers peers;
-    uint64_t look_for_peers_us; /* when raft_peers_look is due */
     struct raft_members members;
     struct raft_pilot pilot;
-    struct duty_majority majority;
-    struct duty_rights rights;
-    struct member_starts starts; /* the newest starts of other members that this node knows of */
-    bool renewing;               /* this process is about to restart as another member */
+    bool renewing; /* this process is about to restart as another member */
     bool stopping;
     bool ends;           /* RAFT_ENDS has come */
     uint64_t stop_at_us; /* the latest time to stop at */
     struct raft_snapshots snapshots;
-    bool bootstrap_dirty, quiet_seen;
-    uint64_t quiet_at_us; /* by this time a member of an existing cluster of this name would have called */
-    enum bootstrap_action bootstrap_logged;
-    size_t bootstrap_logged_peer;
-    bool bootstrap_pending;      /* the first configuration is not durable yet: no other node may hear of it */
-    uint64_t bootstrap_sequence; /* the persist that holds the first configuration; 0: not handed out yet */
     uint64_t random_state;
-    uint64_t upgraded_since_us;       /* leader: since when every member understands more than is in use; 0: not so */
-    unsigned announced_feature_level; /* the level in force, as the peer actors last heard */
+    uint64_t upgraded_since_us; /* leader: since when every member understands more than is in use; 0: not so */
 
     struct proposal_queue proposals; /* to be proposed, in order; they wait while no leader is known */
     /* from apply, such as expired leases: appended at the next flush if this node leads, otherwise dropped */
@@ -124,14 +95,11 @@ struct raft_actor {
     int64_t known_revision; /* partitioned cluster: to read at with known_index */
 
     struct raft_revisions revisions;
-    struct group_links groups;     /* of this node, as the raft actor of group 0 knows them */
-    struct group_reports *reports; /* group 0: the reports of all groups; NULL: none yet */
-    struct rooms rooms;            /* group 0: of all nodes */
     struct {
         struct partition partition; /* without bounds */
         bool known;
         bool left;               /* the group goes on without this replica */
-        bool held;               /* by a change over several groups, which ... */
+        bool prepared;           /* for a distributed transaction, which ... */
         uint32_t decider;        /* ... this group decides */
         uint64_t eager_until_us; /* reports go with each heartbeat: a node that has connected needs one to relay */
     } placement;
@@ -140,14 +108,7 @@ struct raft_actor {
         uint64_t per_second;
     } rate; /* of committed entries */
 
-    struct partition_map map; /* group 0: as last applied */
-    bool map_waits;           /* the cluster shall have partitions, and this node does not know a map yet */
-    bool list_ignored;        /* the cluster began without the partitions of the configuration */
-    bool map_delay_logged;
-    uint64_t map_missed_us;   /* since then this follower has had a leader and no map */
-    uint64_t map_proposed_us; /* when this node last tried to propose the first map; 0: it has not */
-    struct disk_usage space;  /* of this node, as last reported */
-    uint64_t lease_count;     /* as apply last reported */
+    uint64_t lease_count; /* as apply last reported */
     /* The cluster time that apply was last told, and when. */
     struct {
         uint64_t term, cluster_time_us, told_us;
@@ -155,16 +116,23 @@ struct raft_actor {
         bool leads;
     } clock;
     uint64_t armed_at_us, timer_generation;
-    struct raft_status seen; /* as last logged and told to clients */
-    enum client_port port;
-    bool joins;                  /* this node has not applied the entry that makes it a member */
-    bool port_confirmed;         /* this node has heard from its cluster since its start, or waited long enough ... */
-    uint64_t port_confirm_by_us; /* ... which is until this time */
-    uint64_t leader_changes;     /* changes to a known leader, counted as etcd does */
-    uint64_t proposals_failed;   /* commands of this node's clients that were refused */
+    struct raft_status seen;                            /* as last logged and told to clients */
+    uint64_t leader_changes;                            /* changes to a known leader, counted as etcd does */
+    uint64_t proposals_failed;                          /* commands of this node's clients that were refused */
     uint64_t late_heartbeats, reads_slow, reads_failed; /* node_metrics.h */
     struct stage_times stage_times;
 };
+
+/* ---- raft_actor.c -------------------------------------------------------------------------------------- */
+
+/* Create the core from a->boot, and free that. */
+void raft_actor_start(struct raft_actor *a, uint64_t now_us);
+/* Takes the message. */
+void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us);
+/* The member has connected, and a->peers has its handshake. */
+void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_us);
+/* Give the core its FLUSH. status: afterwards. */
+void raft_actor_flush_core(struct raft_actor *a, struct raft_status *status, uint64_t now_us);
 
 /* ---- raft_state.c -------------------------------------------------------------------------------------- */
 
@@ -175,8 +143,11 @@ struct actor *raft_actor_client_of(const struct raft_actor *a, uint64_t request_
 void raft_actor_refuse(struct raft_actor *a, uint64_t request_id, enum err error);
 /* Send a message to a member; takes what the message owns. */
 void raft_actor_send(struct raft_actor *a, struct raft_message *message);
-/* Give the peer actors and the listener the identity of this node and the members, which they announce to other nodes. */
-void duty_identity_announce(struct raft_actor *a);
+/* The handshake of a member, which may be this node; NULL: it is not connected. */
+const struct peer_hello *raft_actor_hello(const struct raft_actor *a, uint64_t id);
+/* This node's files are older copies, so it may have forgotten votes and acknowledgements. Become another member and
+ * restart (docs/decisions/0057-lost-and-older-files.md). */
+void raft_actor_renew(struct raft_actor *a, const char *told_by);
 /* This node belongs to no cluster yet. */
 bool raft_actor_is_blank(const struct raft_actor *a);
 /* For log lines: "none" for id 0, "unknown" for a node that is no member. */
@@ -184,10 +155,10 @@ const char *raft_actor_member_name(const struct raft_actor *a, uint64_t id);
 
 /* ---- raft_output.c ------------------------------------------------------------------------------------- */
 
-/* Carry out the effects of the core, and arm the timer for what is due next. */
-void raft_output_send(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* Tell apply how far cluster time is while this node leads, and once when it no longer does. */
-void raft_output_clock(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+/* Carry out the effects of the core, except state_changed. */
+void raft_output_send(struct raft_actor *a, const struct raft_status *status);
+/* End the round: clear the effects, and arm the timer for what is due next, at the latest for deadline_us. */
+void raft_output_finish(struct raft_actor *a, const struct raft_status *status, uint64_t deadline_us, uint64_t now_us);
 
 /* ---- raft_status.c ------------------------------------------------------------------------------------- */
 
@@ -196,95 +167,33 @@ void raft_actor_status(struct raft_actor *a, struct node_status *status);
 void raft_status_note_rate(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* Answer a request of this node with the status. Requests of other nodes are ignored. */
 void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id);
-/* The core reported state_changed: log what is new and tell the client actors, the supervisor and the listener. */
+/* The core reported state_changed: log what is new, and keep the status in a->seen. */
 void raft_status_changed(struct raft_actor *a, const struct raft_status *status);
-
-/* ---- duty_identity.c ----------------------------------------------------------------------------------- */
-
-/* Log it if this node is not among the members. */
-void duty_identity_log(const struct raft_actor *a, const struct configuration *members);
-/* This node's files are older copies, so it may have forgotten votes and acknowledgements. Become another member and
- * restart. */
-void raft_actor_renew(struct raft_actor *a, const char *told_by);
-/* Keep the start of another member, so that this node recognises older files of that member, even after its own
- * restart. */
-void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello);
-
-/* ---- raft_groups.c ------------------------------------------------------------------------------------- */
-
-/* This is the raft actor of another group than 0. */
-bool is_data_group(const struct raft_actor *a);
-/* Group 0: another group runs on this node now. Tell it the members and the connected nodes. */
-void duty_groups_add(struct raft_actor *a, const struct group_actors *actors);
-/* Group 0: the members have changed, or a connection was made or broke. */
-void duty_groups_identity(const struct raft_actor *a);
-void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
-void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
-/* The other groups: these are the members of the cluster. */
-void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m);
 
 /* ---- raft_placement.c ---------------------------------------------------------------------------------- */
 
 void raft_placement_take(struct raft_actor *a, const struct raft_placement *m);
-/* The leader of another group than 0 changes its members and reports them, when it is time to look. */
+/* These are the members of the cluster. */
+void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m);
+/* The leader of a data group changes its members and reports them, when it is time to look. */
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* RAFT_REPORTS; the message moves. */
-void duty_reports_take(struct raft_actor *a, struct group_reports *reports);
-/* a->space is new. */
-void duty_reports_take_space(struct raft_actor *a);
 /* If this node leads one of several groups, tell all nodes about the replicas. */
 void raft_placement_report(const struct raft_actor *a);
 /* The leader has reported members without this node. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);
-/* Group 0: whether the other groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED;
- * ERR_CHANGE_PENDING: ask again. */
-MUST_USE enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
-                                     const struct configuration *cluster);
-
-/* ---- duty_map.c ---------------------------------------------------------------------------------------- */
-
-/* Propose the first map of partitions if this node leads and there is none. Call it before
- * raft_proposals_flush_leader_only. */
-void duty_map_flush(struct raft_actor *a, uint64_t now_us);
-/* The map is moved. */
-void duty_map_take(struct raft_actor *a, struct partition_map *map);
-
-/* ---- duty_majority.c ----------------------------------------------------------------------------------- */
-
-/* Call it after the core's FLUSH. */
-void duty_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-
-/* ---- duty_rights.c ------------------------------------------------------------------------------------- */
-
-/* Call it before the core gets the tail of the log. */
-void duty_rights_init(struct raft_actor *a, uint64_t now_us);
-/* Call it after the core's FLUSH, before its effects are carried out. True: rights.in_doubt has changed. */
-bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* The rights index for an answer of the sequencer. 0: a member may be too old to read it. */
-uint64_t duty_rights_told(const struct raft_actor *a);
-
-/* ---- duty_port.c --------------------------------------------------------------------------------------- */
-
-/* Decide what the client port accepts. True: it has changed. */
-bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-
-/* ---- duty_bootstrap.c ----------------------------------------------------------------------------------- */
-
-/* How long a node that starts first waits for a call from an existing cluster. */
-uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a);
-/* If this node belongs to no cluster, create one or join one when the answers of the other nodes allow it. */
-void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
 
 /* ---- raft_members.c ------------------------------------------------------------------------------------ */
 
 #define PILOT_LOOK_US UINT64_C(1000000) /* or an election timeout, if that is shorter */
 
 void raft_members_take(struct raft_actor *a, const struct raft_change_members *m);
-/* RAFT_MEMBERS and its reply; borrowed. */
-void duty_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us);
-void duty_members_replied(struct raft_actor *a, const struct raft_message *message);
-/* Call it before the core's FLUSH. */
-void raft_members_flush(struct raft_actor *a, uint64_t now_us);
+/* Queue a copy of the request, or refuse it with ERR_OVERLOAD. */
+void raft_members_add(struct raft_actor *a, const struct member_waiting *w);
+void raft_members_remove(struct raft_members *m, size_t at);
+/* Answer that the request will not be carried out. */
+void raft_members_fail(struct raft_actor *a, const struct member_waiting *w, enum err error);
+/* Call it before the core's FLUSH. status: afterwards. */
+void raft_members_flush(struct raft_actor *a, struct raft_status *status, uint64_t now_us);
 uint64_t raft_members_look_us(const struct raft_actor *a);
 void raft_members_stop(struct raft_actor *a);
 
@@ -295,8 +204,6 @@ void raft_pilot_view(const struct raft_actor *a, uint64_t now_us, struct pilot_v
 void raft_pilot_observe(struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
 /* Note whether this node leads and when the members changed. */
 void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* Ask the autopilot and carry out its decision. Does nothing unless this node leads. */
-void duty_pilot_look(struct raft_actor *a, uint64_t now_us);
 /* Leader: no change of the members is under way, so another one may begin. */
 bool raft_pilot_settled(const struct raft_actor *a, const struct raft_status *status);
 void raft_pilot_report(const struct raft_actor *a, uint64_t now_us, struct cluster_report *out);
@@ -379,17 +286,5 @@ void raft_revisions_flush(struct raft_actor *a, uint64_t now_us);
 void raft_revisions_committed(struct raft_actor *a, const struct raft_status *status);
 /* When a question is due again; UINT64_MAX: none is under way. */
 uint64_t raft_revisions_deadline_us(const struct raft_actor *a, uint64_t now_us);
-
-/* ---- duty_sequencer.c ---------------------------------------------------------------------------------- */
-
-/* A question of group 0 itself. */
-void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question);
-void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m);
-void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *facts);
-void duty_sequencer_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* A round of ReadIndex is over. */
-void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer);
-/* The sequencer has answers that the next flush sends. */
-bool duty_sequencer_can_answer(const struct raft_actor *a);
 
 #endif

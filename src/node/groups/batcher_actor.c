@@ -2,7 +2,7 @@
 /*
  * batcher_actor.c: see batcher_actor.h.
  *
- * A line of a bundle: u8 kind, u32 group, then its body with a u32 size. A node ignores lines that it cannot read, and further
+ * An item of a batch: u8 kind, u32 group, then its body with a u32 size. A node ignores items that it cannot read, and further
  * bytes at the end of a report.
  */
 #include "batcher_actor.h"
@@ -11,8 +11,8 @@
 
 #include <string.h>
 
-#define BATCH_BYTES_FULL (SNAPSHOT_CHUNK_BYTES_MAX / 2) /* it leaves at once; a line is smaller than the other half */
-/* Leaders move only when the board has not changed for so many election timeouts. Then all nodes decide the same. */
+#define BATCH_BYTES_FULL (SNAPSHOT_CHUNK_BYTES_MAX / 2) /* it leaves at once; an item is smaller than the other half */
+/* Leaders move only when the group reports have not changed for so many election timeouts. Then all nodes decide the same. */
 #define SPREAD_QUIET_TIMEOUTS 2
 /* A group has no leader when so many ticks have passed without a report. A tick comes once in an election timeout, but not more
  * often than TICK_MIN_US. Ticks are counted instead of time, so that a pause of this node does not count against the groups. */
@@ -26,7 +26,7 @@ struct destination {
     struct buffer batch;
 };
 
-/* These facts about a group change too often for the board. */
+/* These values change too often to be part of the group reports. */
 struct pulse {
     uint32_t silent_ticks; /* since the group's last report */
     uint32_t decider;      /* in that report */
@@ -36,10 +36,10 @@ struct batcher {
     const struct node_actors *links;
     uint64_t member_id, timeout_us;
     struct destination destinations[PEER_SLOTS_MAX]; /* by the place of their peer actors */
-    struct buffer body;                              /* of the line that is being made */
+    struct buffer body;                              /* of the item that is being made */
     struct client_groups *groups;                    /* NULL: there is no map yet */
     struct group_report *reports;                    /* one for each group of the map */
-    struct pulse *pulses;                            /* in the order of the board */
+    struct pulse *pulses;                            /* in the order of the reports */
     size_t reports_count;
     bool reports_changed;
     struct outages outages;
@@ -102,7 +102,7 @@ static void set_destination(struct batcher *a, size_t at, uint64_t member_id)
     }
 }
 
-/* ---- the board --------------------------------------------------------------------------------------- */
+/* ---- group reports ----------------------------------------------------------------------------------- */
 
 static struct group_report *reports_find(struct batcher *a, uint32_t group)
 {

@@ -386,9 +386,7 @@ static void take_map(struct groups_actor *a, struct partition_map *map, uint64_t
         const struct group_actors batcher = {.group = GROUP_BATCHER, .raft = a->links->batcher};
         tell_senders(a, &batcher);
     }
-    partition_map_free(&a->map);
-    a->map = *map;
-    memset(map, 0, sizeof(*map));
+    partition_map_move(map, &a->map);
     add_numbers(a);
     a->swept = 0;
     for (size_t i = 1; i < a->running->count; i++) {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * test_node_metrics.c: the way of a question for metrics: through every actor once and back to who asked, and through
- * the peer actors of nodes that joined at run time as well. (src/node/node_metrics.c, src/node/consensus/raft_peers.c)
+ * the peer actors of nodes that joined at run time as well. (src/node/node_metrics.c, src/node/cluster/duty_peers.c)
  */
 #include "harness_runner.h"
 #include "node/node.h"
-#include "node/consensus/raft_peers.h"
+#include "node/cluster/duty_peers.h"
 
 #define SLOTS 4
 
@@ -26,7 +26,7 @@ static void peers_that_joined_are_asked(void)
 {
     struct config *config = mem_zalloc(sizeof(*config));
     struct configuration *configuration = mem_zalloc(sizeof(*configuration));
-    struct raft_peers *peers = mem_zalloc(sizeof(*peers));
+    struct duty_peers *peers = mem_zalloc(sizeof(*peers));
     struct node_actors actors = {.peer_count = 1, .peer_slot_count = SLOTS, .client_count = 2};
     struct peer_hello own = {.name = "n1", .cluster_id = 9, .member_id = 1};
     actors.raft = harness_receiver();
@@ -53,15 +53,17 @@ static void peers_that_joined_are_asked(void)
         }
     }
     memcpy(config->node, "n1", 3);
-    raft_peers_init(peers, config, &own, configuration, &actors);
-    raft_peers_identity(peers, &own, configuration);
+    static struct raft_peers heard;
+    raft_peers_init(&heard, &actors);
+    duty_peers_init(peers, &heard, config, &own, configuration);
+    duty_peers_identity(peers, &own, configuration);
     CU_ASSERT_TRUE_FATAL(peers->running[1]);
 
     struct node_metrics *m = node_metrics_create(&actors, actors.clients[0], CLIENT_METRICS, 5);
     node_metrics_pass_on(&m);
     m = (struct node_metrics *)harness_find(actors.raft, RAFT_METRICS);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
-    raft_peers_metrics(peers, m); /* as the raft actor does */
+    duty_peers_metrics(peers, m); /* as the raft actor does */
     node_metrics_pass_on(&m);
     size_t asked[SLOTS] = {0};
     struct actor *by = NULL;

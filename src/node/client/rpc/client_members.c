@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * client_members.c: methods that read and change the members: etcd's Cluster service, MoveLeader, and
- * holdfast.v1.Cluster. A change is one step: the node sends it to the leader (raft_members.c) and replies with its
+ * holdfast.v1.Cluster. A change is one step: the node sends it to the leader (duty_members.c) and replies with its
  * status when the change is complete.
  */
 #include "node/client/client_methods.h"

@@ -89,7 +89,7 @@ static void a_node_that_waits_to_be_taken_back(void)
 {
     struct raft_harness h;
     raft_harness_create(&h, 3, 3);
-    h.raft->boot_configuration.members[0].id = HARNESS_ID(11); /* as which the cluster knew it */
+    h.raft->boot->configuration.members[0].id = HARNESS_ID(11); /* as which the cluster knew it */
     listen();
     harness_started(h.actor, h.now_us);
     raft_harness_up(&h, 2);

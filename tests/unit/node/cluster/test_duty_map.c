@@ -22,9 +22,8 @@ static void start_at(struct raft_harness *h, size_t members, size_t voters, unsi
     make_partitions();
     raft_harness_create(h, members, voters);
     h->raft->config.partitions = &partitions;
-    h->raft->map_waits = true;
     h->raft->own.feature_level = FEATURE_LEVEL_PARTITIONS;
-    h->raft->boot_configuration.feature_level = level;
+    h->raft->boot->configuration.feature_level = level;
     harness_started(h->actor, h->now_us);
     for (uint64_t node = 2; node <= members; node++) {
         struct peer_hello hello = raft_harness_hello(node);
@@ -91,9 +90,9 @@ static void clients_wait_for_the_map(void)
     struct raft_harness h;
     start(&h, 3, 3);
     lead(&h);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_PROBES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_PROBES);
     tell(&h, 1);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
     finish(&h);
 }
 
@@ -117,7 +116,7 @@ static void keys_stay_in_group_0(void)
     struct raft_harness h;
     start(&h, 3, 3);
     tell(&h, 0);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
     lead(&h);
     raft_harness_run(&h, 2 * HARNESS_SECOND);
     CU_ASSERT_EQUAL(h.command_count, 0);
@@ -135,7 +134,7 @@ static void all_members_must_know_partitions(void)
     lead(&h);
     raft_harness_run(&h, 3 * HARNESS_SECOND);
     CU_ASSERT_EQUAL(h.command_count, 0);
-    CU_ASSERT_TRUE(h.raft->map_delay_logged);
+    CU_ASSERT_TRUE(h.raft->duties->map_delay_logged);
     hello.feature_level = FEATURE_LEVEL_PARTITIONS;
     raft_harness_up_as(&h, 3, &hello);
     raft_harness_run(&h, 4 * HARNESS_SECOND);

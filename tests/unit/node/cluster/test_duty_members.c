@@ -622,7 +622,7 @@ static void the_declared_only(void)
     raft_harness_run(&h, 3 * HARNESS_SECOND);
     CU_ASSERT_TRUE(place_of(&h, 2) >= 0);
     CU_ASSERT_EQUAL(place_of(&h, 4), -1);
-    CU_ASSERT_EQUAL(h.raft->members.refused_error, ERR_UNKNOWN_MEMBER);
+    CU_ASSERT_EQUAL(h.raft->duties->refused_error, ERR_UNKNOWN_MEMBER);
     const struct member_request add = add_of(55, "h4:2380");
     raft_harness_ask(&h, 1, 60 * HARNESS_SECOND, &add);
     raft_harness_run(&h, 3 * HARNESS_SECOND);

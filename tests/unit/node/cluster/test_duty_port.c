@@ -14,9 +14,9 @@ static void a_node_without_a_cluster_answers_probes(void)
 {
     struct raft_harness h;
     start(&h, 0);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_PROBES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_PROBES);
     raft_harness_run(&h, 10 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_PROBES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_PROBES);
     raft_harness_destroy(&h);
 }
 
@@ -24,13 +24,13 @@ static void a_member_serves_once_another_welcomes_it(void)
 {
     struct raft_harness h;
     start(&h, 3);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_PROBES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_PROBES);
     raft_harness_up(&h, 2);
     raft_harness_round(&h);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
     raft_harness_down(&h, 2);
     raft_harness_run(&h, 10 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES); /* without a majority it still answers serializable reads */
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES); /* without a majority it still answers serializable reads */
     raft_harness_destroy(&h);
 }
 
@@ -39,9 +39,9 @@ static void a_member_that_hears_nobody_serves_after_an_election_timeout(void)
     struct raft_harness h;
     start(&h, 3);
     raft_harness_run(&h, HARNESS_ELECTION - HARNESS_STEP);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_PROBES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_PROBES);
     raft_harness_run(&h, 3 * HARNESS_STEP);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
     raft_harness_destroy(&h);
 }
 
@@ -49,7 +49,7 @@ static void the_only_member_serves_at_once(void)
 {
     struct raft_harness h;
     start(&h, 1);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
     raft_harness_destroy(&h);
 }
 
@@ -61,9 +61,9 @@ static void who_is_turned_away_as_removed_closes(void)
     struct msg *m = MSG_NEW(struct msg, RAFT_REMOVED, NULL);
     actor_send_base(h.actor, &m);
     raft_harness_round(&h);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_CLOSED);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_CLOSED);
     raft_harness_run(&h, 10 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_CLOSED);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_CLOSED);
     struct raft_status status;
     raft_status(h.raft->core, &status);
     CU_ASSERT_TRUE(status.removed);
@@ -76,7 +76,7 @@ static void who_is_removed_by_the_log_closes(void)
 {
     struct raft_harness h;
     raft_harness_follow(&h, 3, 3);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
     struct configuration c = *raft_harness_members(&h);
     memmove(&c.members[0], &c.members[1], 2 * sizeof(c.members[0]));
     c.count = 2;
@@ -90,10 +90,10 @@ static void who_is_removed_by_the_log_closes(void)
     buffer_free(&data);
     raft_harness_led_by(&h, 2, 3, 1, block, 1, 1);
     raft_harness_run(&h, 2 * HARNESS_STEP);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_SERVES);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
     raft_harness_led_by(&h, 2, 3, 2, NULL, 2, 3);
     raft_harness_run(&h, 2 * HARNESS_STEP);
-    CU_ASSERT_EQUAL(h.raft->port, PORT_CLOSED);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_CLOSED);
     raft_harness_destroy(&h);
 }
 

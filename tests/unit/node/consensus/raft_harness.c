@@ -166,7 +166,7 @@ struct peer_hello raft_harness_hello(uint64_t node)
 /* The peer actor that talks to this node: the one with its name, else the one with its address from the config file. */
 static size_t harness_slot(const struct raft_harness *h, uint64_t node, const char *name)
 {
-    size_t at = peer_slots_find(&h->raft->peers.slots, name);
+    size_t at = h->raft->duties != NULL ? peer_slots_find(&h->raft->duties->peers.slots, name) : SIZE_MAX;
     return at != SIZE_MAX ? at : (size_t)node - 2;
 }
 
@@ -493,7 +493,7 @@ void raft_harness_start_group(struct raft_harness *h, uint32_t group, size_t mem
     h->actors.group = group;
     h->raft->revisions.on = true;
     h->actors.groups = h->actors.first_raft; /* gets nothing from the raft actor */
-    h->raft->boot_configuration.feature_level = FEATURE_LEVEL_PARTITIONS;
+    h->raft->boot->configuration.feature_level = FEATURE_LEVEL_PARTITIONS;
     harness_start(h, members);
 }
 

@@ -313,12 +313,12 @@ static void an_unconfirmed_sequencer_does_not_answer(void)
         CU_ASSERT_EQUAL(h.revision_count, 1);
         question_from(&h, 2, term, 8, 3);
         raft_harness_round(&h);
-        CU_ASSERT_EQUAL(h.raft->revisions.sequencer.revision, voters == 3 ? 4 : 2);
+        CU_ASSERT_EQUAL(h.raft->duties->sequencer.revision, voters == 3 ? 4 : 2);
         for (uint64_t node = 2; node <= 5; node++) {
             harness_other(&h, node)->silent = false;
         }
         raft_harness_run(&h, 30 * HARNESS_STEP);
-        CU_ASSERT_EQUAL(h.raft->revisions.sequencer.revision, 4);
+        CU_ASSERT_EQUAL(h.raft->duties->sequencer.revision, 4);
         raft_harness_destroy(&h);
     }
 }

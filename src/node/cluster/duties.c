@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* duties.c: see duties.h. */
+#include "duties_state.h"
+
+void duties_start(struct raft_actor *a, uint64_t now_us)
+{
+    struct cluster_duties *d = a->duties = mem_zalloc(sizeof(*d));
+    d->starts = a->boot->starts;
+    duty_rights_init(a, now_us);
+    raft_actor_start(a, now_us);
+    d->bootstrap_dirty = true;
+    d->bootstrap_logged_peer = SIZE_MAX - 1;
+    d->quiet_at_us = now_us + duty_bootstrap_quiet_us(a);
+    d->map_waits = a->config.partitions != NULL;
+    d->port = PORT_PROBES;
+    d->port_confirm_by_us = now_us + (uint64_t)a->config.raft.election_timeout_ms * 1000;
+    duty_peers_init(&d->peers, &a->peers, &a->config, &a->own, raft_configuration(a->core));
+    group_links_init(&d->groups, &a->to);
+}
+
+void duties_free(struct cluster_duties **duties)
+{
+    struct cluster_duties *d = *duties;
+    if (d != NULL) {
+        MSG_FREE(d->reports);
+        partition_map_free(&d->map);
+        group_links_free(&d->groups);
+        sequencer_free(&d->sequencer);
+        mem_free(d);
+        *duties = NULL;
+    }
+}
+
+/* ---- messages ------------------------------------------------------------------------------------- */
+
+static void take_received(struct raft_actor *a, const struct raft_message *message, uint64_t now_us)
+{
+    if (raft_actor_is_blank(a)) {
+        return;
+    }
+    if (message->type == RAFT_MEMBERS) {
+        duty_members_forwarded(a, message, now_us);
+    } else if (message->type == RAFT_MEMBERS_REPLY) {
+        duty_members_replied(a, message);
+    } else if (message->type == RAFT_SEQUENCE && a->revisions.on) {
+        duty_sequencer_received(a, message);
+    }
+}
+
+static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, uint64_t now_us)
+{
+    if (duty_peers_up(&a->duties->peers, up) != SIZE_MAX) {
+        a->duties->bootstrap_dirty = true;
+        duty_identity_remember(a, &up->hello);
+        duty_groups_up(a, up);
+        raft_actor_peer_up(a, up->hello.member_id, now_us);
+    }
+}
+
+static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *down, uint64_t now_us)
+{
+    duty_groups_down(a, down); /* also if this group knows already */
+    if (raft_peers_down(&a->peers, down)) {
+        duty_peers_lost(&a->duties->peers);
+        a->duties->bootstrap_dirty = true; /* a cluster is created only while all members are connected */
+        raft_actor_step(a,
+                        &(struct raft_event){.type = RAFT_EVENT_PEER_DOWN, .now_us = now_us, .peer = down->member_id});
+    }
+}
+
+/* Other nodes may hear of a new cluster once its first configuration is on disk. */
+static void take_durable(struct raft_actor *a, uint64_t sequence)
+{
+    struct cluster_duties *d = a->duties;
+    if (d->bootstrap_pending && d->bootstrap_sequence != 0 && sequence >= d->bootstrap_sequence) {
+        d->bootstrap_pending = false;
+        duty_identity_announce(a);
+    }
+}
+
+static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
+{
+    raft_status(a->core, &metrics->raft);
+    metrics->configuration = *raft_settled_configuration(a->core);
+    metrics->space = a->duties->space;
+    metrics->leader_changes = a->leader_changes;
+    metrics->late_heartbeats = a->late_heartbeats;
+    duty_peers_metrics(&a->duties->peers, metrics);
+}
+
+/* After a `break` the replica gets the message too. It frees those that are meant only for the duties. */
+void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
+{
+    struct cluster_duties *d = a->duties;
+    switch ((enum raft_kind)m->kind) {
+    case RAFT_PEER_UP:
+        take_peer_up(a, (const struct raft_peer_up *)m, now_us);
+        msg_free_base(&m);
+        return;
+    case RAFT_PEER_DOWN:
+        take_peer_down(a, (const struct raft_peer_down *)m, now_us);
+        msg_free_base(&m);
+        return;
+    case RAFT_CHANGE_MEMBERS:
+        raft_members_take(a, (const struct raft_change_members *)m);
+        msg_free_base(&m);
+        return;
+    case RAFT_STRANGER:
+        duty_peers_stranger(&d->peers, (struct peer_socket *)m);
+        d->bootstrap_dirty = true;
+        return;
+    case RAFT_REPORTS:
+        duty_reports_take(a, (struct group_reports *)m);
+        return;
+    case RAFT_DURABLE: {
+        uint64_t sequence = ((const struct raft_durable *)m)->sequence;
+        raft_actor_handle(a, m, now_us);
+        take_durable(a, sequence);
+        return;
+    }
+    case RAFT_RECEIVED:
+        take_received(a, &((const struct raft_received *)m)->message, now_us);
+        break;
+    case RAFT_SEEDS:
+        duty_peers_seeds(&d->peers, (const struct raft_seeds *)m);
+        break;
+    case RAFT_GROUP:
+        duty_groups_add(a, &((const struct group_told *)m)->actors);
+        break;
+    case RAFT_APPLIED:
+        d->rights.applied_index = ((const struct raft_index *)m)->index;
+        break;
+    case RAFT_SEQUENCER_STATE:
+        duty_sequencer_take_state(a, (const struct raft_sequencer_state *)m);
+        break;
+    case RAFT_METRICS:
+        add_metrics(a, (struct node_metrics *)m);
+        break;
+    case RAFT_SPACE:
+        d->space = ((const struct raft_space *)m)->facts;
+        duty_reports_take_space(a);
+        break;
+    case RAFT_MAP:
+        duty_map_take(a, &((struct groups_map *)m)->map);
+        break;
+    case RAFT_PROPOSE:
+    case RAFT_READ:
+    case RAFT_STATUS:
+    case RAFT_LOG_ENTRIES:
+    case RAFT_KV_DURABLE:
+    case RAFT_TICK:
+    case RAFT_PROBE:
+    case RAFT_SNAPSHOT_READY:
+    case RAFT_SNAPSHOT_CHUNK:
+    case RAFT_CHUNK_TAKEN:
+    case RAFT_INSTALLED:
+    case RAFT_REMOVED:
+    case RAFT_OLDER_FILES:
+    case RAFT_IDENTITY:
+    case RAFT_PLACEMENT:
+    case RAFT_ENDS:
+    case RAFT_REPORT:
+        break;
+    }
+    raft_actor_handle(a, m, now_us);
+}
+
+/* ---- a round -------------------------------------------------------------------------------------- */
+
+/* The core has had its FLUSH, and none of its effects is carried out yet. */
+static void before_sending(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+{
+    struct cluster_duties *d = a->duties;
+    bool doubt_changed = duty_rights_flush(a, status, now_us);
+    if (duty_port_flush(a, status, now_us) || doubt_changed) {
+        a->effects.state_changed = true;
+    }
+    duty_majority_flush(a, status, now_us);
+    if (raft_configuration(a->core)->feature_level != d->announced_feature_level && !d->bootstrap_pending) {
+        duty_identity_announce(a); /* a node of an older version may just have taken a member's place */
+    }
+    if (d->bootstrap_pending && d->bootstrap_sequence == 0 && a->effects.has_persist) {
+        d->bootstrap_sequence = a->effects.persist.sequence;
+    }
+}
+
+static uint64_t next_deadline(const struct raft_actor *a)
+{
+    const struct cluster_duties *d = a->duties;
+    uint64_t at_us = MIN(d->majority.look_at_us, d->look_for_peers_us);
+    if (raft_actor_is_blank(a) && !d->quiet_seen) {
+        at_us = MIN(at_us, d->quiet_at_us);
+    }
+    if (d->rights.in_doubt) {
+        at_us = MIN(at_us, d->rights.leader_due_us);
+    }
+    return d->port_confirmed ? at_us : MIN(at_us, d->port_confirm_by_us);
+}
+
+/* The steps raft_... are those of data_group_round in raft_actor.c. */
+static void round_once(struct raft_actor *a, uint64_t now_us)
+{
+    struct raft_status status;
+    duty_bootstrap_consider(a, now_us);
+    a->duties->look_for_peers_us = duty_peers_look(&a->duties->peers, now_us);
+    raft_proposals_flush(a, now_us);
+    duty_map_flush(a, now_us);
+    raft_proposals_flush_leader_only(a, now_us);
+    raft_members_flush(a, &status, now_us);
+    if (!raft_actor_is_blank(a)) {
+        duty_members_look(a, &status, now_us);
+    }
+    raft_reads_flush(a, now_us);
+    raft_revisions_flush(a, now_us);
+    if (a->revisions.on) {
+        duty_sequencer_flush(a, now_us);
+    }
+    raft_actor_flush_core(a, &status, now_us);
+    before_sending(a, &status, now_us);
+    raft_output_send(a, &status);
+    if (a->effects.state_changed) {
+        duty_status_changed(a, &status);
+    }
+    raft_output_finish(a, &status, next_deadline(a), now_us);
+}
+
+/* The sequencer's answers may append entries, for which the core needs another FLUSH. */
+void duties_round(struct raft_actor *a, uint64_t now_us)
+{
+    do {
+        round_once(a, now_us);
+    } while (sequencer_can_answer(&a->duties->sequencer));
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * duties_state.h: the state of the duties (duties.h). Only the files of this folder include it.
+ *
+ *   duties.c          what each message does, and one round of group 0
+ *   duty_bootstrap.c  first start: whether this node creates a cluster or joins one
+ *   duty_peers.c      starts the peer actors and tells them whom to call
+ *   duty_identity.c   announces this node and the members; remembers the starts of other members
+ *   duty_members.c    requests that change the members, and nodes that ask to become members
+ *   duty_pilot.c      runs the autopilot, which decides which members vote
+ *   duty_port.c       whether clients may use this node
+ *   duty_rights.c     whether the log has users and roles that the client actors do not know
+ *   duty_majority.c   logs when the cluster has no leader for long
+ *   duty_status.c     tells the rest of the node, and the log, what has changed
+ *
+ * With partitions:
+ *
+ *   duty_map.c        proposes the first map
+ *   duty_groups.c     tells the data groups of this node the members and the connections
+ *   duty_reports.c    keeps the reports of all groups
+ *   duty_sequencer.c  gives out the revisions
+ *
+ * Libraries, which send no messages: bootstrap.c, member_change.c, peer_slots.c.
+ */
+#ifndef HOLDFAST_DUTIES_STATE_H
+#define HOLDFAST_DUTIES_STATE_H
+
+#include "bootstrap.h"
+#include "duties.h"
+#include "duty_peers.h"
+#include "node/consensus/raft_state.h"
+
+/* duty_majority.c */
+struct duty_majority {
+    uint64_t since_us;              /* since when no leader is known; 0: there is one */
+    uint64_t stuck_since_us;        /* ... although a majority is connected; 0: none is */
+    bool lost_logged, stuck_logged; /* the line about it was logged */
+    uint64_t look_at_us;            /* when the next line is due */
+};
+
+/* duty_rights.c */
+struct duty_rights {
+    uint64_t index;         /* the rights index */
+    uint64_t applied_index; /* as apply has said. The core takes a snapshot as applied before apply has it */
+    uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: no longer */
+    bool in_doubt;
+};
+
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per node, so fields are ordered by topic */
+struct cluster_duties {
+    struct duty_peers peers;
+    uint64_t look_for_peers_us; /* when duty_peers_look is due */
+    struct duty_majority majority;
+    struct duty_rights rights;
+    struct member_starts starts; /* the newest starts of other members that this node knows of */
+
+    /* duty_bootstrap.c */
+    bool bootstrap_dirty, quiet_seen;
+    uint64_t quiet_at_us; /* by this time a member of an existing cluster of this name would have called */
+    enum bootstrap_action bootstrap_logged;
+    size_t bootstrap_logged_peer;
+    bool bootstrap_pending;      /* the first configuration is not durable yet: no other node may hear of it */
+    uint64_t bootstrap_sequence; /* the persist that holds the first configuration; 0: not handed out yet */
+
+    unsigned announced_feature_level; /* the level in force, as the peer actors last heard */
+    struct group_links groups;        /* of this node */
+    struct group_reports *reports;    /* the reports of all groups; NULL: none yet */
+    struct rooms rooms;               /* of all nodes */
+
+    /* duty_map.c */
+    struct partition_map map; /* as last applied */
+    bool map_waits;           /* the cluster shall have partitions, and this node does not know a map yet */
+    bool list_ignored;        /* the cluster began without the partitions of the configuration */
+    bool map_delay_logged;
+    uint64_t map_missed_us;   /* since then this follower has had a leader and no map */
+    uint64_t map_proposed_us; /* when this node last tried to propose the first map; 0: it has not */
+
+    struct disk_usage space; /* of this node, as last reported */
+
+    /* duty_port.c */
+    enum client_port port;
+    bool joins;                  /* this node has not applied the entry that makes it a member */
+    bool port_confirmed;         /* this node has heard from its cluster since its start, or waited long enough ... */
+    uint64_t port_confirm_by_us; /* ... which is until this time */
+
+    /* duty_members.c: the node that was last refused as a member, and why, so that each reason is logged once */
+    uint64_t refused_id;
+    enum err refused_error;
+    bool removed_logged;
+
+    struct sequencer sequencer;
+    uint64_t sequencer_start_index; /* the sequencer counts when this entry is applied */
+};
+
+/* ---- duty_identity.c ----------------------------------------------------------------------------------- */
+
+/* Give the peer actors and the listener the identity of this node and the members, which they announce to other nodes. */
+void duty_identity_announce(struct raft_actor *a);
+/* Log it if this node is not among the members. */
+void duty_identity_log(const struct raft_actor *a, const struct configuration *members);
+/* Keep the start of another member, so that this node recognises older files of that member, even after its own
+ * restart. */
+void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello);
+
+/* ---- duty_groups.c ------------------------------------------------------------------------------------- */
+
+/* A data group runs on this node now. Tell it the members and the connected nodes. */
+void duty_groups_add(struct raft_actor *a, const struct group_actors *actors);
+/* The members have changed, or a connection was made or broke. */
+void duty_groups_identity(const struct raft_actor *a);
+void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
+void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
+
+/* ---- duty_map.c ---------------------------------------------------------------------------------------- */
+
+/* Propose the first map of partitions if this node leads and there is none. Call it before
+ * raft_proposals_flush_leader_only. */
+void duty_map_flush(struct raft_actor *a, uint64_t now_us);
+/* The map is moved. */
+void duty_map_take(struct raft_actor *a, struct partition_map *map);
+
+/* ---- duty_majority.c ----------------------------------------------------------------------------------- */
+
+/* Call it after the core's FLUSH. */
+void duty_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+
+/* ---- duty_rights.c ------------------------------------------------------------------------------------- */
+
+/* Call it before the core gets the tail of the log. */
+void duty_rights_init(struct raft_actor *a, uint64_t now_us);
+/* Call it after the core's FLUSH, before its effects are carried out. True: rights.in_doubt has changed. */
+bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+/* The rights index for an answer of the sequencer. 0: a member may be too old to read it. */
+uint64_t duty_rights_told(const struct raft_actor *a);
+
+/* ---- duty_port.c --------------------------------------------------------------------------------------- */
+
+/* Decide what the client port accepts. True: it has changed. */
+bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+
+/* ---- duty_bootstrap.c ----------------------------------------------------------------------------------- */
+
+/* How long a node that starts first waits for a call from an existing cluster. */
+uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a);
+/* If this node belongs to no cluster, create one or join one when the answers of the other nodes allow it. */
+void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
+
+/* ---- duty_sequencer.c ---------------------------------------------------------------------------------- */
+
+void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m);
+void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *state);
+void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
+
+/* ---- duty_reports.c ------------------------------------------------------------------------------------ */
+
+/* RAFT_REPORTS; the message moves. */
+void duty_reports_take(struct raft_actor *a, struct group_reports *reports);
+/* The disk usage of this node is new. */
+void duty_reports_take_space(struct raft_actor *a);
+/* Whether the data groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED;
+ * ERR_CHANGE_PENDING: ask again. */
+MUST_USE enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
+                                     const struct configuration *cluster);
+
+/* ---- duty_members.c ------------------------------------------------------------------------------------ */
+
+/* RAFT_MEMBERS and its reply; borrowed. */
+void duty_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us);
+void duty_members_replied(struct raft_actor *a, const struct raft_message *message);
+/* When it is due: run the autopilot, admit nodes, and raise the feature level. before: from raft_members_flush. */
+void duty_members_look(struct raft_actor *a, const struct raft_status *before, uint64_t now_us);
+
+/* ---- duty_pilot.c -------------------------------------------------------------------------------------- */
+
+/* Ask the autopilot and carry out its decision. Does nothing unless this node leads. */
+void duty_pilot_look(struct raft_actor *a, uint64_t now_us);
+
+/* ---- duty_status.c ------------------------------------------------------------------------------------- */
+
+/* The core reported state_changed: log what is new and tell the client actors, the supervisor and the listener. */
+void duty_status_changed(struct raft_actor *a, const struct raft_status *status);
+
+#endif

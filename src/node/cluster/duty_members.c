@@ -1,0 +1,368 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * duty_members.c: carries out requests that change the members. They come from this node's clients, from other nodes,
+ * and from this node itself when a node connects that is no member yet. The leader carries them out, one at a time. A
+ * request is done when the change is committed and not joint any more.
+ *
+ * A forwarded request without an answer is sent again, and marked as repeated. If the leader has carried it out
+ * already, it answers that it is done. When the index of a change is committed and holds another entry, the change was
+ * not carried out. If a snapshot has replaced the entry, the outcome is unknown.
+ *
+ * The leader also updates the client addresses in the list of members, from what each member announces.
+ *
+ * member_change.c decides which members a request leads to, and duty_pilot.c decides which of them vote.
+ *
+ * The requests wait in the queue of raft_members.c. Requests of other nodes wait only on the leader, which answers them once
+ * the change has begun.
+ */
+#include "duties_state.h"
+
+#include "member_change.h"
+
+#include <string.h>
+
+/* ---- answers ---------------------------------------------------------------------------------------------- */
+
+/* Send a message about members: one entry with this data. Frees the data. */
+static void post(struct raft_actor *a, enum raft_message_type type, uint64_t to, uint64_t origin, uint64_t request_id,
+                 struct buffer *data)
+{
+    struct entry e = {.index = 1,
+                      .type = ENTRY_COMMAND,
+                      .origin = origin,
+                      .request_id = request_id,
+                      .data = view_of(data->data, data->size)};
+    struct raft_message message = {
+        .type = type, .from = a->own.member_id, .to = to, .entries = entries_create(1, data->size)};
+    entries_add(message.entries, &e);
+    buffer_free(data);
+    raft_actor_send(a, &message);
+}
+
+static void reply_to(struct raft_actor *a, const struct member_waiting *w, const struct member_reply *reply)
+{
+    struct buffer data = {0};
+    member_reply_encode(reply, &data);
+    post(a, RAFT_MEMBERS_REPLY, w->from, w->origin, w->request_id, &data);
+}
+
+void duty_members_refuse(struct raft_actor *a, const struct member_waiting *w, enum err error)
+{
+    if (w->request_id != 0) {
+        reply_to(a, w, &(struct member_reply){.error = error});
+    }
+}
+
+/* ---- carrying out, on the leader ---------------------------------------------------------------------------- */
+
+/* The operator declared the node, in the config file or with MemberAdd. */
+static bool is_declared(const struct raft_actor *a, const struct member_request *request)
+{
+    for (size_t i = 0; i < a->config.member_count; i++) {
+        if (strcmp(a->config.members[i].name, request->name) == 0) {
+            return true;
+        }
+    }
+    const struct configuration *c = raft_configuration(a->core);
+    for (size_t i = 0; i < c->declared_count; i++) {
+        if (strcmp(c->declared[i].peer, request->peer) == 0) {
+            return true;
+        }
+    }
+    return configuration_find_name(c, request->name) >= 0;
+}
+
+static void log_not_admitted(struct raft_actor *a, const struct member_request *request, enum err error)
+{
+    if (a->duties->refused_id == request->id && a->duties->refused_error == error) {
+        return;
+    }
+    a->duties->refused_id = request->id;
+    a->duties->refused_error = error;
+    const char *next = "";
+    if (error == ERR_UNKNOWN_MEMBER) {
+        next = " next=\"declare it: in this node's list of members, or by 'member add'\"";
+    } else if (error == ERR_IDENTITY) {
+        next = " next=\"'cluster replace' it, or wait until another member votes in its place\"";
+    } else if (error == ERR_UNHEALTHY || error == ERR_NOT_ENOUGH_STARTED) {
+        next = " next=\"start the other voters; if a majority of them is gone for good: 'holdfastctl recover'\"";
+    }
+    log_event(LOG_WARNING, "node not admitted", "peer=%s member_id=%016" PRIx64 " reason=\"%s\"%s", request->name,
+              request->id, err_text(error), next);
+}
+
+/* ERR_CHANGE_PENDING: not possible yet. */
+static enum err carry_out(struct raft_actor *a, const struct raft_status *status, const struct member_request *request,
+                          uint64_t *index, uint64_t now_us)
+{
+    if (!raft_pilot_settled(a, status)) {
+        return ERR_CHANGE_PENDING;
+    }
+    if (request->action == MEMBER_ADMIT && a->config.admit_declared && !is_declared(a, request)) {
+        return ERR_UNKNOWN_MEMBER;
+    }
+    unsigned level = member_request_feature_level(request);
+    if (!raft_features_possible(a, level)) {
+        return ERR_NOT_AGREED;
+    }
+    struct pilot_view *view = mem_alloc(sizeof(*view));
+    struct configuration *target = mem_alloc(sizeof(*target));
+    raft_pilot_view(a, now_us, view);
+    enum err error = member_change(view, request, target);
+    if (error == OK && target->count < view->configuration->count) {
+        error = duty_reports_allow(a, view, target);
+    }
+    if (error == OK && level > target->feature_level) {
+        target->feature_level = level; /* one entry changes both */
+    }
+    bool is_new = configuration_find(view->configuration, request->id) < 0;
+    if (error == OK) {
+        struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
+        event.change.target = target;
+        event.change.expected_index = status->configuration_index;
+        raft_actor_step(a, &event);
+        error = event.change.error;
+        *index = event.change.index;
+    }
+    mem_free(view);
+    mem_free(target);
+    if (request->action == MEMBER_ADMIT && error == OK && is_new) {
+        log_event(LOG_NOTICE, "node admitted", "peer=%s member_id=%016" PRIx64 " address=%s as=standby", request->name,
+                  request->id, request->peer);
+    }
+    bool later =
+        error == ERR_LEADER_CHANGED || error == ERR_CHANGED_SINCE || error == ERR_NOT_LEADER || error == ERR_NO_LEADER;
+    return later ? ERR_CHANGE_PENDING : error;
+}
+
+/* ---- on the way ------------------------------------------------------------------------------------------------ */
+
+static void send(struct raft_actor *a, const struct member_request *request, uint64_t request_id, uint64_t leader)
+{
+    struct buffer data = {0};
+    member_request_encode(request, &data);
+    post(a, RAFT_MEMBERS, leader, a->own.boot_id, request_id, &data);
+}
+
+/* Begin a held request if this node leads, or forward it. True: it no longer waits here. */
+static bool try_held(struct raft_actor *a, const struct raft_status *status, struct member_waiting *w, uint64_t now_us)
+{
+    if (status->role == RAFT_LEADER) {
+        enum err error = carry_out(a, status, &w->request, &w->index, now_us);
+        if (error == ERR_CHANGE_PENDING) {
+            return false;
+        }
+        w->term = status->current_term;
+        w->state = MEMBER_BEGUN;
+        if (error != OK) {
+            if (w->request.action == MEMBER_ADMIT) {
+                log_not_admitted(a, &w->request, error);
+            }
+            raft_members_fail(a, w, error);
+            return true;
+        }
+        if (w->origin != 0) {
+            const struct member_reply reply = {.index = w->index, .term = w->term};
+            if (w->request_id != 0) {
+                reply_to(a, w, &reply);
+            }
+            return true;
+        }
+        return false;
+    }
+    if (w->origin != 0) {
+        raft_members_fail(a, w, ERR_NOT_LEADER);
+        return true;
+    }
+    if (raft_peers_hello(&a->peers, status->leader) != NULL) {
+        if (!raft_features_leader_reads(a, status, member_request_feature_level(&w->request))) {
+            raft_members_fail(a, w, ERR_NOT_AGREED);
+            return true;
+        }
+        w->state = MEMBER_SENT;
+        w->term = status->current_term;
+        w->sent_us = now_us;
+        send(a, &w->request, w->request_id, status->leader);
+        w->request.again = true;
+    }
+    return false;
+}
+
+bool duty_members_advance(struct raft_actor *a, const struct raft_status *status, struct member_waiting *w,
+                          uint64_t now_us)
+{
+    if (w->state == MEMBER_SENT && (w->term != status->current_term || now_us >= w->sent_us + MEMBER_RESEND_US)) {
+        w->state = MEMBER_HELD;
+    }
+    if (w->state == MEMBER_HELD) {
+        if (try_held(a, status, w, now_us)) {
+            return true;
+        }
+    }
+    if (w->state == MEMBER_BEGUN && status->configuration_settled_index >= w->index &&
+        !configuration_is_joint(raft_settled_configuration(a->core))) {
+        uint64_t term = raft_term_at(a->core, w->index);
+        if (term == 0) {
+            raft_members_fail(a, w, ERR_TIMEOUT); /* a snapshot has replaced the entry, so the outcome is unknown */
+        } else if (term != w->term) {
+            raft_members_fail(a, w, ERR_LEADER_CHANGED);
+        } else {
+            raft_actor_answer_status(a, w->request_id);
+        }
+        return true;
+    }
+    return false;
+}
+
+/* ---- admission ------------------------------------------------------------------------------------------------- */
+
+static bool wants_in(const struct raft_actor *a, const struct heard_peer *peer)
+{
+    const struct peer_hello *hello = &peer->hello;
+    return peer->heard && hello->cluster_id == a->own.cluster_id && hello->cluster_id != 0 &&
+           configuration_find(raft_configuration(a->core), hello->member_id) < 0 &&
+           configuration_find(raft_settled_configuration(a->core), hello->member_id) < 0 &&
+           !configuration_was_removed(raft_configuration(a->core), hello->member_id) &&
+           /* otherwise its connection is about to end */
+           hello->feature_level >= raft_configuration(a->core)->feature_level;
+}
+
+static void admit(struct raft_actor *a, const struct raft_status *status, const struct peer_hello *hello,
+                  uint64_t now_us)
+{
+    struct member_request request = {.action = MEMBER_ADMIT, .id = hello->member_id};
+    memcpy(request.name, hello->name, sizeof(request.name));
+    memcpy(request.peer, hello->peer, sizeof(request.peer));
+    memcpy(request.client, hello->client, sizeof(request.client));
+    if (status->role != RAFT_LEADER) {
+        send(a, &request, 0, status->leader);
+        return;
+    }
+    uint64_t index = 0;
+    enum err error = carry_out(a, status, &request, &index, now_us);
+    if (error != OK && error != ERR_CHANGE_PENDING) {
+        log_not_admitted(a, &request, error);
+    }
+}
+
+static void look_for_nodes(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+{
+    bool can_ask = status->role == RAFT_LEADER || raft_peers_hello(&a->peers, status->leader) != NULL;
+    for (size_t i = 0; i < a->peers.count && can_ask; i++) {
+        if (wants_in(a, &a->peers.heard[i])) {
+            admit(a, status, &a->peers.heard[i].hello, now_us);
+        }
+    }
+}
+
+/* ---- client addresses --------------------------------------------------------------------------------------------- */
+
+/* Each node's config file names the address for clients, and may name another one after a restart. The leader puts the
+ * address that a node announces into the list of members, from which clients take their endpoints. */
+static void publish_client_addresses(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+{
+    if (status->role != RAFT_LEADER || !raft_pilot_settled(a, status)) {
+        return;
+    }
+    struct configuration *target = mem_dup(raft_configuration(a->core), sizeof(*target));
+    const struct member *changed = NULL;
+    for (size_t i = 0; i < target->count; i++) {
+        struct member *m = &target->members[i];
+        const struct peer_hello *hello = raft_actor_hello(a, m->id);
+        if (hello != NULL && hello->client[0] != '\0' && strcmp(hello->client, m->client) != 0) {
+            memcpy(m->client, hello->client, sizeof(m->client));
+            changed = m;
+        }
+    }
+    if (changed != NULL) {
+        struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
+        event.change.target = target;
+        event.change.expected_index = status->configuration_index;
+        raft_actor_step(a, &event);
+        if (event.change.error == OK) {
+            log_event(LOG_NOTICE, "client address of a member changed", "peer=%s client=%s", changed->name,
+                      changed->client);
+        }
+    }
+    mem_free(target);
+}
+
+/* ---- for duties.c ----------------------------------------------------------------------------------------------- */
+
+void duty_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us)
+{
+    for (size_t i = 0; message->entries != NULL && i < message->entries->count; i++) {
+        const struct entry *e = &message->entries->items[i];
+        struct member_waiting w = {
+            .state = MEMBER_HELD,
+            .request_id = e->request_id,
+            .deadline_us = now_us + (uint64_t)a->config.request_timeout_ms * 1000,
+            .from = message->from,
+            .origin = e->origin,
+        };
+        if (w.origin == 0 || member_request_decode(e->data, &w.request) != OK) {
+            continue;
+        }
+        /* Other nodes repeat their requests to admit a node. */
+        bool twice = false;
+        for (size_t k = 0; k < a->members.count; k++) {
+            const struct member_waiting *other = &a->members.waiting[k];
+            twice = twice || (other->origin == w.origin && other->request_id == w.request_id &&
+                              other->request.action == w.request.action && other->request.id == w.request.id);
+        }
+        if (!twice) {
+            raft_members_add(a, &w);
+        }
+    }
+}
+
+void duty_members_replied(struct raft_actor *a, const struct raft_message *message)
+{
+    for (size_t i = 0; message->entries != NULL && i < message->entries->count; i++) {
+        const struct entry *e = &message->entries->items[i];
+        struct member_reply reply;
+        if (e->origin != a->own.boot_id || member_reply_decode(e->data, &reply) != OK) {
+            continue;
+        }
+        for (size_t k = 0; k < a->members.count; k++) {
+            struct member_waiting *w = &a->members.waiting[k];
+            if (w->request_id != e->request_id || w->origin != 0 || w->state != MEMBER_SENT) {
+                continue;
+            }
+            if (reply.error == OK) {
+                w->state = MEMBER_BEGUN;
+                w->index = reply.index;
+                w->term = reply.term;
+            } else if (reply.error != ERR_NOT_LEADER) { /* otherwise it is forwarded again */
+                raft_members_fail(a, w, reply.error);
+                raft_members_remove(&a->members, k);
+            }
+            break;
+        }
+    }
+}
+
+void duty_members_look(struct raft_actor *a, const struct raft_status *before, uint64_t now_us)
+{
+    if (before->removed && !a->duties->removed_logged) {
+        log_event(LOG_ERROR, "removed from the cluster",
+                  "member_id=%016" PRIx64 " next=\"stop this node; to let it join as a new member, "
+                  "empty its data directory\"",
+                  a->own.member_id);
+    }
+    a->duties->removed_logged = before->removed;
+    if (now_us < a->members.look_at_us) {
+        return;
+    }
+    struct raft_status status;
+    a->members.look_at_us = now_us + raft_members_look_us(a);
+    duty_pilot_look(a, now_us);
+    if (a->duties->reports != NULL && a->duties->reports->count > 1) {
+        raft_placement_report(a);
+    }
+    raft_status(a->core, &status);
+    look_for_nodes(a, &status, now_us);
+    raft_features_look(a, now_us);
+    raft_status(a->core, &status);
+    publish_client_addresses(a, &status, now_us);
+}

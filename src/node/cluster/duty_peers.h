@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * duty_peers.h: decides which peer actor talks to which node (peer_slots.h), and tells the peer actors and the listener what
+ * changes. It writes the handshakes into the table of the replica (raft_peers.h).
+ *
+ * Invariants
+ *  1. A spare peer actor is started when it gets its first target. It receives this node's identity before that.
+ *  2. Seeds (`join`) are called while no member is known, and when no node has been heard for SEEDS_ELECTION_TIMEOUTS.
+ *  3. heard[i] belongs to the node of slot i. When the slot gets another node, it is cleared.
+ */
+#ifndef HOLDFAST_DUTY_PEERS_H
+#define HOLDFAST_DUTY_PEERS_H
+
+#include "node/consensus/raft_peers.h"
+#include "peer_slots.h"
+
+#define SEEDS_ELECTION_TIMEOUTS 2
+
+struct duty_peers {
+    const struct node_actors *to; /* borrowed */
+    struct raft_peers *peers;     /* borrowed */
+    struct peer_slots slots;
+    bool running[PEER_SLOTS_MAX];
+    bool discovery_wanted;
+    bool has_seeds, dirty; /* there are seeds; something has changed since the last look */
+    uint64_t patience_us;
+    bool lost;           /* no node has been heard for patience_us */
+    uint64_t lost_at_us; /* while no node is heard: when to try all seeds again; else UINT64_MAX */
+    struct peer_hello own;
+};
+
+/* `peers` is borrowed. */
+void duty_peers_init(struct duty_peers *p, struct raft_peers *peers, const struct config *config,
+                     const struct peer_hello *own, const struct configuration *configuration);
+/* This node's identity or the committed members changed. The peer actors and the listener announce them to other nodes.
+ * New members get peer actors. */
+void duty_peers_identity(struct duty_peers *p, const struct peer_hello *own, const struct configuration *configuration);
+/* A connection was made. Returns its slot; SIZE_MAX: the slot belongs to another node by now. */
+size_t duty_peers_up(struct duty_peers *p, const struct raft_peer_up *up);
+/* Call it after raft_peers_down. */
+void duty_peers_lost(struct duty_peers *p);
+/* The targets that the SRV records name now. */
+void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds);
+/* Decide whether seeds are needed. Returns when to look again; UINT64_MAX: when something has changed. */
+uint64_t duty_peers_look(struct duty_peers *p, uint64_t now_us);
+/* A node called that no peer actor talks to. Takes the message. It passes the socket to a free peer actor, or closes
+ * it. */
+void duty_peers_stranger(struct duty_peers *p, struct peer_socket *m);
+/* Add the peer actors that are in use to those that the metrics visit next. */
+void duty_peers_metrics(const struct duty_peers *p, struct node_metrics *metrics);
+const char *duty_peers_name(const struct duty_peers *p, size_t at);
+
+#endif

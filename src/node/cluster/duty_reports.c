@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* duty_reports.c: keeps the group reports that the batcher collects, and the free disk space of all nodes. The reports show
+ * whether the data groups can do without a member that an operator wants to remove. */
+#include "duties_state.h"
+
+#include <string.h>
+
+void duty_reports_take(struct raft_actor *a, struct group_reports *reports)
+{
+    if (a->duties->reports != NULL
+            ? memcmp(&a->duties->reports->outages, &reports->outages, sizeof(reports->outages)) != 0
+            : reports->outages.count > 0) {
+        a->effects.state_changed = true;
+    }
+    for (size_t i = 0; i < reports->rooms.count; i++) {
+        if (rooms_note(&a->duties->rooms, reports->rooms.items[i].id, reports->rooms.items[i].bytes)) {
+            a->effects.state_changed = true;
+        }
+    }
+    bool new_groups = a->duties->reports == NULL || a->duties->reports->count != reports->count;
+    MSG_FREE(a->duties->reports);
+    a->duties->reports = reports;
+    if (new_groups &&
+        a->duties->space.free_bytes != 0) { /* a split may begin to copy before the next look at the disk */
+        duty_reports_take_space(a);
+    }
+}
+
+void duty_reports_take_space(struct raft_actor *a)
+{
+    if (rooms_note(&a->duties->rooms, a->own.member_id, a->duties->space.room_bytes)) {
+        a->effects.state_changed = true;
+    }
+    if (a->duties->reports != NULL) { /* the batcher runs */
+        struct raft_space *m = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
+        m->facts = a->duties->space;
+        ACTOR_SEND(a->to.batcher, m);
+    }
+}
+
+/* The group still counts on a voter that was removed before, and is to lose another replica. That voter may lead without being
+ * heard here, and may have given this replica a vote. */
+static bool loses_two(const struct group_report *report, const struct configuration *before,
+                      const struct configuration *after)
+{
+    bool earlier = false, now = false;
+    for (size_t i = 0; i < report->count; i++) {
+        bool member = configuration_find(before, report->ids[i]) >= 0;
+        earlier = earlier || (!member && (report->flags[i] & (REPLICA_VOTES | REPLICA_VOTED)) != 0);
+        now = now || (member && configuration_find(after, report->ids[i]) < 0);
+    }
+    return earlier && now;
+}
+
+/* Whether the change removes a member that may have a replica of the group. */
+static bool loses_replica(const struct group_report *report, const struct configuration *before,
+                          const struct configuration *after)
+{
+    bool loses = report->term == 0;
+    for (size_t i = 0; i < report->count; i++) {
+        loses =
+            loses || (configuration_find(before, report->ids[i]) >= 0 && configuration_find(after, report->ids[i]) < 0);
+    }
+    return loses;
+}
+
+/* Whether the change removes a member on which the group may soon depend. */
+static bool loses_next_voter(const struct raft_actor *a, const struct group_report *report,
+                             const struct pilot_view *view, const struct configuration *after)
+{
+    const struct partition *p = partition_map_running(&a->duties->map, report->group);
+    for (size_t i = 0; p != NULL && i < view->configuration->count; i++) {
+        uint64_t id = view->configuration->members[i].id;
+        if (configuration_find(after, id) < 0 && placement_may_need(view, p, report, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
+                            const struct configuration *cluster)
+{
+    for (size_t i = 0; a->duties->reports != NULL && i < a->duties->reports->count; i++) {
+        const struct group_report *report = &a->duties->reports->reports[i];
+        const struct outage *outage = outages_find(&a->duties->reports->outages, report->group);
+        if (report->group == GROUP_DEFAULT) {
+            continue;
+        }
+        if (outage != NULL && outage->cause == report->group) {
+            if (loses_replica(report, view->configuration, cluster)) {
+                return ERR_MEMBER_NEEDED; /* the group cannot change its members, and needs each replica to return */
+            }
+            continue;
+        }
+        if (loses_two(report, view->configuration, cluster)) {
+            return ERR_CHANGE_PENDING;
+        }
+        if (group_report_survives(report, cluster) && !loses_next_voter(a, report, view, cluster)) {
+            continue;
+        }
+        if (!group_report_survives(report, view->configuration)) {
+            return ERR_CHANGE_PENDING; /* the group has not reported yet, or is changing */
+        }
+        log_event(LOG_WARNING, "member not removed",
+                  "group=%" PRIu32 " reason=\"the group would lose its majority\" next=\"drain the member, or move the "
+                  "group's partition to other members\"",
+                  report->group);
+        return ERR_MEMBER_NEEDED;
+    }
+    return OK;
+}

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* duty_status.c: tells the rest of the node about the state of the cluster (leader, members, whether clients may use this
+ * node), and logs what has changed. */
+#include "duties_state.h"
+
+static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t kind)
+{
+    if (to == NULL) {
+        return;
+    }
+    struct client_state *state = MSG_NEW(struct client_state, kind, NULL);
+    state->cluster_id = a->own.cluster_id;
+    state->member_id = a->own.member_id;
+    state->leader_id = a->seen.leader;
+    state->term = a->seen.current_term;
+    state->voting_suspended = a->seen.voting_suspended;
+    state->low_space = a->seen.cluster_low_space;
+    state->port = a->duties->port;
+    state->rights_in_doubt = a->duties->rights.in_doubt;
+    state->list_ignored = a->duties->list_ignored;
+    state->feature_level = a->seen.feature_level;
+    state->configuration = *raft_configuration(a->core);
+    state->rooms = a->duties->rooms;
+    if (a->duties->reports != NULL) {
+        state->outages = a->duties->reports->outages;
+    }
+    ACTOR_SEND(to, state);
+}
+
+static void tell_state(const struct raft_actor *a)
+{
+    for (size_t i = 0; i < a->to.client_count; i++) {
+        if (a->duties->groups.count > 1 || !node_client_is_for_partitions(&a->to, i)) {
+            tell_state_to(a, a->to.clients[i], CLIENT_STATE);
+        }
+    }
+    tell_state_to(a, a->to.supervisor, SUPERVISOR_STATE);
+    tell_state_to(a, a->to.listener, LISTENER_STATE);
+}
+
+static void log_disk(const struct raft_status *before, const struct raft_status *status)
+{
+    if (status->disk_hangs && !before->disk_hangs) {
+        log_event(LOG_WARNING, "disk hangs", "oldest_write_ms=%" PRIu64 " consequence=\"%s\"",
+                  status->disk_age_us / 1000,
+                  status->role == RAFT_LEADER
+                      ? "hands over to a member whose disk works, if a majority of such members is left"
+                      : "does not stand for election");
+    } else if (!status->disk_hangs && before->disk_hangs) {
+        log_event(LOG_NOTICE, "disk works again", "oldest_write_ms=%" PRIu64, status->disk_age_us / 1000);
+    }
+    if (status->cluster_low_space != before->cluster_low_space) {
+        log_event(status->cluster_low_space ? LOG_WARNING : LOG_NOTICE,
+                  status->cluster_low_space ? "writes that need space are refused"
+                                            : "writes that need space are accepted again",
+                  "disk_nearly_full=\"%s\"",
+                  status->low_space           ? "this node"
+                  : status->cluster_low_space ? "another voter"
+                                              : "none");
+    }
+}
+
+void duty_status_changed(struct raft_actor *a, const struct raft_status *status)
+{
+    const struct raft_status seen = a->seen, *before = &seen;
+    raft_status_changed(a, status);
+    if (before->id != 0 && status->feature_level > before->feature_level) {
+        const char *release = feature_level_release(status->feature_level);
+        log_event(LOG_NOTICE, "cluster version raised",
+                  "to=%s reason=\"every member runs holdfast %s or later\" consequence=\"no member can go back to "
+                  "an older version\"",
+                  release, release);
+    }
+    log_disk(before, status);
+    if (status->configuration_index != before->configuration_index ||
+        status->configuration_settled_index != before->configuration_settled_index) {
+        const struct configuration *configuration = raft_configuration(a->core);
+        a->own.empty = a->own.empty && configuration->count == 0;
+        duty_identity_log(a, configuration);
+        if (!a->duties->bootstrap_pending) {
+            duty_identity_announce(a);
+        }
+    }
+    tell_state(a);
+}
