@@ -30,14 +30,14 @@
  *   MAP                   4       version   empty          the new partition map
  *   BOUND                 4       revision  empty          empty
  *   LEADER                4       group     empty          term u64
- *   PREPARE                  4       0         empty          two_phase.h (3)
+ *   PREPARE               4       0         empty          two_phase.h (3)
  *   DECIDE                4       0         empty          two_phase.h (3)
- *   FINISH               4       0         empty          two_phase.h (3)
- *   RESOLVE                   4       change    empty          empty (3)
+ *   FINISH                4       0         empty          two_phase.h (3)
+ *   RESOLVE               4       txn id    empty          empty (3)
  *   TRANSFER              4       transfer  empty          transfer.h (3)
  *   LEASE_JOIN            4       lease id  empty          group u32 (3)
  *   LEASE_COUNT           4       lease id  empty          revision of JOIN u64 (3)
- *   DONE                  4       change    empty          empty (3)
+ *   DONE                  4       txn id    empty          empty (3)
  *   AUTH                  4       0         empty          a change of users or roles, auth.h (4)
  *   CHECKED               4       revision  empty          an encoded command (2)
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
@@ -82,7 +82,7 @@ enum command_op {
     COMMAND_MAP = 11,    /* replaces the partition map of this version */
     COMMAND_BOUND = 12,  /* the sequencer may give out revisions up to this one */
     COMMAND_LEADER = 13, /* the group has a leader in this term, which may ask the sequencer */
-    /* a change over several groups: two_phase.h */
+    /* a transaction over several groups: two_phase.h */
     COMMAND_PREPARE = 14,
     COMMAND_DECIDE = 15,
     COMMAND_FINISH = 16,
@@ -96,12 +96,24 @@ enum command_op {
     COMMAND_CHECKED = 41, /* carries out another command that this revision of the users and roles allowed */
 };
 
+/* How the other parts treat an operation. The table `shapes` in command.c has the rules of each. */
+enum command_rule {
+    OP_RULE_REVISION = 1, /* with partitions it needs a revision from the sequencer, so it must be inside AT */
+    OP_RULE_RIGHTS = 2,   /* only clients send it. While authentication is on, it must be inside CHECKED or AT */
+    OP_RULE_REFUSED = 4,  /* a prepared group refuses it with ERR_PREPARED (two_phase.h) */
+    OP_RULE_BLOCKED = 8,  /* after a PREPARE, the leader keeps it back until the FINISH (raft_revisions.c) */
+    OP_RULE_KEY = 16,     /* a group refuses it unless the group serves its key ... */
+    OP_RULE_RANGE = 32,   /* ... or all keys from its key to its range_end */
+    OP_RULE_NO_AT =
+        64, /* it comes often and its client needs no present revision, so a client actor does not put it into AT */
+};
+
 enum command_flag {
     COMMAND_PREV_KV = 1,      /* put, delete: the answer contains the previous key-value pairs */
     COMMAND_IGNORE_VALUE = 2, /* put: keep the old value (the key must exist) */
     COMMAND_IGNORE_LEASE = 4, /* put: keep the old lease (the key must exist) */
     COMMAND_PHYSICAL = 8,     /* compact: answer when the rows are gone from this node's file */
-    COMMAND_GROWS = 16,       /* take, decide: the change may make the store larger (command_grows) */
+    COMMAND_GROWS = 16,       /* prepare, decide: the transaction may make the store larger (command_grows) */
     COMMAND_WIDE = 32,     /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
     COMMAND_FORM_0_3 = 64, /* revoke, auth: the second field has the form of holdfast 0.3, and the format is 5 */
 };
@@ -160,8 +172,8 @@ void command_peek(struct view in, uint8_t *op, uint32_t *key_size);
 void command_stamp(uint8_t *encoded, size_t size, uint64_t cluster_time_us);
 /* The inner command of an encoded AT or CHECKED; otherwise the command itself. */
 struct view command_innermost(struct view in);
-/* Whether only clients send this operation. While authentication is on, it must be inside CHECKED or AT. */
-bool command_needs_rights(enum command_op op);
+/* op: any byte. An unknown operation has no rule. */
+bool command_has_rule(unsigned op, enum command_rule rule);
 /* An encoded command inside AT, for a proposal. */
 struct bytes command_at(struct view inner, uint64_t checked_index);
 /* The checked_index of a proposal that has no revision yet; 0 if it is no AT. */

@@ -14,10 +14,9 @@
 #include <endian.h>
 #include <string.h>
 
-#define COMMAND_OP_LAST COMMAND_CHECKED
-
-/* Describes the encoding of an operation. */
+/* The rules and the encoding of an operation. */
 struct shape {
+    uint8_t rules;  /* enum command_rule */
     uint16_t flags; /* allowed flags */
     uint8_t format;
     bool number;       /* the number may be other than 0 */
@@ -29,33 +28,54 @@ struct shape {
     bool ids;          /* ... and then at least one lease id */
 };
 
-static const struct shape shapes[COMMAND_OP_LAST + 1] = {
-    [COMMAND_PUT] = {.format = 1,
+/* A change of keys for a client. */
+#define WRITE_RULES (OP_RULE_REVISION | OP_RULE_RIGHTS | OP_RULE_REFUSED | OP_RULE_BLOCKED)
+
+static const struct shape shapes[] = {
+    [COMMAND_PUT] = {.rules = WRITE_RULES | OP_RULE_KEY,
+                     .format = 1,
                      .flags = COMMAND_PREV_KV | COMMAND_IGNORE_VALUE | COMMAND_IGNORE_LEASE,
                      .number = true,
                      .key = true,
                      .bytes = true},
-    [COMMAND_DELETE_RANGE] = {.format = 1, .flags = COMMAND_PREV_KV, .key = true, .bytes = true},
-    [COMMAND_TXN] = {.format = 2, .key = true, .bytes = true},
-    [COMMAND_COMPACT] = {.format = 2, .flags = COMMAND_PHYSICAL, .number = true},
-    [COMMAND_LEASE_GRANT] = {.format = 2, .number = true, .number_not_0 = true, .stamp = true, .extra = 8},
-    [COMMAND_LEASE_REVOKE] = {.format = 2, .flags = COMMAND_WIDE, .number = true},
-    [COMMAND_LEASE_KEEPALIVE] = {.format = 2, .stamp = true, .ids = true},
-    [COMMAND_LEASE_EXPIRE] = {.format = 2, .flags = COMMAND_WIDE, .number = true, .stamp = true, .extra = 8},
+    [COMMAND_DELETE_RANGE] =
+        {.rules = WRITE_RULES | OP_RULE_RANGE, .format = 1, .flags = COMMAND_PREV_KV, .key = true, .bytes = true},
+    [COMMAND_TXN] = {.rules = WRITE_RULES, .format = 2, .key = true, .bytes = true},
+    [COMMAND_COMPACT] = {.rules = OP_RULE_REVISION | OP_RULE_REFUSED | OP_RULE_BLOCKED,
+                         .format = 2,
+                         .flags = COMMAND_PHYSICAL,
+                         .number = true},
+    [COMMAND_LEASE_GRANT] = {.rules = OP_RULE_REVISION | OP_RULE_RIGHTS,
+                             .format = 2,
+                             .number = true,
+                             .number_not_0 = true,
+                             .stamp = true,
+                             .extra = 8},
+    [COMMAND_LEASE_REVOKE] = {.rules = OP_RULE_REVISION | OP_RULE_RIGHTS | OP_RULE_REFUSED,
+                              .format = 2,
+                              .flags = COMMAND_WIDE,
+                              .number = true},
+    [COMMAND_LEASE_KEEPALIVE] = {.rules = OP_RULE_NO_AT, .format = 2, .stamp = true, .ids = true},
+    [COMMAND_LEASE_EXPIRE] = {.rules = OP_RULE_REVISION | OP_RULE_REFUSED,
+                              .format = 2,
+                              .flags = COMMAND_WIDE,
+                              .number = true,
+                              .stamp = true,
+                              .extra = 8},
     [COMMAND_CLOCK] = {.format = 2, .stamp = true},
     [COMMAND_AT] = {.format = 4, .number = true, .bytes = true},
     [COMMAND_MAP] = {.format = 4, .number = true, .bytes = true},
     [COMMAND_BOUND] = {.format = 4, .number = true, .number_not_0 = true},
     [COMMAND_LEADER] = {.format = 4, .number = true, .extra = 8},
-    [COMMAND_PREPARE] = {.format = 4, .flags = COMMAND_GROWS, .bytes = true},
-    [COMMAND_DECIDE] = {.format = 4, .flags = COMMAND_GROWS | COMMAND_WIDE, .bytes = true},
+    [COMMAND_PREPARE] = {.rules = OP_RULE_BLOCKED, .format = 4, .flags = COMMAND_GROWS, .bytes = true},
+    [COMMAND_DECIDE] = {.rules = OP_RULE_BLOCKED, .format = 4, .flags = COMMAND_GROWS | COMMAND_WIDE, .bytes = true},
     [COMMAND_FINISH] = {.format = 4, .bytes = true},
     [COMMAND_RESOLVE] = {.format = 4, .number = true, .number_not_0 = true},
-    [COMMAND_TRANSFER] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
+    [COMMAND_TRANSFER] = {.rules = OP_RULE_BLOCKED, .format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_LEASE_JOIN] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_LEASE_COUNT] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_DONE] = {.format = 4, .number = true, .number_not_0 = true},
-    [COMMAND_AUTH] = {.format = 4, .bytes = true},
+    [COMMAND_AUTH] = {.rules = OP_RULE_RIGHTS, .format = 4, .bytes = true},
     [COMMAND_CHECKED] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
 };
 
@@ -65,7 +85,7 @@ static const struct shape *shape_of(enum command_op op, uint16_t flags)
         .format = 5, .flags = COMMAND_FORM_0_3 | COMMAND_WIDE, .number = true, .bytes = true};
     static const struct shape auth = {.format = 5, .flags = COMMAND_FORM_0_3, .bytes = true};
     ASSERT(op >= COMMAND_PUT);
-    ASSERT(op <= COMMAND_OP_LAST);
+    ASSERT(op < ARRAY_COUNT(shapes));
     if ((flags & COMMAND_FORM_0_3) != 0 && (op == COMMAND_LEASE_REVOKE || op == COMMAND_AUTH)) {
         return op == COMMAND_AUTH ? &auth : &revoke;
     }
@@ -213,7 +233,7 @@ enum err command_decode(struct view in, struct command *out)
     if (r.size < expected) {
         return ERR_TRUNCATED;
     }
-    if (r.size > expected || op < COMMAND_PUT || op > COMMAND_OP_LAST) {
+    if (r.size > expected || op < COMMAND_PUT || op >= ARRAY_COUNT(shapes)) {
         return ERR_MALFORMED;
     }
     const struct shape *shape = shape_of((enum command_op)op, flags);
@@ -281,16 +301,15 @@ void command_stamp(uint8_t *encoded, size_t size, uint64_t cluster_time_us)
     encoded += outer;
     size -= outer;
     if (size < COMMAND_STAMP_AT + COMMAND_STAMP_BYTES || encoded[0] == 0 || encoded[0] > COMMAND_FORMAT ||
-        encoded[1] > COMMAND_OP_LAST || !shapes[encoded[1]].stamp) {
+        encoded[1] >= ARRAY_COUNT(shapes) || !shapes[encoded[1]].stamp) {
         return;
     }
     (void)append_u64(encoded + COMMAND_STAMP_AT, cluster_time_us);
 }
 
-bool command_needs_rights(enum command_op op)
+bool command_has_rule(unsigned op, enum command_rule rule)
 {
-    return op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_LEASE_GRANT ||
-           op == COMMAND_LEASE_REVOKE || op == COMMAND_AUTH;
+    return op < ARRAY_COUNT(shapes) && (shapes[op].rules & rule) != 0;
 }
 
 bool command_takes_revision(struct view in)

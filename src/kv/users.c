@@ -34,7 +34,7 @@ enum err users_refusal(const struct kv *kv, enum command_op op, uint64_t checked
     if (!kv->auth->enabled || checked_revision >= kv->auth->restricted_revision || kv->at) {
         return OK;
     }
-    return command_needs_rights(op) ? ERR_RIGHTS_CHANGED : OK;
+    return command_has_rule(op, OP_RULE_RIGHTS) ? ERR_RIGHTS_CHANGED : OK;
 }
 
 enum err users_load(struct kv *kv)

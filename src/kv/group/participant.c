@@ -329,9 +329,7 @@ enum err participant_apply(struct kv *kv, const struct command *c, struct result
 
 bool participant_blocks(const struct kv *kv, enum command_op op)
 {
-    bool writes = op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_COMPACT ||
-                  op == COMMAND_LEASE_REVOKE || op == COMMAND_LEASE_EXPIRE;
-    return writes && two_phase_prepared(kv->changes) != 0;
+    return command_has_rule(op, OP_RULE_REFUSED) && two_phase_prepared(kv->changes) != 0;
 }
 
 int64_t kv_prepared(const struct kv *kv)

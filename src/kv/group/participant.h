@@ -8,7 +8,7 @@
 
 /* Applies PREPARE, DECIDE, FINISH, RESOLVE or DONE. Returns OK or a fatal store error. */
 MUST_USE enum err participant_apply(struct kv *kv, const struct command *c, struct result *result, enum err *refusal);
-/* Whether a change holds this group, so that the command is refused with ERR_PREPARED. */
+/* Whether this group is prepared, so that the command is refused with ERR_PREPARED. */
 bool participant_blocks(const struct kv *kv, enum command_op op);
 /* Reads the state from the system rows, which are loaded. ERR_CORRUPT. */
 MUST_USE enum err participant_load(struct kv *kv);

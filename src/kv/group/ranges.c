@@ -71,24 +71,18 @@ bool ranges_have_txn(const struct kv *kv, const struct txn_body *body)
     return have;
 }
 
-static bool needs_revision(enum command_op op)
-{
-    return op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_COMPACT ||
-           op == COMMAND_LEASE_GRANT || op == COMMAND_LEASE_REVOKE || op == COMMAND_LEASE_EXPIRE;
-}
-
 enum err ranges_refusal(const struct kv *kv, const struct command *c)
 {
     bool serves = true;
     if (kv->ranges.map_version == 0) {
         return OK;
     }
-    if (c->op == COMMAND_PUT) {
+    if (command_has_rule(c->op, OP_RULE_KEY)) {
         serves = ranges_have(kv, c->key, view_of(NULL, 0));
-    } else if (c->op == COMMAND_DELETE_RANGE) {
+    } else if (command_has_rule(c->op, OP_RULE_RANGE)) {
         serves = ranges_have(kv, c->key, c->range_end);
     }
-    return serves && (kv->at || !needs_revision(c->op)) ? OK : ERR_MOVED;
+    return serves && (kv->at || !command_has_rule(c->op, OP_RULE_REVISION)) ? OK : ERR_MOVED;
 }
 
 /* ---- changes -------------------------------------------------------------------------------------- */

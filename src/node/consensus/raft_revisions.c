@@ -18,8 +18,8 @@
  *
  * A prepared group refuses writes (two_phase.h). If their nodes proposed them again, the next PREPARE could come first each time.
  * So after a PREPARE the leader blocks such writes, and lets them follow the FINISH in their order. This is only for fairness. If
- * the FINISH is late or too many writes are blocked, the leader appends them all and the state machine refuses them. That refusal
- * also starts the recovery of a PREPARE whose coordinator has failed.
+ * the FINISH is late or too many writes are blocked, the leader appends them all and the state machine refuses them. So a blocked
+ * PREPARE does not wait long after its coordinator has failed.
  *
  * The commands that a leader holds belong to its term. If it is replaced, it gives them back without having appended them.
  */
@@ -65,29 +65,13 @@ void raft_revisions_free(struct raft_actor *a)
 
 /* ---- writes ---------------------------------------------------------------------------------------- */
 
-static bool takes_revision(const struct command *c)
-{
-    switch (c->op) {
-    case COMMAND_PUT:
-    case COMMAND_DELETE_RANGE:
-    case COMMAND_TXN:
-    case COMMAND_COMPACT:
-    case COMMAND_LEASE_GRANT:
-    case COMMAND_LEASE_REVOKE:
-    case COMMAND_LEASE_EXPIRE:
-        return true;
-    default: /* its answer needs no present revision, or it is wrapped already */
-        return false;
-    }
-}
-
 void raft_revisions_wrap(const struct raft_actor *a, struct raft_propose *propose)
 {
     struct command inner;
     /* A client actor without the map has not said with which rights it has checked. The state machine sends it to the map. */
     bool checks = propose->request_id != 0 && REQUEST_CLIENT_OF(propose->request_id) < a->to.checking_count;
     if (a->revisions.on && !checks && command_decode(bytes_view(&propose->command), &inner) == OK &&
-        takes_revision(&inner)) {
+        command_has_rule(inner.op, OP_RULE_REVISION)) {
         struct bytes wrapped = command_at(bytes_view(&propose->command), 0);
         bytes_free(&propose->command);
         propose->command = wrapped;
@@ -143,12 +127,6 @@ static uint8_t op_of(const struct entry *e)
     return command.size >= COMMAND_HEADER_BYTES ? command.data[1] : 0;
 }
 
-static bool waits_for_outcome(uint8_t op)
-{
-    return op == COMMAND_PUT || op == COMMAND_DELETE_RANGE || op == COMMAND_TXN || op == COMMAND_COMPACT ||
-           op == COMMAND_PREPARE || op == COMMAND_DECIDE || op == COMMAND_TRANSFER;
-}
-
 /* Admits the commands up to the next PREPARE, or all. */
 static void blocked_release(struct raft_actor *a, bool all)
 {
@@ -182,7 +160,7 @@ static void blocked_take(struct raft_actor *a, struct entry e, uint64_t from)
     e.index = 1;
     entries_add(write.block, &e);
     blocked_limit(a);
-    if (waits_for_outcome(op_of(&e))) {
+    if (command_has_rule(op_of(&e), OP_RULE_BLOCKED)) {
         QUEUE_RESERVE(r->blocked.items, r->blocked.first, r->blocked.count, r->blocked.capacity);
         r->blocked.items[r->blocked.first + r->blocked.count++] = write;
         r->blocked.bytes += write.block->bytes;

@@ -8,6 +8,8 @@
 
 #include "command.h"
 
+#include <stdio.h>
+
 static const struct command put = {
     .op = COMMAND_PUT,
     .flags = COMMAND_PREV_KV | COMMAND_IGNORE_LEASE,
@@ -443,8 +445,76 @@ static void the_forms_of_0_3_need_their_level(void)
     }
 }
 
-SUITE("base command", TEST(encoding_is_the_documented_one), TEST(commands_go_there_and_back),
-      TEST(every_cut_and_every_tail_is_refused), TEST(each_field_is_checked),
+#define NO_OPERATION (-1)
+
+/* This switch has no default, so the compiler names an operation whose rules are not stated here. */
+static int rules_expected(enum command_op op)
+{
+    switch (op) {
+    case COMMAND_PUT:
+        return OP_RULE_REVISION | OP_RULE_RIGHTS | OP_RULE_REFUSED | OP_RULE_BLOCKED | OP_RULE_KEY;
+    case COMMAND_DELETE_RANGE:
+        return OP_RULE_REVISION | OP_RULE_RIGHTS | OP_RULE_REFUSED | OP_RULE_BLOCKED | OP_RULE_RANGE;
+    case COMMAND_TXN: /* its keys are checked when its body is decoded */
+        return OP_RULE_REVISION | OP_RULE_RIGHTS | OP_RULE_REFUSED | OP_RULE_BLOCKED;
+    case COMMAND_COMPACT:
+        return OP_RULE_REVISION | OP_RULE_REFUSED | OP_RULE_BLOCKED;
+    case COMMAND_LEASE_GRANT:
+        return OP_RULE_REVISION | OP_RULE_RIGHTS;
+    case COMMAND_LEASE_REVOKE:
+        return OP_RULE_REVISION | OP_RULE_RIGHTS | OP_RULE_REFUSED;
+    case COMMAND_LEASE_KEEPALIVE:
+        return OP_RULE_NO_AT;
+    case COMMAND_LEASE_EXPIRE:
+        return OP_RULE_REVISION | OP_RULE_REFUSED;
+    case COMMAND_PREPARE:
+    case COMMAND_DECIDE:
+    case COMMAND_TRANSFER:
+        return OP_RULE_BLOCKED;
+    case COMMAND_AUTH:
+        return OP_RULE_RIGHTS;
+    case COMMAND_CLOCK:
+    case COMMAND_AT:
+    case COMMAND_MAP:
+    case COMMAND_BOUND:
+    case COMMAND_LEADER:
+    case COMMAND_FINISH:
+    case COMMAND_RESOLVE:
+    case COMMAND_LEASE_JOIN:
+    case COMMAND_LEASE_COUNT:
+    case COMMAND_DONE:
+    case COMMAND_CHECKED:
+        return 0;
+    }
+    return NO_OPERATION;
+}
+
+/* An operation without a row in `shapes` has no format, so it cannot be decoded. */
+static bool has_row(enum command_op op)
+{
+    uint8_t inner[64], bytes[128];
+    struct command c = {.op = op, .number = 1, .second = view_of(inner, encode(&put, inner, sizeof(inner)))};
+    c.second.size = op == COMMAND_LEASE_KEEPALIVE ? sizeof(uint64_t) : c.second.size;
+    return decode_exactly(bytes, encode(&c, bytes, sizeof(bytes))) == OK;
+}
+
+static void each_operation_has_its_row_and_its_rules(void)
+{
+    for (unsigned op = 0; op <= UINT8_MAX; op++) {
+        int expected = rules_expected((enum command_op)op), found = 0;
+        for (int rule = 1; rule <= UINT8_MAX; rule *= 2) {
+            found |= command_has_rule(op, (enum command_rule)rule) ? rule : 0;
+        }
+        bool right = expected == NO_OPERATION ? found == 0 : found == expected && has_row((enum command_op)op);
+        if (!right) {
+            printf("operation %u: its row in shapes is missing, or has other rules\n", op);
+        }
+        CU_ASSERT_TRUE(right);
+    }
+}
+
+SUITE("base command", TEST(each_operation_has_its_row_and_its_rules), TEST(encoding_is_the_documented_one),
+      TEST(commands_go_there_and_back), TEST(every_cut_and_every_tail_is_refused), TEST(each_field_is_checked),
       TEST(newer_format_is_named_before_anything_else), TEST(newer_operations_go_there_and_back),
       TEST(ids_of_a_keepalive), TEST(what_an_operation_does_not_have_is_refused),
       TEST(the_stamp_is_written_where_there_is_room_for_one), TEST(what_may_need_room),
