@@ -313,7 +313,7 @@ struct group_reports {
 struct raft_space {
     struct msg base;
     uint32_t group;
-    struct disk_usage facts;
+    struct disk_usage usage;
 };
 
 /* ---- to log ------------------------------------------------------------------------------------- */

@@ -137,7 +137,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         add_metrics(a, (struct node_metrics *)m);
         break;
     case RAFT_SPACE:
-        d->space = ((const struct raft_space *)m)->facts;
+        d->space = ((const struct raft_space *)m)->usage;
         duty_reports_take_space(a);
         break;
     case RAFT_MAP:

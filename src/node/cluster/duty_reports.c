@@ -33,7 +33,7 @@ void duty_reports_take_space(struct raft_actor *a)
     }
     if (a->duties->reports != NULL) { /* the batcher runs */
         struct raft_space *m = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
-        m->facts = a->duties->space;
+        m->usage = a->duties->space;
         ACTOR_SEND(a->to.batcher, m);
     }
 }

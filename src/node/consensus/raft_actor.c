@@ -338,7 +338,7 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         break;
     case RAFT_SPACE:
         event.type = RAFT_EVENT_SPACE;
-        event.low_space = ((const struct raft_space *)m)->facts.low;
+        event.low_space = ((const struct raft_space *)m)->usage.low;
         raft_actor_step(a, &event);
         break;
     case RAFT_OLDER_FILES:

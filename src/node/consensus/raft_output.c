@@ -58,30 +58,23 @@ static void send_clock(struct raft_actor *a, const struct raft_status *status, u
     ACTOR_SEND(a->to.apply, clock);
 }
 
-static void earliest(uint64_t *at_us, uint64_t candidate_us)
-{
-    if (candidate_us < *at_us) {
-        *at_us = candidate_us;
-    }
-}
-
 /* When the actor has to act next if no message comes before. */
 static uint64_t next_deadline(const struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     uint64_t at_us = a->effects.deadline_us;
     if (a->proposals.count > 0 || a->batch_count > 0 || a->members.count > 0) {
-        earliest(&at_us, now_us + EXPIRY_LOOK_US);
+        at_us = MIN(at_us, now_us + EXPIRY_LOOK_US);
     }
     uint64_t wait_us = raft_proposals_wait_us(a, status->current_term);
     if (a->proposals.count > 0 && wait_us > now_us) {
-        earliest(&at_us, wait_us);
+        at_us = MIN(at_us, wait_us);
     }
     if (status->role == RAFT_LEADER) {
-        earliest(&at_us, a->members.look_at_us);
+        at_us = MIN(at_us, a->members.look_at_us);
     }
-    earliest(&at_us, raft_revisions_deadline_us(a, now_us));
+    at_us = MIN(at_us, raft_revisions_deadline_us(a, now_us));
     if (a->stopping) {
-        earliest(&at_us, a->stop_at_us);
+        at_us = MIN(at_us, a->stop_at_us);
     }
     return at_us;
 }
@@ -143,8 +136,7 @@ void raft_output_send(struct raft_actor *a, const struct raft_status *status)
 
 void raft_output_finish(struct raft_actor *a, const struct raft_status *status, uint64_t deadline_us, uint64_t now_us)
 {
-    earliest(&deadline_us, next_deadline(a, status, now_us));
-    arm(a, status, deadline_us);
+    arm(a, status, MIN(deadline_us, next_deadline(a, status, now_us)));
     raft_effects_clear(&a->effects);
     send_clock(a, status, now_us);
 }

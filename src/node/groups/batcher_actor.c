@@ -231,7 +231,7 @@ static void take_own_report(struct batcher *a, const struct group_reported *m)
 static void take_own_room(struct batcher *a, const struct raft_space *m)
 {
     a->body.size = 0;
-    buffer_u64(&a->body, m->facts.room_bytes);
+    buffer_u64(&a->body, m->usage.room_bytes);
     add_item_for_all(a, ITEM_ROOM, GROUP_DEFAULT);
 }
 

@@ -264,7 +264,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         return;
     }
     case LOG_SPACE:
-        a->scarce = ((const struct raft_space *)m)->facts.low;
+        a->scarce = ((const struct raft_space *)m)->usage.low;
         a->give_back_at_us = a->scarce ? now_us : a->give_back_at_us;
         break;
     case LOG_MEMBER_STARTS: {

@@ -36,11 +36,11 @@ static void log_changes(struct space_actor *a, const struct disk_usage *now)
     a->seen = *now;
 }
 
-static void send_facts(struct actor *to, uint32_t kind, uint32_t group, const struct disk_usage *now)
+static void send_usage(struct actor *to, uint32_t kind, uint32_t group, const struct disk_usage *now)
 {
     struct raft_space *told = MSG_NEW(struct raft_space, kind, NULL);
     told->group = group;
-    told->facts = *now;
+    told->usage = *now;
     ACTOR_SEND(to, told);
 }
 
@@ -54,14 +54,14 @@ static void look(struct space_actor *a, uint64_t now_us)
         }
     } else {
         if (now.low != a->seen.low) {
-            send_facts(a->log, LOG_SPACE, GROUP_DEFAULT, &now);
+            send_usage(a->log, LOG_SPACE, GROUP_DEFAULT, &now);
         }
         for (size_t i = 0; i < a->groups.count; i++) {
             const struct group_actors *of_group = &a->groups.items[i];
             if (now.low != a->seen.low) {
-                send_facts(of_group->flush, FLUSH_SPACE, of_group->group, &now);
+                send_usage(of_group->flush, FLUSH_SPACE, of_group->group, &now);
             }
-            send_facts(of_group->raft, RAFT_SPACE, of_group->group, &now);
+            send_usage(of_group->raft, RAFT_SPACE, of_group->group, &now);
         }
         log_changes(a, &now);
     }
@@ -86,7 +86,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         const struct group_actors *added = &((const struct group_told *)m)->actors;
         (void)group_links_add(&a->groups, added);
         if (a->seen.low && added->flush != NULL) {
-            send_facts(added->flush, FLUSH_SPACE, added->group, &a->seen);
+            send_usage(added->flush, FLUSH_SPACE, added->group, &a->seen);
         }
         break; /* its raft actor hears of it after the next look */
     }

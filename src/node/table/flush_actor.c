@@ -104,7 +104,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         a->install = (struct install *)m;
         return;
     case FLUSH_SPACE:
-        a->scarce = ((const struct raft_space *)m)->facts.low;
+        a->scarce = ((const struct raft_space *)m)->usage.low;
         a->may_give_back = a->may_give_back || a->scarce;
         break;
     }

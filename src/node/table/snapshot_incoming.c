@@ -125,6 +125,7 @@ void snapshot_incoming_chunk(struct snapshot_incoming *in, const char *data_dir,
         MSG_FREE(*chunk); /* the last chunk came twice; raft knows that the snapshot is complete */
         return;
     }
+    /* Ask before `begin` too, which would create a file and log a line for each chunk. */
     if (in->waits && lacks_room(in, data_dir, c)) {
         MSG_FREE(*chunk);
         return;
