@@ -155,6 +155,8 @@ struct command {
 size_t command_size(const struct command *c);
 /* Encodes into out[command_size(c)]. */
 void command_encode(const struct command *c, uint8_t *out);
+/* The same into new memory, which the caller owns. */
+struct bytes command_bytes(const struct command *c);
 /* Decodes; views point into the input. The body of a txn and the inner command of AT are not decoded. ERR_NEWER_FORMAT,
  * ERR_TRUNCATED, ERR_MALFORMED. */
 MUST_USE enum err command_decode(struct view in, struct command *out);

@@ -85,6 +85,17 @@ void *id_map_take(struct id_map *p, uint64_t id)
     return value;
 }
 
+void **id_map_list(const struct id_map *p)
+{
+    void **list = mem_zalloc((p->count + 1) * sizeof(void *));
+    for (size_t i = 0, count = 0; i < p->capacity; i++) {
+        if (p->slots[i].id != 0) {
+            list[count++] = p->slots[i].value;
+        }
+    }
+    return list;
+}
+
 void id_map_free(struct id_map *p)
 {
     mem_free(p->slots);

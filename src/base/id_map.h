@@ -28,6 +28,8 @@ void id_map_add(struct id_map *p, uint64_t id, void *value);
 void *id_map_find(const struct id_map *p, uint64_t id);
 /* The same, and remove it. */
 void *id_map_take(struct id_map *p, uint64_t id);
+/* A copy of all values, so that the map may change while they are visited. It ends with NULL; free it with mem_free. */
+void **id_map_list(const struct id_map *p);
 void id_map_free(struct id_map *p);
 void id_map_check(const struct id_map *p);
 

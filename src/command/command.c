@@ -317,12 +317,17 @@ bool command_takes_revision(struct view in)
     return in.size >= COMMAND_HEADER_BYTES && in.data[0] == shapes[COMMAND_AT].format && in.data[1] == COMMAND_AT;
 }
 
+struct bytes command_bytes(const struct command *c)
+{
+    struct bytes out = {.size = command_size(c)};
+    out.data = mem_alloc(out.size);
+    command_encode(c, out.data);
+    return out;
+}
+
 struct bytes command_at(struct view inner, uint64_t checked_index)
 {
-    const struct command at = {.op = COMMAND_AT, .number = (int64_t)checked_index, .inner = inner};
-    struct bytes out = {.data = mem_alloc(command_size(&at)), .size = command_size(&at)};
-    command_encode(&at, out.data);
-    return out;
+    return command_bytes(&(struct command){.op = COMMAND_AT, .number = (int64_t)checked_index, .inner = inner});
 }
 
 uint64_t command_checked_index(struct view in)

@@ -2,7 +2,7 @@
 /* whole_clients.c: see whole.h. Each port has a client that makes one call after the other. */
 #include "whole.h"
 
-#include "node/multi/route.h"
+#include "node/request/routes.h"
 #include "placement.h"
 #include "rpc.pb-c.h"
 

@@ -35,11 +35,9 @@ static void started(void *self, uint64_t now_us)
     struct client_actor *a = self;
     UNUSED(now_us);
     a->actor = actor_self();
-    a->raft = a->links->raft;
-    a->apply = a->links->apply;
     /* Unless a map of partitions is expected, calls go to group 0 until one comes. Its watch actor then passes watches on. */
-    a->multi = a->config.partitions != NULL || a->links->starts_with_map ? a->links->multi : NULL;
-    a->watch = a->multi != NULL ? a->multi : a->links->watch;
+    routes_init(&a->routes, a->links, a->links->multi, a->config.partitions != NULL || a->links->starts_with_map);
+    a->watch = routes_find(&a->routes, ROUTE_MULTI)->watch;
     a->shared.actor = a->actor;
     if (a->index >= a->links->checking_count) { /* no CLIENT_AUTH will come */
         a->auth = auth_create();
@@ -137,7 +135,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     a->now_us = now_us;
     switch ((enum client_kind)m->kind) {
     case CLIENT_REPLY:
-        calls_take_reply(a, (struct client_reply *)m);
+        requester_take_reply(&a->requester, (struct client_reply *)m);
         break;
     case CLIENT_STATUS:
         calls_take_status(a, (struct node_status *)m);
@@ -174,13 +172,11 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         a->wall_offset_us = ((const struct client_wall_clock *)m)->offset_us;
         break;
     case CLIENT_UNKNOWN:
-        calls_take_unknown(a, (struct client_barrier *)m);
+    case CLIENT_BARRIER:
+        requester_take_barrier(&a->requester, (const struct client_barrier *)m);
         break;
     case CLIENT_READ_IS_LONG:
-        calls_take_long_read(a, (const struct client_barrier *)m);
-        break;
-    case CLIENT_BARRIER:
-        calls_take_barrier(a, (struct client_barrier *)m);
+        requester_take_long_read(&a->requester, (const struct client_barrier *)m);
         break;
     case CLIENT_STATE:
         take_state(a, (struct client_state *)m);
@@ -294,8 +290,8 @@ static void destroy(void *self)
     mem_free(a->early);
     auth_free(&a->auth);
     sessions_free(&a->sessions);
-    MSG_FREE(a->groups);
-    id_map_free(&a->pending);
+    routes_free(&a->routes);
+    id_map_free(&a->requester.open);
     id_map_free(&a->numbers);
     deadlines_clear(&a->deadlines, &a->leaderless); /* set if the node stopped while there was no leader */
     deadlines_free(&a->deadlines);
@@ -323,6 +319,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
     ASSERT(settings->client_index < CLIENTS_MAX);
     struct client_actor *a = mem_zalloc(sizeof *a);
     a->index = settings->client_index;
+    a->requester = (struct requester){.self = a, .index = a->index};
     a->config = settings->config;
     a->state = settings->state;
     a->random = settings->seed;

@@ -10,8 +10,7 @@
  *   client_grpc.c        gRPC over HTTP/2: turns callbacks of the engine into calls, and answers into frames
  *   http/                the same for plain HTTP: files, JSON, events, health (start with client_web.h)
  *   client_calls.c       the life of a call: admission, deadlines, its answer
- *   client_steps.c       what a call asks of other actors, and their replies
- *   client_routes.c      in a partitioned cluster: to which group a step goes
+ *   client_steps.c       what a call asks of other actors, and their replies (with node/request/)
  *   access/              which user makes a call, and whether the user may (start with access.h)
  *   client_methods.c     which call_ops implement which method
  *   rpc/                 what the methods do; also client_lease.c and client_watch.c
@@ -40,15 +39,13 @@
 #include "call_transport.h"
 #include "client_connection.h"
 #include "client_settings.h"
-#include "base/deadlines.h"
 #include "node/message.h"
-#include "base/id_map.h"
 
 #include "api/method.h"
 #include "api/rpc/rpc_error.h"
 #include "api/rpc/rpc_kv.h"
 #include "net/grpc.h"
-#include "node/multi/route.h"
+#include "node/request/request.h"
 
 #define CALL_POOL_MAX         4096   /* free calls kept for reuse */
 #define CALL_BYTES            512    /* charged for every call, in addition to its message */
@@ -118,6 +115,7 @@ struct call_ops {
 struct client_call {
     struct deadline deadline;
     struct deadline timer;
+    struct request step;                  /* the current one; its id is 0 if there is none */
     struct client_connection *connection; /* NULL: internal */
     const struct call_transport *transport;
     const struct call_ops *ops;
@@ -138,22 +136,18 @@ struct client_call {
     bool uncounted;     /* its reads are not counted as those of a client */
     bool may_withhold;  /* the answer may be replaced by an error if there is no memory for it: it changes nothing */
     bool drain_wanted;
-    bool unhurried;           /* a long read: only the client's own deadline applies */
-    bool in_parts;            /* the answer comes in parts, as its client reads; implies `unhurried` */
-    bool in_message;          /* call_begin_message was called */
-    uint64_t read_id;         /* under which apply keeps the state of a read in parts; 0: none */
-    struct actor *read_by;    /* the actor that keeps it */
-    uint32_t group;           /* of the current step; ROUTE_MULTI: several */
-    bool needs_lease;         /* the group does not know a lease of the write, so the multi actor gets it */
-    bool waits_for_map;       /* the current step was not sent: this node does not know yet which group has its keys */
-    uint64_t map_version;     /* the map by which the step was sent */
-    struct read_cursor *rest; /* of an answer in parts; NULL: none */
-    struct kept_read *kept;   /* the current read, because it may have to be sent again */
+    bool unhurried;       /* a long read: only the client's own deadline applies */
+    bool in_parts;        /* the answer comes in parts, as its client reads; implies `unhurried` */
+    bool in_message;      /* call_begin_message was called */
+    bool needs_lease;     /* the group does not know a lease of the write, so the multi actor gets it */
+    bool waits_for_map;   /* the current step was not sent: this node does not know yet which group has its keys */
+    uint64_t map_version; /* the map by which the step was sent */
+    struct read_cursor *cursor; /* of an answer in parts; NULL: none */
+    struct kept_read *kept;     /* the current read, because it may have to be sent again */
     uint64_t drain_mark;
     uint64_t client_until_us;  /* the client's deadline; UINT64_MAX in this and the next two: none */
     uint64_t step_until_us;    /* deadline of the step, if the call is long-lived or unhurried */
     uint64_t message_until_us; /* deadline for the rest of a message, if the call is long-lived */
-    uint64_t request_id;       /* of the current step; 0: none */
     uint64_t stream_number;    /* 0: none */
     uint64_t bytes_held;
     uint64_t proposed_us;
@@ -193,17 +187,15 @@ struct client_actor {
     struct client_state state;
     struct credits *connections, *requests, *streams, *bytes;
     const struct node_actors *links;
-    struct actor *raft, *apply, *watch; /* of group 0; `watch` is the multi actor if there is one */
-    struct actor *multi;                /* NULL: the cluster is not partitioned */
-    struct client_groups *groups;       /* the newest map; NULL: none yet */
+    struct routes routes;
+    struct actor *watch; /* of group 0, or the multi actor if the node has started with partitions */
     uint64_t request_timeout_us;
     size_t message_max;
 
     uint64_t now_us; /* the time of the current handler */
-    uint64_t counter;
     uint64_t armed_us;
-    struct id_map pending; /* calls by the number of their current step */
-    struct id_map numbers; /* calls by their stream number */
+    struct requester requester; /* the steps of all calls */
+    struct id_map numbers;      /* calls by their stream number */
     struct deadlines deadlines;
     struct connection_shared shared;
     struct client_call *pool;
@@ -295,10 +287,8 @@ void call_query_in_parts(struct client_actor *a, struct client_call *call, const
                          const struct kv_parts *parts);
 void call_want_next_part(struct client_actor *a, struct client_call *call);
 void call_next_part(struct client_actor *a, struct client_call *call);
-/* The message CLIENT_READ_IS_LONG. */
-void calls_take_long_read(struct client_actor *a, const struct client_barrier *told);
 /* The call has ended: let apply free what it keeps for the call's read. */
-void call_drop_read(struct client_actor *a, struct client_call *call);
+void call_drop_read(struct client_call *call);
 /* Ask raft and apply for their state; ops->status follows. */
 void call_status(struct client_actor *a, struct client_call *call);
 /* The same for another group. False: this node has no replica of it, and nothing follows. */
@@ -310,8 +300,6 @@ void call_members(struct client_actor *a, struct client_call *call);
 /* Change the members, the membership policy or the leader. ops->status follows when the change is complete, or
  * ops->refused. *request is copied. */
 void call_change_members(struct client_actor *a, struct client_call *call, const struct member_request *request);
-/* The cluster has partitions, but their map has not come yet. It passes other threads, so the port may open before. */
-bool route_expects_map(const struct client_actor *a);
 /* Wait for news about the partitions; ops->new_map follows. */
 void call_wait_for_map(struct client_actor *a, struct client_call *call);
 /* Forget the current step, if there is one. */
@@ -392,25 +380,14 @@ static inline struct client_actor *client_actor_of(const struct client_connectio
     return c->shared->owner;
 }
 
-/* ---- between client_steps.c and client_routes.c ------------------------------------------------------- */
-
-/* Where a step goes. */
-struct step_route {
-    uint32_t group;
-    struct actor *raft, *apply;
-};
-
-/* Only in a partitioned cluster: find where the call's step goes. False: this node does not know it yet, and the call
- * waits for the next map. */
-bool route_command(struct client_actor *a, struct client_call *call, struct view command, struct step_route *out);
-bool route_query(struct client_actor *a, struct client_call *call, const struct query *query, struct step_route *out);
-/* The reply says that the keys have moved. True: there is a newer map, so send the step again. False: the call waits for
- * one. */
-bool route_is_newer(const struct client_actor *a, const struct client_call *call);
-/* Send the current step again under a new number. Only for one that certainly had no effect. */
-void call_send_again(struct client_actor *a, struct client_call *call);
-
 /* ---- between client_calls.c and client_steps.c --------------------------------------------------------- */
+
+extern const struct request_ops call_step_ops;
+
+static inline struct client_call *call_of_step(struct request *step)
+{
+    return CONTAINER_OF(step, struct client_call, step);
+}
 
 /* Set the deadline to the earliest of those of the client, the step and the message. */
 void call_arm_deadline(struct client_actor *a, struct client_call *call);
@@ -426,7 +403,6 @@ void call_step_timed_out(struct client_actor *a, struct client_call *call);
 
 /* ---- for client_actor.c ---------------------------------------------------------------------------------- */
 
-void calls_take_reply(struct client_actor *a, const struct client_reply *reply);
 /* The message CLIENT_STATUS; it moves. */
 void calls_take_status(struct client_actor *a, struct node_status *status);
 /* Adds this actor's metrics. *metrics is sent on, or answered if this was the last actor. */
@@ -435,8 +411,6 @@ void calls_take_metrics(struct client_actor *a, struct node_metrics **metrics);
 void calls_take_groups(struct client_actor *a, struct client_groups *groups);
 /* The cluster does not have the partitions of the configuration, so calls stop waiting for a map. */
 void calls_ignore_list(struct client_actor *a);
-void calls_take_unknown(struct client_actor *a, const struct client_barrier *unknown);
-void calls_take_barrier(struct client_actor *a, const struct client_barrier *barrier);
 void calls_take_state(struct client_actor *a, const struct client_state *state);
 void call_expired(void *self, struct deadline *d);
 void call_timer_expired(void *self, struct deadline *d);

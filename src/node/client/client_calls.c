@@ -80,8 +80,10 @@ static struct client_call *call_create(struct client_actor *a)
     } else {
         call = mem_alloc(sizeof *call);
     }
-    *call = (struct client_call){
-        .client_until_us = UINT64_MAX, .step_until_us = UINT64_MAX, .message_until_us = UINT64_MAX};
+    *call = (struct client_call){.step.ops = &call_step_ops,
+                                 .client_until_us = UINT64_MAX,
+                                 .step_until_us = UINT64_MAX,
+                                 .message_until_us = UINT64_MAX};
     call->deadline.expired = call_expired;
     call->timer.expired = call_timer_expired;
     a->call_count++;
@@ -93,7 +95,7 @@ static void call_settle(struct client_actor *a, struct client_call *call)
 {
     call_forget_step(a, call);
     access_forget(a, call);
-    call_drop_read(a, call);
+    call_drop_read(call);
     deadlines_clear(&a->deadlines, &call->deadline);
     deadlines_clear(&a->deadlines, &call->timer);
     if (call->stream_number != 0) {
@@ -543,7 +545,7 @@ uint64_t call_stream_number(struct client_actor *a, struct client_call *call)
 {
     ASSERT(!call->answered);
     if (call->stream_number == 0) {
-        call->stream_number = REQUEST_ID(a->index, ++a->counter);
+        call->stream_number = requester_next_id(&a->requester);
         id_map_add(&a->numbers, call->stream_number, call);
     }
     return call->stream_number;
@@ -631,9 +633,9 @@ static void end_internal(struct client_actor *a, struct client_call *call)
 
 void calls_end_now(struct client_actor *a)
 {
-    for (size_t i = 0; i < a->pending.capacity; i++) {
-        while (a->pending.slots[i].id != 0) { /* taking one may move another into this slot */
-            call_fail_with(a, a->pending.slots[i].value, ERR_STOPPED);
+    for (size_t i = 0; i < a->requester.open.capacity; i++) {
+        while (a->requester.open.slots[i].id != 0) { /* taking one may move another into this slot */
+            call_fail_with(a, call_of_step(a->requester.open.slots[i].value), ERR_STOPPED);
         }
     }
     calls_each_long_lived(a, end_internal); /* calls that wait for a timer, not for a reply */

@@ -1,21 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_steps.c: the steps of a call: a proposal, a read or a question to the node, one at a time. Each step has a
- * number, by which its reply finds the call. Writes that were certainly lost are proposed again (request_outcome.h).
+ * client_steps.c: the steps of a call: a proposal, a read or a question to the node, one at a time. A step is a struct request
+ * (node/request/request.h), which also lists the replies after which a step is sent again.
  *
- * In: CLIENT_REPLY, CLIENT_STATUS, CLIENT_BARRIER, CLIENT_UNKNOWN, CLIENT_METRICS. Out: RAFT_PROPOSE, RAFT_READ,
- * APPLY_READ, RAFT_STATUS.
+ * In: CLIENT_REPLY, CLIENT_STATUS, CLIENT_METRICS, CLIENT_GROUPS. Out: RAFT_PROPOSE, RAFT_READ, APPLY_READ, RAFT_STATUS.
+ *
+ * The map of this node may be older than the state of a group. Then the group refuses the step without effect, and the call
+ * waits for a newer map. So a call never goes back and forth between two groups. A call also waits while this node does
+ * not know the actors of its group. It waits no longer than its deadline.
  *
  * Invariants
- *  1. call->request_id != 0 exactly while the call is in a->pending.
- *  2. Request numbers grow in the order in which proposals are sent to raft (request_outcome.h needs that).
- *  3. call->command has bytes exactly while step_is_write, and then request_id != 0.
- *  4. call->kept exists only while the step is a read of keys.
+ *  1. call->command has bytes exactly while step_is_write, and then the step has an id.
+ *  2. call->kept exists only while the step is a read of keys.
  */
 #include "client_actor.h"
 
 #include "access/access.h"
-#include "node/multi/read_cursor.h"
+#include "node/group_links.h"
+#include "node/request/read_cursor.h"
 
 struct kept_read {
     struct query *query;
@@ -38,9 +40,8 @@ static void drop_command(struct client_call *call)
 
 void call_forget_step(struct client_actor *a, struct client_call *call)
 {
-    if (call->request_id != 0) {
-        (void)id_map_take(&a->pending, call->request_id);
-        call->request_id = 0;
+    if (call->step.id != 0) {
+        request_forget(&a->requester, &call->step);
         if (call->step_is_write) {
             access_audit_write(a, call, ERR_TIMEOUT);
         }
@@ -54,24 +55,22 @@ void call_forget_step(struct client_actor *a, struct client_call *call)
 
 /* ---- steps ---------------------------------------------------------------------------------------- */
 
-/* Give the next step a number and a deadline. */
+/* Give the step a new id and a deadline. */
 static uint64_t step_number(struct client_actor *a, struct client_call *call)
 {
     ASSERT(!call->answered);
-    ASSERT(call->request_id == 0);
-    call->request_id = REQUEST_ID(a->index, ++a->counter);
-    id_map_add(&a->pending, call->request_id, call);
+    (void)request_open(&a->requester, &call->step);
     if (call->long_lived || call->unhurried) {
         call->step_until_us = a->now_us + a->request_timeout_us;
         call_arm_deadline(a, call);
     }
-    return call->request_id;
+    return call->step.id;
 }
 
 /* The step has ended: a long-lived call has only its client's deadline again. */
 static void step_done(struct client_actor *a, struct client_call *call)
 {
-    call->request_id = 0;
+    request_forget(&a->requester, &call->step);
     if (call->step_is_write) {
         histogram_add(&a->metrics.write_us, a->now_us - call->proposed_us, HISTOGRAM_TIMES);
     }
@@ -93,22 +92,16 @@ static uint64_t step_until_us(const struct client_call *call)
     return call->step_until_us < call->client_until_us ? call->step_until_us : call->client_until_us;
 }
 
-static struct bytes encoded(const struct command *command)
-{
-    struct bytes out = {.size = command_size(command)};
-    out.data = mem_alloc(out.size);
-    command_encode(command, out.data);
-    return out;
-}
+static void send_again(struct client_actor *a, struct client_call *call);
 
 /* False: the step is refused, or it is sent again when its check can go on. */
 static bool step_allowed(struct client_actor *a, struct client_call *call, const struct need *need)
 {
     enum err error = OK;
     call->waits_for_map = false;
-    call->waits_for_access = !access_check(a, call, need, call_send_again, &error);
+    call->waits_for_access = !access_check(a, call, need, send_again, &error);
     if (error != OK && !call->waits_for_access) {
-        client_refuse(a->actor, call->request_id, error);
+        client_refuse(a->actor, call->step.id, error);
     }
     return error == OK && !call->waits_for_access;
 }
@@ -119,13 +112,22 @@ static struct bytes proposal_of(const struct client_actor *a, const struct clien
 {
     const struct command checked = {
         .op = COMMAND_CHECKED, .revision = (int64_t)a->auth->revision, .inner = bytes_view(&call->command)};
-    if (a->multi == NULL) {
-        return a->auth->enabled ? encoded(&checked) : bytes_copy(checked.inner);
+    if (!a->routes.partitioned) {
+        return a->auth->enabled ? command_bytes(&checked) : bytes_copy(checked.inner);
     }
     return call->command.data[1] != COMMAND_LEASE_KEEPALIVE ? command_at(checked.inner, access_checked_index(a, call))
                                                             : bytes_copy(checked.inner);
 }
 
+/* to: the route of the step. False: it is NULL, and the call waits for the next map. */
+static bool step_routed(const struct client_actor *a, struct client_call *call, const struct group_actors *to)
+{
+    call->map_version = a->routes.map->version;
+    call->waits_for_map = to == NULL;
+    return to != NULL;
+}
+
+/* Also sends a write again, if it certainly had no effect. */
 static void send_proposal(struct client_actor *a, struct client_call *call)
 {
     uint64_t request_id = step_number(a, call);
@@ -139,86 +141,58 @@ static void send_proposal(struct client_actor *a, struct client_call *call)
         client_refuse(a->actor, request_id, ERR_NO_SPACE_LEFT);
         return;
     }
-    struct step_route to = {.group = GROUP_DEFAULT, .raft = a->raft};
-    if (a->multi != NULL && !route_command(a, call, bytes_view(&call->command), &to)) {
-        return;
+    const struct group_actors *to = call->needs_lease && routes_have_map(&a->routes)
+                                        ? routes_find(&a->routes, ROUTE_MULTI)
+                                        : routes_for_command(&a->routes, bytes_view(&call->command));
+    if (step_routed(a, call, to)) {
+        request_propose(&call->step, to, proposal_of(a, call), step_until_us(call));
     }
-    struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
-    m->group = call->group = to.group;
-    m->request_id = request_id;
-    m->deadline_us = step_until_us(call);
-    m->command = proposal_of(a, call);
-    ACTOR_SEND(to.raft, m);
 }
 
 void call_propose(struct client_actor *a, struct client_call *call, const struct command *command)
 {
-    ASSERT(!call->step_is_write);
-    call->command = encoded(command);
+    ASSERT(!call->step_is_write && call->step.id == 0);
+    call->command = command_bytes(command);
     call->step_is_write = true;
     call->step_grows = a->state.low_space && command_grows(command);
     send_proposal(a, call);
 }
 
-/* Propose the command under a new number. Only for a write that was certainly not carried out under its old one. */
-static void propose_again(struct client_actor *a, struct client_call *call)
+static void send_read(struct client_actor *a, struct client_call *call)
 {
-    ASSERT(call->step_is_write);
-    if (call->request_id != 0) {
-        (void)id_map_take(&a->pending, call->request_id);
-        call->request_id = 0;
-    }
-    send_proposal(a, call);
-}
-
-static void send_read(struct client_actor *a, struct client_call *call, const struct query *query,
-                      const struct kv_parts *parts)
-{
-    bool serializable = query != NULL && query->serializable;
-    uint64_t request_id = step_number(a, call);
-    if (query != NULL && !step_allowed(a, call, &(struct need){.kind = NEED_QUERY, .query = query})) {
+    const struct query *query = call->kept->query;
+    (void)step_number(a, call);
+    if (!step_allowed(a, call, &(struct need){.kind = NEED_QUERY, .query = query})) {
         return;
     }
-    struct step_route to = {.group = GROUP_DEFAULT, .raft = a->raft, .apply = a->apply};
-    if (a->multi != NULL && query != NULL && !route_query(a, call, query, &to)) {
+    const struct group_actors *to = routes_for_query(&a->routes, query);
+    if (!step_routed(a, call, to)) {
         return;
     }
-    struct read_request *m = MSG_NEW(struct read_request, serializable ? APPLY_READ : RAFT_READ, release_read_request);
-    m->group = call->group = to.group;
-    m->uncounted = call->uncounted;
-    m->request_id = request_id;
-    m->deadline_us = step_until_us(call);
-    m->members = query == NULL;
-    bool range = query != NULL && query->kind == QUERY_RANGE;
-    m->max_staleness_us = range ? call->max_staleness_us : 0;
-    m->query = query != NULL ? query_create(query) : NULL;
-    if (query != NULL && !serializable && m->max_staleness_us == 0) {
-        m->query->checked_index = access_checked_index(a, call);
+    struct read_order order = {.query = query,
+                               .parts = &call->kept->parts,
+                               .deadline_us = step_until_us(call),
+                               .max_staleness_us = query->kind == QUERY_RANGE ? call->max_staleness_us : 0,
+                               .counted = !call->uncounted};
+    if (!query->serializable && order.max_staleness_us == 0) {
+        order.checked_index = access_checked_index(a, call);
     }
-    if (parts != NULL) {
-        m->parts = *parts;
-    }
-    ACTOR_SEND(serializable ? to.apply : to.raft, m);
+    request_read(&call->step, to, &order);
 }
 
-/* Keep what the call asks for until it has an answer, because the keys may move or the rights may change. */
-static void begin_read(struct client_actor *a, struct client_call *call, const struct query *query,
-                       const struct kv_parts *parts)
+/* The call keeps its query until it has an answer, because the keys may move or the rights may change. */
+void call_query_in_parts(struct client_actor *a, struct client_call *call, const struct query *query,
+                         const struct kv_parts *parts)
 {
-    ASSERT(call->kept == NULL);
-    if (query != NULL) {
-        call->kept = mem_zalloc(sizeof(*call->kept));
-        call->kept->query = query_create(query);
-        if (parts != NULL) {
-            call->kept->parts = *parts;
-        }
-    }
-    send_read(a, call, query, parts);
+    ASSERT(call->kept == NULL && call->step.id == 0);
+    call->kept = mem_alloc(sizeof(*call->kept));
+    *call->kept = (struct kept_read){.query = query_create(query), .parts = *parts};
+    send_read(a, call);
 }
 
 void call_query(struct client_actor *a, struct client_call *call, const struct query *query)
 {
-    begin_read(a, call, query, NULL);
+    call_query_in_parts(a, call, query, &(struct kv_parts){.bytes_max = 0});
 }
 
 void call_wait_for_map(struct client_actor *a, struct client_call *call)
@@ -227,23 +201,18 @@ void call_wait_for_map(struct client_actor *a, struct client_call *call)
     call->waits_for_map = true;
 }
 
-void call_send_again(struct client_actor *a, struct client_call *call)
+/* Send the current step again under a new id. Only for one that certainly had no effect. */
+static void send_again(struct client_actor *a, struct client_call *call)
 {
     if (call->step_is_write) {
-        propose_again(a, call);
-        return;
-    }
-    if (call->kept == NULL) {
+        send_proposal(a, call);
+    } else if (call->kept != NULL) {
+        send_read(a, call);
+    } else {
         call_forget_step(a, call);
         step_done(a, call);
         call->ops->new_map(a, call);
-        return;
     }
-    if (call->request_id != 0) {
-        (void)id_map_take(&a->pending, call->request_id);
-        call->request_id = 0;
-    }
-    send_read(a, call, call->kept->query, call->kept->parts.bytes_max > 0 ? &call->kept->parts : NULL);
 }
 
 void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional)
@@ -256,28 +225,56 @@ void call_catch_up(struct client_actor *a, struct client_call *call, bool leader
 
 void calls_go_without_leader(struct client_actor *a)
 {
-    struct client_call **found = mem_alloc((a->pending.count + 1) * sizeof(struct client_call *));
-    size_t count = 0;
-    for (size_t i = 0; i < a->pending.capacity; i++) {
-        struct client_call *call = a->pending.slots[i].value;
-        if (a->pending.slots[i].id != 0 && call->leader_optional && !call->went_without_leader) {
-            found[count++] = call;
+    void **steps = id_map_list(&a->requester.open);
+    for (size_t i = 0; steps[i] != NULL; i++) {
+        struct client_call *call = call_of_step(steps[i]);
+        if (call->leader_optional && !call->went_without_leader) {
+            call_forget_step(a, call);
+            call_catch_up(a, call, true);
         }
     }
-    for (size_t i = 0; i < count; i++) {
-        call_forget_step(a, found[i]);
-        call_catch_up(a, found[i], true);
+    mem_free(steps);
+}
+
+/* ---- maps ------------------------------------------------------------------------------------------- */
+
+/* ops->new_map may end other calls, so each call is found again by the id of its step. */
+static void send_waiting(struct client_actor *a)
+{
+    void **steps = id_map_list(&a->requester.open);
+    uint64_t *ids = mem_zalloc((a->requester.open.count + 1) * sizeof(*ids));
+    for (size_t i = 0, count = 0; steps[i] != NULL; i++) {
+        if (call_of_step(steps[i])->waits_for_map) {
+            ids[count++] = call_of_step(steps[i])->step.id;
+        }
     }
-    mem_free(found);
+    for (size_t i = 0; ids[i] != 0; i++) {
+        struct request *step = requester_find(&a->requester, ids[i]);
+        if (step != NULL) {
+            send_again(a, call_of_step(step));
+        }
+    }
+    mem_free(ids);
+    mem_free(steps);
+}
+
+void calls_take_groups(struct client_actor *a, struct client_groups *groups)
+{
+    if (routes_update(&a->routes, groups)) {
+        send_waiting(a);
+    }
+}
+
+void calls_ignore_list(struct client_actor *a)
+{
+    if (routes_await_map(&a->routes)) { /* only health checks have come so far */
+        a->routes.partitioned = false;
+        a->watch = a->links->watch;
+        send_waiting(a);
+    }
 }
 
 /* ---- answers in parts ------------------------------------------------------------------------------- */
-
-void call_query_in_parts(struct client_actor *a, struct client_call *call, const struct query *query,
-                         const struct kv_parts *parts)
-{
-    begin_read(a, call, query, parts);
-}
 
 void call_want_next_part(struct client_actor *a, struct client_call *call)
 {
@@ -286,39 +283,14 @@ void call_want_next_part(struct client_actor *a, struct client_call *call)
 
 void call_next_part(struct client_actor *a, struct client_call *call)
 {
-    ASSERT(call->read_id != 0);
-    struct read_request *m = MSG_NEW(struct read_request, APPLY_READ_ON, release_read_request);
-    m->group = call->group;
-    m->request_id = step_number(a, call);
-    m->deadline_us = step_until_us(call);
-    m->read_id = call->read_id;
-    ACTOR_SEND(call->read_by, m);
+    (void)step_number(a, call);
+    request_read_on(&call->step, step_until_us(call));
 }
 
-/* The actor that keeps a read: the apply actor of a group, or the multi actor. It has sent the message. */
-static struct actor *reader_of(const struct client_actor *a, const struct msg *m)
+void call_drop_read(struct client_call *call)
 {
-    return a->multi != NULL ? m->from : a->apply;
-}
-
-/* Let the reader free the rest of the read. */
-static void read_is_over(struct actor *reader, uint32_t group, uint64_t read_id)
-{
-    struct read_request *m = MSG_NEW(struct read_request, APPLY_READ_ON, release_read_request);
-    m->group = group;
-    m->read_id = read_id;
-    m->over = true;
-    ACTOR_SEND(reader, m);
-}
-
-void call_drop_read(struct client_actor *a, struct client_call *call)
-{
-    UNUSED(a);
-    read_cursor_free(&call->rest);
-    if (call->read_id != 0) {
-        read_is_over(call->read_by, call->group, call->read_id);
-        call->read_id = 0;
-    }
+    read_cursor_free(&call->cursor);
+    request_end_read(&call->step);
 }
 
 /* The most that two parts can take: one that waits for the socket, and one that is on its way from apply. Each may
@@ -333,13 +305,7 @@ static uint64_t parts_bytes(const struct client_actor *a, const struct result *f
 static bool take_part(struct client_actor *a, struct client_call *call, const struct client_reply *reply)
 {
     const struct result *result = reply->result;
-    if (!result->partial) {
-        call->read_id = 0;
-    } else if (!call->in_parts || call->read_id == 0) {
-        call->read_id = reply->request_id;
-        call->read_by = reader_of(a, &reply->base);
-    }
-    enum err error = call->rest != NULL ? read_cursor_take(call->rest, reply->result) : OK;
+    enum err error = call->cursor != NULL ? read_cursor_take(call->cursor, reply->result) : OK;
     if (error != OK) {
         call_fail_with(a, call, error);
         return false;
@@ -361,16 +327,16 @@ static bool take_part(struct client_actor *a, struct client_call *call, const st
     return true;
 }
 
-void calls_take_long_read(struct client_actor *a, const struct client_barrier *told)
+static void take_is_long(void *self, struct request *step)
 {
-    struct client_call *call = id_map_find(&a->pending, told->request_id);
-    if (call != NULL && !call->long_lived) {
-        call->read_by = reader_of(a, &told->base);
-        call->read_id = told->request_id; /* so that apply is told when the client is gone */
+    struct client_call *call = call_of_step(step);
+    if (!call->long_lived) {
         call->unhurried = true;
-        call_arm_deadline(a, call);
+        call_arm_deadline(self, call);
     }
 }
+
+/* ---- questions to the node -------------------------------------------------------------------------- */
 
 void call_change_members(struct client_actor *a, struct client_call *call, const struct member_request *request)
 {
@@ -379,24 +345,26 @@ void call_change_members(struct client_actor *a, struct client_call *call, const
     m->request_id = step_number(a, call);
     m->deadline_us = step_until_us(call);
     m->request = *request;
-    ACTOR_SEND(a->raft, m);
+    ACTOR_SEND(a->routes.first.raft, m);
 }
 
 void call_members(struct client_actor *a, struct client_call *call)
 {
-    send_read(a, call, NULL, NULL);
+    (void)step_number(a, call);
+    request_read(&call->step, &a->routes.first,
+                 &(struct read_order){.deadline_us = step_until_us(call), .counted = !call->uncounted});
 }
 
 void call_metrics(struct client_actor *a, struct client_call *call)
 {
     struct node_metrics *m = node_metrics_create(a->links, a->actor, CLIENT_METRICS, step_number(a, call));
-    for (size_t i = 0; a->groups != NULL && i < a->links->client_count; i++) {
+    for (size_t i = 0; routes_have_map(&a->routes) && i < a->links->client_count; i++) {
         if (node_client_is_for_partitions(a->links, i)) {
             node_metrics_visit(m, a->links->clients[i], CLIENT_METRICS);
         }
     }
-    for (size_t i = 0; a->groups != NULL && i < a->groups->count; i++) {
-        const struct group_actors *group = &a->groups->items[i];
+    for (size_t i = 0; i < a->routes.groups->count; i++) {
+        const struct group_actors *group = &a->routes.groups->items[i];
         if (group->group != GROUP_DEFAULT) {
             node_metrics_visit(m, group->raft, RAFT_METRICS);
             node_metrics_visit(m, group->apply, APPLY_METRICS);
@@ -417,22 +385,17 @@ static void ask_status(struct client_actor *a, struct client_call *call, struct 
 
 void call_status(struct client_actor *a, struct client_call *call)
 {
-    ask_status(a, call, a->raft, GROUP_DEFAULT, true);
+    ask_status(a, call, a->routes.first.raft, GROUP_DEFAULT, true);
 }
 
 bool call_group_status(struct client_actor *a, struct client_call *call, uint32_t group)
 {
-    if (group == GROUP_DEFAULT) {
-        ask_status(a, call, a->raft, GROUP_DEFAULT, false);
-        return true;
+    const struct group_actors *to =
+        group == GROUP_DEFAULT ? &a->routes.first : client_groups_find(a->routes.groups, group);
+    if (to != NULL) {
+        ask_status(a, call, to->raft, group, false);
     }
-    for (size_t i = 0; a->groups != NULL && i < a->groups->count; i++) {
-        if (a->groups->items[i].group == group) {
-            ask_status(a, call, a->groups->items[i].raft, group, false);
-            return true;
-        }
-    }
-    return false;
+    return to != NULL;
 }
 
 /* ---- what comes back -------------------------------------------------------------------------------- */
@@ -453,104 +416,73 @@ void call_step_timed_out(struct client_actor *a, struct client_call *call)
     step_refused(a, call, ERR_TIMEOUT);
 }
 
-/* The group that was asked has refused the step, because it does not have the keys. Nothing has happened. */
-static void keys_moved(struct client_actor *a, struct client_call *call)
+/* True: the step had no effect, or its answer must not be used. It is sent again, now or with the next map. */
+static bool step_repeats(struct client_actor *a, struct client_call *call, enum verdict verdict, enum err error)
 {
-    call->read_id = 0;
-    if (route_is_newer(a, call)) {
-        call->request_id = 0;
-        call_send_again(a, call);
-    } else {
-        call->waits_for_map = true;
-        id_map_add(&a->pending, call->request_id, call);
-    }
-}
-
-/* The rows of a read have left the replica that was asked. The read goes on where they are now. */
-static void read_elsewhere(struct client_actor *a, struct client_call *call)
-{
-    call->read_id = call->request_id = 0;
-    if (call->kept == NULL) {
-        call->kept = mem_zalloc(sizeof(*call->kept));
-        call->kept->query = read_cursor_query(call->rest, &call->kept->parts);
-    }
-    call_send_again(a, call);
-}
-
-/* The user may have lost a right before the read was answered. Drop the answer, and check the read again. */
-static void read_again(struct client_actor *a, struct client_call *call, const struct client_reply *reply)
-{
-    if (reply->result != NULL && reply->result->partial) {
-        read_is_over(reader_of(a, &reply->base), call->group, reply->request_id);
-    }
-    call->read_id = call->request_id = 0;
-    call_send_again(a, call);
-}
-
-void calls_take_reply(struct client_actor *a, const struct client_reply *reply)
-{
-    struct client_call *call = id_map_take(&a->pending, reply->request_id);
-    if (call == NULL) {
-        if (reply->result != NULL && reply->result->partial) { /* the call ended before it knew that there is a rest */
-            read_is_over(reader_of(a, &reply->base), GROUP_DEFAULT, reply->request_id);
+    bool moved = verdict == VERDICT_KEYS_MOVED || verdict == VERDICT_REPLICA_LEFT;
+    if (moved && (call->step_is_write || call->kept != NULL) && a->links->multi != NULL) {
+        if (a->routes.map->version <= call->map_version) {
+            (void)request_open(&a->requester, &call->step);
+            call->waits_for_map = true;
+            return true;
         }
-        return;
-    }
-    if (reply->error == ERR_LEADER_CHANGED && call->step_is_write) {
-        call->request_id = 0;
-        propose_again(a, call);
-        return;
-    }
-    enum err error = reply->error;
-    if (error == OK && reply->result != NULL) {
-        error = reply->result->error;
-    }
-    call->rights_outdated = call->rights_outdated || error == ERR_RIGHTS_CHANGED;
-    bool no_effect = error == ERR_PREPARED || error == ERR_RIGHTS_CHANGED || error == ERR_LEASE_UNKNOWN_HERE;
-    if (no_effect && call->step_is_write) {
+    } else if (call->step_is_write) {
+        if (verdict != VERDICT_LOST && verdict != VERDICT_BLOCKED && verdict != VERDICT_OUTDATED) {
+            return false;
+        }
         call->needs_lease = call->needs_lease || error == ERR_LEASE_UNKNOWN_HERE;
-        call->request_id = 0;
-        propose_again(a, call);
-        return;
+    } else if (read_cursor_is_elsewhere(error) && a->routes.partitioned &&
+               (call->kept != NULL || call->cursor != NULL)) {
+        if (call->kept == NULL) { /* the range continues where its rows are now */
+            call->kept = mem_zalloc(sizeof(*call->kept));
+            call->kept->query = read_cursor_query(call->cursor, &call->kept->parts);
+        }
+    } else {
+        /* If the user may have lost a right while the read waited, the answer is dropped, and the read is checked again. */
+        bool restricted = a->auth->enabled && a->auth->restricted_revision > call->rights_revision;
+        if (call->kept == NULL || call->trusted || (!restricted && error != ERR_RIGHTS_CHANGED)) {
+            return false;
+        }
+        request_end_read(&call->step);
     }
-    if ((error == ERR_MOVED || error == ERR_LEASE_ELSEWHERE) && (call->step_is_write || call->kept != NULL) &&
-        a->links->multi != NULL) {
-        keys_moved(a, call);
-        return;
-    }
-    if (read_cursor_is_elsewhere(error) && a->multi != NULL && (call->kept != NULL || call->rest != NULL)) {
-        read_elsewhere(a, call);
-        return;
-    }
-    bool restricted = a->auth->enabled && a->auth->restricted_revision > call->rights_revision;
-    if (call->kept != NULL && !call->trusted && (restricted || error == ERR_RIGHTS_CHANGED)) {
-        read_again(a, call, reply);
+    send_again(a, call);
+    return true;
+}
+
+static void take_reply(void *self, struct request *step, struct client_reply *reply)
+{
+    struct client_actor *a = self;
+    struct client_call *call = call_of_step(step);
+    enum err error = request_error(reply);
+    call->rights_outdated = call->rights_outdated || error == ERR_RIGHTS_CHANGED;
+    if (step_repeats(a, call, request_verdict(step, reply), error)) {
         return;
     }
     if (call->step_is_write) {
         access_audit_write(a, call, error);
     } else if (call->kept != NULL && error == OK && reply->result != NULL) {
         error = access_check_answer(a, call, call->kept->query, reply->result);
-        if (reply->result->partial && call->rest == NULL) {
-            call->rest = read_cursor_create(call->kept->query, &call->kept->parts, reply->result);
+        if (reply->result->partial && call->cursor == NULL) {
+            call->cursor = read_cursor_create(call->kept->query, &call->kept->parts, reply->result);
         }
     }
     step_done(a, call);
     if (error != OK || reply->result == NULL) {
-        call->read_id = 0; /* apply has freed its state */
         step_refused(a, call, error);
     } else if (take_part(a, call, reply)) {
         call->ops->reply(a, call, reply->result);
     }
 }
 
+const struct request_ops call_step_ops = {.reply = take_reply, .is_long = take_is_long};
+
 /* Ask the next group on this node for its part. False: there is none, so the status is complete. */
 static bool status_goes_on(const struct client_actor *a, struct node_status **status)
 {
     struct node_status *m = *status;
     const struct group_actors *next = NULL;
-    for (size_t i = 0; m->all_groups && a->groups != NULL && i < a->groups->count; i++) {
-        const struct group_actors *g = &a->groups->items[i];
+    for (size_t i = 0; m->all_groups && i < a->routes.groups->count; i++) {
+        const struct group_actors *g = &a->routes.groups->items[i];
         if (g->group > m->last_group && (next == NULL || g->group < next->group)) {
             next = g;
         }
@@ -567,11 +499,12 @@ static bool status_goes_on(const struct client_actor *a, struct node_status **st
 
 void calls_take_status(struct client_actor *a, struct node_status *status)
 {
-    if (id_map_find(&a->pending, status->request_id) != NULL && status_goes_on(a, &status)) {
+    struct request *step = requester_find(&a->requester, status->request_id);
+    if (step != NULL && status_goes_on(a, &status)) {
         return;
     }
-    struct client_call *call = id_map_take(&a->pending, status->request_id);
-    if (call != NULL) {
+    if (step != NULL) {
+        struct client_call *call = call_of_step(step);
         step_done(a, call);
         call->ops->status(a, call, status);
     }
@@ -625,43 +558,11 @@ void calls_take_metrics(struct client_actor *a, struct node_metrics **metrics)
         node_metrics_pass_on(metrics);
         return;
     }
-    struct client_call *call = id_map_take(&a->pending, m->request_id);
-    if (call != NULL) {
+    struct request *step = requester_find(&a->requester, m->request_id);
+    if (step != NULL) {
+        struct client_call *call = call_of_step(step);
         step_done(a, call);
         call->ops->metrics(a, call, m);
     }
     MSG_FREE(*metrics);
-}
-
-/* Call `act` for every write to the group up to the number in the message. This is rare (a change of term, a snapshot),
- * so searching the whole table is fine. */
-static void each_write(struct client_actor *a, const struct client_barrier *through,
-                       void (*act)(struct client_actor *a, struct client_call *call))
-{
-    struct client_call **found = NULL;
-    size_t count = 0;
-    size_t capacity = 0;
-    for (size_t i = 0; i < a->pending.capacity; i++) {
-        const struct id_map_slot *slot = &a->pending.slots[i];
-        const struct client_call *call = slot->value;
-        if (slot->id != 0 && slot->id <= through->request_id && call->step_is_write && call->group == through->group &&
-            !call->waits_for_map && !call->waits_for_access) {
-            ARRAY_RESERVE(found, capacity, count + 1);
-            found[count++] = slot->value;
-        }
-    }
-    for (size_t i = 0; i < count; i++) {
-        act(a, found[i]);
-    }
-    mem_free(found);
-}
-
-void calls_take_barrier(struct client_actor *a, const struct client_barrier *barrier)
-{
-    each_write(a, barrier, propose_again);
-}
-
-void calls_take_unknown(struct client_actor *a, const struct client_barrier *unknown)
-{
-    each_write(a, unknown, call_step_timed_out);
 }

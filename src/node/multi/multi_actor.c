@@ -1,24 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* multi_actor.c: the multi actor's handlers, and its questions to groups. Read multi_state.h first. */
-#include "multi_state.h"
-#include "route.h"
+/* multi_actor.c: the multi actor's handlers, and its answers to clients. Read multi_state.h first. */
 #include "multi_job.h"
+#include "multi_read.h"
 
 /* ---- groups ----------------------------------------------------------------------------------------- */
 
-const struct group_actors *multi_group(const struct multi_actor *a, uint32_t group)
-{
-    for (size_t i = 0; a->groups != NULL && i < a->groups->count; i++) {
-        if (a->groups->items[i].group == group && !partition_map_has_ended(&a->groups->map, group)) {
-            return &a->groups->items[i];
-        }
-    }
-    return NULL;
-}
-
 static bool is_unused(const struct multi_actor *a, const struct watermark_query *c)
 {
-    return c->step == 0 && !c->wanted && c->ack_count == 0 && multi_group(a, c->group) == NULL;
+    return c->request.id == 0 && !c->wanted && c->ack_count == 0 && routes_find(&a->routes, c->group) == NULL;
 }
 
 struct watermark_query *watermark_query(struct multi_actor *a, uint32_t group)
@@ -39,63 +28,19 @@ struct watermark_query *watermark_query(struct multi_actor *a, uint32_t group)
     return &a->watermark_queries[free];
 }
 
-uint64_t multi_step(struct multi_actor *a, struct multi_asker *asker)
+uint64_t multi_timeout_us(const struct multi_actor *a)
 {
-    uint64_t step = REQUEST_ID(a->index, ++a->counter);
-    id_map_add(&a->steps, step, asker);
-    return step;
-}
-
-uint64_t multi_ask(struct multi_actor *a, struct multi_asker *asker, const struct group_actors *group,
-                   bool linearizable, const struct query *query, const struct kv_parts *parts, uint64_t deadline_us)
-{
-    struct read_request *m = MSG_NEW(struct read_request, linearizable ? RAFT_READ : APPLY_READ, release_read_request);
-    uint64_t step = multi_step(a, asker);
-    m->group = group->group;
-    m->request_id = step;
-    m->deadline_us = deadline_us;
-    m->uncounted = true;
-    m->query = query_create(query);
-    if (parts != NULL) {
-        m->parts = *parts;
-    }
-    ACTOR_SEND(linearizable ? group->raft : group->apply, m);
-    return step;
-}
-
-uint64_t multi_ask_on(struct multi_actor *a, struct multi_asker *asker, const struct group_actors *group,
-                      uint64_t read_id, uint64_t deadline_us)
-{
-    struct read_request *m = MSG_NEW(struct read_request, APPLY_READ_ON, release_read_request);
-    uint64_t step = multi_step(a, asker);
-    m->group = group->group;
-    m->request_id = step;
-    m->deadline_us = deadline_us;
-    m->read_id = read_id;
-    ACTOR_SEND(group->apply, m);
-    return step;
-}
-
-void multi_forget(struct multi_actor *a, uint64_t step)
-{
-    (void)id_map_take(&a->steps, step);
-}
-
-void multi_read_over(struct actor *apply, uint32_t group, uint64_t read_id)
-{
-    struct read_request *m = MSG_NEW(struct read_request, APPLY_READ_ON, release_read_request);
-    m->group = group;
-    m->read_id = read_id;
-    m->over = true;
-    ACTOR_SEND(apply, m);
+    return a->now_us + (uint64_t)a->config.request_timeout_ms * 1000;
 }
 
 /* ---- clients ---------------------------------------------------------------------------------------- */
 
-struct actor *multi_client_of(const struct multi_actor *a, uint64_t request_id)
+void multi_send(struct multi_actor *a, uint64_t id, struct msg *m)
 {
-    size_t index = REQUEST_CLIENT_OF(request_id);
-    return index < a->links->client_count ? a->links->clients[index] : NULL;
+    if (id != 0 && REQUEST_CLIENT_OF(id) < a->links->client_count) {
+        actor_send_base(a->links->clients[REQUEST_CLIENT_OF(id)], &m);
+    }
+    msg_free_base(&m);
 }
 
 void multi_answer(struct multi_actor *a, uint64_t request_id, struct result **result, uint64_t charged)
@@ -108,70 +53,31 @@ void multi_answer(struct multi_actor *a, uint64_t request_id, struct result **re
         m->credits = a->links->answer_bytes;
         m->charged = charged;
     }
-    struct actor *client = multi_client_of(a, request_id);
-    if (client == NULL) {
-        MSG_FREE(m);
-    } else {
-        ACTOR_SEND(client, m);
-    }
+    multi_send(a, request_id, &m->base);
 }
 
 void multi_refuse(struct multi_actor *a, uint64_t request_id, enum err error)
 {
-    struct actor *client = multi_client_of(a, request_id);
-    if (client != NULL) {
-        client_refuse(client, request_id, error);
-    }
-}
-
-void multi_refuse_snapshot(struct multi_actor *a, uint64_t number, enum err error)
-{
-    struct actor *client = multi_client_of(a, number);
-    if (client != NULL) {
-        struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
-        m->number = number;
-        m->error = error;
-        ACTOR_SEND(client, m);
-    }
+    struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
+    ASSERT(error != OK);
+    m->request_id = request_id;
+    m->error = error;
+    multi_send(a, request_id, &m->base);
 }
 
 void multi_tell_long(struct multi_actor *a, uint64_t request_id)
 {
-    struct actor *client = multi_client_of(a, request_id);
-    if (client != NULL) {
-        struct client_barrier *told = MSG_NEW(struct client_barrier, CLIENT_READ_IS_LONG, NULL);
-        told->request_id = request_id;
-        ACTOR_SEND(client, told);
-    }
+    struct client_barrier *told = MSG_NEW(struct client_barrier, CLIENT_READ_IS_LONG, NULL);
+    told->request_id = request_id;
+    multi_send(a, request_id, &told->base);
 }
 
-/* ---- replies of groups -------------------------------------------------------------------------------- */
-
-static void take_reply(struct multi_actor *a, struct client_reply *reply)
-{
-    struct multi_asker *asker = id_map_take(&a->steps, reply->request_id);
-    if (asker != NULL) {
-        asker->reply(a, asker, reply->request_id, reply);
-        return;
-    }
-    if (reply->result != NULL && reply->result->partial) {
-        multi_read_over(reply->base.from, GROUP_DEFAULT, reply->request_id);
-    }
-    MSG_FREE(reply);
-}
-
-static void take_long_read(struct multi_actor *a, const struct client_barrier *told)
-{
-    struct multi_asker *asker = id_map_find(&a->steps, told->request_id);
-    if (asker != NULL && asker->is_long != NULL) {
-        asker->is_long(a, asker);
-    }
-}
+/* ---- news of the node --------------------------------------------------------------------------------- */
 
 /* Begin the work that has no client. */
 static void start_jobs(struct multi_actor *a)
 {
-    if (a->state != NULL && a->groups != NULL && a->groups->map.count > 0) {
+    if (a->state != NULL && routes_have_map(&a->routes)) {
         multi_transfer_start(a);
         multi_upkeep_start(a);
     }
@@ -179,15 +85,11 @@ static void start_jobs(struct multi_actor *a)
 
 static void take_groups(struct multi_actor *a, struct client_groups *groups)
 {
-    if (a->groups != NULL && groups->map.version < a->groups->map.version) {
-        MSG_FREE(groups); /* a map never goes back */
-        return;
+    if (routes_update(&a->routes, groups)) {
+        multi_watch_groups(a);
+        multi_jobs_wake(a);
+        start_jobs(a);
     }
-    MSG_FREE(a->groups);
-    a->groups = groups;
-    multi_watch_groups(a);
-    multi_jobs_wake(a);
-    start_jobs(a);
 }
 
 /* ---- handlers --------------------------------------------------------------------------------------- */
@@ -229,8 +131,8 @@ static void take_proposal(struct multi_actor *a, struct raft_propose *request)
         multi_lease_end(a, request);
     } else if (command.op == COMMAND_COMPACT) {
         multi_compact_take(a, request);
-    } else if (REQUEST_CLIENT_OF(request->request_id) == a->index ||
-               route_of_command(&a->groups->map, &command) == ROUTE_MULTI) {
+    } else if (REQUEST_CLIENT_OF(request->request_id) == a->requester.index ||
+               route_of_command(a->routes.map, &command) == ROUTE_MULTI) {
         multi_commit_take(a, request);
     } else {
         multi_write_take(a, request);
@@ -239,10 +141,15 @@ static void take_proposal(struct multi_actor *a, struct raft_propose *request)
 
 static void take_read(struct multi_actor *a, struct read_request *request)
 {
-    if (request->query != NULL && request->query->kind == QUERY_TXN) {
-        multi_txn_take(a, request);
-    } else if (request->query != NULL && request->query->kind == QUERY_LEASE_TTL) {
+    enum query_kind kind = request->query != NULL ? request->query->kind : QUERY_REVISION;
+    bool known = kind == QUERY_RANGE || kind == QUERY_TXN;
+    if (kind == QUERY_LEASE_TTL) {
         multi_lease_keys(a, request);
+    } else if (!known || !routes_have_map(&a->routes)) { /* after ERR_MOVED the client actor waits for a newer map */
+        multi_refuse(a, request->request_id, known ? ERR_MOVED : ERR_UNIMPLEMENTED);
+        MSG_FREE(request);
+    } else if (kind == QUERY_TXN) {
+        multi_txn_take(a, request);
     } else {
         multi_range_take(a, request);
     }
@@ -289,10 +196,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         multi_watch_take(a, (struct client_watch *)m);
         return;
     case MULTI_REPLY:
-        take_reply(a, (struct client_reply *)m);
-        return;
+        requester_take_reply(&a->requester, (struct client_reply *)m);
+        break;
     case MULTI_READ_IS_LONG:
-        take_long_read(a, (const struct client_barrier *)m);
+        requester_take_long_read(&a->requester, (const struct client_barrier *)m);
         break;
     case MULTI_GROUPS:
         take_groups(a, (struct client_groups *)m);
@@ -313,12 +220,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         return;
     }
     case MULTI_BARRIER:
-        multi_jobs_lost(a, (const struct client_barrier *)m, ERR_LEADER_CHANGED);
-        multi_commits_lost(a, (const struct client_barrier *)m, ERR_LEADER_CHANGED);
-        break;
     case MULTI_UNKNOWN:
-        multi_jobs_lost(a, (const struct client_barrier *)m, ERR_TIMEOUT);
-        multi_commits_lost(a, (const struct client_barrier *)m, ERR_TIMEOUT);
+        requester_take_barrier(&a->requester, (const struct client_barrier *)m);
         break;
     case MULTI_COMPACTED:
         multi_watch_reach(a, ((const struct client_compacted *)m)->revision);
@@ -340,6 +243,7 @@ static void started(void *self, uint64_t now_us)
     struct multi_actor *a = self;
     UNUSED(now_us);
     a->actor = actor_self();
+    routes_init(&a->routes, a->links, a->actor, true);
 }
 
 static void expired(void *self, uint64_t now_us)
@@ -372,16 +276,14 @@ static void stop(void *self, uint64_t now_us)
 static void destroy(void *self)
 {
     struct multi_actor *a = self;
-    multi_ranges_free(a);
-    multi_txns_free(a);
+    multi_reads_free(a);
     multi_watch_free(a);
     multi_hashes_free(a);
     multi_commits_free(a);
     multi_jobs_free(a);
     MSG_FREE(a->state);
-    MSG_FREE(a->groups);
-    id_map_free(&a->steps);
-    id_map_free(&a->ranges);
+    routes_free(&a->routes);
+    id_map_free(&a->requester.open);
     deadlines_free(&a->deadlines);
     mem_free(a);
 }
@@ -399,7 +301,8 @@ struct actor *multi_actor_create(size_t client_index, const struct config *confi
 {
     ASSERT(client_index < CLIENTS_MAX);
     struct multi_actor *a = mem_zalloc(sizeof(*a));
-    a->index = client_index;
+    a->requester = (struct requester){
+        .self = a, .index = client_index, .routes = &a->routes, .deadlines = &a->deadlines, .now_us = &a->now_us};
     a->config = *config;
     a->links = actors;
     a->armed_us = UINT64_MAX;
@@ -416,9 +319,9 @@ void multi_actor_metrics(const void *self, struct multi_metrics *out)
 {
     const struct multi_actor *a = self;
     *out = (struct multi_metrics){
-        .reads = a->ranges.count + a->txns.count,
-        .steps = a->steps.count,
-        .hashes = a->hashes.count + a->hash_parts.count,
+        .reads = a->reads.count,
+        .steps = a->requester.open.count,
+        .hashes = a->hashes.count,
         .streams = a->table.streams.count,
         .watchers = a->table.watchers.count,
         .parts = a->parts.count,

@@ -6,23 +6,21 @@
  *  2. The snapshot actor of group 0 copies its table, for members, leases and users, and removes the keys.
  *  3. It gets the parts of the range, one at a time. After the last one it sends the file to the client.
  */
-#include "route.h"
 #include "multi_job.h"
 
 #define BACKUP_PART_BYTES (512 << 10)
 
-/* job.kept is the part that the snapshot actor gets next. */
+/* job.held is the part that the snapshot actor gets next. */
 struct multi_backup {
     struct multi_job job;
     uint64_t number;
-    uint64_t read_id;
     uint64_t until_us; /* for the part that is being read */
     bool complete;     /* the snapshot actor has got the last part */
 };
 
 static void end(struct multi_actor *a, struct multi_backup *b)
 {
-    multi_read_over(a->actor, ROUTE_MULTI, b->read_id);
+    request_cancel(&a->requester, &b->job.kept.request);
     (void)id_map_take(&a->backups, b->number);
     multi_job_end(a, &b->job);
 }
@@ -30,7 +28,7 @@ static void end(struct multi_actor *a, struct multi_backup *b)
 void multi_backup_cancel(struct multi_actor *a, uint64_t number)
 {
     struct multi_backup *b = id_map_find(&a->backups, number);
-    const struct group_actors *first = multi_group(a, GROUP_DEFAULT);
+    const struct group_actors *first = routes_find(&a->routes, GROUP_DEFAULT);
     if (b != NULL) {
         end(a, b);
     }
@@ -43,16 +41,11 @@ void multi_backup_cancel(struct multi_actor *a, uint64_t number)
 
 static void fail(struct multi_actor *a, const struct multi_backup *b, enum err error)
 {
-    multi_refuse_snapshot(a, b->number, error);
+    struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
+    m->number = b->number;
+    m->error = error;
+    multi_send(a, b->number, &m->base);
     multi_backup_cancel(a, b->number);
-}
-
-static struct read_request *read_new(struct multi_actor *a, struct multi_backup *b, uint32_t kind, multi_job_fn *then)
-{
-    struct read_request *m = MSG_NEW(struct read_request, kind, release_read_request);
-    m->deadline_us = multi_timeout_us(a);
-    m->request_id = multi_job_expect(a, &b->job, m->deadline_us, then);
-    return m;
 }
 
 static multi_job_fn take_part, read_all;
@@ -61,24 +54,23 @@ static multi_job_fn take_part, read_all;
 static void go_on(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_backup *b = job;
-    struct result **part = b->job.kept != NULL ? &b->job.kept : &b->job.result;
+    struct result **part = b->job.held != NULL ? &b->job.held : &b->job.result;
     if (error != OK) {
         fail(a, b, error);
     } else if (b->complete) {
         end(a, b);
     } else if (*part == NULL) {
-        struct read_request *m = read_new(a, b, APPLY_READ_ON, take_part);
-        b->until_us = m->deadline_us;
-        m->read_id = b->read_id;
-        ACTOR_SEND(a->actor, m);
+        b->until_us = multi_timeout_us(a);
+        (void)multi_job_expect(&b->job, b->until_us, take_part);
+        request_read_on(&b->job.kept.request, b->until_us);
     } else {
         struct snapshot_fill *m = MSG_NEW(struct snapshot_fill, SNAPSHOT_FILL, release_snapshot_fill);
         m->part = *part;
         *part = NULL;
         b->complete = !m->part->partial;
         m->number = b->number;
-        m->request_id = multi_job_expect(a, &b->job, UINT64_MAX, go_on);
-        ACTOR_SEND(multi_group(a, GROUP_DEFAULT)->snapshot, m);
+        m->request_id = multi_job_expect(&b->job, UINT64_MAX, go_on);
+        ACTOR_SEND(routes_find(&a->routes, GROUP_DEFAULT)->snapshot, m);
     }
 }
 
@@ -93,33 +85,34 @@ static void take_part(struct multi_actor *a, void *job, enum err error)
         multi_job_wait(a, &b->job, MULTI_JOB_PAUSE_US, read_all);
         return;
     }
-    bool first = error == OK && b->job.rest == NULL;
+    bool first = error == OK && b->job.cursor == NULL;
     if (first) {
-        b->job.rest = read_cursor_create(&all_keys, &all_parts, b->job.result);
+        b->job.cursor = read_cursor_create(&all_keys, &all_parts, b->job.result);
     }
-    error = error == OK ? read_cursor_take(b->job.rest, b->job.result) : error;
+    error = error == OK ? read_cursor_take(b->job.cursor, b->job.result) : error;
     if (error != OK || !first) {
         go_on(a, b, error);
         return;
     }
-    b->job.kept = b->job.result;
+    b->job.held = b->job.result;
     b->job.result = NULL;
     struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
     m->number = b->number;
     m->snapshot = true;
-    m->fill_id = multi_job_expect(a, &b->job, UINT64_MAX, go_on);
-    ACTOR_SEND(multi_group(a, GROUP_DEFAULT)->apply, m);
+    m->fill_id = multi_job_expect(&b->job, UINT64_MAX, go_on);
+    ACTOR_SEND(routes_find(&a->routes, GROUP_DEFAULT)->apply, m);
 }
 
 static void read_all(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_backup *b = job;
-    struct read_request *m = read_new(a, b, RAFT_READ, take_part);
+    struct kv_parts parts = all_parts;
+    struct query *query = b->job.cursor != NULL ? read_cursor_query(b->job.cursor, &parts) : query_create(&all_keys);
+    const struct read_order order = {.query = query, .parts = &parts, .deadline_us = multi_timeout_us(a)};
     UNUSED(error);
-    m->parts = all_parts;
-    m->query = b->job.rest != NULL ? read_cursor_query(b->job.rest, &m->parts) : query_create(&all_keys);
-    b->read_id = m->request_id;
-    ACTOR_SEND(a->actor, m);
+    (void)multi_job_expect(&b->job, order.deadline_us, take_part);
+    request_read(&b->job.kept.request, &a->routes.multi, &order);
+    mem_free(query);
 }
 
 void multi_backup_begin(struct multi_actor *a, uint64_t number)

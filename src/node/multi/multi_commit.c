@@ -1,51 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_commit.c: transactions, range deletes and ends of leases whose keys are in several groups. partition/coordinator.h
- * knows the steps of such a change.
- * This file makes a coordinator of a client's request, proposes its commands in the groups, and joins
- * the groups' answers.
+ * multi_commit.c: transactions, range deletes and ends of leases whose keys are in several groups. They use two-phase commit
+ * (two_phase.h), whose steps partition/coordinator.h knows. This file makes a coordinator of a client's request, proposes its
+ * commands in the groups, and joins the groups' answers.
  *
- * A change that was given up had no effect, so it begins again until its client has timed out. Changes that another node
- * has left unfinished are ended here, too (CLIENT_RECOVER).
+ * An aborted commit had no effect, so it begins again until its client has timed out. This file also recovers commits that
+ * another node has left unfinished (CLIENT_RECOVER).
  *
- * A change holds its higher groups while it waits for a lower one. Once DECIDE is proposed, only the decider can free them.
- * So a lower group without a majority would stop healthy groups. *Probes* prevent that:
+ * The higher groups stay prepared while the commit waits for a lower one. Once DECIDE is proposed, only the decider can free
+ * them. So a lower group without a majority would stop healthy groups. *Probes* prevent that:
  *  1. Before the first PREPARE, each lower group commits an entry without effect. That shows that it has a majority. It also
- *     answers a read, which shows that no older change holds it for good. Group 0 needs no probe: no PREPARE works without it.
- *  2. If the TAKEs were slow, the decider commits another such entry before DECIDE. If it does not, the groups are freed.
+ *     answers a read, which shows that no older commit blocks it for good. Group 0 needs no probe: no PREPARE works without it.
+ *  2. If the PREPAREs were slow, the decider commits another such entry before DECIDE. If it does not, the commit is aborted.
  */
-#include "multi_state.h"
-
-#include "partition/txn_parts.h"
-#include "partition/coordinator.h"
 #include "multi_job.h"
 
-#define CHANGE_AGAIN_US UINT64_C(10000) /* before a command that was refused is proposed again */
+#include "partition/coordinator.h"
+#include "partition/txn_parts.h"
 
 #define PLACE_PROBE UINT32_MAX
 
 /* A command of the coordinator in one group, or a probe. */
-struct change_step {
-    struct multi_asker asker; /* first, see step_of */
-    struct multi_commit *change;
-    struct change_step *next;
-    uint32_t group, place;
-    uint64_t number;      /* of the step; 0: it waits for the change's deadline `again` */
-    struct bytes command; /* empty: it is a read */
-    uint64_t until_us; /* the command or its answer was lost if no reply has come by then. Unsent: it waits so long */
+struct commit_step {
+    struct kept_request kept;
+    struct multi_commit *commit;
+    LIST_ENTRY(commit_step) of_commit;
+    uint32_t place; /* as in struct coordinator_command */
 };
 
 struct multi_commit {
-    struct multi_commit *next, *previous;
-    struct deadline until; /* the client waits no longer */
-    struct deadline again;
+    LIST_ENTRY(multi_commit) of_all;
     struct raft_propose *request; /* NULL: it has no client, or the client has its answer */
+    struct deadline until;        /* the client waits no longer */
     struct coordinator *coordinator;
-    struct change_step *steps;
-    uint64_t settled_change, settled_take; /* of CLIENT_RECOVER */
-    size_t probes;                         /* among the steps */
-    uint64_t probed_us;                    /* when the decider has answered its last probe */
-    uint64_t probe_until_us;               /* the groups are freed if probes are left then; 0: none is held */
+    LIST_HEAD(commit_steps, commit_step) steps;
+    uint64_t recovered_id, recovered_prepare; /* of CLIENT_RECOVER */
+    size_t probes;                            /* among the steps */
+    uint64_t probed_us;                       /* when the decider has answered its last probe */
+    struct deadline probe_until;              /* of the probe before DECIDE */
 
     /* A transaction; a range delete is one with a single operation. Without a body: the DECIDE of an end of leases. */
     struct buffer encoded;
@@ -55,54 +47,66 @@ struct multi_commit {
     size_t key_order[TWO_PHASE_GROUPS_MAX]; /* the parts in the order of their keys */
 };
 
-static struct change_step *step_of(struct multi_asker *asker)
-{
-    _Static_assert(offsetof(struct change_step, asker) == 0, "an asker begins where its step does");
-    return (struct change_step *)(void *)asker;
-}
-
-static void change_continue(struct multi_actor *a, struct multi_commit *c);
+static void commit_continue(struct multi_actor *a, struct multi_commit *c);
 
 /* ---- life ------------------------------------------------------------------------------------------------ */
 
-static struct multi_commit *change_create(struct multi_actor *a)
+static void step_free(struct commit_step *step)
 {
-    struct multi_commit *c = mem_zalloc(sizeof(*c));
-    c->until.expired = multi_commit_expired;
-    c->again.expired = multi_commit_again;
-    c->next = a->changes;
-    if (a->changes != NULL) {
-        a->changes->previous = c;
-    }
-    a->changes = c;
-    a->change_count++;
-    return c;
-}
-
-static void step_free(struct multi_actor *a, struct change_step **at)
-{
-    struct change_step *step = *at;
-    *at = step->next;
-    if (step->number != 0) {
-        multi_forget(a, step->number);
-    }
-    step->change->probes -= step->place == PLACE_PROBE ? 1 : 0;
-    bytes_free(&step->command);
+    step->commit->probes -= step->place == PLACE_PROBE ? 1 : 0;
+    LIST_REMOVE(step, of_commit);
+    kept_request_clear(&step->kept);
     mem_free(step);
 }
 
-static void change_free(struct multi_actor *a, struct multi_commit *c)
+static void steps_free(struct multi_commit *c)
 {
-    while (c->steps != NULL) {
-        step_free(a, &c->steps);
+    for (struct commit_step *step = LIST_FIRST(&c->steps), *next = NULL; step != NULL; step = next) {
+        next = LIST_NEXT(step, of_commit);
+        step_free(step);
     }
+}
+
+/* Aborts the commit unless it is decided. */
+static void commit_stop(struct multi_actor *a, struct multi_commit *c)
+{
+    if (c->probes > 0) { /* then there is no other step */
+        steps_free(c);
+    }
+    coordinator_stop(c->coordinator);
+    commit_continue(a, c);
+}
+
+/* The client has had its error. */
+static void client_timed_out(void *self, struct deadline *d)
+{
+    struct multi_commit *c = CONTAINER_OF(d, struct multi_commit, until);
+    MSG_FREE(c->request);
+    commit_stop(self, c);
+}
+
+static void probe_timed_out(void *self, struct deadline *d)
+{
+    commit_stop(self, CONTAINER_OF(d, struct multi_commit, probe_until));
+}
+
+static struct multi_commit *commit_create(struct multi_actor *a)
+{
+    struct multi_commit *c = mem_zalloc(sizeof(*c));
+    c->until.expired = client_timed_out;
+    c->probe_until.expired = probe_timed_out;
+    LIST_INSERT_HEAD(&a->commits, c, of_all);
+    a->commit_count++;
+    return c;
+}
+
+static void commit_free(struct multi_actor *a, struct multi_commit *c)
+{
+    steps_free(c);
     deadlines_clear(&a->deadlines, &c->until);
-    deadlines_clear(&a->deadlines, &c->again);
-    *(c->previous != NULL ? &c->previous->next : &a->changes) = c->next;
-    if (c->next != NULL) {
-        c->next->previous = c->previous;
-    }
-    a->change_count--;
+    deadlines_clear(&a->deadlines, &c->probe_until);
+    LIST_REMOVE(c, of_all);
+    a->commit_count--;
     coordinator_free(&c->coordinator);
     MSG_FREE(c->request);
     mem_free(c->body);
@@ -145,7 +149,7 @@ static void answer(struct multi_actor *a, struct multi_commit *c)
 {
     enum err error = coordinator_error(c->coordinator);
     struct result *result = NULL;
-    if (error == ERR_LEASE_UNKNOWN_HERE && REQUEST_CLIENT_OF(c->request->request_id) != a->index) {
+    if (error == ERR_LEASE_UNKNOWN_HERE && REQUEST_CLIENT_OF(c->request->request_id) != a->requester.index) {
         multi_write_take(a, c->request);
         c->request = NULL;
     } else if (error == ERR_TIMEOUT || error == ERR_MOVED || error == ERR_NOT_AGREED) {
@@ -178,163 +182,84 @@ static struct bytes command_of(const struct multi_commit *c, struct coordinator_
     return out;
 }
 
-static void again_at(struct multi_actor *a, struct multi_commit *c, uint64_t at_us)
+/* Each try has the time of a request. */
+static void step_send(struct multi_actor *a, struct commit_step *step, uint64_t pause_us)
 {
-    if (!deadline_is_set(&c->again) || at_us < c->again.at_us) {
-        deadlines_set(&a->deadlines, &c->again, at_us);
+    step->kept.until_us = multi_timeout_us(a) + pause_us;
+    if (pause_us > 0) {
+        kept_request_send_after(&step->kept, pause_us);
+    } else {
+        kept_request_send(&step->kept);
     }
 }
 
-static void step_end(struct multi_actor *a, struct change_step *step, enum err error, struct result **result)
+static void take_reply(void *self, struct request *request, struct client_reply *reply)
 {
-    struct multi_commit *c = step->change;
-    struct change_step **at = &c->steps;
-    uint32_t place = step->place;
-    if (place == PLACE_PROBE && error != OK && error != ERR_NOT_FOUND) {
-        step->number = step->until_us = 0;
-        again_at(a, c, a->now_us + CHANGE_AGAIN_US);
+    struct multi_actor *a = self;
+    struct commit_step *step = CONTAINER_OF(request, struct commit_step, kept.request);
+    struct multi_commit *c = step->commit;
+    enum verdict verdict = request_verdict(request, reply);
+    enum err error = verdict == VERDICT_REPLICA_LEFT ? ERR_NO_LEADER : request_error(reply);
+    if (step->place != PLACE_PROBE) {
+        if (error != OK) {
+            result_free(&reply->result);
+        }
+        coordinator_answer(c->coordinator, step->place, error, &reply->result);
+    } else if (reply->error != OK && verdict != VERDICT_GROUP_ENDED) {
+        step_send(a, step, KEPT_REQUEST_PAUSE_US);
         return;
-    }
-    if (place == PLACE_PROBE && step->group == coordinator_group(c->coordinator, 0) && step->command.size > 0) {
+    } else if (request->group == coordinator_group(c->coordinator, 0) && step->kept.query == NULL) {
         c->probed_us = a->now_us;
     }
-    while (*at != step) {
-        at = &(*at)->next;
-    }
-    step_free(a, at);
-    if (place != PLACE_PROBE) {
-        coordinator_answer(c->coordinator, place, error, result);
-    }
-    result_free(result);
-    change_continue(a, c);
+    step_free(step);
+    commit_continue(a, c);
 }
 
-static void take_reply(struct multi_actor *a, struct multi_asker *asker, uint64_t number, struct client_reply *reply)
+static struct commit_step *step_create(struct multi_actor *a, struct multi_commit *c, uint32_t group, uint32_t place)
 {
-    enum err error = reply->error == ERR_MOVED ? ERR_NO_LEADER : reply->error; /* the replica has left this node */
-    struct result *result = reply->result;
-    UNUSED(number);
-    reply->result = NULL;
-    if (error == OK && result != NULL && result->error != OK) {
-        error = step_of(asker)->place == PLACE_PROBE ? OK : result->error;
-        result_free(&result);
-    }
-    MSG_FREE(reply);
-    step_end(a, step_of(asker), error, &result);
-}
-
-/* False: the group does not run here. */
-static bool step_send(struct multi_actor *a, struct change_step *step)
-{
-    const struct group_actors *group = multi_group(a, step->group);
-    if (group == NULL) {
-        return false;
-    }
-    step->until_us = multi_timeout_us(a);
-    again_at(a, step->change, step->until_us);
-    if (step->command.size == 0) {
-        step->number =
-            multi_ask(a, &step->asker, group, true, &(struct query){.kind = QUERY_REVISION}, NULL, step->until_us);
-        return true;
-    }
-    step->number = multi_step(a, &step->asker);
-    struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
-    m->group = step->group;
-    m->request_id = step->number;
-    m->deadline_us = step->until_us;
-    m->command = bytes_copy(bytes_view(&step->command));
-    ACTOR_SEND(group->raft, m);
-    return true;
-}
-
-static struct change_step *step_create(struct multi_commit *c, uint32_t group, uint32_t place)
-{
-    struct change_step *step = mem_alloc(sizeof(*step));
-    *step =
-        (struct change_step){.asker.reply = take_reply, .change = c, .next = c->steps, .group = group, .place = place};
-    c->steps = step;
+    static const struct request_ops ops = {.reply = take_reply};
+    struct commit_step *step = mem_alloc(sizeof(*step));
+    *step = (struct commit_step){.commit = c, .place = place};
+    kept_request_init(&step->kept, &a->requester, &ops);
+    step->kept.request.group = group;
+    LIST_INSERT_HEAD(&c->steps, step, of_commit);
     return step;
 }
 
 static void probe(struct multi_actor *a, struct multi_commit *c, uint32_t group, bool writes)
 {
-    const struct command nothing = {.op = COMMAND_CLOCK};
     if (group == GROUP_DEFAULT) {
         return;
     }
-    struct change_step *step = step_create(c, group, PLACE_PROBE);
+    struct commit_step *step = step_create(a, c, group, PLACE_PROBE);
     c->probes++;
     if (writes) {
-        step->command = (struct bytes){.data = mem_alloc(command_size(&nothing)), .size = command_size(&nothing)};
-        command_encode(&nothing, step->command.data);
+        step->kept.command = command_bytes(&(struct command){.op = COMMAND_CLOCK});
+    } else {
+        step->kept.query = query_create(&(struct query){.kind = QUERY_REVISION});
     }
-    if (!step_send(a, step)) {
-        again_at(a, c, a->now_us + CHANGE_AGAIN_US);
-    }
-}
-
-/* What is not decided is given up. */
-static void change_stop(struct multi_actor *a, struct multi_commit *c)
-{
-    while (c->probes > 0) { /* then there is no other step */
-        step_free(a, &c->steps);
-    }
-    coordinator_stop(c->coordinator);
-    change_continue(a, c);
+    step_send(a, step, 0);
 }
 
 /* Propose what the coordinator wants next. */
 static void propose_next(struct multi_actor *a, struct multi_commit *c)
 {
+    uint64_t heartbeat_us = a->config.raft.heartbeat_ms * UINT64_C(1000);
     struct coordinator_command command;
-    if (c->probes == 0 && coordinator_decides_next(c->coordinator) &&
-        a->now_us > c->probed_us + a->config.raft.heartbeat_ms * UINT64_C(1000)) {
+    if (c->probes == 0 && coordinator_decides_next(c->coordinator) && a->now_us > c->probed_us + heartbeat_us) {
         probe(a, c, coordinator_group(c->coordinator, 0), true);
-        c->probe_until_us = a->now_us + a->config.raft.election_timeout_ms * UINT64_C(1000);
-        again_at(a, c, c->probe_until_us);
+        deadlines_set(&a->deadlines, &c->probe_until, a->now_us + a->config.raft.election_timeout_ms * UINT64_C(1000));
     }
-    while (c->probes == 0 && coordinator_next(c->coordinator, &command)) {
-        struct change_step *step = step_create(c, command.group, command.place);
-        bool later = command.again;
-        step->command = command_of(c, &command);
-        if (c->settled_change != 0 && command.op == COMMAND_FINISH && !later &&
-            coordinator_is_committed(c->coordinator)) {
-            /* Only the first FINISH gets the results. The coordinator may live, and its client may need them. */
-            step->until_us = a->now_us + (uint64_t)a->config.raft.heartbeat_ms * 1000;
-            again_at(a, c, step->until_us);
-        } else if (later || !step_send(a, step)) {
-            again_at(a, c, a->now_us + CHANGE_AGAIN_US);
-        }
+    if (c->probes > 0) {
+        return;
     }
-}
-
-void multi_commit_again(void *self, struct deadline *d)
-{
-    struct multi_actor *a = self;
-    struct multi_commit *c = CONTAINER_OF(d, struct multi_commit, again);
-    if (c->probes > 0 && c->probe_until_us != 0) {
-        if (c->probe_until_us <= a->now_us) {
-            change_stop(a, c);
-            return;
-        }
-        again_at(a, c, c->probe_until_us);
-    }
-    for (struct change_step *step = c->steps; step != NULL; step = step->next) {
-        bool ended = a->groups != NULL && partition_map_has_ended(&a->groups->map, step->group);
-        if (ended || (step->number != 0 && step->until_us <= a->now_us)) {
-            struct result *none = NULL;
-            if (step->number != 0) {
-                multi_forget(a, step->number);
-            }
-            again_at(a, c, a->now_us); /* for the other steps */
-            step_end(a, step, ended ? ERR_NOT_FOUND : ERR_TIMEOUT, &none);
-            return;
-        }
-        if (step->until_us > a->now_us) {
-            again_at(a, c, step->until_us);
-        } else if (!step_send(a, step)) {
-            again_at(a, c, a->now_us + CHANGE_AGAIN_US);
-        }
+    deadlines_clear(&a->deadlines, &c->probe_until);
+    while (coordinator_next(c->coordinator, &command)) {
+        struct commit_step *step = step_create(a, c, command.group, command.place);
+        /* Only the first FINISH gets the results. The first coordinator may live, and its client may need them. */
+        bool yields = c->recovered_id != 0 && command.op == COMMAND_FINISH && coordinator_is_committed(c->coordinator);
+        step->kept.command = command_of(c, &command);
+        step_send(a, step, command.again ? KEPT_REQUEST_PAUSE_US : yields ? heartbeat_us : 0);
     }
 }
 
@@ -360,7 +285,7 @@ static bool wants_all(const struct txn_body *body)
 }
 
 /* The tree of a transaction or of a range delete. False: it is neither. */
-static bool change_read(struct multi_commit *c, const struct command *command)
+static bool commit_read(struct multi_commit *c, const struct command *command)
 {
     if (command->op == COMMAND_DELETE_RANGE) {
         struct txn_op op = {.kind = TXN_DELETE_RANGE, .flags = command->flags, .key = command->key};
@@ -439,11 +364,11 @@ static bool coordinate_leases(struct multi_commit *c, const struct partition_map
     return true;
 }
 
-/* Begin, or begin again after the change was given up. */
-static void change_begin(struct multi_actor *a, struct multi_commit *c)
+/* Begin, or begin again after an abort. */
+static void commit_begin(struct multi_actor *a, struct multi_commit *c)
 {
-    if (c->body == NULL ? coordinate_leases(c, &a->groups->map) : coordinate(c, &a->groups->map)) {
-        c->probe_until_us = 0;
+    if (c->body == NULL ? coordinate_leases(c, a->routes.map) : coordinate(c, a->routes.map)) {
+        deadlines_clear(&a->deadlines, &c->probe_until);
         for (size_t i = 0; i + 1 < coordinator_group_count(c->coordinator); i++) {
             probe(a, c, coordinator_group(c->coordinator, i), true);
             probe(a, c, coordinator_group(c->coordinator, i), false);
@@ -452,11 +377,11 @@ static void change_begin(struct multi_actor *a, struct multi_commit *c)
         return;
     }
     multi_refuse(a, c->request->request_id, ERR_MOVED); /* the client actor asks again when it has a newer map */
-    change_free(a, c);
+    commit_free(a, c);
 }
 
-/* Answer the client as soon as possible, and go on until the change is over. */
-static void change_continue(struct multi_actor *a, struct multi_commit *c)
+/* Answer the client as soon as possible, and go on until the commit is over. */
+static void commit_continue(struct multi_actor *a, struct multi_commit *c)
 {
     bool has_answer = c->request != NULL && coordinator_has_answer(c->coordinator);
     if (has_answer && coordinator_error(c->coordinator) != ERR_ABORTED) {
@@ -467,9 +392,9 @@ static void change_continue(struct multi_actor *a, struct multi_commit *c)
         return;
     }
     if (c->request != NULL) {
-        change_begin(a, c);
+        commit_begin(a, c);
     } else {
-        change_free(a, c);
+        commit_free(a, c);
     }
 }
 
@@ -478,18 +403,18 @@ void multi_commit_take(struct multi_actor *a, struct raft_propose *request)
     const struct command command = multi_command_of(request);
     struct multi_commit *c = NULL;
     enum err error = OK;
-    if (a->change_count >= MULTI_COMMITS_MAX) {
+    if (a->commit_count >= MULTI_COMMITS_MAX) {
         error = ERR_OVERLOAD;
     }
     if (error == OK) {
-        c = change_create(a);
-        error = change_read(c, &command) ? OK : ERR_UNIMPLEMENTED;
+        c = commit_create(a);
+        error = commit_read(c, &command) ? OK : ERR_UNIMPLEMENTED;
     }
     if (error != OK) {
         multi_refuse(a, request->request_id, error);
         MSG_FREE(request);
         if (c != NULL) {
-            change_free(a, c);
+            commit_free(a, c);
         }
         return;
     }
@@ -497,65 +422,31 @@ void multi_commit_take(struct multi_actor *a, struct raft_propose *request)
     if (request->deadline_us != UINT64_MAX) {
         deadlines_set(&a->deadlines, &c->until, request->deadline_us);
     }
-    change_begin(a, c);
-}
-
-/* The client has had its error. */
-void multi_commit_expired(void *self, struct deadline *d)
-{
-    struct multi_actor *a = self;
-    struct multi_commit *c = CONTAINER_OF(d, struct multi_commit, until);
-    MSG_FREE(c->request);
-    change_stop(a, c);
+    commit_begin(a, c);
 }
 
 void multi_recover(struct multi_actor *a, const struct client_recover *m)
 {
-    if (a->change_count >= MULTI_COMMITS_MAX) {
+    if (a->commit_count >= MULTI_COMMITS_MAX) {
         return; /* the group asks again */
     }
-    for (const struct multi_commit *other = a->changes; other != NULL; other = other->next) {
-        if (other->settled_change == m->change && other->settled_take == m->number) {
+    const struct multi_commit *other = NULL;
+    LIST_FOREACH (other, &a->commits, of_all) {
+        if (other->recovered_id == m->change && other->recovered_prepare == m->number) {
             return; /* it waits for a group without a leader */
         }
     }
-    struct multi_commit *c = change_create(a);
-    c->settled_change = m->change;
-    c->settled_take = m->number;
+    struct multi_commit *c = commit_create(a);
+    c->recovered_id = m->change;
+    c->recovered_prepare = m->number;
     c->coordinator = coordinator_recover(m->decider, m->change, m->group, m->number);
     propose_next(a, c);
 }
 
-/* ---- lost commands ------------------------------------------------------------------------------------------------- */
-
-/* The first step in this group with a number up to that of the message. */
-static struct change_step *find_step(const struct multi_actor *a, const struct client_barrier *through)
-{
-    for (struct multi_commit *c = a->changes; c != NULL; c = c->next) {
-        for (struct change_step *step = c->steps; step != NULL; step = step->next) {
-            if (step->group == through->group && step->command.size > 0 && step->number != 0 &&
-                step->number <= through->request_id) {
-                return step;
-            }
-        }
-    }
-    return NULL;
-}
-
-void multi_commits_lost(struct multi_actor *a, const struct client_barrier *through, enum err error)
-{
-    struct change_step *step = NULL;
-    /* Terminates: a command that is proposed again has a greater number. */
-    while ((step = find_step(a, through)) != NULL) {
-        struct result *none = NULL;
-        multi_forget(a, step->number);
-        step_end(a, step, error, &none);
-    }
-}
-
 void multi_commits_free(struct multi_actor *a)
 {
-    while (a->changes != NULL) {
-        change_free(a, a->changes);
+    for (struct multi_commit *c = LIST_FIRST(&a->commits), *next = NULL; c != NULL; c = next) {
+        next = LIST_NEXT(c, of_all);
+        commit_free(a, c);
     }
 }

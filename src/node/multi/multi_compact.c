@@ -8,33 +8,33 @@
  */
 #include "multi_job.h"
 
-/* job->kept is the answer of group 0. */
+/* job->held is the answer of group 0. */
 static void compacted(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_job *j = job;
     const struct raft_propose *request = (const struct raft_propose *)j->request;
-    bool needless = j->kept != NULL && (error == ERR_COMPACTED || error == ERR_MOVED);
+    bool needless = j->held != NULL && (error == ERR_COMPACTED || error == ERR_MOVED);
     if (error != OK && !needless) {
         multi_job_answer(a, j, request->request_id, error);
         return;
     }
-    if (j->kept == NULL) {
-        j->kept = j->result;
+    if (j->held == NULL) {
+        j->held = j->result;
         j->result = NULL;
     }
-    uint32_t next = multi_group_after(a, j->group);
+    uint32_t next = multi_group_after(a, j->kept.request.group);
     if (next == GROUP_DEFAULT) {
-        multi_answer(a, request->request_id, &j->kept, 0);
+        multi_answer(a, request->request_id, &j->held, 0);
         multi_job_end(a, j);
         return;
     }
     const struct command command = multi_command_of(request);
-    multi_job_propose(a, j, next, &command, request->deadline_us, compacted);
+    multi_job_propose(j, next, &command, request->deadline_us, compacted);
 }
 
 void multi_compact_take(struct multi_actor *a, struct raft_propose *request)
 {
     const struct command command = multi_command_of(request);
     struct multi_job *job = multi_job_create(a, sizeof(*job), request);
-    multi_job_propose(a, job, GROUP_DEFAULT, &command, request->deadline_us, compacted);
+    multi_job_propose(job, GROUP_DEFAULT, &command, request->deadline_us, compacted);
 }

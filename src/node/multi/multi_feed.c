@@ -73,8 +73,8 @@ static void part_insert(struct multi_feed *f, size_t at, struct view key, struct
 
 static bool is_settled(const struct multi_actor *a, const struct multi_part *p, uint32_t group)
 {
-    const struct partition_transfer *t = &a->groups->map.transfer;
-    const struct partition *home = partition_map_of_group(&a->groups->map, group);
+    const struct partition_transfer *t = &a->routes.map->transfer;
+    const struct partition *home = partition_map_of_group(a->routes.map, group);
     if (home == NULL) {
         return false;
     }
@@ -97,7 +97,7 @@ static void part_begin(struct multi_actor *a, struct multi_part *p, const struct
 {
     struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
     bool understood = group->link == 0 || (a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_3);
-    p->number = PART_NUMBER(p->feed->client, ++a->counter);
+    p->number = PART_NUMBER(p->feed->client, ++a->requester.counter);
     p->query = watermark_query(a, group->group);
     p->watch = group->watch;
     p->link = group->link;
@@ -187,16 +187,16 @@ void feed_set_due(struct multi_actor *a, struct multi_feed *f)
 
 void feed_place(struct multi_actor *a, struct multi_feed *f)
 {
-    for (size_t i = 0; a->groups != NULL && a->groups->map.count > 0 && i < f->part_count; i++) {
+    for (size_t i = 0; routes_have_map(&a->routes) && i < f->part_count; i++) {
         struct multi_part *p = f->parts[i];
         size_t first = 0;
         size_t last = 0;
         if (p->number != 0) {
             continue;
         }
-        partition_map_span(&a->groups->map, bytes_view(&p->key), bytes_view(&p->range_end), &first, &last);
-        const struct partition *home = &a->groups->map.items[first];
-        const struct group_actors *group = multi_group(a, home->group);
+        partition_map_span(a->routes.map, bytes_view(&p->key), bytes_view(&p->range_end), &first, &last);
+        const struct partition *home = &a->routes.map->items[first];
+        const struct group_actors *group = routes_find(&a->routes, home->group);
         if (first < last) {
             part_insert(f, i + 1, bytes_view(&home->to), bytes_view(&p->range_end), p);
             bytes_free(&p->range_end);
@@ -343,7 +343,7 @@ void multi_watch_groups(struct multi_actor *a)
     LIST_FOREACH (f, &a->feeds, of_all) {
         for (size_t i = 0; i < f->part_count; i++) {
             struct multi_part *p = f->parts[i];
-            const struct group_actors *group = p->number != 0 ? multi_group(a, p->query->group) : NULL;
+            const struct group_actors *group = p->number != 0 ? routes_find(&a->routes, p->query->group) : NULL;
             if (group == NULL || group->watch != p->watch || group->link != p->link) {
                 part_leave(a, p);
             } else {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_job.h: work of the multi actor that asks one question at a time. A *job* names the function that gets the answer.
- * Questions that certainly had no effect are asked again until their time is over.
+ * multi_job.h: work of the multi actor that sends one request at a time. A *job* names the function that gets the
+ * answer. A request that found no leader, or a prepared group, is sent again until its time is over.
  *
  *   multi_write.c      a write whose group does not know its lease yet
  *   multi_lease.c      ends of leases, and the keys of a lease
@@ -13,8 +13,10 @@
 #ifndef HOLDFAST_MULTI_JOB_H
 #define HOLDFAST_MULTI_JOB_H
 
-#include "read_cursor.h"
 #include "multi_state.h"
+
+#include "node/request/kept_request.h"
+#include "node/request/read_cursor.h"
 
 #define MULTI_JOBS_MAX     65536
 #define MULTI_JOB_PAUSE_US UINT64_C(50000) /* after a failure, unless another map comes first */
@@ -28,23 +30,15 @@
 typedef void multi_job_fn(struct multi_actor *a, void *job, enum err error);
 
 struct multi_job {
-    struct multi_asker asker;
-    struct deadline deadline;
-    struct multi_job *next, *previous;
-    uint64_t checked_index;   /* of the request, until a group has accepted it with a first command */
-    struct msg *request;      /* of its client; owned, may be NULL */
-    struct result *result;    /* the last answer; NULL: it had none. Take it to keep it */
-    struct result *kept;      /* for the owner; freed with the job */
-    struct read_cursor *rest; /* the same */
-
-    /* The question. */
-    multi_job_fn *then;
-    uint32_t group;
-    uint64_t step; /* 0: it is not under way */
-    uint64_t until_us;
-    struct bytes command;
-    struct query *query;
-    bool waits; /* only for a time or a map */
+    struct kept_request kept;
+    struct deadline pause; /* of multi_job_wait */
+    multi_job_fn *then;    /* gets the answer, or continues after the pause */
+    LIST_ENTRY(multi_job) of_all;
+    uint64_t checked_index;     /* of the request, until a group has accepted it with a first command */
+    struct msg *request;        /* of its client; owned, may be NULL */
+    struct result *result;      /* the last answer; NULL: it had none. Take it to keep it */
+    struct result *held;        /* for the owner; freed with the job */
+    struct read_cursor *cursor; /* the same */
 };
 
 /* Why no job can begin for a client: ERR_MOVED without a map, ERR_OVERLOAD. */
@@ -56,20 +50,18 @@ void multi_job_end(struct multi_actor *a, struct multi_job *job);
 void multi_job_answer(struct multi_actor *a, struct multi_job *job, uint64_t request_id, enum err error);
 
 /* group may be ROUTE_MULTI. Command and query are copied. */
-void multi_job_propose(struct multi_actor *a, struct multi_job *job, uint32_t group, const struct command *command,
-                       uint64_t until_us, multi_job_fn *then);
-void multi_job_read(struct multi_actor *a, struct multi_job *job, uint32_t group, const struct query *query,
-                    uint64_t until_us, multi_job_fn *then);
+void multi_job_propose(struct multi_job *job, uint32_t group, const struct command *command, uint64_t until_us,
+                       multi_job_fn *then);
+void multi_job_read(struct multi_job *job, uint32_t group, const struct query *query, uint64_t until_us,
+                    multi_job_fn *then);
 /* Proposes the next version of the map, which is freed. */
 void multi_job_propose_map(struct multi_actor *a, struct multi_job *job, struct partition_map *next,
                            multi_job_fn *then);
-/* The request id for a message that the caller sends. It is not sent again. */
-uint64_t multi_job_expect(struct multi_actor *a, struct multi_job *job, uint64_t until_us, multi_job_fn *then);
+/* Opens job->kept.request for a message that the caller sends, and returns its id. It is not sent again. */
+uint64_t multi_job_expect(struct multi_job *job, uint64_t until_us, multi_job_fn *then);
 /* Goes on after this time, or earlier if a map comes. */
 void multi_job_wait(struct multi_actor *a, struct multi_job *job, uint64_t wait_us, multi_job_fn *then);
 
-/* When a question that is asked now times out. */
-uint64_t multi_timeout_us(const struct multi_actor *a);
 /* This node leads group 0. */
 bool multi_leads(const struct multi_actor *a);
 /* The group of the map with the next higher number; GROUP_DEFAULT: there is none. */
@@ -81,10 +73,7 @@ struct command multi_command_of(const struct raft_propose *request);
 
 /* ---- for multi_actor.c; requests move ------------------------------------------------------------------ */
 
-void multi_job_expired(void *self, struct deadline *d);
 void multi_jobs_wake(struct multi_actor *a);
-/* As multi_commits_lost. */
-void multi_jobs_lost(struct multi_actor *a, const struct client_barrier *through, enum err error);
 void multi_jobs_free(struct multi_actor *a);
 
 void multi_write_take(struct multi_actor *a, struct raft_propose *request);

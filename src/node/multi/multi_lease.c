@@ -10,7 +10,6 @@
  * A lease with more keys than one revision can number is refused at step 1 or 2. It repeats that step with COMMAND_WIDE.
  */
 #include "two_phase.h"
-#include "route.h"
 #include "multi_job.h"
 
 #include <string.h>
@@ -97,7 +96,7 @@ static void ask(struct multi_actor *a, void *job, enum err error)
     command.deadline_us = e->lease.deadline_us;
     command.flags = (uint16_t)((command.flags & COMMAND_FORM_0_3) | (e->wide ? COMMAND_WIDE : 0));
     e->due_again = false;
-    multi_job_propose(a, &e->job, GROUP_DEFAULT, &command,
+    multi_job_propose(&e->job, GROUP_DEFAULT, &command,
                       e->request->request_id == 0 ? multi_timeout_us(a) : e->request->deadline_us, asked);
 }
 
@@ -201,7 +200,7 @@ static void batch_propose(struct multi_actor *a, void *job, enum err error)
     }
     two_phase_decide_encode(&d, &second);
     const struct command command = {.op = COMMAND_DECIDE, .second = view_of(second.data, second.size)};
-    multi_job_propose(a, &b->job, ROUTE_MULTI, &command, multi_timeout_us(a), batch_decided);
+    multi_job_propose(&b->job, ROUTE_MULTI, &command, multi_timeout_us(a), batch_decided);
     buffer_free(&body);
     buffer_free(&second);
 }
@@ -230,7 +229,7 @@ static void batch_add(struct multi_actor *a, struct lease_end *e)
 
 /* ---- the keys of a lease ------------------------------------------------------------------------------- */
 
-/* job.kept is the answer of group 0, with the keys so far. */
+/* job.held is the answer of group 0, with the keys so far. */
 struct lease_keys {
     struct multi_job job;
     const struct read_request *request;
@@ -256,9 +255,9 @@ static bool ask_next_group(struct multi_actor *a, struct lease_keys *k)
         hurries ? a->now_us + a->config.raft.election_timeout_ms * UINT64_C(500) : k->request->deadline_us;
     while (k->groups.count > 0) {
         uint32_t group = k->groups.items[--k->groups.count];
-        if (!hurries || partition_map_running(&a->groups->map, group) == NULL ||
+        if (!hurries || partition_map_running(a->routes.map, group) == NULL ||
             watermark_query(a, group)->silent_until_us <= a->now_us) {
-            multi_job_read(a, &k->job, group, k->request->query, until_us, keys_read);
+            multi_job_read(&k->job, group, k->request->query, until_us, keys_read);
             return true;
         }
     }
@@ -269,29 +268,30 @@ static void keys_read(struct multi_actor *a, void *job, enum err error)
 {
     struct lease_keys *k = job;
     struct multi_job *j = &k->job;
-    if (error == ERR_TIMEOUT && k->request->query->serializable && j->kept != NULL &&
-        partition_map_running(&a->groups->map, j->group) != NULL) {
-        watermark_query(a, j->group)->silent_until_us = a->now_us + a->config.raft.election_timeout_ms * UINT64_C(2000);
+    if (error == ERR_TIMEOUT && k->request->query->serializable && j->held != NULL &&
+        partition_map_running(a->routes.map, j->kept.request.group) != NULL) {
+        watermark_query(a, j->kept.request.group)->silent_until_us =
+            a->now_us + a->config.raft.election_timeout_ms * UINT64_C(2000);
     } else if (error != OK || j->result->map_version > k->map_version) { /* keys may be between two groups */
         multi_job_answer(a, j, k->request->request_id, error == OK ? ERR_MOVED : error);
         return;
     }
-    if (j->kept == NULL) {
+    if (j->held == NULL) {
         k->groups = groups_in(j->result, 1);
-        j->kept = j->result;
-        j->kept->lease_count = 1;
+        j->held = j->result;
+        j->held->lease_count = 1;
         j->result = NULL;
     }
     for (size_t i = 0; j->result != NULL && i < j->result->kv_count; i++) {
-        result_add(j->kept, &j->result->kvs[i], true);
+        result_add(j->held, &j->result->kvs[i], true);
     }
     if (ask_next_group(a, k)) {
         return;
     }
-    if (j->kept->kv_count > 1) {
-        qsort(j->kept->kvs, j->kept->kv_count, sizeof(j->kept->kvs[0]), key_order);
+    if (j->held->kv_count > 1) {
+        qsort(j->held->kvs, j->held->kv_count, sizeof(j->held->kvs[0]), key_order);
     }
-    multi_answer(a, k->request->request_id, &j->kept, 0);
+    multi_answer(a, k->request->request_id, &j->held, 0);
     multi_job_end(a, j);
 }
 
@@ -303,9 +303,9 @@ void multi_lease_keys(struct multi_actor *a, struct read_request *request)
         multi_job_answer(a, &k->job, request->request_id, error);
         return;
     }
-    const struct partition_map *map = &a->groups->map;
+    const struct partition_map *map = a->routes.map;
     k->request = request;
     k->map_version = map->transfer.phase == TRANSFER_SWITCHING ? map->transfer.id : map->version;
     request->query->count_only = true;
-    multi_job_read(a, &k->job, GROUP_DEFAULT, request->query, request->deadline_us, keys_read);
+    multi_job_read(&k->job, GROUP_DEFAULT, request->query, request->deadline_us, keys_read);
 }

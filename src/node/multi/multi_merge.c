@@ -214,7 +214,7 @@ static void make_chunk(struct multi_actor *a, struct multi_feed *f, int64_t thro
         f->through = revision_at(&p->first->events, p->first->at);
         move_event(p, chunk);
     }
-    chunk->number = ++a->counter;
+    chunk->number = ++a->requester.counter;
     *(f->last != NULL ? &f->last->next : &f->first) = chunk;
     f->last = chunk;
     f->chunk_bytes += chunk->bytes;

@@ -2,65 +2,52 @@
 /*
  * multi_range.c: ranges whose keys are in several groups, answered as one range at one revision.
  *
- *   1. Ask each group for a revision C. It covers every write that was answered before the range was asked for, and the
- *      group changes nothing at or below its C any more. So every group can be read as of the least of them.
- *   2. Read the groups one after the other, in the order of the answer, each as of that revision. This node has applied
- *      what is needed, so the apply actors answer at once.
- *   3. Join the answers. A large answer comes in parts (kv.h): each group keeps the rest of its part, and the client's
- *      requests for more go from group to group.
+ *  1. multi_read.h finds the revision.
+ *  2. The groups are read one after the other, in the order of the answer.
+ *  3. The answers are joined. A large answer comes in parts (kv.h): each group keeps the remainder of its keys, and the
+ *     client's requests for more go from group to group.
  *
  * A range that is not sorted by key is collected here, sorted and cut to its limit. As with one group, it comes in one
  * part if it is sorted by value; with several groups other sorted ranges do, too.
  *
- * If a compaction passes the revision before all groups have begun to answer, the range starts again with new revisions
- * (trap 37 of partitions). Groups that have begun keep the rows that they still need.
+ * A compaction cannot disturb a range whose groups have all begun to answer, because they keep the rows that they still need.
  */
-#include "multi_state.h"
+#include "multi_read.h"
 
 #include "kv/read/range_sort.h"
 
-#define RANGE_TRIES_MAX 20 /* compactions that a range may meet */
-
-/* The keys of one group in the range. */
+/* The keys of one group in the range. The part of the gather with the same index reads them. */
 struct piece {
-    struct group_actors group;
     struct bytes key, range_end;
-    uint64_t step;              /* under way; 0: none */
-    uint64_t read_id;           /* under which the group keeps the rest; 0: there is no rest */
-    struct client_reply *reply; /* its first part, until it is handed out */
-};
-
-enum phase {
-    PHASE_ASKS,  /* the groups are asked for revisions */
-    PHASE_READS, /* pieces[at] is asked for its first part */
-    PHASE_RESTS, /* the client has a part and may ask for the next one, or pieces[at] is asked for it */
 };
 
 struct multi_range {
-    struct multi_asker asker; /* first, see range_of */
-    struct deadline deadline;
-    struct read_request *request; /* the client's. Its request_id changes with each part */
-    uint64_t read_id;             /* the id of the first request */
-    enum phase phase;
+    struct multi_read read;
+    bool begun;    /* the client has got a part; before that, pieces[at] is asked for its first part */
     bool answered; /* the client has its part, and has not asked for more */
-    bool is_long;  /* a group has said that it takes long */
-    unsigned tries;
-    size_t waiting;   /* groups without a reply: ASKS */
-    int64_t revision; /* of the answer */
-    bool unconfirmed; /* there is no leader, but the client takes what this node has: each group's own state */
     size_t at;
     /* Of all groups so far. */
     uint64_t pairs, whole_bytes, pair_bytes, held_bytes;
     int64_t count;
     bool more;
-    size_t piece_count;
     struct piece pieces[];
 };
 
-static struct multi_range *range_of(struct multi_asker *asker)
+static struct multi_range *range_of(struct multi_read *read)
 {
-    _Static_assert(offsetof(struct multi_range, asker) == 0, "an asker begins where its range does");
-    return (struct multi_range *)(void *)asker;
+    return CONTAINER_OF(read, struct multi_range, read);
+}
+
+/* The part of a piece that has not been handed out yet; NULL: none. */
+static const struct result *held_part(const struct multi_range *r, size_t piece)
+{
+    return r->read.gather.parts[piece].reply.result;
+}
+
+/* The group keeps further parts of the piece. */
+static bool group_has_more(const struct multi_range *r, size_t piece)
+{
+    return r->read.gather.parts[piece].request.read_id != 0;
 }
 
 /* ---- what the client wants ---------------------------------------------------------------------------- */
@@ -87,71 +74,8 @@ static uint64_t pairs_max(const struct query *q)
 /* All pairs of the answer have been found. The other groups only count theirs. */
 static bool has_enough(const struct multi_range *r)
 {
-    const struct query *q = r->request->query;
+    const struct query *q = r->read.request->query;
     return (!is_collected(q) || sorts_first_pairs(q)) && r->pairs >= pairs_max(q);
-}
-
-/* ---- life ------------------------------------------------------------------------------------------------ */
-
-static void piece_reset(struct multi_actor *a, const struct multi_range *r, struct piece *p)
-{
-    if (p->step != 0) {
-        multi_forget(a, p->step);
-        if (r->phase == PHASE_READS) { /* the group may have begun */
-            multi_read_over(p->group.apply, p->group.group, p->step);
-        }
-        p->step = 0;
-    }
-    if (p->read_id != 0) {
-        multi_read_over(p->group.apply, p->group.group, p->read_id);
-        p->read_id = 0;
-    }
-    MSG_FREE(p->reply);
-}
-
-static void range_release(struct multi_range *r)
-{
-    for (size_t i = 0; i < r->piece_count; i++) {
-        bytes_free(&r->pieces[i].key);
-        bytes_free(&r->pieces[i].range_end);
-        MSG_FREE(r->pieces[i].reply);
-    }
-    MSG_FREE(r->request);
-    mem_free(r);
-}
-
-static void range_end(struct multi_actor *a, struct multi_range *r)
-{
-    for (size_t i = 0; i < r->piece_count; i++) {
-        piece_reset(a, r, &r->pieces[i]);
-    }
-    deadlines_clear(&a->deadlines, &r->deadline);
-    (void)id_map_take(&a->ranges, r->read_id);
-    range_release(r);
-}
-
-static void range_fail(struct multi_actor *a, struct multi_range *r, enum err error)
-{
-    multi_refuse(a, r->request->request_id, error);
-    range_end(a, r);
-}
-
-/* Answer with the refusal of the state machine. */
-static void range_refuse(struct multi_actor *a, struct multi_range *r, enum err error, int64_t compact_revision)
-{
-    struct result *result = result_create();
-    result->error = error;
-    result->revision = r->revision;
-    result->compact_revision = compact_revision;
-    multi_answer(a, r->request->request_id, &result, 0);
-    range_end(a, r);
-}
-
-static void arm(struct multi_actor *a, struct multi_range *r)
-{
-    if (r->request->deadline_us != UINT64_MAX && !r->is_long) {
-        deadlines_set(&a->deadlines, &r->deadline, r->request->deadline_us);
-    }
 }
 
 /* ---- the answer ------------------------------------------------------------------------------------------- */
@@ -159,48 +83,36 @@ static void arm(struct multi_actor *a, struct multi_range *r)
 static struct result *answer_create(const struct multi_range *r)
 {
     struct result *result = result_create();
-    result->revision = r->revision;
+    result->revision = r->read.revision;
     result->count = r->count;
     result->more = r->more;
     return result;
 }
 
-/* Move the pairs of a piece into the answer, and what they are charged to *charged. */
-static void add_pairs(struct result *to, struct piece *p, uint64_t *charged)
+/* Move the pairs that are held of pieces[at] into the answer, and what they are charged to *charged. */
+static void add_pairs(struct result *to, struct multi_range *r, uint64_t *charged)
 {
-    if (p->reply == NULL) {
-        return;
-    }
-    const struct result *from = p->reply->result;
-    for (size_t i = 0; i < from->kv_count; i++) {
+    struct result *from = gather_take(&r->read.gather, r->at, charged);
+    for (size_t i = 0; from != NULL && i < from->kv_count; i++) {
         result_add(to, &from->kvs[i], false);
     }
-    *charged += p->reply->charged;
-    p->reply->charged = 0;
-    MSG_FREE(p->reply);
-}
-
-static bool has_rest(const struct multi_range *r)
-{
-    for (size_t i = r->at; i < r->piece_count; i++) {
-        if (r->pieces[i].read_id != 0 || r->pieces[i].reply != NULL) {
-            return true;
-        }
-    }
-    return false;
+    result_free(&from);
 }
 
 /* Send a part. If it is the last one, the range ends. */
 static void hand_out(struct multi_actor *a, struct multi_range *r, struct result **part, uint64_t charged)
 {
-    bool rest = has_rest(r);
-    (*part)->partial = rest;
-    multi_answer(a, r->request->request_id, part, charged);
-    r->answered = true;
-    if (rest) {
-        deadlines_clear(&a->deadlines, &r->deadline); /* the client says when it has gone */
+    bool continues = false;
+    for (size_t i = r->at; i < r->read.gather.count; i++) {
+        continues = continues || group_has_more(r, i) || held_part(r, i) != NULL;
+    }
+    (*part)->partial = continues;
+    multi_answer(a, r->read.request->request_id, part, charged);
+    r->begun = r->answered = true;
+    if (continues) {
+        deadlines_clear(&a->deadlines, &r->read.deadline); /* the client says when it has gone */
     } else {
-        range_end(a, r);
+        multi_read_end(a, &r->read);
     }
 }
 
@@ -209,10 +121,9 @@ static void answer_in_order(struct multi_actor *a, struct multi_range *r)
 {
     struct result *result = answer_create(r);
     uint64_t charged = 0;
-    r->phase = PHASE_RESTS;
-    for (r->at = 0; r->at < r->piece_count; r->at++) {
-        add_pairs(result, &r->pieces[r->at], &charged);
-        if (r->pieces[r->at].read_id != 0) {
+    for (r->at = 0; r->at < r->read.gather.count; r->at++) {
+        add_pairs(result, r, &charged);
+        if (group_has_more(r, r->at)) {
             break;
         }
     }
@@ -224,15 +135,15 @@ static void answer_in_order(struct multi_actor *a, struct multi_range *r)
 /* All groups have sent all of their pairs. */
 static void answer_collected(struct multi_actor *a, struct multi_range *r)
 {
-    const struct query *q = r->request->query;
+    const struct query *q = r->read.request->query;
     struct result *result = answer_create(r);
     struct key_value *pairs = mem_alloc((size_t)r->pairs * sizeof(*pairs));
     size_t count = 0;
     uint64_t charged = 0;
-    for (size_t i = 0; i < r->piece_count; i++) {
-        const struct client_reply *reply = r->pieces[i].reply;
-        for (size_t k = 0; reply != NULL && k < reply->result->kv_count; k++) {
-            pairs[count++] = reply->result->kvs[k];
+    for (size_t i = 0; i < r->read.gather.count; i++) {
+        const struct result *part = held_part(r, i);
+        for (size_t k = 0; part != NULL && k < part->kv_count; k++) {
+            pairs[count++] = part->kvs[k];
         }
     }
     if (count > 1) {
@@ -251,16 +162,10 @@ static void answer_collected(struct multi_actor *a, struct multi_range *r)
         result_add(result, &pairs[i], q->keys_only);
     }
     mem_free(pairs);
-    for (size_t i = 0; i < r->piece_count; i++) {
-        struct client_reply *reply = r->pieces[i].reply;
-        if (reply != NULL) {
-            charged += reply->charged;
-            reply->charged = 0;
-            MSG_FREE(r->pieces[i].reply);
-        }
+    for (size_t i = 0; i < r->read.gather.count; i++) {
+        struct result *part = gather_take(&r->read.gather, i, &charged);
+        result_free(&part);
     }
-    r->phase = PHASE_RESTS;
-    r->at = r->piece_count;
     hand_out(a, r, &result, charged);
 }
 
@@ -272,16 +177,16 @@ static size_t pair_size(const struct key_value *pair)
 }
 
 /* Ask pieces[at] for its first part. When enough pairs have been found, the others are only counted. */
-static void read_piece(struct multi_actor *a, struct multi_range *r)
+static void read_piece(struct multi_range *r)
 {
-    struct piece *p = &r->pieces[r->at];
-    struct query q = *r->request->query;
+    const struct piece *p = &r->pieces[r->at];
+    struct query q = *r->read.request->query;
     uint64_t most = pairs_max(&q);
-    struct kv_parts parts = r->request->parts;
+    struct kv_parts parts = r->read.request->parts;
     bool enough = has_enough(r);
     q.key = bytes_view(&p->key);
     q.range_end = bytes_view(&p->range_end);
-    q.at_revision = r->unconfirmed ? 0 : r->revision;
+    q.at_revision = r->read.unconfirmed ? 0 : r->read.revision;
     q.serializable = true;
     if (enough && query_has_filter(&q) && !r->more) {
         q.limit = 1; /* are there more? */
@@ -303,47 +208,36 @@ static void read_piece(struct multi_actor *a, struct multi_range *r)
     if (parts.pair_bytes == NULL) {
         parts.pair_bytes = pair_size; /* so that the group tells how many pairs there are */
     }
-    bool in_parts = parts.bytes_max > 0 && !is_collected(r->request->query) && !enough;
-    p->step = multi_ask(a, &r->asker, &p->group, false, &q, in_parts ? &parts : NULL,
-                        r->is_long ? UINT64_MAX : r->request->deadline_us);
+    bool in_parts = parts.bytes_max > 0 && !is_collected(r->read.request->query) && !enough;
+    const struct read_order order = {.query = &q,
+                                     .parts = in_parts ? &parts : NULL,
+                                     .deadline_us = r->read.is_long ? UINT64_MAX : r->read.request->deadline_us};
+    gather_read(&r->read.gather, r->at, &order);
 }
 
-static void read_begin(struct multi_actor *a, struct multi_range *r)
+static void begin(struct multi_actor *a, struct multi_read *read)
 {
-    r->phase = PHASE_READS;
-    r->at = 0;
-    read_piece(a, r);
-}
-
-static void ask_revisions(struct multi_actor *a, struct multi_range *r)
-{
-    const struct query q = {.kind = QUERY_REVISION, .checked_index = r->request->query->checked_index};
-    r->phase = PHASE_ASKS;
-    r->waiting = r->piece_count;
-    r->revision = INT64_MAX;
-    for (size_t i = 0; i < r->piece_count; i++) {
-        struct piece *p = &r->pieces[i];
-        p->step = multi_ask(a, &r->asker, &p->group, true, &q, NULL, r->request->deadline_us);
+    struct multi_range *r = range_of(read);
+    if (read->request->query->revision > read->revision) {
+        multi_read_refuse(a, read, ERR_FUTURE_REVISION, 0);
+        return;
     }
-}
-
-/* A compaction has passed the revision. */
-static void start_again(struct multi_actor *a, struct multi_range *r)
-{
-    for (size_t i = 0; i < r->piece_count; i++) {
-        piece_reset(a, r, &r->pieces[i]);
-    }
-    r->tries++;
-    r->pairs = r->whole_bytes = r->pair_bytes = r->held_bytes = 0;
+    r->at = r->pairs = r->whole_bytes = r->pair_bytes = r->held_bytes = 0;
     r->count = 0;
     r->more = false;
-    ask_revisions(a, r);
+    read_piece(r);
+}
+
+static bool may_repeat(const struct multi_read *read, const struct result *refusal)
+{
+    UNUSED(refusal);
+    return read->request->query->revision <= 0 && !((const struct multi_range *)read)->begun;
 }
 
 /* Add what the first part of a piece tells about all of it. */
 static void note_totals(struct multi_range *r, const struct result *result)
 {
-    size_t (*pair_bytes)(const struct key_value *pair) = r->request->parts.pair_bytes;
+    size_t (*pair_bytes)(const struct key_value *pair) = r->read.request->parts.pair_bytes;
     r->count += result->count;
     r->more = r->more || result->more;
     r->held_bytes += result->bytes + result->kv_count * sizeof(result->kvs[0]);
@@ -357,38 +251,23 @@ static void note_totals(struct multi_range *r, const struct result *result)
     }
 }
 
-static void take_first_part(struct multi_actor *a, struct multi_range *r, struct client_reply *reply)
+static void take_first_part(struct multi_actor *a, struct multi_range *r)
 {
-    struct piece *p = &r->pieces[r->at];
-    const struct query *q = r->request->query;
-    const struct result *result = reply->result;
-    if (result->error == ERR_COMPACTED && q->revision <= 0 && r->tries < RANGE_TRIES_MAX) {
-        MSG_FREE(reply);
-        start_again(a, r);
-        return;
-    }
-    if (r->unconfirmed && result->revision < r->revision) {
-        r->revision = result->revision; /* the answer has everything up to the least one */
-    }
-    if (result->error != OK) {
-        enum err error = result->error;
-        int64_t compact_revision = result->compact_revision;
-        MSG_FREE(reply);
-        range_refuse(a, r, error, compact_revision);
-        return;
+    const struct query *q = r->read.request->query;
+    const struct result *result = held_part(r, r->at);
+    if (r->read.unconfirmed && result->revision < r->read.revision) {
+        r->read.revision = result->revision; /* the answer has everything up to the least one */
     }
     if (has_enough(r)) { /* only whether there are more pairs, and how many */
         r->more = r->more || result->kv_count > 0 || (!query_has_filter(q) && result->count > 0);
         r->count += result->count;
-        MSG_FREE(reply);
+        gather_drop(&r->read.gather, r->at);
     } else {
         note_totals(r, result);
-        p->read_id = result->partial ? reply->request_id : 0;
-        p->reply = reply;
     }
     r->at++;
-    if (r->at < r->piece_count) {
-        read_piece(a, r);
+    if (r->at < r->read.gather.count) {
+        read_piece(r);
     } else if (is_collected(q)) {
         answer_collected(a, r);
     } else {
@@ -396,77 +275,30 @@ static void take_first_part(struct multi_actor *a, struct multi_range *r, struct
     }
 }
 
-/* ---- 1. revisions ----------------------------------------------------------------------------------------- */
-
-/* A group cannot confirm a revision. */
-static void take_refusal(struct multi_actor *a, struct multi_range *r, enum err error)
-{
-    if (!r->request->query->serializable) {
-        range_fail(a, r, error);
-        return;
-    }
-    for (size_t i = 0; i < r->piece_count; i++) {
-        piece_reset(a, r, &r->pieces[i]);
-    }
-    r->unconfirmed = true;
-    r->revision = INT64_MAX;
-    read_begin(a, r);
-}
-
-static void take_revision(struct multi_actor *a, struct multi_range *r, int64_t revision)
-{
-    const struct query *q = r->request->query;
-    r->revision = revision < r->revision ? revision : r->revision;
-    r->waiting--;
-    if (r->waiting > 0) {
-        return;
-    }
-    if (q->revision > r->revision) {
-        range_refuse(a, r, ERR_FUTURE_REVISION, 0);
-    } else {
-        read_begin(a, r);
-    }
-}
-
-/* ---- 3. the rest ------------------------------------------------------------------------------------------ */
+/* ---- 3. further parts ------------------------------------------------------------------------------------- */
 
 /* The client wants the next part: what is left of pieces[at], or the first part of a later piece. */
 static void next_part(struct multi_actor *a, struct multi_range *r)
 {
-    struct piece *p = &r->pieces[r->at];
-    while (p->reply == NULL && p->read_id == 0) {
-        p++;
+    while (held_part(r, r->at) == NULL && !group_has_more(r, r->at)) {
         r->at++;
-        ASSERT(r->at < r->piece_count); /* has_rest */
+        ASSERT(r->at < r->read.gather.count); /* the last part was `partial` */
     }
-    if (p->reply == NULL) {
-        p->step = multi_ask_on(a, &r->asker, &p->group, p->read_id, r->request->deadline_us);
+    if (held_part(r, r->at) == NULL) {
+        gather_read_on(&r->read.gather, r->at, r->read.request->deadline_us);
         return;
     }
     struct result *result = answer_create(r);
     uint64_t charged = 0;
-    add_pairs(result, p, &charged);
+    add_pairs(result, r, &charged);
     hand_out(a, r, &result, charged);
 }
 
-static void take_next_part(struct multi_actor *a, struct multi_range *r, struct client_reply *reply)
+static void take_next_part(struct multi_actor *a, struct multi_range *r)
 {
-    struct piece *p = &r->pieces[r->at];
-    struct result *result = reply->result;
-    if (result->error != OK) {
-        p->read_id = 0;
-        range_refuse(a, r, result->error, result->compact_revision);
-        MSG_FREE(reply);
-        return;
-    }
-    uint64_t charged = reply->charged;
-    reply->result = NULL;
-    reply->charged = 0;
-    MSG_FREE(reply);
-    if (!result->partial) {
-        p->read_id = 0;
-    }
-    result->revision = r->revision;
+    uint64_t charged = 0;
+    struct result *result = gather_take(&r->read.gather, r->at, &charged);
+    result->revision = r->read.revision;
     result->count = r->count;
     result->more = r->more;
     hand_out(a, r, &result, charged);
@@ -474,138 +306,56 @@ static void take_next_part(struct multi_actor *a, struct multi_range *r, struct 
 
 /* ---- messages --------------------------------------------------------------------------------------------- */
 
-static void take_reply(struct multi_actor *a, struct multi_asker *asker, uint64_t step, struct client_reply *reply)
+static void replied(struct multi_actor *a, struct multi_read *read)
 {
-    struct multi_range *r = range_of(asker);
-    size_t i = 0;
-    while (r->pieces[i].step != step) {
-        i++;
-        ASSERT(i < r->piece_count);
-    }
-    r->pieces[i].step = 0;
-    if (reply->error != OK) {
-        enum err error = reply->error;
-        MSG_FREE(reply);
-        if (r->phase == PHASE_ASKS) {
-            take_refusal(a, r, error);
-        } else {
-            r->pieces[i].read_id = 0; /* the group has freed it */
-            range_fail(a, r, error);
-        }
-        return;
-    }
-    switch (r->phase) {
-    case PHASE_ASKS: {
-        int64_t revision = reply->result->revision;
-        MSG_FREE(reply);
-        take_revision(a, r, revision);
-        break;
-    }
-    case PHASE_READS:
-        take_first_part(a, r, reply);
-        break;
-    case PHASE_RESTS:
-        take_next_part(a, r, reply);
-        break;
+    if (range_of(read)->begun) {
+        take_next_part(a, range_of(read));
+    } else {
+        take_first_part(a, range_of(read));
     }
 }
 
-static void take_is_long(struct multi_actor *a, struct multi_asker *asker)
+static void release(struct multi_read *read)
 {
-    struct multi_range *r = range_of(asker);
-    if (r->is_long) {
-        return;
+    for (size_t i = 0; i < read->gather.capacity; i++) {
+        bytes_free(&range_of(read)->pieces[i].key);
+        bytes_free(&range_of(read)->pieces[i].range_end);
     }
-    r->is_long = true;
-    deadlines_clear(&a->deadlines, &r->deadline);
-    multi_tell_long(a, r->request->request_id);
-}
-
-/* The part of the range that a partition has. */
-static void piece_set(struct piece *p, const struct partition *partition, const struct query *q, bool first, bool last)
-{
-    p->key = bytes_copy(first ? q->key : bytes_view(&partition->from));
-    p->range_end = bytes_copy(last ? q->range_end : bytes_view(&partition->to));
-}
-
-/* NULL: a group does not run on this node yet. */
-static struct multi_range *range_create(struct multi_actor *a, struct read_request *request)
-{
-    const struct query *q = request->query;
-    size_t first = 0;
-    size_t last = 0;
-    partition_map_span(&a->groups->map, q->key, q->range_end, &first, &last);
-    size_t count = last - first + 1;
-    struct multi_range *r = mem_zalloc(sizeof(*r) + count * sizeof(r->pieces[0]));
-    r->asker = (struct multi_asker){.reply = take_reply, .is_long = take_is_long};
-    r->deadline.expired = multi_range_expired;
-    r->read_id = request->request_id;
-    r->piece_count = count;
-    bool backwards = q->sort_target == SORT_KEY && q->sort_order == SORT_DESCEND;
-    for (size_t i = first; i <= last; i++) {
-        struct piece *p = &r->pieces[backwards ? last - i : i - first];
-        const struct partition *partition = &a->groups->map.items[i];
-        const struct group_actors *group = multi_group(a, partition->group);
-        if (group == NULL) {
-            range_release(r);
-            return NULL;
-        }
-        p->group = *group;
-        piece_set(p, partition, q, i == first, i == last);
-    }
-    r->request = request;
-    return r;
 }
 
 void multi_range_take(struct multi_actor *a, struct read_request *request)
 {
-    bool is_range = request->query != NULL && request->query->kind == QUERY_RANGE;
-    bool has_map = a->groups != NULL && a->groups->map.count > 0;
-    struct multi_range *r = is_range && has_map ? range_create(a, request) : NULL;
-    if (r == NULL) { /* with ERR_MOVED, the client actor asks again when it has a newer map */
-        multi_refuse(a, request->request_id, is_range ? ERR_MOVED : ERR_UNIMPLEMENTED);
-        MSG_FREE(request);
-        return;
+    static const struct multi_read_ops ops = {
+        .begin = begin, .replied = replied, .may_repeat = may_repeat, .release = release, .may_be_long = true};
+    const struct query *q = request->query;
+    bool backwards = q->sort_target == SORT_KEY && q->sort_order == SORT_DESCEND;
+    size_t first = 0;
+    size_t last = 0;
+    partition_map_span(a->routes.map, q->key, q->range_end, &first, &last);
+    size_t count = last - first + 1;
+    struct multi_range *r = multi_read_create(a, sizeof(*r) + count * sizeof(r->pieces[0]), &ops, request, count);
+    for (size_t i = 0; i < count; i++) {
+        size_t at = backwards ? last - i : first + i;
+        const struct partition *partition = &a->routes.map->items[at];
+        r->pieces[i].key = bytes_copy(at == first ? q->key : bytes_view(&partition->from));
+        r->pieces[i].range_end = bytes_copy(at == last ? q->range_end : bytes_view(&partition->to));
+        (void)gather_add(&r->read.gather, routes_find(&a->routes, partition->group));
     }
-    id_map_add(&a->ranges, r->read_id, r);
-    arm(a, r);
-    ask_revisions(a, r);
+    multi_read_start(a, &r->read);
 }
 
 void multi_range_on(struct multi_actor *a, struct read_request *request)
 {
-    struct multi_range *r = id_map_find(&a->ranges, request->read_id);
-    if (r == NULL || request->over) {
-        if (r != NULL) {
-            range_end(a, r);
-        }
-        MSG_FREE(request);
-        return;
+    struct multi_read *read = id_map_find(&a->reads, request->read_id);
+    if (read != NULL && request->over) {
+        multi_read_end(a, read);
+    } else if (read != NULL) {
+        ASSERT(read->ops->begin == begin && range_of(read)->answered);
+        range_of(read)->answered = false;
+        read->request->request_id = request->request_id;
+        read->request->deadline_us = request->deadline_us;
+        multi_read_arm(a, read);
+        next_part(a, range_of(read));
     }
-    ASSERT(r->answered);
-    r->answered = false;
-    r->request->request_id = request->request_id;
-    r->request->deadline_us = request->deadline_us;
     MSG_FREE(request);
-    arm(a, r);
-    next_part(a, r);
-}
-
-/* The client has had its error. */
-void multi_range_expired(void *self, struct deadline *d)
-{
-    struct multi_actor *a = self;
-    range_end(a, CONTAINER_OF(d, struct multi_range, deadline));
-}
-
-/* The groups' actors may be gone. */
-void multi_ranges_free(struct multi_actor *a)
-{
-    for (size_t i = 0; i < a->ranges.capacity; i++) {
-        if (a->ranges.slots[i].id != 0) {
-            struct multi_range *r = a->ranges.slots[i].value;
-            deadlines_clear(&a->deadlines, &r->deadline);
-            range_release(r);
-        }
-    }
 }

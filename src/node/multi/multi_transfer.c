@@ -41,7 +41,8 @@ static void failed(struct multi_actor *a, struct multi_transfer *t, enum err err
     }
     if (error == ERR_TIMEOUT && ++t->timeouts == TRANSFER_WARN_TIMEOUTS) {
         log_event(LOG_WARNING, "split or merge waits",
-                  "group=%" PRIu32 " next=\"see that a majority of the group's voters runs\"", t->job.group);
+                  "group=%" PRIu32 " next=\"see that a majority of the group's voters runs\"",
+                  t->job.kept.request.group);
     }
     t->source.id = t->target.id = t->proposed_version = 0;
     t->caught_up = false;
@@ -59,7 +60,8 @@ static struct view message_of(const struct multi_transfer *t)
 static void take_state(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
-    struct transfer_state *state = t->job.group == a->groups->map.transfer.source ? &t->source : &t->target;
+    struct transfer_state *state =
+        t->job.kept.request.group == a->routes.map->transfer.source ? &t->source : &t->target;
     error = error == OK ? transfer_state_decode(message_of(t), state) : error;
     state->from = state->to = view_of(NULL, 0);
     if (error != OK) {
@@ -72,13 +74,13 @@ static void take_state(struct multi_actor *a, void *job, enum err error)
 static void propose_encoded(struct multi_actor *a, struct multi_transfer *t, uint32_t group, struct view step)
 {
     const struct command command = {.op = COMMAND_TRANSFER, .number = (int64_t)t->id, .second = step};
-    multi_job_propose(a, &t->job, group, &command, a->now_us + TRANSFER_STEP_US, take_state);
+    multi_job_propose(&t->job, group, &command, a->now_us + TRANSFER_STEP_US, take_state);
 }
 
 static void propose(struct multi_actor *a, struct multi_transfer *t, uint32_t group, enum transfer_kind kind,
                     int64_t compact_revision)
 {
-    const struct partition_map *map = &a->groups->map;
+    const struct partition_map *map = a->routes.map;
     struct buffer encoded = {0};
     const struct transfer_step step = {.kind = kind,
                                        .id = t->id,
@@ -95,14 +97,14 @@ static void propose(struct multi_actor *a, struct multi_transfer *t, uint32_t gr
 static void take_step(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
-    const struct partition_transfer *plan = &a->groups->map.transfer;
+    const struct partition_transfer *plan = &a->routes.map->transfer;
     if (error != OK || plan->id != t->id) {
         failed(a, t, error);
         return;
     }
     bool imports = t->phase == TRANSFER_COPYING || t->phase == TRANSFER_SWITCHING;
     t->caught_up = !t->job.result->more;
-    propose_encoded(a, t, imports ? plan->target : t->job.group, message_of(t));
+    propose_encoded(a, t, imports ? plan->target : t->job.kept.request.group, message_of(t));
 }
 
 static void read_step(struct multi_actor *a, struct multi_transfer *t, uint32_t group, enum transfer_kind kind,
@@ -111,7 +113,7 @@ static void read_step(struct multi_actor *a, struct multi_transfer *t, uint32_t 
     struct buffer body = {0};
     transfer_step_encode(&(struct transfer_step){.kind = kind, .id = t->id, .after = after}, &body);
     const struct query q = {.kind = QUERY_TRANSFER, .body = view_of(body.data, body.size)};
-    multi_job_read(a, &t->job, group, &q, a->now_us + TRANSFER_STEP_US, take_step);
+    multi_job_read(&t->job, group, &q, a->now_us + TRANSFER_STEP_US, take_step);
     buffer_free(&body);
 }
 
@@ -130,7 +132,7 @@ static void map_changed(struct multi_actor *a, void *job, enum err error)
 static void report(struct multi_actor *a, struct multi_transfer *t, bool advances)
 {
     struct partition_map map;
-    partition_map_copy(&a->groups->map, &map);
+    partition_map_copy(a->routes.map, &map);
     map.transfer.copied_rows = t->target.rows;
     map.transfer.copied_bytes = t->target.bytes;
     if (advances) {
@@ -154,7 +156,7 @@ static const struct member *lacks_room(const struct multi_actor *a, struct multi
 {
     const struct rooms *now = &a->state->rooms;
     const struct configuration *cluster = &a->state->configuration;
-    const struct partition *target = partition_map_running(&a->groups->map, plan->target);
+    const struct partition *target = partition_map_running(a->routes.map, plan->target);
     uint64_t taken =
         placement_transfer_bytes(t->target.bytes + t->target.rows * TRANSFER_ROW_BYTES, a->config.raft.log_keep_bytes);
     for (size_t i = 0; i < now->count; i++) {
@@ -170,7 +172,7 @@ static void give_up(struct multi_actor *a, struct multi_transfer *t, const char 
 {
     char problem[PARTITION_PROBLEM_MAX];
     struct partition_map map;
-    partition_map_copy(&a->groups->map, &map);
+    partition_map_copy(a->routes.map, &map);
     enum err error = partition_map_cancel(&map, problem);
     ASSERT(error == OK); /* it is copying */
     log_event(LOG_WARNING, "split or merge is given up",
@@ -214,7 +216,7 @@ static bool is_over(const struct transfer_state *state)
 static void remove_rows(struct multi_actor *a, struct multi_transfer *t, uint32_t group,
                         const struct transfer_state *state)
 {
-    const struct partition_transfer *plan = &a->groups->map.transfer;
+    const struct partition_transfer *plan = &a->routes.map->transfer;
     if (plan->has_spare) {
         propose(a, t, group, TRANSFER_END, 0);
     } else if (state->id == 0) {
@@ -264,7 +266,7 @@ static void enter_phase(struct multi_actor *a, struct multi_transfer *t, const s
 static void work(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
-    const struct partition_transfer *plan = &a->groups->map.transfer;
+    const struct partition_transfer *plan = &a->routes.map->transfer;
     UNUSED(error);
     if (plan->phase == TRANSFER_NONE || !multi_leads(a)) {
         a->transfer = NULL;
@@ -274,7 +276,7 @@ static void work(struct multi_actor *a, void *job, enum err error)
     if (plan->id != t->id || plan->phase != t->phase) {
         enter_phase(a, t, plan);
     }
-    if (a->groups->map.version < t->proposed_version) {
+    if (a->routes.map->version < t->proposed_version) {
         multi_job_wait(a, &t->job, MULTI_JOB_PAUSE_US, work);
     } else if (plan->phase == TRANSFER_COPYING && a->state->low_space) {
         give_up(a, t, "unknown"); /* a voter of 0.2 tells only this */
@@ -293,7 +295,7 @@ static void work(struct multi_actor *a, void *job, enum err error)
 
 void multi_transfer_start(struct multi_actor *a)
 {
-    if (a->transfer == NULL && a->groups->map.transfer.phase != TRANSFER_NONE && multi_leads(a)) {
+    if (a->transfer == NULL && a->routes.map->transfer.phase != TRANSFER_NONE && multi_leads(a)) {
         a->transfer = multi_job_create(a, sizeof(struct multi_transfer), NULL);
         work(a, a->transfer, OK);
     }

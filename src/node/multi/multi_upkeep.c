@@ -29,7 +29,7 @@ struct upkeep {
     bool followed;                          /* no group has failed to do it */
     uint32_t measured;                      /* the group of step 3 */
     uint64_t measured_us;                   /* when it began */
-    struct key_sizes sizes;                 /* while a question is under way, job.kept owns its samples */
+    struct key_sizes sizes;                 /* while a question is under way, job.held owns its samples */
     uint64_t skip_until_us[PARTITIONS_MAX]; /* by the group's number, which wraps around */
 };
 
@@ -67,7 +67,7 @@ static bool split(struct multi_actor *a, struct upkeep *u, const struct partitio
     fresh.name[0] = '\0';
     fresh.founder_count = 0;
     placement_found(&fresh, &a->state->configuration);
-    partition_map_copy(&a->groups->map, &map);
+    partition_map_copy(a->routes.map, &map);
     if (fresh.founder_count == 0 || !partition_has(old, at) ||
         partition_map_split(&map, at, false, &fresh, problem) != OK) {
         partition_map_free(&map);
@@ -82,7 +82,7 @@ static bool split(struct multi_actor *a, struct upkeep *u, const struct partitio
 static void take_middle(struct multi_actor *a, void *job, enum err error)
 {
     struct upkeep *u = job;
-    const struct partition *old = partition_map_of_group(&a->groups->map, u->measured);
+    const struct partition *old = partition_map_of_group(a->routes.map, u->measured);
     if (error != OK || u->job.result->kv_count == 0 || old == NULL || !split(a, u, old, u->job.result->kvs[0].value)) {
         rest(a, u, OK);
     }
@@ -94,17 +94,17 @@ static void ask_sizes(struct multi_actor *a, struct upkeep *u)
 {
     struct buffer body = {0};
     const struct query q = key_sizes_question(&u->sizes, view_of(NULL, 0), a->config.kv.split_bytes, &body);
-    u->job.kept = u->sizes.samples;
-    multi_job_read(a, &u->job, u->measured, &q, multi_timeout_us(a), take_sizes);
+    u->job.held = u->sizes.samples;
+    multi_job_read(&u->job, u->measured, &q, multi_timeout_us(a), take_sizes);
     buffer_free(&body);
 }
 
 static void take_sizes(struct multi_actor *a, void *job, enum err error)
 {
     struct upkeep *u = job;
-    const struct partition *old = partition_map_of_group(&a->groups->map, u->measured);
+    const struct partition *old = partition_map_of_group(a->routes.map, u->measured);
     bool large = error == OK && u->job.result->kv_count > 0 && old != NULL;
-    u->job.kept = NULL;
+    u->job.held = NULL;
     if (large && key_sizes_take(&u->sizes, u->job.result)) {
         ask_sizes(a, u);
         return;
@@ -121,7 +121,7 @@ static void take_sizes(struct multi_actor *a, void *job, enum err error)
 
 static void measure(struct multi_actor *a, struct upkeep *u)
 {
-    const struct partition_map *map = &a->groups->map;
+    const struct partition_map *map = a->routes.map;
     struct buffer body = {0};
     u->measured = multi_group_after(a, u->measured);
     u->measured_us = a->now_us;
@@ -139,7 +139,7 @@ static void measure(struct multi_actor *a, struct upkeep *u)
     transfer_step_encode(&(struct transfer_step){.kind = TRANSFER_READ_MIDDLE, .after = a->config.kv.split_bytes},
                          &body);
     const struct query q = {.kind = QUERY_TRANSFER, .body = view_of(body.data, body.size)};
-    multi_job_read(a, &u->job, u->measured, &q, multi_timeout_us(a), take_middle);
+    multi_job_read(&u->job, u->measured, &q, multi_timeout_us(a), take_middle);
     buffer_free(&body);
 }
 
@@ -148,12 +148,12 @@ static void compact_next(struct multi_actor *a, void *job, enum err error)
     struct upkeep *u = job;
     const struct command compact = {.op = COMMAND_COMPACT, .revision = u->wanted};
     bool done = error == OK || error == ERR_COMPACTED;
-    uint32_t next = multi_group_after(a, u->job.group);
+    uint32_t next = multi_group_after(a, u->job.kept.request.group);
     u->followed = u->followed && done;
-    if (next == GROUP_DEFAULT || (!done && u->job.group == GROUP_DEFAULT)) {
+    if (next == GROUP_DEFAULT || (!done && u->job.kept.request.group == GROUP_DEFAULT)) {
         measure(a, u);
     } else {
-        multi_job_propose(a, &u->job, next, &compact, multi_timeout_us(a), compact_next);
+        multi_job_propose(&u->job, next, &compact, multi_timeout_us(a), compact_next);
     }
 }
 
@@ -161,7 +161,7 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
 {
     struct upkeep *u = job;
     const struct result *result = u->job.result;
-    const struct partition_map *map = &a->groups->map;
+    const struct partition_map *map = a->routes.map;
     if (error != OK) {
         rest(a, u, OK);
         return;
@@ -180,7 +180,7 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
         u->wanted = compact.revision;
         u->wanted_groups = groups;
         u->followed = true;
-        multi_job_propose(a, &u->job, GROUP_DEFAULT, &compact, multi_timeout_us(a), compact_next);
+        multi_job_propose(&u->job, GROUP_DEFAULT, &compact, multi_timeout_us(a), compact_next);
     }
 }
 
@@ -190,7 +190,7 @@ static void begin_round(struct multi_actor *a, void *job, enum err error)
     UNUSED(error);
     u->present = a->auto_compact.next_us <= a->now_us;
     const struct query q = {.kind = QUERY_REVISION, .serializable = !u->present};
-    multi_job_read(a, &u->job, GROUP_DEFAULT, &q, multi_timeout_us(a), take_revisions);
+    multi_job_read(&u->job, GROUP_DEFAULT, &q, multi_timeout_us(a), take_revisions);
 }
 
 void multi_upkeep_start(struct multi_actor *a)

@@ -61,7 +61,7 @@ static void taken(struct multi_actor *a, const struct multi_stream *s)
 
 static void acks_send(const struct multi_actor *a, struct watermark_query *c)
 {
-    const struct group_actors *group = c->ack_count > 0 ? multi_group(a, c->group) : NULL;
+    const struct group_actors *group = c->ack_count > 0 ? routes_find(&a->routes, c->group) : NULL;
     if (group != NULL) {
         struct watch_ack *m = msg_new(sizeof(*m) + c->ack_count * sizeof(m->items[0]), WATCH_ACK, NULL);
         m->group = group->group;
@@ -292,7 +292,7 @@ void multi_watch_hand_over(struct multi_actor *a, const struct watch_hand_over *
 /* One answer of a group gives all watchers that came before its query their first revision. */
 static void take_deferred(struct multi_actor *a, struct multi_stream *s)
 {
-    while (s->deferred_count > 0 && a->groups != NULL && a->groups->map.count > 0) {
+    while (s->deferred_count > 0 && routes_have_map(&a->routes)) {
         const struct deferred next = s->deferred[s->deferred_first];
         if (next.request->kind == WATCH_CREATE && ((const struct watch_create *)next.request)->start_revision == 0 &&
             !stream_knows_present(a, s, next.serial)) {

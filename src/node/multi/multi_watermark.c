@@ -25,29 +25,31 @@ void multi_retry_soon(struct multi_actor *a)
 
 /* ---- asking groups ------------------------------------------------------------------------------------ */
 
-static void take_revision(struct multi_actor *a, struct multi_asker *asker, uint64_t step, struct client_reply *reply);
+static void take_revision(void *self, struct request *request, struct client_reply *reply);
 
 static void query_send(struct multi_actor *a, struct watermark_query *c)
 {
+    static const struct request_ops ops = {.reply = take_revision};
     const struct query q = {.kind = QUERY_REVISION};
-    if (!c->wanted || c->step != 0) {
+    if (!c->wanted || c->request.id != 0) {
         return;
     }
-    const struct group_actors *group = multi_group(a, c->group);
+    const struct group_actors *group = routes_find(&a->routes, c->group);
     if (group == NULL) {
         c->wanted = false; /* the feeds ask again when the groups change */
         return;
     }
-    c->asker.reply = take_revision;
+    c->request.ops = &ops;
     c->serial = ++a->serial;
     c->until_us = a->now_us + WATERMARK_TIMEOUT_US;
-    c->step = multi_ask(a, &c->asker, group, true, &q, NULL, c->until_us);
+    (void)request_open(&a->requester, &c->request);
+    request_read(&c->request, group, &(struct read_order){.query = &q, .deadline_us = c->until_us});
     retry_at(a, c->until_us + 1);
 }
 
 static void query_want(struct multi_actor *a, struct watermark_query *c, uint64_t since)
 {
-    if (c->step != 0 && c->serial > since) {
+    if (c->request.id != 0 && c->serial > since) {
         return; /* the query under way is new enough */
     }
     c->since = since > c->since ? since : c->since;
@@ -165,20 +167,17 @@ void feed_ask_groups(struct multi_actor *a, struct multi_feed *f)
 
 /* ---- answers of groups --------------------------------------------------------------------------------- */
 
-static void take_revision(struct multi_actor *a, struct multi_asker *asker, uint64_t step, struct client_reply *reply)
+static void take_revision(void *self, struct request *request, struct client_reply *reply)
 {
-    struct watermark_query *c = (struct watermark_query *)(void *)asker;
-    UNUSED(step);
-    c->step = 0;
-    if (reply->error != OK || reply->result->error != OK || reply->result->map_version > a->groups->map.version) {
+    struct multi_actor *a = self;
+    struct watermark_query *c = CONTAINER_OF(request, struct watermark_query, request);
+    if (request_error(reply) != OK || reply->result->map_version > a->routes.map->version) {
         c->wanted = true;
         multi_retry_soon(a);
-        MSG_FREE(reply);
         return;
     }
     const struct watermark watermark = {
         .revision = reply->result->revision, .own_revision = reply->result->count, .serial = c->serial};
-    MSG_FREE(reply);
     a->known = watermark.revision > a->known ? watermark.revision : a->known;
     a->answered_serial = c->serial > a->answered_serial ? c->serial : a->answered_serial;
     c->wanted = c->wanted && c->serial <= c->since;
@@ -211,14 +210,13 @@ void multi_watch_retry(void *self, struct deadline *d)
     }
     for (size_t i = 0; i < a->watermark_query_count; i++) {
         struct watermark_query *c = &a->watermark_queries[i];
-        if (c->step != 0 && c->until_us < a->now_us) {
-            multi_forget(a, c->step);
-            c->step = 0;
+        if (c->request.id != 0 && c->until_us < a->now_us) {
+            request_forget(&a->requester, &c->request);
             c->wanted = true;
         }
         c->wanted = c->wanted && (!LIST_EMPTY(&c->parts) || (c->group == GROUP_DEFAULT && !LIST_EMPTY(&a->beginning)));
         query_send(a, c);
-        if (c->step != 0) {
+        if (c->request.id != 0) {
             retry_at(a, c->until_us + 1);
         }
     }

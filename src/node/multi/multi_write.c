@@ -6,7 +6,6 @@
  * A lease that does not exist may be in a branch that does not run. So the write is proposed in any case, and only its
  * refusal becomes "lease not found".
  */
-#include "route.h"
 #include "multi_job.h"
 
 struct need {
@@ -28,7 +27,7 @@ static void next(struct multi_actor *a, struct multi_write *w);
 static void written(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_write *w = job;
-    if (error == ERR_LEASE_UNKNOWN_HERE && w->map_version != a->groups->map.version) {
+    if (error == ERR_LEASE_UNKNOWN_HERE && w->map_version != a->routes.map->version) {
         error = ERR_MOVED;
     } else if (error == ERR_LEASE_UNKNOWN_HERE && w->missing) {
         error = ERR_LEASE_NOT_FOUND;
@@ -63,7 +62,7 @@ static void joined(struct multi_actor *a, void *job, enum err error)
     buffer_u64(&revision, (uint64_t)w->job.result->revision);
     const struct command count = {
         .op = COMMAND_LEASE_COUNT, .lease_id = w->needs[w->at].lease, .second = view_of(revision.data, revision.size)};
-    multi_job_propose(a, &w->job, w->needs[w->at].group, &count, w->request->deadline_us, counted);
+    multi_job_propose(&w->job, w->needs[w->at].group, &count, w->request->deadline_us, counted);
     buffer_free(&revision);
 }
 
@@ -72,20 +71,19 @@ static void next(struct multi_actor *a, struct multi_write *w)
     struct buffer group = {0};
     if (w->at == w->count) {
         const struct command write = multi_command_of(w->request);
-        multi_job_propose(a, &w->job, route_of_command(&a->groups->map, &write), &write, w->request->deadline_us,
-                          written);
+        multi_job_propose(&w->job, route_of_command(a->routes.map, &write), &write, w->request->deadline_us, written);
         return;
     }
     buffer_u32(&group, w->needs[w->at].group);
     const struct command join = {
         .op = COMMAND_LEASE_JOIN, .lease_id = w->needs[w->at].lease, .second = view_of(group.data, group.size)};
-    multi_job_propose(a, &w->job, GROUP_DEFAULT, &join, w->request->deadline_us, joined);
+    multi_job_propose(&w->job, GROUP_DEFAULT, &join, w->request->deadline_us, joined);
     buffer_free(&group);
 }
 
 static void add_need(const struct multi_actor *a, struct multi_write *w, struct view key, int64_t lease)
 {
-    const struct need need = {.lease = lease, .group = route_of_range(&a->groups->map, key, view_of(NULL, 0))};
+    const struct need need = {.lease = lease, .group = route_of_range(a->routes.map, key, view_of(NULL, 0))};
     bool needless = lease == 0 || need.group == GROUP_DEFAULT;
     for (size_t i = 0; !needless && i < w->count; i++) {
         needless = w->needs[i].lease == lease && w->needs[i].group == need.group;
@@ -106,7 +104,7 @@ void multi_write_take(struct multi_actor *a, struct raft_propose *request)
     }
     struct multi_write *w = multi_job_create(a, sizeof(*w) + (ops + 1) * sizeof(w->needs[0]), request);
     w->request = request;
-    w->map_version = a->groups->map.version;
+    w->map_version = a->routes.map->version;
     if (command.op == COMMAND_PUT) {
         add_need(a, w, command.key, command.lease);
     }

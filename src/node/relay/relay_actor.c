@@ -4,28 +4,18 @@
 
 #include "node/groups/retired.h"
 
-uint64_t relay_next_id(struct relay_actor *a)
-{
-    return REQUEST_ID(a->index, ++a->counter);
-}
-
 uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m)
 {
     const uint64_t *own = relay_fields_of(m).deadline_us;
     return own != NULL ? *own : m->kind == RAFT_STATUS ? a->now_us + RELAY_STATUS_US : UINT64_MAX;
 }
 
-uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, bool closed, uint64_t deadline_us)
+void relay_ask_revision(struct relay_actor *a, struct request *request, const struct group_actors *group,
+                        bool watermark, uint64_t deadline_us)
 {
-    const struct query query = {.kind = QUERY_REVISION, .count_only = !closed};
-    struct read_request *m = MSG_NEW(struct read_request, RAFT_READ, release_read_request);
-    uint64_t id = m->request_id = relay_next_id(a);
-    m->group = group->group;
-    m->deadline_us = deadline_us;
-    m->uncounted = true;
-    m->query = query_create(&query);
-    ACTOR_SEND(group->raft, m);
-    return id;
+    const struct query query = {.kind = QUERY_REVISION, .count_only = !watermark};
+    (void)request_open(&a->requester, request);
+    request_read(request, group, &(struct read_order){.query = &query, .deadline_us = deadline_us});
 }
 
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m)
@@ -42,7 +32,7 @@ struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream)
     if (!relay_stream_read(stream, &record)) {
         return NULL;
     }
-    struct msg *m = relay_wire_decode(record, !stream->hosts, a->now_us, a->pair_bytes);
+    struct msg *m = relay_wire_decode(record, !stream->serves, a->now_us, a->pair_bytes);
     CHECK_SLOW(m != NULL); /* the nodes of a test understand each other */
     if (m == NULL) {
         log_event(LOG_WARNING, "malformed peer message", "group=%" PRIu32 " member=%016" PRIx64, stream->group,
@@ -50,17 +40,6 @@ struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream)
         relay_stream_end(stream);
     }
     return m;
-}
-
-void **relay_list(const struct id_map *table)
-{
-    void **list = mem_zalloc((table->count + 1) * sizeof(void *));
-    for (size_t i = 0, count = 0; i < table->capacity; i++) {
-        if (table->slots[i].id != 0) {
-            list[count++] = table->slots[i].value;
-        }
-    }
-    return list;
 }
 
 void relay_send(const struct relay_actor *a, struct relay_stream *stream)
@@ -96,9 +75,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         relay_calls_request(a, m);
         return;
     case CLIENT_REPLY:
-        if (!routes_take_reply(a, (const struct client_reply *)m)) {
-            relay_server_answer(a, m);
-        }
+        requester_take_reply(&a->requester, (struct client_reply *)m);
         break;
     case CLIENT_READ_IS_LONG:
     case CLIENT_STATUS:
@@ -108,8 +85,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case CLIENT_BARRIER:
     case CLIENT_UNKNOWN:
-        relay_server_writes_lost(a, (const struct client_barrier *)m,
-                                 m->kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT);
+        requester_take_barrier(&a->requester, (const struct client_barrier *)m);
         break;
     case CLIENT_GROUPS:
         MSG_FREE(a->replicas);
@@ -129,12 +105,12 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     }
     case RAFT_PEER_DOWN:
         a->connected[((const struct raft_peer_down *)m)->peer_index] = 0;
-        routes_peer_down(a, ((const struct raft_peer_down *)m)->member_id);
+        relay_routes_peer_down(a, ((const struct raft_peer_down *)m)->member_id);
         break;
     case RAFT_RECEIVED: {
         const struct raft_received *part = (const struct raft_received *)m;
         if (part->message.granted) {
-            routes_take_part(a, &part->message);
+            relay_routes_take_part(a, &part->message);
         } else {
             relay_server_take_part(a, part->group, &part->message);
         }
@@ -159,7 +135,7 @@ static void expired(void *self, uint64_t now_us)
     a->reconsider = true;
     if (now_us >= a->tick_at_us) {
         a->tick_at_us = now_us + a->timeout_us / 2;
-        routes_tick(a);
+        relay_routes_tick(a);
         relay_calls_expire(a);
         relay_server_tick(a);
     }
@@ -167,7 +143,7 @@ static void expired(void *self, uint64_t now_us)
 
 static uint64_t next_deadline_us(const struct relay_actor *a)
 {
-    uint64_t at_us = a->sessions != NULL || a->guests != NULL || a->calls.count > 0 ? a->tick_at_us : UINT64_MAX;
+    uint64_t at_us = a->sessions != NULL || a->clients != NULL || a->calls.count > 0 ? a->tick_at_us : UINT64_MAX;
     for (const struct relay_route *route = a->routes; route != NULL; route = route->next) {
         uint64_t due_us = route->retry_at_us > a->now_us ? route->retry_at_us : a->tick_at_us;
         at_us = !route_is_local(a, route) && due_us < at_us ? due_us : at_us;
@@ -179,15 +155,15 @@ static void flush(void *self, uint64_t now_us)
 {
     struct relay_actor *a = self;
     a->now_us = now_us;
-    routes_flush(a);
-    size_t guests = relay_server_flush(a);
+    relay_routes_flush(a);
+    size_t clients = relay_server_flush(a);
     actor_set_deadline(actor_self(), next_deadline_us(a));
-    if (a->stopping && (guests == 0 || now_us >= a->stop_at_us)) {
+    if (a->stopping && (clients == 0 || now_us >= a->stop_at_us)) {
         actor_stopped(actor_self());
     }
 }
 
-/* The guests get the answers to their writes, and go to other hosts. */
+/* The relay clients get the answers to their writes, and go to other servers. */
 static void stop(void *self, uint64_t now_us)
 {
     struct relay_actor *a = self;
@@ -199,8 +175,9 @@ static void destroy(void *self)
 {
     struct relay_actor *a = self;
     relay_calls_free(a);
-    routes_free(a);
+    relay_routes_free(a);
     relay_server_free(a);
+    id_map_free(&a->requester.open);
     MSG_FREE(a->replicas);
     MSG_FREE(a->reports);
     mem_free(a);
@@ -213,7 +190,7 @@ struct actor *relay_actor_create(const struct relay_actor_settings *settings)
     struct relay_actor *a = mem_zalloc(sizeof(*a));
     a->links = settings->actors;
     a->own = settings->hello;
-    a->index = settings->client_index;
+    a->requester = (struct requester){.self = a, .index = settings->client_index};
     a->pair_bytes = settings->pair_bytes;
     a->timeout_us = (uint64_t)settings->config->raft.election_timeout_ms * 1000;
     a->beat_us = (uint64_t)settings->config->raft.heartbeat_ms * 1000;

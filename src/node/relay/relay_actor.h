@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * relay_actor.h: the relay lets a node serve keys of which it has no replica. For the node's clients it stands in for the
- * actors of such a group. It sends their messages to the relay of a node with a replica, the *host*, which is one more client
+ * actors of such a group. It sends their messages to the relay of a node with a replica, the *server*, which is one more client
  * there. The relay also decides which actors the clients use for each group.
  *
  * In    from groups: CLIENT_GROUPS with the replicas of this node
  *       from the batcher: RAFT_REPORTS, RAFT_PEER_UP, RAFT_PEER_DOWN, RAFT_RECEIVED
  *       from client actors and span: what they send to a group
  *       from the groups of this node: what they send to a client
- * Out   to client actors and span: CLIENT_GROUPS with all groups, and the answers of hosts
+ * Out   to client actors and span: CLIENT_GROUPS with all groups, and the answers of servers
  *       to the batcher: PEER_SEND
  *
  * Read relay_state.h first.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_calls.c: the requests of this node's clients that go to a host. A request with an answer is a *call*. It waits while
+ * relay_calls.c: the requests of this node's clients that go to a server. A request with an answer is a *call*. It waits while
  * its route has no session; the credits of the client actors limit how many there are. Messages about watchers do not wait,
  * because the multi actor creates its watchers again for each new session.
  */
@@ -12,7 +12,7 @@ struct relay_call {
     uint64_t id, deadline_us;
     struct msg *request;
     struct relay_session *session; /* NULL: it waits */
-    bool begun;                    /* its client has a part of the answer, so no other host can go on */
+    bool begun;                    /* its client has a part of the answer, so no other server can go on */
 };
 
 static struct relay_call *call_create(struct relay_actor *a, struct msg *request)
@@ -120,7 +120,7 @@ void relay_calls_request(struct relay_actor *a, struct msg *m)
         follow_up(a, m, *fields.id, m->kind == APPLY_SNAPSHOT_CANCEL);
         return;
     }
-    struct relay_route *route = routes_find(a, *fields.group);
+    struct relay_route *route = relay_routes_find(a, *fields.group);
     struct relay_session *session = open_session(route);
     if (relay_role_of(m) == GROUP_WATCH) {
         if (session != NULL && m->kind == WATCH_ACK) {
@@ -205,7 +205,7 @@ void relay_calls_answer(struct relay_actor *a, struct relay_session *session, st
 
 void relay_calls_withdraw(struct relay_actor *a, struct relay_session *session, bool ended)
 {
-    void **calls = relay_list(&a->calls);
+    void **calls = id_map_list(&a->calls);
     for (size_t i = 0; calls[i] != NULL; i++) {
         struct relay_call *call = calls[i];
         uint32_t kind = call->request->kind;
@@ -225,7 +225,7 @@ void relay_calls_withdraw(struct relay_actor *a, struct relay_session *session, 
 /* Their clients have had an error. */
 static void end_calls_until(struct relay_actor *a, uint64_t until_us)
 {
-    void **calls = relay_list(&a->calls);
+    void **calls = id_map_list(&a->calls);
     for (size_t i = 0; calls[i] != NULL; i++) {
         struct relay_call *call = calls[i];
         call_end(a, call->deadline_us <= until_us ? call : NULL);

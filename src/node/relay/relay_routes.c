@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * relay_routes.c: which replica of each group serves the clients of this node. It is the node's own one from when that has
- * caught up until it is about to be removed. Otherwise it is a voter, at first the leader. A route keeps its host while that
+ * caught up until it is about to be removed. Otherwise it is a voter, at first the leader. A route keeps its server while that
  * works, because the watchers must begin again after each change.
  */
 #include "relay_state.h"
 
-struct relay_route *routes_find(const struct relay_actor *a, uint32_t group)
+struct relay_route *relay_routes_find(const struct relay_actor *a, uint32_t group)
 {
     struct relay_route *route = a->routes;
     while (route != NULL && route->group != group) {
@@ -27,7 +27,7 @@ static void use(struct relay_actor *a, struct relay_route *route, const struct g
     const struct group_actors stand_in = {
         .group = route->group, .raft = relay, .apply = relay, .watch = relay, .flush = relay, .snapshot = relay};
     route->used = replica != NULL ? *replica : stand_in;
-    route->used.link = replica != NULL ? 0 : ++a->counter;
+    route->used.link = replica != NULL ? 0 : ++a->requester.counter;
     route->served = route->served || replica != NULL;
     a->publish = true;
 }
@@ -38,7 +38,7 @@ static void publish(struct relay_actor *a)
     const struct partition_map *map = &a->replicas->map;
     a->publish = false;
     for (size_t i = a->links->client_count; i-- > 0;) {
-        if (i == a->index) {
+        if (i == a->requester.index) {
             continue;
         }
         struct client_groups *m = client_groups_new(partition_map_group_count(map));
@@ -54,11 +54,11 @@ static void publish(struct relay_actor *a)
 
 /* ---- sessions ---------------------------------------------------------------------------------------- */
 
-static void session_begin(struct relay_actor *a, struct relay_route *route, uint64_t host)
+static void session_begin(struct relay_actor *a, struct relay_route *route, uint64_t server)
 {
     struct relay_session *s = mem_zalloc(sizeof(*s));
     s->stream = (struct relay_stream){
-        .id = ++a->session_counter, .member = host, .group = route->group, .speak = true, .heard_us = a->now_us};
+        .id = ++a->session_counter, .member = server, .group = route->group, .speak = true, .heard_us = a->now_us};
     s->route = route;
     s->next = a->sessions;
     a->sessions = route->session = s;
@@ -74,7 +74,7 @@ static void session_leave(struct relay_actor *a, struct relay_route *route)
     }
 }
 
-void routes_take_part(struct relay_actor *a, const struct raft_message *part)
+void relay_routes_take_part(struct relay_actor *a, const struct raft_message *part)
 {
     struct relay_session *s = a->sessions;
     while (s != NULL && (s->stream.id != part->read_id || s->stream.member != part->from)) {
@@ -95,7 +95,7 @@ void routes_take_part(struct relay_actor *a, const struct raft_message *part)
     }
 }
 
-void routes_peer_down(struct relay_actor *a, uint64_t member)
+void relay_routes_peer_down(struct relay_actor *a, uint64_t member)
 {
     for (struct relay_session *s = a->sessions; s != NULL; s = s->next) {
         if (s->stream.member == member) {
@@ -104,7 +104,7 @@ void routes_peer_down(struct relay_actor *a, uint64_t member)
     }
 }
 
-void routes_tick(struct relay_actor *a)
+void relay_routes_tick(struct relay_actor *a)
 {
     for (struct relay_session *s = a->sessions; s != NULL; s = s->next) {
         s->stream.speak = true;
@@ -120,7 +120,7 @@ static void sessions_tidy(struct relay_actor *a)
     for (struct relay_session **at = &a->sessions, *s; (s = *at) != NULL;) {
         struct relay_route *route = s->route;
         if (route->session == s && (s->stream.over || s->stream.leaving)) {
-            route->failed_host = s->stream.member;
+            route->failed_server = s->stream.member;
             route->retry_at_us = s->open ? 0 : a->now_us + a->beat_us;
             session_leave(a, route);
             a->reconsider = true;
@@ -168,18 +168,18 @@ static bool is_connected(const struct relay_actor *a, uint64_t id)
 }
 
 /* The report may still count on a member that has died. */
-static bool can_host(const struct relay_actor *a, const struct group_report *report, uint64_t id)
+static bool can_serve(const struct relay_actor *a, const struct group_report *report, uint64_t id)
 {
     return is_connected(a, id) && has_flags(report, id, REPLICA_VOTES | REPLICA_READY);
 }
 
 /* The leader; after a failure the voters take turns. 0: none is known. */
-static uint64_t next_host(const struct relay_actor *a, const struct relay_route *route,
-                          const struct group_report *report)
+static uint64_t next_server(const struct relay_actor *a, const struct relay_route *route,
+                            const struct group_report *report)
 {
     size_t first = 0;
     for (size_t i = 0; i < report->count; i++) {
-        if (report->ids[i] == route->failed_host) {
+        if (report->ids[i] == route->failed_server) {
             first = i + 1;
             break;
         }
@@ -187,7 +187,7 @@ static uint64_t next_host(const struct relay_actor *a, const struct relay_route 
     }
     for (size_t i = 0; i < report->count; i++) {
         uint64_t id = report->ids[(first + i) % report->count];
-        if (can_host(a, report, id)) {
+        if (can_serve(a, report, id)) {
             return id;
         }
     }
@@ -208,7 +208,30 @@ static bool own_replica_serves(const struct relay_actor *a, const struct relay_r
     return stays && filled;
 }
 
-/* A write at the host may wait for the outcome of a change, which is a later call. So calls wait only for a moment at a time. */
+static void take_proof(void *self, struct request *request, struct client_reply *reply)
+{
+    struct relay_actor *a = self;
+    struct relay_route *route = CONTAINER_OF(request, struct relay_route, proof);
+    const struct group_actors *own = client_groups_find(a->replicas, route->group);
+    route->proof_until_us = route->retry_at_us = a->now_us + a->beat_us;
+    if (own != NULL && own->raft == route->proving && request_error(reply) == OK) {
+        use(a, route, own);
+    }
+}
+
+static void take_catch_up(void *self, struct request *request, struct client_reply *reply)
+{
+    struct relay_actor *a = self;
+    UNUSED(request);
+    a->reconsider = true;
+    a->caught_up = request_error(reply) == OK;
+    a->catch_up_until_us = a->now_us + a->beat_us;
+}
+
+static const struct request_ops proof_ops = {.reply = take_proof};
+static const struct request_ops catch_up_ops = {.reply = take_catch_up};
+
+/* A write at the server may wait for the FINISH of a two-phase commit, which is a later call. So calls wait only for a moment at a time. */
 static void turn_to_own(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
 {
     if (route->writes > 0 && route->session != NULL) {
@@ -222,8 +245,9 @@ static void turn_to_own(struct relay_actor *a, struct relay_route *route, const 
         use(a, route, own);
     } else if (route->writes == 0 && a->now_us >= route->proof_until_us) { /* invariants 2 and 3 */
         route->proof_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
-        /* A taken group closes no revision, and its outcome may be waiting for this route. */
-        route->proof_id = relay_ask_revision(a, own, false, route->proof_until_us);
+        /* A prepared group gives no watermark, and its FINISH may be waiting for this route. */
+        route->proof.ops = &proof_ops;
+        relay_ask_revision(a, &route->proof, own, false, route->proof_until_us);
         route->proving = own->raft;
     }
 }
@@ -234,32 +258,10 @@ static bool has_caught_up(struct relay_actor *a)
     const struct group_actors *first = client_groups_find(a->replicas, GROUP_DEFAULT);
     if (!a->caught_up && first != NULL && a->now_us >= a->catch_up_until_us) {
         a->catch_up_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
-        a->catch_up_id = relay_ask_revision(a, first, false, a->catch_up_until_us);
+        a->catch_up.ops = &catch_up_ops;
+        relay_ask_revision(a, &a->catch_up, first, false, a->catch_up_until_us);
     }
     return a->caught_up;
-}
-
-bool routes_take_reply(struct relay_actor *a, const struct client_reply *reply)
-{
-    if (reply->request_id == a->catch_up_id) {
-        a->reconsider = true;
-        a->caught_up = reply->error == OK && reply->result->error == OK;
-        a->catch_up_until_us = a->now_us + a->beat_us;
-        return true;
-    }
-    for (struct relay_route *route = a->routes; route != NULL; route = route->next) {
-        if (route->proof_id != reply->request_id) {
-            continue;
-        }
-        const struct group_actors *own = client_groups_find(a->replicas, route->group);
-        route->proof_id = 0;
-        route->proof_until_us = route->retry_at_us = a->now_us + a->beat_us;
-        if (own != NULL && own->raft == route->proving && reply->error == OK && reply->result->error == OK) {
-            use(a, route, own);
-        }
-        return true;
-    }
-    return false;
 }
 
 static void reconsider(struct relay_actor *a, struct relay_route *route)
@@ -282,18 +284,20 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
         turn_to_own(a, route, own);
         return;
     }
-    route->proof_id = route->proof_until_us = 0;
-    uint64_t host = next_host(a, route, report);
-    if (has_caught_up(a) && host != 0 && a->now_us >= route->retry_at_us &&
-        (route->session == NULL || !can_host(a, report, route->session->stream.member))) {
+    request_forget(&a->requester, &route->proof);
+    route->proof_until_us = 0;
+    uint64_t server = next_server(a, route, report);
+    if (has_caught_up(a) && server != 0 && a->now_us >= route->retry_at_us &&
+        (route->session == NULL || !can_serve(a, report, route->session->stream.member))) {
         session_leave(a, route);
-        session_begin(a, route, host);
+        session_begin(a, route, server);
     }
 }
 
-static void route_free(struct relay_route **at)
+static void route_free(struct relay_actor *a, struct relay_route **at)
 {
     struct relay_route *route = *at;
+    request_forget(&a->requester, &route->proof);
     *at = route->next;
     mem_free(route->waiting);
     mem_free(route);
@@ -305,14 +309,14 @@ static void follow_map(struct relay_actor *a)
     struct relay_route **at = &a->routes;
     while (*at != NULL) {
         if (partition_map_running(map, (*at)->group) == NULL && (*at)->sessions == 0 && (*at)->waiting_count == 0) {
-            route_free(at);
+            route_free(a, at);
         } else {
             at = &(*at)->next;
         }
     }
     for (size_t i = 0; i < partition_map_group_count(map); i++) {
         uint32_t group = partition_map_group_at(map, i)->group;
-        if (routes_find(a, group) == NULL) {
+        if (relay_routes_find(a, group) == NULL) {
             *at = mem_zalloc(sizeof(**at));
             (*at)->group = group;
             use(a, *at, NULL);
@@ -321,7 +325,7 @@ static void follow_map(struct relay_actor *a)
     }
 }
 
-void routes_flush(struct relay_actor *a)
+void relay_routes_flush(struct relay_actor *a)
 {
     sessions_tidy(a);
     if (a->reconsider && a->replicas != NULL) {
@@ -342,7 +346,7 @@ void routes_flush(struct relay_actor *a)
     }
 }
 
-void routes_free(struct relay_actor *a)
+void relay_routes_free(struct relay_actor *a)
 {
     while (a->sessions != NULL) {
         struct relay_session *s = a->sessions;
@@ -351,6 +355,6 @@ void routes_free(struct relay_actor *a)
         mem_free(s);
     }
     while (a->routes != NULL) {
-        route_free(&a->routes);
+        route_free(a, &a->routes);
     }
 }

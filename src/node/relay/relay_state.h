@@ -3,29 +3,30 @@
  * relay_state.h: what the files of the relay actor share.
  *
  *   relay_actor.c    messages and time
- *   relay_routes.c   whether the clients use this node's replica of a group, or which host
- *   relay_calls.c    requests of this node that go to a host
+ *   relay_routes.c   whether the clients use this node's replica of a group, or which server
+ *   relay_calls.c    requests of this node that go to a server
  *   relay_server.c   requests of other nodes
  *   relay_stream.c   the bytes of a session
  *   relay_wire.c     messages of actors as bytes
  *
- * A *session* connects a node with a host, for one group. It ends when a part of it is lost, or when the other side is silent.
+ * A node without a replica of a group is a *relay client*. The node whose replica it uses is its *relay server*, or server for
+ * short. A *session* connects the two, for one group. It ends when a part of it is lost, or when the other side is silent.
  *
  * Invariants
  *  1. A write is sent once. If its session ends without an answer, its outcome is unknown (partition trap 42). A read is sent
  *     again.
  *  2. A replica serves a read as of a revision only if it has all its changes up to there. Another replica may have named
  *     that revision, so this one first makes a linearizable read.
- *  3. No write is at a host when the clients begin to use this node's replica. The replica's next CLIENT_BARRIER would tell the
+ *  3. No write is at a server when the clients begin to use this node's replica. The replica's next CLIENT_BARRIER would tell the
  *     client that this write was lost, and the client would repeat it.
  *  4. No session begins before this node has caught up with group 0 once. Until then its client actors may have the users
- *     from before its start, and a host would give them the keys of today.
+ *     from before its start, and a server would give them the keys of today.
  */
 #ifndef HOLDFAST_RELAY_STATE_H
 #define HOLDFAST_RELAY_STATE_H
 
-#include "base/id_map.h"
 #include "node/group_links.h"
+#include "node/request/request.h"
 #include "relay_actor.h"
 #include "relay_stream.h"
 #include "relay_wire.h"
@@ -36,11 +37,11 @@
 
 struct relay_route;
 
-/* A session with a host. */
+/* A session with a server. */
 struct relay_session {
     struct relay_stream stream;
     struct relay_route *route;
-    bool open;    /* the host has answered */
+    bool open;    /* the server has answered */
     size_t calls; /* that were sent here and are not finished */
     struct relay_session *next;
 };
@@ -50,13 +51,13 @@ struct relay_route {
     struct group_actors used;      /* by the clients */
     bool served;                   /* any replica has been used, since this node started */
     struct relay_session *session; /* for new requests; NULL: none. Earlier ones stay until their calls are finished */
-    uint64_t failed_host;          /* of the last session that ended unasked */
+    uint64_t failed_server;        /* of the last session that ended unasked */
     uint64_t retry_at_us;
-    uint64_t drains_until_us; /* new calls wait until then, so that the writes at the host end */
-    uint64_t proof_id;        /* of the linearizable read before this node's replica is used; 0: none is under way */
+    uint64_t drains_until_us; /* new calls wait until then, so that the writes at the server end */
+    struct request proof;     /* the linearizable read before this node's replica is used */
     uint64_t proof_until_us;
     const struct actor *proving; /* the raft actor that was asked */
-    size_t writes;               /* at hosts */
+    size_t writes;               /* at servers */
     size_t sessions;
     uint64_t *waiting; /* ids of calls that are not sent, in order */
     size_t waiting_count, waiting_capacity;
@@ -68,10 +69,10 @@ struct relay_client;
 struct relay_actor {
     const struct node_actors *links;
     struct peer_hello own;
-    size_t index;
     size_t (*pair_bytes)(const struct key_value *pair);
     uint64_t now_us, timeout_us, beat_us, tick_at_us;
-    uint64_t counter, session_counter;
+    uint64_t session_counter;
+    struct requester requester;         /* requests to the replicas of this node */
     struct client_groups *replicas;     /* of this node; NULL: there is no map yet */
     struct group_reports *reports;      /* NULL: none yet */
     bool reconsider;                    /* the routes */
@@ -80,46 +81,42 @@ struct relay_actor {
     struct relay_route *routes;
     struct relay_session *sessions;
     struct id_map calls; /* struct relay_call by the client's id */
-    struct relay_client *guests;
-    struct id_map remote_requests; /* struct visit by its id on this node */
-    bool caught_up;                /* invariant 4 */
-    uint64_t catch_up_id, catch_up_until_us;
+    struct relay_client *clients;
+    bool caught_up; /* invariant 4 */
+    struct request catch_up;
+    uint64_t catch_up_until_us;
     bool stopping;
     uint64_t stop_at_us;
 };
 
 /* ---- relay_actor.c ------------------------------------------------------------------------------------- */
 
-uint64_t relay_next_id(struct relay_actor *a);
 /* Until when the client waits for an answer to this message; UINT64_MAX: until it cancels. */
 uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m);
-/* Makes a linearizable read of nothing. closed: it also waits while the group is taken. Returns its id. */
-uint64_t relay_ask_revision(struct relay_actor *a, const struct group_actors *group, bool closed, uint64_t deadline_us);
+/* Opens the request, and sends a linearizable read of nothing. watermark: it also waits while the group is prepared. */
+void relay_ask_revision(struct relay_actor *a, struct request *request, const struct group_actors *group,
+                        bool watermark, uint64_t deadline_us);
 /* Appends the message, which is borrowed, to the stream. */
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m);
 /* The next message of the stream; NULL: there is none. One that cannot be read ends the session. */
 struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream);
-/* A copy of the values in the table, to change it meanwhile. It ends with NULL; free it with mem_free. */
-void **relay_list(const struct id_map *table);
 /* Sends what the stream has to say. */
 void relay_send(const struct relay_actor *a, struct relay_stream *stream);
 
 /* ---- relay_routes.c ------------------------------------------------------------------------------------ */
 
-struct relay_route *routes_find(const struct relay_actor *a, uint32_t group);
+struct relay_route *relay_routes_find(const struct relay_actor *a, uint32_t group);
 bool route_is_local(const struct relay_actor *a, const struct relay_route *route);
-/* A part of a session, from its host. */
-void routes_take_part(struct relay_actor *a, const struct raft_message *part);
-/* False: the reply is not for a route. */
-bool routes_take_reply(struct relay_actor *a, const struct client_reply *reply);
-void routes_peer_down(struct relay_actor *a, uint64_t member);
-void routes_tick(struct relay_actor *a);
-void routes_flush(struct relay_actor *a);
-void routes_free(struct relay_actor *a);
+/* A part of a session, from its server. */
+void relay_routes_take_part(struct relay_actor *a, const struct raft_message *part);
+void relay_routes_peer_down(struct relay_actor *a, uint64_t member);
+void relay_routes_tick(struct relay_actor *a);
+void relay_routes_flush(struct relay_actor *a);
+void relay_routes_free(struct relay_actor *a);
 
 /* ---- relay_calls.c ------------------------------------------------------------------------------------- */
 
-/* A client's message to a group, and a host's answer. Both take the message. */
+/* A client's message to a group, and a server's answer. Both take the message. */
 void relay_calls_request(struct relay_actor *a, struct msg *m);
 void relay_calls_answer(struct relay_actor *a, struct relay_session *session, struct msg *m);
 /* Sends the calls that wait, if the route leads somewhere now. */
@@ -132,10 +129,8 @@ void relay_calls_free(struct relay_actor *a);
 /* ---- relay_server.c ------------------------------------------------------------------------------------ */
 
 void relay_server_take_part(struct relay_actor *a, uint32_t group, const struct raft_message *part);
-/* A message of a group of this node to its client; borrowed and changed. */
+/* An answer of a replica of this node, other than CLIENT_REPLY; borrowed and changed. */
 void relay_server_answer(struct relay_actor *a, struct msg *m);
-/* CLIENT_BARRIER and CLIENT_UNKNOWN: the writes that they cover fail with this error. */
-void relay_server_writes_lost(struct relay_actor *a, const struct client_barrier *through, enum err error);
 void relay_server_tick(struct relay_actor *a);
 /* Returns how many sessions are open. */
 size_t relay_server_flush(struct relay_actor *a);

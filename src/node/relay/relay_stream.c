@@ -39,7 +39,7 @@ bool relay_stream_next_part(struct relay_stream *s, struct raft_message *out)
                                  .read_id = s->id,
                                  .offset = s->sent,
                                  .total_bytes = s->received,
-                                 .granted = s->hosts,
+                                 .granted = s->serves,
                                  .flag_transfer = s->leaving,
                                  .done = s->over};
     if (size > 0) {
@@ -70,9 +70,9 @@ void relay_stream_take_part(struct relay_stream *s, const struct raft_message *p
         buffer_append(&s->in, part->chunk.data, part->chunk.size);
         s->received += part->chunk.size;
     }
-    /* The host answers each empty part, so both sides know that the other one is alive. */
+    /* The server answers each empty part, so both sides know that the other one is alive. */
     s->speak =
-        s->speak || s->received - s->received_told >= RELAY_WINDOW_BYTES / 4 || (s->hosts && part->chunk.size == 0);
+        s->speak || s->received - s->received_told >= RELAY_WINDOW_BYTES / 4 || (s->serves && part->chunk.size == 0);
 }
 
 bool relay_stream_read(struct relay_stream *s, struct view *record)

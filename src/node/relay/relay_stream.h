@@ -21,8 +21,8 @@ struct relay_stream {
     uint64_t id;     /* of the session; those of one member rise */
     uint64_t member; /* on the other side */
     uint32_t group;
-    bool hosts;   /* this side */
-    bool leaving; /* the host is about to stop */
+    bool serves;  /* this side */
+    bool leaving; /* the server is about to stop */
     bool over;
     bool speak; /* a part is due, also without bytes */
     uint64_t heard_us;

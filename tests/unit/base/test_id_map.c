@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_pending.c: compares the table of pending requests with a plain array, for the consecutive numbers of a client
+ * test_id_map.c: compares the table of pending requests with a plain array, for the consecutive numbers of a client
  * actor and for numbers that collide. The invariants are checked after every step.
  */
 #include "base.h"

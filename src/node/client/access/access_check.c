@@ -139,8 +139,7 @@ static void stamp_revocation(const struct client_actor *a, struct client_call *c
                                    .lease_id = id,
                                    .within = view_of(spans.data, spans.size)};
     bytes_free(&call->command);
-    call->command = (struct bytes){.data = mem_alloc(command_size(&revoke)), .size = command_size(&revoke)};
-    command_encode(&revoke, call->command.data);
+    call->command = command_bytes(&revoke);
     buffer_free(&spans);
 }
 
@@ -204,7 +203,7 @@ static bool needs_leader(const struct client_call *call, const struct need *need
 
 uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call)
 {
-    bool groups_check = a->multi != NULL && a->state.feature_level >= FEATURE_LEVEL_0_3;
+    bool groups_check = a->routes.partitioned && a->state.feature_level >= FEATURE_LEVEL_0_3;
     return groups_check && !call->trusted && !call->rights_outdated ? a->checked_index : 0;
 }
 
@@ -214,7 +213,7 @@ static bool needs_newest_rights(const struct client_actor *a, const struct clien
     if (a->index >= a->links->checking_count) {
         return false;
     }
-    bool is_first = a->multi != NULL && (call->access == NULL || !call->access->has_caught_up);
+    bool is_first = a->routes.partitioned && (call->access == NULL || !call->access->has_caught_up);
     if (need->kind == NEED_LEASE) {
         return is_first;
     }
@@ -223,7 +222,7 @@ static bool needs_newest_rights(const struct client_actor *a, const struct clien
         return a->state.rights_in_doubt || (a->checked_index == 0 && need->kind != NEED_USER) || first_watcher;
     }
     bool is_step = need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
-    return need->kind == NEED_CLUSTER || (is_step && a->multi != NULL && access_checked_index(a, call) == 0);
+    return need->kind == NEED_CLUSTER || (is_step && a->routes.partitioned && access_checked_index(a, call) == 0);
 }
 
 /* Whether the request lists all leases, and its user may not read all keys. */
@@ -241,7 +240,7 @@ static enum err ask_about_lease(struct client_actor *a, struct client_call *call
 {
     struct check_state *check = &call->access->check;
     bool here =
-        need->kind == NEED_LEASE && !check->lease_in_doubt && (call->access->asked_to_renew || a->multi != NULL);
+        need->kind == NEED_LEASE && !check->lease_in_doubt && (call->access->asked_to_renew || a->routes.partitioned);
     call->access->asked_to_renew = need->kind == NEED_LEASE;
     check->leases_access = id == 0 ? AUTH_READ : AUTH_WRITE;
     struct buffer spans =

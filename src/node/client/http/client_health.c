@@ -27,7 +27,7 @@ static void ask(struct client_actor *a, struct client_call *call, bool serializa
 {
     const struct query key = {.key = view_of_text(HEALTH_KEY), .count_only = true, .serializable = serializable};
     const struct query revision = {.kind = QUERY_REVISION, .serializable = serializable};
-    call_query(a, call, a->multi != NULL ? &revision : &key);
+    call_query(a, call, a->routes.partitioned ? &revision : &key);
 }
 
 /* ---- /health -------------------------------------------------------------------------------------- */
@@ -99,13 +99,13 @@ struct health_probe {
 static void ask_all_partitions(struct client_actor *a, struct client_call *call)
 {
     struct health_probe *probe = call->state;
-    if (a->multi == NULL) {
+    if (!a->routes.partitioned) {
         ask(a, call, false);
-    } else if (route_expects_map(a) || a->groups->map.transfer.phase == TRANSFER_SWITCHING) {
+    } else if (routes_await_map(&a->routes) || a->routes.map->transfer.phase == TRANSFER_SWITCHING) {
         call_wait_for_map(a, call);
     } else {
-        probe->map_version = a->groups->map.version;
-        client_probe_partitions(a, call, 0, a->groups->map.count - 1);
+        probe->map_version = a->routes.map->version;
+        client_probe_partitions(a, call, 0, a->routes.map->count - 1);
     }
 }
 
@@ -113,7 +113,7 @@ static void ask_all_partitions(struct client_actor *a, struct client_call *call)
 static void all_have_replied(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     const struct health_probe *probe = call->state;
-    if (a->groups != NULL && a->groups->map.version > probe->map_version) {
+    if (a->routes.map->version > probe->map_version) {
         ask_all_partitions(a, call);
     } else if (result->map_version > probe->map_version) {
         call_wait_for_map(a, call);

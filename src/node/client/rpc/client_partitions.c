@@ -32,8 +32,8 @@ void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGE
 {
     size_t used = 0, unnamed = 0;
     out[0] = '\0';
-    for (size_t i = 0; a->groups != NULL && i < partition_map_group_count(&a->groups->map); i++) {
-        const struct partition_map *map = &a->groups->map;
+    for (size_t i = 0; routes_have_map(&a->routes) && i < partition_map_group_count(a->routes.map); i++) {
+        const struct partition_map *map = a->routes.map;
         const struct outage *outage = outage_of(a, partition_map_group_at(map, i)->group);
         char text[PARTITION_OUTAGE_TEXT_MAX];
         if (outage == NULL || (i == map->count && map->transfer.phase != TRANSFER_SWITCHING)) {
@@ -71,9 +71,9 @@ static bool lacks_leader(const struct client_actor *a, uint32_t group)
 
 void client_count_partitions(const struct client_actor *a, struct metrics_keys *keys)
 {
-    keys->partitions = a->groups != NULL ? a->groups->map.count : 0;
+    keys->partitions = a->routes.map->count;
     for (size_t i = 0; i < keys->partitions; i++) {
-        uint32_t group = a->groups->map.items[i].group;
+        uint32_t group = a->routes.map->items[i].group;
         if (lacks_leader(a, group)) {
             keys->partitions_without_leader++;
         } else if (outage_of(a, group) != NULL) {
@@ -87,7 +87,7 @@ void client_probe_partitions(struct client_actor *a, struct client_call *call, s
     struct txn_body body = {.success = mem_zalloc((last - first + 1) * sizeof(struct txn_op))};
     struct buffer encoded = {0};
     for (size_t i = first; i <= last; i++) {
-        struct view key = i == 0 ? view_of("", 1) : bytes_view(&a->groups->map.items[i].from);
+        struct view key = i == 0 ? view_of("", 1) : bytes_view(&a->routes.map->items[i].from);
         body.success[body.success_count++] =
             (struct txn_op){.kind = TXN_RANGE, .range = {.key = key, .count_only = true}};
     }
@@ -167,16 +167,15 @@ static void go_on(struct client_actor *a, struct client_call *call)
 
 static void begin_look(struct client_actor *a, struct client_call *call)
 {
-    if (route_expects_map(a)) {
+    if (routes_await_map(&a->routes)) {
         call_wait_for_map(a, call);
         return;
     }
-    size_t count = a->groups != NULL && a->groups->map.count > 0 ? a->groups->map.count : 1;
+    size_t count = routes_have_map(&a->routes) ? a->routes.map->count : 1;
     struct look *look = mem_zalloc(sizeof(*look) + count * sizeof(look->facts[0]));
-    if (a->groups != NULL) {
-        partition_map_copy(&a->groups->map, &look->map);
-    }
-    if (look->map.count == 0) {
+    if (routes_have_map(&a->routes)) {
+        partition_map_copy(a->routes.map, &look->map);
+    } else {
         const struct partition all_keys = {.group = GROUP_DEFAULT};
         partition_map_add(&look->map, &all_keys);
     }
@@ -198,7 +197,7 @@ static void get_partitions_status(struct client_actor *a, struct client_call *ca
 {
     struct look *look = call->state;
     const struct partition *p = &look->map.items[look->at];
-    const struct group_actors *used = client_groups_find(a->groups, p->group);
+    const struct group_actors *used = client_groups_find(a->routes.groups, p->group);
     struct partition_facts *facts = &look->facts[look->at++];
     facts->here = p->group == GROUP_DEFAULT || (used != NULL && used->link == 0);
     facts->size_bytes = status->db_used_bytes;
@@ -412,7 +411,7 @@ static void checks_begin(struct client_actor *a, struct client_call *call)
         return;
     }
     call_set_timer(a, call, a->now_us + (until_us - a->now_us) / 3 * 2);
-    if (c->request.action == PARTITION_MOVE || a->multi == NULL) {
+    if (c->request.action == PARTITION_MOVE || !a->routes.partitioned) {
         measure(a, call);
         return;
     }
@@ -467,15 +466,15 @@ static void propose_change(struct client_actor *a, struct client_call *call)
     struct partition_map present = {0}, next;
     struct buffer encoded = {0};
     char problem[PARTITION_PROBLEM_MAX];
-    uint64_t version = a->groups != NULL ? a->groups->map.version : 0;
-    if (version < change->version || route_expects_map(a)) {
+    uint64_t version = a->routes.map->version;
+    if (version < change->version || routes_await_map(&a->routes)) {
         call_wait_for_map(a, call);
         return;
     }
     if (version == 0) {
         partition_map_begin(&present, PARTITION_FIRST_NAME);
     }
-    partition_map_copy(version == 0 ? &present : &a->groups->map, &next);
+    partition_map_copy(version == 0 ? &present : a->routes.map, &next);
     if (next_map(&a->state.configuration, &change->request, &next, problem) != OK) {
         refuse(a, call, problem);
     } else if (change->stage == CHANGE_NEW && change->request.action <= PARTITION_MOVE) {

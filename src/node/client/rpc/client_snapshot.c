@@ -22,7 +22,7 @@
 
 struct snapshot_state {
     bool snapshot; /* false: a hash */
-    bool spanning; /* the request went to the multi actor */
+    bool to_multi; /* the request went to the multi actor */
     int64_t hash_revision;
     /* bytes of chunks in the client's queue that the snapshot actor has no acknowledgement for */
     uint64_t unacknowledged;
@@ -30,17 +30,17 @@ struct snapshot_state {
 
 static struct actor *keeper_of_requests(const struct client_actor *a)
 {
-    return a->multi != NULL ? a->multi : a->apply;
+    return routes_find(&a->routes, ROUTE_MULTI)->apply;
 }
 
 static void send_request(struct client_actor *a, struct client_call *call)
 {
     struct snapshot_state *state = call->state;
-    if (route_expects_map(a)) {
+    if (routes_await_map(&a->routes)) {
         call_wait_for_map(a, call);
         return;
     }
-    state->spanning = a->multi != NULL;
+    state->to_multi = a->routes.partitioned;
     struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
     m->group = GROUP_DEFAULT;
     m->number = call_stream_number(a, call);
@@ -60,9 +60,9 @@ static void ask(struct client_actor *a, struct client_call *call, bool snapshot,
 static void take_refusal(struct client_actor *a, struct client_call *call, enum err error)
 {
     const struct snapshot_state *state = call->state;
-    if (error != ERR_MOVED || state->spanning) {
+    if (error != ERR_MOVED || state->to_multi) {
         call_fail_with(a, call, error);
-    } else if (a->multi == NULL) {
+    } else if (!a->routes.partitioned) {
         call_wait_for_map(a, call);
     } else {
         send_request(a, call);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_client_routes.c: in a partitioned cluster, each request goes to the group that has its keys, and to the span
- * actor if several have them. The test plays the groups and the multi actor. (src/node/client/client_routes.c)
+ * test_client_routes.c: in a partitioned cluster, each request goes to the group that has its keys, and to the multi
+ * actor if several have them. The test plays the groups and the multi actor. (src/node/client/client_steps.c)
  */
 #include "client_harness.h"
 

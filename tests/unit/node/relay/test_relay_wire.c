@@ -81,22 +81,22 @@ static void carry(struct relay_stream *from, struct relay_stream *to, int times)
 static void a_stream_has_a_window_and_ends_at_a_gap(void)
 {
     static const uint8_t large[RELAY_WINDOW_BYTES + 1];
-    struct relay_stream guest = {0}, host = {.hosts = true};
+    struct relay_stream client = {0}, server = {.serves = true};
     struct view record = {0};
-    relay_stream_write(&guest, view_of(large, sizeof(large)));
-    carry(&guest, &host, 2);
-    CU_ASSERT_FALSE(relay_stream_read(&host, &record));
-    carry(&host, &guest, 2);
-    carry(&guest, &host, 2);
-    CU_ASSERT(relay_stream_read(&host, &record) && record.size == sizeof(large));
-    CU_ASSERT_FALSE(relay_stream_read(&host, &record));
+    relay_stream_write(&client, view_of(large, sizeof(large)));
+    carry(&client, &server, 2);
+    CU_ASSERT_FALSE(relay_stream_read(&server, &record));
+    carry(&server, &client, 2);
+    carry(&client, &server, 2);
+    CU_ASSERT(relay_stream_read(&server, &record) && record.size == sizeof(large));
+    CU_ASSERT_FALSE(relay_stream_read(&server, &record));
     for (int times = 0; times < 2; times++) {
-        relay_stream_write(&guest, view_of_text("x"));
-        carry(&guest, &host, times);
+        relay_stream_write(&client, view_of_text("x"));
+        carry(&client, &server, times);
     }
-    CU_ASSERT_FALSE(relay_stream_read(&host, &record));
-    carry(&host, &guest, 1);
-    CU_ASSERT(host.over && guest.over);
+    CU_ASSERT_FALSE(relay_stream_read(&server, &record));
+    carry(&server, &client, 1);
+    CU_ASSERT(server.over && client.over);
 }
 
 SUITE("relay wire", TEST(a_read_keeps_the_time_that_is_left), TEST(the_result_of_a_transaction_is_a_tree),

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* route.c: see route.h. */
-#include "route.h"
-
-#include "node/message.h"
+/* routes.c: see routes.h. */
+#include "routes.h"
 
 #include "command/txn_walk.h"
+#include "node/group_links.h"
 
 uint32_t route_of_range(const struct partition_map *map, struct view key, struct view range_end)
 {
@@ -57,7 +56,8 @@ static void add_op(struct common *c, const struct txn_op *op)
     }
 }
 
-uint32_t route_of_txn(const struct partition_map *map, struct view body)
+/* All keys of a transaction: those of its compares and of both branches, also in nested transactions. */
+static uint32_t route_of_txn(const struct partition_map *map, struct view body)
 {
     struct common c = {.map = map, .group = GROUP_DEFAULT};
     struct txn_body *tree = NULL;
@@ -97,7 +97,6 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
     case COMMAND_LEASE_REVOKE: /* its keys may be anywhere */
         return ROUTE_MULTI;
     case COMMAND_LEASE_GRANT:
-
     case COMMAND_LEASE_KEEPALIVE:
     case COMMAND_LEASE_EXPIRE:
     case COMMAND_CLOCK:
@@ -105,22 +104,22 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
     case COMMAND_MAP:
     case COMMAND_BOUND:
     case COMMAND_LEADER:
-    case COMMAND_PREPARE: /* no client sends these; their coordinator knows the group */
+    case COMMAND_AUTH:
+    case COMMAND_CHECKED:
+    case COMMAND_PREPARE: /* no client sends the following; the multi actor knows their group */
     case COMMAND_DECIDE:
     case COMMAND_FINISH:
     case COMMAND_RESOLVE:
+    case COMMAND_DONE:
     case COMMAND_TRANSFER:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
-    case COMMAND_DONE:
-    case COMMAND_AUTH:
-    case COMMAND_CHECKED:
         break;
     }
     return GROUP_DEFAULT;
 }
 
-uint32_t route_of_query(const struct partition_map *map, const struct query *query)
+static uint32_t route_of_query(const struct partition_map *map, const struct query *query)
 {
     switch (query->kind) {
     case QUERY_RANGE:
@@ -136,4 +135,69 @@ uint32_t route_of_query(const struct partition_map *map, const struct query *que
         break;
     }
     return GROUP_DEFAULT;
+}
+
+/* ---- actors --------------------------------------------------------------------------------------- */
+
+void routes_init(struct routes *r, const struct node_actors *links, struct actor *multi, bool expects_map)
+{
+    *r = (struct routes){.partitioned = expects_map && multi != NULL,
+                         .groups = client_groups_new(0),
+                         .first = group_actors_of(links),
+                         .multi = {.group = ROUTE_MULTI, .raft = multi, .apply = multi, .watch = multi}};
+    r->map = &r->groups->map;
+}
+
+void routes_free(struct routes *r)
+{
+    MSG_FREE(r->groups);
+    r->map = NULL;
+}
+
+bool routes_update(struct routes *r, struct client_groups *groups)
+{
+    if (groups->map.version < r->map->version) {
+        MSG_FREE(groups);
+        return false;
+    }
+    size_t running = 0;
+    for (size_t i = 0; i < groups->count; i++) {
+        if (!partition_map_has_ended(&groups->map, groups->items[i].group)) {
+            groups->items[running++] = groups->items[i];
+        }
+    }
+    groups->count = running;
+    MSG_FREE(r->groups);
+    r->groups = groups;
+    r->map = &groups->map;
+    r->partitioned = r->partitioned || (routes_have_map(r) && r->multi.raft != NULL);
+    return true;
+}
+
+const struct group_actors *routes_find(const struct routes *r, uint32_t group)
+{
+    if (!r->partitioned) {
+        return &r->first;
+    }
+    return group == ROUTE_MULTI ? &r->multi : client_groups_find(r->groups, group);
+}
+
+/* While the map is awaited, requests for group 0 wait too. It comes at once. */
+const struct group_actors *routes_for_command(const struct routes *r, struct view command)
+{
+    if (!r->partitioned || !routes_have_map(r)) {
+        return r->partitioned ? NULL : &r->first;
+    }
+    struct command decoded;
+    enum err error = command_decode(command, &decoded);
+    ASSERT(error == OK); /* this node has encoded it */
+    return routes_find(r, route_of_command(r->map, &decoded));
+}
+
+const struct group_actors *routes_for_query(const struct routes *r, const struct query *query)
+{
+    if (!r->partitioned || !routes_have_map(r)) {
+        return r->partitioned ? NULL : &r->first;
+    }
+    return routes_find(r, route_of_query(r->map, query));
 }

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * multi_read.h: a client's read whose keys are in several groups. multi_range.c and multi_txn.c say how a request is cut into
+ * reads of the groups, and how the answers are joined. This file has what they share:
+ *
+ *  1. It asks the groups for their watermarks (request/gather.h). The least one is the revision of the answer.
+ *  2. ops->begin reads the groups at that revision. This node has applied what is needed, so the apply actors answer at once.
+ *  3. If a compaction passes the revision meanwhile, the read begins again at step 1 (trap P37).
+ *
+ * If a group has no leader and the read is serializable, step 1 is left out, and each group answers from its own state.
+ */
+#ifndef HOLDFAST_MULTI_READ_H
+#define HOLDFAST_MULTI_READ_H
+
+#include "multi_state.h"
+
+#include "node/request/gather.h"
+
+struct multi_read;
+
+struct multi_read_ops {
+    /* Send the first reads, with gather_read. It is called again after step 3. */
+    void (*begin)(struct multi_actor *a, struct multi_read *r);
+    /* The reads that were sent have succeeded. */
+    void (*replied)(struct multi_actor *a, struct multi_read *r);
+    /* A group has answered with ERR_COMPACTED. True: a later revision would help. */
+    bool (*may_repeat)(const struct multi_read *r, const struct result *refusal);
+    /* Frees what the surrounding struct owns. */
+    void (*release)(struct multi_read *r);
+    bool may_be_long; /* the read loses its deadline when a group says that it takes long */
+};
+
+/* The first member of the struct of a range or transaction. */
+struct multi_read {
+    struct gather gather;
+    const struct multi_read_ops *ops;
+    struct read_request *request; /* the client's. Its request_id changes with each part */
+    uint64_t read_id;             /* the id of the first request */
+    struct deadline deadline;
+    int64_t revision; /* of the answer */
+    unsigned tries;
+    bool asks_watermarks;
+    bool unconfirmed; /* step 1 was left out */
+    bool is_long;
+};
+
+/* A zeroed struct of `size` bytes, with room for so many parts in its gather. The request moves. */
+void *multi_read_create(struct multi_actor *a, size_t size, const struct multi_read_ops *ops,
+                        struct read_request *request, size_t part_count);
+/* Begins with step 1. If a part could not be added, it refuses with ERR_MOVED, and the client actor waits for a newer map. */
+void multi_read_start(struct multi_actor *a, struct multi_read *r);
+/* The read ends without an answer at the deadline of its request, because the client has had an error then. */
+void multi_read_arm(struct multi_actor *a, struct multi_read *r);
+/* Answers with a refusal of the state machine, and ends the read. */
+void multi_read_refuse(struct multi_actor *a, struct multi_read *r, enum err error, int64_t compact_revision);
+/* Stops the reads in the groups, and frees the struct. */
+void multi_read_end(struct multi_actor *a, struct multi_read *r);
+void multi_reads_free(struct multi_actor *a);
+
+/* multi_range.c: RAFT_READ, APPLY_READ and APPLY_READ_ON. multi_txn.c: a QUERY_TXN. There is a map; the message moves. */
+void multi_range_take(struct multi_actor *a, struct read_request *request);
+void multi_range_on(struct multi_actor *a, struct read_request *request);
+void multi_txn_take(struct multi_actor *a, struct read_request *request);
+
+#endif
