@@ -220,7 +220,10 @@ struct result_response {
 
 /* One lease in an answer. */
 struct lease_info {
-    int64_t id;
+    union {
+        int64_t id;
+        int64_t group; /* in a list of the groups that may have keys of a lease (kv/group/group_lease.h) */
+    };
     /* grant, keepalive: the current ttl; 0: keepalive of a lease that does not exist. time-to-live: whole seconds left;
      * -1: no such lease. */
     int64_t ttl_s;
@@ -238,7 +241,10 @@ struct result {
     uint64_t map_version;      /* the partition map with which the group's keys have changed last; 0: no partitions */
     int64_t physical_revision; /* compact: answer once kv.db has no rows below this revision; 0: at once */
     uint64_t applied_index;    /* QUERY_REVISION of a replica on this node */
-    int64_t count;             /* query: keys in the range; delete: keys deleted */
+    union {
+        int64_t count;        /* range: keys in the range; delete: keys deleted */
+        int64_t own_revision; /* QUERY_REVISION: of the group's last change; `revision` may be a later watermark */
+    };
     bool more;
     bool partial;          /* range in parts (kv.h): another part follows */
     uint64_t whole_bytes;  /* range in parts: the size of all pairs, as the reader measures them */
@@ -263,6 +269,10 @@ struct result {
 struct result *result_create(void);
 /* Appends a copy of *kv (without the value if keys_only). */
 void result_add(struct result *r, const struct key_value *kv, bool keys_only);
+/* The answer to a command or query between nodes, such as a decision of two_phase.h. It travels as the value of the only pair. */
+void result_set_message(struct result *r, struct view message);
+/* Borrowed from the result, which may be NULL. Empty: it has none. */
+struct view result_message(const struct result *r);
 void result_add_lease(struct result *r, const struct lease_info *lease);
 void result_free(struct result **r);
 

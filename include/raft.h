@@ -106,7 +106,11 @@ struct raft_message {
     uint64_t match_index;
     uint64_t conflict_index, conflict_term;
     uint64_t read_round;
-    uint64_t read_id, read_index;
+    union {
+        uint64_t read_id;
+        uint64_t session_id; /* relay */
+    };
+    uint64_t read_index;
     uint64_t trim_index;       /* every member has applied the log durably up to here */
     uint64_t kv_durable_index; /* append_reply: up to here the sender's kv.db is durable */
     uint64_t sent_us;          /* the leader's clock; only the leader can compare it */
@@ -114,9 +118,15 @@ struct raft_message {
     /* append_reply: for so long after it heard this leader the sender votes for no other node; 0: not stated */
     uint64_t vote_promise_us;
     uint64_t disk_age_us; /* age of the sender's oldest write that is not durable yet; 0: none */
-    bool granted;
-    /* the leader asked this candidate to take over: the vote is not refused because a leader is alive (trap 6) */
-    bool flag_transfer;
+    union {
+        bool granted;
+        bool from_server; /* relay: the sender has the replica */
+    };
+    union {
+        /* the leader asked this candidate to take over: the vote is not refused because a leader is alive (trap 6) */
+        bool flag_transfer;
+        bool server_leaves; /* relay: the server is about to stop */
+    };
     /* forward_refused: ERR_NOT_LEADER, ERR_OVERLOAD, ERR_NOT_AGREED, or ERR_LEADER_CHANGED while the leader hands over */
     enum err refusal;
     bool flag_removed; /* the receiver was a member and has been removed (trap 7) */

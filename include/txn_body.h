@@ -53,7 +53,11 @@ struct query {
     enum sort_order sort_order; /* from the network: may be any number */
     enum sort_target sort_target;
     bool keys_only;
-    bool count_only;
+    union {
+        bool count_only;
+        bool names_groups;     /* lease ttl: after the lease, the answer lists the groups that may have keys of it */
+        bool ignores_prepared; /* revision: do not wait for a two-phase commit; the answer is then no watermark */
+    };
     bool want_keys; /* lease ttl */
     int64_t lease;
     /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key outside of

@@ -74,6 +74,16 @@ void result_add(struct result *r, const struct key_value *kv, bool keys_only)
     r->bytes += kv->key.size + value.size;
 }
 
+void result_set_message(struct result *r, struct view message)
+{
+    result_add(r, &(struct key_value){.value = message}, false);
+}
+
+struct view result_message(const struct result *r)
+{
+    return r != NULL && r->kv_count > 0 ? r->kvs[0].value : view_of(NULL, 0);
+}
+
 void result_add_lease(struct result *r, const struct lease_info *lease)
 {
     ARRAY_RESERVE(r->leases, r->lease_capacity, r->lease_count + 1);

@@ -281,18 +281,12 @@ static void give_up(struct coordinator *c, enum err error)
     inform(c);
 }
 
-/* The bytes that the state machine has added to its result; empty: none. */
-static struct view message_of(const struct result *result)
-{
-    return result != NULL && result->kv_count > 0 ? result->kvs[0].value : view_of(NULL, 0);
-}
-
 static void taken(struct coordinator *c, struct member *m, const struct result *result)
 {
     struct two_phase_checks facts;
     struct two_phase_participant unused[TWO_PHASE_GROUPS_MAX];
     uint64_t number = 0;
-    enum err error = two_phase_prepared_decode(message_of(result), &number, &facts);
+    enum err error = two_phase_prepared_decode(result_message(result), &number, &facts);
     if (error != OK || number == 0) {
         give_up(c, ERR_ABORTED); /* the group asks */
         return;
@@ -314,7 +308,7 @@ static void taken(struct coordinator *c, struct member *m, const struct result *
 /* Copies the decision out of the result. False: it has none. */
 static bool decision_take(struct coordinator *c, const struct result *result)
 {
-    struct view message = message_of(result);
+    struct view message = result_message(result);
     buffer_free(&c->decision_bytes);
     buffer_append(&c->decision_bytes, message.data, message.size);
     return two_phase_decision_decode(view_of(c->decision_bytes.data, c->decision_bytes.size), &c->decision) == OK;

@@ -102,7 +102,7 @@ void group_lease_name_groups(const struct kv *kv, int64_t id, struct result *res
         }
     }
     for (size_t i = 0; i < list.count; i++) {
-        result_add_lease(result, &(struct lease_info){.id = list.groups[i]});
+        result_add_lease(result, &(struct lease_info){.group = list.groups[i]});
     }
 }
 

@@ -20,7 +20,7 @@ static void save(struct kv *kv, struct result *result)
     transfer_state_encode(&kv->transfer, &row);
     system_put(kv, view_of_text(ROW_NAME), view_of(row.data, row.size));
     if (result != NULL) {
-        result_add(result, &(struct key_value){.value = view_of(row.data, row.size)}, false);
+        result_set_message(result, view_of(row.data, row.size));
     }
     buffer_free(&row);
     enum err error = group_transfer_load(kv);

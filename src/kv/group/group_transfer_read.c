@@ -77,7 +77,7 @@ static void answer(const struct transfer_step *s, struct result *result)
 {
     struct buffer encoded = {0};
     transfer_step_encode(s, &encoded);
-    result_add(result, &(struct key_value){.value = view_of(encoded.data, encoded.size)}, false);
+    result_set_message(result, view_of(encoded.data, encoded.size));
     buffer_free(&encoded);
 }
 
@@ -176,7 +176,7 @@ static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *re
         struct view at = view_of(middle.data, size);
         if ((size == most || middle.data[size - 1] == '/') &&
             view_compare(at, view_of(quarter.data, quarter.size)) > 0) {
-            result_add(result, &(struct key_value){.value = at}, false);
+            result_set_message(result, at);
         }
     }
     buffer_free(&quarter);

@@ -129,7 +129,7 @@ static int64_t number_of(const struct kv *kv)
 static void answer(struct result *result, struct buffer *message)
 {
     if (result != NULL) {
-        result_add(result, &(struct key_value){.value = view_of(message->data, message->size)}, false);
+        result_set_message(result, view_of(message->data, message->size));
     }
     buffer_free(message);
 }

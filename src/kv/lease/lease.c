@@ -304,7 +304,7 @@ void lease_time_to_live(const struct kv *kv, const struct query *q, struct resul
     }
     if (lease == NULL) {
         result_add_lease(result, &info);
-        if (checks && q->count_only && q->lease == 0) {
+        if (checks && q->names_groups && q->lease == 0) {
             group_lease_name_groups(kv, 0, result);
         }
         return;
@@ -316,7 +316,7 @@ void lease_time_to_live(const struct kv *kv, const struct query *q, struct resul
     info.ttl_s = seconds_left(lease->deadline_us, now_us);
     info.granted_ttl_s = lease->ttl_s;
     result_add_lease(result, &info);
-    if (q->count_only) {
+    if (q->names_groups) {
         group_lease_name_groups(kv, lease->id, result);
     }
     if (q->want_keys && !checks) {

@@ -198,7 +198,7 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         read->running = true;
         return true;
     case QUERY_REVISION:
-        result->count = kv->revision;
+        result->own_revision = kv->revision;
         result->applied_index = kv->applied_index;
         result->compact_revision = group_transfer_compacted(kv);
         return false;

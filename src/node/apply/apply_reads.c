@@ -212,13 +212,12 @@ static void read_begin(struct apply_reads *r, struct kv *kv, struct read_request
     reads_push(&r->active, pending);
 }
 
-/* A read as of a revision also waits for the outcome of a change that holds this group, if it may come before that.
- * QUERY_REVISION with count_only waits only for the log, so the revision of its answer is not closed. */
+/* A read at a revision also waits while this group is prepared, if the two-phase commit may get that revision or an earlier one. */
 static bool must_wait(const struct apply_reads *r, const struct kv *kv, const struct read_request *request)
 {
     int64_t taken = kv_prepared(kv);
     bool undecided = taken != 0 && request->query != NULL && request->query->at_revision > taken;
-    undecided = undecided && !(request->query->kind == QUERY_REVISION && request->query->count_only);
+    undecided = undecided && !(request->query->kind == QUERY_REVISION && request->query->ignores_prepared);
     return r->held || request->read_index > kv_applied_index(kv) || undecided;
 }
 

@@ -206,7 +206,7 @@ void call_transfer_charge(struct client_call *call, uint64_t waiting)
         return; /* the charge would leave the share of such calls */
     }
     uint64_t more = waiting > c->held_bytes ? waiting - c->held_bytes : 0;
-    uint64_t left = more < call->bytes_held ? more : call->bytes_held;
+    uint64_t left = MIN(more, call->bytes_held);
     call->bytes_held -= left;
     connection_hold(c, left);
 }

@@ -89,7 +89,7 @@ static uint64_t step_until_us(const struct client_call *call)
     if (!call->long_lived && !call->unhurried) {
         return call->deadline.at_us;
     }
-    return call->step_until_us < call->client_until_us ? call->step_until_us : call->client_until_us;
+    return MIN(call->step_until_us, call->client_until_us);
 }
 
 static void send_again(struct client_actor *a, struct client_call *call);
@@ -298,7 +298,7 @@ void call_drop_read(struct client_call *call)
 static uint64_t parts_bytes(const struct client_actor *a, const struct result *first)
 {
     uint64_t pair = first->pair_bytes != 0 ? first->pair_bytes : a->config.request_bytes_max;
-    return 2 * ((pair > CALL_PART_BYTES ? pair : CALL_PART_BYTES) + pair);
+    return 2 * (MAX(pair, CALL_PART_BYTES) + pair);
 }
 
 /* False: the call has failed, or the part has nothing new. */

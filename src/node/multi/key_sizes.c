@@ -58,7 +58,7 @@ struct view key_sizes_middle(struct key_sizes *s)
     struct key_value *samples = s->samples->kvs;
     qsort(samples, s->samples->kv_count, sizeof(*samples), compare_keys);
     for (size_t i = 0; i < s->samples->kv_count; i++) {
-        uint64_t smaller = before < all - before ? before : all - before;
+        uint64_t smaller = MIN(before, all - before);
         if (smaller > best && !view_equal(samples[i].key, samples[i - 1].key)) {
             best = smaller;
             middle = samples[i].key;

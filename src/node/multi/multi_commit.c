@@ -130,7 +130,7 @@ static struct result *join(const struct multi_commit *c)
 {
     if (c->body == NULL) {
         struct result *decision = result_create();
-        result_add(decision, &coordinator_result(c->coordinator, 0)->kvs[0], false);
+        result_set_message(decision, result_message(coordinator_result(c->coordinator, 0)));
         return decision;
     }
     struct result *parts[TWO_PHASE_GROUPS_MAX];

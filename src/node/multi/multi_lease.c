@@ -48,10 +48,10 @@ static struct lease_groups groups_in(const struct result *result, size_t skipped
     struct lease_groups groups = {.count = 0};
     for (size_t i = skipped; i < result->lease_count && groups.count < PARTITIONS_MAX; i++) {
         size_t at = groups.count++;
-        for (; at > 0 && groups.items[at - 1] > result->leases[i].id; at--) {
+        for (; at > 0 && groups.items[at - 1] > result->leases[i].group; at--) {
             groups.items[at] = groups.items[at - 1];
         }
-        groups.items[at] = (uint32_t)result->leases[i].id;
+        groups.items[at] = (uint32_t)result->leases[i].group;
     }
     return groups;
 }
@@ -134,7 +134,7 @@ static void batch_decided(struct multi_actor *a, void *job, enum err error)
         batch_propose(a, b, OK);
         return;
     }
-    error = error == OK ? two_phase_decision_decode(b->job.result->kvs[0].value, &decision) : error;
+    error = error == OK ? two_phase_decision_decode(result_message(b->job.result), &decision) : error;
     for (size_t i = 0; i < b->proposed; i++) {
         struct lease_end *e = b->first;
         b->first = e->next;
@@ -306,6 +306,6 @@ void multi_lease_keys(struct multi_actor *a, struct read_request *request)
     const struct partition_map *map = a->routes.map;
     k->request = request;
     k->map_version = map->transfer.phase == TRANSFER_SWITCHING ? map->transfer.id : map->version;
-    request->query->count_only = true;
+    request->query->names_groups = true;
     multi_job_read(&k->job, GROUP_DEFAULT, request->query, request->deadline_us, keys_read);
 }

@@ -243,11 +243,11 @@ static void note_totals(struct multi_range *r, const struct result *result)
     r->held_bytes += result->bytes + result->kv_count * sizeof(result->kvs[0]);
     r->pairs += result->partial ? result->whole_pairs : result->kv_count;
     r->whole_bytes += result->partial ? result->whole_bytes : 0;
-    r->pair_bytes = result->pair_bytes > r->pair_bytes ? result->pair_bytes : r->pair_bytes;
+    r->pair_bytes = MAX(result->pair_bytes, r->pair_bytes);
     for (size_t i = 0; pair_bytes != NULL && !result->partial && i < result->kv_count; i++) {
         size_t size = pair_bytes(&result->kvs[i]);
         r->whole_bytes += size;
-        r->pair_bytes = size > r->pair_bytes ? size : r->pair_bytes;
+        r->pair_bytes = MAX(size, r->pair_bytes);
     }
 }
 

@@ -49,12 +49,6 @@ static void failed(struct multi_actor *a, struct multi_transfer *t, enum err err
     multi_job_wait(a, &t->job, MULTI_JOB_PAUSE_US, work);
 }
 
-/* The value in the last answer. */
-static struct view message_of(const struct multi_transfer *t)
-{
-    return t->job.result->kv_count > 0 ? t->job.result->kvs[0].value : view_of(NULL, 0);
-}
-
 /* ---- steps ------------------------------------------------------------------------------------------- */
 
 static void take_state(struct multi_actor *a, void *job, enum err error)
@@ -62,7 +56,7 @@ static void take_state(struct multi_actor *a, void *job, enum err error)
     struct multi_transfer *t = job;
     struct transfer_state *state =
         t->job.kept.request.group == a->routes.map->transfer.source ? &t->source : &t->target;
-    error = error == OK ? transfer_state_decode(message_of(t), state) : error;
+    error = error == OK ? transfer_state_decode(result_message(t->job.result), state) : error;
     state->from = state->to = view_of(NULL, 0);
     if (error != OK) {
         failed(a, t, error);
@@ -104,7 +98,7 @@ static void take_step(struct multi_actor *a, void *job, enum err error)
     }
     bool imports = t->phase == TRANSFER_COPYING || t->phase == TRANSFER_SWITCHING;
     t->caught_up = !t->job.result->more;
-    propose_encoded(a, t, imports ? plan->target : t->job.kept.request.group, message_of(t));
+    propose_encoded(a, t, imports ? plan->target : t->job.kept.request.group, result_message(t->job.result));
 }
 
 static void read_step(struct multi_actor *a, struct multi_transfer *t, uint32_t group, enum transfer_kind kind,

@@ -104,7 +104,7 @@ static void compares_add(const struct multi_txn *t, size_t part, uint8_t *compar
         if (one->succeeded) {
             found = any ? TWO_PHASE_HOLDS : TWO_PHASE_ABSENT_HOLDS;
         }
-        compares[i] = (uint8_t)found > compares[i] ? (uint8_t)found : compares[i];
+        compares[i] = (uint8_t)MAX((int)found, compares[i]);
     }
 }
 
@@ -240,7 +240,7 @@ static void answer(struct multi_actor *a, struct multi_txn *t)
     uint64_t charged = 0;
     uint64_t map_version = gather_map_version(gather);
     int64_t revision = gather_least_revision(gather);
-    revision = revision < t->read.revision ? revision : t->read.revision;
+    revision = MIN(revision, t->read.revision);
     for (size_t i = 0; i < gather->count; i++) {
         parts[i] = gather_take(gather, i, &charged);
     }

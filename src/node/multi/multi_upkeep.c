@@ -39,7 +39,7 @@ static void rest(struct multi_actor *a, void *job, enum err error)
 {
     uint64_t tick_us = a->auto_compact.tick_us;
     UNUSED(error);
-    multi_job_wait(a, job, tick_us < UPKEEP_ROUND_US ? tick_us : UPKEEP_ROUND_US, begin_round);
+    multi_job_wait(a, job, MIN(tick_us, UPKEEP_ROUND_US), begin_round);
 }
 
 static void skip(struct multi_actor *a, struct upkeep *u, const struct partition *p, const char *reason,
@@ -49,7 +49,7 @@ static void skip(struct multi_actor *a, struct upkeep *u, const struct partition
     uint64_t *until_us = &u->skip_until_us[p->group % PARTITIONS_MAX];
     log_event(*until_us == 0 ? LOG_WARNING : LOG_INFO, "large partition is not split",
               "partition=%s reason=\"%s\" next=\"%s\"", p->name, reason, next);
-    *until_us = a->now_us + (skip_us > UPKEEP_SKIP_US ? skip_us : UPKEEP_SKIP_US);
+    *until_us = a->now_us + MAX(skip_us, UPKEEP_SKIP_US);
 }
 
 /* The new partition gets the voters and nodes of the old one. False: nothing is proposed. */
@@ -83,7 +83,8 @@ static void take_middle(struct multi_actor *a, void *job, enum err error)
 {
     struct upkeep *u = job;
     const struct partition *old = partition_map_of_group(a->routes.map, u->measured);
-    if (error != OK || u->job.result->kv_count == 0 || old == NULL || !split(a, u, old, u->job.result->kvs[0].value)) {
+    if (error != OK || u->job.result->kv_count == 0 || old == NULL ||
+        !split(a, u, old, result_message(u->job.result))) {
         rest(a, u, OK);
     }
 }
@@ -166,10 +167,10 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
         rest(a, u, OK);
         return;
     }
-    u->compacted = result->compact_revision > u->compacted ? result->compact_revision : u->compacted;
+    u->compacted = MAX(result->compact_revision, u->compacted);
     int64_t old =
         u->present ? auto_compact_step(&a->auto_compact, a->now_us, result->revision, u->compacted, multi_leads(a)) : 0;
-    const struct command compact = {.op = COMMAND_COMPACT, .revision = old > u->compacted ? old : u->compacted};
+    const struct command compact = {.op = COMMAND_COMPACT, .revision = MAX(old, u->compacted)};
     uint32_t groups =
         map->transfer.has_spare ? 0 : map->next_group; /* the target of a split follows when it has keys */
     if (!multi_leads(a)) {

@@ -52,7 +52,7 @@ static void query_want(struct multi_actor *a, struct watermark_query *c, uint64_
     if (c->request.id != 0 && c->serial > since) {
         return; /* the query under way is new enough */
     }
-    c->since = since > c->since ? since : c->since;
+    c->since = MAX(since, c->since);
     c->wanted = true;
     query_send(a, c);
 }
@@ -96,7 +96,7 @@ void part_check_candidate(struct multi_actor *a, struct multi_part *p, int64_t r
     if (c->serial == 0 || revision < c->own_revision) {
         return;
     }
-    p->through = c->revision > p->through ? c->revision : p->through;
+    p->through = MAX(c->revision, p->through);
     p->watermark = c->revision;
     p->watermark_serial = c->serial;
     p->candidate = (struct watermark){0};
@@ -130,14 +130,14 @@ void feed_set_waiting(struct multi_actor *a, struct multi_feed *f, bool waits)
 
 void feed_need(struct multi_actor *a, struct multi_feed *f, int64_t revision)
 {
-    f->needed = revision > f->needed ? revision : f->needed;
+    f->needed = MAX(revision, f->needed);
     f->since = a->serial;
     feed_set_due(a, f);
 }
 
 void feed_want_serial(struct multi_actor *a, struct multi_feed *f, uint64_t serial)
 {
-    f->fresh_serial = serial > f->fresh_serial ? serial : f->fresh_serial;
+    f->fresh_serial = MAX(serial, f->fresh_serial);
     if (serial != 0) {
         feed_set_due(a, f);
     }
@@ -146,14 +146,14 @@ void feed_want_serial(struct multi_actor *a, struct multi_feed *f, uint64_t seri
 void feed_ask_groups(struct multi_actor *a, struct multi_feed *f)
 {
     int64_t held = feed_held(f);
-    int64_t needed = f->needed > held ? f->needed : held;
+    int64_t needed = MAX(f->needed, held);
     bool waits = false;
     for (size_t i = 0; i < f->part_count; i++) {
         struct multi_part *p = f->parts[i];
         bool stale = p->watermark_serial < f->fresh_serial;
         uint64_t since = p->through < needed ? f->since : 0;
         since = stale && f->fresh_serial - 1 > since ? f->fresh_serial - 1 : since;
-        since = p->begun_serial > since ? p->begun_serial : since;
+        since = MAX(p->begun_serial, since);
         bool placed = p->number != 0 && p->settled; /* otherwise it waits for a map, or until its group cancels it */
         bool awaited = placed && (p->through < needed || stale);
         part_set_awaited(a, p, awaited);
@@ -177,9 +177,9 @@ static void take_revision(void *self, struct request *request, struct client_rep
         return;
     }
     const struct watermark watermark = {
-        .revision = reply->result->revision, .own_revision = reply->result->count, .serial = c->serial};
-    a->known = watermark.revision > a->known ? watermark.revision : a->known;
-    a->answered_serial = c->serial > a->answered_serial ? c->serial : a->answered_serial;
+        .revision = reply->result->revision, .own_revision = reply->result->own_revision, .serial = c->serial};
+    a->known = MAX(watermark.revision, a->known);
+    a->answered_serial = MAX(c->serial, a->answered_serial);
     c->wanted = c->wanted && c->serial <= c->since;
     for (struct multi_part *p = LIST_FIRST(&c->parts), *next = NULL; p != NULL; p = next) {
         next = LIST_NEXT(p, of_query);

@@ -13,7 +13,7 @@ uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m)
 void relay_ask_revision(struct relay_actor *a, struct request *request, const struct group_actors *group,
                         bool watermark, uint64_t deadline_us)
 {
-    const struct query query = {.kind = QUERY_REVISION, .count_only = !watermark};
+    const struct query query = {.kind = QUERY_REVISION, .ignores_prepared = !watermark};
     (void)request_open(&a->requester, request);
     request_read(request, group, &(struct read_order){.query = &query, .deadline_us = deadline_us});
 }
@@ -109,7 +109,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case RAFT_RECEIVED: {
         const struct raft_received *part = (const struct raft_received *)m;
-        if (part->message.granted) {
+        if (part->message.from_server) {
             relay_routes_take_part(a, &part->message);
         } else {
             relay_server_take_part(a, part->group, &part->message);

@@ -77,7 +77,7 @@ static void session_leave(struct relay_actor *a, struct relay_route *route)
 void relay_routes_take_part(struct relay_actor *a, const struct raft_message *part)
 {
     struct relay_session *s = a->sessions;
-    while (s != NULL && (s->stream.id != part->read_id || s->stream.member != part->from)) {
+    while (s != NULL && (s->stream.id != part->session_id || s->stream.member != part->from)) {
         s = s->next;
     }
     if (s == NULL) {

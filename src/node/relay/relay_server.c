@@ -175,7 +175,7 @@ static void take_request(struct relay_actor *a, struct relay_client *g, struct m
     } else {
         if (m->kind == WATCH_ACK) { /* it may include responses of the server before */
             struct watch_acked *acked = &((struct watch_ack *)m)->items[0];
-            acked->cost = acked->cost < v->owed ? acked->cost : v->owed;
+            acked->cost = MIN(acked->cost, v->owed);
             v->owed -= acked->cost;
         }
         pass_on(v, m);
@@ -185,7 +185,7 @@ static void take_request(struct relay_actor *a, struct relay_client *g, struct m
 static struct relay_client *relay_client_of(struct relay_actor *a, uint32_t group, const struct raft_message *part)
 {
     struct relay_client *g = a->clients;
-    while (g != NULL && (g->stream.member != part->from || g->stream.id != part->read_id)) {
+    while (g != NULL && (g->stream.member != part->from || g->stream.id != part->session_id)) {
         g = g->next;
     }
     if (g != NULL) {
@@ -194,7 +194,7 @@ static struct relay_client *relay_client_of(struct relay_actor *a, uint32_t grou
     const struct group_actors *replica = client_groups_find(a->replicas, group);
     g = mem_zalloc(sizeof(*g));
     g->stream = (struct relay_stream){
-        .id = part->read_id, .member = part->from, .group = group, .serves = true, .heard_us = a->now_us};
+        .id = part->session_id, .member = part->from, .group = group, .serves = true, .heard_us = a->now_us};
     g->next = a->clients;
     a->clients = g;
     /* A session begins with an empty part. Any other one belongs to a session that this node has forgotten. */

@@ -30,17 +30,17 @@ size_t relay_stream_backlog(const struct relay_stream *s)
 bool relay_stream_next_part(struct relay_stream *s, struct raft_message *out)
 {
     size_t size = s->sent - s->confirmed < RELAY_WINDOW_BYTES ? relay_stream_backlog(s) : 0;
-    size = size < RELAY_PART_BYTES ? size : RELAY_PART_BYTES;
+    size = MIN(size, RELAY_PART_BYTES);
     if (size == 0 && !s->speak) {
         return false;
     }
     *out = (struct raft_message){.type = RAFT_RELAY,
                                  .to = s->member,
-                                 .read_id = s->id,
+                                 .session_id = s->id,
                                  .offset = s->sent,
                                  .total_bytes = s->received,
-                                 .granted = s->serves,
-                                 .flag_transfer = s->leaving,
+                                 .from_server = s->serves,
+                                 .server_leaves = s->leaving,
                                  .done = s->over};
     if (size > 0) {
         out->chunk = bytes_copy(view_of(s->out.data + s->out_at, size));
@@ -64,8 +64,8 @@ void relay_stream_take_part(struct relay_stream *s, const struct raft_message *p
         return; /* it has arrived before */
     }
     s->heard_us = now_us;
-    s->leaving = s->leaving || part->flag_transfer;
-    s->confirmed = part->total_bytes > s->confirmed ? part->total_bytes : s->confirmed;
+    s->leaving = s->leaving || part->server_leaves;
+    s->confirmed = MAX(part->total_bytes, s->confirmed);
     if (part->chunk.size > 0) {
         buffer_append(&s->in, part->chunk.data, part->chunk.size);
         s->received += part->chunk.size;

@@ -108,7 +108,7 @@ int64_t gather_least_revision(const struct gather *g)
     int64_t least = INT64_MAX;
     for (size_t i = 0; i < g->count; i++) {
         int64_t revision = g->parts[i].reply.result->revision;
-        least = revision < least ? revision : least;
+        least = MIN(revision, least);
     }
     return least;
 }
@@ -118,7 +118,7 @@ uint64_t gather_map_version(const struct gather *g)
     uint64_t newest = 0;
     for (size_t i = 0; i < g->count; i++) {
         uint64_t version = g->parts[i].reply.result->map_version;
-        newest = version > newest ? version : newest;
+        newest = MAX(version, newest);
     }
     return newest;
 }

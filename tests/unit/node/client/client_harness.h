@@ -291,7 +291,7 @@ static inline void port_reply(struct port *p, uint64_t id, struct result *result
     struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
     m->request_id = id;
     m->result = result;
-    harness_running = p->apply;
+    harness_running = harness_running != NULL ? harness_running : p->actors.apply; /* the sender */
     ACTOR_SEND(p->client, m);
     harness_running = NULL;
     port_run(p);
