@@ -20,7 +20,7 @@ from ranks import Ranks  # noqa: E402
 from run import Failure, Run, replay, shrink  # noqa: E402
 
 SEED = 20
-OPS = 4000
+LONG = "HOLDFAST_LONG" in os.environ  # make test-long
 
 
 class FixedSeed(unittest.TestCase):
@@ -45,7 +45,7 @@ class FixedSeed(unittest.TestCase):
         return run
 
     def test_holdfast_is_as_etcd(self):
-        self.compared("holdfast", OPS)
+        self.compared("holdfast", 4000 if LONG else 1000)
 
     def test_with_four_partitions(self):
         run = self.compared("partitions", 800)
@@ -123,7 +123,7 @@ class OfTheTest(unittest.TestCase):
     def test_two_etcds_do_not_differ(self):
         run = Run(*self.pair())
         generator = Generator(SEED, FAMILIES)
-        run.go(generator.next, 2000, generator.learn)
+        run.go(generator.next, 2000 if LONG else 400, generator.learn)
         self.assertEqual({name for name in run.known.used if name != "progress"}, set())
 
     def test_a_wrong_revision_is_found(self):

@@ -116,7 +116,7 @@ class Stranger(threading.Thread):
         self.refused = 0
 
     def run(self) -> None:
-        while not self.ended.is_set():
+        while not self.ended.wait(0.01):
             with self.connect(self.node.client_address) as client:
                 while self.attempt(client) and not self.ended.wait(0.1):
                     pass

@@ -6,7 +6,7 @@ neither old rows nor memory for ever. RangeStream; and reads at a revision that 
 """
 import base64
 import contextlib
-import hashlib
+import functools
 import json
 import re
 import socket
@@ -14,6 +14,7 @@ import sqlite3
 import threading
 import unittest
 import urllib.request
+import zlib
 
 import cluster as e2e
 import rpc
@@ -41,12 +42,13 @@ def fill(client, prefix, count, size=VALUE_BYTES):
 
 
 def digest(pairs):
-    state = hashlib.sha256()
+    count = checksum = 0
     for key, value in pairs:
-        state.update(key + b"=" + value + b"\n")
-    return state.hexdigest()
+        count, checksum = count + 1, zlib.crc32(value, zlib.crc32(b"\n" + key + b"=", checksum))
+    return count, checksum
 
 
+@functools.cache
 def expected(prefix, count, size=VALUE_BYTES):
     return digest((b"%s%06d" % (prefix, i), value_of(i, size)) for i in range(count))
 

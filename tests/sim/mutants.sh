@@ -14,8 +14,9 @@
 #   SEEDS   seeds tried on each mutant, from 1
 #   NAME    only these mutants
 # MUTANTS_OF=COMMIT in the environment: of that commit's sources instead of the files as they lie here.
+# OBJECTS=build/release in the environment: a new FOLDER begins with copies of these objects.
 # JOBS=N in the environment: so many mutants at a time.
-# Exit code 1 if a mutant is not caught, does not build, or its patch does not fit any more.
+# Exit code 1 if a mutant is not caught, does not build, or if any patch does not fit any more, also one that is not named.
 set -eu
 
 folder=$1
@@ -30,6 +31,8 @@ scenario_seeds=$((seeds < 40 ? seeds : 40))
 workers=${JOBS:-$(nproc)}
 [ "$workers" -le 8 ] || workers=8
 sim=build/release/tests/sim/sim
+linker=$(if command -v ld.gold >/dev/null; then echo -fuse-ld=gold; fi) # it is faster than ld
+parts="Makefile VERSION src include tests/tests.mk tests/sim tests/lib"
 sources=$root
 if [ -n "${MUTANTS_OF:-}" ]; then
     sources=$folder/sources
@@ -41,7 +44,7 @@ fi
 # Copies only what differs, so that unchanged files keep their times and make builds little.
 refresh() { # tree
     mkdir -p "$1"
-    for part in Makefile VERSION src include tests/sim tests/lib; do
+    for part in $parts; do
         (cd "$1" && find "$part" -type f 2>/dev/null) | while read -r file; do
             [ -e "$sources/$file" ] || rm "$1/$file"
         done
@@ -52,7 +55,7 @@ refresh() { # tree
 }
 
 build() { # tree, log
-    make -s -j"$workers" -C "$1" BUILD=build LTO= LDFLAGS=-s "$sim" >"$2" 2>&1
+    make -s -j"$workers" -C "$1" BUILD=build LTO= CFLAGS=-g0 LDFLAGS="-s $linker" "$sim" >"$2" 2>&1
 }
 
 report() { # name, result, remark
@@ -78,13 +81,14 @@ search() { # tree, log, check, last seed, arguments
     done
 }
 
+fits() { # patch
+    patch -s -p1 -d "$unchanged" --dry-run <"$1" >/dev/null 2>&1
+}
+
 try() { # tree, name
     patch=$here/mutants/$2.patch
     log=$folder/$2.log
-    if ! patch -s -p1 -d "$1" --dry-run <"$patch" >/dev/null 2>&1; then
-        report "$2" "NO FIT" "the code around the guard has changed; tests/sim/refit.py writes the patch again"
-        return
-    fi
+    fits "$patch" || return 0
     patch -s -p1 -d "$1" --backup <"$patch"
     with=$(sed -n 's/^Try: //p' "$patch")
     check=$(sed -n 's/^Caught by: //p' "$patch")
@@ -122,6 +126,12 @@ work() { # tree, names
 }
 
 unchanged=$folder/unchanged
+# The copies keep their times, so make rebuilds only the objects that are out of date. Their lists of headers name build/release.
+if [ ! -d "$unchanged" ] && [ "$sources" = "$root" ] && [ "${OBJECTS:-}" = build/release ] && [ -d "$root/$OBJECTS" ]; then
+    mkdir "$unchanged"
+    # shellcheck disable=SC2086  # $parts has several names
+    tar -C "$root" --format=posix -c $parts "$OBJECTS" | tar -C "$unchanged" -x
+fi
 refresh "$unchanged"
 if ! build "$unchanged" "$unchanged.log"; then
     echo "the unchanged sources do not build, see $unchanged.log"
@@ -137,6 +147,10 @@ fi
 rm -rf "$folder/taken" "$folder/results" "$folder"/worker-*
 mkdir "$folder/taken"
 report mutant result "what the simulator said"
+for patch in "$here"/mutants/*.patch; do
+    fits "$patch" ||
+        report "$(basename "$patch" .patch)" "NO FIT" "the code around the guard has changed; tests/sim/refit.py writes the patch again"
+done
 for worker in $(seq "$workers"); do
     cp -a "$unchanged" "$folder/worker-$worker"
     work "$folder/worker-$worker" "$@" &
@@ -144,4 +158,4 @@ done
 wait
 caught=$(awk '$2 == "caught"' "$folder/results" | wc -l)
 echo "$caught of $# caught"
-[ "$caught" -eq $# ]
+[ "$caught" -eq $# ] && ! grep -q " NO FIT " "$folder/results"

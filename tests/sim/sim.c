@@ -40,6 +40,7 @@ struct options {
     size_t jobs;
     bool verbose, twice, no_fork, keep_going, fixed, users, whole, groups;
     size_t first_scenario, scenarios; /* each of them runs with each seed. 0: faults are drawn */
+    size_t scenario_step;
 };
 
 struct outcome {
@@ -83,7 +84,7 @@ static uint64_t seed_of(uint64_t run)
 
 static size_t scenario_of(uint64_t run)
 {
-    return opt.first_scenario + (size_t)(run % opt.scenarios);
+    return opt.first_scenario + (size_t)(run % opt.scenarios) * opt.scenario_step;
 }
 
 static size_t nodes_of(uint64_t seed)
@@ -572,8 +573,14 @@ static void parse_scenario(const char *name)
     while (number < scenario_count() && strcmp(scenario_name(number), name) != 0) {
         number++;
     }
-    opt.first_scenario = strcmp(name, "all") == 0 ? 0 : number;
-    opt.scenarios = strcmp(name, "all") == 0 ? scenario_count() : 1;
+    opt.first_scenario = number;
+    opt.scenarios = opt.scenario_step = 1;
+    name = strcmp(name, "all") == 0 ? "1/1" : name;
+    if (strlen(name) == 3 && name[1] == '/' && name[0] >= '1' && name[0] <= name[2] && name[2] <= '9') {
+        opt.first_scenario = (size_t)(name[0] - '1');
+        opt.scenario_step = (size_t)(name[2] - '0');
+        opt.scenarios = (scenario_count() - opt.first_scenario - 1) / opt.scenario_step + 1;
+    }
     if (opt.last_seed == 0) {
         opt.first_seed = opt.last_seed = 1;
     }
@@ -585,9 +592,10 @@ static void parse_scenario(const char *name)
 
 static void usage(void)
 {
-    fprintf(stderr, "sim [--seeds N|FROM-TO] [--scenario NAME|all] [--length VIRTUAL_SECONDS] "
+    fprintf(stderr, "sim [--seeds N|FROM-TO] [--scenario NAME|all|K/N] [--length VIRTUAL_SECONDS] "
                     "[--nodes 3|5] [--jobs N]\n"
                     "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--groups] [--users] [-v]\n"
+                    "--scenario K/N: every Nth scenario, from the Kth; N is at most 9\n"
                     "--whole: whole nodes, with users and with groups that are split and merged\n"
                     "--users: whole nodes with users and one group\n"
                     "--groups: several Raft groups, which move between the nodes\n"

@@ -43,6 +43,9 @@ $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 $(SIM): $(SIM_O) $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libapi.a $(OUT)/libnet.a
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(patsubst -lsqlite3,-l:libsqlite3.a -lm,$(PKG_LIBS))
 
+# Tables of variables cost a fifth of the compiler's time. For gdb use MODE=debug.
+$(SIM_O) $(SIM_CORE_O): CFLAGS_ALL += $(if $(filter release,$(MODE)),$(if $(filter -g%,$(CFLAGS)),,-g1))
+
 $(OUT)/tests/sim/sim.o: CPPFLAGS_ALL += -DSIM_COMMIT='"$(SIM_COMMIT)"'
 
 # A failure must name the commit it belongs to, so sim.c is compiled again when the commit has changed.
@@ -59,8 +62,8 @@ LENGTH ?= 60
 JOBS   ?= $(CORES)
 
 # malloc keeps more freed memory at hand, and gets new memory in large pages.
-sim sim-partitions sim-mutants: export GLIBC_TUNABLES := \
-	glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=8388608:glibc.malloc.mmap_threshold=8388608:glibc.malloc.hugetlb=1
+SIM_MALLOC := glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=8388608:glibc.malloc.mmap_threshold=8388608:glibc.malloc.hugetlb=1
+sim sim-partitions sim-mutants: export GLIBC_TUNABLES := $(SIM_MALLOC)
 
 .PHONY: sim
 sim: $(SIM)
@@ -81,6 +84,18 @@ else
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 
+# Items of tests/run. `make test` runs the short ones. Both lists together cover all runs of `make sim`.
+sim_item = "sim/$(strip $(1))=GLIBC_TUNABLES=$(SIM_MALLOC) $(SIM) --length $(LENGTH) $(1)"
+SIM_SHORT_ITEMS = $(call sim_item,--scenario 1/6) $(call sim_item,--seeds 1-2 --twice) $(call sim_item,--seeds 3-16) \
+    $(call sim_item,--seeds 1-3 --users) $(call sim_item,--seed 1 --whole) $(call sim_item,--seeds 1-2 --groups) \
+    $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--fresh 2)
+# The seeds of part $(1), if each part has $(2)
+part_seeds = --seeds $$(($(1) * $(2) - $(2) + 1))-$$(($(1) * $(2)))
+SIM_LONG_ITEMS = $(foreach k,2 3 4 5 6,$(call sim_item,--scenario $(k)/6)) $(call sim_item,--fresh 8) $(foreach part,$(PART),\
+    $(call sim_item,$(call part_seeds,$(part),13)) $(call sim_item,$(call part_seeds,$(part),2) --users) \
+    $(call sim_item,--seed $(part) --twice) $(call sim_item,--seed $(part) --whole) $(call sim_item,--seed $(part) --groups) \
+    $(call sim_item,--seed $(part) --whole --groups))
+
 # Splits, merges and moves under all faults.
 .PHONY: sim-partitions
 sim-partitions: $(SIM)
@@ -90,4 +105,4 @@ sim-partitions: $(SIM)
 MUTANT_SEEDS ?= 1000
 .PHONY: sim-mutants
 sim-mutants:
-	JOBS=$(JOBS) tests/sim/mutants.sh $(BUILD)/mutants $(MUTANT_SEEDS) $(MUTANTS)
+	JOBS=$(JOBS) OBJECTS=$(OUT) tests/sim/mutants.sh $(BUILD)/mutants $(MUTANT_SEEDS) $(MUTANTS)

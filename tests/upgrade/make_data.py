@@ -27,7 +27,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import released  # noqa: E402
 
 RELEASE = {release.version: release for release in (released.V0_1, released.V0_2)}[sys.argv[1]]
-os.environ["HOLDFAST_BIN"] = str(released.programs(RELEASE))  # before cluster.py looks at it
+os.environ["HOLDFAST_BIN"] = str(released.programs(RELEASE, names=("holdfastd", "holdfastctl")))  # before cluster.py reads it
 
 import stored  # noqa: E402
 from contents import PARTITIONS, add_users, write  # noqa: E402

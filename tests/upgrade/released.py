@@ -4,10 +4,11 @@ released.py: the programs of a released holdfast, built from the repository's hi
 
 Without the commit (a shallow clone, an unpacked archive) there is nothing to build from: programs() then raises
 unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0) and
-HOLDFAST_OLD_BIN_0_2 name directories that have the programs already.
+HOLDFAST_OLD_BIN_0_2 name directories that have the programs already. As a program, this file builds both releases.
 """
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import os
 import pathlib
@@ -15,10 +16,10 @@ import shutil
 import subprocess
 import tempfile
 import unittest
+from collections.abc import Sequence
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROGRAMS = ("holdfastd", "holdfastctl")
 
 
 class Release(NamedTuple):
@@ -39,24 +40,24 @@ def _commit_is_here(commit: str) -> bool:
     return subprocess.run(asked, stderr=subprocess.DEVNULL, check=False).returncode == 0
 
 
-def _build(commit: str, place: pathlib.Path, optimized: bool) -> None:
+def _build(commit: str, place: pathlib.Path, optimized: bool, names: Sequence[str]) -> None:
     with tempfile.TemporaryDirectory(prefix="holdfast-released-") as source:
         archive = subprocess.run(["git", "-C", str(ROOT), "archive", commit], stdout=subprocess.PIPE, check=True)
         subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
         # The caller may be make itself: its variables are for this tree, not for that one.
         environment = {k: v for k, v in os.environ.items() if not k.startswith(("MAKE", "MFLAGS", "HOLDFAST"))}
         # Newer compilers and libraries warn about old code, and those versions make warnings errors.
-        options = ["CFLAGS=-w"] + ([] if optimized else ["LTO=", "MODE_release=-O0"])
-        subprocess.run(["make", "-s", "-j2", "BUILD=build", "MODE=release", *options, *(f"build/release/{p}" for p in PROGRAMS)],
+        options = ["CFLAGS=-w -pipe", "WARNINGS="] + ([] if optimized else ["LTO=", "MODE_release=-O0"])
+        subprocess.run(["make", "-s", "-j2", "BUILD=build", "MODE=release", *options, *(f"build/release/{p}" for p in names)],
                        cwd=source, env=environment, check=True)
-        for program in PROGRAMS:
+        for program in names:
             built = place / f"{program}.new"
             shutil.copy2(pathlib.Path(source) / "build" / "release" / program, built)
             built.rename(place / program)
 
 
-def programs(release: Release = V0_1, optimized: bool = False) -> pathlib.Path:
-    """The directory with holdfastd and holdfastctl of the release. An optimized build takes much longer."""
+def programs(release: Release = V0_1, optimized: bool = False, names: Sequence[str] = ("holdfastd",)) -> pathlib.Path:
+    """The directory with these programs of the release. An optimized build takes much longer."""
     given = os.environ.get(release.variable)
     if given is not None:
         return pathlib.Path(given).resolve()
@@ -64,9 +65,15 @@ def programs(release: Release = V0_1, optimized: bool = False) -> pathlib.Path:
     place.mkdir(parents=True, exist_ok=True)
     with open(place / "lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # tests may run side by side
-        if not all((place / program).exists() for program in PROGRAMS):
+        if not all((place / program).exists() for program in names):
             if not _commit_is_here(release.commit):
                 raise unittest.SkipTest(f"commit {release.commit} (holdfast {release.version}) is not in this clone: fetch the "
                                         f"whole history (git fetch --unshallow), or set {release.variable}")
-            _build(release.commit, place, optimized)
+            _build(release.commit, place, optimized, names)
     return place
+
+
+if __name__ == "__main__":
+    for one in (V0_1, V0_2):
+        with contextlib.suppress(unittest.SkipTest):  # the tests report it
+            programs(one)

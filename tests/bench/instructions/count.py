@@ -18,6 +18,7 @@ import platform
 import re
 import subprocess
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 
 BASELINE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "baseline.json")
 TOLERANCE = 0.05
@@ -73,7 +74,9 @@ def main() -> None:
     folder, build = os.path.dirname(program), build_name(program)
     with open(BASELINE, encoding="ascii") as file:
         baselines = json.load(file)
-    counts = count(program, f"{folder}/callgrind", False) | count(program, f"{folder}/callgrind-partitions", True)
+    with ThreadPoolExecutor() as pool:
+        with_partitions = pool.submit(count, program, f"{folder}/callgrind-partitions", True)
+        counts = count(program, f"{folder}/callgrind", False) | with_partitions.result()
     baseline = baselines.get(build, {})
     changes = {name: now / baseline[name] - 1 if name in baseline else float("inf") for name, now in counts.items()}
     print(f"{build:32}{'now':>10}{'baseline':>10}{'change':>9}")

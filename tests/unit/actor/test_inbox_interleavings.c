@@ -7,6 +7,7 @@
 #include "actor/inbox.h"
 
 #include "actor/inbox.c"
+#include "long_run.h"
 
 #define MESSAGES_MAX 8
 
@@ -88,12 +89,13 @@ static bool order_is_right(void)
     return !world.wrong_order;
 }
 
+/* A short run allows one preemption less. */
 static void search_with(size_t producers, size_t messages_each, size_t preemptions_max)
 {
     world.producers = producers;
     world.messages_each = messages_each;
     search(&(struct story){.tasks = producers + 1, .begin = begin, .run = run, .is_right = order_is_right},
-           preemptions_max);
+           is_long_run() ? preemptions_max : preemptions_max - 1);
 }
 
 static void one_producer_five_preemptions(void)

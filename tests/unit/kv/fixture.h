@@ -55,7 +55,9 @@ static inline void fixture_start(struct fixture *f)
                    .cache_bytes_max = FIXTURE_CACHE_BYTES,
                    .key_cache_bytes_max = FIXTURE_CACHE_BYTES},
     };
-    (void)snprintf(f->directory, sizeof(f->directory), "/tmp/holdfast-kv-XXXXXX");
+    const char *base = getenv("TMPDIR");
+    base = base != NULL && strlen(base) < sizeof(f->directory) / 2 ? base : "/tmp";
+    (void)snprintf(f->directory, sizeof(f->directory), "%.32s/holdfast-kv-XXXXXX", base);
     if (mkdtemp(f->directory) == NULL) {
         abort();
     }

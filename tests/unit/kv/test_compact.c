@@ -8,6 +8,7 @@
 #include "fixture.h"
 
 #include "kv/state.h"
+#include "long_run.h"
 
 static struct command compact_command(int64_t revision)
 {
@@ -410,7 +411,7 @@ static void random_histories(void)
         {.window_max = 40, .look_rows = 9, .rows_max = 5},
         {.window_max = 100000, .look_rows = 1000, .rows_max = 1000},
     };
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = 1; seed <= short_or_long(ARRAY_COUNT(bounds), 12); seed++) {
         run_random(seed, &bounds[seed % ARRAY_COUNT(bounds)]);
     }
 }

@@ -8,10 +8,11 @@
 #include "fixture.h"
 
 #include "kv/lease/lease.h"
+#include "long_run.h"
 
 #include <stdio.h>
 
-enum { KEYS = 40, SEEDS = 60, STEPS = 400, LEASES = 3, OWED_MAX = STEPS };
+enum { KEYS = 40, STEPS = 400, LEASES = 3, OWED_MAX = STEPS };
 
 struct twins {
     struct fixture large, plain;
@@ -254,10 +255,11 @@ static uint64_t run_seed(uint64_t seed)
 static void nobody_can_tell(void)
 {
     uint64_t deferred = 0;
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    const uint64_t seeds = short_or_long(12, 60);
+    for (uint64_t seed = 0; seed < seeds; seed++) {
         deferred += run_seed(seed);
     }
-    CU_ASSERT_TRUE(deferred > SEEDS);
+    CU_ASSERT_TRUE(deferred > seeds);
 }
 
 /* The entries after it do not wait, and readers of its range see the whole deletion at once. */

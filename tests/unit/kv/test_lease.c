@@ -5,6 +5,7 @@
  */
 #include "fixture.h"
 #include "kv/lease/lease.h"
+#include "long_run.h"
 
 #include <sqlite3.h>
 
@@ -513,6 +514,9 @@ static void rows_that_make_no_sense_are_corruption(void)
  * stays whole until an entry has enough revisions. */
 static void a_very_large_lease_needs_a_wide_command(void)
 {
+    if (!is_long_run()) {
+        return; /* it needs a million keys */
+    }
     struct fixture f;
     char key[16];
     uint8_t bytes[COMMAND_HEADER_BYTES + 8];

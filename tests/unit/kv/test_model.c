@@ -11,11 +11,11 @@
  */
 #include "fixture.h"
 #include "kv/state.h"
+#include "long_run.h"
 
 #include <stdlib.h>
 
 enum {
-    SEEDS = 300,
     STEPS = 250,
     CHANGES_MAX = 8192,
     ENTRIES_MAX = STEPS + 1,
@@ -532,7 +532,7 @@ static void agrees_with_the_model(void)
     struct model *m = mem_alloc(sizeof(*m));
     const char *only = getenv("MODEL_SEED");
     uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
-    uint64_t last = only != NULL ? first : SEEDS;
+    uint64_t last = only != NULL ? first : short_or_long(40, 300);
     for (uint64_t seed = first; seed <= last; seed++) {
         run_seed(m, seed);
         if (CU_get_number_of_failures() != 0) {

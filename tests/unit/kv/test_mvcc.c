@@ -5,6 +5,7 @@
  */
 #include "fixture.h"
 #include "kv/state.h"
+#include "long_run.h"
 
 #include <sqlite3.h>
 
@@ -338,6 +339,9 @@ static void delete_ranges_as_etcd_encodes_them(void)
 /* More keys than a revision has sub numbers: every node refuses it before the first key is deleted. */
 static void delete_of_too_many_keys_is_refused(void)
 {
+    if (!is_long_run()) {
+        return; /* it needs a million keys */
+    }
     struct fixture f;
     char key[16];
     fixture_start(&f);

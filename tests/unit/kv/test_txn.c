@@ -7,6 +7,7 @@
 #include "fixture.h"
 
 #include "kv/lease/lease.h"
+#include "long_run.h"
 
 static struct view v(const char *text)
 {
@@ -350,6 +351,9 @@ static void leases_follow_their_keys(void)
 /* The transaction is refused before the first change if one revision has too few sub numbers. */
 static void more_changes_than_a_revision_has_room_for(void)
 {
+    if (!is_long_run()) {
+        return; /* it needs a million keys */
+    }
     struct fixture f;
     fixture_start(&f);
     uint64_t half = CHANGE_SUB_MAX / 2 + 1;

@@ -19,11 +19,12 @@
 #include "row_store.h"
 
 #include "partition/coordinator.h"
+#include "long_run.h"
 
 #include <stdlib.h>
 
 enum { GROUPS = 4, CHANGES = 12, MESSAGES_MAX = 4096, EFFECTS_MAX = 1024, COORDINATORS_MAX = 4096 };
-enum { SCHEDULES = 5000, RECORDS_MAX = 6, ENDED_MAX = 3 };
+enum { RECORDS_MAX = 6, ENDED_MAX = 3 };
 
 /* The request of a change: which one it is. The effects of single writes have the change 0. */
 struct effect {
@@ -580,8 +581,9 @@ static void check(const struct world *w)
 static void a_change_happens_in_all_groups_or_in_none(void)
 {
     struct world *w = mem_alloc(sizeof(*w));
+    const uint64_t schedules = short_or_long(500, 5000);
     size_t answers[3] = {0}; /* OK, given up or refused, unknown */
-    for (uint64_t seed = 1; seed <= SCHEDULES && CU_get_number_of_failures() == 0; seed++) {
+    for (uint64_t seed = 1; seed <= schedules && CU_get_number_of_failures() == 0; seed++) {
         memset(w, 0, sizeof(*w));
         w->random = seed;
         for (size_t i = 0; i < GROUPS; i++) {
@@ -605,9 +607,9 @@ static void a_change_happens_in_all_groups_or_in_none(void)
         }
     }
     /* The schedules are of all kinds. */
-    CU_ASSERT_TRUE(answers[0] > SCHEDULES);
-    CU_ASSERT_TRUE(answers[1] > SCHEDULES);
-    CU_ASSERT_TRUE(answers[2] > SCHEDULES / 10);
+    CU_ASSERT_TRUE(answers[0] > schedules);
+    CU_ASSERT_TRUE(answers[1] > schedules);
+    CU_ASSERT_TRUE(answers[2] > schedules / 10);
     mem_free(w);
 }
 

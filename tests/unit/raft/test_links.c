@@ -14,6 +14,7 @@
 #include "cluster.h"
 #include "raft/raft_internal.h"
 #include "suite.h"
+#include "long_run.h"
 
 #define TROUBLE_US   (8 * CLUSTER_ELECTION_US)
 #define HEAL_US_MAX  (12 * CLUSTER_ELECTION_US)
@@ -104,7 +105,7 @@ static void try_directions(const size_t *cuts, size_t count, uint64_t seed)
     cluster_destroy(&c);
 }
 
-/* Trap 5 on five nodes: one, two and three directions. */
+/* Trap 5 on five nodes: one, two and three directions. A short run takes every 16th set of three. */
 static void few_cuts_among_five_nodes_heal(void)
 {
     uint64_t seed = 1;
@@ -112,17 +113,19 @@ static void few_cuts_among_five_nodes_heal(void)
         try_directions((const size_t[]){a}, 1, seed++);
         for (size_t b = a + 1; b < DIRECTIONS_5; b++) {
             try_directions((const size_t[]){a, b}, 2, seed++);
-            for (size_t d = b + 1; d < DIRECTIONS_5; d++) {
-                try_directions((const size_t[]){a, b, d}, 3, seed++);
+            for (size_t d = b + 1; d < DIRECTIONS_5; d++, seed++) {
+                if (seed % short_or_long(16, 1) == 0) {
+                    try_directions((const size_t[]){a, b, d}, 3, seed);
+                }
             }
         }
     }
 }
 
-/* All 256 patterns of the links of one node: once that of the leader, once another. */
+/* All 256 patterns of the links of one node: once that of the leader, once another. A short run takes every 7th. */
 static void every_pattern_of_one_nodes_links_heals(void)
 {
-    for (size_t pattern = 0; pattern < 512; pattern++) {
+    for (size_t pattern = 0; pattern < 512; pattern += short_or_long(7, 1)) {
         struct cluster *c = running(5, pattern + 1);
         uint64_t leader = cluster_leader(c);
         uint64_t node = (pattern >> 8 & 1) != 0 ? leader : leader % 5 + 1;

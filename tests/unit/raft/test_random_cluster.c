@@ -20,10 +20,11 @@
 #include "cluster.h"
 #include "raft/raft_internal.h"
 #include "suite.h"
+#include "long_run.h"
 
 #include <stdlib.h>
 
-#define SEEDS_DEFAULT      300
+#define SEEDS_DEFAULT      short_or_long(25, 300)
 #define STORM_STEPS        300
 #define STORM_STEP_US      150000
 #define HEAL_US            (60 * CLUSTER_ELECTION_US)
@@ -391,8 +392,8 @@ static void safety_and_recovery_from_many_seeds(void)
     (void)fprintf(stderr, "\n%zu leaderships, %zu changes of members, %zu snapshots installed\n", leaderships,
                   changes_begun, snapshots_installed);
     if (count >= SEEDS_DEFAULT) {
-        CU_ASSERT_TRUE(snapshots_installed >= count / 2);
-        CU_ASSERT_TRUE(changes_begun >= count);
+        CU_ASSERT_TRUE(snapshots_installed >= count / short_or_long(5, 2));
+        CU_ASSERT_TRUE(changes_begun >= count / short_or_long(2, 1));
     }
 }
 

@@ -9,6 +9,7 @@
 #include "store_test.h"
 
 #include "store/raft_mark.h"
+#include "long_run.h"
 
 #define STEP_COUNT 6
 
@@ -160,10 +161,10 @@ static size_t commits_from(const struct bytes *wal, size_t from)
     return count;
 }
 
-/* Every byte in the headers of the WAL and of all frames, and every 16th in the pages. */
+/* Every byte in the headers of the WAL and of all frames, and every 16th in the pages. A short run takes one in eleven of these. */
 static bool worth_flipping(size_t at)
 {
-    return at < 32 || (at - 32) % FRAME < 24 || at % 16 == 5;
+    return (at < 32 || (at - 32) % FRAME < 24 || at % 16 == 5) && at % short_or_long(11, 1) == 0;
 }
 
 /* Trap 22: flips each byte of the WAL in turn. With the mark as kill -9 leaves it, every flip is either harmless or
@@ -195,7 +196,7 @@ static void each_flip_is_harmless_or_said(void)
         silent += outcome == OUTCOME_LESS;
     }
     CU_ASSERT_EQUAL(silent, 0);
-    CU_ASSERT_TRUE(said > 1000);
+    CU_ASSERT_TRUE(said > short_or_long(90, 1000));
     test_files_free(&files);
     test_folder_remove(folder);
 }
@@ -228,7 +229,7 @@ static void scan_finds_lost_commits(void)
         silent += outcome == OUTCOME_LESS;
     }
     CU_ASSERT_EQUAL(silent, 0);
-    CU_ASSERT_TRUE(said > 500);
+    CU_ASSERT_TRUE(said > short_or_long(45, 500));
     test_files_free(&files);
     test_folder_remove(folder);
 }
@@ -405,7 +406,7 @@ static void flips_after_a_checkpoint(void)
         size_t silent = 0;
         size_t said = 0;
         size_t whole = 0;
-        for (size_t at = 0; at < files.wal.size; at += at < 32 ? 1 : 1999) {
+        for (size_t at = 0; at < files.wal.size; at += at < 32 ? 1 : short_or_long(19997, 1999)) {
             char problem[TEST_PROBLEM_MAX];
             struct log_db *db = NULL;
             struct log_recovered found = {0};

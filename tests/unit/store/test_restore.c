@@ -12,6 +12,7 @@
 #include "store_test.h"
 
 #include "base/sha256.h"
+#include "long_run.h"
 
 #define LEASE     77
 #define LEASE_TTL 30
@@ -468,7 +469,7 @@ static void killed_at_any_write(void)
         int status = 0;
         char problem[TEST_PROBLEM_MAX] = "";
         source_make(&s);
-        nth++;
+        nth += short_or_long(5, 1);
         pid_t child = fork();
         if (child == 0) {
             fault_vfs_install();
@@ -491,7 +492,7 @@ static void killed_at_any_write(void)
         source_remove(&s);
     }
     CU_ASSERT(nth > 30);
-    CU_ASSERT(refused > 20);
+    CU_ASSERT(refused > short_or_long(4, 20));
 }
 
 /* A write fails and the process goes on: it reports the error and leaves an empty directory. */
@@ -499,7 +500,7 @@ static void a_failing_disk_leaves_nothing(void)
 {
     bool struck = true;
     fault_vfs_install();
-    for (uint64_t nth = 1; struck; nth++) {
+    for (uint64_t nth = 1; struck; nth += short_or_long(5, 1)) {
         struct source s;
         struct restored done;
         char problem[TEST_PROBLEM_MAX] = "";

@@ -7,6 +7,7 @@
 #include "multi_harness.h"
 
 #include "feature.h"
+#include "long_run.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -408,7 +409,7 @@ static void test_free(struct test *t)
 static void changes_are_those_of_one_store(void)
 {
     size_t errors[3] = {0};
-    for (uint64_t seed = 1; seed <= 10 && CU_get_number_of_failures() == 0; seed++) {
+    for (uint64_t seed = 1; seed <= short_or_long(3, 10) && CU_get_number_of_failures() == 0; seed++) {
         struct test *t = mem_zalloc(sizeof(*t));
         harness_open(&t->harness, seed);
         agree(&t->harness);
@@ -429,8 +430,8 @@ static void changes_are_those_of_one_store(void)
         }
         test_free(t);
     }
-    CU_ASSERT_TRUE(errors[0] > 500);
-    CU_ASSERT_TRUE(errors[1] > 20);
+    CU_ASSERT_TRUE(errors[0] > short_or_long(150, 500));
+    CU_ASSERT_TRUE(errors[1] > short_or_long(6, 20));
     CU_ASSERT_EQUAL(errors[2], 0);
 }
 
@@ -489,7 +490,7 @@ static void a_dead_coordinator_leaves_no_half_change(void)
 {
     size_t happened = 0;
     enum { ROUNDS = 60 };
-    for (uint64_t round = 0; round < ROUNDS; round++) {
+    for (uint64_t round = 0; round < ROUNDS; round += short_or_long(3, 1)) {
         struct test *t = mem_zalloc(sizeof(*t));
         harness_open(&t->harness, round + 1);
         agree(&t->harness);
@@ -516,8 +517,8 @@ static void a_dead_coordinator_leaves_no_half_change(void)
         happened += found > 0 ? 1 : 0;
         test_free(t);
     }
-    CU_ASSERT_TRUE(happened > 5);
-    CU_ASSERT_TRUE(happened < ROUNDS - 5);
+    CU_ASSERT_TRUE(happened > short_or_long(1, 5));
+    CU_ASSERT_TRUE(happened < short_or_long(ROUNDS / 3 - 1, ROUNDS - 5));
 }
 
 SUITE("node span: changes over several groups", TEST(changes_are_those_of_one_store),

@@ -4,6 +4,7 @@
  * clients write and compact. (src/node/multi/multi_hash.c, src/node/request/gather.c)
  */
 #include "multi_harness.h"
+#include "long_run.h"
 
 static void write_one(struct multi_harness *h)
 {
@@ -82,7 +83,7 @@ static void expect_nothing_left(struct multi_harness *h)
 static void hashes_are_those_of_one_store(void)
 {
     size_t compared = 0;
-    for (uint64_t seed = 1; seed <= 10; seed++) {
+    for (uint64_t seed = 1; seed <= short_or_long(3, 10); seed++) {
         struct multi_harness *h = mem_zalloc(sizeof(*h));
         harness_open(h, seed);
         for (int i = 0; i < 30; i++) {
@@ -108,7 +109,7 @@ static void hashes_are_those_of_one_store(void)
         harness_close(h);
         mem_free(h);
     }
-    CU_ASSERT_TRUE(compared > 200);
+    CU_ASSERT_TRUE(compared > short_or_long(50, 200));
 }
 
 static void impossible_hashes_are_refused(void)

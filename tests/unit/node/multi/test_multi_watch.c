@@ -9,6 +9,7 @@
 #include "node/multi/multi_watch.h"
 
 #include "watch.h"
+#include "long_run.h"
 
 #define WATCHERS 60
 #define STREAMS  6
@@ -405,10 +406,10 @@ static void each_event_once_and_in_order(void)
 {
     size_t joined = 0;
     size_t compacted = 0;
-    for (uint64_t seed = 1; seed <= 10; seed++) {
+    for (uint64_t seed = 1; seed <= short_or_long(3, 10); seed++) {
         random_run(seed, false, &joined, &compacted);
     }
-    CU_ASSERT_TRUE(joined > 100);
+    CU_ASSERT_TRUE(joined > short_or_long(20, 100));
     CU_ASSERT_EQUAL(compacted, 0);
 }
 
@@ -416,10 +417,10 @@ static void each_event_once_or_compacted(void)
 {
     size_t joined = 0;
     size_t compacted = 0;
-    for (uint64_t seed = 101; seed <= 110; seed++) {
+    for (uint64_t seed = 101; seed <= short_or_long(103, 110); seed++) {
         random_run(seed, true, &joined, &compacted);
     }
-    CU_ASSERT_TRUE(compacted > 10);
+    CU_ASSERT_TRUE(compacted > short_or_long(2, 10));
 }
 
 /* ---- one by one ---------------------------------------------------------------------------------------------- */

@@ -13,6 +13,7 @@
 
 #include "../../store/store_test.h"
 #include "fault_vfs.h"
+#include "long_run.h"
 
 #include <sqlite3.h>
 
@@ -594,10 +595,10 @@ static void each_event_once_and_in_order(void)
 {
     uint64_t history_rows = 0;
     size_t compacted = 0;
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = 1; seed <= short_or_long(4, 20); seed++) {
         history_rows += random_run(seed, false, false, &compacted);
     }
-    CU_ASSERT(history_rows > 10000); /* the seam was crossed, and often */
+    CU_ASSERT(history_rows > short_or_long(1000, 10000)); /* the seam was crossed, and often */
     CU_ASSERT_EQUAL(compacted, 0);
 }
 
@@ -606,11 +607,11 @@ static void each_event_once_or_compacted(void)
 {
     uint64_t history_rows = 0;
     size_t compacted = 0;
-    for (uint64_t seed = 101; seed <= 120; seed++) {
+    for (uint64_t seed = 101; seed <= short_or_long(104, 120); seed++) {
         history_rows += random_run(seed, true, false, &compacted);
     }
-    CU_ASSERT(history_rows > 10000);
-    CU_ASSERT(compacted > 20);
+    CU_ASSERT(history_rows > short_or_long(1000, 10000));
+    CU_ASSERT(compacted > short_or_long(2, 20));
 }
 
 /* The same in a cluster with partitions, where this group has only some of the revisions. */
@@ -618,11 +619,11 @@ static void each_event_once_with_gaps_between_revisions(void)
 {
     uint64_t history_rows = 0;
     size_t compacted = 0;
-    for (uint64_t seed = 201; seed <= 220; seed++) {
+    for (uint64_t seed = 201; seed <= short_or_long(204, 220); seed++) {
         history_rows += random_run(seed, seed % 2 == 0, true, &compacted);
     }
-    CU_ASSERT(history_rows > 10000);
-    CU_ASSERT(compacted > 10);
+    CU_ASSERT(history_rows > short_or_long(1000, 10000));
+    CU_ASSERT(compacted > short_or_long(1, 10));
 }
 
 /* ---- one by one ------------------------------------------------------------------------------------- */

@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+# The tests: `make test`, `make test-long`, and their parts. docs/testing.md describes them.
+
+# ---- tests: one program per folder of tests/unit, "all", and one for each file that is asked for by name ----
+$(OUT)/tests/%.o: tests/%.c | $(PROTO_H)
+	@mkdir -p $(@D)
+	$(call say,CC,$<)
+	$(Q)$(CC) $(CPPFLAGS_ALL) -Itests/lib -Isrc $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
+
+# Optimizing the unit tests takes longer than it saves.
+$(OUT)/tests/unit/%.o: CFLAGS_ALL += $(if $(filter asan,$(MODE)),-O0)
+
+TEST_LIB_O := $(patsubst tests/%.c,$(OUT)/tests/%.o,$(wildcard tests/lib/*.c))
+
+# Tests of holdfastctl link its files except main.c, which are in no library.
+CLI_TEST_O := $(filter-out %/main.o,$(call folder_objects,cli))
+# gold links the programs with sanitizers three times as fast as ld.
+TEST_LINKER := $(if $(filter asan tsan,$(MODE)),$(if $(shell command -v ld.gold),-fuse-ld=gold))
+link_test = $(Q)$(CC) $(LDFLAGS_ALL) $(TEST_LINKER) -o $@ $(filter %.o,$^) $(LIBRARY_FILES) $(PKG_LIBS) -lcunit
+
+$(OUT)/tests/unit/cli/%: $(OUT)/tests/unit/cli/%.o $(TEST_LIB_O) $(CLI_TEST_O) $(LIBRARY_FILES)
+	$(call say,LD,$@)
+	$(link_test)
+
+# Tests of the raft actor's parts share raft_harness.c. It replaces src/actor, so it cannot be in tests/lib.
+$(patsubst %.c,$(OUT)/%,$(filter-out %/test_raft_actor.c,\
+		$(wildcard $(addprefix tests/unit/node/,consensus/test_raft_*.c cluster/test_duty_*.c)))): \
+		$(OUT)/tests/unit/node/consensus/raft_harness.o
+
+$(OUT)/tests/%: $(OUT)/tests/%.o $(TEST_LIB_O) $(LIBRARY_FILES)
+	$(call say,LD,$@)
+	$(link_test)
+
+-include tests/sim/sim.mk
+
+# The test files of a folder and the folders below it, as tests/unit/raft/test_election
+tests_in = $(patsubst %.c,%,$(sort $(wildcard $(addprefix $(1)/,test_*.c */test_*.c */*/test_*.c))))
+TEST_FOLDERS := $(filter-out %/actor %/node %/sim,$(patsubst %/,%,$(wildcard tests/unit/*/))) tests/paper tests/stress
+# A program for each file, since they link other parts: tests of the inbox bring their own src/actor/inbox.c, tests of the
+# node's actors a runner in place of src/actor, and tests of the simulator its parts (sim.mk).
+SINGLE_TESTS := $(foreach folder,actor node sim,$(call tests_in,tests/unit/$(folder)))
+
+define test_folder_rule
+$(OUT)/$(1)/all: $(addprefix $(OUT)/,$(addsuffix .o,$(call tests_in,$(1)))) $(TEST_LIB_O) \
+		$(if $(filter %/cli,$(1)),$(CLI_TEST_O)) $(LIBRARY_FILES) $(call folders_of,$(1))
+	$$(call say,LD,$$@)
+	$$(link_test)
+endef
+$(foreach folder,$(TEST_FOLDERS),$(eval $(call test_folder_rule,$(folder))))
+
+# ---- items of tests/run ----
+# Unit tests keep their files in memory if it has 2 GiB of room. Their crashes and disk faults are simulated.
+# AddressSanitizer reuses freed memory after 32 MiB, which is much faster than after its default of 256.
+UNIT_ENV := $(shell df -Pk /dev/shm 2>/dev/null | awk '$$4 + 0 > 2097152 { print "TMPDIR=/dev/shm" }') \
+    ASAN_OPTIONS=quarantine_size_mb=32:malloc_context_size=12:$(ASAN_OPTIONS)
+folder_of     = $(strip $(foreach folder,$(TEST_FOLDERS),$(if $(filter $(folder)/%,$(1)),$(folder))))
+unit_command  = $(if $(call folder_of,$(1)),$(call folder_of,$(1))/all $(notdir $(1)),$(1))
+# $(1): build mode, $(2): test files, $(3): variables for the environment
+unit_items    = $(foreach t,$(2),"$(1)/$(t:tests/%=%)=$(UNIT_ENV) $(3) $(BUILD)/$(1)/$(call unit_command,$(t))")
+script_items  = $(foreach t,$(1),"$(t:tests/%.py=%)=$(2) /usr/bin/python3 $(t)")
+# The files $(2), with those that match the patterns $(1) at the front. No long test should run alone at the end.
+first = $(foreach pattern,$(1),$(filter $(pattern),$(2))) $(filter-out $(1),$(2))
+
+UNIT_FOLDERS := $(filter-out tests/stress,$(TEST_FOLDERS))
+UNIT_TESTS   := $(call first,tests/unit/node/peer/%,$(SINGLE_TESTS) $(foreach folder,$(UNIT_FOLDERS),$(call tests_in,$(folder))))
+
+# ThreadSanitizer runs the tests that start threads. A test that includes a harness replaces src/actor, and has one thread.
+node_tests_with = $(basename $(shell grep -rlE --include='test_*.c' '$(1)' tests/unit/node 2>/dev/null))
+TSAN_SINGLE := $(filter-out $(call node_tests_with,include ".*(harness_runner|_harness)\.h"),\
+    $(call node_tests_with,actor_start|pthread_create|include ".*(witness|_fixture)\.h")) $(call tests_in,tests/unit/actor)
+TSAN_ITEMS   = $(call unit_items,tsan,$(call first,tests/unit/node/peer/%,$(call tests_in,tests/stress) $(TSAN_SINGLE)))
+
+# Five nodes under load through long series of faults. `make test-long` runs them, and `make test` leaves them out.
+E2E_LONG    := $(patsubst %,tests/e2e/test_%.py,promises five)
+E2E_FIRST   := $(E2E_LONG) tests/web/test_console_cluster.py tests/diff/test_diff.py \
+    $(patsubst %,tests/e2e/test_%.py,lost_files members large groups lease groups_long_reads groups_limits)
+E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade e2e)))
+# These need more than `all`: the released versions, or the programs with AddressSanitizer.
+E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -l '^import partitioned' tests/*/test_*.py 2>/dev/null)
+# End-to-end tests mostly wait for elections, so more of them run at a time than there are cores.
+TEST_JOBS    = $$(($(CORES) * 2 + 1))
+
+.PHONY: unit-programs stress-programs both-programs fuzz-programs test-programs asan-programs tsan-programs released-programs
+unit-programs: $(addprefix $(OUT)/,$(addsuffix /all,$(UNIT_FOLDERS)) $(SINGLE_TESTS))
+stress-programs: $(addprefix $(OUT)/,tests/stress/all $(TSAN_SINGLE))
+both-programs: $(OUT)/holdfastd $(OUT)/holdfastctl
+test-programs: released-programs asan-programs tsan-programs $(SIM)
+asan-programs:
+	@$(MAKE) MODE=asan unit-programs both-programs
+tsan-programs:
+	@$(MAKE) MODE=tsan stress-programs
+released-programs:
+	@/usr/bin/python3 tests/upgrade/released.py
+
+# ---- make test ----
+.PHONY: test check quick asan tsan e2e fuzz
+test:
+	@.ci/deps build test
+	@$(MAKE) check
+
+# While the end-to-end tests wait, the programs of all other tests are built.
+check:
+	@$(MAKE) -j$(CORES) all
+	@tests/run --jobs $(TEST_JOBS) --build "$(MAKE) -j$(CORES) test-programs" \
+	    $(call script_items,$(filter-out $(E2E_LATE) $(E2E_LONG),$(E2E_SCRIPTS))) \
+	    --built $(SIM_SHORT_ITEMS) $(call script_items,$(E2E_LATE)) $(TSAN_ITEMS) $(call unit_items,asan,$(UNIT_TESTS))
+
+# The edit loop: unit tests and tests by paper section, under AddressSanitizer. `make asan` runs their long forms.
+quick asan:
+	@$(MAKE) -j$(CORES) MODE=asan unit-programs
+	@tests/run --jobs $(TEST_JOBS) $(call unit_items,asan,$(UNIT_TESTS),$(if $(filter asan,$@),HOLDFAST_LONG=1))
+
+tsan:
+	@$(MAKE) -j$(CORES) tsan-programs
+	@tests/run $(TSAN_ITEMS)
+
+e2e: all
+	@$(MAKE) -j$(CORES) MODE=asan both-programs
+	@tests/run --jobs $(TEST_JOBS) $(call script_items,$(E2E_SCRIPTS))
+
+# ---- make test-long ----
+# The long searches have 16 parts, and PART=3 runs one of them. Each part also runs all that `make test` leaves out entirely:
+# E2E_LONG, MILLION_KEYS and the simulator's other scenarios. CHANGED="FILE..." adds up to 8 mutants and 8 analyses of these files.
+PART ?= 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16
+in_part = $(shell printf '%s\n' $(sort $(1)) | awk 'index(" $(PART) ", " " ((NR - 1) % 16 + 1) " ")')
+part_and_changed = $(sort $(call in_part,$(1)) $(wordlist 1,8,$(filter $(1),$(2))))
+
+MILLION_KEYS := $(addprefix tests/unit/kv/test_,lease mvcc txn)
+LONG_UNITS    = $(filter-out $(MILLION_KEYS),$(basename $(shell grep -rl --include='test_*.c' '"long_run.h"' tests/unit)))
+LONG_MUTANTS  = $(call part_and_changed,$(wildcard tests/sim/mutants/*.patch),\
+    $(if $(CHANGED),$(filter %.patch,$(CHANGED)) $(shell grep -lF $(CHANGED:%=-e b/%) tests/sim/mutants/*.patch)))
+
+.PHONY: test-long
+test-long:
+	@.ci/deps build test lint
+	@$(MAKE) -j$(CORES) all asan-programs $(SIM)
+	@tests/run --jobs $$(($(CORES) + 1)) $(call script_items,$(E2E_LONG)) $(SIM_LONG_ITEMS) \
+	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
+	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(MILLION_KEYS),HOLDFAST_LONG=1)
+	@$(MAKE) sim-mutants MUTANTS="$(basename $(notdir $(LONG_MUTANTS)))"
+	@$(LINT) --deep $(call part_and_changed,$(SOURCES),$(CHANGED))
+
+# Applications that use etcd, on three nodes of holdfast: PostgreSQL under Patroni, and Prometheus.
+.PHONY: test-apps
+test-apps:
+	@.ci/deps apps
+	@$(MAKE) -j$(CORES) all
+	@tests/run $(call script_items,$(wildcard tests/apps/test_*.py))
+
+# Both programs for arm64, and a node under qemu. It adds that architecture to dpkg, so a chroot or a container suits it best.
+.PHONY: test-arm64
+test-arm64:
+	@.ci/deps arm64
+	@$(MAKE) -j$(CORES) BUILD=$(BUILD)/arm64 CC=aarch64-linux-gnu-gcc AR=aarch64-linux-gnu-gcc-ar \
+	    PKG_CONFIG=aarch64-linux-gnu-pkg-config $(BUILD)/arm64/$(MODE)/holdfastd $(BUILD)/arm64/$(MODE)/holdfastctl
+	@tests/e2e/arm64.sh $(BUILD)/arm64/$(MODE)
+
+# libFuzzer (which needs clang) sends hostile bytes through the decoders. The number of inputs and the seed are fixed, so that
+# each run does the same. It starts from the inputs in tests/fuzz/corpus. A longer run: make fuzz FUZZ_INPUTS=50000000 FUZZ_SEED=2
+FUZZ_SOURCES := $(patsubst tests/%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
+FUZZ_INPUTS  ?= 200000
+FUZZ_SEED    ?= 1
+$(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(LIBRARY_FILES)
+	$(call say,LD,$@)
+	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -o $@ $< $(LIBRARY_FILES) $(PKG_LIBS)
+
+fuzz-programs: $(addprefix $(OUT)/tests/,$(FUZZ_SOURCES))
+
+fuzz:
+	$(MAKE) -j$(CORES) CC=clang MODE=fuzz fuzz-programs
+	@rm -rf $(BUILD)/fuzz/corpus
+	@mkdir -p $(patsubst fuzz/%,$(BUILD)/fuzz/corpus/%,$(FUZZ_SOURCES))
+	@tests/run $(foreach t,$(FUZZ_SOURCES),"$(t)=$(BUILD)/fuzz/tests/$(t) -runs=$(FUZZ_INPUTS) -seed=$(FUZZ_SEED) -timeout=60 \
+	    -artifact_prefix=$(BUILD)/fuzz/ $(patsubst fuzz/%,$(BUILD)/fuzz/corpus/%,$(t)) $(wildcard $(patsubst fuzz/%,tests/fuzz/corpus/%,$(t)))")
+
+# The same random operations to holdfast and to etcd (tests/diff/diff.py). SEED=n OPS=m runs what was reported,
+# FAMILIES=kv,txn only those operations, SHRINK=1 leaves out what a difference does not need, PAUSES=1 stops nodes.
+# AUTH=1 adds users and roles, AGAINST=partitions four partitions.
+.PHONY: diff diff-docs
+OPS ?= 100000
+diff:
+	@.ci/deps build test
+	@$(MAKE) -j$(CORES) all
+	@BUILD=$(abspath $(BUILD)) /usr/bin/python3 tests/diff/diff.py --ops $(OPS) $(if $(AUTH),--auth) $(if $(SEED),--seed $(SEED)) \
+	    $(if $(FAMILIES),--families $(FAMILIES)) $(if $(SHRINK),--shrink) $(if $(PAUSES),--pauses) $(if $(AGAINST),--against $(AGAINST))
+
+diff-docs:
+	@/usr/bin/python3 tests/diff/diff.py --docs
+	@/usr/bin/python3 tests/e2e/client_table.py
