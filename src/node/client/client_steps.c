@@ -106,8 +106,7 @@ static bool step_allowed(struct client_actor *a, struct client_call *call, const
     return error == OK && !call->waits_for_access;
 }
 
-/* The call's command as it goes into the log. In a partitioned cluster the leader writes a revision into the entry. Renewals
- * of leases come often, and their clients do not need the present revision. */
+/* The call's command as it goes into the log. In a partitioned cluster the leader writes a revision into the entry. */
 static struct bytes proposal_of(const struct client_actor *a, const struct client_call *call)
 {
     const struct command checked = {
@@ -115,8 +114,8 @@ static struct bytes proposal_of(const struct client_actor *a, const struct clien
     if (!a->routes.partitioned) {
         return a->auth->enabled ? command_bytes(&checked) : bytes_copy(checked.inner);
     }
-    return call->command.data[1] != COMMAND_LEASE_KEEPALIVE ? command_at(checked.inner, access_checked_index(a, call))
-                                                            : bytes_copy(checked.inner);
+    bool plain = command_has_rule(call->command.data[1], OP_RULE_NO_AT);
+    return plain ? bytes_copy(checked.inner) : command_at(checked.inner, access_checked_index(a, call));
 }
 
 /* to: the route of the step. False: it is NULL, and the call waits for the next map. */
