@@ -2,28 +2,27 @@
 /*
  * state.h: the private struct of the state machine, for the files of this folder.
  *
- *   mvcc.c          create, destroy, apply an entry
- *   write.c         the changes of one entry: puts and range deletes
- *   large_delete.c  deletions of very many keys, collected in slices
- *   lease.c         leases in cluster time
- *   txn.c           transactions
- *   system.c        rows beside the keys, for clusters with partitions
- *   users.c         users and roles
- *   participant.c  changes over several groups
- *   group_lease.c   leases with keys in several groups
- *   group_transfer.c keys come from another group, or go there
- *   cluster.c       what group 0 remembers for all groups
- *   ranges.c        the keys that this group serves, in a cluster with partitions
- *   read.c          reads in slices
- *   range.c         one range
- *   scan.c          the live keys of a range at a revision
- *   count.c         counts the keys of a range, with the help of key_counts.c
- *   seal.c          batches: sealing, flushed, sizes
- *   hash.c          checksum of the logical state
- *   events.c        changes recorded for watchers
- *   history.c       a key's chain of revisions, jump pointers
- *   merge.c         memory and disk as one ordered scan
- *   stored_rows.c   the disk's part of that scan, from the key cache or kv.db
+ *   mvcc.c     create, destroy, apply an entry
+ *   write/     the changes of one entry: puts, range deletes, transactions, and events for watchers
+ *   read/      reads in slices: ranges, scans and counts
+ *   lease/     leases in cluster time
+ *   group/     in a cluster with partitions: the keys of this group, two-phase commit, split and merge
+ *   memory/    what is kept in front of kv.db
+ *   history.c  a key's chain of revisions, jump pointers
+ *   system.c   rows beside the keys; users.c has users and roles in them
+ *   seal.c     batches for the flush actor
+ *   hash.c     checksum of the logical state
+ *
+ * A key is looked for in these layers, from the top:
+ *
+ *   open batch     the changes of the newest entries           ┐
+ *   sealed batch   the changes that the flush actor is writing │ memory/overlay.h
+ *   clean keys     unchanged keys that were used lately        ┘
+ *   key cache      packed parts of the table `current`           memory/key_cache.h
+ *   kv.db
+ *
+ * memory/merge.h shows them as one ordered scan. Beside them, memory/key_counts.h counts the keys of each part of the key space,
+ * and write/large_delete.h hides the keys of a deletion that is not written yet.
  *
  * Invariants
  *  1. Every change of an applied entry is either in overlay.open and, encoded for the flush actor, in `open`; or both
