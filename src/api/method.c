@@ -1,93 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * method.c: see method.h. Frequent paths come first, because the search is linear. It compares sizes, then bytes.
- */
+/* method.c: see method.h. */
 #include "method.h"
+
+#include "election.pb-c.h"
+#include "health.pb-c.h"
+#include "holdfast.pb-c.h"
+#include "lock.pb-c.h"
+#include "rpc.pb-c.h"
 
 #include <string.h>
 
-#define UNARY(kind, path)                                   \
-    {                                                       \
-        METHOD_##kind, false, false, sizeof(path) - 1, path \
-    }
-#define SERVER_STREAM(kind, path)                          \
-    {                                                      \
-        METHOD_##kind, false, true, sizeof(path) - 1, path \
-    }
-#define BOTH_STREAM(kind, path)                           \
-    {                                                     \
-        METHOD_##kind, true, true, sizeof(path) - 1, path \
-    }
+enum streaming { UNARY, SERVER_STREAM, BOTH_STREAM };
 
-static const struct method methods[] = {
-    UNARY(RANGE, "/etcdserverpb.KV/Range"),
-    UNARY(PUT, "/etcdserverpb.KV/Put"),
-    SERVER_STREAM(RANGE_STREAM, "/etcdserverpb.KV/RangeStream"),
-    UNARY(DELETE_RANGE, "/etcdserverpb.KV/DeleteRange"),
-    UNARY(TXN, "/etcdserverpb.KV/Txn"),
-    UNARY(COMPACT, "/etcdserverpb.KV/Compact"),
-    BOTH_STREAM(WATCH, "/etcdserverpb.Watch/Watch"),
-    UNARY(LEASE_GRANT, "/etcdserverpb.Lease/LeaseGrant"),
-    UNARY(LEASE_REVOKE, "/etcdserverpb.Lease/LeaseRevoke"),
-    BOTH_STREAM(LEASE_KEEPALIVE, "/etcdserverpb.Lease/LeaseKeepAlive"),
-    UNARY(LEASE_TIME_TO_LIVE, "/etcdserverpb.Lease/LeaseTimeToLive"),
-    UNARY(LEASE_LEASES, "/etcdserverpb.Lease/LeaseLeases"),
-    UNARY(MEMBER_LIST, "/etcdserverpb.Cluster/MemberList"),
-    UNARY(MEMBER_ADD, "/etcdserverpb.Cluster/MemberAdd"),
-    UNARY(MEMBER_REMOVE, "/etcdserverpb.Cluster/MemberRemove"),
-    UNARY(MEMBER_UPDATE, "/etcdserverpb.Cluster/MemberUpdate"),
-    UNARY(MEMBER_PROMOTE, "/etcdserverpb.Cluster/MemberPromote"),
-    UNARY(STATUS, "/etcdserverpb.Maintenance/Status"),
-    UNARY(ALARM, "/etcdserverpb.Maintenance/Alarm"),
-    UNARY(DEFRAGMENT, "/etcdserverpb.Maintenance/Defragment"),
-    UNARY(HASH, "/etcdserverpb.Maintenance/Hash"),
-    UNARY(HASH_KV, "/etcdserverpb.Maintenance/HashKV"),
-    SERVER_STREAM(SNAPSHOT, "/etcdserverpb.Maintenance/Snapshot"),
-    UNARY(MOVE_LEADER, "/etcdserverpb.Maintenance/MoveLeader"),
-    UNARY(DOWNGRADE, "/etcdserverpb.Maintenance/Downgrade"),
-    UNARY(AUTH_ENABLE, "/etcdserverpb.Auth/AuthEnable"),
-    UNARY(AUTH_DISABLE, "/etcdserverpb.Auth/AuthDisable"),
-    UNARY(AUTH_STATUS, "/etcdserverpb.Auth/AuthStatus"),
-    UNARY(AUTHENTICATE, "/etcdserverpb.Auth/Authenticate"),
-    UNARY(AUTH_USER_ADD, "/etcdserverpb.Auth/UserAdd"),
-    UNARY(AUTH_USER_GET, "/etcdserverpb.Auth/UserGet"),
-    UNARY(AUTH_USER_LIST, "/etcdserverpb.Auth/UserList"),
-    UNARY(AUTH_USER_DELETE, "/etcdserverpb.Auth/UserDelete"),
-    UNARY(AUTH_USER_CHANGE_PASSWORD, "/etcdserverpb.Auth/UserChangePassword"),
-    UNARY(AUTH_USER_GRANT_ROLE, "/etcdserverpb.Auth/UserGrantRole"),
-    UNARY(AUTH_USER_REVOKE_ROLE, "/etcdserverpb.Auth/UserRevokeRole"),
-    UNARY(AUTH_ROLE_ADD, "/etcdserverpb.Auth/RoleAdd"),
-    UNARY(AUTH_ROLE_GET, "/etcdserverpb.Auth/RoleGet"),
-    UNARY(AUTH_ROLE_LIST, "/etcdserverpb.Auth/RoleList"),
-    UNARY(AUTH_ROLE_DELETE, "/etcdserverpb.Auth/RoleDelete"),
-    UNARY(AUTH_ROLE_GRANT_PERMISSION, "/etcdserverpb.Auth/RoleGrantPermission"),
-    UNARY(AUTH_ROLE_REVOKE_PERMISSION, "/etcdserverpb.Auth/RoleRevokePermission"),
-    UNARY(CAMPAIGN, "/v3electionpb.Election/Campaign"),
-    UNARY(PROCLAIM, "/v3electionpb.Election/Proclaim"),
-    UNARY(LEADER, "/v3electionpb.Election/Leader"),
-    SERVER_STREAM(OBSERVE, "/v3electionpb.Election/Observe"),
-    UNARY(RESIGN, "/v3electionpb.Election/Resign"),
-    UNARY(LOCK, "/v3lockpb.Lock/Lock"),
-    UNARY(UNLOCK, "/v3lockpb.Lock/Unlock"),
-    SERVER_STREAM(WATCH_STATUS, "/holdfast.v1.Cluster/WatchStatus"),
-    UNARY(GET_CLUSTER, "/holdfast.v1.Cluster/GetCluster"),
-    UNARY(GET_PARTITIONS, "/holdfast.v1.Cluster/GetPartitions"),
-    UNARY(CHANGE_PARTITIONS, "/holdfast.v1.Cluster/ChangePartitions"),
-    UNARY(SET_WISH, "/holdfast.v1.Cluster/SetWish"),
-    UNARY(REPLACE, "/holdfast.v1.Cluster/Replace"),
-    UNARY(DRAIN, "/holdfast.v1.Cluster/Drain"),
-    UNARY(HEALTH_CHECK, "/grpc.health.v1.Health/Check"),
-    SERVER_STREAM(HEALTH_WATCH, "/grpc.health.v1.Health/Watch"),
-};
+#define DESCRIBE(name, grpc_path, streaming, access, gateway_path, ops, request_type, response_type) \
+    {.kind = METHOD_##name,                                                                          \
+     .rule = (access),                                                                               \
+     .client_streams = (streaming) == BOTH_STREAM,                                                   \
+     .server_streams = (streaming) != UNARY,                                                         \
+     .path_size = sizeof(grpc_path) - 1,                                                             \
+     .path = (grpc_path),                                                                            \
+     .json_path = (gateway_path),                                                                    \
+     .request = &request_type##__descriptor,                                                         \
+     .response = &response_type##__descriptor},
+
+static const struct method methods[METHOD_COUNT] = {METHOD_TABLE(DESCRIBE)};
 
 const struct method *method_of_kind(enum method_kind kind)
 {
-    for (size_t i = 0; i < ARRAY_COUNT(methods); i++) {
-        if (methods[i].kind == kind) {
-            return &methods[i];
-        }
-    }
-    return NULL;
+    ASSERT((size_t)kind < METHOD_COUNT);
+    return &methods[kind];
 }
 
 const struct method *method_find(struct view path, bool *known_service)

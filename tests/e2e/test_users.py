@@ -50,7 +50,7 @@ class Rights(e2e.ClusterTest):
     def test_only_the_listed_methods_work_without_a_user(self):
         stranger = self.enterContext(User(self.address))
         self.assertEqual(refusal(stranger.range, "k"), NO_USER)
-        with open(os.path.join(e2e.ROOT, "src/api/method.c")) as source:
+        with open(os.path.join(e2e.ROOT, "src/api/method_table.h")) as source:
             paths = re.findall(r'"(/[\w.]+/\w+)"', source.read())
         paths.remove("/etcdserverpb.Watch/Watch")  # it refuses each watcher instead of the stream
         key, leader = b"\x0a\x01k", b"\x0a\x03\x12\x01k"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * web_routes.h: the paths of etcd's JSON gateway, and the RPC that each of them calls.
+ * web_routes.h: finds the method for a path of etcd's JSON gateway, and writes the gateway's errors.
  */
 #ifndef HOLDFAST_API_WEB_ROUTES_H
 #define HOLDFAST_API_WEB_ROUTES_H
@@ -10,20 +10,11 @@
 #include "api/method.h"
 #include "api/rpc/rpc_error.h"
 
-struct web_route {
-    const char *path; /* after "/v3/" */
-    enum method_kind method;
-    const ProtobufCMessageDescriptor *request, *response;
-};
-
-/* path: after "/v3/". NULL: unknown. */
-const struct web_route *web_route_find(struct view path);
+/* The method at this path, which is the part after "/v3/". NULL: there is none. */
+const struct method *web_route_find(struct view path);
 
 /* Remove "/v3/", one of its older forms, or "/holdfast/v1/" from the front of the path. False: there is none. */
 bool web_route_take_version(struct view *path);
-
-extern const struct web_route web_routes[];
-extern const size_t web_route_count;
 
 /* The HTTP status for a gRPC code. */
 int web_status_of_code(uint8_t code);

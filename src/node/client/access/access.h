@@ -5,7 +5,7 @@
  *
  *   access_check.c     the check itself, and what it may have to wait for
  *   access_identity.c  finds the user: by token, password or certificate
- *   access_methods.c   what each method needs; holds a call's messages while its check waits
+ *   access_methods.c   checks the rule of a method; holds a call's messages while its check waits
  *   access_signer.c    announces the key that checks this node's tokens
  *   access_audit.c     lines for the audit log
  *   strangers.c        limits for calls without a proven user

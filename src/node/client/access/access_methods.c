@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * access_methods.c: what a user needs to call each method, and the check before each message of a call. While a check
+ * access_methods.c: checks the rule of a method (src/api/method_table.h) before each message of a call. While a check
  * waits or the call is paused, the call's messages wait here in their order, charged as bytes in flight.
  */
 #include "access_parts.h"
@@ -14,76 +14,12 @@
 
 #define HELD_BYTES 16 /* charged for each message that waits, in addition to its size */
 
-enum rule {
-    RULE_CLUSTER, /* the role root, for a change of the cluster; also for each method that the table lacks */
-    RULE_LEADER,  /* the same, but only the leader carries it out */
-    RULE_ROOT,
-    RULE_USER,
-    RULE_STATUS, /* any user if auth.status is set, else nothing */
-    RULE_STEPS,  /* nothing but what its steps need */
-    RULE_WATCH,  /* the right to read the keys of each watcher */
-    RULE_RENEW,  /* the right to write the keys of each lease */
-    RULE_OPEN,   /* nothing: clients call these before they log in */
-};
-
-static const enum rule rules[METHOD_COUNT] = {
-    [METHOD_RANGE] = RULE_STEPS,
-    [METHOD_RANGE_STREAM] = RULE_STEPS,
-    [METHOD_PUT] = RULE_STEPS,
-    [METHOD_DELETE_RANGE] = RULE_STEPS,
-    [METHOD_TXN] = RULE_STEPS,
-    [METHOD_LEASE_GRANT] = RULE_STEPS,
-    [METHOD_LEASE_REVOKE] = RULE_STEPS,
-    [METHOD_LEASE_TIME_TO_LIVE] = RULE_STEPS,
-    [METHOD_LEASE_LEASES] = RULE_STEPS,
-    [METHOD_PROCLAIM] = RULE_STEPS,
-    [METHOD_LEADER] = RULE_STEPS,
-    [METHOD_RESIGN] = RULE_STEPS,
-    [METHOD_UNLOCK] = RULE_STEPS,
-    [METHOD_CAMPAIGN] = RULE_STEPS,
-    [METHOD_LOCK] = RULE_STEPS,
-    [METHOD_OBSERVE] = RULE_STEPS,
-    [METHOD_WATCH] = RULE_WATCH,
-    [METHOD_LEASE_KEEPALIVE] = RULE_RENEW,
-    [METHOD_WATCH_STATUS] = RULE_USER,
-    [METHOD_GET_CLUSTER] = RULE_USER,
-    [METHOD_GET_PARTITIONS] = RULE_USER,
-    [METHOD_AUTH_USER_GET] = RULE_USER,
-    [METHOD_AUTH_ROLE_GET] = RULE_USER,
-    [METHOD_MOVE_LEADER] = RULE_LEADER,
-    [METHOD_DEFRAGMENT] = RULE_ROOT,
-    [METHOD_DOWNGRADE] = RULE_ROOT,
-    [METHOD_HASH] = RULE_ROOT,
-    [METHOD_HASH_KV] = RULE_ROOT,
-    [METHOD_SNAPSHOT] = RULE_ROOT,
-    [METHOD_AUTH_ENABLE] = RULE_ROOT,
-    [METHOD_AUTH_DISABLE] = RULE_ROOT,
-    [METHOD_AUTH_USER_ADD] = RULE_ROOT,
-    [METHOD_AUTH_USER_LIST] = RULE_ROOT,
-    [METHOD_AUTH_USER_DELETE] = RULE_ROOT,
-    [METHOD_AUTH_USER_CHANGE_PASSWORD] = RULE_ROOT,
-    [METHOD_AUTH_USER_GRANT_ROLE] = RULE_ROOT,
-    [METHOD_AUTH_USER_REVOKE_ROLE] = RULE_ROOT,
-    [METHOD_AUTH_ROLE_ADD] = RULE_ROOT,
-    [METHOD_AUTH_ROLE_LIST] = RULE_ROOT,
-    [METHOD_AUTH_ROLE_DELETE] = RULE_ROOT,
-    [METHOD_AUTH_ROLE_GRANT_PERMISSION] = RULE_ROOT,
-    [METHOD_AUTH_ROLE_REVOKE_PERMISSION] = RULE_ROOT,
-    [METHOD_AUTHENTICATE] = RULE_OPEN,
-    [METHOD_AUTH_STATUS] = RULE_OPEN,
-    [METHOD_STATUS] = RULE_STATUS,
-    [METHOD_MEMBER_LIST] = RULE_STATUS,
-    [METHOD_ALARM] = RULE_STATUS,
-    [METHOD_HEALTH_CHECK] = RULE_OPEN,
-    [METHOD_HEALTH_WATCH] = RULE_OPEN,
-};
-
-static enum rule rule_of(const struct client_actor *a, const struct client_call *call)
+static enum method_rule rule_of(const struct client_actor *a, const struct client_call *call)
 {
     if (call->method == NULL) {
         return call->ops->open ? RULE_OPEN : RULE_STEPS;
     }
-    enum rule rule = rules[call->method->kind];
+    enum method_rule rule = call->method->rule;
     return rule == RULE_STATUS && !a->config.auth.status ? RULE_OPEN : rule;
 }
 

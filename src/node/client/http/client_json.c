@@ -24,7 +24,7 @@
 
 struct json_carrier {
     struct web_carrier base;
-    const struct web_route *route;
+    const struct method *method;
     size_t body_bytes_max;     /* of one request object */
     struct json_stream stream; /* of requests */
     struct buffer body;        /* of a unary request */
@@ -76,7 +76,7 @@ static void json_begin_message(struct client_actor *a, struct client_call *call,
     UNUSED(size); /* of the protobuf message; the size of the text is not known yet */
     carrier->begun = true;
     web_begin(call, &answer);
-    json_pieces_begin(&carrier->pieces, carrier->route->response, &carrier->text);
+    json_pieces_begin(&carrier->pieces, carrier->method->response, &carrier->text);
 }
 
 static uint8_t *json_reserve(struct client_actor *a, struct client_call *call, size_t size)
@@ -103,7 +103,7 @@ static void json_commit(struct client_actor *a, struct client_call *call)
         json_write_raw(&carrier->text, "{\"result\":");
     }
     /* Messages of this node are well formed. A request that came as JSON cannot make the answer nest too deep. */
-    enum err error = json_from_proto(carrier->route->response, view_of(carrier->message.data, carrier->message.size),
+    enum err error = json_from_proto(carrier->method->response, view_of(carrier->message.data, carrier->message.size),
                                      &carrier->text);
     ASSERT(error == OK);
     if (is_stream(call)) {
@@ -246,7 +246,7 @@ static bool dispatch(struct client_actor *a, struct client_call *call, struct vi
     struct http2_stream *stream = call->stream;
     char problem[JSON_PROBLEM_MAX];
     struct buffer message = {0};
-    if (json_to_proto(carrier->route->request, object, &message, problem) != OK) {
+    if (json_to_proto(carrier->method->request, object, &message, problem) != OK) {
         buffer_free(&message);
         fail_request(a, call, problem);
         return false;
@@ -384,9 +384,8 @@ static bool find_timeout(const struct web_request *request, uint64_t *timeout_us
     return grpc_timeout_parse(text, timeout_us) == OK;
 }
 
-static void start(struct client_actor *a, const struct web_request *request, const struct web_route *route)
+static void start(struct client_actor *a, const struct web_request *request, const struct method *method)
 {
-    const struct method *method = method_of_kind(route->method);
     struct call_request what = {
         .transport = &json_transport,
         .ops = ops_of_method(method->kind),
@@ -400,7 +399,7 @@ static void start(struct client_actor *a, const struct web_request *request, con
     }
     struct json_carrier *carrier = mem_zalloc(sizeof *carrier);
     struct rpc_error error;
-    carrier->route = route;
+    carrier->method = method;
     carrier->body_bytes_max = a->message_max / 3 * 4 + JSON_BODY_SLACK;
     carrier->stream.size_max = carrier->body_bytes_max;
     carrier->base.data = method->client_streams ? stream_data : unary_data;
@@ -421,13 +420,13 @@ bool handle_json_request(struct client_actor *a, const struct web_request *reque
     if (!web_route_take_version(&path)) {
         return false;
     }
-    const struct web_route *route = web_route_find(path);
-    if (route == NULL) {
+    const struct method *method = web_route_find(path);
+    if (method == NULL) {
         refuse(request, false, (struct rpc_error){GRPC_NOT_FOUND, "Not Found"});
     } else if (!web_method_is(request, "POST")) {
         refuse_method(request);
     } else {
-        start(a, request, route);
+        start(a, request, method);
     }
     return true;
 }

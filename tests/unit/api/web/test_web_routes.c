@@ -8,15 +8,27 @@
 
 #include "api/web/web_routes.h"
 
+#include <stdio.h>
+
 static void every_path_has_its_rpc(void)
 {
-    CU_ASSERT_EQUAL(web_route_count, 51 + 7);
-    for (size_t i = 0; i < web_route_count; i++) {
-        CU_ASSERT_PTR_NOT_NULL_FATAL(method_of_kind(web_routes[i].method));
-        CU_ASSERT_PTR_EQUAL(web_route_find(view_of_text(web_routes[i].path)), &web_routes[i]);
-        CU_ASSERT_TRUE(json_knows(web_routes[i].request));
-        CU_ASSERT_TRUE(json_knows(web_routes[i].response));
+    size_t count = 0;
+    for (size_t i = 0; i < METHOD_COUNT; i++) {
+        const struct method *method = method_of_kind((enum method_kind)i);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(method);
+        if (method->json_path == NULL) {
+            continue;
+        }
+        char older[64];
+        (void)snprintf(older, sizeof(older), "kv/%s", method->json_path);
+        bool has_older = i == METHOD_LEASE_REVOKE || i == METHOD_LEASE_TIME_TO_LIVE || i == METHOD_LEASE_LEASES;
+        count += has_older ? 2 : 1;
+        CU_ASSERT_PTR_EQUAL(web_route_find(view_of_text(method->json_path)), method);
+        CU_ASSERT_PTR_EQUAL(web_route_find(view_of_text(older)), has_older ? method : NULL);
+        CU_ASSERT_TRUE(json_knows(method->request));
+        CU_ASSERT_TRUE(json_knows(method->response));
     }
+    CU_ASSERT_EQUAL(count, 51 + 7);
     CU_ASSERT_PTR_NULL(web_route_find(view_of_text("kv/ranges")));
     CU_ASSERT_PTR_NULL(web_route_find(view_of_text("")));
 }
