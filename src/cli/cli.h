@@ -110,6 +110,12 @@ struct cli_arguments {
 
 /* ---- session ----------------------------------------------------------------------------------------- */
 
+struct cli_answer {
+    int status; /* grpc-status; 0 = OK */
+    char message[GRPC_ANSWER_TEXT_MAX + 1];
+    struct bytes body;
+};
+
 struct cli_session {
     const struct cli_arguments *arguments;
     struct grpc_channel *channel; /* to endpoint `at`, or NULL */
@@ -117,31 +123,37 @@ struct cli_session {
     uint32_t max_staleness_ms; /* for sessions with only reads; 0: linearizable */
     /* The command itself checks the outcome of an unanswered write, so no error is printed for CLI_UNKNOWN. */
     bool settles_unknown;
+
+    /* Results of the last call. They stay after cli_session_close. */
+    struct cli_answer answer; /* without its body; all zero if no endpoint answered */
+    size_t received_bytes;    /* size of that body */
+    char problem[512];        /* why the last endpoint did not answer */
 };
 
 void cli_session_close(struct cli_session *session);
 
-/* The answer to a call. The caller frees `body` with bytes_free. */
-struct cli_answer {
-    int status; /* grpc-status; 0 = OK */
-    char message[GRPC_ANSWER_TEXT_MAX + 1];
-    struct bytes body;
-};
+/* Which half of the fail-over rule applies. A write that is safe to repeat may be sent as CLI_READ. */
+enum cli_effect { CLI_READ, CLI_WRITE };
 
 /*
- * Call with fail-over as above, with arguments->timeout_ms for each try. Any result but CLI_OK has been explained on
- * stderr, with a next step.
+ * Call a method with fail-over as above, and unpack its answer. Each try may take arguments->timeout_ms. Any result but
+ * CLI_OK has been explained on stderr, with a next step.
  *
- * write  the call changes something
+ * request   borrowed; NULL for an empty one
+ * response  the address of a pointer to the response type in the method's row, or NULL to ignore the answer. After
+ *           CLI_OK the caller frees the message with cli_free
  */
-enum cli_exit cli_call(struct cli_session *session, const char *path, struct view request, bool write,
-                       struct cli_answer *out);
-/* Pack a protobuf-c message and call. */
-enum cli_exit cli_call_message(struct cli_session *session, const char *path, const ProtobufCMessage *request,
-                               bool write, struct cli_answer *out);
-/* Try one address once and print nothing. problem: the reason of a failure (problem_size bytes). */
-enum cli_exit cli_call_one(const char *address, const char *path, struct view request, uint32_t timeout_ms,
-                           struct cli_answer *out, char *problem, size_t problem_size);
+enum cli_exit cli_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
+                       enum cli_effect effect, void *response);
+/* The same for a write whose request is already packed. */
+enum cli_exit cli_write_packed(struct cli_session *session, enum method_kind method, struct view request,
+                               void *response);
+/* The same as cli_call, in a session of its own. */
+enum cli_exit cli_call_once(const struct cli_arguments *arguments, enum method_kind method,
+                            const ProtobufCMessage *request, enum cli_effect effect, void *response);
+/* Try one address once and print nothing. Without an answer the status is UNAVAILABLE. The caller frees the body. */
+struct cli_answer cli_call_quietly(const char *address, enum method_kind method, const ProtobufCMessage *request,
+                                   uint32_t timeout_ms);
 
 /* Before a request that needs this feature level: say on stderr if it ends the way back from an upgrade. */
 void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level);
@@ -214,7 +226,7 @@ int command_role_grant_permission(const struct cli_arguments *arguments);
 int command_role_revoke_permission(const struct cli_arguments *arguments);
 int command_bench(const struct cli_arguments *arguments);
 
-/* The members, sorted by name, from the first endpoint that answers. Free them with free_unpacked. */
+/* The members, sorted by name, from the first endpoint that answers. Free them with cli_free. */
 enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out);
 /* For `auth enable`: warn if the members talk to each other without TLS. */
 void cli_warn_of_plain_peers(const struct cli_arguments *arguments);
@@ -239,17 +251,23 @@ bool cli_take_lease(const char *value, void *values, char *problem);
 
 /* ---- requests and answers -------------------------------------------------------------------------- */
 
+/* Append all of standard input. False if it cannot be read or is too large for any request. */
+bool cli_read_input(struct buffer *out);
 ProtobufCBinaryData cli_binary(struct view v);
 struct view cli_view(const ProtobufCBinaryData *b);
 int64_t cli_revision_of(const Etcdserverpb__ResponseHeader *header);
 /* Append the message's bytes. `data` is not NULL afterwards, even if the message is empty. */
 void cli_pack(const ProtobufCMessage *message, struct buffer *out);
+/* Unpack an answer as the response type in the method's row. NULL: it cannot be read. */
+void *cli_unpack(enum method_kind method, struct view body);
+/* Free an unpacked message. NULL is allowed. */
+void cli_free(void *message);
 /* Print an endpoint's error (its GRPC_... status and text), with an explanation if there is one. Return CLI_FAILED. */
 enum cli_exit cli_refused(const char *endpoint, int status, const char *text);
 /* Print that no endpoint answered, and the last endpoint's error. Return CLI_UNREACHABLE. */
 enum cli_exit cli_unreachable(const char *problem);
-/* Print that the answer cannot be read, and free it. Return CLI_FAILED. */
-enum cli_exit cli_unreadable(struct cli_answer *answer);
+/* Print that the answer cannot be read. Return CLI_FAILED. */
+enum cli_exit cli_unreadable(void);
 
 #define RANGE_PAGE_KEYS 100 /* limit of the first page */
 

@@ -10,16 +10,15 @@
 
 #define CALL_TRIES_MAX 10 /* with pauses of a second: enough for an election */
 
-/* ---- what others need, too ------------------------------------------------------------------------ */
+/* ---- shared with restore_keys.c ------------------------------------------------------------------- */
 
-enum cli_exit restore_call(struct cli_session *session, const char *path, const ProtobufCMessage *request,
-                           struct cli_answer *out)
+enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
+                           void *response)
 {
     enum cli_exit code = CLI_FAILED;
     for (size_t tries = 0; tries < CALL_TRIES_MAX; tries++) {
-        out->status = GRPC_OK;
-        code = cli_call_message(session, path, request, false, out);
-        bool again = code == CLI_UNREACHABLE || (code == CLI_FAILED && out->status == GRPC_UNAVAILABLE);
+        code = cli_call(session, method, request, CLI_READ, response);
+        bool again = code == CLI_UNREACHABLE || (code == CLI_FAILED && session->answer.status == GRPC_UNAVAILABLE);
         if (!again) {
             break;
         }
@@ -171,7 +170,7 @@ enum cli_exit restore_batch_write(struct cli_session *session, struct restore_ba
 {
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
     Etcdserverpb__RequestOp *ops[RESTORE_BATCH_KEYS];
-    struct cli_answer answer = {0};
+    Etcdserverpb__TxnResponse *response = NULL;
     if (batch->count == 0) {
         return CLI_OK;
     }
@@ -182,23 +181,19 @@ enum cli_exit restore_batch_write(struct cli_session *session, struct restore_ba
     }
     request.n_success = batch->count;
     request.success = ops;
-    enum cli_exit code = restore_call(session, method_path(METHOD_TXN), &request.base, &answer);
+    enum cli_exit code = restore_call(session, METHOD_TXN, &request.base, &response);
     mem_free(requests);
     if (code != CLI_OK) {
         return code;
     }
-    Etcdserverpb__TxnResponse *response = etcdserverpb__txn_response__unpack(NULL, answer.body.size, answer.body.data);
-    bool good = response != NULL && response->n_responses == batch->count;
+    bool good = response->n_responses == batch->count;
     for (size_t i = 0; good && i < batch->count; i++) {
         good = take_outcome(batch, &batch->changes[i], response->responses[i], quiet);
     }
-    if (response != NULL) {
-        etcdserverpb__txn_response__free_unpacked(response, NULL);
-    }
+    cli_free(response);
     if (!good) {
-        return cli_unreadable(&answer);
+        return cli_unreadable();
     }
-    bytes_free(&answer.body);
     restore_batch_free(batch);
     return CLI_OK;
 }

@@ -35,9 +35,9 @@ bool restore_batch_is_full(const struct restore_batch *batch, size_t change_byte
 enum cli_exit restore_batch_write(struct cli_session *session, struct restore_batch *batch, bool quiet);
 void restore_batch_free(struct restore_batch *batch);
 
-/* Make a call that is safe to repeat. It is repeated for a while if no endpoint answers or has a leader. */
-enum cli_exit restore_call(struct cli_session *session, const char *path, const ProtobufCMessage *request,
-                           struct cli_answer *out);
+/* As cli_call, for a call that is safe to repeat. It is repeated for a while if no endpoint answers or has a leader. */
+enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
+                           void *response);
 /* "kept  KEY: text" on a line of its own; a key that is not printable is quoted, with escapes. */
 void restore_print_key(const char *label, struct view key, const char *text);
 

@@ -62,27 +62,20 @@ static enum cli_exit backup_problem(const struct restoring *r, enum err error)
 
 /* ---- 1. look: the cluster -------------------------------------------------------------------------- */
 
-static void drop_page(struct pages *p)
-{
-    if (p->page != NULL) {
-        etcdserverpb__range_response__free_unpacked(p->page, NULL);
-        p->page = NULL;
-    }
-}
-
 static enum cli_exit fetch_page(struct pages *p)
 {
-    struct cli_answer answer = {0};
-    enum cli_exit code = restore_call(p->session, method_path(METHOD_RANGE), &p->request.base, &answer);
+    Etcdserverpb__RangeResponse *page = NULL;
+    enum cli_exit code = restore_call(p->session, METHOD_RANGE, &p->request.base, &page);
     if (code != CLI_OK) {
         return code;
     }
-    drop_page(p);
-    p->page = etcdserverpb__range_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (p->page == NULL || p->page->header == NULL) {
-        return cli_unreadable(&answer);
+    cli_free(p->page);
+    p->page = page;
+    if (page->header == NULL) {
+        return cli_unreadable();
     }
-    /* A plan comes after its backup. So an older --rev is meant as a point in time, which it is not. */
+    /* --plan prints a revision that is not older than the backup. An operator who gives an older --rev probably expects
+     * a restore to that point in time, which this command cannot do. */
     int64_t asked = p->request.revision;
     if (p->revision == 0 && asked != 0 && asked < p->backup->revision && asked < p->page->header->revision &&
         p->page->header->cluster_id == p->backup->cluster_id) {
@@ -91,13 +84,11 @@ static enum cli_exit fetch_page(struct pages *p)
                 " is older than the backup, and a restore always writes the keys as of the backup's "
                 "revision %" PRId64 "; expected the revision that --plan prints. Nothing was written\n",
                 asked, p->backup->revision);
-        bytes_free(&answer.body);
         return CLI_USAGE;
     }
     p->at = 0;
-    p->complete = !cli_range_go_on(&p->request, &p->key, p->page, answer.body.size);
+    p->complete = !cli_range_go_on(&p->request, &p->key, p->page, p->session->received_bytes);
     p->revision = p->request.revision != 0 ? p->request.revision : p->page->header->revision;
-    bytes_free(&answer.body);
     return CLI_OK;
 }
 
@@ -212,33 +203,24 @@ static enum cli_exit look(struct restoring *r)
 static enum cli_exit grant(struct restoring *r, int64_t lease, int64_t ttl_s)
 {
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
-    struct cli_answer answer = {0};
     request.id = lease;
     request.ttl = ttl_s;
-    enum cli_exit code = restore_call(&r->session, method_path(METHOD_LEASE_GRANT), &request.base, &answer);
-    bytes_free(&answer.body);
-    return code;
+    return restore_call(&r->session, METHOD_LEASE_GRANT, &request.base, NULL);
 }
 
 /* The key's lease must exist before the key. */
 static enum cli_exit ensure_lease(struct restoring *r, int64_t lease)
 {
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    struct cli_answer answer = {0};
+    Etcdserverpb__LeaseTimeToLiveResponse *found = NULL;
     int64_t ttl_s = 0;
     request.id = lease;
-    enum cli_exit code = restore_call(&r->session, method_path(METHOD_LEASE_TIME_TO_LIVE), &request.base, &answer);
+    enum cli_exit code = restore_call(&r->session, METHOD_LEASE_TIME_TO_LIVE, &request.base, &found);
     if (code != CLI_OK) {
         return code;
     }
-    Etcdserverpb__LeaseTimeToLiveResponse *found =
-        etcdserverpb__lease_time_to_live_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (found == NULL) {
-        return cli_unreadable(&answer);
-    }
     bool ended = found->ttl < 0;
-    etcdserverpb__lease_time_to_live_response__free_unpacked(found, NULL);
-    bytes_free(&answer.body);
+    cli_free(found);
     if (!ended) {
         return CLI_OK;
     }
@@ -379,7 +361,7 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
         r.pages.request.revision = arguments->revision;
         code = run(&r);
     }
-    drop_page(&r.pages);
+    cli_free(r.pages.page);
     buffer_free(&r.pages.key);
     bytes_free(&end);
     restore_batch_free(r.batch);

@@ -92,8 +92,7 @@ static enum cli_exit file_problem(const char *path, const char *what)
 static void on_message(void *context, struct view message)
 {
     struct save *save = context;
-    Etcdserverpb__SnapshotResponse *response =
-        etcdserverpb__snapshot_response__unpack(NULL, message.size, message.data);
+    Etcdserverpb__SnapshotResponse *response = cli_unpack(METHOD_SNAPSHOT, message);
     if (response == NULL) {
         cli_loop_break(&save->loop, "its answer cannot be read; is it an etcd v3 server?");
         grpc_call_cancel(&save->call);
@@ -109,7 +108,7 @@ static void on_message(void *context, struct view message)
         }
         save->heard_ms = grpc_channel_clock_ms(); /* the write may have waited for a slow reader */
     }
-    etcdserverpb__snapshot_response__free_unpacked(response, NULL);
+    cli_free(response);
 }
 
 static void on_done(void *context, const struct grpc_answer *answer)
@@ -141,7 +140,7 @@ static void on_up(void *context)
     tail_start(&save->digest);
     save->began_ms = save->reported_ms = save->loop.now_ms;
     struct grpc_stream_settings settings = {
-        .path = method_path(METHOD_SNAPSHOT), .message = on_message, .done = on_done, .context = save};
+        .method = METHOD_SNAPSHOT, .message = on_message, .done = on_done, .context = save};
     save->call = grpc_channel_stream(save->loop.channel, &settings);
 }
 

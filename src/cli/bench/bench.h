@@ -79,7 +79,6 @@ struct bench {
     struct bench_watchers *watchers; /* watch */
     uint64_t random_state;
     uint8_t *value; /* arguments->bench_value_bytes */
-    struct buffer packed;
     FILE *log;
 
     uint64_t began_us, count_from_us, end_us; /* end_us UINT64_MAX: ends after a number of calls */
@@ -104,7 +103,7 @@ void bench_call_ended(struct bench_call *call, const char *failure, bool again);
 /* Whether a call that ends now is in the measured time. */
 bool bench_counts(const struct bench *bench, uint64_t due_us, uint64_t now_us);
 /* Start a unary call with this message. path: a string constant. */
-void bench_unary(struct bench_call *call, const char *path, const ProtobufCMessage *message);
+void bench_unary(struct bench_call *call, enum method_kind method, const ProtobufCMessage *message);
 /* Write the key with this number, for watchers or other loads. Return its size in bytes. */
 size_t bench_key(bool watched, uint64_t number, char out[BENCH_KEY_SIZE_MAX]);
 /* Processor time of this process, in seconds. */

@@ -54,11 +54,10 @@ static enum cli_exit check(const struct cli_arguments *a, const struct bench_kin
 static bool connect_all(struct bench *bench)
 {
     const struct cli_arguments *arguments = bench->arguments;
-    char problem[512];
     for (size_t i = 0; i < bench->channel_count; i++) {
         const char *address = arguments->endpoints[i % arguments->endpoint_count];
-        if (grpc_channel_open(address, arguments->timeout_ms, &bench->channels[i], problem, sizeof(problem)) != OK) {
-            fprintf(stderr, "holdfastctl: %s\n", problem);
+        if (grpc_channel_open(address, arguments->timeout_ms, &bench->channels[i]) != OK) {
+            fprintf(stderr, "holdfastctl: %s\n", grpc_channel_problem(bench->channels[i]));
             return false;
         }
     }
@@ -198,6 +197,5 @@ int command_bench(const struct cli_arguments *arguments)
     mem_free(bench.calls);
     mem_free(bench.value);
     mem_free(bench.samples.us);
-    buffer_free(&bench.packed);
     return code;
 }

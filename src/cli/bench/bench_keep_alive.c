@@ -8,17 +8,14 @@
 static void kept(void *context, struct view message)
 {
     struct bench_call *call = context;
-    Etcdserverpb__LeaseKeepAliveResponse *answer =
-        etcdserverpb__lease_keep_alive_response__unpack(NULL, message.size, message.data);
+    Etcdserverpb__LeaseKeepAliveResponse *answer = cli_unpack(METHOD_LEASE_KEEPALIVE, message);
     const char *failure = NULL;
     if (answer == NULL || answer->id != BENCH_FIRST_LEASE + (int64_t)call->key) {
         failure = "not the answer to that keepalive";
     } else if (answer->ttl <= 0) {
         failure = "no such lease; bench grant makes them";
     }
-    if (answer != NULL) {
-        etcdserverpb__lease_keep_alive_response__free_unpacked(answer, NULL);
-    }
+    cli_free(answer);
     bench_call_ended(call, failure, true);
 }
 
@@ -36,19 +33,14 @@ static void stream_ended(void *context, const struct grpc_answer *answer)
 static void begin_keep_alive(struct bench *bench, struct bench_call *call)
 {
     if (call->stream == NULL) {
-        struct grpc_stream_settings settings = {.path = method_path(METHOD_LEASE_KEEPALIVE),
-                                                .stays_open = true,
-                                                .message = kept,
-                                                .done = stream_ended,
-                                                .context = call};
+        struct grpc_stream_settings settings = {
+            .method = METHOD_LEASE_KEEPALIVE, .message = kept, .done = stream_ended, .context = call};
         call->stream = grpc_channel_stream(call->channel, &settings);
     }
     Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     call->key = call->number % bench->arguments->bench_keys;
     request.id = BENCH_FIRST_LEASE + (int64_t)call->key;
-    bench->packed.size = 0;
-    cli_pack(&request.base, &bench->packed);
-    grpc_call_send(call->stream, view_of(bench->packed.data, bench->packed.size));
+    grpc_call_send(call->stream, &request.base);
 }
 
 const struct bench_kind bench_keep_alive = {.name = "keep-alive", .open_loop = true, .begin = begin_keep_alive};

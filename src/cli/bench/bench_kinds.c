@@ -24,7 +24,7 @@ static void begin_put(struct bench *bench, struct bench_call *call)
     call->key = random_below(&bench->random_state, bench->arguments->bench_keys);
     request.key = key_data(call->key, key);
     request.value = value_data(bench);
-    bench_unary(call, method_path(METHOD_PUT), &request.base);
+    bench_unary(call, METHOD_PUT, &request.base);
 }
 
 const struct bench_kind bench_put = {.name = "put", .open_loop = true, .begin = begin_put};
@@ -36,7 +36,7 @@ static void begin_get(struct bench *bench, struct bench_call *call)
     call->key = random_below(&bench->random_state, bench->arguments->bench_keys);
     request.key = key_data(call->key, key);
     request.serializable = bench->arguments->serializable;
-    bench_unary(call, method_path(METHOD_RANGE), &request.base);
+    bench_unary(call, METHOD_RANGE, &request.base);
 }
 
 const struct bench_kind bench_get = {.name = "get", .open_loop = true, .begin = begin_get};
@@ -75,7 +75,7 @@ static void begin_txn(struct bench *bench, struct bench_call *call)
     request.compare = compares;
     request.n_success = a->bench_operations;
     request.success = success;
-    bench_unary(call, method_path(METHOD_TXN), &request.base);
+    bench_unary(call, METHOD_TXN, &request.base);
 }
 
 const struct bench_kind bench_txn = {.name = "txn", .open_loop = true, .begin = begin_txn};
@@ -114,12 +114,12 @@ static void begin_swap(struct bench *bench, struct bench_call *call)
     request.compare = compares;
     request.success = success;
     request.failure = failure;
-    bench_unary(call, method_path(METHOD_TXN), &request.base);
+    bench_unary(call, METHOD_TXN, &request.base);
 }
 
 static const char *swap_answered(struct bench *bench, struct bench_call *call, struct view body)
 {
-    Etcdserverpb__TxnResponse *answer = etcdserverpb__txn_response__unpack(NULL, body.size, body.data);
+    Etcdserverpb__TxnResponse *answer = cli_unpack(METHOD_TXN, body);
     const char *failure = NULL;
     if (answer == NULL || answer->n_responses != 1 || answer->header == NULL) {
         failure = "an answer that makes no sense";
@@ -131,9 +131,7 @@ static const char *swap_answered(struct bench *bench, struct bench_call *call, s
         const Etcdserverpb__RangeResponse *seen = answer->responses[0]->response_range;
         call->known_revision = seen != NULL && seen->n_kvs == 1 ? seen->kvs[0]->mod_revision : 0;
     }
-    if (answer != NULL) {
-        etcdserverpb__txn_response__free_unpacked(answer, NULL);
-    }
+    cli_free(answer);
     return failure;
 }
 
@@ -146,7 +144,7 @@ static void begin_grant(struct bench *bench, struct bench_call *call)
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.ttl = bench->arguments->ttl_s;
     request.id = BENCH_FIRST_LEASE + (int64_t)call->number;
-    bench_unary(call, method_path(METHOD_LEASE_GRANT), &request.base);
+    bench_unary(call, METHOD_LEASE_GRANT, &request.base);
 }
 
 const struct bench_kind bench_grant = {.name = "grant", .begin = begin_grant};
@@ -162,7 +160,7 @@ static void begin_watched_put(struct bench *bench, struct bench_call *call)
     request.key = cli_binary(view_of(key, size));
     memcpy(bench->value, &call->due_us, sizeof(call->due_us));
     request.value = value_data(bench);
-    bench_unary(call, method_path(METHOD_PUT), &request.base);
+    bench_unary(call, METHOD_PUT, &request.base);
 }
 
 static const char *watched_put_answered(struct bench *bench, struct bench_call *call, struct view body)

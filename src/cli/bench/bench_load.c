@@ -146,12 +146,9 @@ static void unary_done(void *context, const struct grpc_answer *answer)
     bench_call_ended(call, failure, !answer->transport);
 }
 
-void bench_unary(struct bench_call *call, const char *path, const ProtobufCMessage *message)
+void bench_unary(struct bench_call *call, enum method_kind method, const ProtobufCMessage *message)
 {
-    struct buffer *packed = &call->bench->packed;
-    packed->size = 0;
-    cli_pack(message, packed);
-    grpc_channel_call(call->channel, path, view_of(packed->data, packed->size), unary_done, call);
+    grpc_channel_call(call->channel, method, message, unary_done, call);
 }
 
 /* ---- the loop -------------------------------------------------------------------------------------- */

@@ -108,9 +108,7 @@ static void create(struct bench_watchers *watchers, struct grpc_call *stream, ui
     }
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &one;
-    bench->packed.size = 0;
-    cli_pack(&request.base, &bench->packed);
-    grpc_call_send(stream, view_of(bench->packed.data, bench->packed.size));
+    grpc_call_send(stream, &request.base);
 }
 
 /* Poll until `count` have arrived. False if nothing arrived for too long or a watcher was refused. */
@@ -144,11 +142,8 @@ bool bench_watchers_open(struct bench *bench, struct grpc_channel **channels, si
     uint64_t began_us = bench_now_us();
     for (size_t i = 0; i < watchers->stream_count; i++) {
         struct watch_call *stream = &watchers->streams[i];
-        struct grpc_stream_settings settings = {.path = method_path(METHOD_WATCH),
-                                                .stays_open = true,
-                                                .message = take_response,
-                                                .done = stream_ended,
-                                                .context = stream};
+        struct grpc_stream_settings settings = {
+            .method = METHOD_WATCH, .message = take_response, .done = stream_ended, .context = stream};
         stream->watchers = watchers;
         stream->call = grpc_channel_stream(channels[i % channel_count], &settings);
     }

@@ -62,48 +62,30 @@ static void take_versions(Holdfast__V1__GetClusterResponse *to, Holdfast__V1__Ge
 /* The answer of the leader itself, or NULL if it does not come in time. */
 static Holdfast__V1__GetClusterResponse *ask_leader(const char *address, uint32_t timeout_ms)
 {
-    char problem[PROBLEM_TEXT_MAX];
-    struct cli_answer answer = {0};
-    Holdfast__V1__GetClusterResponse *response = NULL;
-    if (timeout_ms > LEADER_TIMEOUT_MS) {
-        timeout_ms = LEADER_TIMEOUT_MS;
-    }
-    if (cli_call_one(address, method_path(METHOD_GET_CLUSTER), view_of("", 0), timeout_ms, &answer, problem,
-                     sizeof(problem)) != CLI_OK) {
-        return NULL;
-    }
-    if (answer.status == 0) {
-        response = holdfast__v1__get_cluster_response__unpack(NULL, answer.body.size, answer.body.data);
-    }
+    struct cli_answer answer = cli_call_quietly(address, METHOD_GET_CLUSTER, NULL, MIN(timeout_ms, LEADER_TIMEOUT_MS));
+    Holdfast__V1__GetClusterResponse *response =
+        answer.status == 0 ? cli_unpack(METHOD_GET_CLUSTER, bytes_view(&answer.body)) : NULL;
     bytes_free(&answer.body);
     if (response != NULL && !response->from_leader) {
-        holdfast__v1__get_cluster_response__free_unpacked(response, NULL);
+        cli_free(response);
         return NULL;
     }
     return response;
 }
 
-/* The leader's answer, or the endpoint's if the leader does not answer. Free it with free_unpacked. */
+/* The leader's answer, or the endpoint's if the leader does not answer. Free it with cli_free. */
 static enum cli_exit fetch(struct cli_session *session, Holdfast__V1__GetClusterResponse **out)
 {
-    Holdfast__V1__GetClusterRequest request = HOLDFAST__V1__GET_CLUSTER_REQUEST__INIT;
-    struct cli_answer answer = {0};
-    enum cli_exit code = cli_call_message(session, method_path(METHOD_GET_CLUSTER), &request.base, false, &answer);
+    Holdfast__V1__GetClusterResponse *got = NULL;
+    enum cli_exit code = cli_call(session, METHOD_GET_CLUSTER, NULL, CLI_READ, &got);
     if (code != CLI_OK) {
         return code;
     }
-    Holdfast__V1__GetClusterResponse *got =
-        holdfast__v1__get_cluster_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (got == NULL) {
-        (void)cli_unreadable(&answer);
-        return CLI_FAILED;
-    }
-    bytes_free(&answer.body);
     if (!got->from_leader && got->leader_client[0] != '\0') {
         Holdfast__V1__GetClusterResponse *better = ask_leader(got->leader_client, session->arguments->timeout_ms);
         if (better != NULL) {
             take_versions(better, got);
-            holdfast__v1__get_cluster_response__free_unpacked(got, NULL);
+            cli_free(got);
             got = better;
         }
     }
@@ -111,33 +93,22 @@ static enum cli_exit fetch(struct cli_session *session, Holdfast__V1__GetCluster
     return CLI_OK;
 }
 
-static void release(Holdfast__V1__GetClusterResponse *cluster)
-{
-    if (cluster != NULL) {
-        holdfast__v1__get_cluster_response__free_unpacked(cluster, NULL);
-    }
-}
-
 void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level)
 {
     struct cli_question *questions = mem_zalloc(arguments->endpoint_count * sizeof(*questions));
     struct cli_asking asking;
     for (size_t i = 0; i < arguments->endpoint_count; i++) {
-        questions[i] = (struct cli_question){
-            .address = arguments->endpoints[i], .path = method_path(METHOD_GET_CLUSTER), .request = view_of("", 0)};
+        questions[i] = (struct cli_question){.address = arguments->endpoints[i], .method = METHOD_GET_CLUSTER};
     }
     cli_ask_start(&asking, questions, arguments->endpoint_count, arguments->timeout_ms);
     (void)cli_ask_wait(&asking, LEADER_TIMEOUT_MS, ASK_ANY);
-    const struct cli_question *found = cli_ask_found(&asking);
-    Holdfast__V1__GetClusterResponse *c =
-        found != NULL
-            ? holdfast__v1__get_cluster_response__unpack(NULL, found->answer.body.size, found->answer.body.data)
-            : NULL;
+    Holdfast__V1__GetClusterResponse *c = cli_ask_response(cli_ask_found(&asking));
     cli_ask_end(&asking);
     mem_free(questions);
     bool raises = c != NULL && c->upgrade != NULL && c->upgrade->feature_level < level &&
                   strcmp(c->upgrade->release, feature_level_release(level)) != 0;
-    for (size_t i = 0; raises && i < c->n_members; i++) { /* beside an old member the request is refused */
+    for (size_t i = 0; raises && i < c->n_members;
+         i++) { /* while an old member remains, the request is refused instead */
         raises = strncmp(c->members[i]->version, c->upgrade->release, strlen(c->upgrade->release)) != 0;
     }
     if (raises) {
@@ -145,23 +116,7 @@ void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level)
                 "holdfastctl: this command needs cluster version %s; afterwards no member can go back to holdfast %s\n",
                 feature_level_release(level), c->upgrade->release);
     }
-    release(c);
-}
-
-/* Make a change. Its answer has no information that the commands need. */
-static enum cli_exit change(struct cli_session *session, const char *path, const ProtobufCMessage *request)
-{
-    struct cli_answer answer = {0};
-    enum cli_exit code = cli_call_message(session, path, request, true, &answer);
-    if (code == CLI_OK) {
-        bytes_free(&answer.body);
-    }
-    return code;
-}
-
-static enum cli_exit set_policy(struct cli_session *session, const Holdfast__V1__SetWishRequest *policy)
-{
-    return change(session, method_path(METHOD_SET_WISH), &policy->base);
+    cli_free(c);
 }
 
 static enum cli_exit set_paused(struct cli_session *session, bool paused)
@@ -169,7 +124,7 @@ static enum cli_exit set_paused(struct cli_session *session, bool paused)
     Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
     policy.set_paused = true;
     policy.paused = paused;
-    return set_policy(session, &policy);
+    return cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, NULL);
 }
 
 /* ---- status ------------------------------------------------------------------------------------- */
@@ -258,7 +213,7 @@ static void print_members(const Holdfast__V1__GetClusterResponse *c, bool json)
     listing_end(&l);
 }
 
-/* Only such a cluster can have more groups than one. An older node does not know the call. */
+/* Whether the cluster's version allows partitions. Nodes of an older version do not know GetPartitions. */
 static bool has_partitions(const Holdfast__V1__GetClusterResponse *c)
 {
     return c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
@@ -302,8 +257,8 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
     return code;
 }
 
-/* judges: fail if a partition is down. A command that has made its change does not. */
-static enum cli_exit print_cluster(struct cli_session *session, bool judges)
+/* fails_on_outage: return CLI_FAILED if a partition is down. It is false after a change, because the change has worked. */
+static enum cli_exit print_cluster(struct cli_session *session, bool fails_on_outage)
 {
     Holdfast__V1__GetClusterResponse *cluster = NULL;
     enum cli_exit code = fetch(session, &cluster);
@@ -319,8 +274,8 @@ static enum cli_exit print_cluster(struct cli_session *session, bool judges)
         code = has_partitions(cluster) ? cli_print_groups(session, false) : CLI_OK;
         printf("%s%s", cluster->outage, cluster->outage[0] != '\0' ? "\n" : "");
     }
-    code = cluster->leader_id != 0 && (!judges || cluster->outage[0] == '\0') ? code : CLI_FAILED;
-    release(cluster);
+    code = cluster->leader_id != 0 && (!fails_on_outage || cluster->outage[0] == '\0') ? code : CLI_FAILED;
+    cli_free(cluster);
     return code;
 }
 
@@ -334,51 +289,43 @@ int command_cluster_status(const struct cli_arguments *arguments)
 
 /* ---- scale, replace ----------------------------------------------------------------------------- */
 
+/* Make a change, then print the state of the cluster. */
+static enum cli_exit change(const struct cli_arguments *arguments, enum method_kind method,
+                            const ProtobufCMessage *request)
+{
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cli_call(&session, method, request, CLI_WRITE, NULL);
+    if (code == CLI_OK) {
+        code = print_cluster(&session, false);
+    }
+    cli_session_close(&session);
+    return code;
+}
+
 int command_cluster_scale(const struct cli_arguments *arguments)
 {
     Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
-    struct cli_session session = {.arguments = arguments};
     int64_t voters = 0;
     if (!usage_number(arguments->words[2], 1, POLICY_VOTERS_MAX, &voters)) {
         voters = POLICY_VOTERS_AUTO; /* the word is "auto": the parser has refused others */
     }
     policy.set_voters = true;
     policy.voters = (uint32_t)voters;
-    enum cli_exit code = set_policy(&session, &policy);
-    if (code == CLI_OK) {
-        code = print_cluster(&session, false);
-    }
-    cli_session_close(&session);
-    return code;
-}
-
-static enum cli_exit replace(struct cli_session *session, uint64_t id, const char *name)
-{
-    Holdfast__V1__ReplaceRequest request;
-    char copy[MEMBER_NAME_MAX + 1];
-    (void)snprintf(copy, sizeof(copy), "%s", name);
-    holdfast__v1__replace_request__init(&request);
-    request.id = id;
-    if (id == 0) {
-        request.name = copy;
-    }
-    return change(session, method_path(METHOD_REPLACE), &request.base);
+    return change(arguments, METHOD_SET_WISH, &policy.base);
 }
 
 int command_cluster_replace(const struct cli_arguments *arguments)
 {
-    struct cli_session session = {.arguments = arguments};
-    enum cli_exit code = replace(&session, 0, arguments->words[2]);
-    if (code == CLI_OK) {
-        code = print_cluster(&session, false);
-    }
-    cli_session_close(&session);
-    return code;
+    Holdfast__V1__ReplaceRequest request;
+    char name[MEMBER_NAME_MAX + 1];
+    (void)snprintf(name, sizeof(name), "%s", arguments->words[2]);
+    holdfast__v1__replace_request__init(&request);
+    request.name = name;
+    return change(arguments, METHOD_REPLACE, &request.base);
 }
 
 static int drain(const struct cli_arguments *arguments, bool undo)
 {
-    struct cli_session session = {.arguments = arguments};
     Holdfast__V1__DrainRequest request;
     char name[MEMBER_NAME_MAX + 1];
     (void)snprintf(name, sizeof(name), "%s", arguments->words[2]);
@@ -386,12 +333,7 @@ static int drain(const struct cli_arguments *arguments, bool undo)
     request.name = name;
     request.undo = undo;
     cli_warn_of_upgrade(arguments, FEATURE_LEVEL_0_2);
-    enum cli_exit code = change(&session, method_path(METHOD_DRAIN), &request.base);
-    if (code == CLI_OK) {
-        code = print_cluster(&session, false);
-    }
-    cli_session_close(&session);
-    return code;
+    return change(arguments, METHOD_DRAIN, &request.base);
 }
 
 int command_cluster_drain(const struct cli_arguments *arguments)
@@ -423,7 +365,7 @@ static enum cli_exit make_plan(struct cli_session *session, const struct config 
     } else {
         cluster_plan_make(declared, cluster, out);
     }
-    release(cluster);
+    cli_free(cluster);
     return code;
 }
 
@@ -474,7 +416,7 @@ static enum cli_exit wait_joined(struct cli_session *session, const struct clust
         }
         const Holdfast__V1__Member *m = cluster_plan_member(cluster, step->name);
         bool done = m != NULL && cluster->from_leader && m->caught_up;
-        release(cluster);
+        cli_free(cluster);
         if (done || stopping) {
             return CLI_OK;
         }
@@ -494,7 +436,7 @@ static enum cli_exit take_step(struct cli_session *session, const struct config 
         request.n_peerurls = 1;
         request.peerurls = urls;
         request.islearner = true;
-        return change(session, method_path(METHOD_MEMBER_ADD), &request.base);
+        return cli_call(session, METHOD_MEMBER_ADD, &request.base, CLI_WRITE, NULL);
     }
     case STEP_JOIN:
         return wait_joined(session, step);
@@ -503,14 +445,18 @@ static enum cli_exit take_step(struct cli_session *session, const struct config 
         request.id = step->id;
         request.n_peerurls = 1;
         request.peerurls = urls;
-        return change(session, method_path(METHOD_MEMBER_UPDATE), &request.base);
+        return cli_call(session, METHOD_MEMBER_UPDATE, &request.base, CLI_WRITE, NULL);
     }
-    case STEP_REPLACE:
-        return replace(session, step->id, "");
+    case STEP_REPLACE: {
+        Holdfast__V1__ReplaceRequest request;
+        holdfast__v1__replace_request__init(&request);
+        request.id = step->id;
+        return cli_call(session, METHOD_REPLACE, &request.base, CLI_WRITE, NULL);
+    }
     case STEP_REMOVE: {
         Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
         request.id = step->id;
-        return change(session, method_path(METHOD_MEMBER_REMOVE), &request.base);
+        return cli_call(session, METHOD_MEMBER_REMOVE, &request.base, CLI_WRITE, NULL);
     }
     case STEP_POLICY: {
         Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
@@ -518,7 +464,7 @@ static enum cli_exit take_step(struct cli_session *session, const struct config 
         policy.heal_after_s = declared->heal_after_s;
         policy.set_voters = declared->voters != CONFIG_VOTERS_LISTED;
         policy.voters = policy.set_voters ? cluster_plan_voters_declared(declared) : 0;
-        return set_policy(session, &policy);
+        return cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, NULL);
     }
     case STEP_RESUME:
         return set_paused(session, false);
@@ -545,7 +491,7 @@ static enum cli_exit wait_voters(struct cli_session *session)
         } else if (done) {
             printf("done: %zu vote\n", voters);
         }
-        release(cluster);
+        cli_free(cluster);
         if (done) {
             return CLI_OK;
         }
@@ -568,19 +514,17 @@ static enum cli_exit stop_apply(struct cli_session *session, enum cli_exit code)
     return code == CLI_OK ? CLI_FAILED : code;
 }
 
-static enum cli_exit apply(struct cli_session *session, const struct config *declared)
+/* plan, partitions: from print_plan. */
+static enum cli_exit apply(struct cli_session *session, const struct config *declared, struct cluster_plan *plan,
+                           bool partitions)
 {
-    struct cluster_plan *plan = mem_zalloc(sizeof(*plan));
-    bool partitions = false;
-    enum cli_exit code = print_plan(session, declared, plan, &partitions);
-    if (code != CLI_OK || plan->count == 0) {
-        code = code == CLI_OK && partitions ? partitions_apply(session->arguments, declared, NULL) : code;
-        goto out;
+    if (plan->count == 0) {
+        return partitions ? partitions_apply(session->arguments, declared, NULL) : CLI_OK;
     }
     const struct sigaction action = {.sa_handler = on_signal};
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
-    code = set_paused(session, true);
+    enum cli_exit code = set_paused(session, true);
     for (int i = 0; code == CLI_OK && i < APPLY_STEPS_MAX; i++) {
         code = make_plan(session, declared, plan);
         if (code != CLI_OK || plan->count == 0) {
@@ -598,41 +542,29 @@ static enum cli_exit apply(struct cli_session *session, const struct config *dec
             break;
         }
     }
-    code = code != CLI_OK || stopping || plan->count > 0 ? stop_apply(session, code) : wait_voters(session);
-out:
-    mem_free(plan);
-    return code;
+    return code != CLI_OK || stopping || plan->count > 0 ? stop_apply(session, code) : wait_voters(session);
 }
 
-/* Read the configuration that --file names. On error return NULL and set *code. */
-static struct config *load_declared(const struct cli_arguments *arguments, int *code)
+/* Print the plan for the configuration that --file names, and carry it out if `applies`. */
+static int run_declared(const struct cli_arguments *arguments, bool applies)
 {
     char problem[PROBLEM_TEXT_MAX] = "";
     if (arguments->file == NULL) {
-        *code = cli_misuse(arguments, "--file is missing");
-        return NULL;
+        return cli_misuse(arguments, "--file is missing");
     }
     struct config *declared = mem_zalloc(sizeof(*declared));
     if (config_load_declared(arguments->file, declared, problem, sizeof(problem)) != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem);
-        *code = CLI_FAILED;
         mem_free(declared);
-        return NULL;
-    }
-    return declared;
-}
-
-int command_cluster_plan(const struct cli_arguments *arguments)
-{
-    int code = CLI_FAILED;
-    struct config *declared = load_declared(arguments, &code);
-    if (declared == NULL) {
-        return code;
+        return CLI_FAILED;
     }
     struct cli_session session = {.arguments = arguments};
     struct cluster_plan *plan = mem_zalloc(sizeof(*plan));
     bool partitions = false;
-    code = print_plan(&session, declared, plan, &partitions);
+    enum cli_exit code = print_plan(&session, declared, plan, &partitions);
+    if (code == CLI_OK && applies) {
+        code = apply(&session, declared, plan, partitions);
+    }
     mem_free(plan);
     config_free(declared);
     mem_free(declared);
@@ -640,19 +572,14 @@ int command_cluster_plan(const struct cli_arguments *arguments)
     return code;
 }
 
+int command_cluster_plan(const struct cli_arguments *arguments)
+{
+    return run_declared(arguments, false);
+}
+
 int command_cluster_apply(const struct cli_arguments *arguments)
 {
-    int code = CLI_FAILED;
-    struct config *declared = load_declared(arguments, &code);
-    if (declared == NULL) {
-        return code;
-    }
-    struct cli_session session = {.arguments = arguments};
-    code = apply(&session, declared);
-    config_free(declared);
-    mem_free(declared);
-    cli_session_close(&session);
-    return code;
+    return run_declared(arguments, true);
 }
 
 static int pause_autopilot(const struct cli_arguments *arguments, bool paused)

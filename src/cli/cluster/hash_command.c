@@ -25,22 +25,17 @@ struct member_hash {
 
 static void read_answer(const struct cli_question *q, struct member_hash *of)
 {
-    of->answered = false;
-    if (!q->answered || q->answer.status != 0) {
-        (void)snprintf(of->problem, sizeof(of->problem), "%s", q->answered ? q->answer.message : q->problem);
-        return;
-    }
-    Etcdserverpb__HashKVResponse *response =
-        etcdserverpb__hash_kvresponse__unpack(NULL, q->answer.body.size, q->answer.body.data);
+    Etcdserverpb__HashKVResponse *response = cli_ask_response(q);
+    of->answered = response != NULL;
     if (response == NULL) {
-        (void)snprintf(of->problem, sizeof(of->problem), "its answer cannot be read");
+        (void)snprintf(of->problem, sizeof(of->problem), "%s",
+                       q->answered && q->answer.status == 0 ? "its answer cannot be read" : q->problem);
         return;
     }
-    of->answered = true;
     of->revision = cli_revision_of(response->header);
     of->hash = response->hash;
     of->compact_revision = response->compact_revision;
-    etcdserverpb__hash_kvresponse__free_unpacked(response, NULL);
+    cli_free(response);
 }
 
 /* Ask all members at the same time. revision 0: the newest. */
@@ -49,13 +44,10 @@ static void ask_all(const struct cli_arguments *arguments, struct member_hash *a
     Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
     struct cli_question *questions = mem_zalloc(count * sizeof(*questions));
     struct cli_asking asking;
-    struct buffer packed = {0};
     request.revision = revision;
-    cli_pack(&request.base, &packed);
     for (size_t i = 0; i < count; i++) {
-        questions[i].address = all[i].address;
-        questions[i].path = method_path(METHOD_HASH_KV);
-        questions[i].request = view_of(packed.data, packed.size);
+        questions[i] =
+            (struct cli_question){.address = all[i].address, .method = METHOD_HASH_KV, .request = &request.base};
     }
     cli_ask_start(&asking, questions, count, arguments->timeout_ms);
     asking.patient = true;
@@ -73,7 +65,6 @@ static void ask_all(const struct cli_arguments *arguments, struct member_hash *a
         read_answer(&questions[i], &all[i]);
     }
     cli_ask_end(&asking);
-    buffer_free(&packed);
     mem_free(questions);
 }
 
@@ -188,6 +179,6 @@ int command_hash(const struct cli_arguments *arguments)
     }
     print_hashes(arguments, all, count, revision, &v);
     mem_free(all);
-    etcdserverpb__member_list_response__free_unpacked(members, NULL);
+    cli_free(members);
     return count > 0 && v.answered == count && v.comparable && v.agree ? CLI_OK : CLI_FAILED;
 }

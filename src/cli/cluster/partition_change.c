@@ -75,7 +75,7 @@ static void say_progress(struct change *c, const Holdfast__V1__GetPartitionsResp
 static enum cli_exit look(struct change *c, const char *placed, bool *busy)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;
-    enum cli_exit code = partitions_ask(&c->session, &response);
+    enum cli_exit code = cli_call(&c->session, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
     if (code != CLI_OK) {
         return code;
     }
@@ -93,7 +93,7 @@ static enum cli_exit look(struct change *c, const char *placed, bool *busy)
             say_progress(c, response, p);
         }
     }
-    partitions_release(response);
+    cli_free(response);
     return code;
 }
 
@@ -123,23 +123,16 @@ static enum cli_exit wait_for_rest(struct change *c, const char *placed)
 static enum cli_exit send_request(struct change *c, const struct partition_request *r)
 {
     struct buffer request = {0};
-    struct cli_answer answer = {0};
+    Holdfast__V1__ChangePartitionsResponse *response = NULL;
     rpc_change_partitions_request(r, &request);
-    enum cli_exit code = cli_call(&c->session, method_path(METHOD_CHANGE_PARTITIONS),
-                                  view_of(request.data, request.size), true, &answer);
+    enum cli_exit code =
+        cli_write_packed(&c->session, METHOD_CHANGE_PARTITIONS, view_of(request.data, request.size), &response);
     buffer_free(&request);
-    if (code != CLI_OK) {
-        return code;
+    if (code == CLI_OK) {
+        c->version = response->version;
+        cli_free(response);
     }
-    Holdfast__V1__ChangePartitionsResponse *response =
-        holdfast__v1__change_partitions_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (response == NULL) {
-        return cli_unreadable(&answer);
-    }
-    c->version = response->version;
-    holdfast__v1__change_partitions_response__free_unpacked(response, NULL);
-    bytes_free(&answer.body);
-    return CLI_OK;
+    return code;
 }
 
 static bool was_cancelled(const struct partition_request *r, const struct partition_map *map)
@@ -309,7 +302,7 @@ static enum cli_exit check_nodes(const struct cli_arguments *arguments, const st
             }
         }
     }
-    etcdserverpb__member_list_response__free_unpacked(members, NULL);
+    cli_free(members);
     return code;
 }
 

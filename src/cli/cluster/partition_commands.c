@@ -6,35 +6,6 @@
 
 #include <string.h>
 
-void partitions_release(Holdfast__V1__GetPartitionsResponse *response)
-{
-    holdfast__v1__get_partitions_response__free_unpacked(response, NULL);
-}
-
-enum cli_exit partitions_ask(struct cli_session *session, Holdfast__V1__GetPartitionsResponse **out)
-{
-    Holdfast__V1__GetPartitionsRequest request = HOLDFAST__V1__GET_PARTITIONS_REQUEST__INIT;
-    struct cli_answer answer = {0};
-    enum cli_exit code = cli_call_message(session, method_path(METHOD_GET_PARTITIONS), &request.base, false, &answer);
-    if (code != CLI_OK) {
-        return code;
-    }
-    *out = holdfast__v1__get_partitions_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (*out == NULL) {
-        return cli_unreadable(&answer);
-    }
-    bytes_free(&answer.body);
-    return CLI_OK;
-}
-
-static enum cli_exit fetch(const struct cli_arguments *arguments, Holdfast__V1__GetPartitionsResponse **out)
-{
-    struct cli_session session = {.arguments = arguments};
-    enum cli_exit code = partitions_ask(&session, out);
-    cli_session_close(&session);
-    return code;
-}
-
 /* ---- list ---------------------------------------------------------------------------------------- */
 
 static const char *leader_text(const Holdfast__V1__Partition *p)
@@ -133,7 +104,7 @@ static void print_json_list(const Holdfast__V1__GetPartitionsResponse *response)
 int command_partition_list(const struct cli_arguments *arguments)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;
-    enum cli_exit code = fetch(arguments, &response);
+    enum cli_exit code = cli_call_once(arguments, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
     if (code != CLI_OK) {
         return code;
     }
@@ -145,7 +116,7 @@ int command_partition_list(const struct cli_arguments *arguments)
     for (size_t i = 0; i < response->n_partitions; i++) {
         code = response->partitions[i]->outage[0] != '\0' ? CLI_FAILED : code;
     }
-    partitions_release(response);
+    cli_free(response);
     return code;
 }
 
@@ -154,12 +125,12 @@ int command_partition_list(const struct cli_arguments *arguments)
 enum cli_exit cli_print_groups(struct cli_session *session, bool json)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;
-    enum cli_exit code = partitions_ask(session, &response);
+    enum cli_exit code = cli_call(session, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
     if (code != CLI_OK) {
         return code;
     }
-    if (!json && response->n_partitions < 2) { /* the members have said it all */
-        partitions_release(response);
+    if (!json && response->n_partitions < 2) { /* the table of members already shows the only group */
+        cli_free(response);
         return CLI_OK;
     }
     struct listing l;
@@ -176,7 +147,7 @@ enum cli_exit cli_print_groups(struct cli_session *session, bool json)
         listing_value(&l, "last_log_index", "LAST ENTRY", "%" PRIu64, p->last_log_index);
     }
     listing_end(&l);
-    partitions_release(response);
+    cli_free(response);
     return CLI_OK;
 }
 
@@ -211,7 +182,7 @@ static void print_led(const Holdfast__V1__GetPartitionsResponse *response, size_
 int command_partition_leaders(const struct cli_arguments *arguments)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;
-    enum cli_exit code = fetch(arguments, &response);
+    enum cli_exit code = cli_call_once(arguments, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
     if (code != CLI_OK) {
         return code;
     }
@@ -225,6 +196,6 @@ int command_partition_leaders(const struct cli_arguments *arguments)
     if (arguments->output == OUTPUT_JSON) {
         print_json_list(response);
     }
-    partitions_release(response);
+    cli_free(response);
     return all_led ? CLI_OK : CLI_FAILED;
 }

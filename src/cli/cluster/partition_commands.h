@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* partition_commands.h: what the commands that show partitions share with those that change them (partition_change.c). */
+/* partition_commands.h: the functions of partition_change.c that the `cluster` commands use. */
 #ifndef HOLDFAST_CLI_PARTITION_COMMANDS_H
 #define HOLDFAST_CLI_PARTITION_COMMANDS_H
 
@@ -8,10 +8,6 @@
 #include "config.h"
 
 #include <signal.h>
-
-/* The answer of the first endpoint that answers. Errors are printed. */
-enum cli_exit partitions_ask(struct cli_session *session, Holdfast__V1__GetPartitionsResponse **out);
-void partitions_release(Holdfast__V1__GetPartitionsResponse *response);
 
 /* For `cluster plan` and `cluster apply`. The file has partitions. Errors are printed. */
 

@@ -73,21 +73,20 @@ static bool is_known(const struct member_status *of)
     return of->status_question->done && of->version_question->done;
 }
 
-/* etcd does not have this call. Its version is in the status. */
+/* Read the answer to GetCluster. etcd does not have that call, so its version comes from the status. */
 static void read_version(struct member_status *of)
 {
     const struct cli_question *q = of->version_question;
     if (!q->answered || (q->answer.status != GRPC_OK && q->answer.status != GRPC_UNIMPLEMENTED)) {
         (void)snprintf(of->problem, sizeof(of->problem), "version, certificates and partitions are unknown: %.400s",
-                       q->answered ? q->answer.message : q->problem);
+                       q->problem);
         return;
     }
     if (q->answer.status != GRPC_OK) {
         (void)snprintf(of->version, sizeof(of->version), "etcd %s", of->status->version);
         return;
     }
-    Holdfast__V1__GetClusterResponse *cluster =
-        holdfast__v1__get_cluster_response__unpack(NULL, q->answer.body.size, q->answer.body.data);
+    Holdfast__V1__GetClusterResponse *cluster = cli_ask_response(q);
     if (cluster != NULL) {
         (void)snprintf(of->version, sizeof(of->version), "%s", cluster->version);
         (void)snprintf(of->outage, sizeof(of->outage), "%s", cluster->outage);
@@ -101,7 +100,7 @@ static void read_version(struct member_status *of)
                 (void)snprintf(of->certificate.name, sizeof(of->certificate.name), "%s", c->name);
             }
         }
-        holdfast__v1__get_cluster_response__free_unpacked(cluster, NULL);
+        cli_free(cluster);
     }
 }
 
@@ -114,10 +113,10 @@ static void read_answers(struct status *s)
             continue;
         }
         if (!q->answered || q->answer.status != 0) {
-            (void)snprintf(of->problem, sizeof(of->problem), "%s", q->answered ? q->answer.message : q->problem);
+            (void)snprintf(of->problem, sizeof(of->problem), "%s", q->problem);
             continue;
         }
-        of->status = etcdserverpb__status_response__unpack(NULL, q->answer.body.size, q->answer.body.data);
+        of->status = cli_ask_response(q);
         if (of->status == NULL) {
             (void)snprintf(of->problem, sizeof(of->problem), "%s: the answer cannot be read", of->address);
             continue;
@@ -165,14 +164,11 @@ static bool answers(const struct status *s, const char *name)
 /* Replaces *least if a partition survives fewer failures. */
 static void look_at_partitions(const struct status *s, const char *address, struct margin *least)
 {
-    struct cli_question q = {.address = address, .path = method_path(METHOD_GET_PARTITIONS), .request = view_of("", 0)};
+    struct cli_question q = {.address = address, .method = METHOD_GET_PARTITIONS};
     struct cli_asking asking;
-    Holdfast__V1__GetPartitionsResponse *response = NULL;
     cli_ask_start(&asking, &q, 1, s->arguments->timeout_ms);
     (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
-    if (cli_ask_found(&asking) != NULL) {
-        response = holdfast__v1__get_partitions_response__unpack(NULL, q.answer.body.size, q.answer.body.data);
-    }
+    Holdfast__V1__GetPartitionsResponse *response = cli_ask_response(&q);
     cli_ask_end(&asking);
     if (response == NULL) {
         return;
@@ -186,7 +182,7 @@ static void look_at_partitions(const struct status *s, const char *address, stru
         (void)snprintf(m.partition, sizeof(m.partition), "%s", p->name);
         *least = m.voters > 0 && failures_of(&m) < failures_of(least) ? m : *least;
     }
-    holdfast__v1__get_partitions_response__free_unpacked(response, NULL);
+    cli_free(response);
 }
 
 /* In JSON only a warning is printed, to stderr. */
@@ -339,19 +335,15 @@ static void prepare(struct status *s)
         cli_member_address(of->member, of->address, sizeof(of->address));
         of->status_question = &s->questions[i];
         of->version_question = &s->questions[count + i];
-        *of->status_question = (struct cli_question){
-            .address = of->address, .path = method_path(METHOD_STATUS), .request = view_of("", 0)};
-        *of->version_question = (struct cli_question){
-            .address = of->address, .path = method_path(METHOD_GET_CLUSTER), .request = view_of("", 0)};
+        *of->status_question = (struct cli_question){.address = of->address, .method = METHOD_STATUS};
+        *of->version_question = (struct cli_question){.address = of->address, .method = METHOD_GET_CLUSTER};
     }
 }
 
 static void release(struct status *s)
 {
     for (size_t i = 0; i < s->members->n_members; i++) {
-        if (s->all[i].status != NULL) {
-            etcdserverpb__status_response__free_unpacked(s->all[i].status, NULL);
-        }
+        cli_free(s->all[i].status);
     }
     mem_free(s->all);
     mem_free(s->questions);
@@ -387,6 +379,6 @@ int command_status(const struct cli_arguments *arguments)
         }
         release(&s);
     }
-    etcdserverpb__member_list_response__free_unpacked(s.members, NULL);
+    cli_free(s.members);
     return code;
 }

@@ -92,9 +92,10 @@ static void take_answer(void *context, const struct grpc_answer *answer)
     q->answer.status = answer->status;
     memcpy(q->answer.message, answer->message, sizeof(q->answer.message));
     q->answer.body = bytes_copy(answer->body);
+    (void)snprintf(q->problem, sizeof(q->problem), "%s", answer->message);
 }
 
-/* The look-up has ended: open a channel to the address, or end the question with an error. */
+/* The look-up has ended: open a channel to the address. If that fails, `work` finds the channel broken. */
 static void finish_lookup(struct cli_question *q, uint32_t timeout_ms)
 {
     int code = gai_error(&q->lookup->request);
@@ -105,11 +106,8 @@ static void finish_lookup(struct cli_question *q, uint32_t timeout_ms)
     drop_lookup(q);
     if (code != 0) {
         fail(q, gai_strerror(code));
-    } else if (grpc_channel_start_found(q->address, found, timeout_ms, &q->channel, q->problem, sizeof(q->problem)) !=
-               OK) {
-        q->done = true;
-    } else {
-        grpc_channel_call(q->channel, q->path, q->request, take_answer, q);
+    } else if (grpc_channel_start_found(q->address, found, timeout_ms, &q->channel) == OK) {
+        grpc_channel_call(q->channel, q->method, q->request, take_answer, q);
     }
 }
 
@@ -154,6 +152,12 @@ const struct cli_question *cli_ask_found(const struct cli_asking *asking)
         }
     }
     return NULL;
+}
+
+void *cli_ask_response(const struct cli_question *q)
+{
+    return q != NULL && q->answered && q->answer.status == 0 ? cli_unpack(q->method, bytes_view(&q->answer.body))
+                                                             : NULL;
 }
 
 static bool is_reached(const struct cli_asking *asking, enum cli_ask_goal goal)

@@ -9,14 +9,14 @@
 #include "cli/cli.h"
 
 struct cli_question {
-    const char *address; /* borrowed; "": the member has none */
-    const char *path;    /* a string constant */
-    struct view request; /* borrowed */
+    const char *address;             /* borrowed; "": the member has none */
+    const ProtobufCMessage *request; /* borrowed; NULL for an empty one */
+    enum method_kind method;
 
     bool done;
     bool answered;            /* `answer` has arrived, with any status */
     struct cli_answer answer; /* freed by cli_ask_end */
-    char problem[512];        /* why there is no answer, with the address */
+    char problem[512];        /* why there is no answer, with the address; or the message of the answer's status */
 
     /* private to ask.c */
     struct lookup *lookup; /* of the address, or NULL */
@@ -47,6 +47,8 @@ void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, si
 bool cli_ask_wait(struct cli_asking *asking, uint32_t wait_ms, enum cli_ask_goal goal);
 /* The first question with an answer whose status is OK, or NULL. */
 const struct cli_question *cli_ask_found(const struct cli_asking *asking);
+/* The unpacked answer, for cli_free. NULL: `q` is NULL, has no answer with the status OK, or its answer cannot be read. */
+void *cli_ask_response(const struct cli_question *q);
 /* Cancel unfinished questions and free the answers. */
 void cli_ask_end(struct cli_asking *asking);
 

@@ -200,16 +200,14 @@ void credentials_request(struct buffer *out)
 bool credentials_take_answer(const struct grpc_answer *answer)
 {
     Etcdserverpb__AuthenticateResponse *response =
-        answer->status == GRPC_OK
-            ? etcdserverpb__authenticate_response__unpack(NULL, answer->body.size, answer->body.data)
-            : NULL;
+        answer->status == GRPC_OK ? cli_unpack(METHOD_AUTHENTICATE, answer->body) : NULL;
     bool off = answer->status == GRPC_UNIMPLEMENTED || strstr(answer->message, "authentication is not enabled") != NULL;
     if (response == NULL && !off) {
         return false;
     }
     password_free(&own.token);
     own.token = mem_strdup(response != NULL ? response->token : "");
-    etcdserverpb__authenticate_response__free_unpacked(response, NULL);
+    cli_free(response);
     return true;
 }
 

@@ -40,7 +40,7 @@ struct grpc_call {
     grpc_message_fn *message; /* NULL: unary */
     grpc_done_fn *done;       /* NULL: cancelled */
     void *context;
-    const char *path;
+    const struct method *method;
     bool has_leader;
     uint32_t max_staleness_ms;
     bool waits_for_token; /* it is submitted after the log-in */
@@ -48,7 +48,7 @@ struct grpc_call {
     unsigned logins;
     struct buffer request;
     size_t request_sent;
-    bool stays_open, request_ended;
+    bool request_ended;
     struct grpc_reader reader;
     struct buffer body; /* a unary call's response */
     bool refused;
@@ -97,7 +97,7 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t
     struct grpc_call *call = source->ptr;
     size_t left = call->request.size - call->request_sent;
     size_t count = MIN(left, size);
-    if (count == 0 && call->stays_open) {
+    if (count == 0 && call->method->client_streams) {
         return NGHTTP2_ERR_DEFERRED;
     }
     if (count > 0) {
@@ -109,7 +109,7 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t
             call->request.size = 0;
             call->request_sent = 0;
         }
-        if (!call->stays_open) {
+        if (!call->method->client_streams) {
             call->request_ended = true;
             *flags |= NGHTTP2_DATA_FLAG_EOF;
         }
@@ -157,7 +157,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-/* End the call on this side, with a status from here. */
+/* End the call with a status that this client chooses, and reset its stream. */
 static void give_up(struct grpc_call *call, int status, const char *text)
 {
     call->status = status;
@@ -292,16 +292,16 @@ static int on_frame_not_sent(nghttp2_session *session, const nghttp2_frame *fram
     return 0;
 }
 
-/* The connection is lost: end all calls. `format` gives the reason if none has been recorded. */
+/* The connection is lost: end all calls. `why` becomes the reason, unless one has been recorded. */
 static enum err break_off(struct grpc_channel *channel, const char *why)
 {
     if (channel->problem[0] == '\0') {
         (void)snprintf(channel->problem, sizeof(channel->problem), "%s: %s", channel->address, why);
     }
-    bool nothing_left = channel->state == CHANNEL_CONNECTING || channel->state == CHANNEL_GREETING;
+    bool nothing_sent = channel->state == CHANNEL_CONNECTING || channel->state == CHANNEL_GREETING;
     channel->state = CHANNEL_BROKEN;
     for (struct grpc_call *call; (call = TAILQ_FIRST(&channel->all)) != NULL;) {
-        call->refused = call->refused || nothing_left || call->waits_for_token;
+        call->refused = call->refused || nothing_sent || call->waits_for_token;
         end_call(channel, call);
     }
     return ERR_CLOSED;
@@ -415,46 +415,45 @@ static void start_session(struct grpc_channel *channel)
     ASSERT(greeted == OK);
 }
 
-enum err grpc_channel_start(const char *address, uint32_t timeout_ms, struct grpc_channel **out, char *problem,
-                            size_t problem_size)
+static struct grpc_channel *create(const char *address, uint32_t timeout_ms)
+{
+    struct grpc_channel *channel = mem_zalloc(sizeof(*channel));
+    TAILQ_INIT(&channel->all);
+    channel->fd = -1;
+    channel->timeout_ms = timeout_ms;
+    (void)snprintf(channel->address, sizeof(channel->address), "%s", address);
+    start_session(channel);
+    return channel;
+}
+
+enum err grpc_channel_start(const char *address, uint32_t timeout_ms, struct grpc_channel **out)
 {
     char host[MEMBER_ADDRESS_MAX + 1];
     char port_text[8];
     uint16_t port = 0;
-    enum err error = address_split(address, host, sizeof(host), &port);
-    if (error != OK) {
-        (void)snprintf(problem, problem_size, "\"%s\" is not host:port", address);
-        return error;
+    if (address_split(address, host, sizeof(host), &port) != OK) {
+        *out = create(address, timeout_ms);
+        (void)snprintf((*out)->problem, sizeof((*out)->problem), "\"%s\" is not host:port", address);
+        return break_off(*out, "");
     }
     (void)snprintf(port_text, sizeof(port_text), "%u", port);
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
     int code = getaddrinfo(host, port_text, &hints, &found);
     if (code != 0) {
-        (void)snprintf(problem, problem_size, "%s: %s", address, gai_strerror(code));
-        return ERR_ADDRESS;
+        *out = create(address, timeout_ms);
+        return break_off(*out, gai_strerror(code));
     }
-    return grpc_channel_start_found(address, found, timeout_ms, out, problem, problem_size);
+    return grpc_channel_start_found(address, found, timeout_ms, out);
 }
 
 enum err grpc_channel_start_found(const char *address, struct addrinfo *found, uint32_t timeout_ms,
-                                  struct grpc_channel **out, char *problem, size_t problem_size)
+                                  struct grpc_channel **out)
 {
-    struct grpc_channel *channel = mem_zalloc(sizeof(*channel));
-    TAILQ_INIT(&channel->all);
-    channel->fd = -1;
-    channel->timeout_ms = timeout_ms;
-    channel->found = found;
-    channel->next_address = found;
-    (void)snprintf(channel->address, sizeof(channel->address), "%s", address);
-    start_session(channel);
-    if (connect_next(channel, strerror(EADDRNOTAVAIL)) != OK) {
-        (void)snprintf(problem, problem_size, "%s", channel->problem);
-        grpc_channel_close(&channel);
-        return ERR_ADDRESS;
-    }
-    *out = channel;
-    return OK;
+    *out = create(address, timeout_ms);
+    (*out)->found = found;
+    (*out)->next_address = found;
+    return connect_next(*out, strerror(EADDRNOTAVAIL));
 }
 
 uint64_t grpc_channel_clock_ms(void)
@@ -464,26 +463,23 @@ uint64_t grpc_channel_clock_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-enum err grpc_channel_open(const char *address, uint32_t timeout_ms, struct grpc_channel **out, char *problem,
-                           size_t problem_size)
+enum err grpc_channel_wait(struct grpc_channel *channel, uint64_t due_ms)
 {
-    struct grpc_channel *channel = NULL;
-    enum err error = grpc_channel_start(address, timeout_ms, &channel, problem, problem_size);
-    while (error == OK && !grpc_channel_is_connected(channel)) {
-        uint64_t now_ms = grpc_channel_clock_ms();
+    uint64_t now_ms = grpc_channel_clock_ms();
+    struct pollfd ready = {.fd = channel->fd, .events = grpc_channel_events(channel)};
+    (void)poll(&ready, 1, due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
+    return grpc_channel_work(channel);
+}
+
+enum err grpc_channel_open(const char *address, uint32_t timeout_ms, struct grpc_channel **out)
+{
+    enum err error = grpc_channel_start(address, timeout_ms, out);
+    while (error == OK && !grpc_channel_is_connected(*out)) {
         uint64_t due_ms = UINT64_MAX;
-        error = grpc_channel_tick(channel, now_ms, &due_ms);
+        error = grpc_channel_tick(*out, grpc_channel_clock_ms(), &due_ms);
         if (error == OK) {
-            struct pollfd waiting = {.fd = channel->fd, .events = grpc_channel_events(channel)};
-            (void)poll(&waiting, 1, due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
-            error = grpc_channel_work(channel);
+            error = grpc_channel_wait(*out, due_ms);
         }
-    }
-    if (error == OK) {
-        *out = channel;
-    } else if (channel != NULL) {
-        (void)snprintf(problem, problem_size, "%s", channel->problem);
-        grpc_channel_close(&channel);
     }
     return error;
 }
@@ -505,7 +501,9 @@ void grpc_channel_close(struct grpc_channel **pointer)
     if (channel->fd >= 0) {
         (void)close(channel->fd);
     }
-    freeaddrinfo(channel->found);
+    if (channel->found != NULL) {
+        freeaddrinfo(channel->found);
+    }
     mem_free(channel);
 }
 
@@ -524,12 +522,12 @@ static nghttp2_nv header(const char *name, const char *value)
                         .flags = NGHTTP2_NV_FLAG_NONE};
 }
 
-static void add_message(struct grpc_call *call, struct view message)
+static void add_message(struct grpc_call *call, const ProtobufCMessage *message)
 {
-    uint8_t prefix[GRPC_PREFIX_BYTES];
-    grpc_prefix_write(prefix, message.size);
-    buffer_append(&call->request, prefix, sizeof(prefix));
-    buffer_append(&call->request, message.data, message.size);
+    size_t size = protobuf_c_message_get_packed_size(message);
+    uint8_t *prefix = buffer_extend(&call->request, GRPC_PREFIX_BYTES + size);
+    grpc_prefix_write(prefix, size);
+    (void)protobuf_c_message_pack(message, prefix + GRPC_PREFIX_BYTES);
 }
 
 static struct grpc_call *add_call(struct grpc_channel *channel, const struct grpc_stream_settings *settings)
@@ -539,13 +537,16 @@ static struct grpc_call *add_call(struct grpc_channel *channel, const struct grp
     call->message = settings->message;
     call->done = settings->done;
     call->context = settings->context;
-    call->path = settings->path;
+    call->method = method_of_kind(settings->method);
     call->has_leader = settings->has_leader;
     call->max_staleness_ms = settings->max_staleness_ms;
-    call->stays_open = settings->stays_open;
     call->status = -1;
-    if (!settings->stays_open || settings->first.data != NULL) {
-        add_message(call, settings->first);
+    if (settings->request != NULL) {
+        ASSERT(settings->request->descriptor == call->method->request);
+        add_message(call, settings->request);
+    } else if (!call->method->client_streams) {
+        grpc_prefix_write(buffer_extend(&call->request, GRPC_PREFIX_BYTES), settings->packed.size);
+        buffer_append(&call->request, settings->packed.data, settings->packed.size);
     }
     channel->calls++;
     TAILQ_INSERT_HEAD(&channel->all, call, link);
@@ -559,7 +560,7 @@ static void open_stream(struct grpc_call *call, const char *token)
     nghttp2_nv headers[] = {
         header(":method", "POST"),
         header(":scheme", credentials_tls(channel->address) != NULL ? "https" : "http"),
-        header(":path", call->path),
+        header(":path", call->method->path),
         header(":authority", channel->address),
         header("te", "trailers"),
         header("content-type", "application/grpc"),
@@ -614,8 +615,7 @@ static void logged_in(void *context, const struct grpc_answer *answer)
 /* A log-in may need a leader, and operators need these calls most when there is none. */
 static bool may_need_no_user(const struct grpc_call *call)
 {
-    return strcmp(call->path, method_path(METHOD_STATUS)) == 0 ||
-           strcmp(call->path, method_path(METHOD_MEMBER_LIST)) == 0;
+    return call->method->kind == METHOD_STATUS || call->method->kind == METHOD_MEMBER_LIST;
 }
 
 static void submit(struct grpc_call *call)
@@ -633,8 +633,8 @@ static void submit(struct grpc_call *call)
     if (!channel->logs_in) {
         struct buffer request = {0};
         credentials_request(&request);
-        const struct grpc_stream_settings settings = {.path = method_path(METHOD_AUTHENTICATE),
-                                                      .first = view_of(request.data, request.size),
+        const struct grpc_stream_settings settings = {.method = METHOD_AUTHENTICATE,
+                                                      .packed = view_of(request.data, request.size),
                                                       .done = logged_in,
                                                       .context = channel};
         channel->logs_in = true;
@@ -643,38 +643,26 @@ static void submit(struct grpc_call *call)
     }
 }
 
-static struct grpc_call *begin(struct grpc_channel *channel, const struct grpc_stream_settings *settings)
+struct grpc_call *grpc_channel_stream(struct grpc_channel *channel, const struct grpc_stream_settings *settings)
 {
+    ASSERT(settings->done != NULL);
     struct grpc_call *call = add_call(channel, settings);
     call->repeatable = credentials_have_user();
     submit(call);
     return call;
 }
 
-void grpc_channel_call(struct grpc_channel *channel, const char *path, struct view message, grpc_done_fn *done,
-                       void *context)
-{
-    grpc_channel_read(channel, path, message, 0, done, context);
-}
-
-void grpc_channel_read(struct grpc_channel *channel, const char *path, struct view message, uint32_t max_staleness_ms,
+void grpc_channel_call(struct grpc_channel *channel, enum method_kind method, const ProtobufCMessage *request,
                        grpc_done_fn *done, void *context)
 {
-    struct grpc_stream_settings settings = {
-        .path = path, .first = message, .max_staleness_ms = max_staleness_ms, .done = done, .context = context};
-    (void)begin(channel, &settings);
+    struct grpc_stream_settings settings = {.method = method, .request = request, .done = done, .context = context};
+    (void)grpc_channel_stream(channel, &settings);
 }
 
-struct grpc_call *grpc_channel_stream(struct grpc_channel *channel, const struct grpc_stream_settings *settings)
+void grpc_call_send(struct grpc_call *call, const ProtobufCMessage *request)
 {
-    ASSERT(settings->done != NULL);
-    return begin(channel, settings);
-}
-
-void grpc_call_send(struct grpc_call *call, struct view message)
-{
-    ASSERT(call->stays_open);
-    add_message(call, message);
+    ASSERT(call->method->client_streams);
+    add_message(call, request);
     if (call->stream_id > 0) {
         /* An error is fine: the stream is not deferred while its last message is still being sent. */
         (void)nghttp2_session_resume_data(call->channel->session, call->stream_id);
@@ -745,7 +733,7 @@ static enum err write_some(struct grpc_channel *channel)
     }
 }
 
-/* One round at most, so that a slow reader is not flooded. */
+/* Read only once, so that messages do not pile up in an owner that handles them slowly. */
 static enum err read_some(struct grpc_channel *channel)
 {
     uint8_t bytes[CHANNEL_READ_BYTES];

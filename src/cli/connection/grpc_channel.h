@@ -6,7 +6,7 @@
  *
  * credentials.h says whether the connection uses TLS. If it has a user, calls wait until the channel has logged in.
  *
- * Only grpc_channel_open and the look-up of a host name (getaddrinfo) at the start of a connection block.
+ * Only grpc_channel_open, grpc_channel_wait and the look-up of a host name (getaddrinfo) at the start of a connection block.
  *
  * Invariants
  *  1. `done` is called exactly once per call that was not cancelled: with the server's status, or with
@@ -14,8 +14,8 @@
  *     unless `refused` says that the server never accepted the call.
  *  2. The channel repeats a call only if the server has refused its token before any answer. Everything else is
  *     the owner's decision. A stream whose token is refused later ends as UNAVAILABLE, so that its owner opens it again.
- *  3. Callbacks run from grpc_channel_work, grpc_channel_tick and grpc_channel_close only. They may
- *     begin, feed and cancel calls, but not close the channel.
+ *  3. Callbacks run from grpc_channel_work, grpc_channel_wait, grpc_channel_tick and grpc_channel_close only.
+ *     They may begin, feed and cancel calls, but not close the channel.
  *  4. After grpc_call_cancel no callback of that call runs.
  *  5. A stream's messages are bounded by CHANNEL_MESSAGE_MAX; a larger one ends the call.
  */
@@ -23,6 +23,9 @@
 #define HOLDFAST_GRPC_CHANNEL_H
 
 #include "base.h"
+#include "api/method.h"
+
+#include <protobuf-c/protobuf-c.h>
 
 #define GRPC_ANSWER_TEXT_MAX 255
 
@@ -44,43 +47,38 @@ struct grpc_call;
  * Start to connect to "host:port". Calls may be started at once.
  *
  * timeout_ms  for each address of the host, and for the answer to a ping
- * problem     on error one sentence (problem_size bytes)
+ * out         always set, and the caller closes it. After an error, grpc_channel_problem gives the reason
  *
- * ERR_ADDRESS.
+ * ERR_CLOSED.
  */
-MUST_USE enum err grpc_channel_start(const char *address, uint32_t timeout_ms, struct grpc_channel **out, char *problem,
-                                     size_t problem_size);
-/* The same with the result of getaddrinfo. `found` is freed with the channel, or at once on error. */
+MUST_USE enum err grpc_channel_start(const char *address, uint32_t timeout_ms, struct grpc_channel **out);
+/* The same with the result of getaddrinfo. The channel owns `found`. */
 struct addrinfo;
 MUST_USE enum err grpc_channel_start_found(const char *address, struct addrinfo *found, uint32_t timeout_ms,
-                                           struct grpc_channel **out, char *problem, size_t problem_size);
-/* Connect, and wait until that is done. ERR_ADDRESS, ERR_CLOSED. */
-MUST_USE enum err grpc_channel_open(const char *address, uint32_t timeout_ms, struct grpc_channel **out, char *problem,
-                                    size_t problem_size);
+                                           struct grpc_channel **out);
+/* As grpc_channel_start, and wait until the channel is connected. */
+MUST_USE enum err grpc_channel_open(const char *address, uint32_t timeout_ms, struct grpc_channel **out);
 /* End all calls with `transport` and free the channel. NULL is allowed. */
 void grpc_channel_close(struct grpc_channel **channel);
 
-/* Begin a unary call. path: "/package.Service/Method", a string constant; message: copied. */
-void grpc_channel_call(struct grpc_channel *channel, const char *path, struct view message, grpc_done_fn *done,
-                       void *context);
-/* The same for a read whose answer may be this old (metadata `max-staleness-ms`). */
-void grpc_channel_read(struct grpc_channel *channel, const char *path, struct view message, uint32_t max_staleness_ms,
+/* Begin a unary call. request: copied; NULL for an empty one. */
+void grpc_channel_call(struct grpc_channel *channel, enum method_kind method, const ProtobufCMessage *request,
                        grpc_done_fn *done, void *context);
 
 struct grpc_stream_settings {
-    const char *path;          /* a string constant */
-    bool stays_open;           /* grpc_call_send may send more; otherwise `first` is the only message */
-    uint32_t max_staleness_ms; /* 0: none */
-    bool has_leader;           /* metadata `hasleader: true`: refuse without a leader */
-    struct view first;         /* the first message, copied; may be without data if stays_open */
-    grpc_message_fn *message;  /* called for each message */
+    enum method_kind method;
+    uint32_t max_staleness_ms;       /* metadata `max-staleness-ms`: how old the answer may be; 0: none */
+    bool has_leader;                 /* metadata `hasleader: true`: refuse without a leader */
+    const ProtobufCMessage *request; /* the first message, copied; may be NULL */
+    struct view packed;              /* sent if `request` is NULL and the method takes only one message; copied */
+    grpc_message_fn *message;        /* called for each message; NULL: `done` gets the answer */
     grpc_done_fn *done;
     void *context;
 };
-/* Begin a stream. The call is valid until `done` or grpc_call_cancel. */
+/* Begin a call of any kind. It is valid until `done` or grpc_call_cancel. */
 struct grpc_call *grpc_channel_stream(struct grpc_channel *channel, const struct grpc_stream_settings *settings);
-/* Send one more message. Only for streams that stay open. */
-void grpc_call_send(struct grpc_call *call, struct view message);
+/* Send one more message. Only for methods whose client streams. */
+void grpc_call_send(struct grpc_call *call, const ProtobufCMessage *request);
 /* Reset the stream and set *call to NULL. *call may be NULL. */
 void grpc_call_cancel(struct grpc_call **call);
 
@@ -91,6 +89,8 @@ bool grpc_channel_is_connected(const struct grpc_channel *channel);
 uint64_t grpc_channel_clock_ms(void);
 /* Connect, read and write as far as possible without waiting. ERR_CLOSED: all calls have ended with `transport`. */
 MUST_USE enum err grpc_channel_work(struct grpc_channel *channel);
+/* Wait until the connection is ready or until due_ms, then do grpc_channel_work. */
+MUST_USE enum err grpc_channel_wait(struct grpc_channel *channel, uint64_t due_ms);
 /*
  * Check time limits: give up an address that does not answer, ping a server that is silent during calls, and close the
  * connection if it does not answer the ping. *due_ms: the latest time for the next call (UINT64_MAX: none).

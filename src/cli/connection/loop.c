@@ -119,10 +119,9 @@ static void drop(struct cli_loop *loop, const char *why)
 
 static void dial(struct cli_loop *loop)
 {
-    char problem[LOOP_PROBLEM_MAX + 1] = "";
-    if (grpc_channel_start(cli_loop_endpoint(loop), loop->arguments->timeout_ms, &loop->channel, problem,
-                           sizeof(problem)) != OK) {
-        endpoint_failed(loop, problem);
+    if (grpc_channel_start(cli_loop_endpoint(loop), loop->arguments->timeout_ms, &loop->channel) != OK) {
+        endpoint_failed(loop, grpc_channel_problem(loop->channel));
+        grpc_channel_close(&loop->channel);
     }
 }
 

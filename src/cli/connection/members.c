@@ -35,10 +35,8 @@ enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserve
     struct cli_question questions[ENDPOINTS_MAX] = {0};
     struct cli_asking asking;
     for (size_t i = 0; i < arguments->endpoint_count; i++) {
-        questions[i].address = arguments->endpoints[i];
-        questions[i].path = method_path(METHOD_MEMBER_LIST);
         /* An empty request, so that it is not linearizable: operators need the list most when there is no leader. */
-        questions[i].request = view_of("", 0);
+        questions[i] = (struct cli_question){.address = arguments->endpoints[i], .method = METHOD_MEMBER_LIST};
     }
     cli_ask_start(&asking, questions, arguments->endpoint_count, arguments->timeout_ms);
     if (!cli_ask_wait(&asking, FIRST_PATIENCE_MS, ASK_FIRST)) {
@@ -46,17 +44,14 @@ enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserve
     }
     const struct cli_question *found = cli_ask_found(&asking);
     enum cli_exit code = CLI_OK;
+    *out = cli_ask_response(found);
     if (found == NULL) {
         code = explain(&asking) ? CLI_FAILED : CLI_UNREACHABLE;
-    } else {
-        *out = etcdserverpb__member_list_response__unpack(NULL, found->answer.body.size, found->answer.body.data);
-        if (*out == NULL) {
-            struct cli_answer unreadable = {0};
-            (void)cli_unreadable(&unreadable);
-            code = CLI_FAILED;
-        } else if ((*out)->n_members > 0) {
-            qsort((*out)->members, (*out)->n_members, sizeof(Etcdserverpb__Member *), by_name);
-        }
+    } else if (*out == NULL) {
+        (void)cli_unreadable();
+        code = CLI_FAILED;
+    } else if ((*out)->n_members > 0) {
+        qsort((*out)->members, (*out)->n_members, sizeof(Etcdserverpb__Member *), by_name);
     }
     cli_ask_end(&asking);
     return code;
@@ -89,7 +84,7 @@ void cli_warn_of_plain_peers(const struct cli_arguments *arguments)
             break;
         }
     }
-    etcdserverpb__member_list_response__free_unpacked(members, NULL);
+    cli_free(members);
 }
 
 static void print_member(const struct cli_arguments *arguments, struct listing *l, const Etcdserverpb__Member *m)
@@ -128,6 +123,6 @@ int command_member_list(const struct cli_arguments *arguments)
     if (arguments->output == OUTPUT_JSON) {
         putchar('\n');
     }
-    etcdserverpb__member_list_response__free_unpacked(members, NULL);
+    cli_free(members);
     return CLI_OK;
 }

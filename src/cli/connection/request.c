@@ -5,6 +5,20 @@
 #include "net/grpc.h"
 
 #include <string.h>
+#include <unistd.h>
+
+#define INPUT_READ_BYTES (64 * 1024)
+#define INPUT_BYTES_MAX  (64 * 1024 * 1024) /* the server's limit is far lower, and its error names it */
+
+bool cli_read_input(struct buffer *out)
+{
+    ssize_t count = 0;
+    do {
+        count = read(STDIN_FILENO, buffer_extend(out, INPUT_READ_BYTES), INPUT_READ_BYTES);
+        out->size -= INPUT_READ_BYTES - (count > 0 ? (size_t)count : 0);
+    } while (count > 0 && out->size <= INPUT_BYTES_MAX);
+    return count == 0;
+}
 
 ProtobufCBinaryData cli_binary(struct view v)
 {
@@ -45,9 +59,8 @@ enum cli_exit cli_unreachable(const char *problem)
     return CLI_UNREACHABLE;
 }
 
-enum cli_exit cli_unreadable(struct cli_answer *answer)
+enum cli_exit cli_unreadable(void)
 {
-    bytes_free(&answer->body);
     fprintf(stderr, "holdfastctl: the server's answer cannot be read; is it an etcd v3 server?\n");
     return CLI_FAILED;
 }
@@ -58,6 +71,18 @@ void cli_pack(const ProtobufCMessage *message, struct buffer *out)
     /* Reserve room even for an empty message, so that `data` is not NULL: NULL would mean that there is no message. */
     (void)protobuf_c_message_pack(message, buffer_extend(out, size + 1));
     out->size--;
+}
+
+void *cli_unpack(enum method_kind method, struct view body)
+{
+    return protobuf_c_message_unpack(method_of_kind(method)->response, NULL, body.size, body.data);
+}
+
+void cli_free(void *message)
+{
+    if (message != NULL) {
+        protobuf_c_message_free_unpacked(message, NULL);
+    }
 }
 
 #define PAGE_BYTES_WANTED ((size_t)1 << 20) /* target size of a page: the next one has twice or half as many keys */

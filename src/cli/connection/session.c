@@ -4,7 +4,6 @@
 
 #include "net/grpc.h"
 
-#include <poll.h>
 #include <string.h>
 
 struct waiting_call {
@@ -27,16 +26,12 @@ static void take_answer(void *context, const struct grpc_answer *answer)
 static bool work_until_done(struct grpc_channel *channel, struct waiting_call *waiting, uint32_t timeout_ms)
 {
     uint64_t end_ms = grpc_channel_clock_ms() + timeout_ms;
-    while (!waiting->done) {
-        if (grpc_channel_work(channel) != OK || waiting->done) {
-            break;
-        }
-        uint64_t at_ms = grpc_channel_clock_ms();
-        if (at_ms >= end_ms) {
+    enum err error = grpc_channel_work(channel);
+    while (error == OK && !waiting->done) {
+        if (grpc_channel_clock_ms() >= end_ms) {
             return false;
         }
-        struct pollfd ready = {.fd = grpc_channel_fd(channel), .events = grpc_channel_events(channel)};
-        (void)poll(&ready, 1, (int)(end_ms - at_ms));
+        error = grpc_channel_wait(channel, end_ms);
     }
     return true;
 }
@@ -46,46 +41,50 @@ void cli_session_close(struct cli_session *session)
     grpc_channel_close(&session->channel);
 }
 
-enum try_result { TRY_ANSWERED, TRY_NOT_CONNECTED, TRY_BROKEN, TRY_TIMED_OUT };
+enum try_result {
+    TRY_ANSWERED,
+    TRY_NO_EFFECT, /* the server has not executed the call, for example because there was no connection */
+    TRY_UNKNOWN,   /* the connection broke or the time ran out */
+};
 
-static enum try_result try_once(struct cli_session *session, const char *path, struct view request,
-                                struct cli_answer *out, char *problem, size_t problem_size)
+/* Call the present endpoint. Sets session->answer if it answers, and session->problem if not. */
+static enum try_result try_once(struct cli_session *session, struct grpc_stream_settings call)
 {
     const struct cli_arguments *arguments = session->arguments;
     const char *address = arguments->endpoints[session->at];
-    if (session->channel == NULL &&
-        grpc_channel_open(address, arguments->timeout_ms, &session->channel, problem, problem_size) != OK) {
-        return TRY_NOT_CONNECTED;
+    struct waiting_call waiting = {.transport = true, .refused = true};
+    bool in_time = true;
+    if (session->channel != NULL || grpc_channel_open(address, arguments->timeout_ms, &session->channel) == OK) {
+        waiting = (struct waiting_call){0};
+        call.max_staleness_ms = session->max_staleness_ms;
+        call.done = take_answer;
+        call.context = &waiting;
+        (void)grpc_channel_stream(session->channel, &call);
+        in_time = work_until_done(session->channel, &waiting, arguments->timeout_ms);
     }
-    struct waiting_call waiting = {0};
-    grpc_channel_read(session->channel, path, request, session->max_staleness_ms, take_answer, &waiting);
-    bool in_time = work_until_done(session->channel, &waiting, arguments->timeout_ms);
-    if (!in_time || waiting.transport) {
-        (void)snprintf(problem, problem_size, "%s: %s", address,
-                       in_time ? "connection broke before the answer" : "no answer in time");
-        if (waiting.refused && grpc_channel_problem(session->channel)[0] != '\0') {
-            (void)snprintf(problem, problem_size, "%s", grpc_channel_problem(session->channel));
-        }
-        grpc_channel_close(&session->channel); /* ends the call: `waiting` is not used afterwards */
-        bytes_free(&waiting.answer.body);
-        if (waiting.refused) {
-            return TRY_NOT_CONNECTED; /* such as a server that shuts down: it has not executed the call */
-        }
-        return in_time ? TRY_BROKEN : TRY_TIMED_OUT;
+    if (in_time && !waiting.transport) {
+        session->answer = waiting.answer;
+        return TRY_ANSWERED;
     }
-    *out = waiting.answer;
-    return TRY_ANSWERED;
+    (void)snprintf(session->problem, sizeof(session->problem), "%s: %s", address,
+                   in_time ? "connection broke before the answer" : "no answer in time");
+    if (waiting.refused && grpc_channel_problem(session->channel)[0] != '\0') {
+        (void)snprintf(session->problem, sizeof(session->problem), "%.511s", grpc_channel_problem(session->channel));
+    }
+    grpc_channel_close(&session->channel); /* ends the call, so take_answer may still change `waiting` */
+    bytes_free(&waiting.answer.body);
+    return waiting.refused ? TRY_NO_EFFECT : TRY_UNKNOWN;
 }
 
-enum cli_exit cli_call_one(const char *address, const char *path, struct view request, uint32_t timeout_ms,
-                           struct cli_answer *out, char *problem, size_t problem_size)
+struct cli_answer cli_call_quietly(const char *address, enum method_kind method, const ProtobufCMessage *request,
+                                   uint32_t timeout_ms)
 {
     struct cli_arguments arguments = {.endpoint_count = 1, .timeout_ms = timeout_ms};
     (void)snprintf(arguments.endpoints[0], sizeof(arguments.endpoints[0]), "%s", address);
-    struct cli_session session = {.arguments = &arguments};
-    enum try_result tried = try_once(&session, path, request, out, problem, problem_size);
+    struct cli_session session = {.arguments = &arguments, .answer.status = GRPC_UNAVAILABLE};
+    (void)try_once(&session, (struct grpc_stream_settings){.method = method, .request = request});
     cli_session_close(&session);
-    return tried == TRY_ANSWERED ? CLI_OK : CLI_UNREACHABLE;
+    return session.answer;
 }
 
 /* Whether the server refused the call before it could have an effect, so that another endpoint may be asked. */
@@ -103,7 +102,7 @@ static bool certainly_not_done(const struct cli_answer *answer)
 
 /* Statuses that a gRPC library or a proxy may also return for an interrupted call, so the call may have had an effect. All
  * other statuses come from the server, before it starts the call or after it has decided. */
-static bool leaves_open(const struct cli_answer *answer)
+static bool may_be_done(const struct cli_answer *answer)
 {
     switch (answer->status) {
     case GRPC_CANCELED:
@@ -118,15 +117,14 @@ static bool leaves_open(const struct cli_answer *answer)
     }
 }
 
-static enum cli_exit say_refused(const struct cli_session *session, size_t at, const struct cli_answer *answer,
-                                 bool write)
+static enum cli_exit say_refused(const struct cli_session *session, size_t at, bool write)
 {
-    const struct cli_arguments *arguments = session->arguments;
-    if (write && leaves_open(answer) && session->settles_unknown) {
+    const struct cli_answer *answer = &session->answer;
+    if (write && may_be_done(answer) && session->settles_unknown) {
         return CLI_UNKNOWN;
     }
-    enum cli_exit code = cli_refused(arguments->endpoints[at], answer->status, answer->message);
-    if (write && leaves_open(answer)) {
+    enum cli_exit code = cli_refused(session->arguments->endpoints[at], answer->status, answer->message);
+    if (write && may_be_done(answer)) {
         fprintf(stderr, "  the write may have happened; read the key before writing again\n");
         code = CLI_UNKNOWN;
     } else if (answer->status == GRPC_UNAVAILABLE) {
@@ -135,51 +133,72 @@ static enum cli_exit say_refused(const struct cli_session *session, size_t at, c
     return code;
 }
 
-enum cli_exit cli_call(struct cli_session *session, const char *path, struct view request, bool write,
-                       struct cli_answer *out)
+/* After CLI_OK the caller frees the body of session->answer. */
+static enum cli_exit try_endpoints(struct cli_session *session, struct grpc_stream_settings call, bool write)
 {
     const struct cli_arguments *arguments = session->arguments;
-    char problem[512] = "";
-    struct cli_answer refused = {0};
+    struct cli_answer *answer = &session->answer;
     size_t refused_at = SIZE_MAX;
+    *answer = (struct cli_answer){0};
     for (size_t tries = 0; tries < arguments->endpoint_count; tries++) {
-        enum try_result tried = try_once(session, path, request, out, problem, sizeof(problem));
-        if (tried == TRY_ANSWERED && out->status == GRPC_OK) {
+        enum try_result tried = try_once(session, call);
+        if (tried == TRY_ANSWERED && answer->status == GRPC_OK) {
             return CLI_OK;
         }
         if (tried == TRY_ANSWERED) {
-            bytes_free(&out->body);
-            refused = *out;
+            bytes_free(&answer->body);
             refused_at = session->at;
-            bool go_on = write ? certainly_not_done(out) : out->status == GRPC_UNAVAILABLE;
-            if (!go_on) {
-                return say_refused(session, session->at, out, write);
+            if (write ? !certainly_not_done(answer) : answer->status != GRPC_UNAVAILABLE) {
+                break;
             }
-        } else if (tried != TRY_NOT_CONNECTED && write) {
+        } else if (tried == TRY_UNKNOWN && write) {
             if (!session->settles_unknown) {
                 fprintf(stderr, "holdfastctl: %s\n  the write may have happened; read the key before writing again\n",
-                        problem);
+                        session->problem);
             }
             return CLI_UNKNOWN;
         } else if (arguments->endpoint_count > 1) {
-            fprintf(stderr, "holdfastctl: %s; trying the next endpoint\n", problem);
+            fprintf(stderr, "holdfastctl: %s; trying the next endpoint\n", session->problem);
         }
         cli_session_close(session);
         session->at = (session->at + 1) % arguments->endpoint_count;
     }
-    if (refused_at != SIZE_MAX) {
-        return say_refused(session, refused_at, &refused, write);
-    }
-    return cli_unreachable(problem);
+    return refused_at != SIZE_MAX ? say_refused(session, refused_at, write) : cli_unreachable(session->problem);
 }
 
-enum cli_exit cli_call_message(struct cli_session *session, const char *path, const ProtobufCMessage *request,
-                               bool write, struct cli_answer *out)
+static enum cli_exit call_and_unpack(struct cli_session *session, struct grpc_stream_settings call,
+                                     enum cli_effect effect, void *response)
 {
-    struct buffer packed = {0};
-    size_t size = protobuf_c_message_get_packed_size(request);
-    (void)protobuf_c_message_pack(request, buffer_extend(&packed, size));
-    enum cli_exit code = cli_call(session, path, view_of(packed.data, packed.size), write, out);
-    buffer_free(&packed);
+    enum cli_exit code = try_endpoints(session, call, effect == CLI_WRITE);
+    session->received_bytes = session->answer.body.size;
+    if (code == CLI_OK && response != NULL) {
+        void *unpacked = cli_unpack(call.method, bytes_view(&session->answer.body));
+        memcpy(response, &unpacked, sizeof(unpacked));
+        code = unpacked != NULL ? CLI_OK : cli_unreadable();
+    }
+    bytes_free(&session->answer.body);
+    return code;
+}
+
+enum cli_exit cli_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
+                       enum cli_effect effect, void *response)
+{
+    return call_and_unpack(session, (struct grpc_stream_settings){.method = method, .request = request}, effect,
+                           response);
+}
+
+enum cli_exit cli_write_packed(struct cli_session *session, enum method_kind method, struct view request,
+                               void *response)
+{
+    return call_and_unpack(session, (struct grpc_stream_settings){.method = method, .packed = request}, CLI_WRITE,
+                           response);
+}
+
+enum cli_exit cli_call_once(const struct cli_arguments *arguments, enum method_kind method,
+                            const ProtobufCMessage *request, enum cli_effect effect, void *response)
+{
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cli_call(&session, method, request, effect, response);
+    cli_session_close(&session);
     return code;
 }

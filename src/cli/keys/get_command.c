@@ -17,11 +17,10 @@ struct get {
     struct buffer key; /* first key of the next page */
     bool in_pages;
     bool single;
-    bool more;       /* there are more keys than --limit allows */
-    int64_t left;    /* keys left of --limit; INT64_MAX: no limit */
-    int64_t count;   /* keys in the range, from the first page */
-    size_t printed;  /* pairs so far */
-    size_t received; /* bytes of the last answer */
+    bool more;      /* there are more keys than --limit allows */
+    int64_t left;   /* keys left of --limit; INT64_MAX: no limit */
+    int64_t count;  /* keys in the range, from the first page */
+    size_t printed; /* pairs so far */
 };
 
 static void set_request(struct get *g, struct view key, struct view end)
@@ -51,22 +50,6 @@ static void set_request(struct get *g, struct view key, struct view end)
     if (g->in_pages) {
         r->limit = MIN(g->left, RANGE_PAGE_KEYS);
     }
-}
-
-static enum cli_exit ask(struct get *g, Etcdserverpb__RangeResponse **out)
-{
-    struct cli_answer answer = {0};
-    enum cli_exit code = cli_call_message(&g->session, method_path(METHOD_RANGE), &g->request.base, false, &answer);
-    if (code != CLI_OK) {
-        return code;
-    }
-    g->received = answer.body.size;
-    *out = etcdserverpb__range_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (*out == NULL) {
-        return cli_unreadable(&answer);
-    }
-    bytes_free(&answer.body);
-    return CLI_OK;
 }
 
 /* ---- output ---------------------------------------------------------------------------------------- */
@@ -111,7 +94,8 @@ static void print_end(const struct get *g)
 /* Prepare the request for the next page. False if this was the last. */
 static bool go_on(struct get *g, const Etcdserverpb__RangeResponse *page)
 {
-    if (!g->in_pages || g->left <= (int64_t)page->n_kvs || !cli_range_go_on(&g->request, &g->key, page, g->received)) {
+    if (!g->in_pages || g->left <= (int64_t)page->n_kvs ||
+        !cli_range_go_on(&g->request, &g->key, page, g->session.received_bytes)) {
         return false;
     }
     g->left -= (int64_t)page->n_kvs;
@@ -138,7 +122,7 @@ int command_get(const struct cli_arguments *arguments)
     bool more = true;
     while (code == CLI_OK && more) {
         Etcdserverpb__RangeResponse *page = NULL;
-        code = ask(&g, &page);
+        code = cli_call(&g.session, METHOD_RANGE, &g.request.base, CLI_READ, &page);
         if (code != CLI_OK) {
             break;
         }
@@ -148,7 +132,7 @@ int command_get(const struct cli_arguments *arguments)
         first = false;
         print_page(&g, page);
         more = go_on(&g, page);
-        etcdserverpb__range_response__free_unpacked(page, NULL);
+        cli_free(page);
     }
     if (code == CLI_OK) {
         print_end(&g);

@@ -3,28 +3,8 @@
 #include "cli/cli.h"
 
 #include <string.h>
-#include <unistd.h>
-
-#define VALUE_READ_BYTES (64 * 1024)
-#define VALUE_BYTES_MAX  (64 * 1024 * 1024) /* the server's limit is far lower, and its error names it */
 
 /* ---- put ------------------------------------------------------------------------------------------- */
-
-static enum cli_exit read_value(struct buffer *out)
-{
-    for (;;) {
-        uint8_t *data = buffer_extend(out, VALUE_READ_BYTES);
-        ssize_t count = read(STDIN_FILENO, data, VALUE_READ_BYTES);
-        out->size -= VALUE_READ_BYTES - (count > 0 ? (size_t)count : 0);
-        if (count == 0) {
-            return CLI_OK;
-        }
-        if (count < 0 || out->size > VALUE_BYTES_MAX) {
-            fprintf(stderr, "holdfastctl: the value cannot be read from standard input, or is too large\n");
-            return CLI_FAILED;
-        }
-    }
-}
 
 int command_put(const struct cli_arguments *arguments)
 {
@@ -32,11 +12,11 @@ int command_put(const struct cli_arguments *arguments)
     enum cli_exit code = CLI_OK;
     if (arguments->word_count == 3) {
         buffer_append(&value, arguments->words[2], strlen(arguments->words[2]));
-    } else if (!arguments->ignore_value) {
-        code = read_value(&value);
+    } else if (!arguments->ignore_value && !cli_read_input(&value)) {
+        fprintf(stderr, "holdfastctl: the value cannot be read from standard input, or is too large\n");
+        code = CLI_FAILED;
     }
-    struct cli_session session = {.arguments = arguments};
-    struct cli_answer answer = {0};
+    Etcdserverpb__PutResponse *response = NULL;
     if (code == CLI_OK) {
         Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
         request.key = cli_binary(view_of_text(arguments->words[1]));
@@ -45,16 +25,11 @@ int command_put(const struct cli_arguments *arguments)
         request.prev_kv = arguments->previous;
         request.ignore_value = arguments->ignore_value;
         request.ignore_lease = arguments->ignore_lease;
-        code = cli_call_message(&session, method_path(METHOD_PUT), &request.base, true, &answer);
+        code = cli_call_once(arguments, METHOD_PUT, &request.base, CLI_WRITE, &response);
     }
     buffer_free(&value);
-    cli_session_close(&session);
     if (code != CLI_OK) {
         return code;
-    }
-    Etcdserverpb__PutResponse *response = etcdserverpb__put_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (response == NULL) {
-        return cli_unreadable(&answer);
     }
     if (arguments->output == OUTPUT_JSON) {
         print_json_put(stdout, response);
@@ -63,8 +38,7 @@ int command_put(const struct cli_arguments *arguments)
         printf("OK\n");
         print_kvs(arguments, &response->prev_kv, response->prev_kv != NULL ? 1 : 0);
     }
-    etcdserverpb__put_response__free_unpacked(response, NULL);
-    bytes_free(&answer.body);
+    cli_free(response);
     return CLI_OK;
 }
 
@@ -82,18 +56,11 @@ int command_del(const struct cli_arguments *arguments)
     request.key = cli_binary(key);
     request.range_end = cli_binary(bytes_view(&end));
     request.prev_kv = arguments->previous;
-    struct cli_session session = {.arguments = arguments};
-    struct cli_answer answer = {0};
-    code = cli_call_message(&session, method_path(METHOD_DELETE_RANGE), &request.base, true, &answer);
-    cli_session_close(&session);
+    Etcdserverpb__DeleteRangeResponse *response = NULL;
+    code = cli_call_once(arguments, METHOD_DELETE_RANGE, &request.base, CLI_WRITE, &response);
     bytes_free(&end);
     if (code != CLI_OK) {
         return code;
-    }
-    Etcdserverpb__DeleteRangeResponse *response =
-        etcdserverpb__delete_range_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (response == NULL) {
-        return cli_unreadable(&answer);
     }
     if (arguments->output == OUTPUT_JSON) {
         print_json_delete(stdout, response);
@@ -102,8 +69,7 @@ int command_del(const struct cli_arguments *arguments)
         printf("%" PRId64 "\n", response->deleted);
         print_kvs(arguments, response->prev_kvs, response->n_prev_kvs);
     }
-    etcdserverpb__delete_range_response__free_unpacked(response, NULL);
-    bytes_free(&answer.body);
+    cli_free(response);
     return CLI_OK;
 }
 
@@ -116,20 +82,14 @@ int command_del(const struct cli_arguments *arguments)
 static bool settle_compaction(const struct cli_arguments *arguments, int64_t revision)
 {
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
-    struct buffer packed = {0};
-    char problem[512];
     bool done = false;
     request.revision = revision;
-    cli_pack(&request.base, &packed);
     for (size_t i = 0; i < arguments->endpoint_count && !done; i++) {
-        struct cli_answer answer = {0};
-        if (cli_call_one(arguments->endpoints[i], method_path(METHOD_COMPACT), view_of(packed.data, packed.size),
-                         arguments->timeout_ms, &answer, problem, sizeof(problem)) == CLI_OK) {
-            done = answer.status == 0 || strstr(answer.message, "required revision has been compacted") != NULL;
-        }
+        struct cli_answer answer =
+            cli_call_quietly(arguments->endpoints[i], METHOD_COMPACT, &request.base, arguments->timeout_ms);
+        done = answer.status == 0 || strstr(answer.message, "required revision has been compacted") != NULL;
         bytes_free(&answer.body);
     }
-    buffer_free(&packed);
     return done;
 }
 
@@ -141,10 +101,8 @@ int command_compact(const struct cli_arguments *arguments)
     }
     request.physical = arguments->physical;
     struct cli_session session = {.arguments = arguments, .settles_unknown = true};
-    struct cli_answer answer = {0};
-    enum cli_exit code = cli_call_message(&session, method_path(METHOD_COMPACT), &request.base, true, &answer);
+    enum cli_exit code = cli_call(&session, METHOD_COMPACT, &request.base, CLI_WRITE, NULL);
     cli_session_close(&session);
-    bytes_free(&answer.body);
     if (code == CLI_UNKNOWN && settle_compaction(arguments, request.revision)) {
         code = CLI_OK;
         if (request.physical) {

@@ -11,11 +11,8 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#define JSON_READ_BYTES (64 * 1024)
-#define JSON_BYTES_MAX  (64 * 1024 * 1024) /* the server's limit is far lower, and its error names it */
-#define NESTING_MAX     64                 /* of printed answers */
+#define NESTING_MAX 64 /* of printed answers */
 
 /* ---- input ----------------------------------------------------------------------------------------- */
 
@@ -76,18 +73,9 @@ static enum cli_exit read_json(struct buffer *out)
 {
     struct buffer text = {0};
     enum cli_exit code = CLI_OK;
-    for (;;) {
-        uint8_t *data = buffer_extend(&text, JSON_READ_BYTES);
-        ssize_t count = read(STDIN_FILENO, data, JSON_READ_BYTES);
-        text.size -= JSON_READ_BYTES - (count > 0 ? (size_t)count : 0);
-        if (count == 0) {
-            break;
-        }
-        if (count < 0 || text.size > JSON_BYTES_MAX) {
-            fprintf(stderr, "holdfastctl: standard input cannot be read, or is too large\n");
-            code = CLI_FAILED;
-            break;
-        }
+    if (!cli_read_input(&text)) {
+        fprintf(stderr, "holdfastctl: standard input cannot be read, or is too large\n");
+        code = CLI_FAILED;
     }
     char problem[JSON_PROBLEM_MAX] = "";
     if (code == CLI_OK &&
@@ -178,18 +166,14 @@ int command_txn(const struct cli_arguments *arguments)
     struct buffer request = {0};
     enum cli_exit code = arguments->json_request ? read_json(&request) : read_text(arguments, &request);
     struct cli_session session = {.arguments = arguments};
-    struct cli_answer answer = {0};
+    Etcdserverpb__TxnResponse *response = NULL;
     if (code == CLI_OK) {
-        code = cli_call(&session, method_path(METHOD_TXN), view_of(request.data, request.size), true, &answer);
+        code = cli_write_packed(&session, METHOD_TXN, view_of(request.data, request.size), &response);
     }
     buffer_free(&request);
     cli_session_close(&session);
     if (code != CLI_OK) {
         return code;
-    }
-    Etcdserverpb__TxnResponse *response = etcdserverpb__txn_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (response == NULL) {
-        return cli_unreadable(&answer);
     }
     if (arguments->output == OUTPUT_JSON) {
         print_json_txn(response, 0);
@@ -198,7 +182,6 @@ int command_txn(const struct cli_arguments *arguments)
         print_txn(response, 0);
     }
     code = response->succeeded ? CLI_OK : CLI_NOT_FOUND;
-    etcdserverpb__txn_response__free_unpacked(response, NULL);
-    bytes_free(&answer.body);
+    cli_free(response);
     return code;
 }

@@ -190,7 +190,7 @@ static int value_file(struct view value)
 
 static void free_queued(struct queued_event *queued)
 {
-    mvccpb__event__free_unpacked(queued->event, NULL);
+    cli_free(queued->event);
     mem_free(queued);
 }
 

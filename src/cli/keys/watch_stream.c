@@ -57,7 +57,7 @@ static void take_events(struct watch_stream *w, const Etcdserverpb__WatchRespons
 static void on_message(void *context, struct view message)
 {
     struct watch_stream *w = context;
-    Etcdserverpb__WatchResponse *response = etcdserverpb__watch_response__unpack(NULL, message.size, message.data);
+    Etcdserverpb__WatchResponse *response = cli_unpack(METHOD_WATCH, message);
     if (response == NULL) {
         cli_loop_break(w->loop, "its answer cannot be read; is it an etcd v3 server?");
         grpc_call_cancel(&w->call);
@@ -87,7 +87,7 @@ static void on_message(void *context, struct view message)
             w->user->progress(w->context, revision);
         }
     }
-    etcdserverpb__watch_response__free_unpacked(response, NULL);
+    cli_free(response);
 }
 
 static void on_done(void *context, const struct grpc_answer *answer)
@@ -133,17 +133,13 @@ void watch_stream_up(struct watch_stream *w)
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
-    struct buffer packed = {0};
-    cli_pack(&request.base, &packed);
-    struct grpc_stream_settings settings = {.path = method_path(METHOD_WATCH),
-                                            .stays_open = true,
+    struct grpc_stream_settings settings = {.method = METHOD_WATCH,
                                             .has_leader = true,
-                                            .first = view_of(packed.data, packed.size),
+                                            .request = &request.base,
                                             .message = on_message,
                                             .done = on_done_or_reset,
                                             .context = w};
     w->call = grpc_channel_stream(w->loop->channel, &settings);
-    buffer_free(&packed);
 }
 
 void watch_stream_down(struct watch_stream *w)

@@ -17,15 +17,11 @@ static void begin_read(struct holder *h);
 
 static void on_answer(void *context, const struct grpc_answer *answer);
 
-static void begin(struct holder *h, const char *path, const ProtobufCMessage *request)
+static void begin(struct holder *h, enum method_kind method, const ProtobufCMessage *request)
 {
-    struct buffer packed = {0};
-    cli_pack(request, &packed);
-    struct grpc_stream_settings settings = {
-        .path = path, .first = view_of(packed.data, packed.size), .done = on_answer, .context = h};
+    struct grpc_stream_settings settings = {.method = method, .request = request, .done = on_answer, .context = h};
     h->sent_ms = h->loop->now_ms;
     h->call = grpc_channel_stream(h->loop->channel, &settings);
-    buffer_free(&packed);
 }
 
 static void fail(struct holder *h, int status, const char *text)
@@ -63,11 +59,7 @@ static void revoke_old(struct holder *h)
 {
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     request.id = h->lease;
-    struct buffer packed = {0};
-    cli_pack(&request.base, &packed);
-    grpc_channel_call(h->loop->channel, method_path(METHOD_LEASE_REVOKE), view_of(packed.data, packed.size),
-                      ignore_answer, NULL);
-    buffer_free(&packed);
+    grpc_channel_call(h->loop->channel, METHOD_LEASE_REVOKE, &request.base, ignore_answer, NULL);
     h->lease = 0;
 }
 
@@ -77,21 +69,19 @@ static void begin_grant(struct holder *h)
     bytes_free(&h->key);
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.ttl = h->arguments->ttl_s;
-    begin(h, method_path(METHOD_LEASE_GRANT), &request.base);
+    begin(h, METHOD_LEASE_GRANT, &request.base);
 }
 
 static bool take_grant(struct holder *h, struct view body)
 {
-    Etcdserverpb__LeaseGrantResponse *response = etcdserverpb__lease_grant_response__unpack(NULL, body.size, body.data);
+    Etcdserverpb__LeaseGrantResponse *response = cli_unpack(METHOD_LEASE_GRANT, body);
     if (response == NULL || response->id == 0 || response->ttl <= 0) {
-        if (response != NULL) {
-            etcdserverpb__lease_grant_response__free_unpacked(response, NULL);
-        }
+        cli_free(response);
         return false;
     }
     h->lease = response->id;
     lease_keeper_start(&h->keeper, response->id, response->ttl, h->sent_ms);
-    etcdserverpb__lease_grant_response__free_unpacked(response, NULL);
+    cli_free(response);
     begin_acquire(h);
     return true;
 }
@@ -106,30 +96,28 @@ static void begin_acquire(struct holder *h)
         request.name = cli_binary(h->name);
         request.value = cli_binary(h->value);
         request.lease = h->lease;
-        begin(h, method_path(METHOD_CAMPAIGN), &request.base);
+        begin(h, METHOD_CAMPAIGN, &request.base);
     } else {
         V3lockpb__LockRequest request = V3LOCKPB__LOCK_REQUEST__INIT;
         request.name = cli_binary(h->name);
         request.lease = h->lease;
-        begin(h, method_path(METHOD_LOCK), &request.base);
+        begin(h, METHOD_LOCK, &request.base);
     }
 }
 
 static bool take_acquire(struct holder *h, struct view body)
 {
     if (h->campaign) {
-        V3electionpb__CampaignResponse *response = v3electionpb__campaign_response__unpack(NULL, body.size, body.data);
+        V3electionpb__CampaignResponse *response = cli_unpack(METHOD_CAMPAIGN, body);
         if (response != NULL && response->leader != NULL) {
             h->key = bytes_copy(cli_view(&response->leader->key));
         }
-        if (response != NULL) {
-            v3electionpb__campaign_response__free_unpacked(response, NULL);
-        }
+        cli_free(response);
     } else {
-        V3lockpb__LockResponse *response = v3lockpb__lock_response__unpack(NULL, body.size, body.data);
+        V3lockpb__LockResponse *response = cli_unpack(METHOD_LOCK, body);
         if (response != NULL) {
             h->key = bytes_copy(cli_view(&response->key));
-            v3lockpb__lock_response__free_unpacked(response, NULL);
+            cli_free(response);
         }
     }
     if (h->key.size == 0) {
@@ -147,12 +135,12 @@ static void begin_read(struct holder *h)
     h->state = HOLDER_READ;
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     request.key = cli_binary(bytes_view(&h->key));
-    begin(h, method_path(METHOD_RANGE), &request.base);
+    begin(h, METHOD_RANGE, &request.base);
 }
 
 static bool take_read(struct holder *h, struct view body)
 {
-    Etcdserverpb__RangeResponse *response = etcdserverpb__range_response__unpack(NULL, body.size, body.data);
+    Etcdserverpb__RangeResponse *response = cli_unpack(METHOD_RANGE, body);
     if (response == NULL) {
         return false;
     }
@@ -168,7 +156,7 @@ static bool take_read(struct holder *h, struct view body)
     } else {
         cli_loop_break(h->loop, "the key vanished as soon as it was got; trying again");
     }
-    etcdserverpb__range_response__free_unpacked(response, NULL);
+    cli_free(response);
     return true;
 }
 
@@ -321,7 +309,6 @@ void holder_tick(struct holder *h, uint64_t now_ms)
 
 static enum cli_exit give_up_key(struct holder *h, struct cli_session *session)
 {
-    struct cli_answer answer = {0};
     enum cli_exit code = CLI_OK;
     if (h->campaign) {
         V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
@@ -331,13 +318,12 @@ static enum cli_exit give_up_key(struct holder *h, struct cli_session *session)
         leader.lease = h->lease;
         V3electionpb__ResignRequest request = V3ELECTIONPB__RESIGN_REQUEST__INIT;
         request.leader = &leader;
-        code = cli_call_message(session, method_path(METHOD_RESIGN), &request.base, true, &answer);
+        code = cli_call(session, METHOD_RESIGN, &request.base, CLI_WRITE, NULL);
     } else {
         V3lockpb__UnlockRequest request = V3LOCKPB__UNLOCK_REQUEST__INIT;
         request.key = cli_binary(bytes_view(&h->key));
-        code = cli_call_message(session, method_path(METHOD_UNLOCK), &request.base, true, &answer);
+        code = cli_call(session, METHOD_UNLOCK, &request.base, CLI_WRITE, NULL);
     }
-    bytes_free(&answer.body);
     return code;
 }
 
@@ -351,10 +337,8 @@ void holder_release(struct holder *h)
     if (h->lease != 0 && code != CLI_UNREACHABLE) {
         Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
         request.id = h->lease;
-        struct cli_answer answer = {0};
-        code = cli_call_message(&session, method_path(METHOD_LEASE_REVOKE), &request.base, true, &answer);
-        bytes_free(&answer.body);
-        code = answer.status == GRPC_NOT_FOUND ? CLI_OK : code; /* the lease had already ended */
+        code = cli_call(&session, METHOD_LEASE_REVOKE, &request.base, CLI_WRITE, NULL);
+        code = session.answer.status == GRPC_NOT_FOUND ? CLI_OK : code; /* the lease had already ended */
     }
     if (code != CLI_OK) {
         fprintf(stderr, "holdfastctl: could not release it; it becomes free when its lease ends, within %u s\n",

@@ -17,17 +17,10 @@ static enum cli_exit grant_lease(const struct cli_arguments *arguments, int64_t 
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.ttl = ttl_s;
     request.id = lease;
-    struct cli_session session = {.arguments = arguments};
-    struct cli_answer answer = {0};
-    enum cli_exit code = cli_call_message(&session, method_path(METHOD_LEASE_GRANT), &request.base, true, &answer);
-    cli_session_close(&session);
+    Etcdserverpb__LeaseGrantResponse *response = NULL;
+    enum cli_exit code = cli_call_once(arguments, METHOD_LEASE_GRANT, &request.base, CLI_WRITE, &response);
     if (code != CLI_OK) {
         return code;
-    }
-    Etcdserverpb__LeaseGrantResponse *response =
-        etcdserverpb__lease_grant_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (response == NULL) {
-        return cli_unreadable(&answer);
     }
     uint64_t id = (uint64_t)response->id;
     if (arguments->output == OUTPUT_JSON) {
@@ -35,8 +28,7 @@ static enum cli_exit grant_lease(const struct cli_arguments *arguments, int64_t 
     } else {
         printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n", id, response->ttl);
     }
-    etcdserverpb__lease_grant_response__free_unpacked(response, NULL);
-    bytes_free(&answer.body);
+    cli_free(response);
     return CLI_OK;
 }
 
@@ -45,16 +37,14 @@ static enum cli_exit revoke_lease(const struct cli_arguments *arguments, int64_t
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     request.id = lease;
     struct cli_session session = {.arguments = arguments};
-    struct cli_answer answer = {0};
-    enum cli_exit code = cli_call_message(&session, method_path(METHOD_LEASE_REVOKE), &request.base, true, &answer);
+    enum cli_exit code = cli_call(&session, METHOD_LEASE_REVOKE, &request.base, CLI_WRITE, NULL);
     cli_session_close(&session);
-    if (code == CLI_FAILED && answer.status == GRPC_NOT_FOUND) {
+    if (code == CLI_FAILED && session.answer.status == GRPC_NOT_FOUND) {
         code = CLI_NOT_FOUND;
     }
     if (code != CLI_OK) {
         return code;
     }
-    bytes_free(&answer.body);
     if (arguments->output == OUTPUT_JSON) {
         printf("{\"revoked\":\"%016" PRIx64 "\"}\n", (uint64_t)lease);
     } else {
@@ -100,43 +90,26 @@ static enum cli_exit time_to_live(const struct cli_arguments *arguments, int64_t
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     request.id = lease;
     request.keys = arguments->lease_keys;
-    struct cli_session session = {.arguments = arguments};
-    struct cli_answer answer = {0};
-    enum cli_exit code =
-        cli_call_message(&session, method_path(METHOD_LEASE_TIME_TO_LIVE), &request.base, false, &answer);
-    cli_session_close(&session);
+    Etcdserverpb__LeaseTimeToLiveResponse *response = NULL;
+    enum cli_exit code = cli_call_once(arguments, METHOD_LEASE_TIME_TO_LIVE, &request.base, CLI_READ, &response);
     if (code != CLI_OK) {
         return code;
-    }
-    Etcdserverpb__LeaseTimeToLiveResponse *response =
-        etcdserverpb__lease_time_to_live_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (response == NULL) {
-        return cli_unreadable(&answer);
     }
     if (response->ttl < 0) {
         code = no_such_lease(lease);
     } else {
         print_time_to_live(arguments, response);
     }
-    etcdserverpb__lease_time_to_live_response__free_unpacked(response, NULL);
-    bytes_free(&answer.body);
+    cli_free(response);
     return code;
 }
 
 int command_lease_list(const struct cli_arguments *arguments)
 {
-    Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
-    struct cli_session session = {.arguments = arguments};
-    struct cli_answer answer = {0};
-    enum cli_exit code = cli_call_message(&session, method_path(METHOD_LEASE_LEASES), &request.base, false, &answer);
-    cli_session_close(&session);
+    Etcdserverpb__LeaseLeasesResponse *response = NULL;
+    enum cli_exit code = cli_call_once(arguments, METHOD_LEASE_LEASES, NULL, CLI_READ, &response);
     if (code != CLI_OK) {
         return code;
-    }
-    Etcdserverpb__LeaseLeasesResponse *response =
-        etcdserverpb__lease_leases_response__unpack(NULL, answer.body.size, answer.body.data);
-    if (response == NULL) {
-        return cli_unreadable(&answer);
     }
     if (arguments->output == OUTPUT_JSON) {
         printf("[");
@@ -150,8 +123,7 @@ int command_lease_list(const struct cli_arguments *arguments)
             printf("%016" PRIx64 "\n", (uint64_t)response->leases[i]->id);
         }
     }
-    etcdserverpb__lease_leases_response__free_unpacked(response, NULL);
-    bytes_free(&answer.body);
+    cli_free(response);
     return CLI_OK;
 }
 
@@ -243,12 +215,6 @@ static enum cli_exit keep_alive(const struct cli_arguments *arguments, int64_t l
 
 /* ---- commands ---------------------------------------------------------------------------------------- */
 
-/* Parse the lease id in an argument. */
-static bool lease_of(const struct cli_arguments *arguments, size_t word, int64_t *out)
-{
-    return cli_parse_lease(arguments->words[word], out);
-}
-
 static int refuse_lease(const struct cli_arguments *arguments)
 {
     return cli_misuse(arguments, "ID is not hexadecimal");
@@ -261,7 +227,7 @@ int command_lease_grant(const struct cli_arguments *arguments)
     if (!usage_number(arguments->words[2], INT64_MIN, INT64_MAX, &ttl_s)) {
         return cli_misuse(arguments, "TTL is not a whole number of seconds");
     }
-    if (arguments->word_count == 4 && !lease_of(arguments, 3, &lease)) {
+    if (arguments->word_count == 4 && !cli_parse_lease(arguments->words[3], &lease)) {
         return refuse_lease(arguments);
     }
     return grant_lease(arguments, ttl_s, lease);
@@ -270,17 +236,17 @@ int command_lease_grant(const struct cli_arguments *arguments)
 int command_lease_revoke(const struct cli_arguments *arguments)
 {
     int64_t lease = 0;
-    return lease_of(arguments, 2, &lease) ? (int)revoke_lease(arguments, lease) : refuse_lease(arguments);
+    return cli_parse_lease(arguments->words[2], &lease) ? (int)revoke_lease(arguments, lease) : refuse_lease(arguments);
 }
 
 int command_lease_time_to_live(const struct cli_arguments *arguments)
 {
     int64_t lease = 0;
-    return lease_of(arguments, 2, &lease) ? (int)time_to_live(arguments, lease) : refuse_lease(arguments);
+    return cli_parse_lease(arguments->words[2], &lease) ? (int)time_to_live(arguments, lease) : refuse_lease(arguments);
 }
 
 int command_lease_keep_alive(const struct cli_arguments *arguments)
 {
     int64_t lease = 0;
-    return lease_of(arguments, 2, &lease) ? (int)keep_alive(arguments, lease) : refuse_lease(arguments);
+    return cli_parse_lease(arguments->words[2], &lease) ? (int)keep_alive(arguments, lease) : refuse_lease(arguments);
 }

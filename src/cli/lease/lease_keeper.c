@@ -21,14 +21,13 @@ static void lost(struct lease_keeper *k, bool known)
 static void on_message(void *context, struct view message)
 {
     struct lease_keeper *k = context;
-    Etcdserverpb__LeaseKeepAliveResponse *response =
-        etcdserverpb__lease_keep_alive_response__unpack(NULL, message.size, message.data);
+    Etcdserverpb__LeaseKeepAliveResponse *response = cli_unpack(METHOD_LEASE_KEEPALIVE, message);
     if (response == NULL) {
         cli_loop_break(k->loop, "its answer cannot be read; is it an etcd v3 server?");
         return;
     }
     int64_t ttl_s = response->ttl;
-    etcdserverpb__lease_keep_alive_response__free_unpacked(response, NULL);
+    cli_free(response);
     cli_loop_good(k->loop);
     if (ttl_s <= 0) {
         lost(k, true);
@@ -62,22 +61,18 @@ static void send_renewal(struct lease_keeper *k, uint64_t now_ms)
 {
     Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     request.id = k->lease;
-    struct buffer packed = {0};
-    cli_pack(&request.base, &packed);
     k->sent_ms = now_ms;
     if (k->call != NULL) {
-        grpc_call_send(k->call, view_of(packed.data, packed.size));
+        grpc_call_send(k->call, &request.base);
     } else {
-        struct grpc_stream_settings settings = {.path = method_path(METHOD_LEASE_KEEPALIVE),
-                                                .stays_open = true,
+        struct grpc_stream_settings settings = {.method = METHOD_LEASE_KEEPALIVE,
                                                 .has_leader = true,
-                                                .first = view_of(packed.data, packed.size),
+                                                .request = &request.base,
                                                 .message = on_message,
                                                 .done = on_done,
                                                 .context = k};
         k->call = grpc_channel_stream(k->loop->channel, &settings);
     }
-    buffer_free(&packed);
 }
 
 void lease_keeper_start(struct lease_keeper *k, int64_t lease, int64_t ttl_s, uint64_t sent_ms)

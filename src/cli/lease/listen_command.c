@@ -21,7 +21,7 @@ struct listen {
 static void on_message(void *context, struct view message)
 {
     struct listen *listen = context;
-    V3electionpb__LeaderResponse *response = v3electionpb__leader_response__unpack(NULL, message.size, message.data);
+    V3electionpb__LeaderResponse *response = cli_unpack(METHOD_OBSERVE, message);
     if (response == NULL) {
         cli_loop_break(&listen->loop, "its answer cannot be read; is it an etcd v3 server?");
         return;
@@ -40,7 +40,7 @@ static void on_message(void *context, struct view message)
             cli_loop_stop(&listen->loop, CLI_FAILED);
         }
     }
-    v3electionpb__leader_response__free_unpacked(response, NULL);
+    cli_free(response);
 }
 
 static void on_done(void *context, const struct grpc_answer *answer)
@@ -60,16 +60,13 @@ static void on_up(void *context)
     struct listen *listen = context;
     V3electionpb__LeaderRequest request = V3ELECTIONPB__LEADER_REQUEST__INIT;
     request.name = cli_binary(view_of_text(listen->arguments->words[1]));
-    struct buffer packed = {0};
-    cli_pack(&request.base, &packed);
-    struct grpc_stream_settings settings = {.path = method_path(METHOD_OBSERVE),
+    struct grpc_stream_settings settings = {.method = METHOD_OBSERVE,
                                             .has_leader = true,
-                                            .first = view_of(packed.data, packed.size),
+                                            .request = &request.base,
                                             .message = on_message,
                                             .done = on_done,
                                             .context = listen};
     listen->call = grpc_channel_stream(listen->loop.channel, &settings);
-    buffer_free(&packed);
 }
 
 static void on_down(void *context)

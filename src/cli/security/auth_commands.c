@@ -45,15 +45,6 @@ static char *borrow(const char *text)
     return (char *)cli_binary(view_of_text(text)).data;
 }
 
-static enum cli_exit call(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
-                          bool write, struct cli_answer *out)
-{
-    struct cli_session session = {.arguments = a};
-    enum cli_exit code = cli_call_message(&session, method_path(method), request, write, out);
-    cli_session_close(&session);
-    return code;
-}
-
 static enum cli_exit change(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
                             const char *format, ...) PRINTF_LIKE(4, 5);
 
@@ -61,10 +52,8 @@ static enum cli_exit change(const struct cli_arguments *a, enum method_kind meth
 static enum cli_exit change(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
                             const char *format, ...)
 {
-    struct cli_answer answer = {0};
     cli_warn_of_upgrade(a, FEATURE_LEVEL_PARTITIONS);
-    enum cli_exit code = call(a, method, request, true, &answer);
-    bytes_free(&answer.body);
+    enum cli_exit code = cli_call_once(a, method, request, CLI_WRITE, NULL);
     if (code == CLI_OK && a->output == OUTPUT_JSON) {
         puts("{}");
     } else if (code == CLI_OK) {
@@ -76,23 +65,6 @@ static enum cli_exit change(const struct cli_arguments *a, enum method_kind meth
         print_name("", sentence, "\n");
     }
     return code;
-}
-
-/* The response to a read; free it with protobuf_c_message_free_unpacked. NULL: *code says why there is none. */
-static void *fetch(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
-                   const ProtobufCMessageDescriptor *type, enum cli_exit *code)
-{
-    struct cli_answer answer = {0};
-    *code = call(a, method, request, false, &answer);
-    if (*code != CLI_OK) {
-        return NULL;
-    }
-    ProtobufCMessage *response = protobuf_c_message_unpack(type, NULL, answer.body.size, answer.body.data);
-    if (response == NULL) {
-        *code = cli_unreadable(&answer);
-    }
-    bytes_free(&answer.body);
-    return response;
 }
 
 /* One name in each line, or [{"name":...},...]. */
@@ -132,14 +104,11 @@ int command_role_delete(const struct cli_arguments *a)
 
 int command_role_list(const struct cli_arguments *a)
 {
-    enum cli_exit code = CLI_OK;
-    Etcdserverpb__AuthRoleListRequest request;
-    etcdserverpb__auth_role_list_request__init(&request);
-    Etcdserverpb__AuthRoleListResponse *response =
-        fetch(a, METHOD_AUTH_ROLE_LIST, &request.base, &etcdserverpb__auth_role_list_response__descriptor, &code);
-    if (response != NULL) {
+    Etcdserverpb__AuthRoleListResponse *response = NULL;
+    enum cli_exit code = cli_call_once(a, METHOD_AUTH_ROLE_LIST, NULL, CLI_READ, &response);
+    if (code == CLI_OK) {
         print_names(a, response->roles, response->n_roles);
-        protobuf_c_message_free_unpacked(&response->base, NULL);
+        cli_free(response);
     }
     return code;
 }
@@ -210,15 +179,14 @@ static void print_role(const struct cli_arguments *a, const char *name, const Et
 
 static enum cli_exit show_role(const struct cli_arguments *a, const char *name)
 {
-    enum cli_exit code = CLI_OK;
     Etcdserverpb__AuthRoleGetRequest request;
     etcdserverpb__auth_role_get_request__init(&request);
     request.role = borrow(name);
-    Etcdserverpb__AuthRoleGetResponse *response =
-        fetch(a, METHOD_AUTH_ROLE_GET, &request.base, &etcdserverpb__auth_role_get_response__descriptor, &code);
-    if (response != NULL) {
+    Etcdserverpb__AuthRoleGetResponse *response = NULL;
+    enum cli_exit code = cli_call_once(a, METHOD_AUTH_ROLE_GET, &request.base, CLI_READ, &response);
+    if (code == CLI_OK) {
         print_role(a, name, response);
-        protobuf_c_message_free_unpacked(&response->base, NULL);
+        cli_free(response);
     }
     return code;
 }
@@ -378,33 +346,24 @@ int command_user_revoke_role(const struct cli_arguments *a)
 
 int command_user_list(const struct cli_arguments *a)
 {
-    enum cli_exit code = CLI_OK;
-    Etcdserverpb__AuthUserListRequest request;
-    etcdserverpb__auth_user_list_request__init(&request);
-    Etcdserverpb__AuthUserListResponse *response =
-        fetch(a, METHOD_AUTH_USER_LIST, &request.base, &etcdserverpb__auth_user_list_response__descriptor, &code);
-    if (response != NULL) {
+    Etcdserverpb__AuthUserListResponse *response = NULL;
+    enum cli_exit code = cli_call_once(a, METHOD_AUTH_USER_LIST, NULL, CLI_READ, &response);
+    if (code == CLI_OK) {
         print_names(a, response->users, response->n_users);
-        protobuf_c_message_free_unpacked(&response->base, NULL);
+        cli_free(response);
     }
     return code;
 }
 
-static Etcdserverpb__AuthUserGetResponse *fetch_user(const struct cli_arguments *a, const char *name,
-                                                     enum cli_exit *code)
-{
-    Etcdserverpb__AuthUserGetRequest request;
-    etcdserverpb__auth_user_get_request__init(&request);
-    request.name = borrow(name);
-    return fetch(a, METHOD_AUTH_USER_GET, &request.base, &etcdserverpb__auth_user_get_response__descriptor, code);
-}
-
 int command_user_get(const struct cli_arguments *a)
 {
-    enum cli_exit code = CLI_OK;
     bool json = a->output == OUTPUT_JSON;
-    Etcdserverpb__AuthUserGetResponse *user = fetch_user(a, a->words[2], &code);
-    if (user == NULL) {
+    Etcdserverpb__AuthUserGetRequest request;
+    etcdserverpb__auth_user_get_request__init(&request);
+    request.name = borrow(a->words[2]);
+    Etcdserverpb__AuthUserGetResponse *user = NULL;
+    enum cli_exit code = cli_call_once(a, METHOD_AUTH_USER_GET, &request.base, CLI_READ, &user);
+    if (code != CLI_OK) {
         return code;
     }
     if (json) {
@@ -429,7 +388,7 @@ int command_user_get(const struct cli_arguments *a)
     if (json || !a->detail) {
         puts(json ? "]}" : "");
     }
-    protobuf_c_message_free_unpacked(&user->base, NULL);
+    cli_free(user);
     return code;
 }
 
@@ -438,43 +397,36 @@ int command_user_get(const struct cli_arguments *a)
 /* As etcdctl, it first gives the user root the role root. That changes nothing if the user has it. */
 int command_auth_enable(const struct cli_arguments *a)
 {
-    struct cli_answer answer = {0};
+    struct cli_session session = {.arguments = a};
     Etcdserverpb__AuthUserGrantRoleRequest grant;
     etcdserverpb__auth_user_grant_role_request__init(&grant);
     grant.user = grant.role = borrow("root");
-    enum cli_exit code = call(a, METHOD_AUTH_USER_GRANT_ROLE, &grant.base, true, &answer);
-    bytes_free(&answer.body);
+    enum cli_exit code = cli_call(&session, METHOD_AUTH_USER_GRANT_ROLE, &grant.base, CLI_WRITE, NULL);
+    cli_session_close(&session);
     if (code != CLI_OK) {
-        if (strstr(answer.message, "user name not found") != NULL) {
+        if (strstr(session.answer.message, "user name not found") != NULL) {
             fprintf(stderr, "  authentication needs the user root: holdfastctl user add root\n");
         }
         return code;
     }
     cli_warn_of_plain_peers(a);
-    Etcdserverpb__AuthEnableRequest request;
-    etcdserverpb__auth_enable_request__init(&request);
-    return change(a, METHOD_AUTH_ENABLE, &request.base, "Authentication Enabled");
+    return change(a, METHOD_AUTH_ENABLE, NULL, "Authentication Enabled");
 }
 
 int command_auth_disable(const struct cli_arguments *a)
 {
-    Etcdserverpb__AuthDisableRequest request;
-    etcdserverpb__auth_disable_request__init(&request);
-    return change(a, METHOD_AUTH_DISABLE, &request.base, "Authentication Disabled");
+    return change(a, METHOD_AUTH_DISABLE, NULL, "Authentication Disabled");
 }
 
 int command_auth_status(const struct cli_arguments *a)
 {
-    enum cli_exit code = CLI_OK;
-    Etcdserverpb__AuthStatusRequest request;
-    etcdserverpb__auth_status_request__init(&request);
-    Etcdserverpb__AuthStatusResponse *response =
-        fetch(a, METHOD_AUTH_STATUS, &request.base, &etcdserverpb__auth_status_response__descriptor, &code);
-    if (response != NULL) {
+    Etcdserverpb__AuthStatusResponse *response = NULL;
+    enum cli_exit code = cli_call_once(a, METHOD_AUTH_STATUS, NULL, CLI_READ, &response);
+    if (code == CLI_OK) {
         printf(a->output == OUTPUT_JSON ? "{\"enabled\":%s,\"auth_revision\":%" PRIu64 "}\n"
                                         : "Authentication Status: %s\nAuthRevision: %" PRIu64 "\n",
                response->enabled ? "true" : "false", response->authrevision);
-        protobuf_c_message_free_unpacked(&response->base, NULL);
+        cli_free(response);
     }
     return code;
 }
