@@ -286,11 +286,8 @@ static void per_method(struct buffer *out, const char *name, const char *help, c
     char labels[160];
     head(out, name, "counter", help);
     for (size_t i = 0; i < METHOD_COUNT; i++) {
-        const struct method *m = method_of_kind((enum method_kind)i);
-        if (m != NULL) {
-            method_labels(m, labels);
-            print(out, "%s{%s} %" PRIu64 "\n", name, labels, values[i]);
-        }
+        method_labels(method_of_kind((enum method_kind)i), labels);
+        print(out, "%s{%s} %" PRIu64 "\n", name, labels, values[i]);
     }
 }
 
@@ -301,7 +298,7 @@ static void write_handling(const struct metrics_clients *c, struct buffer *out)
     bool any = false;
     for (size_t i = 0; i < METHOD_COUNT; i++) {
         const struct method *m = method_of_kind((enum method_kind)i);
-        if (m != NULL && c->handling_us[i].count > 0) {
+        if (c->handling_us[i].count > 0) {
             if (!any) {
                 head(out, "grpc_server_handling_seconds", "histogram",
                      "From a call's header to the end of its answer.");
@@ -343,7 +340,7 @@ static void write_grpc(const struct metrics_clients *c, struct buffer *out)
     head(out, "grpc_server_handled_total", "counter", "Calls ended, by code.");
     for (size_t i = 0; i < METHOD_COUNT; i++) {
         const struct method *m = method_of_kind((enum method_kind)i);
-        for (size_t k = 0; m != NULL && k < METRICS_CODES; k++) {
+        for (size_t k = 0; k < METRICS_CODES; k++) {
             if (k == 0 || c->handled[i][k] > 0) {
                 method_labels(m, labels);
                 print(out, "grpc_server_handled_total{%s,grpc_code=\"%s\"} %" PRIu64 "\n", labels, code_names[k],

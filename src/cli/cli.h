@@ -158,10 +158,6 @@ struct cli_answer cli_call_quietly(const char *address, enum method_kind method,
 /* Before a request that needs this feature level: say on stderr if it ends the way back from an upgrade. */
 void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level);
 
-/* Print a row for each Raft group of a cluster with partitions (`cluster status`), as a table or as a JSON array. After an
- * error nothing is printed on stdout. */
-enum cli_exit cli_print_groups(struct cli_session *session, bool json);
-
 /* ---- commands: enum cli_exit, or (lock) the exit code of the user's command ------------------------ */
 
 int command_put(const struct cli_arguments *arguments);
@@ -316,11 +312,6 @@ void table_bytes(struct table *t, struct view v); /* text, or the number of byte
 void print_bytes(struct view v); /* unchanged, to stdout */
 void print_kvs(const struct cli_arguments *arguments, Mvccpb__KeyValue *const *kvs, size_t count);
 void print_kvs_lines(Mvccpb__KeyValue *const *kvs, size_t count, bool keys, bool values);
-void print_json_kv(FILE *out, const Mvccpb__KeyValue *kv);
-void print_json_kvs(FILE *out, const char *name, Mvccpb__KeyValue *const *kvs, size_t count);
-void print_json_range(FILE *out, const Etcdserverpb__RangeResponse *response);
-void print_json_put(FILE *out, const Etcdserverpb__PutResponse *response);
-void print_json_delete(FILE *out, const Etcdserverpb__DeleteRangeResponse *response);
 
 /* UTF-8 without control characters. */
 bool text_is_printable(struct view v);

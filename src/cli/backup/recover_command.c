@@ -5,6 +5,7 @@
  * object with the same facts.
  */
 #include "cli/cli.h"
+#include "cli/output/listing.h"
 
 #include "partition.h"
 #include "recover.h"
@@ -69,44 +70,43 @@ static void print_found(const struct recover_found *f, const char *data_dir, boo
 
 /* ---- as JSON; ids as in the text, since 64 bits do not survive every reader of numbers --------------- */
 
-static void json_text(const char *name, const char *text)
+/* Open the JSON object with the facts that --plan and --force both print. */
+static void list_facts(struct listing *l, const struct recover_found *f, const char *data_dir, bool alone)
 {
-    print_json_text(stdout, name, view_of_text(text));
-}
-
-/* Print the facts, which are the same with --plan and --force. */
-static void json_begin(const struct recover_found *f, const char *data_dir, bool alone)
-{
-    printf("{");
-    json_text("data_dir", data_dir);
-    printf(",");
-    json_text("node", f->identity.name);
-    printf(",\"member_id\":\"%016" PRIx64 "\",", f->identity.member_id);
-    json_text("cluster", f->identity.cluster);
-    printf(",\"cluster_id\":\"%016" PRIx64 "\",\"alone\":%s", f->identity.cluster_id, alone ? "true" : "false");
+    listing_object(l, NULL);
+    listing_text(l, "data_dir", NULL, data_dir);
+    listing_text(l, "node", NULL, f->identity.name);
+    listing_id(l, "member_id", NULL, f->identity.member_id);
+    listing_text(l, "cluster", NULL, f->identity.cluster);
+    listing_id(l, "cluster_id", NULL, f->identity.cluster_id);
+    listing_flag(l, "alone", NULL, alone);
     if (alone) {
         return;
     }
-    printf(",\"first_index\":%" PRIu64 ",\"last_index\":%" PRIu64 ",\"last_term\":%" PRIu64
-           ",\"committed_index\":%" PRIu64 ",\"applied_index\":%" PRIu64 ",\"revision\":%" PRId64
-           ",\"uncommitted\":%" PRIu64 ",\"voted\":%s,\"damaged\":%s",
-           f->first_index, f->last_index, f->last_term, f->committed_index, f->kv.applied_index, f->kv.revision,
-           f->last_index - f->committed_index, f->configuration.members[f->own_index].voter_incoming ? "true" : "false",
-           f->damaged ? "true" : "false");
+    listing_value(l, "first_index", NULL, "%" PRIu64, f->first_index);
+    listing_value(l, "last_index", NULL, "%" PRIu64, f->last_index);
+    listing_value(l, "last_term", NULL, "%" PRIu64, f->last_term);
+    listing_value(l, "committed_index", NULL, "%" PRIu64, f->committed_index);
+    listing_value(l, "applied_index", NULL, "%" PRIu64, f->kv.applied_index);
+    listing_value(l, "revision", NULL, "%" PRId64, f->kv.revision);
+    listing_value(l, "uncommitted", NULL, "%" PRIu64, f->last_index - f->committed_index);
+    listing_flag(l, "voted", NULL, f->configuration.members[f->own_index].voter_incoming);
+    listing_flag(l, "damaged", NULL, f->damaged);
     if (f->damaged) {
-        printf(",");
-        json_text("damage", f->damage_text);
+        listing_text(l, "damage", NULL, f->damage_text);
     }
-    printf(",\"members\":[");
+    listing_array(l, "members");
     for (size_t i = 0; i < f->configuration.count; i++) {
         const struct member *m = &f->configuration.members[i];
-        printf("%s{", i > 0 ? "," : "");
-        json_text("name", m->name);
-        printf(",\"id\":\"%016" PRIx64 "\",\"role\":\"%s\",", m->id, role_text(m));
-        json_text("peer", m->peer);
-        printf(",\"stays\":%s}", i == f->own_index ? "true" : "false");
+        listing_object(l, NULL);
+        listing_text(l, "name", NULL, m->name);
+        listing_id(l, "id", NULL, m->id);
+        listing_text(l, "role", NULL, role_text(m));
+        listing_text(l, "peer", NULL, m->peer);
+        listing_flag(l, "stays", NULL, i == f->own_index);
+        listing_close(l);
     }
-    printf("]");
+    listing_close(l);
 }
 
 static enum cli_exit force(struct recover *r, const struct config *config, bool json)
@@ -124,10 +124,13 @@ static enum cli_exit force(struct recover *r, const struct config *config, bool 
         return CLI_FAILED;
     }
     if (json) {
-        json_begin(f, config->data_dir, false);
-        printf(",\"done\":true,\"new_cluster_id\":\"%016" PRIx64 "\",\"new_index\":%" PRIu64 ",\"new_term\":%" PRIu64
-               "}\n",
-               alone.cluster_id, f->last_index + 1, f->current_term + 1);
+        struct listing l = {.json = true};
+        list_facts(&l, f, config->data_dir, false);
+        listing_flag(&l, "done", NULL, true);
+        listing_id(&l, "new_cluster_id", NULL, alone.cluster_id);
+        listing_value(&l, "new_index", NULL, "%" PRIu64, f->last_index + 1);
+        listing_value(&l, "new_term", NULL, "%" PRIu64, f->current_term + 1);
+        listing_end(&l);
         return CLI_OK;
     }
     printf("done           %s is a cluster of its own with the id %016" PRIx64 ", from entry %" PRIu64
@@ -168,8 +171,10 @@ int command_recover(const struct cli_arguments *arguments)
     }
     code = alone && arguments->force ? CLI_FAILED : CLI_OK;
     if (json) {
-        json_begin(f, config->data_dir, alone);
-        printf(",\"done\":false}\n");
+        struct listing l = {.json = true};
+        list_facts(&l, f, config->data_dir, alone);
+        listing_flag(&l, "done", NULL, false);
+        listing_end(&l);
     } else if (!alone) {
         printf("next           nothing was changed. Only if the members that go never come back, and "
                "no other survivor's log ends later: the same with --force instead of --plan\n");

@@ -5,6 +5,7 @@
  * (restore_keys.c). --plan checks everything and says what would happen.
  */
 #include "restore_command.h"
+#include "cli/output/listing.h"
 
 #include "backup_file.h"
 
@@ -106,20 +107,22 @@ static void print_next(const struct config *config)
 static void print_json(const struct config *config, const struct backup_facts *f, int64_t bump,
                        const struct restored *done)
 {
-    printf("{");
-    print_json_text(stdout, "data_dir", view_of_text(config->data_dir));
-    printf(",");
-    print_json_text(stdout, "node", view_of_text(config->node));
-    printf(",\"keys\":%" PRIu64 ",\"leases\":%" PRIu64 ",\"backup_revision\":%" PRId64 ",\"revision\":%" PRId64
-           ",\"compact_revision\":%" PRId64 ",\"sha256\":%s,\"done\":%s",
-           f->key_count, f->lease_count, f->revision, f->revision + bump,
-           bump > 0 ? f->revision + bump : f->compact_revision, f->has_digest ? "true" : "false",
-           done != NULL ? "true" : "false");
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_text(&l, "data_dir", NULL, config->data_dir);
+    listing_text(&l, "node", NULL, config->node);
+    listing_value(&l, "keys", NULL, "%" PRIu64, f->key_count);
+    listing_value(&l, "leases", NULL, "%" PRIu64, f->lease_count);
+    listing_value(&l, "backup_revision", NULL, "%" PRId64, f->revision);
+    listing_value(&l, "revision", NULL, "%" PRId64, f->revision + bump);
+    listing_value(&l, "compact_revision", NULL, "%" PRId64, bump > 0 ? f->revision + bump : f->compact_revision);
+    listing_flag(&l, "sha256", NULL, f->has_digest);
+    listing_flag(&l, "done", NULL, done != NULL);
     if (done != NULL) {
-        printf(",\"member_id\":\"%016" PRIx64 "\",\"cluster_id\":\"%016" PRIx64 "\"", done->identity.member_id,
-               done->identity.cluster_id);
+        listing_id(&l, "member_id", NULL, done->identity.member_id);
+        listing_id(&l, "cluster_id", NULL, done->identity.cluster_id);
     }
-    printf("}\n");
+    listing_end(&l);
 }
 
 static enum err restore(const struct config *config, struct backup *b, int64_t bump, struct restored *done,

@@ -17,6 +17,7 @@
  */
 #include "restore_batch.h"
 #include "restore_command.h"
+#include "cli/output/listing.h"
 
 #include <string.h>
 
@@ -43,6 +44,7 @@ struct restoring {
     const char *path;
     struct view prefix;
     struct pages pages;
+    struct listing json;
     FILE *differences;
     uint64_t counts[CHANGE_KINDS];
     uint64_t same, only_here;
@@ -123,16 +125,17 @@ static enum cli_exit file_problem(void)
     return CLI_FAILED;
 }
 
-static void print_difference(const struct restoring *r, enum change_kind kind, struct view key, bool first)
+static void print_difference(struct restoring *r, enum change_kind kind, struct view key)
 {
     static const char *const words[CHANGE_KINDS] = {"create", "change", "delete"};
     if (!r->arguments->plan) {
         return;
     }
     if (is_json(r)) {
-        printf("%s{\"action\":\"%s\",", first ? "" : ",", words[kind]);
-        print_json_text(stdout, "key", key);
-        printf("}");
+        listing_object(&r->json, NULL);
+        listing_text(&r->json, "action", NULL, words[kind]);
+        listing_bytes(&r->json, "key", key);
+        listing_close(&r->json);
     } else {
         restore_print_key(words[kind], key, "");
     }
@@ -141,8 +144,7 @@ static void print_difference(const struct restoring *r, enum change_kind kind, s
 static enum cli_exit note(struct restoring *r, enum change_kind kind, struct view key, int64_t seen_revision)
 {
     const struct difference d = {.kind = kind, .key_size = (uint32_t)key.size, .seen_revision = seen_revision};
-    bool first = r->counts[CHANGE_CREATE] + r->counts[CHANGE_REPLACE] + r->counts[CHANGE_DELETE] == 0;
-    print_difference(r, kind, key, first);
+    print_difference(r, kind, key);
     r->counts[kind]++;
     bool written =
         fwrite(&d, sizeof(d), 1, r->differences) == 1 && fwrite(key.data, 1, key.size, r->differences) == key.size;
@@ -286,16 +288,25 @@ static enum cli_exit write_all(struct restoring *r)
 
 /* ---- what was done ---------------------------------------------------------------------------------- */
 
-static void print_counts(const struct restoring *r)
+static void print_counts(struct restoring *r)
 {
     bool plan = r->arguments->plan;
     if (is_json(r)) {
-        printf("%s\"revision\":%" PRId64 ",\"create\":%" PRIu64 ",\"change\":%" PRIu64 ",\"delete\":%" PRIu64
-               ",\"same\":%" PRIu64 ",\"only_in_cluster\":%" PRIu64 ",\"written\":%" PRIu64 ",\"kept\":%" PRIu64
-               ",\"done\":%s}\n",
-               plan ? "]," : "{", r->pages.revision, r->counts[CHANGE_CREATE], r->counts[CHANGE_REPLACE],
-               r->counts[CHANGE_DELETE], r->same, r->only_here, r->batch->written, r->batch->kept,
-               plan ? "false" : "true");
+        if (plan) {
+            listing_close(&r->json); /* the changes */
+        } else {
+            listing_object(&r->json, NULL);
+        }
+        listing_value(&r->json, "revision", NULL, "%" PRId64, r->pages.revision);
+        listing_value(&r->json, "create", NULL, "%" PRIu64, r->counts[CHANGE_CREATE]);
+        listing_value(&r->json, "change", NULL, "%" PRIu64, r->counts[CHANGE_REPLACE]);
+        listing_value(&r->json, "delete", NULL, "%" PRIu64, r->counts[CHANGE_DELETE]);
+        listing_value(&r->json, "same", NULL, "%" PRIu64, r->same);
+        listing_value(&r->json, "only_in_cluster", NULL, "%" PRIu64, r->only_here);
+        listing_value(&r->json, "written", NULL, "%" PRIu64, r->batch->written);
+        listing_value(&r->json, "kept", NULL, "%" PRIu64, r->batch->kept);
+        listing_flag(&r->json, "done", NULL, !plan);
+        listing_end(&r->json);
         return;
     }
     printf("compared       with revision %" PRId64 " of the cluster: %" PRIu64 " keys to create, %" PRIu64
@@ -316,10 +327,12 @@ static void print_counts(const struct restoring *r)
 
 static enum cli_exit run(struct restoring *r)
 {
+    r->json.json = is_json(r);
     if (!is_json(r)) {
         restore_print_backup(r->path, backup_facts(r->backup));
     } else if (r->arguments->plan) {
-        printf("{\"changes\":[");
+        listing_object(&r->json, NULL);
+        listing_array(&r->json, "changes");
     }
     enum cli_exit code = look(r);
     if (code == CLI_OK && !r->arguments->plan) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* salvage_command.c: snapshot salvage FILE writes a backup from the data directory of a stopped node (salvage.h). */
 #include "cli/cli.h"
+#include "cli/output/listing.h"
 
 #include "base/sha256.h"
 #include "recover.h"
@@ -52,16 +53,19 @@ static void print_text(const struct salvage *s, const char *path)
 
 static void print_json(const struct salvage *s)
 {
-    printf("{\"ranges\":[");
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_array(&l, "ranges");
     for (const struct salvage_range *r = s->ranges; r < s->ranges + s->count; r++) {
-        printf("%s{", r > s->ranges ? "," : "");
-        print_json_text(stdout, "from", bytes_view(&r->from));
-        printf(",");
-        print_json_text(stdout, "to", bytes_view(&r->to));
-        printf(",\"group\":%" PRIu32 ",\"missing\":%s,\"revision\":%" PRId64 "}", r->group,
-               r->missing ? "true" : "false", r->revision);
+        listing_object(&l, NULL);
+        listing_bytes(&l, "from", bytes_view(&r->from));
+        listing_bytes(&l, "to", bytes_view(&r->to));
+        listing_value(&l, "group", NULL, "%" PRIu32, r->group);
+        listing_flag(&l, "missing", NULL, r->missing);
+        listing_value(&l, "revision", NULL, "%" PRId64, r->revision);
+        listing_close(&l);
     }
-    printf("]}\n");
+    listing_end(&l);
 }
 
 /* The digest follows the database, as with snapshot save. False: errno says why. */

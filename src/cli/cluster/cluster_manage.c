@@ -181,36 +181,36 @@ static void print_upgrade(const Holdfast__V1__GetClusterResponse *c)
 }
 
 /* The members, as a table or as a JSON array. */
-static void print_members(const Holdfast__V1__GetClusterResponse *c, bool json)
+static void list_members(struct listing *l, const Holdfast__V1__GetClusterResponse *c)
 {
-    struct listing l;
-    listing_start(&l, json);
+    listing_array(l, "members");
     for (size_t i = 0; i < c->n_members; i++) {
         const Holdfast__V1__Member *m = c->members[i];
         bool has_connected = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED;
         char role[ROLE_TEXT_MAX];
         (void)snprintf(role, sizeof(role), "%s%s%s", cluster_role_text(m->role), m->leader ? ", leader" : "",
                        m->draining ? ", draining" : "");
-        listing_row(&l);
-        listing_text(&l, "name", "MEMBER", m->name);
-        listing_id(&l, "id", "ID", m->id);
-        listing_text(&l, NULL, "ROLE", role);
-        listing_text(&l, "role", NULL, cluster_role_text(m->role));
-        listing_flag(&l, "leader", NULL, m->leader);
-        listing_flag(&l, "draining", NULL, m->draining);
+        listing_row(l);
+        listing_text(l, "name", "MEMBER", m->name);
+        listing_id(l, "id", "ID", m->id);
+        listing_text(l, NULL, "ROLE", role);
+        listing_text(l, "role", NULL, cluster_role_text(m->role));
+        listing_flag(l, "leader", NULL, m->leader);
+        listing_flag(l, "draining", NULL, m->draining);
         /* only the leader knows the progress of members */
-        listing_known(&l, c->from_leader, c->from_leader && has_connected);
-        listing_flag(&l, "alive", "ALIVE", m->alive);
-        listing_value(&l, "silent_ms", NULL, "%" PRIu64, m->silent_ms);
-        listing_value(&l, "lag", "LAG", "%" PRIu64, m->lag_entries);
-        listing_flag(&l, "caught_up", NULL, m->caught_up);
-        listing_known(&l, true, true);
-        listing_text(&l, "peer", "PEER ADDRESS", m->peer);
-        listing_text(&l, "client", NULL, m->client);
-        listing_known(&l, m->version[0] != '\0', true);
-        listing_text(&l, "version", "VERSION", m->version);
+        listing_known(l, c->from_leader, c->from_leader && has_connected);
+        listing_flag(l, "alive", "ALIVE", m->alive);
+        listing_value(l, "silent_ms", NULL, "%" PRIu64, m->silent_ms);
+        listing_value(l, "lag", "LAG", "%" PRIu64, m->lag_entries);
+        listing_flag(l, "caught_up", NULL, m->caught_up);
+        listing_known(l, true, true);
+        listing_text(l, "peer", "PEER ADDRESS", m->peer);
+        listing_text(l, "client", NULL, m->client);
+        listing_known(l, m->version[0] != '\0', true);
+        listing_text(l, "version", "VERSION", m->version);
+        listing_close(l);
     }
-    listing_end(&l);
+    listing_close(l);
 }
 
 /* Whether the cluster's version allows partitions. Nodes of an older version do not know GetPartitions. */
@@ -222,38 +222,39 @@ static bool has_partitions(const Holdfast__V1__GetClusterResponse *c)
 static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1__GetClusterResponse *c)
 {
     enum cli_exit code = CLI_OK;
-    printf("{\"members\":");
-    print_members(c, true);
-    printf(",\"from_leader\":%s,\"change_pending\":%s,\"voters_wanted\":%u", c->from_leader ? "true" : "false",
-           c->change_pending ? "true" : "false", c->voters_wanted);
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    list_members(&l, c);
+    listing_flag(&l, "from_leader", NULL, c->from_leader);
+    listing_flag(&l, "change_pending", NULL, c->change_pending);
+    listing_value(&l, "voters_wanted", NULL, "%" PRIu32, c->voters_wanted);
     if (c->wish != NULL) {
-        printf(",\"wish\":{\"voters\":%u,\"heal_after_s\":%u,\"paused\":%s}", c->wish->voters, c->wish->heal_after_s,
-               c->wish->paused ? "true" : "false");
+        listing_object(&l, "wish");
+        listing_value(&l, "voters", NULL, "%" PRIu32, c->wish->voters);
+        listing_value(&l, "heal_after_s", NULL, "%" PRIu32, c->wish->heal_after_s);
+        listing_flag(&l, "paused", NULL, c->wish->paused);
+        listing_close(&l);
     }
     if (c->upgrade != NULL) {
-        printf(",\"upgrade\":{\"feature_level\":%u,", c->upgrade->feature_level);
-        print_json_text(stdout, "release", view_of_text(c->upgrade->release));
-        putchar(',');
-        print_json_text(stdout, "possible_release", view_of_text(c->upgrade->possible_release));
-        printf(",\"raises_in_s\":%" PRIu64 ",", c->upgrade->raises_in_s);
-        print_json_text(stdout, "waits_for", view_of_text(c->upgrade->waits_for));
-        putchar('}');
+        listing_object(&l, "upgrade");
+        listing_value(&l, "feature_level", NULL, "%" PRIu32, c->upgrade->feature_level);
+        listing_text(&l, "release", NULL, c->upgrade->release);
+        listing_text(&l, "possible_release", NULL, c->upgrade->possible_release);
+        listing_value(&l, "raises_in_s", NULL, "%" PRIu64, c->upgrade->raises_in_s);
+        listing_text(&l, "waits_for", NULL, c->upgrade->waits_for);
+        listing_close(&l);
     }
     if (c->autopilot != NULL && c->from_leader) {
-        printf(",\"autopilot\":{");
-        print_json_text(stdout, "reason", view_of_text(c->autopilot->reason));
-        putchar(',');
-        print_json_text(stdout, "last_change", view_of_text(c->autopilot->last_change));
-        putchar('}');
+        listing_object(&l, "autopilot");
+        listing_text(&l, "reason", NULL, c->autopilot->reason);
+        listing_text(&l, "last_change", NULL, c->autopilot->last_change);
+        listing_close(&l);
     }
     if (has_partitions(c)) {
-        putchar(',');
-        print_json_text(stdout, "outage", view_of_text(c->outage));
-        printf(",\"groups\":");
-        code = cli_print_groups(session, true);
-        printf("%s", code == CLI_OK ? "" : "null");
+        listing_text(&l, "outage", NULL, c->outage);
+        code = partitions_list_groups(session, &l);
     }
-    printf("}\n");
+    listing_end(&l);
     return code;
 }
 
@@ -268,10 +269,13 @@ static enum cli_exit print_cluster(struct cli_session *session, bool fails_on_ou
     if (session->arguments->output == OUTPUT_JSON) {
         code = print_json(session, cluster);
     } else {
-        print_members(cluster, false);
+        struct listing members = {.json = false}, groups = {.json = false};
+        list_members(&members, cluster);
+        listing_end(&members);
         print_policy(cluster);
         print_upgrade(cluster);
-        code = has_partitions(cluster) ? cli_print_groups(session, false) : CLI_OK;
+        code = has_partitions(cluster) ? partitions_list_groups(session, &groups) : CLI_OK;
+        listing_end(&groups);
         printf("%s%s", cluster->outage, cluster->outage[0] != '\0' ? "\n" : "");
     }
     code = cluster->leader_id != 0 && (!fails_on_outage || cluster->outage[0] == '\0') ? code : CLI_FAILED;

@@ -93,41 +93,40 @@ static struct verdict judge(const struct member_hash *all, size_t count)
     return v;
 }
 
-static void print_members(const struct member_hash *all, size_t count, bool json)
+static void print_members(struct listing *l, const struct member_hash *all, size_t count)
 {
-    struct listing l;
-    listing_start(&l, json);
+    listing_array(l, "members");
     for (size_t i = 0; i < count; i++) {
         const struct member_hash *m = &all[i];
-        listing_row(&l);
-        listing_text(&l, "name", "MEMBER", m->name);
-        listing_text(&l, "client", "CLIENT ADDRESS", m->address);
+        listing_row(l);
+        listing_text(l, "name", "MEMBER", m->name);
+        listing_text(l, "client", "CLIENT ADDRESS", m->address);
         if (!m->answered) {
-            listing_text(&l, "problem", NULL, m->problem);
+            listing_text(l, "problem", NULL, m->problem);
         }
-        listing_known(&l, m->answered, m->answered);
-        listing_value(&l, "hash", NULL, "%" PRIu32, m->hash);
-        listing_value(&l, NULL, "HASH", "%08" PRIx32, m->hash);
-        listing_value(&l, "compact_revision", NULL, "%" PRId64, m->compact_revision);
-        listing_value(&l, NULL, "COMPACTED", "%" PRId64, MAX(m->compact_revision, 0));
+        listing_known(l, m->answered, m->answered);
+        listing_value(l, "hash", NULL, "%" PRIu32, m->hash);
+        listing_value(l, NULL, "HASH", "%08" PRIx32, m->hash);
+        listing_value(l, "compact_revision", NULL, "%" PRId64, m->compact_revision);
+        listing_value(l, NULL, "COMPACTED", "%" PRId64, MAX(m->compact_revision, 0));
+        listing_close(l);
     }
-    listing_end(&l);
+    listing_end(l);
 }
 
 static void print_hashes(const struct cli_arguments *arguments, const struct member_hash *all, size_t count,
                          int64_t revision, const struct verdict *v)
 {
-    if (arguments->output == OUTPUT_JSON) {
+    struct listing l = {.json = arguments->output == OUTPUT_JSON};
+    if (l.json) {
         bool judged = v->comparable && v->answered > 0;
-        printf("{\"revision\":%" PRId64 ",\"agree\":%s,\"members\":", revision,
-               !judged    ? "null"
-               : v->agree ? "true"
-                          : "false");
-        print_members(all, count, true);
-        printf("}\n");
+        listing_object(&l, NULL);
+        listing_value(&l, "revision", NULL, "%" PRId64, revision);
+        listing_value(&l, "agree", NULL, "%s", !judged ? "null" : v->agree ? "true" : "false");
+        print_members(&l, all, count);
         return;
     }
-    print_members(all, count, false);
+    print_members(&l, all, count);
     for (size_t i = 0; i < count; i++) {
         if (!all[i].answered) {
             printf("%s: %s\n", all[i].name, all[i].problem);

@@ -2,8 +2,6 @@
 /* partition_commands.c: the commands `partition list` and `leaders`. They read the map of partitions from any node. */
 #include "partition_commands.h"
 
-#include "cli/output/listing.h"
-
 #include <string.h>
 
 /* ---- list ---------------------------------------------------------------------------------------- */
@@ -28,13 +26,13 @@ static void names_cell(struct table *t, char *const *names, size_t count, const 
     table_cell(t, "%s", count > 0 ? text : none);
 }
 
-static void print_json_names(const char *field, char *const *names, size_t count)
+static void list_names(struct listing *l, const char *field, char *const *names, size_t count)
 {
-    printf(",\"%s\":[", field);
+    listing_array(l, field);
     for (size_t i = 0; i < count; i++) {
-        printf("%s\"%s\"", i > 0 ? "," : "", names[i]); /* names need no escapes */
+        listing_element(l, names[i]); /* names need no escapes */
     }
-    printf("]");
+    listing_close(l);
 }
 
 static void print_list(const Holdfast__V1__GetPartitionsResponse *response)
@@ -73,32 +71,34 @@ static void print_list(const Holdfast__V1__GetPartitionsResponse *response)
 
 static void print_json_list(const Holdfast__V1__GetPartitionsResponse *response)
 {
-    printf("{\"version\":%" PRIu64 ",\"partitions\":[", response->version);
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_value(&l, "version", NULL, "%" PRIu64, response->version);
+    listing_array(&l, "partitions");
     for (size_t i = 0; i < response->n_partitions; i++) {
         const Holdfast__V1__Partition *p = response->partitions[i];
-        printf("%s{", i > 0 ? "," : "");
-        print_json_text(stdout, "name", view_of_text(p->name));
-        putchar(',');
-        print_json_text(stdout, "from", cli_view(&p->from));
-        putchar(',');
-        print_json_text(stdout, "to", cli_view(&p->to));
-        printf(",\"group\":%u,\"voters\":%u,", p->group, p->voters);
-        print_json_text(stdout, "progress", view_of_text(p->progress));
-        putchar(',');
-        print_json_text(stdout, "outage", view_of_text(p->outage));
-        print_json_names("nodes", p->nodes, p->n_nodes);
+        listing_object(&l, NULL);
+        listing_text(&l, "name", NULL, p->name);
+        listing_bytes(&l, "from", cli_view(&p->from));
+        listing_bytes(&l, "to", cli_view(&p->to));
+        listing_value(&l, "group", NULL, "%" PRIu32, p->group);
+        listing_value(&l, "voters", NULL, "%" PRIu32, p->voters);
+        listing_text(&l, "progress", NULL, p->progress);
+        listing_text(&l, "outage", NULL, p->outage);
+        list_names(&l, "nodes", p->nodes, p->n_nodes);
         if (p->raft_term != 0) {
-            print_json_names("voting", p->voting, p->n_voting);
-            print_json_names("replicas", p->replicas, p->n_replicas);
-            printf(",\"size_bytes\":%" PRIu64 ",\"writes_per_second\":%" PRIu64 ",", p->size_bytes,
-                   p->writes_per_second);
-            print_json_text(stdout, "leader", view_of_text(p->leader));
-            printf(",\"term\":%" PRIu64 ",\"applied_index\":%" PRIu64 ",\"last_log_index\":%" PRIu64, p->raft_term,
-                   p->applied_index, p->last_log_index);
+            list_names(&l, "voting", p->voting, p->n_voting);
+            list_names(&l, "replicas", p->replicas, p->n_replicas);
+            listing_value(&l, "size_bytes", NULL, "%" PRIu64, p->size_bytes);
+            listing_value(&l, "writes_per_second", NULL, "%" PRIu64, p->writes_per_second);
+            listing_text(&l, "leader", NULL, p->leader);
+            listing_value(&l, "term", NULL, "%" PRIu64, p->raft_term);
+            listing_value(&l, "applied_index", NULL, "%" PRIu64, p->applied_index);
+            listing_value(&l, "last_log_index", NULL, "%" PRIu64, p->last_log_index);
         }
-        printf("}");
+        listing_close(&l);
     }
-    printf("]}\n");
+    listing_end(&l);
 }
 
 int command_partition_list(const struct cli_arguments *arguments)
@@ -122,31 +122,32 @@ int command_partition_list(const struct cli_arguments *arguments)
 
 /* ---- groups -------------------------------------------------------------------------------------- */
 
-enum cli_exit cli_print_groups(struct cli_session *session, bool json)
+enum cli_exit partitions_list_groups(struct cli_session *session, struct listing *l)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;
     enum cli_exit code = cli_call(session, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
     if (code != CLI_OK) {
+        listing_value(l, "groups", NULL, "null");
         return code;
     }
-    if (!json && response->n_partitions < 2) { /* the table of members already shows the only group */
+    if (!l->json && response->n_partitions < 2) { /* the table of members already shows the only group */
         cli_free(response);
         return CLI_OK;
     }
-    struct listing l;
-    listing_start(&l, json);
+    listing_array(l, "groups");
     for (size_t i = 0; i < response->n_partitions; i++) {
         const Holdfast__V1__Partition *p = response->partitions[i];
-        listing_row(&l);
-        listing_value(&l, "group", "GROUP", "%" PRIu32, p->group);
-        listing_text(&l, "partition", "PARTITION", p->name);
-        listing_known(&l, p->raft_term != 0, p->raft_term != 0);
-        listing_text(&l, "leader", "LEADER", p->leader);
-        listing_value(&l, "term", "TERM", "%" PRIu64, p->raft_term);
-        listing_value(&l, "applied_index", "APPLIED", "%" PRIu64, p->applied_index);
-        listing_value(&l, "last_log_index", "LAST ENTRY", "%" PRIu64, p->last_log_index);
+        listing_row(l);
+        listing_value(l, "group", "GROUP", "%" PRIu32, p->group);
+        listing_text(l, "partition", "PARTITION", p->name);
+        listing_known(l, p->raft_term != 0, p->raft_term != 0);
+        listing_text(l, "leader", "LEADER", p->leader);
+        listing_value(l, "term", "TERM", "%" PRIu64, p->raft_term);
+        listing_value(l, "applied_index", "APPLIED", "%" PRIu64, p->applied_index);
+        listing_value(l, "last_log_index", "LAST ENTRY", "%" PRIu64, p->last_log_index);
+        listing_close(l);
     }
-    listing_end(&l);
+    listing_close(l);
     cli_free(response);
     return CLI_OK;
 }

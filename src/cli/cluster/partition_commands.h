@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* partition_commands.h: the functions of partition_change.c that the `cluster` commands use. */
+/* partition_commands.h: the functions of partition_commands.c and partition_change.c that the `cluster` commands use. */
 #ifndef HOLDFAST_CLI_PARTITION_COMMANDS_H
 #define HOLDFAST_CLI_PARTITION_COMMANDS_H
 
 #include "api/rpc/rpc_partitions.h"
-#include "cli/cli.h"
+#include "cli/output/listing.h"
 #include "config.h"
 
 #include <signal.h>
 
-/* For `cluster plan` and `cluster apply`. The file has partitions. Errors are printed. */
+/* For `cluster status`: add the array "groups", with a row for each Raft group. After an error it is null in JSON. */
+enum cli_exit partitions_list_groups(struct cli_session *session, struct listing *l);
+
+/* For `cluster plan` and `cluster apply`, if the file declares partitions. Errors are printed. */
 
 /* Appends the steps that make the partitions as declared, each as a numbered line. */
 enum cli_exit partitions_plan(const struct cli_arguments *arguments, const struct config *declared,

@@ -240,6 +240,7 @@ static void add_row(struct listing *l, const struct status *s, const struct memb
     if (s->shows_certificates) {
         listing_value(l, NULL, "CERTIFICATE", "%" PRId64 " days", of->certificate.remaining_s / DAY_S);
     }
+    listing_close(l);
 }
 
 static void add_known_rows(struct listing *l, struct status *s)
@@ -291,8 +292,7 @@ static void print_problems(const struct status *s)
 /* Members that answer late are printed below the others. */
 static void print_table(struct status *s, struct cli_asking *asking)
 {
-    struct listing l;
-    listing_start(&l, false);
+    struct listing l = {.json = false};
     if (!cli_ask_wait(asking, STATUS_PATIENCE_MS, ASK_ALL)) {
         for (size_t i = 0; i < s->members->n_members; i++) { /* make room for the rows that follow */
             table_widen(&l.table, 0, strlen(s->all[i].member->name));
@@ -313,13 +313,12 @@ static void print_table(struct status *s, struct cli_asking *asking)
 
 static void print_json(struct status *s, struct cli_asking *asking)
 {
-    struct listing l;
+    struct listing l = {.json = true};
     (void)cli_ask_wait(asking, UINT32_MAX, ASK_ALL);
     read_answers(s);
-    listing_start(&l, true);
+    listing_array(&l, NULL);
     add_known_rows(&l, s);
     listing_end(&l);
-    putchar('\n');
 }
 
 /* ---- the command ------------------------------------------------------------------------------------------- */

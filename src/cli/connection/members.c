@@ -105,6 +105,7 @@ static void print_member(const struct cli_arguments *arguments, struct listing *
     listing_text(l, "peer", "PEER ADDRESS", peer);
     listing_text(l, "client", "CLIENT ADDRESS", client);
     listing_flag(l, "learner", "LEARNER", m->islearner);
+    listing_close(l);
 }
 
 int command_member_list(const struct cli_arguments *arguments)
@@ -114,15 +115,12 @@ int command_member_list(const struct cli_arguments *arguments)
     if (code != CLI_OK) {
         return code;
     }
-    struct listing l;
-    listing_start(&l, arguments->output == OUTPUT_JSON);
+    struct listing l = {.json = arguments->output == OUTPUT_JSON};
+    listing_array(&l, NULL);
     for (size_t i = 0; i < members->n_members; i++) {
         print_member(arguments, &l, members->members[i]);
     }
     listing_end(&l); /* without rows this prints no table */
-    if (arguments->output == OUTPUT_JSON) {
-        putchar('\n');
-    }
     cli_free(members);
     return CLI_OK;
 }

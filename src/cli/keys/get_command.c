@@ -7,12 +7,14 @@
  * revisions, and a table, whose column widths depend on all cells.
  */
 #include "cli/cli.h"
+#include "cli/output/listing.h"
 
 #include <string.h>
 
 struct get {
     const struct cli_arguments *arguments;
     struct cli_session session;
+    struct listing json;
     Etcdserverpb__RangeRequest request;
     struct buffer key; /* first key of the next page */
     bool in_pages;
@@ -59,8 +61,11 @@ static void print_first(struct get *g, const Etcdserverpb__RangeResponse *page)
     g->more = g->in_pages ? page->count > g->left : page->more;
     g->count = page->count;
     if (g->arguments->output == OUTPUT_JSON) {
-        printf("{\"revision\":%" PRId64 ",\"count\":%" PRId64 ",\"more\":%s,\"kvs\":[", cli_revision_of(page->header),
-               page->count, g->more ? "true" : "false");
+        listing_object(&g->json, NULL);
+        listing_value(&g->json, "revision", NULL, "%" PRId64, cli_revision_of(page->header));
+        listing_value(&g->json, "count", NULL, "%" PRId64, page->count);
+        listing_flag(&g->json, "more", NULL, g->more);
+        listing_array(&g->json, "kvs");
     }
 }
 
@@ -70,18 +75,15 @@ static void print_page(struct get *g, const Etcdserverpb__RangeResponse *page)
         print_kvs(g->arguments, page->kvs, page->n_kvs);
     }
     for (size_t i = 0; g->arguments->output == OUTPUT_JSON && i < page->n_kvs; i++) {
-        if (g->printed + i > 0) {
-            putchar(',');
-        }
-        print_json_kv(stdout, page->kvs[i]);
+        listing_kv(&g->json, NULL, page->kvs[i]);
     }
     g->printed += page->n_kvs;
 }
 
-static void print_end(const struct get *g)
+static void print_end(struct get *g)
 {
     if (g->arguments->output == OUTPUT_JSON) {
-        printf("]}\n");
+        listing_end(&g->json);
     } else if (g->arguments->count_only) {
         printf("%" PRId64 "\n", g->count);
     } else if (g->more) {
@@ -107,7 +109,7 @@ int command_get(const struct cli_arguments *arguments)
 {
     struct view key;
     struct bytes end = {0};
-    struct get g = {.arguments = arguments, .session = {.arguments = arguments}};
+    struct get g = {.arguments = arguments, .session = {.arguments = arguments}, .json = {.json = true}};
     enum cli_exit code = cli_key_range(arguments, &key, &end);
     if (code != CLI_OK) {
         return code;

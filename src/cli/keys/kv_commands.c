@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* kv_commands.c: put, del, compact. */
 #include "cli/cli.h"
+#include "cli/output/listing.h"
 
 #include <string.h>
 
@@ -32,8 +33,9 @@ int command_put(const struct cli_arguments *arguments)
         return code;
     }
     if (arguments->output == OUTPUT_JSON) {
-        print_json_put(stdout, response);
-        putchar('\n');
+        struct listing l = {.json = true};
+        listing_put(&l, NULL, response);
+        listing_end(&l);
     } else {
         printf("OK\n");
         print_kvs(arguments, &response->prev_kv, response->prev_kv != NULL ? 1 : 0);
@@ -63,8 +65,9 @@ int command_del(const struct cli_arguments *arguments)
         return code;
     }
     if (arguments->output == OUTPUT_JSON) {
-        print_json_delete(stdout, response);
-        putchar('\n');
+        struct listing l = {.json = true};
+        listing_delete(&l, NULL, response);
+        listing_end(&l);
     } else {
         printf("%" PRId64 "\n", response->deleted);
         print_kvs(arguments, response->prev_kvs, response->n_prev_kvs);

@@ -6,6 +6,7 @@
 #include "cli/cli.h"
 #include "text.h"
 #include "txn_text.h"
+#include "cli/output/listing.h"
 
 #include "api/json/json.h"
 
@@ -89,46 +90,37 @@ static enum cli_exit read_json(struct buffer *out)
 
 /* ---- output ---------------------------------------------------------------------------------------- */
 
-static void print_json_txn(const Etcdserverpb__TxnResponse *response, unsigned depth);
-
-static void print_json_op(const Etcdserverpb__ResponseOp *op, unsigned depth)
+static void list_txn(struct listing *l, const char *name, const Etcdserverpb__TxnResponse *response, unsigned depth)
 {
-    switch (op->response_case) {
-    case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE:
-        printf("{\"get\":");
-        print_json_range(stdout, op->response_range);
-        break;
-    case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT:
-        printf("{\"put\":");
-        print_json_put(stdout, op->response_put);
-        break;
-    case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE:
-        printf("{\"del\":");
-        print_json_delete(stdout, op->response_delete_range);
-        break;
-    case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN:
-        printf("{\"txn\":");
-        print_json_txn(op->response_txn, depth + 1);
-        break;
-    case ETCDSERVERPB__RESPONSE_OP__RESPONSE__NOT_SET:
-    case _ETCDSERVERPB__RESPONSE_OP__RESPONSE__CASE_IS_INT_SIZE:
-        printf("{");
-        break;
-    }
-    putchar('}');
-}
-
-static void print_json_txn(const Etcdserverpb__TxnResponse *response, unsigned depth)
-{
-    printf("{\"revision\":%" PRId64 ",\"succeeded\":%s,\"responses\":[", cli_revision_of(response->header),
-           response->succeeded ? "true" : "false");
+    _Static_assert(3 * (NESTING_MAX + 2) <= LISTING_DEPTH_MAX, "each transaction opens two objects and an array");
+    listing_object(l, name);
+    listing_value(l, "revision", NULL, "%" PRId64, cli_revision_of(response->header));
+    listing_flag(l, "succeeded", NULL, response->succeeded);
+    listing_array(l, "responses");
     for (size_t i = 0; i < response->n_responses && depth < NESTING_MAX; i++) {
-        if (i > 0) {
-            putchar(',');
+        const Etcdserverpb__ResponseOp *op = response->responses[i];
+        listing_object(l, NULL);
+        switch (op->response_case) {
+        case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE:
+            listing_range(l, "get", op->response_range);
+            break;
+        case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT:
+            listing_put(l, "put", op->response_put);
+            break;
+        case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE:
+            listing_delete(l, "del", op->response_delete_range);
+            break;
+        case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN:
+            list_txn(l, "txn", op->response_txn, depth + 1);
+            break;
+        case ETCDSERVERPB__RESPONSE_OP__RESPONSE__NOT_SET:
+        case _ETCDSERVERPB__RESPONSE_OP__RESPONSE__CASE_IS_INT_SIZE:
+            break;
         }
-        print_json_op(response->responses[i], depth);
+        listing_close(l);
     }
-    printf("]}");
+    listing_close(l);
+    listing_close(l);
 }
 
 static void print_txn(const Etcdserverpb__TxnResponse *response, unsigned depth)
@@ -176,8 +168,9 @@ int command_txn(const struct cli_arguments *arguments)
         return code;
     }
     if (arguments->output == OUTPUT_JSON) {
-        print_json_txn(response, 0);
-        putchar('\n');
+        struct listing l = {.json = true};
+        list_txn(&l, NULL, response, 0);
+        listing_end(&l);
     } else {
         print_txn(response, 0);
     }

@@ -6,6 +6,7 @@
  */
 #include "cli/output/go_quote.h"
 #include "watch_stream.h"
+#include "cli/output/listing.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -41,17 +42,17 @@ static const char *type_of(const Mvccpb__Event *event)
 
 static void print_event_json(const struct watch *watch, const Mvccpb__Event *event)
 {
-    printf("{\"type\":\"%s\",\"revision\":%" PRId64 ",\"kv\":", type_of(event), event->kv->mod_revision);
-    print_json_kv(stdout, event->kv);
-    if (watch->arguments->previous) {
-        printf(",\"previous\":");
-        if (event->prev_kv != NULL) {
-            print_json_kv(stdout, event->prev_kv);
-        } else {
-            printf("null");
-        }
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_text(&l, "type", NULL, type_of(event));
+    listing_value(&l, "revision", NULL, "%" PRId64, event->kv->mod_revision);
+    listing_kv(&l, "kv", event->kv);
+    if (watch->arguments->previous && event->prev_kv != NULL) {
+        listing_kv(&l, "previous", event->prev_kv);
+    } else if (watch->arguments->previous) {
+        listing_value(&l, "previous", NULL, "null");
     }
-    printf("}\n");
+    listing_end(&l);
 }
 
 static void print_cell(struct view v)

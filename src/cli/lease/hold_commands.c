@@ -8,6 +8,7 @@
  * (docs/holdfastctl.md).
  */
 #include "holder.h"
+#include "cli/output/listing.h"
 
 #include <string.h>
 
@@ -69,9 +70,12 @@ static void print_held(const struct hold *hold)
 {
     const struct holder *h = &hold->holder;
     if (hold->arguments->output == OUTPUT_JSON) {
-        printf("{");
-        print_json_text(stdout, "key", bytes_view(&h->key));
-        printf(",\"revision\":%" PRId64 ",\"lease\":\"%016" PRIx64 "\"}\n", h->revision, (uint64_t)h->lease);
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_bytes(&l, "key", bytes_view(&h->key));
+        listing_value(&l, "revision", NULL, "%" PRId64, h->revision);
+        listing_id(&l, "lease", NULL, (uint64_t)h->lease);
+        listing_end(&l);
     } else {
         print_bytes(bytes_view(&h->key));
         printf("\n%" PRId64 "\n", h->revision);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease_commands.c: lease grant, revoke, timetolive, list and keep-alive. Ids are hexadecimal. */
 #include "lease_keeper.h"
+#include "cli/output/listing.h"
 
 #include "net/grpc.h"
 
@@ -58,18 +59,20 @@ static void print_time_to_live(const struct cli_arguments *arguments,
 {
     uint64_t id = (uint64_t)response->id;
     if (arguments->output == OUTPUT_JSON) {
-        printf("{\"lease\":\"%016" PRIx64 "\",\"granted_ttl_s\":%" PRId64 ",\"ttl_s\":%" PRId64, id,
-               response->grantedttl, response->ttl);
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_id(&l, "lease", NULL, id);
+        listing_value(&l, "granted_ttl_s", NULL, "%" PRId64, response->grantedttl);
+        listing_value(&l, "ttl_s", NULL, "%" PRId64, response->ttl);
         if (arguments->lease_keys) {
-            printf(",\"keys\":[");
+            listing_array(&l, "keys");
             for (size_t i = 0; i < response->n_keys; i++) {
-                printf("%s{", i > 0 ? "," : "");
-                print_json_text(stdout, "key", cli_view(&response->keys[i]));
-                putchar('}');
+                listing_object(&l, NULL);
+                listing_bytes(&l, "key", cli_view(&response->keys[i]));
+                listing_close(&l);
             }
-            putchar(']');
         }
-        printf("}\n");
+        listing_end(&l);
         return;
     }
     printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s), remaining(%" PRId64 "s)", id, response->grantedttl,

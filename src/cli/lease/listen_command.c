@@ -5,6 +5,7 @@
  * because the service reports only the present leader.
  */
 #include "cli/connection/loop.h"
+#include "cli/output/listing.h"
 
 #include "election.pb-c.h"
 #include "net/grpc.h"
@@ -31,8 +32,9 @@ static void on_message(void *context, struct view message)
     if (kv != NULL && kv->mod_revision > listen->last_revision) {
         listen->last_revision = kv->mod_revision;
         if (listen->arguments->output == OUTPUT_JSON) {
-            print_json_kv(stdout, kv);
-            putchar('\n');
+            struct listing l = {.json = true};
+            listing_kv(&l, NULL, kv);
+            listing_end(&l);
         } else {
             print_kvs_lines(&response->kv, 1, true, true);
         }

@@ -1,36 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* kv_output.c: prints keys, values and the answers to operations, in each output format. */
-#include "cli/cli.h"
+#include "listing.h"
 
 void print_bytes(struct view v)
 {
     if (v.size > 0) { /* data may be NULL */
         (void)fwrite(v.data, 1, v.size, stdout);
     }
-}
-
-void print_json_kv(FILE *out, const Mvccpb__KeyValue *kv)
-{
-    fputc('{', out);
-    print_json_text(out, "key", cli_view(&kv->key));
-    fputc(',', out);
-    print_json_text(out, "value", cli_view(&kv->value));
-    fprintf(out,
-            ",\"create_revision\":%" PRId64 ",\"mod_revision\":%" PRId64 ",\"version\":%" PRId64 ",\"lease\":%" PRId64
-            "}",
-            kv->create_revision, kv->mod_revision, kv->version, kv->lease);
-}
-
-void print_json_kvs(FILE *out, const char *name, Mvccpb__KeyValue *const *kvs, size_t count)
-{
-    fprintf(out, "\"%s\":[", name);
-    for (size_t i = 0; i < count; i++) {
-        if (i > 0) {
-            fputc(',', out);
-        }
-        print_json_kv(out, kvs[i]);
-    }
-    fputc(']', out);
 }
 
 void table_bytes(struct table *t, struct view v)
@@ -75,25 +51,50 @@ void print_kvs(const struct cli_arguments *arguments, Mvccpb__KeyValue *const *k
     table_print(&t, stdout);
 }
 
-void print_json_range(FILE *out, const Etcdserverpb__RangeResponse *response)
+void listing_kv(struct listing *l, const char *name, const Mvccpb__KeyValue *kv)
 {
-    fprintf(out, "{\"revision\":%" PRId64 ",\"count\":%" PRId64 ",\"more\":%s,", cli_revision_of(response->header),
-            response->count, response->more ? "true" : "false");
-    print_json_kvs(out, "kvs", response->kvs, response->n_kvs);
-    fputc('}', out);
+    listing_object(l, name);
+    listing_bytes(l, "key", cli_view(&kv->key));
+    listing_bytes(l, "value", cli_view(&kv->value));
+    listing_value(l, "create_revision", NULL, "%" PRId64, kv->create_revision);
+    listing_value(l, "mod_revision", NULL, "%" PRId64, kv->mod_revision);
+    listing_value(l, "version", NULL, "%" PRId64, kv->version);
+    listing_value(l, "lease", NULL, "%" PRId64, kv->lease);
+    listing_close(l);
 }
 
-void print_json_put(FILE *out, const Etcdserverpb__PutResponse *response)
+static void list_kvs(struct listing *l, const char *name, Mvccpb__KeyValue *const *kvs, size_t count)
 {
-    fprintf(out, "{\"revision\":%" PRId64 ",", cli_revision_of(response->header));
-    print_json_kvs(out, "previous", &response->prev_kv, response->prev_kv != NULL ? 1 : 0);
-    fputc('}', out);
+    listing_array(l, name);
+    for (size_t i = 0; i < count; i++) {
+        listing_kv(l, NULL, kvs[i]);
+    }
+    listing_close(l);
 }
 
-void print_json_delete(FILE *out, const Etcdserverpb__DeleteRangeResponse *response)
+void listing_range(struct listing *l, const char *name, const Etcdserverpb__RangeResponse *response)
 {
-    fprintf(out, "{\"revision\":%" PRId64 ",\"deleted\":%" PRId64 ",", cli_revision_of(response->header),
-            response->deleted);
-    print_json_kvs(out, "previous", response->prev_kvs, response->n_prev_kvs);
-    fputc('}', out);
+    listing_object(l, name);
+    listing_value(l, "revision", NULL, "%" PRId64, cli_revision_of(response->header));
+    listing_value(l, "count", NULL, "%" PRId64, response->count);
+    listing_flag(l, "more", NULL, response->more);
+    list_kvs(l, "kvs", response->kvs, response->n_kvs);
+    listing_close(l);
+}
+
+void listing_put(struct listing *l, const char *name, const Etcdserverpb__PutResponse *response)
+{
+    listing_object(l, name);
+    listing_value(l, "revision", NULL, "%" PRId64, cli_revision_of(response->header));
+    list_kvs(l, "previous", &response->prev_kv, response->prev_kv != NULL ? 1 : 0);
+    listing_close(l);
+}
+
+void listing_delete(struct listing *l, const char *name, const Etcdserverpb__DeleteRangeResponse *response)
+{
+    listing_object(l, name);
+    listing_value(l, "revision", NULL, "%" PRId64, cli_revision_of(response->header));
+    listing_value(l, "deleted", NULL, "%" PRId64, response->deleted);
+    list_kvs(l, "previous", response->prev_kvs, response->n_prev_kvs);
+    listing_close(l);
 }

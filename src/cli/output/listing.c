@@ -3,52 +3,72 @@
 #include "listing.h"
 
 #include <stdarg.h>
-#include <string.h>
 
 #define VALUE_TEXT_MAX 64
 
-void listing_start(struct listing *l, bool json)
+/* Before each field or element of JSON. */
+static void separate(struct listing *l)
 {
-    memset(l, 0, sizeof(*l));
-    l->json = json;
-    if (json) {
-        putchar('[');
+    if (l->needs_comma) {
+        putchar(',');
     }
+    l->needs_comma = true;
 }
 
-static void end_row(const struct listing *l)
+static void open_brackets(struct listing *l, const char *name, const char brackets[2])
 {
-    if (l->json && l->row_count > 0) {
-        putchar('}');
+    if (!l->json) {
+        return;
     }
+    ASSERT(l->depth < LISTING_DEPTH_MAX);
+    separate(l);
+    if (name != NULL) {
+        printf("\"%s\":", name);
+    }
+    putchar(brackets[0]);
+    l->closers[l->depth++] = brackets[1];
+    l->needs_comma = false;
+}
+
+void listing_object(struct listing *l, const char *name)
+{
+    open_brackets(l, name, "{}");
+}
+
+void listing_array(struct listing *l, const char *name)
+{
+    open_brackets(l, name, "[]");
 }
 
 void listing_row(struct listing *l)
 {
-    end_row(l);
-    if (l->json) {
-        fputs(l->row_count > 0 ? ",{" : "{", stdout);
-    }
+    listing_object(l, NULL);
     l->row_count++;
-    l->field_count = 0;
-    l->known_in_json = l->known_in_table = true;
+}
+
+void listing_close(struct listing *l)
+{
+    if (l->json) {
+        ASSERT(l->depth > 0);
+        putchar(l->closers[--l->depth]);
+    }
+    l->needs_comma = true;
+    listing_known(l, true, true);
 }
 
 void listing_known(struct listing *l, bool in_json, bool in_table)
 {
-    l->known_in_json = in_json;
-    l->known_in_table = in_table;
+    l->unknown_in_json = !in_json;
+    l->unknown_in_table = !in_table;
 }
 
 /* Whether the field is printed as JSON. Then the comma before it has been printed. */
 static bool begins_json(struct listing *l, const char *name)
 {
-    if (!l->json || name == NULL || !l->known_in_json) {
+    if (!l->json || name == NULL || l->unknown_in_json) {
         return false;
     }
-    if (l->field_count++ > 0) {
-        putchar(',');
-    }
+    separate(l);
     return true;
 }
 
@@ -60,14 +80,26 @@ static void add_cell(struct listing *l, const char *column, const char *text)
     if (l->row_count == 1) {
         table_column(&l->table, column);
     }
-    table_cell(&l->table, "%s", l->known_in_table && text[0] != '\0' ? text : "-");
+    table_cell(&l->table, "%s", !l->unknown_in_table && text[0] != '\0' ? text : "-");
+}
+
+void listing_bytes(struct listing *l, const char *name, struct view bytes)
+{
+    if (begins_json(l, name)) {
+        print_json_text(stdout, name, bytes);
+    }
+}
+
+void listing_element(struct listing *l, const char *text)
+{
+    if (begins_json(l, "")) {
+        printf("\"%s\"", text);
+    }
 }
 
 void listing_text(struct listing *l, const char *name, const char *column, const char *text)
 {
-    if (begins_json(l, name)) {
-        print_json_text(stdout, name, view_of_text(text));
-    }
+    listing_bytes(l, name, view_of_text(text));
     add_cell(l, column, text);
 }
 
@@ -101,9 +133,11 @@ void listing_value(struct listing *l, const char *name, const char *column, cons
 
 void listing_end(struct listing *l)
 {
-    end_row(l);
+    while (l->depth > 0) {
+        listing_close(l);
+    }
     if (l->json) {
-        putchar(']');
+        putchar('\n');
     } else {
         table_print(&l->table, stdout);
     }

@@ -1,29 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * listing.h: prints rows of fields as a table or as JSON. A command names each field once, with its name in JSON and its
- * column in the table:
+ * listing.h: prints fields as JSON or as a table. A command names each field once, with its name in JSON and its column in
+ * the table:
  *
+ *     struct listing l = {.json = json};
+ *     listing_array(&l, NULL);
  *     listing_row(&l);
  *     listing_text(&l, "name", "MEMBER", member->name);
  *     listing_value(&l, "term", "TERM", "%" PRIu64, term);
+ *     listing_close(&l);
+ *     listing_end(&l);
  *
  * Without a name (NULL) a field is only in the table, and without a column it is only in JSON. Every row must have the
- * same columns in the same order.
+ * same columns in the same order. Objects and arrays may be nested; a table ignores them. JSON is printed at once.
  */
 #ifndef HOLDFAST_CLI_LISTING_H
 #define HOLDFAST_CLI_LISTING_H
 
 #include "cli/cli.h"
 
+#define LISTING_DEPTH_MAX 256 /* of objects and arrays */
+
 struct listing {
-    bool json; /* else a table */
-    size_t row_count, field_count;
-    bool known_in_json, known_in_table;
-    struct table table; /* for table_widen and table_print_part */
+    bool json; /* else a table; the caller sets it, and all other fields start as zero */
+    bool needs_comma;
+    bool unknown_in_json, unknown_in_table;
+    size_t row_count, depth;
+    char closers[LISTING_DEPTH_MAX]; /* the closing bracket of each open object or array */
+    struct table table;              /* for table_widen and table_print_part */
 };
 
-void listing_start(struct listing *l, bool json);
+/* Open an object or array. name: NULL at the top and inside an array. */
+void listing_object(struct listing *l, const char *name);
+void listing_array(struct listing *l, const char *name);
+/* Open an object inside an array, which is a row of the table. */
 void listing_row(struct listing *l);
+/* Close the innermost object, array or row. */
+void listing_close(struct listing *l);
 /* Whether the fields that follow in this row have known values. JSON leaves out the others, and the table shows "-". */
 void listing_known(struct listing *l, bool in_json, bool in_table);
 
@@ -33,10 +46,20 @@ void listing_text(struct listing *l, const char *name, const char *column, const
 void listing_id(struct listing *l, const char *name, const char *column, uint64_t id);
 /* true or false; "yes" or "no" */
 void listing_flag(struct listing *l, const char *name, const char *column, bool flag);
-/* A number, with its format. */
+/* A number or another JSON literal, with its format. */
 void listing_value(struct listing *l, const char *name, const char *column, const char *format, ...) PRINTF_LIKE(4, 5);
+/* Only in JSON. Bytes that are not UTF-8 are printed as "NAME_base64". */
+void listing_bytes(struct listing *l, const char *name, struct view bytes);
+/* Only in JSON: a string inside an array. It must not need escapes. */
+void listing_element(struct listing *l, const char *text);
 
-/* Print the table, or the end of the JSON array without a newline. */
+/* Print the table. In JSON, close all that is open and end the line. */
 void listing_end(struct listing *l);
+
+/* Key-value pairs and answers of the KV service as JSON objects (kv_output.c). name: as for listing_object. */
+void listing_kv(struct listing *l, const char *name, const Mvccpb__KeyValue *kv);
+void listing_range(struct listing *l, const char *name, const Etcdserverpb__RangeResponse *response);
+void listing_put(struct listing *l, const char *name, const Etcdserverpb__PutResponse *response);
+void listing_delete(struct listing *l, const char *name, const Etcdserverpb__DeleteRangeResponse *response);
 
 #endif

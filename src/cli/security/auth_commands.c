@@ -3,6 +3,7 @@
 #include "cli/cli.h"
 #include "feature.h"
 #include "cli/connection/password.h"
+#include "cli/output/listing.h"
 
 #include "text.h"
 
@@ -70,18 +71,17 @@ static enum cli_exit change(const struct cli_arguments *a, enum method_kind meth
 /* One name in each line, or [{"name":...},...]. */
 static void print_names(const struct cli_arguments *a, char *const *names, size_t count)
 {
-    bool json = a->output == OUTPUT_JSON;
-    fputs(json ? "[" : "", stdout);
+    struct listing l = {.json = a->output == OUTPUT_JSON};
+    listing_array(&l, NULL);
     for (size_t i = 0; i < count; i++) {
-        if (json) {
-            fputs(i > 0 ? ",{" : "{", stdout);
-            print_json_text(stdout, "name", view_of_text(names[i]));
-            putchar('}');
-        } else {
+        listing_object(&l, NULL);
+        listing_text(&l, "name", NULL, names[i]);
+        listing_close(&l);
+        if (!l.json) {
             print_name("", names[i], "\n");
         }
     }
-    fputs(json ? "]\n" : "", stdout);
+    listing_end(&l);
 }
 
 /* ---- roles ----------------------------------------------------------------------------------------------- */
@@ -162,19 +162,23 @@ static void print_role(const struct cli_arguments *a, const char *name, const Et
         }
         return;
     }
-    putchar('{');
-    print_json_text(stdout, "name", view_of_text(name));
-    fputs(role != NULL ? ",\"permissions\":[" : "", stdout);
-    for (size_t i = 0; role != NULL && i < role->n_perm; i++) {
-        const Authpb__Permission *p = role->perm[i];
-        printf("%s{\"type\":\"%s%s\",", i > 0 ? "," : "", allows(p, AUTHPB__PERMISSION__TYPE__READ) ? "read" : "",
-               allows(p, AUTHPB__PERMISSION__TYPE__WRITE) ? "write" : "");
-        print_json_text(stdout, "key", cli_view(&p->key));
-        putchar(',');
-        print_json_text(stdout, "range_end", cli_view(&p->range_end));
-        putchar('}');
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_text(&l, "name", NULL, name);
+    if (role != NULL) {
+        listing_array(&l, "permissions");
+        for (size_t i = 0; i < role->n_perm; i++) {
+            const Authpb__Permission *p = role->perm[i];
+            listing_object(&l, NULL);
+            listing_value(&l, "type", NULL, "\"%s%s\"", allows(p, AUTHPB__PERMISSION__TYPE__READ) ? "read" : "",
+                          allows(p, AUTHPB__PERMISSION__TYPE__WRITE) ? "write" : "");
+            listing_bytes(&l, "key", cli_view(&p->key));
+            listing_bytes(&l, "range_end", cli_view(&p->range_end));
+            listing_close(&l);
+        }
+        listing_close(&l);
     }
-    fputs(role != NULL ? "]}" : "}", stdout);
+    listing_close(&l);
 }
 
 static enum cli_exit show_role(const struct cli_arguments *a, const char *name)

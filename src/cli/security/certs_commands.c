@@ -427,6 +427,7 @@ static bool list(void *context, const struct certs_place *place)
         listing_value(l, "days", "DAYS", "%" PRId64, (expires_s(pair.certificate) - x509_seconds(NULL)) / DAY_S);
         listing_flag(l, "revoked", "REVOKED", certs_revoked_has(overview->revoked, pair.certificate));
         listing_text(l, "file", "FILE", place->certificate);
+        listing_close(l);
         mem_free(name);
     }
     certs_pair_free(&pair);
@@ -439,12 +440,9 @@ int command_certs_list(const struct cli_arguments *arguments)
     if (!open_ca(&ca, NULL, false)) {
         return finish(&ca, false);
     }
-    struct overview all = {.revoked = ca.revoked};
-    listing_start(&all.listing, arguments->output == OUTPUT_JSON);
+    struct overview all = {.listing = {.json = arguments->output == OUTPUT_JSON}, .revoked = ca.revoked};
+    listing_array(&all.listing, NULL);
     bool good = list(&all, &ca.place) && certs_visit(arguments->certs_dir, list, &all);
     listing_end(&all.listing);
-    if (all.listing.json) {
-        putchar('\n');
-    }
     return finish(&ca, good);
 }
