@@ -11,7 +11,7 @@
 #define METHOD_CONSTANT(name, ...) METHOD_##name,
 enum method_kind { METHOD_TABLE(METHOD_CONSTANT) METHOD_COUNT };
 
-/* What a user needs to call a method while authentication is enabled. access_methods.c checks it. */
+/* The rights that a method requires while authentication is enabled. access_methods.c checks them. */
 enum method_rule {
     RULE_CLUSTER, /* the role root, for a change of the cluster */
     RULE_LEADER,  /* the same, but only the leader carries it out */

@@ -8,7 +8,7 @@
  *   name       the constant of enum method_kind, without METHOD_
  *   path       of gRPC
  *   streaming  UNARY, SERVER_STREAM or BOTH_STREAM
- *   rule       what a user needs to call the method: an enum method_rule of method.h
+ *   rule       the rights that the method requires: an enum method_rule of method.h
  *   json_path  of the JSON gateway, after "/v3/"; NULL if the gateway does not have the method
  *   ops        the struct call_ops that implements the method in src/node/client
  *   request, response   the message types, as protobuf-c names them in its functions

@@ -142,7 +142,7 @@ void cli_arguments_take_passwords(struct cli_arguments *a)
     const char *in_user = a->user_is_name ? NULL : after_colon(a->user);
     take_password(a->user, in_user, "HOLDFASTCTL_USER", &a->password);
     take_password(a->password_option, a->password_option, "HOLDFASTCTL_PASSWORD", &a->password);
-    /* The command line goes before the environment. */
+    /* A password or a password file on the command line takes precedence over the environment. */
     const char *inherited = in_user != NULL ? in_user : a->password_option;
     bool file_given = a->password_file != NULL && a->password_file != getenv("HOLDFASTCTL_PASSWORD_FILE");
     if (a->password == NULL && inherited != NULL && !file_given) {

@@ -16,7 +16,7 @@ enum err rpc_get_partitions_decode(struct view in)
     return OK;
 }
 
-/* A message with what it points to, beside the partition. */
+/* The message of a partition, with the arrays and texts that it points to. */
 struct partition_message {
     Holdfast__V1__Partition message;
     char *nodes[MEMBERS_MAX], *voting[MEMBERS_MAX], *replicas[MEMBERS_MAX];

@@ -16,7 +16,7 @@ struct partition_facts {
     bool transferring;
     char progress[PARTITION_PROBLEM_MAX];
     char outage[PARTITION_NAME_MAX + 32];
-    /* The rest is 0 if this node reaches no replica. */
+    /* The following fields are 0 if this node reaches no replica of the group. */
     uint64_t leader_id;
     char leader[MEMBER_NAME_MAX + 1];
     uint64_t term, applied_index, last_log_index;

@@ -195,7 +195,8 @@ bool web_origin_is_console(const struct config *config, const struct configurati
     if (same_address(origin, host, usual_port) && is_known_host(config, host, false)) {
         return true;
     }
-    /* A page from localhost comes from the browser's machine. It can be a member's only if this node runs there, too. */
+    /* A page from localhost comes from the browser's own machine. It can be the console of a member only if this node
+     * runs on that machine, too. */
     if (is_localhost(bare_host(origin)) && !is_loopback_host(bare_host(host))) {
         return false;
     }

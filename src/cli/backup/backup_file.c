@@ -29,7 +29,7 @@ static bool fail(const char *path, const char *what)
     return false;
 }
 
-/* Is this the file that the descriptor has open? */
+/* Whether `facts` describe the file that `fd` has open. */
 static bool is_open_as(const struct stat *facts, int fd)
 {
     struct stat opened;
@@ -147,7 +147,7 @@ bool backup_file_rewind(struct backup_file *file)
 
 bool backup_file_finish(struct backup_file *file)
 {
-    if (fsync(file->fd) != 0 && !(file->is_stream && errno == EINVAL)) { /* EINVAL: there is no disk behind it */
+    if (fsync(file->fd) != 0 && !(file->is_stream && errno == EINVAL)) { /* EINVAL: a stream needs no sync */
         return fail(written_path(file), "cannot be synced");
     }
     if (file->is_stream) {

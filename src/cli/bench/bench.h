@@ -102,7 +102,7 @@ bool bench_run(struct bench *bench);
 void bench_call_ended(struct bench_call *call, const char *failure, bool again);
 /* Whether a call that ends now is in the measured time. */
 bool bench_counts(const struct bench *bench, uint64_t due_us, uint64_t now_us);
-/* Start a unary call with this message. path: a string constant. */
+/* Start a unary call with this message. */
 void bench_unary(struct bench_call *call, enum method_kind method, const ProtobufCMessage *message);
 /* Write the key with this number, for watchers or other loads. Return its size in bytes. */
 size_t bench_key(bool watched, uint64_t number, char out[BENCH_KEY_SIZE_MAX]);

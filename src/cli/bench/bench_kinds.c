@@ -50,7 +50,7 @@ static void begin_txn(struct bench *bench, struct bench_call *call)
     Etcdserverpb__PutRequest puts[BENCH_OPERATIONS_MAX];
     Etcdserverpb__RequestOp operations[BENCH_OPERATIONS_MAX];
     Etcdserverpb__RequestOp *success[BENCH_OPERATIONS_MAX];
-    /* The keys have equal distances, so that none is used twice. */
+    /* The keys are evenly spaced, so that the transaction writes none of them twice. */
     uint64_t start = random_below(&bench->random_state, a->bench_keys);
     uint64_t step = a->bench_keys / a->bench_operations;
     for (uint32_t i = 0; i < a->bench_operations; i++) {

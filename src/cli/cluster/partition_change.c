@@ -51,7 +51,7 @@ static int change_end(struct change *c, enum cli_exit code)
 
 /* ---- waiting ------------------------------------------------------------------------------------- */
 
-/* A split or merge waits for both of its groups. */
+/* Print the progress of a partition. A split or merge depends on two groups, and either of them may delay it. */
 static void say_progress(struct change *c, const Holdfast__V1__GetPartitionsResponse *response,
                          const Holdfast__V1__Partition *p)
 {
@@ -168,7 +168,7 @@ static enum cli_exit carry_out(struct change *c, const struct partition_request 
     return code;
 }
 
-/* A move keeps what the command line does not name. */
+/* Fill in the partition's present nodes and voters where the command line gives none. */
 static void complete_move(const struct cli_arguments *arguments, const struct partition_map *map, struct partition *p)
 {
     const struct partition *old = partition_map_named(map, p->name);
@@ -280,7 +280,7 @@ int command_partition_cancel(const struct cli_arguments *arguments)
 
 /* ---- a file -------------------------------------------------------------------------------------- */
 
-/* A file without members cannot check its nodes by itself. */
+/* Check that the nodes of the declared partitions are members of the cluster. The file need not list the members. */
 static enum cli_exit check_nodes(const struct cli_arguments *arguments, const struct partition_map *declared)
 {
     Etcdserverpb__MemberListResponse *members = NULL;
@@ -371,7 +371,8 @@ static enum cli_exit take_steps(struct change *c, const struct config *declared)
     return code;
 }
 
-/* It does not wait for partitions without a step. They may wait for a dead member, which the caller removes next. */
+/* This function waits only for partitions that a step changes. Others may be blocked by a dead member, which the
+ * caller removes next. */
 enum cli_exit partitions_apply(const struct cli_arguments *arguments, const struct config *declared,
                                const volatile sig_atomic_t *stop)
 {

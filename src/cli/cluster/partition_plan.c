@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* partition_plan.c: see partition_plan.h. Merges come before splits, so that a cluster has few groups meanwhile. */
+/* partition_plan.c: see partition_plan.h. Merges come before splits, so that a cluster has as few groups as possible in between. */
 #include "partition_plan.h"
 
 #include <stdio.h>
@@ -31,7 +31,8 @@ static const struct partition *last_of(const struct partition_map *declared, con
     return last;
 }
 
-/* The declared partition with which the group of p goes on. NULL: p is in group 0, and none with its keys fits. */
+/* The declared partition that will keep the Raft group of p. NULL: p is in group 0, and no declared partition with keys
+ * of p may be in that group. */
 static const struct partition *heir_of(const struct partition_map *declared, const struct partition *p)
 {
     const struct partition *heir = NULL;
@@ -43,7 +44,7 @@ static const struct partition *heir_of(const struct partition_map *declared, con
     return heir;
 }
 
-/* model: for voters and nodes; NULL: none */
+/* Fill *out. model: the partition whose voters and nodes the request takes; NULL: the request names none. */
 static bool request(struct partition_request *out, enum partition_action action, const char *name, const char *other,
                     const struct partition *model)
 {
@@ -71,7 +72,8 @@ static bool next_merge(const struct partition_map *declared, const struct partit
                        struct partition_request *out)
 {
     const struct partition *zero = partition_map_of_group(actual, 0);
-    if (heir_of(declared, zero) == NULL) { /* it grows until it reaches its keys */
+    if (heir_of(declared, zero) ==
+        NULL) { /* merge neighbours into group 0 until it has keys of its declared partition */
         const struct partition *neighbour = is_before(zero, partition_map_of_group(declared, 0)) ? zero + 1 : zero - 1;
         return request(out, PARTITION_MERGE, neighbour->name, zero->name, NULL);
     }
@@ -85,7 +87,7 @@ static bool next_merge(const struct partition_map *declared, const struct partit
     return false;
 }
 
-/* Cuts from the ends, so that no key is split off twice. */
+/* Find the next split. It cuts a partition from its ends, so that no key is copied to a new group twice. */
 static bool next_split(const struct partition_map *declared, const struct partition_map *actual,
                        struct partition_request *out)
 {

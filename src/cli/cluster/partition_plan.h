@@ -4,7 +4,7 @@
  * step follows from the cluster's present map alone, so an interrupted `partition apply` continues when it is run again.
  *
  * A partition that keeps its name keeps its Raft group, and the keys that stay in it are not copied. Group 0 cannot end. It
- * goes on with a declared partition that has neither voters nor nodes.
+ * becomes the group of a declared partition that names neither voters nor nodes.
  */
 #ifndef HOLDFAST_CLI_PARTITION_PLAN_H
 #define HOLDFAST_CLI_PARTITION_PLAN_H

@@ -19,7 +19,7 @@ static struct {
     uint64_t logins;
 } own;
 
-/* On the machine of a node, its configuration says how to reach it. Options that are given go first. */
+/* On the machine of a node, its configuration says how to reach it. Options take precedence. */
 static enum cli_exit load_node(struct cli_arguments *a)
 {
     char problem[TLS_PROBLEM_MAX];
@@ -213,7 +213,7 @@ bool credentials_take_answer(const struct grpc_answer *answer)
 
 bool credentials_expire(const char *error)
 {
-    /* The last one comes when authentication was enabled after the log-in. */
+    /* A server answers "user name is empty" if authentication was enabled after the log-in. */
     static const char *const texts[] = {"invalid auth token", "revision of auth store is old",
                                         "revision in header is old", "user name is empty"};
     for (size_t i = 0; own.user != NULL && i < ARRAY_COUNT(texts); i++) {

@@ -95,7 +95,7 @@ static void on_done(void *context, const struct grpc_answer *answer)
     struct watch_stream *w = context;
     w->call = NULL;
     if (answer->transport) {
-        return; /* the loop knows, or the stream alone was reset */
+        return; /* the loop handles a broken connection, and on_done_or_reset a reset stream */
     }
     if (answer->status == GRPC_OK || answer->status == GRPC_UNAVAILABLE || answer->status == GRPC_CANCELED) {
         cli_loop_break(w->loop, answer->status == GRPC_OK ? "ended the watch" : answer->message);

@@ -109,7 +109,7 @@ static bool outlast(struct authority *ca, uint32_t days)
     return write_ca(ca, "renewed");
 }
 
-/* old: the certificate that is there, or NULL. */
+/* Issue a certificate. old: the one that it replaces, or NULL. */
 static bool issue(struct authority *ca, const struct certs_place *place, GENERAL_NAMES *hosts, X509 *old)
 {
     if (!check_name(place->name) || !outlast(ca, ca->arguments->days) ||
@@ -127,7 +127,7 @@ static bool issue(struct authority *ca, const struct certs_place *place, GENERAL
     return good;
 }
 
-/* Can a certificate that is there stay? */
+/* Whether an existing certificate can stay: it has its key, this CA has signed it, and it is neither expired nor revoked. */
 static bool is_current(const struct authority *ca, const struct certs_place *place, X509 *certificate)
 {
     return certificate != NULL && exists(place->key) && X509_verify(certificate, ca->pair.key) == 1 &&
@@ -148,7 +148,7 @@ static GENERAL_NAMES *hosts_of(const X509 *certificate)
     return certificate != NULL ? X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL) : NULL;
 }
 
-/* list: hosts with commas between them, or NULL. */
+/* Add the hosts of a comma-separated list, which may be NULL. */
 static bool add_hosts(GENERAL_NAMES *hosts, const char *list)
 {
     bool good = true;
