@@ -222,45 +222,35 @@ void call_catch_up(struct client_actor *a, struct client_call *call, bool leader
     call_query(a, call, &(struct query){.kind = QUERY_REVISION, .serializable = call->went_without_leader});
 }
 
+static void go_without_leader(struct requester *requester, struct request *step, const void *context)
+{
+    struct client_call *call = call_of_step(step);
+    UNUSED(context);
+    if (call->leader_optional && !call->went_without_leader) {
+        call_forget_step(requester->self, call);
+        call_catch_up(requester->self, call, true);
+    }
+}
+
 void calls_go_without_leader(struct client_actor *a)
 {
-    void **steps = id_map_list(&a->requester.open);
-    for (size_t i = 0; steps[i] != NULL; i++) {
-        struct client_call *call = call_of_step(steps[i]);
-        if (call->leader_optional && !call->went_without_leader) {
-            call_forget_step(a, call);
-            call_catch_up(a, call, true);
-        }
-    }
-    mem_free(steps);
+    requester_each(&a->requester, go_without_leader, NULL);
 }
 
 /* ---- maps ------------------------------------------------------------------------------------------- */
 
-/* ops->new_map may end other calls, so each call is found again by the id of its step. */
-static void send_waiting(struct client_actor *a)
+static void send_if_waiting(struct requester *requester, struct request *step, const void *context)
 {
-    void **steps = id_map_list(&a->requester.open);
-    uint64_t *ids = mem_zalloc((a->requester.open.count + 1) * sizeof(*ids));
-    for (size_t i = 0, count = 0; steps[i] != NULL; i++) {
-        if (call_of_step(steps[i])->waits_for_map) {
-            ids[count++] = call_of_step(steps[i])->step.id;
-        }
+    UNUSED(context);
+    if (call_of_step(step)->waits_for_map) {
+        send_again(requester->self, call_of_step(step));
     }
-    for (size_t i = 0; ids[i] != 0; i++) {
-        struct request *step = requester_find(&a->requester, ids[i]);
-        if (step != NULL) {
-            send_again(a, call_of_step(step));
-        }
-    }
-    mem_free(ids);
-    mem_free(steps);
 }
 
 void calls_take_groups(struct client_actor *a, struct client_groups *groups)
 {
     if (routes_update(&a->routes, groups)) {
-        send_waiting(a);
+        requester_each(&a->requester, send_if_waiting, NULL);
     }
 }
 
@@ -269,7 +259,7 @@ void calls_ignore_list(struct client_actor *a)
     if (routes_await_map(&a->routes)) { /* only health checks have come so far */
         a->routes.partitioned = false;
         a->watch = a->links->watch;
-        send_waiting(a);
+        requester_each(&a->requester, send_if_waiting, NULL);
     }
 }
 

@@ -154,26 +154,36 @@ void request_fail(struct requester *requester, struct request *request, enum err
     request->ops->reply(requester->self, request, &reply);
 }
 
-/* These messages are rare, so searching the whole table is fine. An owner may send or free other requests when it hears of one. */
-void requester_take_barrier(struct requester *requester, const struct client_barrier *through)
+void requester_each(struct requester *requester, request_visit_fn *visit, const void *context)
 {
     uint64_t *ids = mem_alloc((requester->open.count + 1) * sizeof(*ids));
     size_t count = 0;
     for (size_t i = 0; i < requester->open.capacity; i++) {
-        const struct id_map_slot *slot = &requester->open.slots[i];
-        const struct request *request = slot->value;
-        if (slot->id != 0 && slot->id <= through->request_id && request->sent == REQUEST_SENT_WRITE &&
-            request->group == through->group) {
-            ids[count++] = slot->id;
+        if (requester->open.slots[i].id != 0) {
+            ids[count++] = requester->open.slots[i].id;
         }
     }
     for (size_t i = 0; i < count; i++) {
         struct request *request = requester_find(requester, ids[i]);
         if (request != NULL) {
-            request_fail(requester, request, through->base.kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT);
+            visit(requester, request, context);
         }
     }
     mem_free(ids);
+}
+
+static void fail_if_covered(struct requester *requester, struct request *request, const void *context)
+{
+    const struct client_barrier *through = context;
+    if (request->sent == REQUEST_SENT_WRITE && request->group == through->group && request->id <= through->request_id) {
+        request_fail(requester, request, through->base.kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT);
+    }
+}
+
+/* These messages are rare, so visiting all requests is fine. */
+void requester_take_barrier(struct requester *requester, const struct client_barrier *through)
+{
+    requester_each(requester, fail_if_covered, through);
 }
 
 enum verdict request_verdict(const struct request *request, const struct client_reply *reply)

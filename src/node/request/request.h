@@ -112,6 +112,10 @@ void request_cancel(struct requester *requester, struct request *request);
 /* The message behind these two, for an owner that keeps the ids of reads itself. */
 void read_is_over(struct actor *reader, uint32_t group, uint64_t read_id);
 
+/* Calls `visit` for each request that is open now. It may send, forget or free any request. */
+typedef void request_visit_fn(struct requester *requester, struct request *request, const void *context);
+void requester_each(struct requester *requester, request_visit_fn *visit, const void *context);
+
 /* ---- replies; all messages are borrowed ---------------------------------------------------------------- */
 
 /* For other answers than CLIENT_REPLY. NULL: no request has this id. */
