@@ -139,6 +139,13 @@ void actor_set_deadline(struct actor *self, uint64_t at_us);
 /* Tells the runner that this actor has stopped. No handler is called afterwards, except `flush` at the end of the same
  * group. */
 void actor_stopped(struct actor *self);
+/* For actor_ops.stop of an actor that has nothing to finish. */
+static inline void actor_stop_at_once(void *self, uint64_t now_us)
+{
+    UNUSED(self);
+    UNUSED(now_us);
+    actor_stopped(actor_self());
+}
 
 /* Like stopwatch_us of base.h. It also updates the time that later messages are stamped with. Use it to measure how
  * long an operation took, not for decisions. */

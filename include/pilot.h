@@ -26,7 +26,6 @@
 
 #define PILOT_REASON_MAX  192
 #define PILOT_VOTERS_AUTO 0 /* 1, 3 or 5, by the number of long-lived members */
-#define PILOT_VOTERS_MAX  7
 
 /* The settings of the operator. Replicated. */
 struct pilot_policy {

@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #define HOST_TEXT_MAX 255
@@ -158,28 +157,6 @@ out:
         freeaddrinfo(found);
     }
     return error;
-}
-
-int socket_inherited(const char *name)
-{
-    char **names = NULL;
-    int result = -1;
-    int count = sd_listen_fds_with_names(0, &names);
-    for (int i = 0; i < count; i++) {
-        int fd = SD_LISTEN_FDS_START + i;
-        if (result < 0 && names != NULL && strcmp(names[i], name) == 0 &&
-            sd_is_socket(fd, AF_UNSPEC, SOCK_STREAM, 1) > 0) {
-            int flags = fcntl(fd, F_GETFL);
-            if (flags >= 0 && fcntl(fd, F_SETFL, flags | O_NONBLOCK) == 0) {
-                result = fd;
-            }
-        }
-    }
-    for (int i = 0; i < count && names != NULL; i++) {
-        free(names[i]);
-    }
-    free(names);
-    return result;
 }
 
 uint16_t socket_local_port(int fd)

@@ -50,12 +50,6 @@ void socket_remote_text(int fd, char *out, size_t out_size);
  */
 MUST_USE enum err socket_listen(const char *address, int *out, char *problem, size_t problem_size);
 
-/*
- * A listening socket that systemd opened for this process under this FileDescriptorName, or -1. The caller closes it.
- * Call it once per name, before the first thread starts.
- */
-int socket_inherited(const char *name);
-
 /* The port that a socket is bound to, in host order; 0 if none. */
 uint16_t socket_local_port(int fd);
 

@@ -15,9 +15,8 @@
 
 #include <string.h>
 
-#define ENTRIES_MAGIC           UINT32_C(0x656e7472)
-#define ENTRIES_WIRE_HEAD_BYTES 13
-#define ENTRY_WIRE_HEAD_BYTES   29
+#define ENTRIES_MAGIC         UINT32_C(0x656e7472)
+#define ENTRY_WIRE_HEAD_BYTES 29
 
 struct entries_block {
     struct entries entries; /* first: the public part */

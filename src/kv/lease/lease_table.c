@@ -138,11 +138,6 @@ void lease_table_mark(struct lease_table *t, struct lease *lease)
     }
 }
 
-static size_t key_bytes(size_t size)
-{
-    return sizeof(struct lease_key) + size + sizeof(struct hash_link *);
-}
-
 static struct view view_of_key(const struct lease_key *key)
 {
     return view_of(key->bytes, key->size);
@@ -207,7 +202,6 @@ static void key_remove(struct lease_table *t, struct lease_key *key)
 {
     key_unlist(key);
     hash_table_remove(&t->keys, &key->link, hash_of_key);
-    t->key_bytes -= key_bytes(key->size);
     mem_free(key);
 }
 
@@ -263,7 +257,6 @@ void lease_table_attach(struct lease_table *t, struct lease *lease, struct view 
     memcpy(added->bytes, key.data, key.size);
     key_list(added, lease);
     hash_table_add(&t->keys, &added->link, hash_of_key);
-    t->key_bytes += key_bytes(key.size);
 }
 
 struct lease *lease_table_of_key(const struct lease_table *t, struct view key)
@@ -381,13 +374,6 @@ struct lease_line lease_lines_pop(struct lease_line *lines, size_t *count)
 }
 
 /* ---- looking in ------------------------------------------------------------------------------------- */
-
-size_t lease_table_bytes(const struct lease_table *t)
-{
-    return t->leases.count * (sizeof(struct lease) + sizeof(struct hash_link *)) + t->key_bytes +
-           (t->queue.capacity + t->taken.capacity) * sizeof(struct deadline *) +
-           t->changed_capacity * sizeof(*t->changed);
-}
 
 void lease_table_check(const struct lease_table *t)
 {

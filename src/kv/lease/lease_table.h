@@ -54,7 +54,6 @@ struct lease_table {
     struct deadlines taken; /* only a set: all times are 0 */
     int64_t *changed;       /* ids; some may be gone, some may appear twice */
     size_t changed_count, changed_capacity;
-    size_t key_bytes; /* memory used for keys, for metrics */
 };
 
 #define LEASES_MAX ((size_t)1 << 24) /* the state machine refuses more (lease.c) */
@@ -111,8 +110,6 @@ struct lease_line *lease_table_lines(const struct lease_table *t);
 /* Removes and returns the first by deadline, then id. Only while *count > 0. */
 struct lease_line lease_lines_pop(struct lease_line *lines, size_t *count);
 
-/* Bytes of memory held, for metrics. */
-size_t lease_table_bytes(const struct lease_table *t);
 /* Asserts the invariants; walks everything. */
 void lease_table_check(const struct lease_table *t);
 

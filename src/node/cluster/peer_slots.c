@@ -221,12 +221,3 @@ void peer_slots_rest(struct peer_slots *s, bool wanted, bool afresh, bool change
         slot->resting = !dialled;
     }
 }
-
-bool peer_slots_drop_stranger(struct peer_slots *s, size_t at)
-{
-    if (!s->items[at].used || !s->items[at].stranger) {
-        return false;
-    }
-    memset(&s->items[at], 0, sizeof(s->items[at]));
-    return true;
-}

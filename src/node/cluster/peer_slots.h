@@ -72,7 +72,5 @@ size_t peer_slots_rest_twin(struct peer_slots *s, size_t at, const char *name);
 void peer_slots_rest(struct peer_slots *s, bool wanted, bool afresh, bool changed[PEER_SLOTS_MAX]);
 /* If the slot is a target of SRV records, free it: its node has a slot of its own. True if it was one. */
 bool peer_slots_drop_found(struct peer_slots *s, size_t at);
-/* If the slot belongs to a stranger, free it. True if it did. */
-bool peer_slots_drop_stranger(struct peer_slots *s, size_t at);
 
 #endif

@@ -509,13 +509,6 @@ static void expired(void *self, uint64_t now_us)
     UNUSED(now_us);
 }
 
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self());
-}
-
 static void destroy(void *self)
 {
     struct groups_actor *a = self;
@@ -533,7 +526,7 @@ static const struct actor_ops groups_actor_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .stop = stop,
+    .stop = actor_stop_at_once,
     .destroy = destroy,
 };
 

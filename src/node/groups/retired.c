@@ -70,16 +70,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     retired_refuse(a->links, m, ERR_LEADER_CHANGED);
 }
 
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self());
-}
-
 void retired_add(struct retired *all, const struct group_actors *group, const struct node_actors *links)
 {
-    static const struct actor_ops ops = {.started = started, .handle = handle, .stop = stop, .destroy = mem_free};
+    static const struct actor_ops ops = {
+        .started = started, .handle = handle, .stop = actor_stop_at_once, .destroy = mem_free};
     struct actor *const actors[GROUP_ROLES] = {group->raft, group->apply, group->watch, group->flush, group->snapshot};
     const struct retired_actor self = {.links = links};
     ARRAY_RESERVE(all->actors, all->capacity, all->count + GROUP_ROLES);

@@ -266,13 +266,6 @@ static void flush(void *self, uint64_t now_us)
     }
 }
 
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self()); /* the client actors were stopped before */
-}
-
 static void destroy(void *self)
 {
     struct multi_actor *a = self;
@@ -293,7 +286,7 @@ static const struct actor_ops multi_ops = {
     .handle = handle,
     .flush = flush,
     .expired = expired,
-    .stop = stop,
+    .stop = actor_stop_at_once, /* the client actors were stopped before */
     .destroy = destroy,
 };
 

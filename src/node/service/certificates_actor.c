@@ -311,13 +311,6 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     msg_free_base(&m);
 }
 
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self());
-}
-
 static void destroy(void *self)
 {
     struct certificates_actor *a = self;
@@ -328,7 +321,7 @@ static void destroy(void *self)
 struct actor *certificates_actor_create(const struct config *config, const struct certificates *first)
 {
     static const struct actor_ops ops = {
-        .started = expired, .handle = handle, .expired = expired, .stop = stop, .destroy = destroy};
+        .started = expired, .handle = handle, .expired = expired, .stop = actor_stop_at_once, .destroy = destroy};
     struct certificates_actor *a = mem_zalloc(sizeof(*a));
     a->config = *config;
     certificates_copy(&a->current, first);

@@ -176,13 +176,6 @@ static void expired(void *self, uint64_t now_us)
     UNUSED(now_us);
 }
 
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self());
-}
-
 static void destroy(void *self)
 {
     struct password_actor *a = self;
@@ -195,7 +188,7 @@ static void destroy(void *self)
 struct actor *password_actor_create(const struct token_keys *keys, unsigned bcrypt_cost)
 {
     static const struct actor_ops ops = {
-        .handle = handle, .flush = flush, .expired = expired, .stop = stop, .destroy = destroy};
+        .handle = handle, .flush = flush, .expired = expired, .stop = actor_stop_at_once, .destroy = destroy};
     struct password_actor *a = mem_zalloc(sizeof(*a));
     a->keys = *keys;
     a->cost = bcrypt_cost;

@@ -99,13 +99,6 @@ static void expired(void *self, uint64_t now_us)
     look(self, now_us);
 }
 
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self());
-}
-
 static void destroy(void *self)
 {
     struct space_actor *a = self;
@@ -118,7 +111,7 @@ static const struct actor_ops space_actor_ops = {
     .started = started,
     .handle = handle,
     .expired = expired,
-    .stop = stop,
+    .stop = actor_stop_at_once,
     .destroy = destroy,
 };
 

@@ -75,17 +75,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     msg_free_base(&m);
 }
 
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self());
-}
-
 static const struct actor_ops supervisor_actor_ops = {
     .started = started,
     .handle = handle,
-    .stop = stop,
+    .stop = actor_stop_at_once,
     .destroy = mem_free,
 };
 

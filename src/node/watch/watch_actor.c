@@ -353,13 +353,6 @@ static void expired(void *self, uint64_t now_us)
     UNUSED(now_us);
 }
 
-static void stop(void *self, uint64_t now_us)
-{
-    UNUSED(self);
-    UNUSED(now_us);
-    actor_stopped(actor_self()); /* the client actors were stopped before and have ended their streams */
-}
-
 static void release_idle(void *self)
 {
     struct watch_actor *a = self;
@@ -389,7 +382,7 @@ static const struct actor_ops watch_actor_ops = {
     .flush = flush,
     .expired = expired,
     .release_idle = release_idle,
-    .stop = stop,
+    .stop = actor_stop_at_once, /* the client actors were stopped before and have ended their streams */
     .destroy = destroy,
 };
 

@@ -348,35 +348,7 @@ static void texts(void)
     CU_ASSERT_EQUAL(socket_local_port(-1), 0);
 }
 
-/* ---- systemd ------------------------------------------------------------------------------------ */
-
-/* sd_listen_fds(3): descriptors from 3 on, with names in LISTEN_FDNAMES, for the process LISTEN_PID. */
-static void inherited_sockets(void)
-{
-    CU_ASSERT_EQUAL(socket_inherited("client"), -1); /* systemd did not start this process */
-    pid_t child = fork();
-    if (child == 0) {
-        struct socket_address address;
-        char pid[16];
-        int listening = listen_free(AF_INET, &address);
-        int plain = socket(AF_INET, SOCK_STREAM, 0); /* does not listen */
-        if (dup2(listening, 100) < 0 || dup2(plain, 101) < 0 || dup2(100, 3) < 0 || dup2(101, 4) < 0) {
-            _exit(1);
-        }
-        snprintf(pid, sizeof(pid), "%d", (int)getpid());
-        setenv("LISTEN_PID", pid, 1);
-        setenv("LISTEN_FDS", "2", 1);
-        setenv("LISTEN_FDNAMES", "client:peer", 1);
-        bool right = socket_inherited("client") == 3 && socket_inherited("peer") == -1 &&
-                     socket_inherited("other") == -1 && (fcntl(3, F_GETFL) & O_NONBLOCK) != 0;
-        _exit(right ? 0 : 1);
-    }
-    int status = -1;
-    CU_ASSERT_EQUAL(waitpid(child, &status, 0), child);
-    CU_ASSERT_EQUAL(status, 0);
-}
-
 SUITE("sockets", TEST(listens_on_text), TEST(any_address_takes_v4), TEST(taken_port), TEST(bad_addresses),
       TEST(accepts_without_waiting), TEST(out_of_descriptors), TEST(refused_connection), TEST(not_yet_connected),
       TEST(connection_to_itself), TEST(unusable_family), TEST(read_and_write), TEST(full_socket),
-      TEST(broken_connection), TEST(tuning), TEST(texts), TEST(inherited_sockets))
+      TEST(broken_connection), TEST(tuning), TEST(texts))

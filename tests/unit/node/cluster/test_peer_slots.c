@@ -160,10 +160,8 @@ static void strangers_make_room(void)
     members_make(&c, 1, 3);
     peer_slots_update(&s, &c, changed);
     CU_ASSERT_EQUAL(peer_slots_find(&s, "n3"), at);
-    CU_ASSERT_FALSE(peer_slots_drop_stranger(&s, at));
-    at = peer_slots_add_stranger(&s, "n4", "host4:1");
-    CU_ASSERT_TRUE(peer_slots_drop_stranger(&s, at));
-    CU_ASSERT_EQUAL(peer_slots_find(&s, "n4"), SIZE_MAX);
+    CU_ASSERT_FALSE(s.items[at].stranger);
+    CU_ASSERT_TRUE(s.items[peer_slots_add_stranger(&s, "n4", "host4:1")].stranger);
 }
 
 static void seeds_make(struct raft_seeds *seeds, size_t first, size_t last)
