@@ -30,7 +30,7 @@ MODE_debug   := -O1 -g $(TESTED)
 # Sanitizers make the compiler slow, so these builds optimize little, and know lines but no variables. For gdb add CFLAGS=-g.
 MODE_asan    := -Og -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all $(TESTED)
 MODE_fuzz    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all
-MODE_tsan    := -O0 -g1 -fno-omit-frame-pointer -fsanitize=thread $(TESTED)
+MODE_tsan    := -Og -g1 -fno-omit-frame-pointer -fsanitize=thread $(TESTED)
 
 CPPFLAGS_ALL := -D_GNU_SOURCE -Iinclude -Isrc -I$(OUT)/gen -DHOLDFAST_VERSION='"$(VERSION)"' $(PKG_CFLAGS) $(CPPFLAGS)
 CFLAGS_ALL   := -std=c11 $(WARNINGS) $(MODE_$(MODE)) -pthread $(CFLAGS)
@@ -166,15 +166,11 @@ demo-web:
 -include tests/tests.mk
 
 SOURCES := $(wildcard src/*.c src/*/*.c src/*/*/*.c src/*/*/*/*.c)
-LINT     = BUILD=$(BUILD) OUT=$(OUT) .ci/lint
+LINT     = BUILD=$(BUILD) OUT=$(OUT) WARNINGS="$(WARNINGS)" .ci/lint
 lint:
 	@.ci/deps build lint
-	@$(MAKE) -j$(CORES) all layers clang-warnings
+	@$(MAKE) -j$(CORES) all layers
 	@$(LINT)
-
-.PHONY: clang-warnings
-clang-warnings: $(PROTO_H)
-	$(Q)clang -fsyntax-only $(CPPFLAGS_ALL) -std=c11 $(WARNINGS) -Werror $(SOURCES)
 
 format:
 	clang-format -i $$(git ls-files 'src/*.[ch]' 'include/*.h' 'tests/*.[ch]')
