@@ -105,7 +105,7 @@ void multi_write_take(struct multi_actor *a, struct raft_propose *request)
     struct multi_write *w = multi_job_create(a, sizeof(*w) + (ops + 1) * sizeof(w->needs[0]), request);
     w->request = request;
     w->map_version = a->routes.map->version;
-    if (command.op == COMMAND_PUT) {
+    if (command_has_rule(command.op, OP_RULE_KEY)) {
         add_need(a, w, command.key, command.lease);
     }
     for (size_t i = 0; i < ops; i++) {
