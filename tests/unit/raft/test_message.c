@@ -3,6 +3,7 @@
 #include "raft.h"
 #include "suite.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -188,6 +189,7 @@ static void every_field_of_every_type_travels(void)
         CU_ASSERT_EQUAL(got.group_term, sent.group_term);
         CU_ASSERT_EQUAL(got.writes, sent.writes);
         CU_ASSERT_EQUAL(got.revision, sent.revision);
+        CU_ASSERT_EQUAL(got.rights_index, sent.rights_index);
         CU_ASSERT_EQUAL(got.trim_index, sent.trim_index);
         CU_ASSERT_EQUAL(got.kv_durable_index, sent.kv_durable_index);
         CU_ASSERT_EQUAL(got.sent_us, sent.sent_us);
@@ -212,6 +214,30 @@ static void every_field_of_every_type_travels(void)
         entries_free(&sent_entries);
         entries_free(&got_entries);
         buffer_free(&wire);
+    }
+}
+
+static bool is_encoded_as(const struct raft_message *m, uint8_t format, size_t size)
+{
+    struct buffer wire = {0};
+    raft_message_encode(m, &wire);
+    bool same = wire.data[0] == format && wire.size == size;
+    if (!same) {
+        printf("type %d has format %d and %zu bytes\n", (int)m->type, wire.data[0], wire.size);
+    }
+    buffer_free(&wire);
+    return same;
+}
+
+/* Older nodes read exactly these formats and sizes. A message in which a new field is 0 must keep them. */
+static void a_new_field_does_not_change_older_formats(void)
+{
+    static const size_t sizes[] = {43, 27, 43, 27, 91, 91, 35, 43, 35, 27, 28,
+                                   71, 51, 27, 27, 59, 59, 35, 51, 31, 55}; /* as in `types` */
+    _Static_assert(ARRAY_COUNT(sizes) == ARRAY_COUNT(types), "each type has its size");
+    for (size_t i = 0; i < ARRAY_COUNT(types); i++) {
+        CU_ASSERT_TRUE(is_encoded_as(&(struct raft_message){.type = types[i]}, 1, sizes[i]));
+        CU_ASSERT_TRUE(is_encoded_as(&(struct raft_message){.type = types[i], .rights_index = 1}, 2, sizes[i] + 8));
     }
 }
 
@@ -305,4 +331,5 @@ static void random_bytes_do_no_harm(void)
 }
 
 SUITE("raft: message", TEST(every_field_of_every_type_travels), TEST(a_wrong_length_is_refused),
-      TEST(a_refusal_says_why), TEST(unknown_formats_types_and_flags_are_refused), TEST(random_bytes_do_no_harm))
+      TEST(a_new_field_does_not_change_older_formats), TEST(a_refusal_says_why),
+      TEST(unknown_formats_types_and_flags_are_refused), TEST(random_bytes_do_no_harm))
