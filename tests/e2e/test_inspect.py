@@ -160,6 +160,7 @@ class Inspect(e2e.ClusterTest):
     def test_schema_is_as_documented(self):
         """Each table and column of the document is there, and no other."""
         self.maxDiff = None
+        self.in_the_table()  # the first batch brings kv.db to the newest format
         self.assertEqual(tables(self.cluster["n1"]), documented_tables())
 
 
