@@ -53,7 +53,7 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-/* Code and text for operators. src/api maps errors to etcd's texts and gRPC codes. */
+/* Code and text for operators. src/api maps errors to etcd's texts and gRPC codes. The audit log shows the texts, so they stay. */
 #define ERR_TABLE(X)                                                                      \
     X(OK, "ok")                                                                           \
     X(ERR_INVALID, "invalid argument")                                                    \
@@ -141,9 +141,9 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
     X(ERR_AUTH_FULL, "too many users, roles or permissions")                              \
     X(ERR_RIGHTS_CHANGED, "users or roles have changed since the request was checked")    \
     X(ERR_MOVED, "another group serves these keys; the request was not carried out")      \
-    X(ERR_PREPARED, "a change over several groups holds this group")                      \
-    X(ERR_ABORTED, "the change over several groups was given up")                         \
-    X(ERR_DECIDED, "the change over several groups was decided before")                   \
+    X(ERR_PREPARED, "a change over several groups holds this group")    /* lint-allow */  \
+    X(ERR_ABORTED, "the change over several groups was given up")       /* lint-allow */  \
+    X(ERR_DECIDED, "the change over several groups was decided before") /* lint-allow */  \
     X(ERR_LEASE_UNKNOWN_HERE, "this group does not know the lease yet")                   \
     X(ERR_LEASE_ELSEWHERE, "the lease has keys in other groups")
 

@@ -33,11 +33,11 @@
  *   PREPARE               4       0         empty          two_phase.h (3)
  *   DECIDE                4       0         empty          two_phase.h (3)
  *   FINISH                4       0         empty          two_phase.h (3)
- *   RESOLVE               4       txn id    empty          empty (3)
+ *   RESOLVE               4       commit id empty          empty (3)
  *   TRANSFER              4       transfer  empty          transfer.h (3)
  *   LEASE_JOIN            4       lease id  empty          group u32 (3)
  *   LEASE_COUNT           4       lease id  empty          revision of JOIN u64 (3)
- *   DONE                  4       txn id    empty          empty (3)
+ *   DONE                  4       commit id empty          empty (3)
  *   AUTH                  4       0         empty          a change of users or roles, auth.h (4)
  *   CHECKED               4       revision  empty          an encoded command (2)
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
@@ -82,7 +82,7 @@ enum command_op {
     COMMAND_MAP = 11,    /* replaces the partition map of this version */
     COMMAND_BOUND = 12,  /* the sequencer may give out revisions up to this one */
     COMMAND_LEADER = 13, /* the group has a leader in this term, which may ask the sequencer */
-    /* a transaction over several groups: two_phase.h */
+    /* two-phase commit: two_phase.h */
     COMMAND_PREPARE = 14,
     COMMAND_DECIDE = 15,
     COMMAND_FINISH = 16,

@@ -161,7 +161,7 @@ uint64_t kv_cluster_time_us(const struct kv *kv);
 uint64_t kv_lease_count(const struct kv *kv);
 /* Renewals applied since kv_create, for metrics. */
 uint64_t kv_leases_renewed(const struct kv *kv);
-/* Leases that have expired since kv_create by a change over several groups, for metrics. */
+/* Leases that have expired since kv_create by a two-phase commit, for metrics. */
 uint64_t kv_leases_expired_together(const struct kv *kv);
 /* A lease that is due, with its current deadline. */
 struct lease_due {
@@ -219,17 +219,14 @@ struct kv_served kv_served(const struct kv *kv);
 struct partition;
 void kv_batch_add_partition(struct kv_batch *b, const struct partition *p);
 
-/*
- * A change over several groups (two_phase.h) may hold this group. The number of its PREPARE; 0: the group is free. Meanwhile
- * writes are refused with ERR_PREPARED, and have no effect. A read as of a greater revision waits, because the changes of
- * this group may come at or below it.
- */
+/* The number of the PREPARE that holds this group (two_phase.h); 0: the group is free. A prepared group refuses writes with
+ * ERR_PREPARED. A read at a greater revision waits, because the commit may get that revision or an earlier one. */
 int64_t kv_prepared(const struct kv *kv);
-/* A change that is not finished: the one that holds this group, or else the oldest one that this group has decided. */
+/* An unfinished two-phase commit: the one that has prepared this group, or else the oldest one that this group has decided. */
 struct kv_commit {
-    bool holds; /* the number is that of its PREPARE here, and another group decides */
+    bool holds; /* this group is prepared, `number` is that of its PREPARE, and another group decides */
     uint32_t decider;
-    uint64_t change, number;
+    uint64_t commit_id, number;
 };
 /* False: there is none. */
 bool kv_unfinished_commit(const struct kv *kv, struct kv_commit *out);

@@ -33,13 +33,13 @@ void kv_hasher_close(struct kv_hasher **h);
 /*
  * Starts to hash the committed data, up to a revision (0: all). A read transaction stays open until the last step.
  *
- * closed  the revision may be later than the store's, because the store is one group of a cluster with partitions. The
- *         store has all changes that it will ever have up to this revision.
+ * at_watermark  the store is one group of a cluster with partitions, and has all changes that it will ever have up to this
+ *               revision. So the revision may be later than the store's own.
  *
- * ERR_MOVED: the store is such a group, and `closed` is false. ERR_FUTURE_REVISION, ERR_COMPACTED, ERR_IO, ERR_CORRUPT.
+ * ERR_MOVED: the store is such a group, and `at_watermark` is false. ERR_FUTURE_REVISION, ERR_COMPACTED, ERR_IO, ERR_CORRUPT.
  * After an error nothing was started.
  */
-MUST_USE enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool closed, enum kv_hash_form form);
+MUST_USE enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form);
 /* Reads at most rows_max rows of history. An error ends the hash. */
 MUST_USE enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done);
 /* Call it after the last step. */

@@ -81,7 +81,7 @@ void placement_spread(const struct group_report *reports, size_t count, uint64_t
 /* A group whose leader has not reported for some election timeouts, or one that waits for the decision of such a group. */
 struct outage {
     uint32_t group;
-    /* The group without a leader. If it is another one, a change over both holds this group (two_phase.h). */
+    /* The group without a leader. If it is another one, this group is prepared and waits for that decider (two_phase.h). */
     uint32_t cause;
 };
 

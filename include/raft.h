@@ -91,9 +91,9 @@ enum raft_message_type {
  *   sequence_reply        group, group_term and read_id as received; revision
  *   read_revision         read_id
  *   read_revision_reply   read_id as received; read_index and revision to read at
- *   bundle                chunk
- *   relay                 read_id: the session; chunk and its offset; total_bytes: received so far; granted: from the
- *                         host; flag_transfer: the host is about to stop; done: the session is over
+ *   batch                 chunk
+ *   relay                 session_id; chunk and its offset; total_bytes: received so far; from_server; server_leaves:
+ *                         the relay server is about to stop; done: the session is over
  */
 struct raft_message {
     enum raft_message_type type;

@@ -48,7 +48,7 @@
 #define WALL_CLOCK_S          10 /* a step of the system's clock reaches the actors after this time */
 #define LISTEN_RETRY_S        1
 #define DATABASES_DESCRIPTORS 36 /* seven connections at most, their -wal and -shm, the mark, the lock */
-#define GROUP_DESCRIPTORS     14 /* of each further group: six connections with their -wal, and two -shm */
+#define GROUP_DESCRIPTORS     14 /* of each data group: six connections with their -wal, and two -shm */
 
 /* ---- limits ------------------------------------------------------------------------------------------ */
 
@@ -68,7 +68,7 @@ static uint64_t allow_descriptors(uint64_t needed)
 }
 
 /* Limit the number of clients by the number of files that the process may open, so that other nodes and the databases
- * have descriptors too. Returns how many are left for further groups. */
+ * have descriptors too. Returns how many are left for data groups. */
 static uint64_t apply_limits(struct config *config, struct limits *limits)
 {
     const struct limits_fixed fixed = {
@@ -81,7 +81,7 @@ static uint64_t apply_limits(struct config *config, struct limits *limits)
         .waiting_output_bytes = CONNECTIONS_WAITING_BYTES,
         .databases_descriptors = DATABASES_DESCRIPTORS,
         .replica_descriptors = GROUP_DESCRIPTORS,
-        .shared_threads = GROUP_ROLES + 6, /* and those of groups, relay, span, password, audit and certificates */
+        .shared_threads = GROUP_ROLES + 6, /* and those of groups, relay, multi, password, audit and certificates */
         .watch_changes_bytes = WATCH_CHANGES_BYTES_MAX,
         .keepalive_bytes = KEEPALIVES_WAITING_MAX * KEEPALIVE_WAITING_BYTES,
         .access_bytes = (uint64_t)config->client_threads * SESSIONS_MAX * sizeof(struct client_session) +
@@ -134,7 +134,7 @@ struct daemon {
 
 static void create_clients(struct daemon *d)
 {
-    /* relay and span take the last places */
+    /* relay and multi take the last places */
     d->actors.client_count = MIN(d->config.client_threads, CLIENTS_MAX - 2);
     for (size_t i = 0; i < d->actors.client_count; i++) {
         struct client_actor_settings settings = {
@@ -350,7 +350,7 @@ static void stop_role(struct daemon *d, enum group_role role)
 static void stop(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
-    size_t clients = a->client_count - 2; /* relay and span serve the others */
+    size_t clients = a->client_count - 2; /* relay and multi serve the others */
     stop_and_join(a->listener);
     if (a->certificates != NULL) {
         stop_and_join(a->certificates);

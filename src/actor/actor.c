@@ -434,17 +434,17 @@ void actor_call_ready(struct actor *a, int event, uint64_t now_us)
 
 uint64_t actor_due_us(const struct actor *a)
 {
-    uint64_t rest_us = idle_release_look_at_us(&a->rest);
-    return MIN(rest_us, a->deadline_us);
+    uint64_t release_us = idle_release_look_at_us(&a->idle);
+    return MIN(release_us, a->deadline_us);
 }
 
 void actor_call_expired(struct actor *a, uint64_t now_us)
 {
-    if (idle_release_is_due(&a->rest, a->figures.busy_us, now_us) && !a->stopped) {
+    if (idle_release_is_due(&a->idle, a->figures.busy_us, now_us) && !a->stopped) {
         if (a->ops->release_idle != NULL) {
             a->ops->release_idle(a->self);
         }
-        if (idle_release_may_trim(&a->rest, &thread_trim, now_us)) {
+        if (idle_release_may_trim(&a->idle, &thread_trim, now_us)) {
             mem_give_back();
         }
     }
@@ -467,7 +467,7 @@ void actor_call_flush(struct actor *a, uint64_t now_us)
     }
     a->figures.rounds++;
     a->figures.busy_us += stopwatch_us() - now_us;
-    idle_release_note_work(&a->rest, a->figures.busy_us, now_us);
+    idle_release_note_work(&a->idle, a->figures.busy_us, now_us);
     a->called = false;
 }
 

@@ -44,7 +44,7 @@ struct actor {
     uint64_t deadline_us;         /* UINT64_MAX: none */
     uint64_t known_us;            /* the latest time that the thread has read; messages are stamped with it */
     struct actor_figures figures; /* all but `queued`; the actor's name is here */
-    struct idle_release rest;
+    struct idle_release idle;
     struct throughput throughput; /* of a thread of its own */
 
     /* Actors that have got a message in this round, but no alert yet (wakes_late). None between rounds. */
@@ -89,7 +89,7 @@ void actor_call_ready(struct actor *a, int event, uint64_t now_us);
 /* When the actor needs its next round, if nothing arrives before. */
 uint64_t actor_due_us(const struct actor *a);
 
-/* Calls `expired` if the deadline has passed, and `rest` if that is due. */
+/* Calls `expired` if the deadline has passed, and lets an idle actor release its memory. */
 void actor_call_expired(struct actor *a, uint64_t now_us);
 
 /* Ends the round that began at now_us: flushes if a handler was called, and counts. */

@@ -13,24 +13,24 @@
 
 /* A zeroed struct: the actor has done nothing yet. */
 struct idle_release {
-    uint64_t period_end_us; /* 0: the actor has not worked since its last rest */
-    uint64_t busy_us;       /* as of the start of the period, or of the last rest */
+    uint64_t period_end_us; /* 0: the actor has not worked since its last release */
+    uint64_t busy_us;       /* as of the start of the period, or of the last release */
 };
 
 /* busy_us: all time that the actor has spent in handlers. Call it after each round. */
 void idle_release_note_work(struct idle_release *r, uint64_t busy_us, uint64_t now_us);
 /* When idle_release_is_due may become true; UINT64_MAX: not before further work. */
 uint64_t idle_release_look_at_us(const struct idle_release *r);
-/* True once for each time that the actor has come to rest. */
+/* True once for each time that the actor has become idle. */
 bool idle_release_is_due(struct idle_release *r, uint64_t busy_us, uint64_t now_us);
 
 /* Returning memory to the system locks all heaps in turn. So a thread does it once in a period, however many actors it has. */
 struct thread_trim {
     uint64_t next_us;
-    bool postponed; /* one of its actors rests again at next_us */
+    bool postponed; /* one of its actors releases memory again at next_us */
 };
 
-/* Call it after a rest. */
+/* Call it after a release. */
 bool idle_release_may_trim(struct idle_release *r, struct thread_trim *thread, uint64_t now_us);
 
 #endif

@@ -130,11 +130,12 @@ uint64_t limits_connections(const struct limits *limits, uint64_t allowed)
 
 void limits_log_sum(const struct limits *limits, uint64_t replicas)
 {
-    uint64_t further = replicas - 1;
+    uint64_t data_groups = replicas - 1;
     log_event(LOG_NOTICE, "sum of all limits",
               "bytes=%" PRIu64 " messages=%" PRIu64 " descriptors=%" PRIu64 " groups=%" PRIu64,
-              limits->bytes + further * limits->replica_bytes, limits->messages + further * limits->replica_messages,
-              limits->descriptors + further * limits->replica_descriptors, replicas);
+              limits->bytes + data_groups * limits->replica_bytes,
+              limits->messages + data_groups * limits->replica_messages,
+              limits->descriptors + data_groups * limits->replica_descriptors, replicas);
 }
 
 void limits_log(const struct limits *limits, uint64_t allowed)

@@ -33,7 +33,7 @@ struct limits_fixed {
     uint64_t keepalive_bytes;       /* keepalives that wait in one client actor */
     uint64_t access_bytes;          /* for users and the audit log */
     uint64_t databases_descriptors; /* files of all SQLite connections, with one group */
-    uint64_t replica_descriptors;   /* those of each further group */
+    uint64_t replica_descriptors;   /* those of each data group */
 };
 
 struct limit_line {

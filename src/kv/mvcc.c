@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * mvcc.c: applies an entry. It decides which file of this folder carries out a command, and which commands are refused.
+ * mvcc.c: applies an entry. It decides which file of src/kv carries out a command, and which commands are refused.
  *
  * Rules (etcd v3 API)
  *  1. The empty store is at revision 1. An entry that changes at least one key adds exactly 1, any other entry adds 0.
@@ -89,7 +89,7 @@ void kv_destroy(struct kv **kv)
     lease_table_free(&freed->leases);
     cluster_free(freed);
     ranges_free(freed);
-    two_phase_free(&freed->changes);
+    two_phase_free(&freed->two_phase);
     auth_free(&freed->auth);
     system_free(freed);
     buffer_free(&freed->scan_key);

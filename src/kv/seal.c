@@ -146,7 +146,7 @@ int64_t kv_committed_revision(const struct kv *kv)
 void kv_release_idle(struct kv *kv)
 {
     overlay_release_idle(&kv->overlay);
-    if (kv->keys.bytes_max <= OVERLAY_RESTING_BYTES_MAX) {
+    if (kv->keys.bytes_max <= OVERLAY_IDLE_BYTES_MAX) {
         key_cache_clear(&kv->keys);
     }
     history_forget_steps(kv);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * state.h: the private struct of the state machine, for the files of this folder.
+ * state.h: the private struct of the state machine, for the files of src/kv.
  *
  *   mvcc.c     create, destroy, apply an entry
  *   write/     the changes of one entry: puts, range deletes, transactions, and events for watchers
@@ -78,7 +78,7 @@ struct kv {
     struct auth *auth;
     struct cluster cluster;
     struct ranges ranges;
-    struct two_phase *changes;      /* over several groups; NULL after an error of load */
+    struct two_phase *two_phase;    /* NULL after an error of load */
     struct transfer_state transfer; /* its views point into its system row */
     uint64_t drops;                 /* steps since kv_create that removed rows of keys which another group serves */
     uint64_t hurried_number;        /* this batch is sealed at once; 0: it is in kv.db */

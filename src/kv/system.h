@@ -11,7 +11,7 @@
  *   lease/, ended/   leases with keys in several groups (group_lease.h)
  *   transfer         the newest split or merge of this group (transfer.h)
  *   auth, auth/...   users and roles (auth/auth_rows.c), also without partitions
- *   change/...       changes over several groups (partition/two_phase_state.c)
+ *   change/...       two-phase commits (partition/two_phase_state.c)
  *
  * Numbers are decimal text, so that operators can read them.
  */

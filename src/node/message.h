@@ -43,7 +43,7 @@ struct group_actors {
     uint32_t group;
     struct actor *raft, *apply, *watch, *flush, *snapshot;
     bool began_empty; /* the replica had no state when it was opened */
-    uint64_t link;    /* not 0: the relay stands in. Another number: it has forgotten the watchers */
+    uint64_t link;    /* not 0: the relay stands in. It changes when the relay has lost the watchers */
 };
 
 /* groups -> the actors that all groups share (LOG_GROUP, PEER_GROUP, SPACE_GROUP): this node runs a replica of the group,
@@ -189,7 +189,7 @@ struct raft_change_members {
 struct node_status {
     struct msg base;
     uint32_t group;
-    bool all_groups;     /* send it on */
+    bool all_groups;     /* send it on to the data groups */
     uint32_t last_group; /* that has added its part */
     uint64_t request_id;
     struct raft_status raft;
@@ -238,11 +238,10 @@ struct raft_older_files {
 };
 
 /*
- * The raft actor of group 0 has the connections to other nodes and decides who is a member. The raft actors of the other
- * groups follow it.
+ * The raft actor of group 0 has the connections to other nodes and decides who is a member. It tells the data groups.
  *
- * RAFT_GROUP carries struct group_told, groups -> raft of group 0: another group runs here. RAFT_IDENTITY carries struct
- * peer_identity, raft of group 0 -> raft of the others: the members of the cluster. They also get RAFT_PEER_UP and
+ * RAFT_GROUP carries struct group_told, groups -> raft of group 0: a data group runs here. RAFT_IDENTITY carries struct
+ * peer_identity, raft of group 0 -> raft of the data groups: the members of the cluster. They also get RAFT_PEER_UP and
  * RAFT_PEER_DOWN from there.
  */
 
@@ -271,7 +270,7 @@ struct raft_index {
     uint64_t cluster_time_us; /* RAFT_APPLIED: the greatest time stamp in the applied entries; 0: none */
     uint64_t lease_count;     /* RAFT_APPLIED */
     int64_t revision;         /* RAFT_APPLIED: of the store */
-    uint32_t decider;         /* RAFT_APPLIED: of the change that holds this group; the group itself if it is free */
+    uint32_t decider;         /* RAFT_APPLIED: if this group is prepared, the commit's decider; else the group itself */
 };
 
 /*
@@ -285,7 +284,7 @@ struct raft_sequencer_state {
     size_t leader_count;
 };
 
-/* groups -> raft of another group than 0: which members its partition asks for. The partition has no bounds. */
+/* groups -> raft of a data group: which members its partition asks for. The partition has no bounds. */
 struct raft_placement {
     struct msg base;
     struct partition partition;
@@ -563,7 +562,7 @@ struct apply_clock {
     uint32_t group;
     uint64_t term;
     uint64_t cluster_time_us;
-    uint64_t patience_us; /* not 0: a connection has broken, so a change may hold the group only for so long */
+    uint64_t patience_us; /* not 0: a connection has broken, so recover a PREPARE after this time */
     bool leads;
 };
 
@@ -720,7 +719,7 @@ enum snapshot_kind {
 /*
  * client or raft -> apply (APPLY_SNAPSHOT) -> snapshot (SNAPSHOT_BEGIN): make a hash of kv.db, or a copy of it. apply
  * keeps the request until kv.db holds everything that was applied when it came. The answer is CLIENT_SNAPSHOT to a
- * client, and RAFT_SNAPSHOT_READY for a member. With partitions, a request without member, closed or fill_id gets ERR_MOVED.
+ * client, and RAFT_SNAPSHOT_READY for a member. With partitions, a request without member, at_watermark or fill_id gets ERR_MOVED.
  */
 struct snapshot_request {
     struct msg base;
@@ -729,7 +728,7 @@ struct snapshot_request {
     bool snapshot;         /* false: a hash */
     uint64_t member;       /* the copy is for this member; 0: for a client */
     int64_t hash_revision; /* 0: the newest */
-    bool closed;           /* from multi: the hash of one group is wanted (kv_hasher_begin) */
+    bool at_watermark;     /* from multi: hash only this group, at a revision up to its watermark */
     enum kv_hash_form hash_form;
     int64_t revision; /* set by apply: the newest revision when the request came */
     uint64_t fill_id; /* from multi: CLIENT_REPLY to this request says that the copy waits for SNAPSHOT_FILL; 0: none */
@@ -857,10 +856,9 @@ struct client_barrier {
 /* CLIENT_UNKNOWN carries struct client_barrier, raft -> client: a snapshot has replaced entries that this node has not
  * seen. So the outcome of writes to this group with ids up to this one that are still unanswered is unknown. */
 
-/*
- * groups -> relay -> every client actor and the multi actor, at the start and after each change: which group serves which keys,
- * and the actors of the groups. The relay adds itself for those that have no replica here. Each message replaces the one before. Without partitions there is none.
- */
+/* groups -> relay -> every client actor and the multi actor, at the start and after each change: which group serves which keys,
+ * and the actors of the groups. The relay names itself for groups without a replica here. Each message replaces the one before.
+ * Without partitions there is none. */
 struct client_groups {
     struct msg base;
     struct partition_map map; /* owned */
@@ -870,13 +868,12 @@ struct client_groups {
 /* A message without a map and without groups, with room for so many. */
 struct client_groups *client_groups_new(size_t capacity);
 
-/* apply -> multi: a change over several groups was begun, and its coordinator is silent (partition/coordinator.h). Only the
- * leader of a group sends it. */
+/* apply of a leader -> multi: the coordinator of this two-phase commit is silent, so recover it (partition/coordinator.h). */
 struct client_recover {
     struct msg base;
     uint32_t decider;
-    uint64_t change;
-    uint32_t group; /* waits for the outcome, since its PREPARE with this number; number 0: none waits */
+    uint64_t commit_id;
+    uint32_t group; /* waits for the FINISH of its PREPARE with this number; number 0: no group waits */
     uint64_t number;
 };
 

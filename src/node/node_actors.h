@@ -22,10 +22,10 @@ struct node_actors {
     struct actor *timer, *log;
     struct actor *groups; /* NULL: this node runs only group 0 */
     /* Serves requests that concern several groups. For the groups it is one more client, so it is
-     * also the last one in `clients`. It rests until the cluster has partitions. NULL in some tests. */
+     * also the last one in `clients`. Its thread does not start until the cluster has partitions. NULL in some tests. */
     struct actor *multi;
     bool starts_with_map;         /* kv.db of group 0 had a map of partitions when the node started */
-    struct actor *relay;          /* in `clients` before span; NULL without `groups` */
+    struct actor *relay;          /* in `clients` before multi; NULL without `groups` */
     struct actor *batcher;        /* NULL without `groups` */
     struct actor *listener;       /* NULL in the simulator */
     struct actor *supervisor;     /* NULL in the simulator */
@@ -46,7 +46,7 @@ struct node_actors {
     char peer_names[MEMBERS_MAX][MEMBER_NAME_MAX + 1]; /* of the listed members */
 };
 
-/* Whether the client at this place is relay or span. A message would start its thread, so send none without partitions. */
+/* Whether the client at this place is relay or multi. A message would start its thread, so send none without partitions. */
 static inline bool node_client_is_for_partitions(const struct node_actors *actors, size_t at)
 {
     return actors->clients[at] == actors->relay || actors->clients[at] == actors->multi;

@@ -3,11 +3,11 @@
  * coordinator.c: see coordinator.h.
  *
  * Rules
- *  1. PREPARE, FINISH, RESOLVE and DONE may be proposed twice. A second PREPARE gets another number, so the outcome of the first
- *     does not end it, and the group asks about it.
+ *  1. PREPARE, FINISH, RESOLVE and DONE may be proposed twice. A second PREPARE gets another number, so the FINISH of the
+ *     first does not end it. Recovery aborts it later.
  *  2. DECIDE is proposed again only if the last one had no effect. Otherwise RESOLVE tells what happened.
- *  3. The coordinator gives a change up by itself only before the first DECIDE. Afterwards a second copy of that command
- *     may be under way, and would commit the change after the other groups have let go. So RESOLVE gives it up.
+ *  3. The coordinator aborts by itself only before the first DECIDE. Afterwards a copy of that command may be under way, and
+ *     could commit after the participants have aborted. So then only RESOLVE aborts.
  */
 #include "coordinator.h"
 
@@ -27,28 +27,28 @@ struct member {
     uint32_t group;
     struct two_phase_part part; /* its views point into `bytes` */
     struct bytes bytes;
-    uint64_t number; /* of its PREPARE; 0: not taken, as far as is known */
+    uint64_t number; /* of its PREPARE; 0: not known to be prepared */
     uint64_t changes;
     struct result *result;
     bool proposed; /* an answer is awaited */
     bool again;
-    bool informed; /* it has the outcome */
+    bool finished; /* it has applied FINISH */
 };
 
 struct coordinator {
     enum phase phase;
     struct member *members; /* the decider first, in the order of their numbers */
     size_t count;
-    size_t next; /* PREPARE: the member that is taken now */
-    uint64_t change;
-    struct buffer compares, ops; /* joined facts */
+    size_t next; /* PHASE_PREPARE: the member that is being prepared */
+    uint64_t commit_id;
+    struct buffer compares, ops; /* joined checks */
     uint16_t flags;              /* of PREPARE and DECIDE */
     bool want_all;
-    bool settles; /* it has no client */
+    bool recovers; /* it ends the commit of another coordinator, and has no client */
     bool stopped;
     bool decide_proposed;
 
-    enum err refusal; /* why the change should not happen; the client gets it once that is certain */
+    enum err refusal; /* of DECIDE; the client gets it when RESOLVE has confirmed the abort */
     bool answered;
     enum err error;
     struct buffer decision_bytes; /* backs `decision` */
@@ -87,7 +87,7 @@ struct coordinator *coordinator_create(const struct coordinator_part *parts, siz
     return c;
 }
 
-struct coordinator *coordinator_recover(uint32_t decider, uint64_t change, uint32_t group, uint64_t number)
+struct coordinator *coordinator_recover(uint32_t decider, uint64_t commit_id, uint32_t group, uint64_t number)
 {
     struct coordinator *c = mem_zalloc(sizeof(*c));
     c->count = number == 0 ? 1 : 2;
@@ -97,8 +97,8 @@ struct coordinator *coordinator_recover(uint32_t decider, uint64_t change, uint3
         ASSERT(group > decider);
         c->members[1] = (struct member){.group = group, .number = number};
     }
-    c->change = change;
-    c->settles = true;
+    c->commit_id = commit_id;
+    c->recovers = true;
     c->phase = PHASE_RESOLVE;
     return c;
 }
@@ -128,13 +128,13 @@ void coordinator_free(struct coordinator **c)
 
 /* ---- commands -------------------------------------------------------------------------------------------------- */
 
-/* The taken groups in the order of their TAKEs, each with sub numbers of its own. Returns the first one that is free. */
-static uint64_t number_changes(const struct coordinator *c, struct two_phase_participant *taken)
+/* Lists the participants in the order of their PREPAREs, each with its own sub numbers. Returns the first free sub number. */
+static uint64_t number_changes(const struct coordinator *c, struct two_phase_participant *participants)
 {
     uint64_t first_sub = 0;
     for (size_t i = c->count - 1; i > 0; i--) {
         const struct member *m = &c->members[i];
-        *taken++ =
+        *participants++ =
             (struct two_phase_participant){.group = m->group, .first_sub = (uint32_t)first_sub, .number = m->number};
         first_sub += m->changes;
     }
@@ -143,21 +143,21 @@ static uint64_t number_changes(const struct coordinator *c, struct two_phase_par
 
 static void decide_encode(const struct coordinator *c, struct buffer *out)
 {
-    struct two_phase_decide d = {.taken_count = c->count - 1, .part = c->members[0].part};
-    d.first_sub = (uint32_t)number_changes(c, d.taken);
-    d.facts.compares = view_of(c->compares.data, c->compares.size);
-    d.facts.ops = view_of(c->ops.data, c->ops.size);
+    struct two_phase_decide d = {.participant_count = c->count - 1, .part = c->members[0].part};
+    d.first_sub = (uint32_t)number_changes(c, d.participants);
+    d.checks.compares = view_of(c->compares.data, c->compares.size);
+    d.checks.ops = view_of(c->ops.data, c->ops.size);
     two_phase_decide_encode(&d, out);
 }
 
-static void outcome_encode(const struct coordinator *c, const struct member *m, struct buffer *out)
+static void finish_encode(const struct coordinator *c, const struct member *m, struct buffer *out)
 {
-    struct two_phase_finish outcome;
-    two_phase_finish_of(&c->decision, m->group, m->number, &outcome);
-    two_phase_finish_encode(&outcome, out);
+    struct two_phase_finish finish;
+    two_phase_finish_of(&c->decision, m->group, m->number, &finish);
+    two_phase_finish_encode(&finish, out);
 }
 
-/* The member that the next command is for; NULL: none. */
+/* Returns the member that gets the next command; NULL: none. */
 static struct member *next_member(struct coordinator *c)
 {
     struct member *m = NULL;
@@ -172,7 +172,7 @@ static struct member *next_member(struct coordinator *c)
         break;
     case PHASE_FINISH:
         for (size_t i = 1; i < c->count; i++) {
-            if (c->members[i].number != 0 && !c->members[i].informed && !c->members[i].proposed) {
+            if (c->members[i].number != 0 && !c->members[i].finished && !c->members[i].proposed) {
                 return &c->members[i];
             }
         }
@@ -192,10 +192,11 @@ bool coordinator_next(struct coordinator *c, struct coordinator_command *out)
     *out = (struct coordinator_command){.group = m->group, .place = (uint32_t)(m - c->members), .again = m->again};
     switch (c->phase) {
     case PHASE_PREPARE: {
-        const struct two_phase_prepare take = {.change = c->change, .decider = c->members[0].group, .part = m->part};
+        const struct two_phase_prepare prepare = {
+            .commit_id = c->commit_id, .decider = c->members[0].group, .part = m->part};
         out->op = COMMAND_PREPARE;
         out->flags = c->flags;
-        two_phase_prepare_encode(&take, &out->second);
+        two_phase_prepare_encode(&prepare, &out->second);
         break;
     }
     case PHASE_DECIDE:
@@ -206,15 +207,15 @@ bool coordinator_next(struct coordinator *c, struct coordinator_command *out)
         break;
     case PHASE_RESOLVE:
         out->op = COMMAND_RESOLVE;
-        out->number = (int64_t)c->change;
+        out->number = (int64_t)c->commit_id;
         break;
     case PHASE_FINISH:
         out->op = COMMAND_FINISH;
-        outcome_encode(c, m, &out->second);
+        finish_encode(c, m, &out->second);
         break;
     case PHASE_DONE:
         out->op = COMMAND_DONE;
-        out->number = (int64_t)c->change;
+        out->number = (int64_t)c->commit_id;
         break;
     case PHASE_OVER:
         break;
@@ -254,52 +255,52 @@ static void answer(struct coordinator *c, enum err error)
     }
 }
 
-static bool all_informed(const struct coordinator *c)
+static bool all_finished(const struct coordinator *c)
 {
     for (size_t i = 1; i < c->count; i++) {
-        if (c->members[i].number != 0 && !c->members[i].informed) {
+        if (c->members[i].number != 0 && !c->members[i].finished) {
             return false;
         }
     }
     return true;
 }
 
-/* The groups get the outcome. If there is none to inform, the change is over. */
-static void inform(struct coordinator *c)
+/* Begins to send FINISH to the prepared groups, or goes on to the next phase if all have it. */
+static void finish_all(struct coordinator *c)
 {
     c->phase = PHASE_FINISH;
-    if (all_informed(c)) {
+    if (all_finished(c)) {
         c->phase = c->decision.state == TWO_PHASE_COMMITTED ? PHASE_DONE : PHASE_OVER;
     }
 }
 
-/* Before the first DECIDE: nothing happened, and nothing will. */
-static void give_up(struct coordinator *c, enum err error)
+/* Aborts without asking the decider. That is safe only while no DECIDE can take effect (rule 3). */
+static void abort_commit(struct coordinator *c, enum err error)
 {
     answer(c, error);
-    c->decision = (struct two_phase_decision){.change = c->change, .state = TWO_PHASE_ABORTED};
-    inform(c);
+    c->decision = (struct two_phase_decision){.commit_id = c->commit_id, .state = TWO_PHASE_ABORTED};
+    finish_all(c);
 }
 
-static void taken(struct coordinator *c, struct member *m, const struct result *result)
+static void prepared(struct coordinator *c, struct member *m, const struct result *result)
 {
-    struct two_phase_checks facts;
+    struct two_phase_checks checks;
     struct two_phase_participant unused[TWO_PHASE_GROUPS_MAX];
     uint64_t number = 0;
-    enum err error = two_phase_prepared_decode(result_message(result), &number, &facts);
+    enum err error = two_phase_prepared_decode(result_message(result), &number, &checks);
     if (error != OK || number == 0) {
-        give_up(c, ERR_ABORTED); /* the group asks */
+        abort_commit(c, ERR_ABORTED); /* recovery frees the group */
         return;
     }
     m->number = number;
-    m->changes = facts.changes;
-    c->change = c->change == 0 ? number : c->change;
-    two_phase_checks_join(&c->compares, &c->ops, &facts);
+    m->changes = checks.changes;
+    c->commit_id = c->commit_id == 0 ? number : c->commit_id;
+    two_phase_checks_join(&c->compares, &c->ops, &checks);
     if (number_changes(c, unused) >
         TWO_PHASE_CHANGES_MAX * (m->part.kind == TWO_PHASE_WIDE_LEASE ? COMMAND_WIDE_REVISIONS : 1)) {
-        give_up(c, ERR_TOO_MANY_OPS);
+        abort_commit(c, ERR_TOO_MANY_OPS);
     } else if (c->stopped) {
-        give_up(c, ERR_ABORTED);
+        abort_commit(c, ERR_ABORTED);
     } else if (--c->next == 0) {
         c->phase = PHASE_DECIDE;
     }
@@ -314,21 +315,21 @@ static bool decision_take(struct coordinator *c, const struct result *result)
     return two_phase_decision_decode(view_of(c->decision_bytes.data, c->decision_bytes.size), &c->decision) == OK;
 }
 
-/* A coordinator that settles a change may inform every group that the decision names. */
+/* A coordinator that recovers a commit sends FINISH to every participant that the decision names. */
 static void learn_members(struct coordinator *c)
 {
     const struct two_phase_decision *d = &c->decision;
-    if (!c->settles || d->state != TWO_PHASE_COMMITTED) {
+    if (!c->recovers || d->state != TWO_PHASE_COMMITTED) {
         return;
     }
     struct member waiting = c->count > 1 ? c->members[1] : (struct member){0};
     bool named = waiting.number == 0;
-    struct member *members = mem_zalloc((d->taken_count + 2) * sizeof(*members));
+    struct member *members = mem_zalloc((d->participant_count + 2) * sizeof(*members));
     size_t count = 0;
     members[count++] = c->members[0];
-    for (size_t i = 0; i < d->taken_count; i++) {
-        members[count++] = (struct member){.group = d->taken[i].group, .number = d->taken[i].number};
-        named = named || (d->taken[i].group == waiting.group && d->taken[i].number == waiting.number);
+    for (size_t i = 0; i < d->participant_count; i++) {
+        members[count++] = (struct member){.group = d->participants[i].group, .number = d->participants[i].number};
+        named = named || (d->participants[i].group == waiting.group && d->participants[i].number == waiting.number);
     }
     if (!named) {
         members[count++] = waiting;
@@ -349,10 +350,10 @@ static void decided(struct coordinator *c, struct member *m, struct result **res
     if (!c->want_all) {
         answer(c, OK);
     }
-    inform(c);
+    finish_all(c);
 }
 
-static void asked(struct coordinator *c, const struct result *result)
+static void resolved(struct coordinator *c, const struct result *result)
 {
     if (!decision_take(c, result)) {
         return; /* ask again */
@@ -367,18 +368,18 @@ static void asked(struct coordinator *c, const struct result *result)
         break;
     }
     learn_members(c);
-    inform(c);
+    finish_all(c);
 }
 
-/* result NULL: another coordinator has ended this PREPARE, and has the result. */
-static void informed(struct coordinator *c, struct member *m, struct result **result)
+/* The member has applied FINISH. result NULL: another coordinator was faster, and has got the result. */
+static void finished(struct coordinator *c, struct member *m, struct result **result)
 {
-    m->informed = true;
+    m->finished = true;
     if (result != NULL) {
         m->result = *result;
         *result = NULL;
     }
-    if (!all_informed(c)) {
+    if (!all_finished(c)) {
         return;
     }
     bool complete = true;
@@ -386,7 +387,7 @@ static void informed(struct coordinator *c, struct member *m, struct result **re
         complete = complete && c->members[i].result != NULL;
     }
     answer(c, complete ? OK : ERR_TIMEOUT);
-    inform(c);
+    finish_all(c);
 }
 
 void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, struct result **result)
@@ -401,9 +402,9 @@ void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, s
     switch (c->phase) {
     case PHASE_PREPARE:
         if (effect == EFFECT_DONE) {
-            taken(c, m, *result);
+            prepared(c, m, *result);
         } else if (effect != EFFECT_NONE || c->stopped) {
-            give_up(c, effect == EFFECT_REFUSED && error != ERR_NOT_FOUND ? error : ERR_ABORTED);
+            abort_commit(c, effect == EFFECT_REFUSED && error != ERR_NOT_FOUND ? error : ERR_ABORTED);
         }
         break;
     case PHASE_DECIDE:
@@ -416,14 +417,14 @@ void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, s
         break;
     case PHASE_RESOLVE:
         if (effect == EFFECT_DONE) {
-            asked(c, *result);
-        } else if (error == ERR_NOT_FOUND) { /* a group ends only when all have the outcomes of its decisions */
-            give_up(c, ERR_TIMEOUT);
+            resolved(c, *result);
+        } else if (error == ERR_NOT_FOUND) { /* a decider ends only after all of its commits are done */
+            abort_commit(c, ERR_TIMEOUT);
         }
         break;
     case PHASE_FINISH:
         if (effect == EFFECT_DONE || error == ERR_DECIDED || error == ERR_NOT_FOUND) {
-            informed(c, m, effect == EFFECT_DONE ? result : NULL);
+            finished(c, m, effect == EFFECT_DONE ? result : NULL);
         }
         break;
     case PHASE_DONE:
@@ -439,7 +440,7 @@ void coordinator_stop(struct coordinator *c)
 {
     c->stopped = true;
     if ((c->phase == PHASE_PREPARE && !c->members[c->next].proposed) || coordinator_decides_next(c)) {
-        give_up(c, ERR_ABORTED);
+        abort_commit(c, ERR_ABORTED);
     } else if (c->phase == PHASE_DECIDE && !c->members[0].proposed) {
         c->phase = PHASE_RESOLVE;
     }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * coordinator.h: carries out one change over several groups (two_phase.h). It says which command to propose in which group,
- * and takes the answers.
+ * coordinator.h: carries out one two-phase commit (two_phase.h). It says which command to propose in which group, and takes
+ * the answers.
  *
- * A coordinator may stop at any moment, with its node. The groups that it has taken then ask the decider, and a
- * coordinator without a client ends what was begun (coordinator_recover).
+ * A coordinator may stop at any moment, with its node. The leader of a prepared group notices that, and a coordinator without a
+ * client ends the commit (coordinator_recover).
  *
- *   PREPARE the highest group ... PREPARE the second ──▶ DECIDE in the lowest ──▶ FINISH in all taken groups ──▶ DONE
- *          │ refused, or no answer                  │ no answer: RESOLVE          ▲
- *          └────────────────────────────────────────┴── given up ─────────────┘
+ *   PREPARE, highest group first ──▶ DECIDE in the lowest ──▶ FINISH in all prepared groups ──▶ DONE
+ *      │ refused, or no answer          │ no answer: RESOLVE      ▲
+ *      └────────────────────────────────┴── aborted ──────────────┘
  */
 #ifndef HOLDFAST_PARTITION_COORDINATOR_H
 #define HOLDFAST_PARTITION_COORDINATOR_H
@@ -30,20 +30,20 @@ struct coordinator_command {
     uint32_t place; /* for coordinator_answer */
     enum command_op op;
     uint16_t flags;
-    int64_t number;       /* ask, done: the change */
+    int64_t number;       /* RESOLVE, DONE: the commit id */
     struct buffer second; /* owned by the receiver */
-    bool again;           /* the last attempt had no effect; the group may be busy, or without a leader */
+    bool again;           /* it repeats a failed attempt; the group may be busy, or without a leader */
 };
 
 /*
  * parts     in the order of the groups' numbers; the first one decides
  * want_all  the answer needs the results of all groups, not only that of the decider
- * grows     the change may make the store larger
+ * grows     the commit may make the store larger
  */
 struct coordinator *coordinator_create(const struct coordinator_part *parts, size_t count, bool want_all, bool grows);
-/* Ends a change whose coordinator is silent. group and number: of the PREPARE that waits; number 0: none, the decider has a
- * decision that is not done. */
-struct coordinator *coordinator_recover(uint32_t decider, uint64_t change, uint32_t group, uint64_t number);
+/* Ends a commit whose coordinator is silent. group and number: of the PREPARE that waits. number 0: none waits, but the decider
+ * has a record without DONE. */
+struct coordinator *coordinator_recover(uint32_t decider, uint64_t commit_id, uint32_t group, uint64_t number);
 void coordinator_free(struct coordinator **c);
 
 /* The next command to propose. False: wait for an answer, or it is over. */
@@ -56,26 +56,25 @@ bool coordinator_next(struct coordinator *c, struct coordinator_command *out);
  * result  taken over; NULL if there is an error
  */
 void coordinator_answer(struct coordinator *c, uint32_t place, enum err error, struct result **result);
-/* The client does not wait any longer. What is not decided is given up. */
+/* The client does not wait any longer. An undecided commit is aborted. */
 void coordinator_stop(struct coordinator *c);
 
 /* Whether the client can have its answer. The coordinator may still have commands to propose. */
 bool coordinator_has_answer(const struct coordinator *c);
 /*
- * The answer for the client. OK: the change happened. ERR_ABORTED: it did not, and may be tried again from the beginning.
+ * The answer for the client. OK: it is committed. ERR_ABORTED: it is aborted, and may be tried again from the beginning.
  * ERR_TIMEOUT: not known, or the results are lost. Others: the refusal of a group, with no effect.
  */
 enum err coordinator_error(const struct coordinator *c);
-/* The revision of a change that happened. */
+/* Only after the answer OK. */
 int64_t coordinator_revision(const struct coordinator *c);
 /* The answer of one part. Without want_all, only the decider's is there for certain; else NULL. Borrowed. */
 struct result *coordinator_result(const struct coordinator *c, size_t part);
-/* The next command is the first DECIDE. Until it is proposed, coordinator_stop frees the groups without the decider. */
+/* Whether the next command is the first DECIDE. Until that is proposed, coordinator_stop aborts without the decider. */
 bool coordinator_decides_next(const struct coordinator *c);
 /* The groups in ascending order; part 0 decides. */
 size_t coordinator_group_count(const struct coordinator *c);
 uint32_t coordinator_group(const struct coordinator *c, size_t part);
-/* The decider has said that the change happens. */
 bool coordinator_is_committed(const struct coordinator *c);
 bool coordinator_is_over(const struct coordinator *c);
 

@@ -22,7 +22,7 @@ void partition_map_begin(struct partition_map *m, const char *name)
     m->next_group = 1;
 }
 
-/* m->count: the group has no partition. */
+/* The index of the group's partition; m->count: it has none. */
 static size_t place_of(const struct partition_map *m, uint32_t group)
 {
     const struct partition *p = partition_map_of_group(m, group);
@@ -121,7 +121,7 @@ static bool is_busy(const struct partition_map *m, char *problem)
     return true;
 }
 
-/* Adds the transfer, which is borrowed, if the map is sound after its switch. */
+/* Adds a copy of the transfer, unless the map would be invalid after the switch. */
 static enum err begin(struct partition_map *m, const struct partition_transfer *transfer, char *problem)
 {
     struct partition_map borrowed = *m;

@@ -89,7 +89,7 @@ static bool same_nodes(const struct partition *a, const struct partition *b)
     return a->node_count == b->node_count;
 }
 
-/* Both begin with the same key. */
+/* Describes the first difference of two partitions that begin with the same key. */
 static bool differ(const struct partition *listed, const struct partition *used, char *out)
 {
     char in_file[PARTITION_RANGE_TEXT_MAX], in_cluster[PARTITION_RANGE_TEXT_MAX];

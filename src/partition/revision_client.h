@@ -41,22 +41,22 @@ struct revision_grant {
 };
 
 /* This node leads the group. revision: the greatest that is known to be in its log, or 0. Nothing waits at first. */
-void revision_client_lead(struct revision_client *a, uint64_t term, int64_t revision);
-/* It does not lead any more. Refuse what waits. */
-void revision_client_stop(struct revision_client *a);
+void revision_client_lead(struct revision_client *client, uint64_t term, int64_t revision);
+/* This node does not lead any more. The caller refuses the writes that wait. */
+void revision_client_stop(struct revision_client *client);
 
 /* Writes that need `revisions` revisions, or a read, begin to wait. Returns the ticket. */
-uint64_t revision_client_write(struct revision_client *a, uint32_t revisions);
-uint64_t revision_client_read(struct revision_client *a);
+uint64_t revision_client_write(struct revision_client *client, uint32_t revisions);
+uint64_t revision_client_read(struct revision_client *client);
 
-/* Begin a question for all that waits, and fill it in without asker and group. False: nothing waits, or a question is
+/* Begin a question for all that waits, and fill it in without member_id and group. False: nothing waits, or a question is
  * under way. Call it only when an entry of this leader's term is committed. Before that the next leader may come with an
  * older log, which has writes that a read would lack. */
-bool revision_client_ask(struct revision_client *a, struct sequence_question *out);
+bool revision_client_ask(struct revision_client *client, struct sequence_question *out);
 /* The question that is under way, to send it again; false: none. */
-bool revision_client_repeat(const struct revision_client *a, struct sequence_question *out);
+bool revision_client_repeat(const struct revision_client *client, struct sequence_question *out);
 /* An answer came. False: drop it. */
-bool revision_client_answer(struct revision_client *a, const struct sequence_answer *answer,
+bool revision_client_answer(struct revision_client *client, const struct sequence_answer *answer,
                             struct revision_grant *out);
 
 #endif

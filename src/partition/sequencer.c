@@ -91,7 +91,7 @@ void sequencer_ask(struct sequencer *s, const struct sequence_question *question
     }
     g->question = *question;
     g->open = true;
-    /* An own write of group 0 needs no proof: if another node leads by now, the entry is never committed. */
+    /* A write of group 0 itself needs no confirmation. If another node leads by now, its entry is never committed. */
     g->confirmed = confirmed || (question->group == 0 && !question->reads);
     g->round = 0;
 }
@@ -201,7 +201,7 @@ bool sequencer_take_answer(struct sequencer *s, struct sequence_answer *out)
         .group = g->group,
         .term = g->question.term,
         .number = g->question.number,
-        .asker = g->question.asker,
+        .member_id = g->question.member_id,
         .revision = s->revision,
     };
     s->revision += g->question.writes;

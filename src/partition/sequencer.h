@@ -22,8 +22,7 @@
 
 #include "base.h"
 
-/* The bound is so far above the revisions in use when it is raised. So many revisions are lost at most when another
- * node becomes the sequencer. */
+/* A new bound is this far above the revisions in use. So a change of the sequencer skips at most so many revisions. */
 #ifdef HOLDFAST_SMALL_BOUNDS
 #define SEQUENCER_AHEAD 20
 #else
@@ -33,16 +32,16 @@
 /* From the leader of a group. */
 struct sequence_question {
     uint32_t group;
-    uint64_t term;   /* in which the asker leads the group */
-    uint64_t number; /* later questions of one leader have greater numbers */
-    uint64_t asker;  /* the member to answer */
-    uint32_t writes; /* this many revisions are wanted for writes; 0: only the present one */
-    bool reads;      /* a read waits for the answer, too */
+    uint64_t term;      /* in which that member leads the group */
+    uint64_t number;    /* later questions of one leader have greater numbers */
+    uint64_t member_id; /* of the leader that asks */
+    uint32_t writes;    /* this many revisions are wanted for writes; 0: only the present one */
+    bool reads;         /* a read waits for the answer, too */
 };
 
 struct sequence_answer {
     uint32_t group;
-    uint64_t term, number, asker; /* as in the question */
+    uint64_t term, number, member_id; /* as in the question */
     /* The present revision: no greater one was given out before. The writes get the revisions that follow it. */
     int64_t revision;
 };
@@ -82,12 +81,12 @@ void sequencer_free(struct sequencer *s);
  * term than the known one changes nothing. */
 void sequencer_apply_bound(struct sequencer *s, int64_t bound);
 void sequencer_apply_leader(struct sequencer *s, uint32_t group, uint64_t term);
-/* The group exists no more. */
+/* The group has ended. */
 void sequencer_forget(struct sequencer *s, uint32_t group);
 
-/* This node leads group 0 in a new term. Open questions are forgotten: their askers ask again. */
+/* This node leads group 0 in a new term. Open questions are forgotten: the leaders of the groups repeat them. */
 void sequencer_lead(struct sequencer *s, uint64_t term);
-/* It does not lead any more. */
+/* This node does not lead group 0 any more. */
 void sequencer_stop(struct sequencer *s);
 /* All entries up to the first one of the term are applied. revision: that of group 0's store, which may be greater than
  * the bound if the cluster had no partitions until now. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * two_phase_txn.c: which branches of a transaction run when several groups have its keys, and whether it is refused. Every
- * group says what it found (struct two_phase_checks), and this function decides from all facts.
+ * group reports its checks (struct two_phase_checks), and the decider chooses from all of them.
  *
  * The rules are those of a transaction in one group (src/kv/write/txn.c). All branches are chosen on the store as it was
  * before, then the puts are checked in order, then the ranges. A missing key counts only if no group has a key of the
@@ -24,7 +24,7 @@ struct walk {
 
 struct choice {
     const struct txn_body *root;
-    const struct two_phase_checks *facts;
+    const struct two_phase_checks *checks;
     int64_t newest;
     struct view erased_from; /* an earlier delete covers all keys from here on; size 0: none */
     enum err write_refusal;  /* the first one */
@@ -37,12 +37,12 @@ static bool compares_hold(struct choice *c, const struct txn_body *body, bool *m
     bool holds = true;
     for (size_t i = 0; i < body->compare_count; i++) {
         size_t number = (size_t)(&body->compares[i] - c->root->compares);
-        uint8_t fact = TWO_PHASE_NOT_HERE;
-        if (number < c->facts->compares.size) {
-            fact = c->facts->compares.data[number];
+        uint8_t check = TWO_PHASE_NOT_HERE;
+        if (number < c->checks->compares.size) {
+            check = c->checks->compares.data[number];
         }
-        *malformed = *malformed || fact == TWO_PHASE_NOT_HERE;
-        holds = holds && (fact == TWO_PHASE_HOLDS || fact == TWO_PHASE_ABSENT_HOLDS);
+        *malformed = *malformed || check == TWO_PHASE_NOT_HERE;
+        holds = holds && (check == TWO_PHASE_HOLDS || check == TWO_PHASE_ABSENT_HOLDS);
     }
     return holds;
 }
@@ -65,11 +65,11 @@ static void look_at_delete(struct choice *c, const struct txn_op *op)
 static void check_op(struct choice *c, const struct txn_op *op, bool *malformed)
 {
     size_t number = (size_t)(op - c->root->success);
-    if (number >= c->facts->ops.size) {
+    if (number >= c->checks->ops.size) {
         *malformed = true;
         return;
     }
-    enum err refusal = two_phase_refusal_error(c->facts->ops.data[number]);
+    enum err refusal = two_phase_refusal_error(c->checks->ops.data[number]);
     switch (op->kind) {
     case TXN_RANGE:
         if (refusal == OK && op->range.revision > c->newest) {
@@ -105,10 +105,10 @@ static void enter(struct walk *w, const struct txn_body *body, bool succeeded)
     w->depth++;
 }
 
-enum err two_phase_txn_choose(const struct txn_body *body, const struct two_phase_checks *facts, int64_t newest,
+enum err two_phase_txn_choose(const struct txn_body *body, const struct two_phase_checks *checks, int64_t newest,
                               struct buffer *path)
 {
-    struct choice c = {.root = body, .facts = facts, .newest = newest};
+    struct choice c = {.root = body, .checks = checks, .newest = newest};
     struct walk w = {.depth = 0};
     const struct txn_body *next = body; /* to enter */
     bool malformed = false;

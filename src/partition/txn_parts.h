@@ -26,7 +26,7 @@ void txn_parts_encode(const struct txn_body *body, const struct partition_map *m
  * Joins the answers of the groups to one transaction.
  *
  * body      what the client asked for
- * revision  of the change
+ * revision  of the commit
  * parts     in the order of their keys; borrowed
  *
  * NULL: the answers do not belong to this transaction.

@@ -112,7 +112,7 @@ struct join {
     size_t depth;
     size_t part_count;
     struct result *root;
-    int64_t revision; /* of the change */
+    int64_t revision; /* of the commit */
     bool changed;     /* an operation has changed something, so that later ones show the new revision */
 };
 

@@ -49,7 +49,7 @@ size_t placement_voters(const struct partition *p, const struct configuration *c
     return wanted % 2 == 0 && able - draining < wanted ? wanted - 1 : wanted;
 }
 
-/* Each group begins at another member, so that groups with few voters use all members. */
+/* Each group counts the members from another start, so that groups with few voters are spread over all members. */
 static size_t turn(const struct partition *p, const struct configuration *cluster, size_t step)
 {
     ASSERT(cluster->count > 0);

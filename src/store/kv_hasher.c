@@ -154,7 +154,7 @@ static enum err read_range(struct kv_hasher *h)
     return error;
 }
 
-enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool closed, enum kv_hash_form form)
+enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form)
 {
     int64_t newest = 0;
     bool row = false;
@@ -172,9 +172,9 @@ enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool closed, enu
         error = kv_meta_is_partitioned(&h->db, &partitioned);
     }
     if (error == OK && partitioned) {
-        error = closed ? read_range(h) : ERR_MOVED;
+        error = at_watermark ? read_range(h) : ERR_MOVED;
     }
-    if (error == OK && revision > newest && !closed) {
+    if (error == OK && revision > newest && !at_watermark) {
         error = ERR_FUTURE_REVISION;
     }
     h->revision = revision > 0 ? revision : newest;

@@ -138,11 +138,11 @@ class OwnClusters(unittest.TestCase):
         cluster.stop()
 
     def test_trap_24_outcomes_need_no_credit_of_clients(self):
-        """Each transaction has the only credit while its groups are taken."""
+        """Each transaction has the only credit while its groups are prepared."""
         cluster, one = self.start(1, FOUR + "client = { requests_in_flight_max = 1; };")
 
         def delete(_):
-            return e2e.wait_until(lambda: one.client.delete("h", "z").header.revision, "a change over three groups ends")
+            return e2e.wait_until(lambda: one.client.delete("h", "z").header.revision, "a commit over three groups ends")
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             self.assertEqual(len(set(pool.map(delete, range(20)))), 20)
         cluster.stop()

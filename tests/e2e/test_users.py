@@ -83,7 +83,7 @@ class Rights(e2e.ClusterTest):
         self.assertTrue(tom.ask("KV", "Txn", success=[own, {"request_put": {"key": b"drop/k"}}]).succeeded)
 
     def test_trap_39_a_change_counts_at_once_on_a_node_that_is_behind(self):
-        """Partition trap 39. The requests wait in the node's socket while it misses the change."""
+        """Trap P39. The requests wait in the node's socket while it misses the change."""
         zoe = self.user("zoe")
         for turn in range(10):
             zoe.status()

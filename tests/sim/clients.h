@@ -23,7 +23,7 @@ struct client_load {
     bool keepers;                                                     /* each client keeps a lease */
     uint32_t serializable_of_100, past_of_100, all_of_100;            /* of reads */
     size_t value_bytes_max;
-    bool spans_rest;      /* no changes over several groups */
+    bool single_groups;   /* no two-phase commits */
     size_t only_reads_on; /* the clients of this node, from 1, do not write; 0: none */
     bool finishing;       /* read all keys, linearizably, until one read succeeds; then stop */
 };

@@ -20,7 +20,7 @@
 
 #define CLUSTER_NODES_MAX 7
 #define CLUSTER_CLIENTS   2 /* client actors of a node */
-/* In a whole node, stories send their own requests under the number of this client, which does nothing itself. */
+/* In a whole node, scenarios send their own requests under the number of this client, which does nothing itself. */
 #define CLUSTER_RESTING_CLIENT CLUSTER_CLIENTS
 #define CLUSTER_TEXT_MAX       2048
 #define CLUSTER_LINES          400 /* log lines that are kept for a failure */
@@ -95,9 +95,9 @@ struct cluster {
     uint64_t loss_random;
     uint32_t flip_of_100; /* chance that a bit of raft.db-wal flips while a node is off */
     struct {
-        /* Lets a story act when an actor sends a certain message. NULL: it does not. */
+        /* Lets a scenario act when an actor sends a certain message. NULL: it does not. */
         void (*sent)(struct cluster *c, struct actor *to, const struct msg *m);
-        bool lasts; /* until the run ends, and not only the story */
+        bool lasts; /* until the run ends, and not only the scenario */
         /* For that function: */
         void *state;
         size_t count;

@@ -104,7 +104,7 @@ static struct sim_group *group_of(struct cluster *c, uint32_t number)
 
 /* ---- nodes ------------------------------------------------------------------------------------------- */
 
-/* The multi actor is the last client, as in a real node. Without `whole`, a->span stays empty: the simulated watchers ask the
+/* The multi actor is the last client, as in a real node. Without `whole`, it has no watchers: the simulated watchers ask the
  * groups themselves. */
 static void create_multi(struct cluster *c, size_t node, const struct peer_hello *hello)
 {

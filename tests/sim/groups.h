@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * groups.h: several Raft groups in the simulated nodes. Each further group has the same checks as group 0: every rule of
+ * groups.h: several Raft groups in the simulated nodes. Each data group has the same checks as group 0: every rule of
  * checkers.h and checks_members.h, a model of what it committed, and clients whose answers must be linearizable.
  *
  * All founders of a group must begin with the same entry 1. The model takes that entry as committed when the first of them
@@ -19,7 +19,7 @@
 
 struct cluster;
 
-/* A further group. */
+/* A data group. */
 struct sim_group {
     struct cluster *cluster;
     uint32_t number;
@@ -29,7 +29,7 @@ struct sim_group {
 };
 
 struct sim_groups {
-    size_t count;                           /* of further groups */
+    size_t count;                           /* of data groups */
     struct revision_order order;            /* of group 0, too */
     struct sim_group items[SIM_GROUPS_MAX]; /* item i is group i + 1 */
     struct partition_map map;               /* as in the configuration of the nodes */

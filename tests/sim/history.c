@@ -231,7 +231,7 @@ static void judge_session(struct history *h, const struct history_op *op, const 
     }
 }
 
-/* A change over several groups holds the group. The write was refused, and may be sent again. */
+/* A two-phase commit holds the group. The write was refused, and may be sent again. */
 static void judge_taken(struct history *h, struct history_op *op)
 {
     const struct model *m = &h->checks->model;
@@ -239,7 +239,7 @@ static void judge_taken(struct history *h, struct history_op *op)
     op->outcome = HISTORY_NOT;
     h->not_done++;
     if (index == 0 || strstr(m->entries[index - 1].answer, err_text(ERR_PREPARED)) == NULL) {
-        history_fail(h, op, "refused because of a change over several groups, but no such change holds the group");
+        history_fail(h, op, "refused because of a two-phase commit, but none holds the group");
     }
 }
 
@@ -308,7 +308,7 @@ void history_unknown(struct history *h, size_t at)
     h->unknown++;
 }
 
-/* The revision of the changes that the entry makes. The first outcome of a change over several groups makes those of the
+/* The revision of the changes that the entry makes. The first FINISH of a two-phase commit makes those of the
  * change. */
 static int64_t revision_of(const struct history *h, const struct entry *e, const struct command *at)
 {

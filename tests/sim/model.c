@@ -24,7 +24,7 @@ void model_free(struct model *m)
     }
     mem_free(m->events);
     mem_free(m->leases);
-    mem_free(m->changes);
+    mem_free(m->commits);
     partition_map_free(&m->first);
 }
 

@@ -10,7 +10,7 @@
  *     model.c        entries in order, and the state after each
  *     model_store.c  keys, leases, compaction: the meaning of commands
  *     model_txn.c    transactions
- *     model_two_phase.c changes over several groups
+ *     model_two_phase.c two-phase commits
  *
  * Rules. Breaking one is a failure of the system under test:
  *  1. All nodes commit the same entry at an index, for ever (State Machine Safety, Raft section 5).
@@ -66,14 +66,14 @@ struct model_lease {
     uint64_t renewed_origin, renewed_request; /* the client that requested the last renewal, or the grant */
 };
 
-/* A change over several groups that this one has decided, or given up. */
-enum model_change_state { MODEL_CHANGE_DECIDED, MODEL_CHANGE_ENDED };
-struct model_change {
-    uint64_t name;
-    enum model_change_state state;
+/* A two-phase commit that this group has decided or aborted. */
+enum model_commit_state { MODEL_COMMIT_DECIDED, MODEL_COMMIT_ENDED };
+struct model_commit {
+    uint64_t id;
+    enum model_commit_state state;
 };
-#define MODEL_CHANGES_DECIDED_MAX 8 /* the limits of nodes in the simulator */
-#define MODEL_CHANGES_ENDED_MAX   16
+#define MODEL_COMMITS_DECIDED_MAX 8 /* the limits of nodes in the simulator */
+#define MODEL_COMMITS_ENDED_MAX   16
 
 struct model {
     bool opaque;                 /* only the entries are known, not what they do (whole.h) */
@@ -91,10 +91,10 @@ struct model {
     uint64_t cluster_time_us;
     uint64_t map_version;       /* of the partition map; 0: none */
     struct partition_map first; /* the first one, which says which keys group 0 serves */
-    int64_t taken;              /* the number of the PREPARE that holds the group; 0: it is free */
-    struct model_change *changes;
-    size_t change_count, change_capacity;
-    uint64_t change_forgotten; /* the greatest name of those that were forgotten */
+    int64_t prepared;           /* the number of the PREPARE that holds the group; 0: it is free */
+    struct model_commit *commits;
+    size_t commit_count, commit_capacity;
+    uint64_t commit_forgotten; /* the greatest id of those that were forgotten */
 };
 
 void model_start(struct model *m);
@@ -126,9 +126,9 @@ void model_txn_read(const struct model *m, const struct txn_body *body, int64_t 
 
 /* Carry out the command of an entry, and write its answer. False: simulated clients do not send such a command. */
 bool model_carry_out(struct model *m, const struct entry *e, struct buffer *answer);
-/* Carry out a step of a change over several groups. False: it is none. */
+/* Carry out a step of a two-phase commit. False: it is none. */
 struct command;
-bool model_change_step(struct model *m, int64_t number, const struct command *c);
+bool model_two_phase_step(struct model *m, int64_t number, const struct command *c);
 void model_txn(struct model *m, struct view body, struct buffer *answer);
 /* Add a change of a key at `revision`. value 0: a deletion. */
 void model_change(struct model *m, uint32_t key, int64_t revision, uint64_t value, size_t value_size, int64_t lease);

@@ -275,12 +275,12 @@ static bool is_refused(const struct model *m, const struct command *c, bool at)
     }
 }
 
-/* A change over several groups holds this one, so its keys stay as they are. */
+/* A two-phase commit holds this one, so its keys stay as they are. */
 static bool is_held(const struct model *m, const struct command *c)
 {
     bool changes = c->op == COMMAND_PUT || c->op == COMMAND_DELETE_RANGE || c->op == COMMAND_TXN ||
                    c->op == COMMAND_COMPACT || c->op == COMMAND_LEASE_REVOKE || c->op == COMMAND_LEASE_EXPIRE;
-    return changes && m->taken != 0;
+    return changes && m->prepared != 0;
 }
 
 /* ---- commands -------------------------------------------------------------------------------------- */
@@ -365,7 +365,7 @@ static bool carry_out_at(struct model *m, const struct entry *e, const struct co
     if (at->revision <= before || command_decode(at->inner, &c) != OK) {
         return false;
     }
-    if (model_change_step(m, at->revision, &c)) {
+    if (model_two_phase_step(m, at->revision, &c)) {
         return true;
     }
     m->revision = at->revision - 1;

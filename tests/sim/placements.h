@@ -4,7 +4,7 @@
  *
  * Rules
  *  1. A write that goes through a relay is in the log at most once. It is there if it was acknowledged, and never if the relay
- *     said that it was not carried out. Partition trap 42
+ *     said that it was not carried out. Trap P42
  *  2. A relayed read as of a revision comes from a replica that has all its changes up to there.
  *  3. At the end each group has the members that its partition asks for, and no other node runs a replica.
  */

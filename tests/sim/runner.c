@@ -44,7 +44,7 @@ struct actor_thread {
     bool next_scheduled;
 };
 
-#define REST_EVERY_ROUNDS 256 /* an actor may lose its caches between any two rounds */
+#define RELEASE_EVERY_ROUNDS 256 /* an actor may lose its caches between any two rounds */
 
 struct actor {
     uint64_t rounds;
@@ -424,7 +424,7 @@ static void run_handlers(struct runner *r, struct actor *a)
     if (a->ops->flush != NULL && !a->stopped) {
         a->ops->flush(a->self, node_clock_at(n, runner_exact_us(r)));
     }
-    if (a->ops->release_idle != NULL && !a->stopped && ++a->rounds % REST_EVERY_ROUNDS == 0) {
+    if (a->ops->release_idle != NULL && !a->stopped && ++a->rounds % RELEASE_EVERY_ROUNDS == 0) {
         a->ops->release_idle(a->self);
     }
 }

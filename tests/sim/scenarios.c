@@ -2,6 +2,8 @@
 /* scenarios.c: see scenarios.h. Functions that all scenarios use. */
 #include "scenarios.h"
 
+#include "whole.h"
+
 #include <string.h>
 
 #define LOOK_US 1000
@@ -120,7 +122,7 @@ void scenario_play(struct cluster *c, size_t number)
     stage_pass(c, 3000);
 }
 
-/* ---- what stories are told with ---------------------------------------------------------------------------- */
+/* ---- tools for scenarios ---------------------------------------------------------------------------- */
 
 void stage_start(struct cluster *c, size_t first, size_t count)
 {
@@ -253,6 +255,11 @@ bool stage_all_caught_up(const struct cluster *c, size_t unused)
         }
     }
     return true;
+}
+
+bool stage_is_in_phase(const struct cluster *c, size_t phase)
+{
+    return c->whole->map.transfer.phase == phase;
 }
 
 bool stage_is_gone(const struct cluster *c, size_t node)

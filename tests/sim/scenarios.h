@@ -39,7 +39,7 @@ struct cluster *scenario_create(size_t number, uint64_t seed, bool verbose);
 /* After it, all links work and all machines are on. */
 void scenario_play(struct cluster *c, size_t number);
 
-/* ---- for the stories ------------------------------------------------------------------------------------ */
+/* ---- for the scenarios ------------------------------------------------------------------------------------ */
 
 /* In one seed of four, the cluster is in the middle of a change to TLS. */
 void scenarios_tls_draw(struct cluster *c);
@@ -95,6 +95,8 @@ bool stage_members_are(const struct cluster *c, size_t count);
 /* All members run, and have every committed entry. */
 bool stage_all_caught_up(const struct cluster *c, size_t unused);
 bool stage_is_gone(const struct cluster *c, size_t node);
+/* With whole nodes: the split or merge of the map is in this enum transfer_phase. */
+bool stage_is_in_phase(const struct cluster *c, size_t phase);
 
 /* Wait until there is a leader, and the cluster has so many members, which have all entries. */
 size_t stage_settle(struct cluster *c, size_t members);

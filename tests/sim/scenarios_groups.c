@@ -271,9 +271,9 @@ static void idle_groups_share_heartbeats(struct cluster *c)
     net_figures(c->net, &before);
     stage_pass(c, 10000);
     net_figures(c->net, &after);
-    /* In each of 100 intervals: group 0 has 4 messages, and each node has a bundle and an answer for 2 others.
- * The simulator cuts some batches of messages in two, and so their bundles. Without bundles there are 32. */
-    stage_expect(c, after.sent - before.sent < 2400, "eight groups need fewer messages than six without bundles");
+    /* In each of 100 intervals: group 0 has 4 messages, and each node has a batch and an answer for 2 others.
+ * The simulator cuts some rounds of an actor in two, and so their batches. Without batches there are 32. */
+    stage_expect(c, after.sent - before.sent < 2400, "eight groups need fewer messages than six without batches");
 }
 
 /* ---- revisions: the clients' histories and the order of revisions show the faults ---------------------- */
@@ -332,7 +332,7 @@ static void depose_unnoticed(struct cluster *c, size_t node)
 static void prepare_apart(struct cluster *c)
 {
     prepare_busy(c);
-    c->load.spans_rest = true;
+    c->load.single_groups = true;
 }
 
 /* The deposed sequencer is the only voter of group 1, so that group could go on writing. */

@@ -25,7 +25,7 @@
 #define SOURCE_GROUP 3 /* has the keys 3 to 5, and is the first one that a transaction takes */
 #define SPLIT_KEY    4
 
-/* The sequencer also coordinates splits and merges. In a transaction the source is taken, and the target decides. */
+/* The sequencer also coordinates splits and merges. In a transaction the source is prepared, and the target decides. */
 enum role { SEQUENCER, SOURCE_LEADER, TARGET_LEADER, COORDINATOR, FOLLOWER, NEW_VOTER };
 
 /* An entry. op 0: a configuration, and `detail` counts them. MAP: `detail` is the phase. TRANSFER: it is the kind. */
@@ -185,7 +185,7 @@ static void survive(struct cluster *c, const struct scenario_state *s, size_t pa
     expect_short_pauses(c);
 }
 
-/* ---- stories ----------------------------------------------------------------------------------------- */
+/* ---- scenarios ----------------------------------------------------------------------------------------- */
 
 static void place(struct partition *p, unsigned nodes)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * scenarios_promises.c: see scenarios.h. Stories in which partitions, relays and users meet. Five nodes have the
+ * scenarios_promises.c: see scenarios.h. Scenarios in which partitions, relays and users meet. Five nodes have the
  * default timeouts and four partitions of three keys each. Their groups are 2, 3, 0 and 1. The rules of whole.h and
  * rights_history.h judge the answers.
  */
@@ -181,11 +181,6 @@ static void a_decider_dies_during_a_take(struct cluster *c)
     expect_others_serve(c, 4 * PAUSE_US_MAX);
 }
 
-static bool is_in_phase(const struct cluster *c, size_t phase)
-{
-    return c->whole->map.transfer.phase == phase;
-}
-
 static bool group_3_is_compacted(const struct cluster *c, size_t revision)
 {
     const struct group_links *running = &c->machines[0].running;
@@ -213,7 +208,7 @@ static void lose_a_group_in_a_merge(struct cluster *c, bool cancels)
         stage_wait(c, stage_leads_another, LAST, WAIT_MS, "group 0 has a leader");
     }
     merge_2_into_3(c);
-    stage_wait(c, is_in_phase, cancels ? TRANSFER_COPYING : TRANSFER_CLEANING, WAIT_MS, "the phase is reached");
+    stage_wait(c, stage_is_in_phase, cancels ? TRANSFER_COPYING : TRANSFER_CLEANING, WAIT_MS, "the phase is reached");
     if (cancels) {
         stage_pass(c, 500);
         partition_map_copy(&c->whole->map, &map);
@@ -228,7 +223,7 @@ static void lose_a_group_in_a_merge(struct cluster *c, bool cancels)
     whole_ask(c, 0, &(struct whole_op){.kind = WHOLE_COMPACT, .named = revision});
     stage_wait(c, group_3_is_compacted, (size_t)revision, WAIT_MS, "the healthy group of a merge compacts again");
     stage_start(c, LAST, 1);
-    stage_wait(c, is_in_phase, TRANSFER_NONE, WAIT_MS, "the merge is over");
+    stage_wait(c, stage_is_in_phase, TRANSFER_NONE, WAIT_MS, "the merge is over");
 }
 
 static void merges_lose_their_source(struct cluster *c)
@@ -347,7 +342,7 @@ static void health_while_keys_switch(struct cluster *c)
     begin(c, NODES);
     size_t host = stage_leader_of(c, GROUP_DEFAULT) == 0 ? 1 : 0;
     split_off_to(c, host);
-    stage_wait(c, is_in_phase, TRANSFER_SWITCHING, WAIT_MS, "the keys switch");
+    stage_wait(c, stage_is_in_phase, TRANSFER_SWITCHING, WAIT_MS, "the keys switch");
     stage_crash(c, host);
     stage_pass(c, 200);
     for (size_t i = 0; i < NODES; i++) {

@@ -124,11 +124,6 @@ static bool has_switched(const struct cluster *c, size_t count)
     return c->whole->switched >= count || c->whole->weights[WHOLE_RESHAPE] == 0;
 }
 
-static bool is_in_phase(const struct cluster *c, size_t phase)
-{
-    return c->whole->map.transfer.phase == phase || c->whole->weights[WHOLE_RESHAPE] == 0;
-}
-
 static void go_on(struct cluster *c, size_t answers, size_t switches)
 {
     size_t switched = c->whole->switched + switches;
@@ -347,7 +342,7 @@ static bool have_spanned(const struct cluster *c, size_t count)
     return c->whole->spanning_answers >= count;
 }
 
-/* A node turns from a host to its own replica while its changes hold the group. Their outcomes must not wait for that. */
+/* A node turns from a relay server to its own replica while the group is prepared. The FINISH must not wait for that. */
 static void a_taken_group_moves(struct cluster *c)
 {
     begin(c);
@@ -437,7 +432,9 @@ static void nodes_pause(struct cluster *c)
 {
     begin(c);
     for (size_t i = 0; i < 4; i++) {
-        stage_wait(c, is_in_phase, TRANSFER_COPYING, WAIT_MS, "keys are copied");
+        if (c->whole->weights[WHOLE_RESHAPE] > 0) {
+            stage_wait(c, stage_is_in_phase, TRANSFER_COPYING, WAIT_MS, "keys are copied");
+        }
         runner_pause_node(c->runner, i % NODES + 1, runner_now_us(c->runner) + 3000000);
         stage_pass(c, 3000);
         go_on(c, 50, 0);
@@ -448,7 +445,7 @@ static void nodes_die(struct cluster *c)
 {
     begin(c);
     for (size_t i = 0; i < 8; i++) {
-        stage_wait(c, is_in_phase, TRANSFER_SWITCHING, WAIT_MS, "keys switch");
+        stage_wait(c, stage_is_in_phase, TRANSFER_SWITCHING, WAIT_MS, "keys switch");
         stage_crash(c, i % NODES);
         stage_pass(c, 100);
         stage_start(c, i % NODES, 1);
@@ -472,7 +469,7 @@ static void fail_in_each_phase(struct cluster *c, bool all)
     begin(c);
     for (size_t i = 0; i < 9; i++) {
         size_t phase = TRANSFER_COPYING + i % 3;
-        stage_wait(c, is_in_phase, phase, WAIT_MS, "the phase is reached");
+        stage_wait(c, stage_is_in_phase, phase, WAIT_MS, "the phase is reached");
         stage_pass(c, (phase == TRANSFER_CLEANING ? 1000 : 0) + i * 2);
         size_t leader = leader_of(c);
         for (size_t node = 0; node < NODES; node++) {

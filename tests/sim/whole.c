@@ -96,7 +96,7 @@ void whole_draw(struct cluster *c, bool users_in_one_group)
     struct whole *w = c->whole;
     w->think_us_max = 100000 + whole_draw_below(w, users_in_one_group ? 100000 : 600000);
     w->cancels_one_in = 8;
-    w->timeout_us *= whole_draw_below(w, 4) == 0 ? 3 : 1; /* longer than a taken group waits */
+    w->timeout_us *= whole_draw_below(w, 4) == 0 ? 3 : 1; /* longer than a prepared group waits */
     for (size_t i = 0; i < WHOLE_KINDS; i++) {
         w->weights[i] *= whole_draw_below(w, 3) + (i == WHOLE_RESHAPE || i == WHOLE_TXN ? 1 : 0);
     }

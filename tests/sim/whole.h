@@ -18,12 +18,12 @@
  *  4. A read equals the rows up to its revision. Only a revision that was asked for and compacted is refused.
  *  5. A watcher gets every row of its keys once, by whole revisions, in order. Progress never passes a missing row.
  *  6. No key outlives its lease, or gets one that was revoked. A lease that was renewed keeps its keys for its time.
- *  7. In the end each group serves the keys that the map says, and no transfer or change is unfinished.
+ *  7. In the end each group serves the keys that the map says, and no transfer or two-phase commit is unfinished.
  *  8. The map of a running node never goes back.
  *  9. Progress never goes below an event or a progress note that the watcher has had.
  * 10. A watcher that has missed nothing is not cancelled.
  * 11. /health fails while a partition has no leader, and succeeds after all faults.
- * 12. A call for the keys of partitions that have a majority gets its answer within a bound. Stories set the bound.
+ * 12. A call for the keys of partitions that have a majority gets its answer within a bound. Scenarios set the bound.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
 #define HOLDFAST_SIM_WHOLE_H
@@ -183,7 +183,7 @@ int64_t whole_draw_revision(struct whole *w);
 /* ---- whole_clients.c --------------------------------------------------------------------------------- */
 
 void whole_clients_start(struct cluster *c, size_t node);
-/* For stories: a further client of the node makes this call, as root. Only kind, keys and `named` count. */
+/* For scenarios: a further client of the node makes this call, as root. Only kind, keys and `named` count. */
 void whole_ask(struct cluster *c, size_t node, const struct whole_op *op);
 /* Sends the request of the slot's operation. */
 void whole_call(struct whole_slot *slot, enum method_kind method, const ProtobufCMessage *request);

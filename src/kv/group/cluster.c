@@ -19,7 +19,7 @@
 static enum err map_refusal(const struct kv *kv, const struct command *c, const struct partition_map *map)
 {
     if ((uint64_t)c->version != kv->cluster.map.version) {
-        return ERR_NOT_FOUND; /* another change was faster */
+        return ERR_NOT_FOUND; /* another change of the map came first */
     }
     if (map->count == 0 || map->version != kv->cluster.map.version + 1) {
         return ERR_INVALID;
@@ -36,8 +36,8 @@ static void leader_name(struct buffer *out, uint32_t group)
     system_number_text(out, group);
 }
 
-/* An ended group runs for a few more seconds, and needs revisions to refuse requests that come by an old map. So ended groups
- * are forgotten seldom, and never with the map that ends them. */
+/* An ended group runs for a few more seconds, and needs revisions to refuse requests that come by an old map. So the terms of
+ * ended groups are removed only now and then, and never with the map that ends them. */
 static void forget_ended_groups(struct kv *kv)
 {
     struct cluster *c = &kv->cluster;
@@ -91,7 +91,7 @@ uint64_t kv_map_version(const struct kv *kv)
     return kv->cluster.map.version;
 }
 
-/* ---- the sequencer's facts ------------------------------------------------------------------------ */
+/* ---- the sequencer's state ------------------------------------------------------------------------ */
 
 static void bound_apply(struct kv *kv, int64_t revision, enum err *refusal)
 {
@@ -137,7 +137,7 @@ static void leader_apply(struct kv *kv, int64_t group, uint64_t term, enum err *
         return;
     }
     if (is_forgotten(&kv->cluster, (uint32_t)group)) {
-        return; /* its last term is forgotten, so this may be a deposed leader, which would serve old keys */
+        return; /* the group has ended, so this may be a deposed leader that would serve old keys */
     }
     struct kv_leader *leader = leader_of(&kv->cluster, (uint32_t)group);
     if (term > leader->term) {

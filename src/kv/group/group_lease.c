@@ -6,7 +6,7 @@
 #include "kv/lease/lease.h"
 #include "kv/write/write.h"
 
-/* Leases share the rows `ended/`, so that their number is limited. The end of one only makes another one join again. */
+/* Leases share the rows `ended/`, which limits their number. At worst, the end of one lease makes another one repeat its JOIN. */
 #define ENDED_SLOTS 251
 
 bool group_lease_has_records(const struct kv *kv)
@@ -29,7 +29,7 @@ static struct view name_of(const struct kv *kv, int64_t id, struct buffer *room)
     return view_of(room->data, room->size);
 }
 
-/* Empty: there is none. */
+/* The value of the lease's row; empty: there is none. */
 static struct view row_of(const struct kv *kv, int64_t id)
 {
     struct buffer room = {0};
@@ -46,7 +46,7 @@ struct list {
     uint32_t groups[PARTITIONS_MAX];
 };
 
-/* Groups that a merge has emptied are left out. */
+/* The groups that may have keys of the lease. Groups that a merge has emptied are left out. */
 static struct list list_of(const struct kv *kv, int64_t id)
 {
     struct list list = {.count = 0};
@@ -138,7 +138,7 @@ enum err group_lease_apply(struct kv *kv, const struct command *c)
         list_add(kv, c->lease_id, &list, (uint32_t)number);
         return OK;
     }
-    /* An end that was decided after the JOIN has taken this group. If its outcome is still to come, it removes the record. */
+    /* Refuse if the lease may have ended here since the JOIN. If such an end still awaits FINISH, that removes the record. */
     if (system_number(row_of(kv, c->lease_id), &ended) && ended > number) {
         return ERR_ABORTED;
     }
@@ -186,7 +186,7 @@ enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out)
 {
     struct reader in = {.data = body.data, .size = body.size};
     struct two_phase_lease named;
-    enum err error = large_deletes_finish(kv); /* keys that they deleted do not belong to a lease any more */
+    enum err error = large_deletes_finish(kv); /* so that the keys which they delete are not counted */
     *out = 0;
     while (next_lease(&in, &named)) {
         const struct lease *lease = lease_table_find(&kv->leases, named.id);
@@ -213,18 +213,18 @@ static bool may_end(const struct kv *kv, const struct two_phase_decide *d, const
 {
     const struct lease *lease = lease_table_find(&kv->leases, named->id);
     const struct list list = list_of(kv, named->id);
-    size_t taken = 0;
+    size_t prepared = 0;
     if (lease == NULL || is_switching(kv, &list)) {
         return false;
     }
     if (named->deadline_us != 0 &&
         (lease->deadline_us != named->deadline_us || lease->deadline_us > kv->cluster_time_us)) {
-        return false; /* renewed while the groups were taken (trap 36 of partitions) */
+        return false; /* renewed while the groups were being prepared (trap P36) */
     }
-    for (size_t i = 0; i < d->taken_count; i++) {
-        taken += list_has(&list, d->taken[i].group) ? 1 : 0;
+    for (size_t i = 0; i < d->participant_count; i++) {
+        prepared += list_has(&list, d->participants[i].group) ? 1 : 0;
     }
-    return taken == list.count; /* otherwise another group has joined meanwhile */
+    return prepared == list.count; /* otherwise another group has joined meanwhile */
 }
 
 void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, struct buffer *path)
@@ -232,7 +232,8 @@ void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, s
     struct reader in = {.data = d->part.body.data, .size = d->part.body.size};
     struct two_phase_lease named;
     for (size_t i = 0; next_lease(&in, &named); i++) {
-        if ((i < d->facts.ops.size && d->facts.ops.data[i] != 0) || lease_has_key_outside(kv, named.id, named.within)) {
+        if ((i < d->checks.ops.size && d->checks.ops.data[i] != 0) ||
+            lease_has_key_outside(kv, named.id, named.within)) {
             buffer_u8(path, TWO_PHASE_LEASE_DENIED);
         } else {
             buffer_u8(path, may_end(kv, d, &named) ? 1 : 0);
@@ -240,7 +241,7 @@ void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, s
     }
 }
 
-/* Returns the lease or its record; NULL: this group has none. */
+/* Notes that the lease ends. Returns the lease or its record; NULL: this group has none. */
 static struct lease *note_end(struct kv *kv, const struct two_phase_lease *named)
 {
     if (group_lease_has_records(kv)) {
@@ -316,7 +317,7 @@ enum err group_lease_adopt(struct kv *kv, struct view from, struct view to)
         if (!partition_bounds_cover(from, to, keys[i].key, view_of(NULL, 0))) {
             continue;
         }
-        ASSERT(group_lease_has_records(kv) || lease_exists(kv, keys[i].lease)); /* none ends during the switch */
+        ASSERT(group_lease_has_records(kv) || lease_exists(kv, keys[i].lease)); /* no lease ends during the switch */
         lease_table_attach(&kv->leases, record_of(kv, keys[i].lease), keys[i].key);
     }
     mem_free(keys);

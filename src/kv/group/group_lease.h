@@ -6,13 +6,13 @@
  *  1. A group without the record refuses a put with ERR_LEASE_UNKNOWN_HERE.
  *  2. LEASE_JOIN adds the group to the list in group 0.
  *  3. LEASE_COUNT makes the record. It names the revision of the JOIN, and is refused if the lease may have ended since.
- *  4. Group 0 refuses to end a lease with a list (ERR_LEASE_ELSEWHERE). A change over all listed groups ends it (two_phase.h).
+ *  4. Group 0 refuses to end a lease with a list (ERR_LEASE_ELSEWHERE). A two-phase commit of all listed groups ends it (two_phase.h).
  *
  *   row         in        value
  *   lease/ID    group 0   the groups, u32 each
  *   ended/SLOT  others    the newest revision at which a lease ended here whose id has this slot
  *
- * Invariant: if a group that is not taken has a record, the lease exists and lists the group. The target of a transfer
+ * Invariant: if a group that is not prepared has a record, the lease exists and lists the group. The target of a transfer
  * is listed only from the end of the switch on. Until then no lease ends that lists the source.
  */
 #ifndef HOLDFAST_KV_GROUP_LEASE_H
@@ -21,7 +21,7 @@
 #include "two_phase.h"
 #include "kv/state.h"
 
-/* The leases of this group are records. */
+/* Whether this is a data group, which has only records of leases. */
 bool group_lease_has_records(const struct kv *kv);
 /* The refusal of a put whose lease this group does not have. */
 enum err group_lease_missing(const struct kv *kv);
@@ -35,11 +35,11 @@ enum err group_lease_end_refusal(const struct kv *kv, int64_t id, struct result 
 /* Removes a lease without keys, and its list. */
 void group_lease_remove(struct kv *kv, struct lease **lease);
 
-/* A change of the kind TWO_PHASE_LEASES or TWO_PHASE_WIDE_LEASE, whose body names the leases. */
+/* For a two-phase commit of the kind TWO_PHASE_LEASES or TWO_PHASE_WIDE_LEASE, whose body names the leases. */
 
 /* How many keys of these leases the group has. */
 MUST_USE enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out);
-/* In a taken group, after that: the fact of a lease is 1 if it has a key here that its revocation may not delete. */
+/* In a participant, after group_lease_count_keys: sets a lease's byte to 1 if it has a key here that its revocation may not delete. */
 void group_lease_examine(const struct kv *kv, struct view body, struct buffer *ops);
 /* In group 0: appends a byte for each lease: 1 if it ends, 0 or TWO_PHASE_LEASE_DENIED if not. */
 void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, struct buffer *path);
@@ -47,7 +47,7 @@ void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, s
 MUST_USE enum err group_lease_end(struct kv *kv, const struct two_phase_part *part, struct view path,
                                   uint64_t first_sub);
 
-/* A transfer (transfer.h). */
+/* For a split or merge (transfer.h). */
 
 /* Detaches the keys that the group does not serve any more. */
 void group_lease_give(struct kv *kv);

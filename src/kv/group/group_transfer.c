@@ -57,7 +57,7 @@ static bool is_same_bound(struct view end, struct view beginning)
     return end.size > 0 && view_equal(end, beginning);
 }
 
-/* The keys of the group must be one range afterwards. */
+/* Whether the keys of the group are still one range after the transfer. */
 static bool fits(const struct kv *kv, const struct transfer_step *s)
 {
     const struct kv_served have = kv_served(kv);
@@ -68,7 +68,7 @@ static bool fits(const struct kv *kv, const struct transfer_step *s)
            partition_bounds_cover(have.from, have.to, s->from, s->to.size > 0 ? s->to : view_of("", 1));
 }
 
-/* The first step of a transfer that the group sees. END may overtake OFFER when the transfer is cancelled. */
+/* Applies the first step of a transfer that the group sees. That can be END, which may overtake OFFER after a cancellation. */
 static enum err begin(struct kv *kv, const struct transfer_step *s)
 {
     struct transfer_state *t = &kv->transfer;
@@ -180,7 +180,7 @@ static enum err adopt(struct kv *kv, const struct transfer_step *s)
     kv->revision = ++kv->present;
     t->role = TRANSFER_ADOPTED;
 
-    /* Memory may know these keys from an earlier stay in this group. */
+    /* The caches may have old states of these keys, from an earlier time in this group. */
     overlay_forget_clean(&kv->overlay, is_adopted, t);
     key_counts_forget(&kv->counts, first, t->to.size > 0 ? t->to : view_of(NULL, 0));
     if (kv->events_wanted) { /* watchers find their history only in kv.db */
@@ -222,8 +222,8 @@ static void drop(struct kv *kv, const struct transfer_step *s)
 
 static enum err end(struct kv *kv)
 {
-    if (kv->ranges.none && two_phase_open_count(kv->changes) > 0) {
-        return ERR_OVERLOAD; /* trap 32 of partitions */
+    if (kv->ranges.none && two_phase_open_count(kv->two_phase) > 0) {
+        return ERR_OVERLOAD; /* trap P32 */
     }
     finish(kv);
     return OK;

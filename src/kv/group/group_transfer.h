@@ -6,7 +6,7 @@
  * Invariants
  *  1. Neither group compacts during a transfer. Otherwise the source could remove a deletion before the target has it.
  *  2. Imported rows go to kv.db without the overlay. No entry is applied between the last of them and its flush.
- *  3. The keys of a group do not change while it is taken, because the outcome needs them.
+ *  3. The keys of a group do not change while it is prepared, because FINISH needs them.
  */
 #ifndef HOLDFAST_KV_GROUP_TRANSFER_H
 #define HOLDFAST_KV_GROUP_TRANSFER_H

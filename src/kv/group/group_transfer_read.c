@@ -116,7 +116,7 @@ static enum err read_window(struct kv *kv, struct transfer_step *s, struct resul
     return error;
 }
 
-/* Takes the key at each of SAMPLES equal steps through the bytes. A key with a long history is taken many times. */
+/* Samples the key at each of SAMPLES equal steps through the bytes. A key with a long history is sampled many times. */
 static enum err read_sizes(struct kv *kv, struct transfer_step *s, struct result *result)
 {
     uint64_t file_bytes = 0;
@@ -151,7 +151,8 @@ static enum err read_sizes(struct kv *kv, struct transfer_step *s, struct result
     return s->last ? OK : error;
 }
 
-/* Until all members run 0.3: the middle key, or better the beginning of its outermost "directory" that leaves a quarter of the keys before it. */
+/* Finds a key at which to split, while a member runs 0.2. It is the middle key, or better the beginning of that key's outermost
+ * "directory" that leaves a quarter of the keys before it. */
 static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *result)
 {
     struct buffer quarter = {0};

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * participant.c: applies the commands of changes over several groups (include/two_phase.h). This group may be taken, or it may
- * decide.
+ * participant.c: applies the commands of two-phase commit (include/two_phase.h), as a participant or as the decider.
  *
- * A taken group refuses every write, so its keys stay as they were when PREPARE was applied. Therefore the compares that
- * PREPARE has answered still hold when the outcome comes, and the changes of the outcome get the revision of the decision,
- * although this group's log has entries with greater numbers in between.
+ * A prepared group refuses every write, so its keys stay as they were at PREPARE. Therefore its checks still hold when FINISH
+ * comes. Its keys then change at the revision of the decision, although its log may have entries with greater numbers by then.
  */
 #include "participant.h"
 
@@ -19,7 +17,7 @@ _Static_assert(TWO_PHASE_CHANGES_MAX == CHANGE_SUB_MAX,
 
 /* ---- rows -------------------------------------------------------------------------------------------- */
 
-#define ROWS_PREFIX "change/"
+#define ROWS_PREFIX "change/" /* kv.db has this name, so it must stay */
 
 static struct view full_name(struct view name, struct buffer *room)
 {
@@ -49,9 +47,9 @@ enum err participant_load(struct kv *kv)
     struct view name = {0};
     struct view value;
     enum err error = OK;
-    kv->changes = two_phase_create(&rows);
+    kv->two_phase = two_phase_create(&rows);
     while (error == OK && kv_system_next(kv, prefix, &name, &value)) {
-        error = two_phase_load(kv->changes, view_of(name.data + prefix.size, name.size - prefix.size), value);
+        error = two_phase_load(kv->two_phase, view_of(name.data + prefix.size, name.size - prefix.size), value);
     }
     return error;
 }
@@ -85,8 +83,8 @@ static void clip(const struct two_phase_part *part, struct view *key, struct vie
     }
 }
 
-/* The transaction as this group carries it out; none for leases. Free it with mem_free.
- * ERR_MOVED: this group does not serve the keys. */
+/* Decodes the transaction, and cuts it to the keys of this group. Free it with mem_free. For leases *out stays NULL. ERR_MOVED:
+ * this group does not serve the keys. */
 static enum err part_decode(const struct kv *kv, const struct two_phase_part *part, struct txn_body **out)
 {
     size_t compares = 0;
@@ -134,33 +132,33 @@ static void answer(struct result *result, struct buffer *message)
     buffer_free(message);
 }
 
-static enum err take(struct kv *kv, struct view second, struct result *result, enum err *refusal)
+static enum err prepare(struct kv *kv, struct view second, struct result *result, enum err *refusal)
 {
-    struct two_phase_prepare take;
+    struct two_phase_prepare prepare;
     struct txn_body *body = NULL;
     struct buffer compares = {0};
     struct buffer ops = {0};
     struct buffer message = {0};
-    struct two_phase_checks facts = {0};
-    *refusal = two_phase_prepared(kv->changes) != 0 ? ERR_PREPARED : two_phase_prepare_decode(second, &take);
+    struct two_phase_checks checks = {0};
+    *refusal = two_phase_prepared(kv->two_phase) != 0 ? ERR_PREPARED : two_phase_prepare_decode(second, &prepare);
     if (*refusal == OK) {
-        *refusal = part_decode(kv, &take.part, &body);
+        *refusal = part_decode(kv, &prepare.part, &body);
     }
     if (*refusal != OK) {
         return OK;
     }
-    enum err error = body == NULL ? group_lease_count_keys(kv, take.part.body, &facts.changes)
-                                  : txn_examine(kv, body, TWO_PHASE_CHANGES_MAX, &compares, &ops, &facts.changes);
+    enum err error = body == NULL ? group_lease_count_keys(kv, prepare.part.body, &checks.changes)
+                                  : txn_examine(kv, body, TWO_PHASE_CHANGES_MAX, &compares, &ops, &checks.changes);
     if (error == OK && body == NULL) {
-        group_lease_examine(kv, take.part.body, &ops);
+        group_lease_examine(kv, prepare.part.body, &ops);
     }
     if (error == OK) {
-        *refusal = two_phase_prepare_group(kv->changes, (uint64_t)number_of(kv), &take);
+        *refusal = two_phase_prepare_group(kv->two_phase, (uint64_t)number_of(kv), &prepare);
     }
     if (error == OK && *refusal == OK) {
-        facts.compares = view_of(compares.data, compares.size);
-        facts.ops = view_of(ops.data, ops.size);
-        two_phase_prepared_encode((uint64_t)number_of(kv), &facts, &message);
+        checks.compares = view_of(compares.data, compares.size);
+        checks.ops = view_of(ops.data, ops.size);
+        two_phase_prepared_encode((uint64_t)number_of(kv), &checks, &message);
         answer(result, &message);
     }
     buffer_free(&compares);
@@ -169,7 +167,7 @@ static enum err take(struct kv *kv, struct view second, struct result *result, e
     return error;
 }
 
-/* Chooses the branches from the facts of all groups. */
+/* Chooses the branches from the checks of all groups. */
 static enum err choose(struct kv *kv, const struct two_phase_decide *d, const struct txn_body *here,
                        struct buffer *path, enum err *refusal)
 {
@@ -180,13 +178,13 @@ static enum err choose(struct kv *kv, const struct two_phase_decide *d, const st
     uint64_t changes_max = TWO_PHASE_CHANGES_MAX - d->first_sub;
     enum err error = txn_examine(kv, here, changes_max, &compares, &ops, &changes);
     if (error == OK) {
-        two_phase_checks_join(&compares, &ops, &d->facts);
+        two_phase_checks_join(&compares, &ops, &d->checks);
         *refusal = txn_body_decode(d->part.body, &whole);
     }
     if (error == OK && *refusal == OK) {
-        const struct two_phase_checks facts = {.compares = view_of(compares.data, compares.size),
-                                               .ops = view_of(ops.data, ops.size)};
-        *refusal = two_phase_txn_choose(whole, &facts, kv->present, path);
+        const struct two_phase_checks checks = {.compares = view_of(compares.data, compares.size),
+                                                .ops = view_of(ops.data, ops.size)};
+        *refusal = two_phase_txn_choose(whole, &checks, kv->present, path);
     }
     if (*refusal == OK && changes > changes_max) {
         *refusal = ERR_TOO_MANY_OPS;
@@ -207,7 +205,7 @@ static enum err choose_leases(struct kv *kv, const struct two_phase_decide *d, s
     return error;
 }
 
-/* here: from part_decode. */
+/* here: from part_decode; NULL: the part ends leases. */
 static enum err run_part(struct kv *kv, const struct two_phase_part *part, struct txn_body *here, struct view path,
                          uint64_t first_sub, struct result *result)
 {
@@ -218,15 +216,15 @@ static void commit(struct kv *kv, const struct two_phase_decide *d, int64_t revi
                    struct result *result)
 {
     struct buffer message = {0};
-    struct two_phase_decision decision = {.change = two_phase_id(d),
+    struct two_phase_decision decision = {.commit_id = two_phase_id(d),
                                           .state = TWO_PHASE_COMMITTED,
                                           .revision = revision,
                                           .path = path,
-                                          .taken_count = d->taken_count};
-    for (size_t i = 0; i < d->taken_count; i++) {
-        decision.taken[i] = d->taken[i];
+                                          .participant_count = d->participant_count};
+    for (size_t i = 0; i < d->participant_count; i++) {
+        decision.participants[i] = d->participants[i];
     }
-    two_phase_commit(kv->changes, &decision);
+    two_phase_commit(kv->two_phase, &decision);
     two_phase_decision_encode(&decision, &message);
     answer(result, &message);
 }
@@ -239,7 +237,7 @@ static enum err decide(struct kv *kv, const struct command *c, struct result *re
     int64_t revision = number_of(kv);
     *refusal = two_phase_decide_decode(c->second, &d);
     if (*refusal == OK) {
-        *refusal = two_phase_may_decide(kv->changes, two_phase_id(&d));
+        *refusal = two_phase_may_decide(kv->two_phase, two_phase_id(&d));
     }
     if (*refusal == OK) {
         bool wide = d.part.kind == TWO_PHASE_WIDE_LEASE;
@@ -257,7 +255,7 @@ static enum err decide(struct kv *kv, const struct command *c, struct result *re
         commit(kv, &d, revision, view_of(path.data, path.size), result);
         kv->revision = kv->present = revision; /* also if only other groups have changes */
     } else if (error == OK) {
-        two_phase_abort(kv->changes, two_phase_id(&d));
+        two_phase_abort(kv->two_phase, two_phase_id(&d));
     }
     mem_free(here);
     buffer_free(&path);
@@ -265,39 +263,39 @@ static enum err decide(struct kv *kv, const struct command *c, struct result *re
 }
 
 /* Carries out the part that PREPARE has left here, at the revision of the decision. */
-static enum err outcome(struct kv *kv, struct view second, struct result *result, enum err *refusal)
+static enum err finish(struct kv *kv, struct view second, struct result *result, enum err *refusal)
 {
     struct two_phase_finish o;
     struct txn_body *here = NULL;
     enum err error = OK;
     *refusal = two_phase_finish_decode(second, &o);
-    if (*refusal == OK && !two_phase_is_finished_by(kv->changes, &o)) {
+    if (*refusal == OK && !two_phase_is_finished_by(kv->two_phase, &o)) {
         *refusal = ERR_DECIDED;
     }
     if (*refusal != OK) {
         return OK;
     }
     if (o.committed) {
-        *refusal = part_decode(kv, &two_phase_prepare_of(kv->changes)->part, &here);
+        *refusal = part_decode(kv, &two_phase_prepare_of(kv->two_phase)->part, &here);
         ASSERT(*refusal == OK); /* PREPARE has checked it */
-        ASSERT(o.revision > (int64_t)two_phase_prepared(kv->changes));
+        ASSERT(o.revision > (int64_t)two_phase_prepared(kv->two_phase));
         ASSERT(o.revision < number_of(kv));
         kv->present = o.revision - 1;
-        error = run_part(kv, &two_phase_prepare_of(kv->changes)->part, here, o.path, o.first_sub, result);
+        error = run_part(kv, &two_phase_prepare_of(kv->two_phase)->part, here, o.path, o.first_sub, result);
         kv->revision = kv->present = o.revision;
         mem_free(here);
     }
     if (error == OK) {
-        two_phase_release(kv->changes);
+        two_phase_release(kv->two_phase);
     }
     return error;
 }
 
-static void ask(struct kv *kv, uint64_t change, struct result *result)
+static void resolve(struct kv *kv, uint64_t commit_id, struct result *result)
 {
     struct two_phase_decision decision;
     struct buffer message = {0};
-    two_phase_resolve(kv->changes, change, &decision);
+    two_phase_resolve(kv->two_phase, commit_id, &decision);
     two_phase_decision_encode(&decision, &message);
     answer(result, &message);
 }
@@ -310,16 +308,16 @@ enum err participant_apply(struct kv *kv, const struct command *c, struct result
     }
     switch (c->op) {
     case COMMAND_PREPARE:
-        return take(kv, c->second, result, refusal);
+        return prepare(kv, c->second, result, refusal);
     case COMMAND_DECIDE:
         return decide(kv, c, result, refusal);
     case COMMAND_FINISH:
-        return outcome(kv, c->second, result, refusal);
+        return finish(kv, c->second, result, refusal);
     case COMMAND_RESOLVE:
-        ask(kv, (uint64_t)c->number, result);
+        resolve(kv, (uint64_t)c->number, result);
         return OK;
     case COMMAND_DONE:
-        two_phase_done(kv->changes, (uint64_t)c->number);
+        two_phase_done(kv->two_phase, (uint64_t)c->number);
         return OK;
     default:
         *refusal = ERR_UNIMPLEMENTED;
@@ -329,26 +327,28 @@ enum err participant_apply(struct kv *kv, const struct command *c, struct result
 
 bool participant_blocks(const struct kv *kv, enum command_op op)
 {
-    return command_has_rule(op, OP_RULE_REFUSED) && two_phase_prepared(kv->changes) != 0;
+    return command_has_rule(op, OP_RULE_REFUSED) && two_phase_prepared(kv->two_phase) != 0;
 }
 
 int64_t kv_prepared(const struct kv *kv)
 {
-    return (int64_t)two_phase_prepared(kv->changes);
+    return (int64_t)two_phase_prepared(kv->two_phase);
 }
 
 bool kv_unfinished_commit(const struct kv *kv, struct kv_commit *out)
 {
-    const struct two_phase *c = kv->changes;
+    const struct two_phase *c = kv->two_phase;
     if (two_phase_prepared(c) != 0) {
-        const struct two_phase_prepare *take = two_phase_prepare_of(c);
-        *out = (struct kv_commit){
-            .holds = true, .decider = take->decider, .change = take->change, .number = two_phase_prepared(c)};
+        const struct two_phase_prepare *prepare = two_phase_prepare_of(c);
+        *out = (struct kv_commit){.holds = true,
+                                  .decider = prepare->decider,
+                                  .commit_id = prepare->commit_id,
+                                  .number = two_phase_prepared(c)};
         return true;
     }
     if (two_phase_open_count(c) == 0) {
         return false;
     }
-    *out = (struct kv_commit){.change = two_phase_open_at(c, 0)};
+    *out = (struct kv_commit){.commit_id = two_phase_open_at(c, 0)};
     return true;
 }

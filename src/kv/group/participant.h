@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* participant.h: changes over several groups in the state machine; see include/two_phase.h. */
+/* participant.h: two-phase commit in the state machine; see include/two_phase.h. */
 #ifndef HOLDFAST_KV_PARTICIPANT_H
 #define HOLDFAST_KV_PARTICIPANT_H
 

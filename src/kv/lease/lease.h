@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lease.h: leases in the state machine, for the other files of this folder. The public interface is in kv.h.
+ * lease.h: leases in the state machine, for the other files of src/kv. The public interface is in kv.h.
  *
  * A lease lives until an entry ends it, even beyond its deadline. Until then its keys exist, clients can attach more
  * keys, and a renewal may come first. An expiry names the deadline that its proposer saw. If the lease was renewed

@@ -279,7 +279,7 @@ void overlay_forget_clean(struct overlay *o, overlay_gone_fn *gone, void *contex
 void overlay_release_idle(struct overlay *o)
 {
     size_t cache_bytes_max = o->cache_bytes_max;
-    if (cache_bytes_max > OVERLAY_RESTING_BYTES_MAX) {
+    if (cache_bytes_max > OVERLAY_IDLE_BYTES_MAX) {
         return;
     }
     if (!o->has_sealed && o->nodes.count == o->clean_count) { /* the hash table and the batches shrink, too */

@@ -28,7 +28,7 @@
 
 #define OVERLAY_CACHED_VALUE_BYTES_MAX ((size_t)64 * 1024) /* larger values are read from disk */
 #define OVERLAY_SPARE_VALUE_BYTES_MAX  ((size_t)4096) /* up to a page, finding a value costs more than copying it */
-#define OVERLAY_RESTING_BYTES_MAX \
+#define OVERLAY_IDLE_BYTES_MAX \
     ((size_t)32 << 20) /* the default of both caches; a larger one takes long to free and fill */
 
 #ifndef HOLDFAST_SMALL_BOUNDS
@@ -102,7 +102,7 @@ struct overlay {
 
 void overlay_init(struct overlay *o, size_t cache_bytes_max);
 void overlay_free(struct overlay *o);
-/* Frees the cache, unless its limit is above OVERLAY_RESTING_BYTES_MAX. */
+/* Frees the cache, unless its limit is above OVERLAY_IDLE_BYTES_MAX. */
 void overlay_release_idle(struct overlay *o);
 
 /* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_forget, overlay_tidy. */

@@ -344,7 +344,7 @@ static bool is_elsewhere(const struct txn_op *op)
     return op->kind != TXN_TXN && (op->kind == TXN_RANGE ? op->range.key : op->key).size == 0;
 }
 
-static enum err examine_compare(struct kv *kv, const struct txn_compare *compare, uint8_t *fact)
+static enum err examine_compare(struct kv *kv, const struct txn_compare *compare, uint8_t *check)
 {
     struct txn_compare copy = *compare;
     const struct txn_body alone = {.compares = &copy, .compare_count = 1};
@@ -352,15 +352,15 @@ static enum err examine_compare(struct kv *kv, const struct txn_compare *compare
     uint64_t budget = UINT64_MAX;
     bool through = false;
     if (compare->key.size == 0) {
-        *fact = TWO_PHASE_NOT_HERE;
+        *check = TWO_PHASE_NOT_HERE;
         return OK;
     }
     evaluation_begin(&evaluation, &alone, kv->present);
     enum err error = evaluate_one(&evaluation, kv, &budget, &through);
     if (evaluation.found) {
-        *fact = evaluation.holds ? TWO_PHASE_HOLDS : TWO_PHASE_FAILS;
+        *check = evaluation.holds ? TWO_PHASE_HOLDS : TWO_PHASE_FAILS;
     } else {
-        *fact = evaluation.holds ? TWO_PHASE_ABSENT_HOLDS : TWO_PHASE_ABSENT_FAILS;
+        *check = evaluation.holds ? TWO_PHASE_ABSENT_HOLDS : TWO_PHASE_ABSENT_FAILS;
     }
     evaluation_free(&evaluation);
     return error;
@@ -391,7 +391,7 @@ static enum err examine_op(struct kv *kv, const struct txn_op *op, uint64_t *put
     return OK;
 }
 
-static enum err examine_ops(struct kv *kv, const struct txn_op *all, size_t count, bool exact, uint8_t *facts,
+static enum err examine_ops(struct kv *kv, const struct txn_op *all, size_t count, bool exact, uint8_t *checks,
                             uint64_t *changes)
 {
     enum err error = OK;
@@ -400,7 +400,7 @@ static enum err examine_ops(struct kv *kv, const struct txn_op *all, size_t coun
     for (size_t i = 0; error == OK && i < count; i++) {
         enum err refusal = OK;
         error = examine_op(kv, &all[i], &puts, exact, changes, &refusal);
-        facts[i] = two_phase_refusal_code(refusal);
+        checks[i] = two_phase_refusal_code(refusal);
     }
     return error;
 }
@@ -412,16 +412,16 @@ enum err txn_examine(struct kv *kv, const struct txn_body *body, uint64_t change
     size_t op_count = 0;
     enum err error = OK;
     txn_body_totals(body, &compare_count, &op_count);
-    uint8_t *compare_facts = buffer_extend(compares, compare_count);
-    uint8_t *op_facts = buffer_extend(ops, op_count);
+    uint8_t *compare_checks = buffer_extend(compares, compare_count);
+    uint8_t *op_checks = buffer_extend(ops, op_count);
     for (size_t i = 0; error == OK && i < compare_count; i++) {
-        error = examine_compare(kv, &body->compares[i], &compare_facts[i]);
+        error = examine_compare(kv, &body->compares[i], &compare_checks[i]);
     }
     if (error == OK) {
-        error = examine_ops(kv, body->success, op_count, false, op_facts, changes);
+        error = examine_ops(kv, body->success, op_count, false, op_checks, changes);
     }
     if (error == OK && *changes > changes_max) {
-        error = examine_ops(kv, body->success, op_count, true, op_facts, changes);
+        error = examine_ops(kv, body->success, op_count, true, op_checks, changes);
     }
     return error;
 }

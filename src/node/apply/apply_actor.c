@@ -81,8 +81,8 @@ struct apply_actor {
     uint64_t slow_applies;
     bool installing;                 /* a received snapshot is being opened: entries and reads wait */
     uint64_t applied_reported;       /* index of the last RAFT_APPLIED */
-    bool facts_told;                 /* to the raft actor (tell_facts); they were: */
-    uint64_t facts_changes;          /* ... after so many changes of the store */
+    bool sequencer_told;             /* RAFT_SEQUENCER_STATE was sent ... */
+    uint64_t sequencer_changes;      /* ... after so many changes of the system rows */
     bool adapts_age, adapts_changes; /* batch_size.h */
     bool overlay_full_logged;
 };
@@ -130,7 +130,7 @@ static void hold_rows(struct apply_actor *a)
     ACTOR_SEND(a->flush, m);
 }
 
-/* The figures are those of the last batch. */
+/* Adapts the age and size of batches (batch_size.h) to the figures of the last one. */
 static void adapt_batches(struct apply_actor *a, uint64_t took_us, uint64_t changes, uint64_t pages)
 {
     if (a->adapts_changes) {
@@ -399,7 +399,7 @@ static void take_installed(struct apply_actor *a, struct install *m)
     a->kv = kv_create(&m->reader, &m->meta, &limits);
     auth_report_all(a->kv, a->links);
     a->installing = false;
-    a->facts_told = false;
+    a->sequencer_told = false;
     reads_go_on(&a->reads);
     a->flushed_index = a->sealed_index = kv_applied_index(a->kv);
     a->compacted_revision = m->compacted_revision;
@@ -420,22 +420,22 @@ static void take_installed(struct apply_actor *a, struct install *m)
     forward_snapshots(a);
 }
 
-/* The sequencer of a partitioned cluster is in the raft actor of group 0, and must know what this store remembers. */
-static void tell_facts(struct apply_actor *a)
+/* Sends RAFT_SEQUENCER_STATE if it has changed. The sequencer runs in the raft actor of group 0, but its state is in this store. */
+static void tell_sequencer_state(struct apply_actor *a)
 {
     uint64_t changes = kv_system_changes(a->kv);
-    bool known = a->facts_told && changes == a->facts_changes;
+    bool known = a->sequencer_told && changes == a->sequencer_changes;
     if (a->links->groups == NULL || a->links->group != GROUP_DEFAULT || a->installing || known) {
         return;
     }
-    struct raft_sequencer_state *facts =
+    struct raft_sequencer_state *state =
         MSG_NEW(struct raft_sequencer_state, RAFT_SEQUENCER_STATE, release_sequencer_state);
-    const struct kv_leader *leaders = kv_leaders(a->kv, &facts->leader_count);
-    facts->bound = kv_bound(a->kv);
-    facts->leaders = mem_dup(leaders, facts->leader_count * sizeof(*leaders));
-    ACTOR_SEND(a->raft, facts);
-    a->facts_told = true;
-    a->facts_changes = changes;
+    const struct kv_leader *leaders = kv_leaders(a->kv, &state->leader_count);
+    state->bound = kv_bound(a->kv);
+    state->leaders = mem_dup(leaders, state->leader_count * sizeof(*leaders));
+    ACTOR_SEND(a->raft, state);
+    a->sequencer_told = true;
+    a->sequencer_changes = changes;
 }
 
 /* ---- handlers ----------------------------------------------------------------------------------- */
@@ -455,7 +455,7 @@ static void started(void *self, uint64_t now_us)
         a->clients[i] = a->links->clients[i];
     }
     map_report_look(&a->map, a->kv, a->links);
-    tell_facts(a);
+    tell_sequencer_state(a);
 }
 
 static void take_status(struct apply_actor *a, struct node_status *status)
@@ -618,7 +618,8 @@ static void propose_compaction(struct apply_actor *a, uint64_t now_us)
     propose_as_leader(a->raft, a->links->group, &compact);
 }
 
-/* Group 0 compacts first. So the multi actor can ask the other groups how far its idle watchers are while they still have the rows. */
+/* Tells the multi actor of a compaction of group 0, which comes first. The multi actor then moves its idle watchers past that
+ * revision, while the other groups still have the rows. */
 static void tell_compaction(struct apply_actor *a)
 {
     if (a->links->group == GROUP_DEFAULT && a->links->groups != NULL && kv_map_version(a->kv) != 0 &&
@@ -637,7 +638,7 @@ static void flush(void *self, uint64_t now_us)
     work_on_deletions(a, APPLY_DELETE_KEYS_MAX);
     propose_compaction(a, now_us);
     kv_release(a->kv);
-    tell_facts(a);
+    tell_sequencer_state(a);
     uint64_t applied = kv_applied_index(a->kv);
     if (applied != a->applied_reported && !a->installing) {
         struct raft_index *report = MSG_NEW(struct raft_index, RAFT_APPLIED, NULL);

@@ -104,8 +104,8 @@ static bool ask_cluster(struct apply_reads *r, struct pending_read *pending)
     return true;
 }
 
-/* This replica refuses keys that the map gives to its group. It may lag, so the leader says how far it must apply. True: the
- * request was sent. */
+/* This replica has refused keys that the map gives to its group. It may only lag, so send the read to raft, which asks the leader.
+ * True: the request was sent. */
 static bool ask_for_keys(struct apply_reads *r, struct pending_read *pending)
 {
     struct read_request *request = pending->request;

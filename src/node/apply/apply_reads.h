@@ -26,7 +26,7 @@ struct pending_read {
     struct kv_read *read;   /* NULL: not begun */
     uint32_t slices;        /* done so far, up to APPLY_LONG_SLICES */
     uint64_t charged;       /* bytes of its result taken from answer_bytes */
-    uint64_t held_since_us; /* parked_read's */
+    uint64_t held_since_us; /* as in struct parked_read */
 };
 
 /* A read whose client is receiving a part of the answer. The client actor will ask for the next part or end the

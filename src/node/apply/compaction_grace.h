@@ -14,7 +14,7 @@
 
 #include "kv.h"
 
-/* Election timeouts, at least. A relay leaves a silent host after two. */
+/* Election timeouts, at least. A relay client leaves a silent server after two. */
 #define COMPACTION_GRACE_TIMEOUTS 5
 
 /* Zero-initialised apart from wait_us: the group is no partition. Invariant: held <= kept. */

@@ -7,7 +7,7 @@
 struct refused_write {
     uint64_t request_id;
     struct result *result;
-    bool takes; /* it is a step of a change over several groups */
+    bool two_phase; /* it is a PREPARE or DECIDE */
 };
 
 bool refused_writes_add(struct refused_writes *t, const struct entry *e, struct result **result)
@@ -20,7 +20,7 @@ bool refused_writes_add(struct refused_writes *t, const struct entry *e, struct 
     command_peek(e->data, &op, &key_size);
     ARRAY_RESERVE(t->items, t->capacity, t->count + 1);
     t->items[t->count++] = (struct refused_write){
-        .request_id = e->request_id, .result = *result, .takes = op == COMMAND_PREPARE || op == COMMAND_DECIDE};
+        .request_id = e->request_id, .result = *result, .two_phase = op == COMMAND_PREPARE || op == COMMAND_DECIDE};
     *result = NULL;
     return true;
 }
@@ -28,13 +28,13 @@ bool refused_writes_add(struct refused_writes *t, const struct entry *e, struct 
 static void answer(struct refused_writes *t, const struct node_actors *links, bool all)
 {
     size_t left = 0;
-    bool takes = false;
+    bool two_phase = false;
     for (size_t i = 0; i < t->count; i++) {
         struct refused_write *w = &t->items[i];
-        if (w->takes && takes && !all) {
+        if (w->two_phase && two_phase && !all) {
             t->items[left++] = *w;
         } else {
-            takes = takes || w->takes;
+            two_phase = two_phase || w->two_phase;
             apply_reply(links, w->request_id, &w->result, 0);
         }
     }

@@ -10,9 +10,9 @@ void silent_coordinator_clock(struct silent_coordinator *s, const struct apply_c
         *s = (struct silent_coordinator){0};
         return;
     }
-    if (found.change != s->change || found.number != s->number) {
+    if (found.commit_id != s->commit_id || found.number != s->number) {
         *s = (struct silent_coordinator){
-            .change = found.change, .number = found.number, .since_us = clock->cluster_time_us};
+            .commit_id = found.commit_id, .number = found.number, .since_us = clock->cluster_time_us};
         return;
     }
     bool urgent = found.holds && clock->patience_us != 0 && clock->patience_us < COORDINATOR_SILENT_US;
@@ -21,7 +21,7 @@ void silent_coordinator_clock(struct silent_coordinator *s, const struct apply_c
     }
     struct client_recover *m = MSG_NEW(struct client_recover, CLIENT_RECOVER, NULL);
     m->decider = found.holds ? found.decider : clock->group;
-    m->change = found.change;
+    m->commit_id = found.commit_id;
     m->group = clock->group;
     m->number = found.number;
     s->since_us = clock->cluster_time_us;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * silent_coordinator.h: notices changes over several groups whose coordinator is silent, while this node leads the group. The
- * multi actor then ends them. A change that is noticed too early is given up without harm, and begins again.
+ * silent_coordinator.h: the leader of a group notices a two-phase commit that makes no progress, and lets the multi actor
+ * recover it. If the coordinator is only slow, the commit may be aborted and begins again, which does no harm.
  *
- * After a connection has broken, a taken group waits much less. It does not matter whose connection it was: a coordinator
- * that lives also forgets its PREPARE if the node that relayed it has died.
+ * After a connection to any node has broken, a prepared group waits much less. Even a live coordinator abandons its PREPARE
+ * if the node that relayed it has died.
  */
 #ifndef HOLDFAST_NODE_SILENT_COORDINATOR_H
 #define HOLDFAST_NODE_SILENT_COORDINATOR_H
@@ -13,10 +13,10 @@
 
 #define COORDINATOR_SILENT_US UINT64_C(2000000)
 
-/* Zero-initialised: no change is known. */
+/* Zero-initialised: no commit is known. */
 struct silent_coordinator {
-    uint64_t change, number; /* seen last */
-    uint64_t since_us;       /* cluster time when it was seen first, or when the multi actor was told last */
+    uint64_t commit_id, number; /* as seen last */
+    uint64_t since_us;          /* cluster time when it was seen first, or when the multi actor was told last */
 };
 
 /* raft has sent the cluster time, and whether this node leads. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_settings.h: creates a client actor. It serves the connections of clients that the listener gives it, and only
- * there are their requests admitted.
+ * client_settings.h: creates a client actor. It serves the connections that the listener gives it, and admits their requests.
  *
  * In    from listener: CLIENT_SOCKET
  *       from apply, raft, watch and snapshot: the answers (CLIENT_... in message.h)

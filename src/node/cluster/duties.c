@@ -88,7 +88,7 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     duty_peers_metrics(&a->duties->peers, metrics);
 }
 
-/* After a `break` the replica gets the message too. It frees those that are meant only for the duties. */
+/* A `break` passes the message on to the replica, which also frees those that it does not use. */
 void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
 {
     struct cluster_duties *d = a->duties;
@@ -197,7 +197,7 @@ static uint64_t next_deadline(const struct raft_actor *a)
     return d->port_confirmed ? at_us : MIN(at_us, d->port_confirm_by_us);
 }
 
-/* The steps raft_... are those of data_group_round in raft_actor.c. */
+/* The calls of raft_... functions are the same as in data_group_round (raft_actor.c). */
 static void round_once(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_status status;

@@ -41,8 +41,8 @@ struct duty_majority {
 /* duty_rights.c */
 struct duty_rights {
     uint64_t index;         /* the rights index */
-    uint64_t applied_index; /* as apply has said. The core takes a snapshot as applied before apply has it */
-    uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: no longer */
+    uint64_t applied_index; /* as apply has reported it. The core counts a snapshot as applied earlier */
+    uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: it has stopped waiting */
     bool in_doubt;
 };
 

@@ -90,7 +90,7 @@ static void found_cluster(struct raft_actor *a, uint64_t now_us)
  *  2. B notices when that connection has accepted nothing for peer_stall_us.
  *  3. B connects again within one more election timeout (peer.h). The call itself may take another one.
  *
- * With a shorter time A created a second cluster.
+ * With a shorter wait, A would create a second cluster.
  */
 #define QUIET_DIAL_TIMEOUTS 2
 

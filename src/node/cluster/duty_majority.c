@@ -15,7 +15,7 @@
 #define STUCK_ELECTION_TIMEOUTS 20 /* ... and so would several split votes */
 #define MISSING_TEXT_MAX        (MEMBERS_MAX * (MEMBER_NAME_MAX + 2) + 1)
 
-/* Compares names: a node that lost its files is connected under another id. */
+/* Whether the member is connected. It compares names, because a node that lost its files has another id. */
 static bool is_there(const struct raft_actor *a, const struct member *m)
 {
     size_t at = peer_slots_find(&a->duties->peers.slots, m->name);
@@ -30,14 +30,14 @@ static bool is_there_by_id(void *context, uint64_t id)
     return at >= 0 && is_there(a, &c->members[at]);
 }
 
-/* The same under the id that the cluster knows: the node still has its files. */
+/* Whether the member is connected under the id that the cluster knows, so that it still has its files. */
 static bool is_itself(void *context, uint64_t id)
 {
     return raft_actor_hello(context, id) != NULL;
 }
 
-/* A majority is connected and cannot elect a leader. If this node is no member, it waits to be taken back and hears of no
- * leader, although the others may have one. Then it is stuck only if too many others are no members either. */
+/* Whether a majority is connected but cannot elect a leader. A node that is no member hears of no leader, even if the others have
+ * one. So it counts as stuck only if too many others are no members either. */
 static bool is_stuck(struct raft_actor *a, const struct configuration *c)
 {
     bool member = configuration_find(c, a->own.member_id) >= 0;

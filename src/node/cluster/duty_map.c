@@ -34,7 +34,7 @@ static void propose(struct raft_actor *a)
     partition_map_free(&map);
 }
 
-/* A member of an older version cannot read the map (feature.h). */
+/* Logs that the map has to wait, because a member of an older version cannot read it (feature.h). */
 static void log_delay(struct raft_actor *a)
 {
     struct upgrade_report report;
@@ -53,7 +53,7 @@ static void ignore_list(struct raft_actor *a)
               "node=%s next=\"holdfastctl partition apply -f FILE creates those that are missing\"", a->own.name);
 }
 
-/* This follower has applied the entries of a leader that may have no list, and a map had time to come. */
+/* Whether this follower has waited long enough for a map. Its leader may have no partitions in its configuration file. */
 static bool waits_in_vain(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     const struct peer_hello *leader = raft_peers_hello(&a->peers, status->leader);

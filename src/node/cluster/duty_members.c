@@ -55,7 +55,7 @@ void duty_members_refuse(struct raft_actor *a, const struct member_waiting *w, e
 
 /* ---- carrying out, on the leader ---------------------------------------------------------------------------- */
 
-/* The operator declared the node, in the config file or with MemberAdd. */
+/* Whether the operator has declared the node, in the config file or with MemberAdd. */
 static bool is_declared(const struct raft_actor *a, const struct member_request *request)
 {
     for (size_t i = 0; i < a->config.member_count; i++) {

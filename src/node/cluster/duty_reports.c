@@ -38,8 +38,8 @@ void duty_reports_take_space(struct raft_actor *a)
     }
 }
 
-/* The group still counts on a voter that was removed before, and is to lose another replica. That voter may lead without being
- * heard here, and may have given this replica a vote. */
+/* Whether the group would lose a replica while it still lists a voter that was removed before. That voter may lead the group
+ * without this node hearing of it, and may have made this replica a voter. */
 static bool loses_two(const struct group_report *report, const struct configuration *before,
                       const struct configuration *after)
 {

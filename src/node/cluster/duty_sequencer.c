@@ -41,7 +41,7 @@ void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
         .group = (uint32_t)m->group,
         .term = m->group_term,
         .number = m->read_id,
-        .asker = m->from,
+        .member_id = m->from,
         .writes = (uint32_t)m->writes,
         .reads = true,
     };
@@ -63,8 +63,8 @@ static bool is_unlisted(const struct raft_sequencer_state *state, uint32_t group
             bsearch(&group, state->leaders, state->leader_count, sizeof(state->leaders[0]), compare_group) == NULL);
 }
 
-/* A registered group has ended when the store no longer lists it. Then late questions of groups that ended earlier go, too. A new group
- * repeats its question. */
+/* Forgets the registered groups that the store no longer lists, because they have ended. Questions of unregistered groups go too,
+ * since they may be from groups that ended earlier. A new group repeats its question. */
 static void forget_ended(struct sequencer *s, const struct raft_sequencer_state *state)
 {
     bool ended = false;
@@ -93,7 +93,7 @@ void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *a
     sequencer_round_ends(&a->duties->sequencer, answer->batch, answer->error == OK);
 }
 
-/* Begin or end to be the sequencer. */
+/* Starts or stops the sequencer when this node gains or loses the lead of group 0. */
 static void follow(struct raft_actor *a, const struct raft_status *status)
 {
     struct sequencer *s = &a->duties->sequencer;
@@ -110,7 +110,7 @@ static void follow(struct raft_actor *a, const struct raft_status *status)
     }
 }
 
-/* Append what the sequencer wants to be remembered. */
+/* Appends the new bound, and the registrations of leaders, that the sequencer needs. */
 static void append_entries(struct raft_actor *a, uint64_t now_us)
 {
     struct sequencer *s = &a->duties->sequencer;
@@ -135,14 +135,14 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
     }
     struct raft_message reply = {.type = RAFT_SEQUENCE_REPLY,
                                  .from = a->own.member_id,
-                                 .to = answer->asker,
+                                 .to = answer->member_id,
                                  .term = a->duties->sequencer.term,
                                  .read_id = answer->number,
                                  .group = answer->group,
                                  .group_term = answer->term,
                                  .revision = (uint64_t)answer->revision,
                                  .rights_index = duty_rights_told(a)};
-    if (answer->asker != a->own.member_id) {
+    if (answer->member_id != a->own.member_id) {
         raft_peers_send_to(&a->peers, answer->group, &reply);
         return;
     }

@@ -28,7 +28,7 @@ static bool is_alive(const struct pilot_view *view, uint64_t id)
     return seen != NULL && seen->alive;
 }
 
-/* The member could vote at once. */
+/* Whether the member could vote at once. */
 static bool is_sound(const struct pilot_view *view, uint64_t id)
 {
     const struct pilot_member *seen = pilot_seen(view, id);

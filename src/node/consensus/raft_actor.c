@@ -12,8 +12,8 @@
  *       to peers: messages for other members
  *       to clients: the state of the cluster, and refusals
  *
- * Read data_group_round first: it is one round of the actor. raft_state.h lists the other files. The actor of group 0 also has the duties of the node (cluster/duties.h). The actor blocks in
- * nothing.
+ * Read data_group_round first: it is one round of the actor. raft_state.h lists the other files.
+ * The actor of group 0 also has the duties of the node (cluster/duties.h). The actor never blocks.
  *
  * Invariants
  *  1. Requests of one client actor are proposed or forwarded in the order of their numbers. While no leader is known

@@ -57,8 +57,8 @@ void raft_placement_report(const struct raft_actor *a)
     ACTOR_SEND(a->to.batcher, m);
 }
 
-/* The report may be old, and this node's map too. The replica stays if its log has members that may be newer than the
- * report's, because the group may count on it again. */
+/* A leader reports that its group goes on without this node. The report and this node's map may both be old. So the replica stays
+ * if its log may have newer members than the report, because the group may count on it again. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m)
 {
     struct raft_status status;
@@ -117,7 +117,7 @@ void raft_placement_flush(struct raft_actor *a, const struct raft_status *status
     if (status->role != RAFT_LEADER || now_us < a->members.look_at_us) {
         return;
     }
-    /* All groups look with the same heartbeat, so that their reports share its batch. */
+    /* All groups look at their members on the same heartbeat, so that their reports share its batch. */
     uint64_t beat_us = (uint64_t)a->config.raft.heartbeat_ms * 1000, look_us = raft_members_look_us(a);
     bool calm = status->term_committed && now_us >= a->placement.eager_until_us;
     uint64_t every_us = calm && look_us > beat_us ? look_us - look_us % beat_us : beat_us;

@@ -28,9 +28,9 @@
 
 #include <string.h>
 
-/* A question that is not answered by then was lost, or had no leader to go to. It is repeated. */
+/* A question to the sequencer or leader is repeated after this time. It was lost, or there was no leader. */
 #define REVISION_RETRY_US      UINT64_C(20000)
-#define BLOCKED_HEARTBEATS_MAX 5 /* the longest wait of a blocked write; for one FINISH it waits one heartbeat */
+#define BLOCKED_HEARTBEATS_MAX 5 /* the longest wait of a blocked write; each FINISH is awaited for one heartbeat */
 #define HELD_READS_MAX         (MEMBERS_MAX * READ_POINTS_MAX)
 
 static void turn_on(struct raft_actor *a, uint64_t now_us)
@@ -68,7 +68,8 @@ void raft_revisions_free(struct raft_actor *a)
 void raft_revisions_wrap(const struct raft_actor *a, struct raft_propose *propose)
 {
     struct command inner;
-    /* A client actor without the map has not said with which rights it has checked. The state machine sends it to the map. */
+    /* Leave the command of a client actor that lacks the map unwrapped. The state machine refuses it, and the client actor then
+     * waits for the map and names the rights that it has checked. */
     bool checks = propose->request_id != 0 && REQUEST_CLIENT_OF(propose->request_id) < a->to.checking_count;
     if (a->revisions.on && !checks && command_decode(bytes_view(&propose->command), &inner) == OK &&
         command_has_rule(inner.op, OP_RULE_REVISION)) {
@@ -97,7 +98,7 @@ static uint32_t revisions_of(const struct entries *block)
     return count;
 }
 
-/* A leader that was replaced, or whose log is full, has not appended the commands. */
+/* Gives the commands back without having appended them, for example because this leader was replaced or its log is full. */
 static void refuse_write(struct raft_actor *a, struct held_write *write, enum err error)
 {
     if (write->from != 0) {
@@ -127,7 +128,7 @@ static uint8_t op_of(const struct entry *e)
     return command.size >= COMMAND_HEADER_BYTES ? command.data[1] : 0;
 }
 
-/* Admits the commands up to the next PREPARE, or all. */
+/* Admits the blocked commands up to and including the next PREPARE, or all of them. */
 static void blocked_release(struct raft_actor *a, bool all)
 {
     struct raft_revisions *r = &a->revisions;
@@ -181,7 +182,7 @@ static bool may_be_blocked(const struct raft_revisions *r, const struct entries 
     return meets;
 }
 
-/* This node leads the group in this term; 0: it does not. */
+/* Notes the term in which this node leads the group; 0: it does not lead. A change gives back all that waits. */
 static void lead(struct raft_actor *a, uint64_t term)
 {
     struct raft_revisions *r = &a->revisions;
@@ -319,7 +320,6 @@ static void answer_read(struct raft_actor *a, const struct held_read *read, uint
     raft_actor_send(a, &reply);
 }
 
-/* Ask the leader of this group about the reads of this node. */
 static void ask_leader(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     uint64_t number = 0;
@@ -342,7 +342,7 @@ static void ask_leader(struct raft_actor *a, const struct raft_status *status, u
 static void send_question(struct raft_actor *a, struct sequence_question *question)
 {
     question->group = a->to.group;
-    question->asker = a->own.member_id;
+    question->member_id = a->own.member_id;
     if (a->duties != NULL) {
         duty_sequencer_ask(a, question);
         return;

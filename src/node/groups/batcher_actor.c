@@ -11,7 +11,8 @@
 
 #include <string.h>
 
-#define BATCH_BYTES_FULL (SNAPSHOT_CHUNK_BYTES_MAX / 2) /* it leaves at once; an item is smaller than the other half */
+#define BATCH_BYTES_FULL \
+    (SNAPSHOT_CHUNK_BYTES_MAX / 2) /* a batch of this size is sent at once; any item fits into the other half */
 /* Leaders move only when the group reports have not changed for so many election timeouts. Then all nodes decide the same. */
 #define SPREAD_QUIET_TIMEOUTS 2
 /* A group has no leader when so many ticks have passed without a report. A tick comes once in an election timeout, but not more
@@ -26,7 +27,7 @@ struct destination {
     struct buffer batch;
 };
 
-/* These values change too often to be part of the group reports. */
+/* The values of a report that change too often to be sent to other actors. */
 struct pulse {
     uint32_t silent_ticks; /* since the group's last report */
     uint32_t decider;      /* in that report */
@@ -133,7 +134,7 @@ static bool is_silent(struct batcher *a, uint32_t group)
     return known != NULL && a->pulses[known - a->reports].silent_ticks == SILENT_TICKS;
 }
 
-/* Group 0 has its own lines in the log. */
+/* Leaves out group 0, whose outages duty_majority.c logs. */
 static void log_outages(const struct batcher *a, const struct outages *next)
 {
     const struct partition_map *map = &a->groups->map;
@@ -320,7 +321,7 @@ static void take_batch(struct batcher *a, const struct raft_message *m)
 
 /* ---- handlers ---------------------------------------------------------------------------------------- */
 
-/* For the peers and for group 0 the batcher is the raft actor of a group. */
+/* The peer actors and group 0 treat the batcher as the raft actor of a group, so it gets the same messages. */
 enum batcher_input {
     IN_SEND = PEER_SEND,
     IN_REPORT = BATCHER_REPORT,

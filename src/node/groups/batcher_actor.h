@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * batcher_actor.h: the batcher carries the small messages of all groups but group 0 between nodes. All that wait for a node
+ * batcher_actor.h: the batcher carries the small messages of the data groups between nodes. All that wait for a node
  * travel as one message, a *batch*, with an item for each. The leaders of a node send their heartbeats at the same moments,
  * on the batcher's thread. So a pair of nodes exchanges one heartbeat and one answer for any number of groups. Each item comes
  * from its group's raft actor, so a group whose actor or disk hangs does not look alive.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * file_budget.h: descriptors for the replicas beside that of group 0. They come from those that the process has to spare, and
+ * file_budget.h: descriptors for the replicas of data groups. They come from those that the process has to spare, and
  * then from the credits for client connections. So clients cannot use up the descriptors that a database needs.
  */
 #ifndef HOLDFAST_FILE_BUDGET_H

@@ -41,7 +41,7 @@
  * moved, also those of nodes with an older map. */
 #define LINGER_TIMEOUTS 5
 
-/* Each CLIENT_GROUPS copies the map. So a node that opens many replicas tells of them when they are this fraction of all. */
+/* Each CLIENT_GROUPS copies the map. So a node that opens many replicas sends it only when this fraction of them is new. */
 #define UNTOLD_SHARE 16
 
 _Static_assert(TWO_PHASE_GROUPS_MAX >= GROUPS_MAX, "a change can touch all groups");
@@ -131,7 +131,7 @@ static void tell_replicas(struct groups_actor *a)
     }
 }
 
-/* The replica has begun or ended. */
+/* Tells the shared actors that the replica has begun or ended. */
 static void tell_all(struct groups_actor *a, const struct group_actors *group)
 {
     tell_senders(a, group);
@@ -141,7 +141,6 @@ static void tell_all(struct groups_actor *a, const struct group_actors *group)
     }
 }
 
-/* Lets the replica at this place follow the map. */
 static void follow_map(struct groups_actor *a, size_t at, uint64_t now_us)
 {
     const struct partition *p = partition_map_running(&a->map, a->running->items[at].group);
@@ -253,7 +252,7 @@ static bool has_files(struct groups_actor *a)
     if (a->files_lack && !lacked) {
         log_event(LOG_ERROR, "a replica waits because the process may open no more files",
                   "group=%" PRIu32 " groups=%zu next=\"raise LimitNOFILE= or ulimit -n by %" PRIu64
-                  " for each further group, or move partitions to other nodes\"",
+                  " for each further group, or move partitions to other nodes\"", /* lint-allow: a released text */
                   a->opening, a->running->count, a->files.per_replica);
     }
     return !a->files_lack;
@@ -305,8 +304,8 @@ static void take_found(struct groups_actor *a, const struct group_find *m, uint6
     }
 }
 
-/* No leader can give the only voter back what it has lost. As in a cluster of one member (main.c), it goes on unless
- * acknowledged writes are missing. */
+/* Judges the damaged log of a group's only voter, which no leader can repair. As in a cluster of one member (main.c), the replica
+ * goes on unless acknowledged writes are missing. */
 static void judge_damage(const struct groups_actor *a, struct log_recovered *found)
 {
     const struct configuration *c = &found->configuration;
@@ -444,7 +443,7 @@ static uint32_t next_to_find(struct groups_actor *a)
     return GROUP_DEFAULT;
 }
 
-/* The node has the replicas that the map asks for. */
+/* Called when the node has all replicas that the map asks for. */
 static void settle_limits(struct groups_actor *a)
 {
     file_budget_shrink(&a->files, a->running->count - 1);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * groups_actor.h: the groups actor opens and starts the replicas that this node has beside that of group 0, and ends and
+ * groups_actor.h: the groups actor opens and starts this node's replicas of data groups, and ends and
  * deletes those that it no longer needs. It tells the shared actors about them. Without partitions it gets no message.
  *
  * In    from apply of group 0: GROUPS_MAP, the partitions of the cluster and their groups

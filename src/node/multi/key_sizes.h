@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_sizes.h: which keys of a group take its bytes, with their history. A replica reads its rows in short steps
+ * key_sizes.h: how the bytes of a group, with history, are spread over its keys. A replica reads its rows in short steps
  * (TRANSFER_READ_SIZES), and answers with a sample of some hundred keys. Each stands for an equal share of the bytes.
  */
 #ifndef HOLDFAST_MULTI_KEY_SIZES_H
@@ -28,7 +28,6 @@ uint64_t key_sizes_between(const struct key_sizes *s, struct view from, struct v
  * It is borrowed. Empty: no bound leaves an eighth on both sides, because one key has nearly all bytes.
  */
 struct view key_sizes_middle(struct key_sizes *s);
-/* Afterwards it is as new. */
 void key_sizes_free(struct key_sizes *s);
 
 #endif

@@ -260,7 +260,9 @@ static void flush(void *self, uint64_t now_us)
     a->now_us = now_us;
     multi_watch_flush(a);
     const struct deadline *first = deadlines_first(&a->deadlines);
-    if (first != NULL && first->at_us < a->armed_us) { /* an alarm that is too early costs little */
+    if (first != NULL &&
+        first->at_us <
+            a->armed_us) { /* a later deadline leaves the alarm as it is, because an early one costs little */
         a->armed_us = first->at_us;
         actor_set_deadline(a->actor, first->at_us);
     }

@@ -2,7 +2,7 @@
 /*
  * multi_backup.c: a client's snapshot of a cluster with partitions. The file is that of a cluster without partitions.
  *
- *  1. A range over all keys begins, in parts. So all groups are read as of one revision (trap 40 of partitions).
+ *  1. A range over all keys begins, in parts. So all groups are read as of one revision (trap P40).
  *  2. The snapshot actor of group 0 copies its table, for members, leases and users, and removes the keys.
  *  3. It gets the parts of the range, one at a time. After the last one it sends the file to the client.
  */
@@ -50,7 +50,7 @@ static void fail(struct multi_actor *a, const struct multi_backup *b, enum err e
 
 static multi_job_fn take_part, read_all;
 
-/* A part has come, or the snapshot actor wants one. */
+/* Continues when a part of the range has come, or the snapshot actor wants the next one. */
 static void go_on(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_backup *b = job;

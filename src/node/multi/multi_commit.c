@@ -70,14 +70,14 @@ static void steps_free(struct multi_commit *c)
 /* Aborts the commit unless it is decided. */
 static void commit_stop(struct multi_actor *a, struct multi_commit *c)
 {
-    if (c->probes > 0) { /* then there is no other step */
+    if (c->probes > 0) { /* while probes are under way, there is no other step */
         steps_free(c);
     }
     coordinator_stop(c->coordinator);
     commit_continue(a, c);
 }
 
-/* The client has had its error. */
+/* The client actor has answered with a timeout by now. */
 static void client_timed_out(void *self, struct deadline *d)
 {
     struct multi_commit *c = CONTAINER_OF(d, struct multi_commit, until);
@@ -169,7 +169,7 @@ static void answer(struct multi_actor *a, struct multi_commit *c)
 
 /* ---- commands ------------------------------------------------------------------------------------------------ */
 
-/* The command inside AT, as every command that needs a number. */
+/* Encodes the command inside AT, which gives it its number. */
 static struct bytes command_of(const struct multi_commit *c, struct coordinator_command *from)
 {
     bool checks = from->op == COMMAND_PREPARE && c->request != NULL;
@@ -182,7 +182,7 @@ static struct bytes command_of(const struct multi_commit *c, struct coordinator_
     return out;
 }
 
-/* Each try has the time of a request. */
+/* Each attempt gets the whole request timeout. */
 static void step_send(struct multi_actor *a, struct commit_step *step, uint64_t pause_us)
 {
     step->kept.until_us = multi_timeout_us(a) + pause_us;
@@ -241,7 +241,6 @@ static void probe(struct multi_actor *a, struct multi_commit *c, uint32_t group,
     step_send(a, step, 0);
 }
 
-/* Propose what the coordinator wants next. */
 static void propose_next(struct multi_actor *a, struct multi_commit *c)
 {
     uint64_t heartbeat_us = a->config.raft.heartbeat_ms * UINT64_C(1000);
@@ -256,7 +255,7 @@ static void propose_next(struct multi_actor *a, struct multi_commit *c)
     deadlines_clear(&a->deadlines, &c->probe_until);
     while (coordinator_next(c->coordinator, &command)) {
         struct commit_step *step = step_create(a, c, command.group, command.place);
-        /* Only the first FINISH gets the results. The first coordinator may live, and its client may need them. */
+        /* Only the first FINISH gets the results. So recovery waits a moment, in case the first coordinator is alive and needs them. */
         bool yields = c->recovered_id != 0 && command.op == COMMAND_FINISH && coordinator_is_committed(c->coordinator);
         step->kept.command = command_of(c, &command);
         step_send(a, step, command.again ? KEPT_REQUEST_PAUSE_US : yields ? heartbeat_us : 0);
@@ -265,7 +264,7 @@ static void propose_next(struct multi_actor *a, struct multi_commit *c)
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
-/* Whether a write has nothing to answer. Then the client need not wait for the groups that only carry out the decision. */
+/* Whether the operation has no result. If none has, the client's answer need not wait for FINISH. */
 static bool is_silent(const struct txn_op *op)
 {
     return op->kind == TXN_TXN || (op->kind == TXN_PUT && (op->flags & COMMAND_PREV_KV) == 0);
@@ -284,7 +283,7 @@ static bool wants_all(const struct txn_body *body)
     return false;
 }
 
-/* The tree of a transaction or of a range delete. False: it is neither. */
+/* Reads the command into c->encoded and c->body. False: it is no transaction, range delete or DECIDE. */
 static bool commit_read(struct multi_commit *c, const struct command *command)
 {
     if (command->op == COMMAND_DELETE_RANGE) {
@@ -302,8 +301,8 @@ static bool commit_read(struct multi_commit *c, const struct command *command)
     return txn_body_decode(view_of(c->encoded.data, c->encoded.size), &c->body) == OK;
 }
 
-/* A part for each partition that the transaction touches, in the order of their groups. False: one group has all keys,
- * because the map has changed. */
+/* Creates the coordinator, with a part for each partition that the transaction touches, in the order of their groups. False: the
+ * map has changed, and one group has all keys. */
 static bool coordinate(struct multi_commit *c, const struct partition_map *map)
 {
     bool touched[PARTITIONS_MAX];
@@ -346,21 +345,22 @@ static bool coordinate(struct multi_commit *c, const struct partition_map *map)
     return true;
 }
 
-/* False: one of the groups has no keys any more. */
+/* Creates the coordinator for an end of leases. False: one of the groups has no keys any more. */
 static bool coordinate_leases(struct multi_commit *c, const struct partition_map *map)
 {
     struct coordinator_part parts[TWO_PHASE_GROUPS_MAX + 1];
     struct two_phase_decide d;
     enum err error = two_phase_decide_decode(view_of(c->encoded.data, c->encoded.size), &d);
     ASSERT(error == OK); /* multi_lease.c has encoded it */
-    for (size_t i = 0; i <= d.taken_count; i++) {
-        parts[i] = (struct coordinator_part){.group = i == 0 ? GROUP_DEFAULT : d.taken[i - 1].group, .part = d.part};
+    for (size_t i = 0; i <= d.participant_count; i++) {
+        parts[i] =
+            (struct coordinator_part){.group = i == 0 ? GROUP_DEFAULT : d.participants[i - 1].group, .part = d.part};
         if (partition_map_of_group(map, parts[i].group) == NULL) {
             return false;
         }
     }
     coordinator_free(&c->coordinator);
-    c->coordinator = coordinator_create(parts, d.taken_count + 1, false, false);
+    c->coordinator = coordinator_create(parts, d.participant_count + 1, false, false);
     return true;
 }
 
@@ -428,18 +428,18 @@ void multi_commit_take(struct multi_actor *a, struct raft_propose *request)
 void multi_recover(struct multi_actor *a, const struct client_recover *m)
 {
     if (a->commit_count >= MULTI_COMMITS_MAX) {
-        return; /* the group asks again */
+        return; /* the group's leader sends CLIENT_RECOVER again */
     }
     const struct multi_commit *other = NULL;
     LIST_FOREACH (other, &a->commits, of_all) {
-        if (other->recovered_id == m->change && other->recovered_prepare == m->number) {
-            return; /* it waits for a group without a leader */
+        if (other->recovered_id == m->commit_id && other->recovered_prepare == m->number) {
+            return; /* this recovery is under way, and waits for a group without a leader */
         }
     }
     struct multi_commit *c = commit_create(a);
-    c->recovered_id = m->change;
+    c->recovered_id = m->commit_id;
     c->recovered_prepare = m->number;
-    c->coordinator = coordinator_recover(m->decider, m->change, m->group, m->number);
+    c->coordinator = coordinator_recover(m->decider, m->commit_id, m->group, m->number);
     propose_next(a, c);
 }
 

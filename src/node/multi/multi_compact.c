@@ -4,7 +4,7 @@
  * groups follow. If this node fails in between, the leader of group 0 completes it (multi_upkeep.c).
  *
  * Each group gets it as an entry with a later revision. So the group has all of its changes up to the compacted one
- * (trap 38 of partitions). The entry does not use that revision up (command_revision_count).
+ * (trap P38). The entry does not use that revision up (command_revision_count).
  */
 #include "multi_job.h"
 

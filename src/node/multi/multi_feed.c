@@ -39,7 +39,7 @@ void part_ack(const struct multi_part *p, uint64_t cost)
     }
 }
 
-/* The events that the part holds stay. */
+/* Closes the part's stream in its group. The events that the part holds stay. */
 static void part_leave(struct multi_actor *a, struct multi_part *p)
 {
     if (p->number != 0) {
@@ -142,7 +142,8 @@ static void share(struct multi_actor *a, struct multi_feed *f)
     f->same_next = first;
     f->same_previous = first == f ? f : first->same_previous;
     f->same_previous->same_next = f->same_next->same_previous = f;
-    if (first != f && !f->live) { /* so that they become one without waiting for an event */
+    if (first != f &&
+        !f->live) { /* fresh watermarks make both feeds live, so that they can merge before the next event */
         feed_want_serial(a, first, first->live ? 0 : a->serial + 1);
         feed_want_serial(a, f, a->serial + 1);
     }
@@ -160,8 +161,8 @@ static void unshare(struct multi_actor *a, struct multi_feed *f)
     f->same_next->same_previous = f->same_previous;
 }
 
-/* A feed for a watcher that has everything up to `through`; NULL: there is none. A group must see a first revision that may be
- * compacted, so such a watcher joins only a feed that is about to ask for the same one. */
+/* Finds a feed for a watcher that has everything up to `through`; NULL: there is none. If the watcher is not accepted yet, the
+ * groups must still check whether its first revision is compacted. So it joins only a feed that asks for the same one. */
 static struct multi_feed *find_shared(const struct multi_actor *a, const struct feed_range *range, int64_t through,
                                       bool accepted, const struct multi_feed *other_than)
 {
@@ -269,7 +270,8 @@ static void attach(struct multi_actor *a, struct multi_watcher *w, struct multi_
     if (w->through < stream_of(w)->limit) {
         feed_need(a, f, stream_of(w)->limit);
     }
-    if (f->first != NULL || f->waits || f->part_count > 1) { /* its other watchers may have stopped it */
+    if (f->first != NULL || f->waits ||
+        f->part_count > 1) { /* the feed may have paused, because its other watchers have no credit */
         feed_set_due(a, f);
     }
 }
@@ -336,7 +338,7 @@ void feed_advance(struct multi_actor *a, struct multi_feed *f)
     feed_end(a, f);
 }
 
-/* A part stays in a group that has lost its keys until that group cancels it, and so tells how far it has come. */
+/* A part stays in a group that has lost its keys until that group cancels it. The cancellation tells the part's last revision. */
 void multi_watch_groups(struct multi_actor *a)
 {
     struct multi_feed *f = NULL;
@@ -363,7 +365,6 @@ void multi_watch_groups(struct multi_actor *a)
 
 /* ---- responses of groups ---------------------------------------------------------------------------------- */
 
-/* The newest revision in the events of a response. */
 static int64_t last_revision(const struct watch_batch *b, const struct watch_response *r)
 {
     return change_revision(b->events.items[b->refs[r->ref_first + r->ref_count - 1]].change);
@@ -419,14 +420,13 @@ static void feed_cancel(struct multi_actor *a, struct multi_feed *f, const struc
     feed_end(a, f);
 }
 
-/* The group cancels by the last revision that it has sent to the part. A watermark may have moved the part past
- * the compaction since then. */
+/* The group judges a compaction by the last revision that it has sent to the part. A watermark may have moved the part further since. */
 static bool is_past_compaction(const struct multi_part *p, const struct watch_response *r)
 {
     return r->compact_revision > 0 && p->through + 1 >= r->compact_revision;
 }
 
-/* Any other response. The feed may end. */
+/* Handles a response that is not passed on as it is. The feed may end. */
 static void take_response(struct multi_actor *a, struct multi_part *p, const struct watch_batch *b,
                           const struct watch_response *r)
 {
@@ -459,7 +459,7 @@ static void take_response(struct multi_actor *a, struct multi_part *p, const str
             feed_cancel(a, f, r);
         }
         return;
-    case WATCH_RESPONSE_CREATED: /* a cancellation for its first revision would follow at once */
+    case WATCH_RESPONSE_CREATED: /* if its first revision were compacted, the cancellation would follow at once */
         p->resumes = f->accepted = true;
         break;
     }

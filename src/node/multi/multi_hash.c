@@ -112,7 +112,7 @@ static void ask_hashes(struct multi_actor *a, struct multi_hash *h, int64_t revi
         m->group = p->group.group;
         m->number = request_open(&a->requester, &p->request);
         m->hash_revision = revision;
-        m->closed = true;
+        m->at_watermark = true;
         m->hash_form = KV_HASH_STATE;
         ACTOR_SEND(p->group.apply, m);
     }

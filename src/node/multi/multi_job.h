@@ -22,7 +22,8 @@
 #define MULTI_JOB_PAUSE_US UINT64_C(50000) /* after a failure, unless another map comes first */
 
 /*
- * Gets the answer, never before the function that asked has returned. It asks again, waits, or ends the job.
+ * Gets the answer to a job's request, never before the function that sent it has returned. It must send another request, wait,
+ * or end the job.
  *
  * job    the struct that begins with struct multi_job
  * error  of the reply or of its result. ERR_TIMEOUT: the effect is unknown. ERR_MOVED also if the group has ended
@@ -34,11 +35,11 @@ struct multi_job {
     struct deadline pause; /* of multi_job_wait */
     multi_job_fn *then;    /* gets the answer, or continues after the pause */
     LIST_ENTRY(multi_job) of_all;
-    uint64_t checked_index;     /* of the request, until a group has accepted it with a first command */
+    uint64_t checked_index;     /* of the client's request; 0 once a group has accepted a command with it */
     struct msg *request;        /* of its client; owned, may be NULL */
     struct result *result;      /* the last answer; NULL: it had none. Take it to keep it */
     struct result *held;        /* for the owner; freed with the job */
-    struct read_cursor *cursor; /* the same */
+    struct read_cursor *cursor; /* owned in the same way */
 };
 
 /* Why no job can begin for a client: ERR_MOVED without a map, ERR_OVERLOAD. */

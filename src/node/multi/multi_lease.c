@@ -3,9 +3,9 @@
  * multi_lease.c: revocations and expiries in a cluster with partitions, and the keys of a lease (kv/group/group_lease.h).
  *
  *  1. The command goes to group 0. That ends the lease, or names the other groups that may have keys of it.
- *  2. Leases with the same groups wait in one *batch*. One change over these groups ends all that wait (trap 35 of
- *     partitions). A group without a leader so delays only the leases that have keys there.
- *  3. A lease that the change has not ended begins again at step 1. It was renewed, or it has another group now.
+ *  2. Leases with the same groups wait in one *batch*. One two-phase commit of these groups ends all that wait (trap P35).
+ *     So a group without a leader delays only the leases that have keys there.
+ *  3. A lease that the commit has not ended begins again at step 1. It was renewed, or it has another group now.
  *
  * A lease with more keys than one revision can number is refused at step 1 or 2. It repeats that step with COMMAND_WIDE.
  */
@@ -27,7 +27,7 @@ struct lease_end {
     struct multi_job job;
     const struct raft_propose *request; /* the job owns it; an expiry has no client, and request_id 0 */
     struct two_phase_lease lease;
-    bool due_again;         /* apply has sent another expiry since the last question */
+    bool due_again;         /* apply has sent another expiry since step 1 was proposed */
     bool wide;              /* at step 1 */
     struct lease_end *next; /* in its batch */
 };
@@ -37,8 +37,8 @@ struct lease_batch {
     struct lease_batch *next;
     struct lease_groups groups;
     struct lease_end *first, **last;
-    size_t proposed; /* the first so many are in the change that is under way */
-    size_t most;     /* in one change */
+    size_t proposed; /* the first so many are in the commit that is under way */
+    size_t most;     /* in one commit */
     bool wide;       /* the first lease ends alone, in several revisions */
 };
 
@@ -61,7 +61,7 @@ static struct lease_groups groups_in(const struct result *result, size_t skipped
 static void batch_add(struct multi_actor *a, struct lease_end *e);
 static multi_job_fn ask;
 
-/* An expiry goes on until it has an answer, or another node leads. */
+/* Answers the client, or repeats the command. An expiry is repeated until it succeeds or another node leads. */
 static void conclude(struct multi_actor *a, struct lease_end *e, enum err error)
 {
     bool expiry = e->request->request_id == 0;
@@ -164,7 +164,7 @@ static void batch_decided(struct multi_actor *a, void *job, enum err error)
     multi_job_end(a, &b->job);
 }
 
-/* Two clients may revoke one lease. The second one must hear that it is gone. */
+/* Whether an earlier item of the batch names the same lease. The second of two revocations must hear that the lease is gone. */
 static bool is_repeated(const struct lease_batch *b, const struct lease_end *e)
 {
     const struct lease_end *other = b->first;
@@ -193,10 +193,10 @@ static void batch_propose(struct multi_actor *a, void *job, enum err error)
         b->proposed++;
     }
     struct two_phase_decide d = {
-        .taken_count = b->groups.count,
+        .participant_count = b->groups.count,
         .part = {.kind = b->wide ? TWO_PHASE_WIDE_LEASE : TWO_PHASE_LEASES, .body = view_of(body.data, body.size)}};
     for (size_t i = 0; i < b->groups.count; i++) {
-        d.taken[i].group = b->groups.items[i];
+        d.participants[i].group = b->groups.items[i];
     }
     two_phase_decide_encode(&d, &second);
     const struct command command = {.op = COMMAND_DECIDE, .second = view_of(second.data, second.size)};
@@ -244,10 +244,8 @@ static int key_order(const void *a, const void *b)
 
 static void keys_read(struct multi_actor *a, void *job, enum err error);
 
-/*
- * False: no group is left. Only the check of a renewal is serializable. A client renews all of its leases on one stream, so a dead
- * partition must not delay it: a group that does not answer soon is left out.
- */
+/* Asks the next group for its keys of the lease. False: no group is left. A serializable query checks the rights for a renewal. A
+ * client renews all leases on one stream, so a dead partition must not delay it: a group that does not answer soon is left out. */
 static bool ask_next_group(struct multi_actor *a, struct lease_keys *k)
 {
     bool hurries = k->request->query->serializable;

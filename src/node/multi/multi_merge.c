@@ -43,7 +43,6 @@ void part_drop_held(struct multi_part *p)
     p->last = NULL;
 }
 
-/* Append a copy of an event, with its previous value. */
 static uint32_t event_copy(struct watch_batch *to, const struct watch_batch *from, uint32_t index, bool prev_kv)
 {
     uint32_t previous = prev_kv ? from->previous_of[index] : WATCH_PREVIOUS_NONE;
@@ -182,7 +181,6 @@ static struct multi_part *next_part(const struct multi_feed *f, int64_t through)
     return next;
 }
 
-/* Move the part's next event to the chunk. */
 static void move_event(struct multi_part *p, struct chunk *chunk)
 {
     struct held_events *h = p->first;
@@ -234,7 +232,7 @@ void feed_trim(struct multi_actor *a, struct multi_feed *f)
     f->last = f->first != NULL ? f->last : NULL;
 }
 
-/* The slowest watchers lose the feed while it keeps too much for them. A watcher of the last chunk stays. */
+/* Detaches the slowest watchers while the feed keeps too many bytes for them. Watchers of the last chunk stay. */
 static void drop_slowest(struct multi_actor *a, struct multi_feed *f)
 {
     feed_trim(a, f);
@@ -250,7 +248,7 @@ static void drop_slowest(struct multi_actor *a, struct multi_feed *f)
     }
 }
 
-/* Whether a watcher has all chunks, and can take another one. The others are hungry. */
+/* Whether some watcher has all chunks and can take another one. Watchers without credit are marked as hungry. */
 static bool is_wanted(const struct multi_actor *a, const struct multi_feed *f)
 {
     struct multi_watcher *w = NULL;

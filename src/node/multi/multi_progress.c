@@ -28,7 +28,7 @@ static bool is_fresh(const struct multi_watcher *w, uint64_t serial)
     return w->feed != NULL && w->feed->watermark_serial >= serial && watcher_through(w) >= w->feed->watermark;
 }
 
-/* A watcher that begins in the future is through a revision that does not exist yet. As in etcd, it gets no notification. */
+/* A watcher may begin at a revision that does not exist yet. As in etcd, it gets no notification until then. */
 static int64_t progress_of(const struct multi_actor *a, const struct multi_watcher *w)
 {
     return MIN(watcher_through(w), a->known);

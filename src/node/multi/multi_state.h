@@ -89,7 +89,7 @@ struct multi_actor {
 
 /* ---- multi_actor.c ------------------------------------------------------------------------------------- */
 
-/* It stays at its place while the group runs here. */
+/* Finds or creates the group's query. Its address stays the same while the group runs here. */
 struct watermark_query *watermark_query(struct multi_actor *a, uint32_t group);
 /* When a request that is sent now times out. */
 uint64_t multi_timeout_us(const struct multi_actor *a);
@@ -128,7 +128,7 @@ void multi_watch_ack(struct multi_actor *a, const struct watch_ack *m);
 void multi_watch_take(struct multi_actor *a, struct client_watch *m);
 /* There is a newer map, or another group on this node. */
 void multi_watch_groups(struct multi_actor *a);
-/* Find out that all watchers have got everything up to this compacted revision, so that they can begin again elsewhere. */
+/* Moves all watchers up to this compacted revision, so that they can still begin again at another replica. */
 void multi_watch_reach(struct multi_actor *a, int64_t revision);
 void multi_watch_retry(void *self, struct deadline *d);
 void multi_watch_tick(void *self, struct deadline *d);

@@ -16,7 +16,7 @@
 #define TRANSFER_PROGRESS_US   UINT64_C(2000000) /* between two reports in the map */
 #define TRANSFER_MARGIN_PART   16                /* of the bytes so far; so much room must stay */
 #define TRANSFER_WARN_TIMEOUTS 4                 /* fewer are usual while a new group elects its first leader */
-/* The source keeps its rows so long after the switch, for reads and watchers that have begun there. Slower ones begin again. */
+/* The source keeps its rows for this long after the switch, for reads and watchers that have begun there. Slower ones begin again. */
 #define TRANSFER_LINGER_US UINT64_C(1000000)
 
 struct multi_transfer {
@@ -141,10 +141,9 @@ static void report(struct multi_actor *a, struct multi_transfer *t, bool advance
 
 /* ---- phases ------------------------------------------------------------------------------------------ */
 
-/*
- * A host of the target that is about to be short of space; NULL: none. Copying is faster than the news about free space, so
- * the rows are counted against the room that the host had before. Clients fill the disk too, so its present room also counts.
- */
+/* Finds a node with a replica of the target that is about to be short of space; NULL: none. Reports of free space lag behind the
+ * copy, so the copied rows count against the room that the node had before. Its present room counts too, because clients also
+ * write. */
 static const struct member *lacks_room(const struct multi_actor *a, struct multi_transfer *t,
                                        const struct partition_transfer *plan)
 {
@@ -220,10 +219,8 @@ static void remove_rows(struct multi_actor *a, struct multi_transfer *t, uint32_
     }
 }
 
-/*
- * Cleaning and cancelling. A group does not compact until its part is over, so a group without a leader comes last. The new group
- * of a cancelled split is not asked, because it may never have had a leader.
- */
+/* Works on the phases "cleaning" and "cancelling". A group does not compact until its steps are over, so a group without a leader
+ * comes last. The new group of a cancelled split is left out, because it may never have had a leader. */
 static void conclude(struct multi_actor *a, struct multi_transfer *t, const struct partition_transfer *plan)
 {
     bool switched = plan->phase == TRANSFER_CLEANING;

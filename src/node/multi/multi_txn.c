@@ -86,7 +86,6 @@ static void compares_encode(const struct multi_txn *t, size_t partition, struct 
     mem_free(ops);
 }
 
-/* Add what one group has found. */
 static void compares_add(const struct multi_txn *t, size_t part, uint8_t *compares)
 {
     const struct result *result = t->read.gather.parts[part].reply.result;
@@ -265,7 +264,7 @@ static void replied(struct multi_actor *a, struct multi_read *read)
     }
 }
 
-/* A range of the transaction may name a revision that is compacted, and then no other try helps. */
+/* Another attempt cannot help if a range of the transaction itself names a compacted revision. */
 static bool may_repeat(const struct multi_read *read, const struct result *refusal)
 {
     return refusal->compact_revision > read->revision;

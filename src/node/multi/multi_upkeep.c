@@ -15,8 +15,8 @@
 #include <inttypes.h>
 
 #define UPKEEP_ROUND_US UINT64_C(1000000)
-/* Step 3 reads all rows of a large partition. If no split follows, the partition rests for so many times as long, and at least for
- * UPKEEP_SKIP_US. */
+/* Step 3 reads all rows of a large partition. If no split follows, the partition is skipped for so many times as long as that
+ * took, and at least for UPKEEP_SKIP_US. */
 #define UPKEEP_SKIP_FACTOR 100
 #define UPKEEP_SKIP_US     UINT64_C(60000000)
 

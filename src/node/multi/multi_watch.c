@@ -134,7 +134,7 @@ void watcher_set_hungry(struct multi_watcher *w, bool hungry)
     w->hungry = hungry;
 }
 
-/* The revision up to which the watcher has everything, for a response without events. It exists already. */
+/* The revision for a response without events. The watcher has everything up to it, and it is not in the future. */
 static int64_t header_of(const struct multi_actor *a, const struct multi_watcher *w)
 {
     int64_t revision = MIN(watcher_through(w), a->known);
@@ -155,7 +155,7 @@ static void watcher_create(struct multi_actor *a, struct multi_stream *s, const 
     }
 }
 
-/* It has no feed. */
+/* The watcher must have no feed. */
 static void watcher_free(struct multi_actor *a, struct multi_watcher *w)
 {
     watcher_set_hungry(w, false);
@@ -197,7 +197,7 @@ void stream_set_ready(struct multi_actor *a, struct multi_stream *s)
     }
 }
 
-/* Its watchers have no feeds. */
+/* Its watchers must have no feeds. */
 static void stream_free(struct multi_actor *a, struct multi_stream *s)
 {
     while (!LIST_EMPTY(&s->base.watchers)) {
@@ -228,7 +228,7 @@ static void stream_end(struct multi_actor *a, struct multi_stream *s)
     stream_free(a, s);
 }
 
-/* The hungry watchers take turns while the stream has room. One that stays hungry comes last. */
+/* Watchers that wait for credit take turns while the stream has some. One that still has to wait goes to the end. */
 static void serve_hungry(struct multi_actor *a, struct multi_stream *s)
 {
     const struct multi_watcher *first_again = NULL;
@@ -289,7 +289,7 @@ void multi_watch_hand_over(struct multi_actor *a, const struct watch_hand_over *
     }
 }
 
-/* One answer of a group gives all watchers that came before its query their first revision. */
+/* Handles the waiting requests in order. A watcher without a start revision waits for a watermark that was queried after it came. */
 static void take_deferred(struct multi_actor *a, struct multi_stream *s)
 {
     while (s->deferred_count > 0 && routes_have_map(&a->routes)) {

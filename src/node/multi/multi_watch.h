@@ -26,8 +26,8 @@
  * again after `through`. The other group has the history of the keys, so no event is lost.
  *
  * Memory: the group's watch actor charges what it has sent to a part until it is acknowledged, and stops at a limit. So if
- * one group is silent, the others stop for the feeds that need it, and read the rest from history later (trap 15 of
- * partitions). A feed makes a chunk only when one of its watchers can take it. A watcher that is more than
+ * one group is silent, the others stop for the feeds that need it, and read the rest from history later (trap P15).
+ * A feed makes a chunk only when one of its watchers can take it. A watcher that is more than
  * watch.stream_bytes_max behind loses its feed, and gets another one when its client reads again.
  *
  * Invariants
@@ -84,7 +84,7 @@ struct multi_part {
     bool settled; /* by the map, the group has all of its keys, and they are not switching to another one */
     bool resumes; /* as in struct watch_create */
     struct bytes key, range_end;
-    uint64_t begun_serial; /* queries up to this one may be from before the group had the keys */
+    uint64_t begun_serial; /* queries up to this serial may be from before the group had the keys */
     int64_t through;
     int64_t watermark;          /* the newest one that holds for the part */
     uint64_t watermark_serial;  /* of the query that returned it */
@@ -108,18 +108,18 @@ struct multi_feed {
     LIST_HEAD(multi_watcher_list, multi_watcher) watchers;
     size_t part_count, part_capacity;
     struct multi_part **parts; /* in the order of their keys */
-    size_t awaited;            /* parts */
+    size_t awaited;            /* number of parts that wait for a watermark */
     int64_t through;           /* all events up to here are in chunks, or were delivered */
     struct chunk *first, *last;
     uint64_t chunk_bytes;
 
     int64_t needed;            /* all parts are to reach this revision, although no event waits */
-    uint64_t since;            /* what is held or needed takes the answer to a query with a greater serial */
+    uint64_t since;            /* held events and `needed` require the answer to a query with a greater serial */
     uint64_t fresh_serial;     /* all groups must answer a query with at least this serial; 0: no need */
-    uint64_t watermark_serial; /* the least of the parts ... */
-    int64_t watermark;         /* ... and their least watermark */
+    uint64_t watermark_serial; /* the least watermark_serial of the parts */
+    int64_t watermark;         /* the least watermark of the parts */
 
-    bool accepted; /* no group can refuse its first revision any more */
+    bool accepted; /* its first revision is known not to be compacted */
     bool live;     /* it has reached the present once, so it does not delay other watchers */
     bool shared;   /* it is in a->shared, in a ring with the other feeds of its range: */
     struct multi_feed *same_next, *same_previous;
@@ -130,14 +130,14 @@ struct multi_feed {
 
 struct multi_watcher {
     struct watcher_base base;
-    struct multi_feed *feed;  /* NULL: it has lost it, and is hungry */
+    struct multi_feed *feed;  /* NULL: it has lost its feed, and waits for credit */
     struct chunk *chunk;      /* the next one that it gets; NULL: it has all of its feed */
     int64_t through;          /* the client has all events up to here, at least: see watcher_through */
     int64_t told;             /* the client would resume after this revision */
     bool accepted;            /* as for a feed */
-    bool hungry;              /* it waits until its stream can take more */
+    bool hungry;              /* it waits until its stream has credit */
     bool quiet;               /* no event since the last progress tick */
-    uint64_t progress_serial; /* it waits for a notification that is based on queries from this one on; 0: no */
+    uint64_t progress_serial; /* its next notification needs queries with at least this serial; 0: none is due */
     LIST_ENTRY(multi_watcher) of_feed;
     TAILQ_ENTRY(multi_watcher) of_hungry;
 };
@@ -180,7 +180,7 @@ static inline struct multi_stream *stream_of(const struct multi_watcher *w)
 /* A response for the client, to be filled in. It is sent at the end of the round. */
 struct watch_response *multi_respond(struct multi_actor *a, const struct multi_stream *s, enum watch_response_kind kind,
                                      int64_t watch_id, int64_t revision);
-/* The responses that the client actor gets next. They are sent first if they are many. */
+/* Returns the batch for the client actor's next responses. A full batch is sent first. */
 struct multi_output *multi_output(struct multi_actor *a, size_t client);
 void multi_outputs_send(struct multi_actor *a);
 /* The client will acknowledge this cost. number: of the part to which it belongs; 0: none. */
@@ -194,7 +194,7 @@ void watcher_cancel(struct multi_actor *a, struct multi_watcher *w, const char *
 
 /* ---- multi_feed.c -------------------------------------------------------------------------------------- */
 
-/* Give the watcher a feed, or take it away. A feed without watchers is freed. */
+/* feed_join gives the watcher a feed, and feed_leave takes it away. A feed without watchers is freed. */
 void feed_join(struct multi_actor *a, struct multi_watcher *w);
 void feed_leave(struct multi_actor *a, struct multi_watcher *w);
 /* Begin the parts that are in no group, as far as the map allows. */
@@ -206,7 +206,7 @@ void feed_advance(struct multi_actor *a, struct multi_feed *f);
 void part_ask_progress(struct multi_part *p);
 /* Return this cost to the group's watch actor at the end of the round. */
 void part_ack(const struct multi_part *p, uint64_t cost);
-/* Without a message to any group. Its watchers stay. */
+/* Frees the feed without a message to any group. Its watchers are not freed. */
 void feed_free(struct multi_actor *a, struct multi_feed *f);
 
 /* ---- multi_merge.c ------------------------------------------------------------------------------------- */
@@ -231,14 +231,14 @@ bool watcher_can_take(const struct multi_actor *a, const struct multi_watcher *w
 void feed_ask_groups(struct multi_actor *a, struct multi_feed *f);
 /* All parts are to reach this revision, which was given out already. */
 void feed_need(struct multi_actor *a, struct multi_feed *f, int64_t revision);
-/* All groups of the feed must answer a query with at least this serial; 0: nothing. */
+/* All groups of the feed must answer a query with at least this serial. The serial 0 has no effect. */
 void feed_want_serial(struct multi_actor *a, struct multi_feed *f, uint64_t serial);
 void feed_set_waiting(struct multi_actor *a, struct multi_feed *f, bool waits);
 void part_set_awaited(struct multi_actor *a, struct multi_part *p, bool awaited);
 /* The part has all events up to this revision. Accepts its candidate if that is enough. */
 void part_check_candidate(struct multi_actor *a, struct multi_part *p, int64_t revision);
-/* Whether a->known is at least the revision that the cluster had after the query with this serial. If not,
- * the stream becomes ready when it is. */
+/* Whether a->known comes from a later query than the one with this serial, and so is the present revision for a request that came
+ * then. If not, this asks group 0, and the stream becomes ready with the answer. */
 bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t serial);
 /* Ask the group again soon, or try again what failed. */
 void multi_retry_soon(struct multi_actor *a);

@@ -57,7 +57,6 @@ static void query_want(struct multi_actor *a, struct watermark_query *c, uint64_
     query_send(a, c);
 }
 
-/* Group 0 is asked, so that a partition without a leader does not delay the other requests of the stream. */
 bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t serial)
 {
     if (a->answered_serial > serial) {
@@ -107,7 +106,7 @@ void part_check_candidate(struct multi_actor *a, struct multi_part *p, int64_t r
 static void part_take_watermark(struct multi_actor *a, struct multi_part *p, const struct watermark *watermark)
 {
     if (watermark->serial <= p->begun_serial || !p->settled) {
-        return; /* the group may not have had these keys when it answered (trap 13 of partitions) */
+        return; /* the group may not have had these keys when it answered (trap P13) */
     }
     p->candidate = *watermark;
     part_check_candidate(a, p, p->through);

@@ -83,7 +83,7 @@ struct listener {
     struct tls_context tls;
     size_t peer_count;
     char peer_names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1]; /* by the actor's place; "": no target */
-    size_t client_count, client_next;                     /* without span and relay */
+    size_t client_count, client_next;                     /* without multi and relay */
     struct greeting greetings[GREETINGS_MAX];
     struct logged_refusal refusals[REFUSALS_REMEMBERED];
     size_t refusal_next;

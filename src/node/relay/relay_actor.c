@@ -163,7 +163,7 @@ static void flush(void *self, uint64_t now_us)
     }
 }
 
-/* The relay clients get the answers to their writes, and go to other servers. */
+/* Waits a moment, so that the relay clients get the answers to their writes before they go to other servers. */
 static void stop(void *self, uint64_t now_us)
 {
     struct relay_actor *a = self;

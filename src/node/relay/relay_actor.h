@@ -6,9 +6,9 @@
  *
  * In    from groups: CLIENT_GROUPS with the replicas of this node
  *       from the batcher: RAFT_REPORTS, RAFT_PEER_UP, RAFT_PEER_DOWN, RAFT_RECEIVED
- *       from client actors and span: what they send to a group
+ *       from client actors and multi: what they send to a group
  *       from the groups of this node: what they send to a client
- * Out   to client actors and span: CLIENT_GROUPS with all groups, and the answers of servers
+ * Out   to client actors and multi: CLIENT_GROUPS with all groups, and the answers of servers
  *       to the batcher: PEER_SEND
  *
  * Read relay_state.h first.

@@ -12,7 +12,7 @@ struct relay_call {
     uint64_t id, deadline_us;
     struct msg *request;
     struct relay_session *session; /* NULL: it waits */
-    bool begun;                    /* its client has a part of the answer, so no other server can go on */
+    bool begun;                    /* its client has a part of the answer, so no other server can continue it */
 };
 
 static struct relay_call *call_create(struct relay_actor *a, struct msg *request)
@@ -136,8 +136,8 @@ void relay_calls_request(struct relay_actor *a, struct msg *m)
     }
 }
 
-/* The clients have been told of this node's replica. A write returns to its client, because the replica must get a client's
- * writes in the order of their numbers. */
+/* The route leads to this node's replica by now. A write returns to its client actor to be sent again, because the replica must
+ * get a client's writes in the order of their numbers. */
 static void give_to_replica(const struct relay_actor *a, const struct relay_route *route, struct msg *m)
 {
     if (m->kind == RAFT_PROPOSE) {
@@ -222,7 +222,7 @@ void relay_calls_withdraw(struct relay_actor *a, struct relay_session *session, 
     mem_free(calls);
 }
 
-/* Their clients have had an error. */
+/* Drops the calls whose deadline has passed. Their clients have had an error. */
 static void end_calls_until(struct relay_actor *a, uint64_t until_us)
 {
     void **calls = id_map_list(&a->calls);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_routes.c: which replica of each group serves the clients of this node. It is the node's own one from when that has
- * caught up until it is about to be removed. Otherwise it is a voter, at first the leader. A route keeps its server while that
- * works, because the watchers must begin again after each change.
+ * relay_routes.c: which replica of each group serves the clients of this node. The node's own replica does, once it has
+ * caught up and until it is about to be removed. Otherwise a voter on another node does, at first the leader. A route keeps
+ * its server while that works, because the watchers must begin again after each change.
  */
 #include "relay_state.h"
 
@@ -20,7 +20,7 @@ bool route_is_local(const struct relay_actor *a, const struct relay_route *route
     return route->used.raft != a->links->relay;
 }
 
-/* replica NULL: the relay stands in. */
+/* Lets the clients use these actors for the group. replica NULL: the relay stands in. */
 static void use(struct relay_actor *a, struct relay_route *route, const struct group_actors *replica)
 {
     struct actor *relay = a->links->relay;
@@ -32,7 +32,8 @@ static void use(struct relay_actor *a, struct relay_route *route, const struct g
     a->publish = true;
 }
 
-/* The multi actor is the last client. It hears first, because the others send it requests by the new map. */
+/* Sends the routes to all clients. The multi actor, which is the last one, gets them first: the others send it requests by the new
+ * map. */
 static void publish(struct relay_actor *a)
 {
     const struct partition_map *map = &a->replicas->map;
@@ -167,13 +168,13 @@ static bool is_connected(const struct relay_actor *a, uint64_t id)
     return false;
 }
 
-/* The report may still count on a member that has died. */
+/* Also checks the connection, because the report may still list a member that has died. */
 static bool can_serve(const struct relay_actor *a, const struct group_report *report, uint64_t id)
 {
     return is_connected(a, id) && has_flags(report, id, REPLICA_VOTES | REPLICA_READY);
 }
 
-/* The leader; after a failure the voters take turns. 0: none is known. */
+/* Chooses a server: the leader, or after a failure the next voter. 0: none is known. */
 static uint64_t next_server(const struct relay_actor *a, const struct relay_route *route,
                             const struct group_report *report)
 {
@@ -231,7 +232,8 @@ static void take_catch_up(void *self, struct request *request, struct client_rep
 static const struct request_ops proof_ops = {.reply = take_proof};
 static const struct request_ops catch_up_ops = {.reply = take_catch_up};
 
-/* A write at the server may wait for the FINISH of a two-phase commit, which is a later call. So calls wait only for a moment at a time. */
+/* Moves the route to this node's replica. New calls wait, so that the writes at the server can end. But such a write may wait for
+ * the FINISH of a two-phase commit, which is a new call. So calls wait only for a moment at a time. */
 static void turn_to_own(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
 {
     if (route->writes > 0 && route->session != NULL) {
@@ -252,7 +254,7 @@ static void turn_to_own(struct relay_actor *a, struct relay_route *route, const 
     }
 }
 
-/* Invariant 4. False: it asks, unless a question is under way. */
+/* Whether this node has caught up with group 0 (invariant 4). If not, it sends a linearizable read, unless one is under way. */
 static bool has_caught_up(struct relay_actor *a)
 {
     const struct group_actors *first = client_groups_find(a->replicas, GROUP_DEFAULT);

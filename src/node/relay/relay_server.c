@@ -5,9 +5,9 @@
  */
 #include "relay_state.h"
 
-/* An ended session is remembered for so long, so that a repeated part cannot begin it again. */
+/* An ended session is remembered for this long, so that a repeated part cannot begin it again. */
 #define RELAY_CLIENT_REMEMBERED_US UINT64_C(60000000)
-/* Answers that a relay client does not take. Requests that were under way can exceed RELAY_BACKLOG_MAX. */
+/* Limits the answers that a relay client does not read. Requests that were under way can exceed RELAY_BACKLOG_MAX. */
 #define RELAY_CLIENT_BACKLOG_MAX (8 * RELAY_BACKLOG_MAX)
 
 struct relay_client {
@@ -23,7 +23,7 @@ struct remote_request {
     struct relay_client *client;
     uint64_t client_id, deadline_us;
     uint32_t kind;       /* of the message that began it */
-    bool asks_watermark; /* the revision of the next reply is one */
+    bool asks_watermark; /* the revision of the next reply is a watermark */
     struct msg *held;    /* the message, until the replica has given a watermark */
     uint64_t read_id;    /* APPLY_READ_ON: the remote request that it continues */
     uint64_t owed;       /* WATCH_CREATE: the cost of responses that the relay client has not acknowledged */
@@ -32,17 +32,18 @@ struct remote_request {
 static void take_reply(void *self, struct request *request, struct client_reply *reply);
 static const struct request_ops remote_ops = {.reply = take_reply, .stays_open = true};
 
-/* The caller opens its request. */
-static struct remote_request *remote_request_create(const struct relay_actor *a, struct relay_client *g, struct msg *m)
+/* The caller must open its `request`. */
+static struct remote_request *remote_request_create(const struct relay_actor *a, struct relay_client *client,
+                                                    struct msg *m)
 {
-    struct remote_request *v = mem_alloc(sizeof(*v));
-    *v = (struct remote_request){.request = {.ops = &remote_ops, .group = g->stream.group},
-                                 .client = g,
-                                 .client_id = *relay_fields_of(m).id,
-                                 .deadline_us = relay_deadline_us(a, m),
-                                 .kind = m->kind};
-    id_map_add(&g->remote_requests, v->client_id, v);
-    return v;
+    struct remote_request *remote = mem_alloc(sizeof(*remote));
+    *remote = (struct remote_request){.request = {.ops = &remote_ops, .group = client->stream.group},
+                                      .client = client,
+                                      .client_id = *relay_fields_of(m).id,
+                                      .deadline_us = relay_deadline_us(a, m),
+                                      .kind = m->kind};
+    id_map_add(&client->remote_requests, remote->client_id, remote);
+    return remote;
 }
 
 /* id: on this node. NULL: it has ended. */
@@ -53,50 +54,50 @@ static struct remote_request *remote_request_find(const struct relay_actor *a, u
                                                           : NULL;
 }
 
-static void remote_request_end(struct relay_actor *a, struct remote_request *v)
+static void remote_request_end(struct relay_actor *a, struct remote_request *remote)
 {
-    if (v != NULL) {
-        request_forget(&a->requester, &v->request);
-        (void)id_map_take(&v->client->remote_requests, v->client_id);
-        msg_free_base(&v->held);
-        mem_free(v);
+    if (remote != NULL) {
+        request_forget(&a->requester, &remote->request);
+        (void)id_map_take(&remote->client->remote_requests, remote->client_id);
+        msg_free_base(&remote->held);
+        mem_free(remote);
     }
 }
 
-static void pass_on(const struct remote_request *v, struct msg *m)
+static void pass_on(const struct remote_request *remote, struct msg *m)
 {
-    *relay_fields_of(m).id = v->request.id;
-    actor_send_base(group_actor_of(&v->client->replica, relay_role_of(m)), &m);
+    *relay_fields_of(m).id = remote->request.id;
+    actor_send_base(group_actor_of(&remote->client->replica, relay_role_of(m)), &m);
 }
 
 /* Lets the replica free what it keeps for the remote request. */
-static void remote_request_cancel(struct relay_actor *a, struct remote_request *v)
+static void remote_request_cancel(struct relay_actor *a, struct remote_request *remote)
 {
-    if (v->kind == WATCH_CREATE) {
+    if (remote->kind == WATCH_CREATE) {
         struct watch_request *m = MSG_NEW(struct watch_request, WATCH_STREAM_CLOSED, NULL);
-        m->group = v->client->replica.group;
-        pass_on(v, &m->base);
-    } else if (v->kind == APPLY_SNAPSHOT) {
-        pass_on(v, msg_new(sizeof(struct snapshot_ack), APPLY_SNAPSHOT_CANCEL, NULL));
-    } else if (v->kind == RAFT_READ || v->kind == APPLY_READ) {
-        read_is_over(v->client->replica.apply, v->request.group, v->request.id);
+        m->group = remote->client->replica.group;
+        pass_on(remote, &m->base);
+    } else if (remote->kind == APPLY_SNAPSHOT) {
+        pass_on(remote, msg_new(sizeof(struct snapshot_ack), APPLY_SNAPSHOT_CANCEL, NULL));
+    } else if (remote->kind == RAFT_READ || remote->kind == APPLY_READ) {
+        read_is_over(remote->client->replica.apply, remote->request.group, remote->request.id);
     }
-    remote_request_end(a, v);
+    remote_request_end(a, remote);
 }
 
-static void remote_request_fail(struct relay_actor *a, struct remote_request *v, enum err error)
+static void remote_request_fail(struct relay_actor *a, struct remote_request *remote, enum err error)
 {
-    struct client_reply reply = {.base = {.kind = CLIENT_REPLY}, .request_id = v->client_id, .error = error};
-    struct client_snapshot copy = {.base = {.kind = CLIENT_SNAPSHOT}, .number = v->client_id, .error = error};
-    relay_write(a, &v->client->stream, v->kind == APPLY_SNAPSHOT ? &copy.base : &reply.base);
-    remote_request_end(a, v);
+    struct client_reply reply = {.base = {.kind = CLIENT_REPLY}, .request_id = remote->client_id, .error = error};
+    struct client_snapshot copy = {.base = {.kind = CLIENT_SNAPSHOT}, .number = remote->client_id, .error = error};
+    relay_write(a, &remote->client->stream, remote->kind == APPLY_SNAPSHOT ? &copy.base : &reply.base);
+    remote_request_end(a, remote);
 }
 
-static void relay_client_end(struct relay_actor *a, struct relay_client *g)
+static void relay_client_end(struct relay_actor *a, struct relay_client *client)
 {
-    relay_stream_end(&g->stream);
-    if (g->remote_requests.count > 0) {
-        void **remote_requests = id_map_list(&g->remote_requests);
+    relay_stream_end(&client->stream);
+    if (client->remote_requests.count > 0) {
+        void **remote_requests = id_map_list(&client->remote_requests);
         for (size_t i = 0; remote_requests[i] != NULL; i++) {
             remote_request_cancel(a, remote_requests[i]);
         }
@@ -106,39 +107,39 @@ static void relay_client_end(struct relay_actor *a, struct relay_client *g)
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
 
-/* The revision up to which the request takes the replica to be complete. */
+/* The replica must have all its changes up to this revision before it serves the request. */
 static int64_t revision_needed(const struct msg *m)
 {
     if (m->kind == APPLY_SNAPSHOT) {
         const struct snapshot_request *request = (const struct snapshot_request *)m;
-        return request->snapshot ? INT64_MAX : request->closed ? request->hash_revision : 0;
+        return request->snapshot ? INT64_MAX : request->at_watermark ? request->hash_revision : 0;
     }
     return m->kind == APPLY_READ ? ((const struct read_request *)m)->query->at_revision : 0;
 }
 
-static void take_first(struct relay_actor *a, struct relay_client *g, struct msg *m)
+static void take_first(struct relay_actor *a, struct relay_client *client, struct msg *m)
 {
-    struct remote_request *v = remote_request_create(a, g, m);
-    if (revision_needed(m) > g->watermark) { /* invariant 2 */
-        relay_ask_revision(a, &v->request, &g->replica, true, v->deadline_us);
-        v->held = m;
-        v->asks_watermark = true;
+    struct remote_request *remote = remote_request_create(a, client, m);
+    if (revision_needed(m) > client->watermark) { /* invariant 2 */
+        relay_ask_revision(a, &remote->request, &client->replica, true, remote->deadline_us);
+        remote->held = m;
+        remote->asks_watermark = true;
         return;
     }
-    (void)request_open(&a->requester, &v->request);
-    v->request.sent = m->kind == RAFT_PROPOSE ? REQUEST_SENT_WRITE : REQUEST_SENT_NOTHING;
-    v->asks_watermark = m->kind == RAFT_READ && ((const struct read_request *)m)->query->kind == QUERY_REVISION;
-    if (relay_fields_of(m).deadline_us != NULL && relay_stream_backlog(&g->stream) > RELAY_BACKLOG_MAX) {
-        v->held = m;
-        remote_request_fail(a, v, ERR_OVERLOAD);
+    (void)request_open(&a->requester, &remote->request);
+    remote->request.sent = m->kind == RAFT_PROPOSE ? REQUEST_SENT_WRITE : REQUEST_SENT_NOTHING;
+    remote->asks_watermark = m->kind == RAFT_READ && ((const struct read_request *)m)->query->kind == QUERY_REVISION;
+    if (relay_fields_of(m).deadline_us != NULL && relay_stream_backlog(&client->stream) > RELAY_BACKLOG_MAX) {
+        remote->held = m;
+        remote_request_fail(a, remote, ERR_OVERLOAD);
     } else {
-        pass_on(v, m);
+        pass_on(remote, m);
     }
 }
 
-static void take_read_on(struct relay_actor *a, struct relay_client *g, struct read_request *m)
+static void take_read_on(struct relay_actor *a, struct relay_client *client, struct read_request *m)
 {
-    struct remote_request *first = id_map_find(&g->remote_requests, m->read_id);
+    struct remote_request *first = id_map_find(&client->remote_requests, m->read_id);
     if (m->over || m->request_id == 0) {
         if (first != NULL) {
             remote_request_cancel(a, first);
@@ -146,72 +147,72 @@ static void take_read_on(struct relay_actor *a, struct relay_client *g, struct r
         MSG_FREE(m);
         return;
     }
-    struct remote_request *v = remote_request_create(a, g, &m->base);
-    (void)request_open(&a->requester, &v->request);
+    struct remote_request *remote = remote_request_create(a, client, &m->base);
+    (void)request_open(&a->requester, &remote->request);
     if (first == NULL) {
         MSG_FREE(m);
-        remote_request_fail(a, v, ERR_LEADER_CHANGED);
+        remote_request_fail(a, remote, ERR_LEADER_CHANGED);
         return;
     }
-    v->read_id = m->read_id = first->request.id;
-    pass_on(v, &m->base);
+    remote->read_id = m->read_id = first->request.id;
+    pass_on(remote, &m->base);
 }
 
-static void take_request(struct relay_actor *a, struct relay_client *g, struct msg *m)
+static void take_request(struct relay_actor *a, struct relay_client *client, struct msg *m)
 {
     uint64_t id = *relay_fields_of(m).id;
-    struct remote_request *v = id != 0 ? id_map_find(&g->remote_requests, id) : NULL;
+    struct remote_request *remote = id != 0 ? id_map_find(&client->remote_requests, id) : NULL;
     bool of_watch = relay_role_of(m) == GROUP_WATCH;
     bool begins = of_watch ? m->kind == WATCH_CREATE : relay_fields_of(m).group != NULL;
-    if (v == NULL && m->kind == APPLY_READ_ON) {
-        take_read_on(a, g, (struct read_request *)m);
-    } else if (v == NULL && begins && id != 0) {
-        take_first(a, g, m);
-    } else if (v == NULL || (begins && !of_watch)) {
+    if (remote == NULL && m->kind == APPLY_READ_ON) {
+        take_read_on(a, client, (struct read_request *)m);
+    } else if (remote == NULL && begins && id != 0) {
+        take_first(a, client, m);
+    } else if (remote == NULL || (begins && !of_watch)) {
         msg_free_base(&m);
     } else if (m->kind == WATCH_STREAM_CLOSED || m->kind == APPLY_SNAPSHOT_CANCEL) {
-        remote_request_cancel(a, v);
+        remote_request_cancel(a, remote);
         msg_free_base(&m);
     } else {
-        if (m->kind == WATCH_ACK) { /* it may include responses of the server before */
+        if (m->kind == WATCH_ACK) { /* it may include responses of the client's previous server */
             struct watch_acked *acked = &((struct watch_ack *)m)->items[0];
-            acked->cost = MIN(acked->cost, v->owed);
-            v->owed -= acked->cost;
+            acked->cost = MIN(acked->cost, remote->owed);
+            remote->owed -= acked->cost;
         }
-        pass_on(v, m);
+        pass_on(remote, m);
     }
 }
 
 static struct relay_client *relay_client_of(struct relay_actor *a, uint32_t group, const struct raft_message *part)
 {
-    struct relay_client *g = a->clients;
-    while (g != NULL && (g->stream.member != part->from || g->stream.id != part->session_id)) {
-        g = g->next;
+    struct relay_client *client = a->clients;
+    while (client != NULL && (client->stream.member != part->from || client->stream.id != part->session_id)) {
+        client = client->next;
     }
-    if (g != NULL) {
-        return g;
+    if (client != NULL) {
+        return client;
     }
     const struct group_actors *replica = client_groups_find(a->replicas, group);
-    g = mem_zalloc(sizeof(*g));
-    g->stream = (struct relay_stream){
+    client = mem_zalloc(sizeof(*client));
+    client->stream = (struct relay_stream){
         .id = part->session_id, .member = part->from, .group = group, .serves = true, .heard_us = a->now_us};
-    g->next = a->clients;
-    a->clients = g;
+    client->next = a->clients;
+    a->clients = client;
     /* A session begins with an empty part. Any other one belongs to a session that this node has forgotten. */
     if (replica == NULL || a->stopping || part->chunk.size > 0) {
-        relay_stream_end(&g->stream);
+        relay_stream_end(&client->stream);
     } else {
-        g->replica = *replica;
+        client->replica = *replica;
     }
-    return g;
+    return client;
 }
 
 void relay_server_take_part(struct relay_actor *a, uint32_t group, const struct raft_message *part)
 {
-    struct relay_client *g = relay_client_of(a, group, part);
-    relay_stream_take_part(&g->stream, part, a->now_us);
-    for (struct msg *m; (m = relay_read(a, &g->stream)) != NULL;) {
-        take_request(a, g, m);
+    struct relay_client *client = relay_client_of(a, group, part);
+    relay_stream_take_part(&client->stream, part, a->now_us);
+    for (struct msg *m; (m = relay_read(a, &client->stream)) != NULL;) {
+        take_request(a, client, m);
     }
 }
 
@@ -224,40 +225,40 @@ static void answer_watchers(struct relay_actor *a, const struct client_watch *m)
     struct watch_batch own = *all;
     struct client_watch told = {.base = {.kind = CLIENT_WATCH}, .group = m->group, .batch = &own};
     own.responses = mem_alloc(all->response_count * sizeof(own.responses[0]));
-    for (struct relay_client *g = a->clients; g != NULL; g = g->next) {
+    for (struct relay_client *client = a->clients; client != NULL; client = client->next) {
         own.response_count = 0;
-        for (size_t i = 0; g->stream.group == m->group && !g->stream.over && i < all->response_count; i++) {
-            struct remote_request *v = remote_request_find(a, all->responses[i].stream);
-            if (v != NULL && v->client == g) {
-                v->owed += all->responses[i].cost;
+        for (size_t i = 0; client->stream.group == m->group && !client->stream.over && i < all->response_count; i++) {
+            struct remote_request *remote = remote_request_find(a, all->responses[i].stream);
+            if (remote != NULL && remote->client == client) {
+                remote->owed += all->responses[i].cost;
                 own.responses[own.response_count] = all->responses[i];
-                own.responses[own.response_count++].stream = v->client_id;
+                own.responses[own.response_count++].stream = remote->client_id;
             }
         }
         if (own.response_count > 0) {
-            relay_write(a, &g->stream, &told.base);
+            relay_write(a, &client->stream, &told.base);
         }
     }
     mem_free(own.responses);
 }
 
-/* False: the answer is for the relay itself, and the request that it held goes on. */
-static bool note_watermark(struct relay_actor *a, struct remote_request *v, const struct client_reply *reply)
+/* Notes the replica's watermark. False: the relay itself has asked for it, and the request that waited for it goes on or fails. */
+static bool note_watermark(struct relay_actor *a, struct remote_request *remote, const struct client_reply *reply)
 {
     enum err error = request_error(reply);
-    struct msg *held = v->held;
-    if (error == OK && reply->result->revision > v->client->watermark) {
-        v->client->watermark = reply->result->revision;
+    struct msg *held = remote->held;
+    if (error == OK && reply->result->revision > remote->client->watermark) {
+        remote->client->watermark = reply->result->revision;
     }
-    v->asks_watermark = false;
+    remote->asks_watermark = false;
     if (held == NULL) {
         return true;
     }
     if (error != OK) {
-        remote_request_fail(a, v, error);
+        remote_request_fail(a, remote, error);
     } else {
-        v->held = NULL;
-        pass_on(v, held);
+        remote->held = NULL;
+        pass_on(remote, held);
     }
     return false;
 }
@@ -269,21 +270,21 @@ void relay_server_answer(struct relay_actor *a, struct msg *m)
         return;
     }
     uint64_t *id = relay_fields_of(m).id;
-    struct remote_request *v = remote_request_find(a, *id);
+    struct remote_request *remote = remote_request_find(a, *id);
     bool last = relay_is_last_answer(m);
-    if (v == NULL ||
-        (v->asks_watermark && m->kind == CLIENT_REPLY && !note_watermark(a, v, (const struct client_reply *)m))) {
+    if (remote == NULL || (remote->asks_watermark && m->kind == CLIENT_REPLY &&
+                           !note_watermark(a, remote, (const struct client_reply *)m))) {
         return;
     }
-    *id = v->client_id;
-    relay_write(a, &v->client->stream, m);
-    if (v->kind == APPLY_READ_ON && m->kind == CLIENT_REPLY) {
-        remote_request_end(a, last ? remote_request_find(a, v->read_id) : NULL);
-        remote_request_end(a, v);
+    *id = remote->client_id;
+    relay_write(a, &remote->client->stream, m);
+    if (remote->kind == APPLY_READ_ON && m->kind == CLIENT_REPLY) {
+        remote_request_end(a, last ? remote_request_find(a, remote->read_id) : NULL);
+        remote_request_end(a, remote);
     } else if (last) {
-        remote_request_end(a, v);
+        remote_request_end(a, remote);
     } else {
-        v->deadline_us = UINT64_MAX; /* the relay client ends it */
+        remote->deadline_us = UINT64_MAX; /* the relay client ends it */
     }
 }
 
@@ -297,20 +298,20 @@ static void take_reply(void *self, struct request *request, struct client_reply 
 
 static void relay_client_free(struct relay_client **at)
 {
-    struct relay_client *g = *at;
-    *at = g->next;
-    relay_stream_end(&g->stream);
-    id_map_free(&g->remote_requests);
-    mem_free(g);
+    struct relay_client *client = *at;
+    *at = client->next;
+    relay_stream_end(&client->stream);
+    id_map_free(&client->remote_requests);
+    mem_free(client);
 }
 
 static void end_requests_until(struct relay_actor *a, uint64_t until_us)
 {
-    for (struct relay_client *g = a->clients; g != NULL; g = g->next) {
-        void **all = id_map_list(&g->remote_requests);
+    for (struct relay_client *client = a->clients; client != NULL; client = client->next) {
+        void **all = id_map_list(&client->remote_requests);
         for (size_t i = 0; all[i] != NULL; i++) {
-            struct remote_request *v = all[i];
-            remote_request_end(a, v->deadline_us <= until_us ? v : NULL);
+            struct remote_request *remote = all[i];
+            remote_request_end(a, remote->deadline_us <= until_us ? remote : NULL);
         }
         mem_free(all);
     }
@@ -336,16 +337,17 @@ void relay_server_tick(struct relay_actor *a)
 size_t relay_server_flush(struct relay_actor *a)
 {
     size_t open = 0;
-    for (struct relay_client *g = a->clients; g != NULL; g = g->next) {
-        const struct group_actors *replica = g->stream.over ? NULL : client_groups_find(a->replicas, g->stream.group);
-        if (replica == NULL || replica->raft != g->replica.raft ||
-            relay_stream_backlog(&g->stream) > RELAY_CLIENT_BACKLOG_MAX) {
-            relay_client_end(a, g);
-        } else if (a->stopping && !g->stream.leaving) {
-            g->stream.leaving = g->stream.speak = true;
+    for (struct relay_client *client = a->clients; client != NULL; client = client->next) {
+        const struct group_actors *replica =
+            client->stream.over ? NULL : client_groups_find(a->replicas, client->stream.group);
+        if (replica == NULL || replica->raft != client->replica.raft ||
+            relay_stream_backlog(&client->stream) > RELAY_CLIENT_BACKLOG_MAX) {
+            relay_client_end(a, client);
+        } else if (a->stopping && !client->stream.leaving) {
+            client->stream.leaving = client->stream.speak = true;
         }
-        open += !g->stream.over;
-        relay_send(a, &g->stream);
+        open += !client->stream.over;
+        relay_send(a, &client->stream);
     }
     return open;
 }

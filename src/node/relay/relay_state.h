@@ -13,7 +13,7 @@
  * short. A *session* connects the two, for one group. It ends when a part of it is lost, or when the other side is silent.
  *
  * Invariants
- *  1. A write is sent once. If its session ends without an answer, its outcome is unknown (partition trap 42). A read is sent
+ *  1. A write is sent once. If its session ends without an answer, its outcome is unknown (trap P42). A read is sent
  *     again.
  *  2. A replica serves a read as of a revision only if it has all its changes up to there. Another replica may have named
  *     that revision, so this one first makes a linearizable read.
@@ -49,11 +49,11 @@ struct relay_session {
 struct relay_route {
     uint32_t group;
     struct group_actors used;      /* by the clients */
-    bool served;                   /* any replica has been used, since this node started */
+    bool served;                   /* a replica, here or elsewhere, has been used since this node started */
     struct relay_session *session; /* for new requests; NULL: none. Earlier ones stay until their calls are finished */
-    uint64_t failed_server;        /* of the last session that ended unasked */
+    uint64_t failed_server;        /* of the last session that failed, or that its server left */
     uint64_t retry_at_us;
-    uint64_t drains_until_us; /* new calls wait until then, so that the writes at the server end */
+    uint64_t drains_until_us; /* new calls wait until then, so that the writes at the server can end */
     struct request proof;     /* the linearizable read before this node's replica is used */
     uint64_t proof_until_us;
     const struct actor *proving; /* the raft actor that was asked */
@@ -76,7 +76,7 @@ struct relay_actor {
     struct client_groups *replicas;     /* of this node; NULL: there is no map yet */
     struct group_reports *reports;      /* NULL: none yet */
     bool reconsider;                    /* the routes */
-    bool publish;                       /* tell them to the clients */
+    bool publish;                       /* send the routes to the clients */
     uint64_t connected[PEER_SLOTS_MAX]; /* members, by the place of their peer actors; 0: none */
     struct relay_route *routes;
     struct relay_session *sessions;
@@ -93,14 +93,14 @@ struct relay_actor {
 
 /* Until when the client waits for an answer to this message; UINT64_MAX: until it cancels. */
 uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m);
-/* Opens the request, and sends a linearizable read of nothing. watermark: it also waits while the group is prepared. */
+/* Opens the request, and sends a linearizable read of nothing. With `watermark` the read waits while the group is prepared. */
 void relay_ask_revision(struct relay_actor *a, struct request *request, const struct group_actors *group,
                         bool watermark, uint64_t deadline_us);
 /* Appends the message, which is borrowed, to the stream. */
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m);
 /* The next message of the stream; NULL: there is none. One that cannot be read ends the session. */
 struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream);
-/* Sends what the stream has to say. */
+/* Sends the parts that are due. */
 void relay_send(const struct relay_actor *a, struct relay_stream *stream);
 
 /* ---- relay_routes.c ------------------------------------------------------------------------------------ */

@@ -14,7 +14,7 @@
 #else
 #define RELAY_PART_BYTES ((size_t)200)
 #endif
-/* Bytes that the other side has not confirmed. So a large answer does not delay the heartbeats behind it. */
+/* Limits the bytes that the other side has not confirmed. So a large answer does not delay the heartbeats behind it. */
 #define RELAY_WINDOW_BYTES (8 * RELAY_PART_BYTES)
 
 struct relay_stream {

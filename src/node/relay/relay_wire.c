@@ -190,7 +190,7 @@ static void code_watch_request(struct codec *c, struct msg *base)
     FIELD(c, ((struct watch_request *)base)->watch_id);
 }
 
-/* Only with one item. */
+/* Only for an acknowledgement with one item. */
 static void code_watch_ack(struct codec *c, struct msg *base)
 {
     struct watch_ack *m = (struct watch_ack *)base;
@@ -203,7 +203,7 @@ static void code_snapshot_request(struct codec *c, struct msg *base)
     struct snapshot_request *m = (struct snapshot_request *)base;
     FIELD(c, m->snapshot);
     FIELD(c, m->hash_revision);
-    FIELD(c, m->closed);
+    FIELD(c, m->at_watermark);
     FIELD(c, m->hash_form);
 }
 
@@ -239,7 +239,7 @@ static void code_pairs_and_leases(struct codec *c, struct result *r)
     }
 }
 
-/* Without the results of its responses. */
+/* Leaves out the nested results of a transaction, which code_reply adds. */
 static void code_result(struct codec *c, struct result *r)
 {
     r->error = error(c, r->error);
@@ -288,7 +288,7 @@ static void code_reply(struct codec *c, struct msg *base)
     mem_free(open);
 }
 
-/* Only what an operator sees of a group. */
+/* Has only the fields that an operator sees of a group. */
 static void code_status(struct codec *c, struct msg *base)
 {
     struct node_status *m = (struct node_status *)base;
@@ -412,7 +412,7 @@ struct form {
     sizeof(struct type), offsetof(struct type, group), offsetof(struct type, request_id), \
         offsetof(struct type, deadline_us)
 
-/* The places belong to the protocol. Append only. */
+/* The place of a message in this table is its number in the protocol. Append only. */
 static const struct form forms[] = {
     {RAFT_PROPOSE, GROUP_RAFT, TIMED(raft_propose), release_propose, code_propose},
     {RAFT_READ, GROUP_RAFT, TIMED(read_request), release_read_request, code_read},

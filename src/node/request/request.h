@@ -109,7 +109,7 @@ void request_read_on(struct request *request, uint64_t deadline_us);
 void request_end_read(struct request *request);
 /* As request_forget and request_end_read. It also stops a read that has no reply yet. */
 void request_cancel(struct requester *requester, struct request *request);
-/* The message behind these two, for an owner that keeps the ids of reads itself. */
+/* Tells the reader to forget a read, for an owner that keeps the ids of reads itself. */
 void read_is_over(struct actor *reader, uint32_t group, uint64_t read_id);
 
 /* Calls `visit` for each request that is open now. It may send, forget or free any request. */

@@ -182,7 +182,7 @@ const struct group_actors *routes_find(const struct routes *r, uint32_t group)
     return group == ROUTE_MULTI ? &r->multi : client_groups_find(r->groups, group);
 }
 
-/* While the map is awaited, requests for group 0 wait too. It comes at once. */
+/* While the map is awaited, requests for group 0 wait too. That takes only a moment. */
 const struct group_actors *routes_for_command(const struct routes *r, struct view command)
 {
     if (!r->partitioned || !routes_have_map(r)) {

@@ -149,7 +149,8 @@ static enum err hash_begin(struct snapshot_actor *a)
             return error;
         }
     }
-    error = kv_hasher_begin(a->hasher, a->hashes[0]->hash_revision, a->hashes[0]->closed, a->hashes[0]->hash_form);
+    error =
+        kv_hasher_begin(a->hasher, a->hashes[0]->hash_revision, a->hashes[0]->at_watermark, a->hashes[0]->hash_form);
     a->hashing = error == OK;
     return error;
 }

@@ -59,7 +59,7 @@ static void pause_here(void);
 #define STEPS_MAX   1000
 #define STACK_BYTES (64 * 1024)
 
-struct story {
+struct scenario {
     size_t tasks;
     void (*begin)(void);      /* before each run */
     void (*run)(size_t task); /* what each task does */
@@ -78,7 +78,7 @@ struct choice {
 };
 
 static struct {
-    const struct story *story;
+    const struct scenario *scenario;
     struct task tasks[TASKS_MAX];
     bool running;
     size_t current;
@@ -132,7 +132,7 @@ static void wake_task(size_t task)
 static void task_main(void)
 {
     size_t own = orders.current;
-    orders.story->run(own);
+    orders.scenario->run(own);
     orders.tasks[own].finished = true;
     pause_here();
     abort(); /* the scheduler never resumes a finished task */
@@ -145,8 +145,8 @@ static bool is_runnable(size_t task)
 
 static void tasks_begin(void)
 {
-    orders.story->begin();
-    for (size_t t = 0; t < orders.story->tasks; t++) {
+    orders.scenario->begin();
+    for (size_t t = 0; t < orders.scenario->tasks; t++) {
         struct task *task = &orders.tasks[t];
         task->finished = false;
         task->asleep = false;
@@ -166,7 +166,7 @@ static void tasks_end(void)
 {
     orders.running = false;
 #ifdef UNDER_TSAN
-    for (size_t t = 0; t < orders.story->tasks; t++) {
+    for (size_t t = 0; t < orders.scenario->tasks; t++) {
         __tsan_destroy_fiber(orders.tasks[t].fiber);
     }
 #endif
@@ -177,12 +177,12 @@ static const char *fault_at_end(size_t steps)
     if (steps == STEPS_MAX) {
         return "it goes on for ever";
     }
-    for (size_t t = 0; t < orders.story->tasks; t++) {
+    for (size_t t = 0; t < orders.scenario->tasks; t++) {
         if (!orders.tasks[t].finished) {
             return "a task sleeps for ever: a wake-up was lost";
         }
     }
-    return orders.story->is_right() ? NULL : "the result is wrong";
+    return orders.scenario->is_right() ? NULL : "the result is wrong";
 }
 
 /* One run along the path, which is extended at its end. Returns NULL, or a description of the fault. */
@@ -198,7 +198,7 @@ static const char *run_once(size_t preemptions_max)
         if (last_can) {
             options[count++] = last;
         }
-        for (size_t t = 0; t < orders.story->tasks; t++) {
+        for (size_t t = 0; t < orders.scenario->tasks; t++) {
             if (t != last && is_runnable(t) && (!last_can || preemptions < preemptions_max)) {
                 options[count++] = t;
             }
@@ -235,14 +235,14 @@ static bool path_advance(void)
 }
 
 /* Tries all orders with so many preemptions. */
-static void search(const struct story *story, size_t preemptions_max)
+static void search(const struct scenario *scenario, size_t preemptions_max)
 {
 #ifdef UNDER_TSAN
     preemptions_max = preemptions_max > 1; /* ThreadSanitizer makes coroutines expensive; other builds search more */
     orders.scheduler_fiber = __tsan_get_current_fiber();
 #endif
-    ASSERT(story->tasks <= TASKS_MAX);
-    orders.story = story;
+    ASSERT(scenario->tasks <= TASKS_MAX);
+    orders.scenario = scenario;
     for (size_t t = 0; t < TASKS_MAX; t++) {
         orders.stacks[t] = mem_alloc(STACK_BYTES);
     }

@@ -215,7 +215,7 @@ static void send_one(size_t task)
 static void free_all(void)
 {
     actor_join(world.actor);
-    for (size_t t = FIRST_SENDER; t < orders.story->tasks; t++) {
+    for (size_t t = FIRST_SENDER; t < orders.scenario->tasks; t++) {
         while (!world.sent[t]) {
             fall_asleep();
         }
@@ -250,7 +250,7 @@ static void search_with(size_t senders, bool stops_early, size_t preemptions_max
     world.messages = senders;
     world.stops_early = stops_early;
     orders.thread_local_pointer = &current_actor;
-    search(&(struct story){.tasks = FIRST_SENDER + senders, .begin = begin, .run = run, .is_right = is_right},
+    search(&(struct scenario){.tasks = FIRST_SENDER + senders, .begin = begin, .run = run, .is_right = is_right},
            preemptions_max);
 }
 

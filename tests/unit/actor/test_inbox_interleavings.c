@@ -94,7 +94,7 @@ static void search_with(size_t producers, size_t messages_each, size_t preemptio
 {
     world.producers = producers;
     world.messages_each = messages_each;
-    search(&(struct story){.tasks = producers + 1, .begin = begin, .run = run, .is_right = order_is_right},
+    search(&(struct scenario){.tasks = producers + 1, .begin = begin, .run = run, .is_right = order_is_right},
            is_long_run() ? preemptions_max : preemptions_max - 1);
 }
 

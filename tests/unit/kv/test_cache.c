@@ -73,7 +73,7 @@ static void a_rest_keeps_changes_that_are_not_on_the_disk(void)
 static void a_cache_that_the_operator_has_raised_stays(void)
 {
     struct fixture f;
-    fill(&f, OVERLAY_RESTING_BYTES_MAX + 1);
+    fill(&f, OVERLAY_IDLE_BYTES_MAX + 1);
     kv_release_idle(f.kv);
     CU_ASSERT_EQUAL(disk_reads_of_a_list(&f), 0);
     fixture_end(&f);

@@ -138,7 +138,7 @@ static void a_read_under_way_is_passed(void)
 }
 
 /* Several groups are read as of one revision. If a compaction has passed it, before the read or during it, the caller
- * must hear of it, because it has to read all groups again (trap 37 of partitions). A read of one group goes on. */
+ * must hear of it, because it has to read all groups again (trap P37). A read of one group goes on. */
 static void a_revision_of_the_cluster_is_passed(void)
 {
     struct fixture f;

@@ -208,8 +208,8 @@ static void trap_32_a_group_ends_only_after_its_decisions(void)
     set_up();
     (void)begin_copy();
     txn_body_encode(&(struct txn_body){.compare_count = 0}, &body);
-    two_phase_decide_encode(&(struct two_phase_decide){.taken_count = 1,
-                                                       .taken = {{.group = 2, .number = 3}},
+    two_phase_decide_encode(&(struct two_phase_decide){.participant_count = 1,
+                                                       .participants = {{.group = 2, .number = 3}},
                                                        .part = {.body = view_of(body.data, body.size)}},
                             &bytes);
     CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_DECIDE}, &bytes), OK);
@@ -259,7 +259,7 @@ static enum err count(int64_t joined)
     return apply(&one, (struct command){.op = COMMAND_LEASE_COUNT, .lease_id = 7}, &bytes);
 }
 
-/* A change that says it has taken this group. True: the lease has ended. */
+/* A commit that says it has prepared this group. True: the lease has ended. */
 static bool end_lease(uint32_t group, uint64_t deadline_us)
 {
     struct buffer body = {0};
@@ -270,9 +270,10 @@ static bool end_lease(uint32_t group, uint64_t deadline_us)
     two_phase_prepare_encode(&(struct two_phase_prepare){.part = part}, &bytes);
     CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_PREPARE}, &bytes), OK);
     uint64_t number = (uint64_t)revision;
-    two_phase_decide_encode(
-        &(struct two_phase_decide){.taken_count = 1, .taken = {{.group = group, .number = number}}, .part = part},
-        &bytes);
+    two_phase_decide_encode(&(struct two_phase_decide){.participant_count = 1,
+                                                       .participants = {{.group = group, .number = number}},
+                                                       .part = part},
+                            &bytes);
     CU_ASSERT_EQUAL(apply(&zero, (struct command){.op = COMMAND_DECIDE}, &bytes), OK);
     uint8_t ended = kv_lease_count(zero.kv) == 0;
     two_phase_finish_encode(
@@ -351,17 +352,17 @@ static uint8_t revoke_as_user(struct view within)
 {
     struct buffer body = {0};
     struct buffer bytes = {0};
-    struct two_phase_decide d = {.taken_count = 1, .taken = {{.group = 1}}};
+    struct two_phase_decide d = {.participant_count = 1, .participants = {{.group = 1}}};
     struct two_phase_decision decision;
-    struct two_phase_finish outcome;
+    struct two_phase_finish finish;
     buffer_u64(&body, 7);
     buffer_u64(&body, TWO_PHASE_LEASE_WITHIN);
     buffer_view(&body, within);
     d.part = (struct two_phase_part){.kind = TWO_PHASE_LEASES, .body = view_of(body.data, body.size)};
     two_phase_prepare_encode(&(struct two_phase_prepare){.part = d.part}, &bytes);
-    struct result *taken = fixture_apply_at(
+    struct result *prepared = fixture_apply_at(
         &one, &(struct command){.op = COMMAND_PREPARE, .second = view_of(bytes.data, bytes.size)}, ++revision);
-    CU_ASSERT_EQUAL_FATAL(two_phase_prepared_decode(taken->kvs[0].value, &d.taken[0].number, &d.facts), OK);
+    CU_ASSERT_EQUAL_FATAL(two_phase_prepared_decode(prepared->kvs[0].value, &d.participants[0].number, &d.checks), OK);
     bytes.size = 0;
     two_phase_decide_encode(&d, &bytes);
     struct result *decided = fixture_apply_at(
@@ -369,10 +370,10 @@ static uint8_t revoke_as_user(struct view within)
     CU_ASSERT_EQUAL_FATAL(two_phase_decision_decode(decided->kvs[0].value, &decision), OK);
     uint8_t path = decision.path.data[0];
     bytes.size = 0;
-    two_phase_finish_of(&decision, 1, d.taken[0].number, &outcome);
-    two_phase_finish_encode(&outcome, &bytes);
+    two_phase_finish_of(&decision, 1, d.participants[0].number, &finish);
+    two_phase_finish_encode(&finish, &bytes);
     CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_FINISH}, &bytes), OK);
-    result_free(&taken);
+    result_free(&prepared);
     result_free(&decided);
     buffer_free(&body);
     return path;

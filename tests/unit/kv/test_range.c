@@ -485,7 +485,7 @@ static void reads_as_of_a_revision_of_the_cluster(void)
         {15, 0, OK, "1"},
         {19, 15, OK, "1"},
         {25, 0, OK, "2"},
-        {25, 24, OK, "2"}, /* a revision of another group (trap 10 of partitions) */
+        {25, 24, OK, "2"}, /* a revision of another group (trap P10) */
         {25, 12, OK, "1"},
         {25, 26, ERR_FUTURE_REVISION, ""},
         {15, 20, ERR_FUTURE_REVISION, ""},

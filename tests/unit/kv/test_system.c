@@ -72,7 +72,7 @@ static void rows_are_kept_with_the_entry(void)
     fixture_end(&f);
 }
 
-/* Rows come and go with leases and changes over several groups, each under a name of its own. */
+/* Rows come and go with leases and two-phase commits, each under a name of its own. */
 static void names_of_removed_rows_are_forgotten(void)
 {
     struct fixture f;

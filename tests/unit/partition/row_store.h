@@ -40,7 +40,7 @@ static inline void row_store_put(void *context, struct view name, struct view va
 }
 
 /* A state from the rows, which writes to them. */
-static inline struct two_phase *row_store_changes(struct row_store *s)
+static inline struct two_phase *row_store_two_phase(struct row_store *s)
 {
     const struct two_phase_rows rows = {.put = row_store_put, .remove = row_store_remove, .context = s};
     struct two_phase *c = two_phase_create(&rows);

@@ -65,7 +65,7 @@ struct replica {
     size_t first; /* the size of the log with the first entry of this leader's term */
     struct log log;
     size_t applied;
-    struct revision_client asker;
+    struct revision_client client;
     struct waiting waiting[OPS_MAX];
     size_t waiting_count;
 };
@@ -138,7 +138,7 @@ static void stop_leading(struct world *w, size_t group, size_t node)
     struct replica *r = &w->replicas[group][node];
     r->leads = false;
     r->waiting_count = 0;
-    revision_client_stop(&r->asker);
+    revision_client_stop(&r->client);
     if (group == 0) {
         sequencer_stop(&w->sequencers[node]);
     }
@@ -215,7 +215,7 @@ static size_t begin(struct world *w, struct replica *r, size_t group, bool write
 {
     CU_ASSERT_FATAL(w->op_count < OPS_MAX);
     w->ops[w->op_count] = (struct operation){.writes = writes, .group = group, .floor = floor, .partner = NO_PARTNER};
-    uint64_t ticket = writes ? revision_client_write(&r->asker, 1) : revision_client_read(&r->asker);
+    uint64_t ticket = writes ? revision_client_write(&r->client, 1) : revision_client_read(&r->client);
     r->waiting[r->waiting_count++] = (struct waiting){.op = w->op_count, .ticket = ticket};
     return w->op_count++;
 }
@@ -224,7 +224,7 @@ static void begin_one(struct world *w)
 {
     size_t group = pick(w, GROUPS);
     struct replica *r = leader_of(w, group, pick(w, NODES));
-    if (r != NULL && r->asker.term != 0) {
+    if (r != NULL && r->client.term != 0) {
         (void)begin(w, r, group, pick(w, 3) > 0, w->greatest);
     }
 }
@@ -234,7 +234,7 @@ static void begin_pair(struct world *w)
 {
     struct replica *one = leader_of(w, 1, pick(w, NODES));
     struct replica *two = leader_of(w, 2, pick(w, NODES));
-    if (one != NULL && two != NULL && one->asker.term != 0 && two->asker.term != 0) {
+    if (one != NULL && two != NULL && one->client.term != 0 && two->client.term != 0) {
         size_t first = begin(w, one, 1, false, w->greatest);
         size_t second = begin(w, two, 2, false, w->greatest);
         w->ops[first].partner = second;
@@ -302,8 +302,8 @@ static void commit(struct world *w, size_t group)
                 end(w, &w->ops[all->items[at].op], all->items[at].revision);
             }
         }
-        if (r->asker.term == 0) {
-            revision_client_lead(&r->asker, r->term, 0);
+        if (r->client.term == 0) {
+            revision_client_lead(&r->client, r->term, 0);
         }
     }
 }
@@ -336,7 +336,7 @@ static void send(struct world *w, const struct message *m)
     }
 }
 
-/* The leader of a group asks a node that leads group 0 as far as the asker's node knows. */
+/* The leader of a group asks a node that leads group 0 as far as its own node knows. */
 static void ask(struct world *w, size_t node)
 {
     size_t group = pick(w, GROUPS);
@@ -348,10 +348,10 @@ static void ask(struct world *w, size_t node)
     if (r == NULL || (group == 0 && m.to != node)) {
         return;
     }
-    if (revision_client_ask(&r->asker, &m.question) ||
-        (pick(w, 3) == 0 && revision_client_repeat(&r->asker, &m.question))) {
+    if (revision_client_ask(&r->client, &m.question) ||
+        (pick(w, 3) == 0 && revision_client_repeat(&r->client, &m.question))) {
         m.question.group = (uint32_t)group;
-        m.question.asker = node;
+        m.question.member_id = node;
         m.follows = m.to != node;
         m.term = w->replicas[0][node].term;
         replaced_sequencers_asked += !is_current(w, 0, &w->replicas[0][m.to]);
@@ -361,9 +361,9 @@ static void ask(struct world *w, size_t node)
 
 static void take_answer(struct world *w, const struct sequence_answer *answer)
 {
-    struct replica *r = &w->replicas[answer->group][answer->asker];
+    struct replica *r = &w->replicas[answer->group][answer->member_id];
     struct revision_grant grant;
-    if (!revision_client_answer(&r->asker, answer, &grant)) {
+    if (!revision_client_answer(&r->client, answer, &grant)) {
         return;
     }
     size_t index = r->log.count;
@@ -430,7 +430,7 @@ static void sequence(struct world *w, size_t node)
     }
     struct message m = {.is_answer = true};
     while (sequencer_take_answer(s, &m.answer)) {
-        m.to = m.answer.asker;
+        m.to = m.answer.member_id;
         send(w, &m);
     }
 }

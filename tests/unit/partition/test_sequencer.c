@@ -27,7 +27,7 @@ static struct sequence_question ask(struct revision_client *a)
     struct sequence_question question;
     CU_ASSERT_TRUE_FATAL(revision_client_ask(a, &question));
     question.group = 1;
-    question.asker = 7;
+    question.member_id = 7;
     return question;
 }
 
@@ -49,7 +49,7 @@ static void gives_writes_the_revisions_after_the_present_one(void)
     CU_ASSERT_TRUE(question.reads);
     CU_ASSERT_FALSE(revision_client_ask(&a, &question)); /* one question at a time */
     CU_ASSERT_TRUE_FATAL(answered(&s, &question, true, &answer));
-    CU_ASSERT_EQUAL(answer.asker, 7);
+    CU_ASSERT_EQUAL(answer.member_id, 7);
     CU_ASSERT_TRUE_FATAL(revision_client_answer(&a, &answer, &grant));
     CU_ASSERT_EQUAL(grant.revision, 0);
     CU_ASSERT_EQUAL(grant.through, last);
@@ -108,7 +108,7 @@ static void revisions_never_fall(void)
 }
 
 /* A sequencer that another one has replaced gives a later write an earlier revision. So it answers only after a
- * quorum has followed it since the question, even if the asker is on its own node. */
+ * quorum has followed it since the question, even if the leader that asks is on its own node. */
 static void trap_2_unconfirmed_sequencer(void)
 {
     struct sequencer s = {0};

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_two_phase_schedules.c: thousands of random schedules of changes over several groups. Coordinators stop at any moment,
+ * test_two_phase_schedules.c: thousands of random schedules of two-phase commits. Coordinators stop at any moment,
  * commands arrive late, twice or never, leaders change, and decisions are forgotten early.
  *
  * A group is its log: it draws numbers from one counter for the commands that wait, and applies them in this order. An
- * election drops those that wait. Every group has one number as its data. A change reads the numbers of all of its groups,
+ * election drops those that wait. Every group has one number as its data. A commit reads the numbers of all of its groups,
  * and adds 1 to each if their sum is even, else 100. So a run in another order, or on other values, gives another result.
  *
  * After each run, with no more faults:
- *   - no group is taken, and no decision is left
- *   - each change has happened in all of its groups at one revision, or in none, and never twice
+ *   - no group is prepared, and no decision is left
+ *   - each commit has happened in all of its groups at one revision, or in none, and never twice
  *   - its client was not told otherwise
- *   - the same changes and writes, one after another in the order of their revisions, give the same values
+ *   - the same commits and writes, one after another in the order of their revisions, give the same values
  *   - every read as of C has seen exactly the writes at or below C
  */
 #include "suite.h"
@@ -23,13 +23,13 @@
 
 #include <stdlib.h>
 
-enum { GROUPS = 4, CHANGES = 12, MESSAGES_MAX = 4096, EFFECTS_MAX = 1024, COORDINATORS_MAX = 4096 };
+enum { GROUPS = 4, COMMITS = 12, MESSAGES_MAX = 4096, EFFECTS_MAX = 1024, COORDINATORS_MAX = 4096 };
 enum { RECORDS_MAX = 6, ENDED_MAX = 3 };
 
-/* The request of a change: which one it is. The effects of single writes have the change 0. */
+/* The request of a commit: which one it is. The effects of single writes have the id 0. */
 struct effect {
     int64_t revision;
-    uint32_t group, change;
+    uint32_t group, commit_id;
     uint64_t value; /* of the group afterwards */
 };
 
@@ -58,7 +58,7 @@ struct read {
 };
 
 struct group {
-    struct two_phase *changes;
+    struct two_phase *two_phase;
     struct row_store rows;
     uint64_t value;
     uint64_t last; /* number of the last entry */
@@ -66,7 +66,7 @@ struct group {
     size_t queued;
 };
 
-struct client_change {
+struct client_commit {
     bool used[GROUPS];
     bool answered;
     enum err answer;
@@ -80,9 +80,9 @@ struct world {
     struct message messages[MESSAGES_MAX];
     size_t message_count;
     struct coordinator *coordinators[COORDINATORS_MAX];
-    uint32_t change_of[COORDINATORS_MAX]; /* 0: it settles another one */
+    uint32_t commit_of[COORDINATORS_MAX]; /* 0: it recovers another one */
     size_t coordinator_count;
-    struct client_change changes[CHANGES + 1];
+    struct client_commit commits[COMMITS + 1];
     struct effect effects[EFFECTS_MAX];
     size_t effect_count;
     struct read reads[256];
@@ -130,31 +130,31 @@ static struct result *result_with(struct buffer *message)
     return r;
 }
 
-static void happen(struct world *w, uint32_t group, int64_t revision, uint32_t change, uint64_t added)
+static void happen(struct world *w, uint32_t group, int64_t revision, uint32_t commit_id, uint64_t added)
 {
     struct group *g = &w->groups[group];
     CU_ASSERT_FATAL(w->effect_count < EFFECTS_MAX);
     g->value += added;
     w->effects[w->effect_count++] =
-        (struct effect){.revision = revision, .group = group, .change = change, .value = g->value};
+        (struct effect){.revision = revision, .group = group, .commit_id = commit_id, .value = g->value};
 }
 
-static uint32_t change_in(const struct two_phase_part *part)
+static uint32_t commit_in(const struct two_phase_part *part)
 {
-    uint32_t change = 0;
-    CU_ASSERT_EQUAL_FATAL(part->body.size, sizeof(change));
-    memcpy(&change, part->body.data, sizeof(change));
-    return change;
+    uint32_t commit_id = 0;
+    CU_ASSERT_EQUAL_FATAL(part->body.size, sizeof(commit_id));
+    memcpy(&commit_id, part->body.data, sizeof(commit_id));
+    return commit_id;
 }
 
 /* What PREPARE answers: whether the value of this group is odd. */
-static struct result *facts_of(const struct world *w, uint32_t group, uint64_t number)
+static struct result *checks_of(const struct world *w, uint32_t group, uint64_t number)
 {
     uint8_t compares[GROUPS] = {0};
     struct buffer message = {0};
     compares[group] = w->groups[group].value % 2 == 1 ? TWO_PHASE_HOLDS : TWO_PHASE_ABSENT_FAILS;
-    struct two_phase_checks facts = {.changes = 1, .compares = view_of(compares, sizeof(compares))};
-    two_phase_prepared_encode(number, &facts, &message);
+    struct two_phase_checks checks = {.changes = 1, .compares = view_of(compares, sizeof(compares))};
+    two_phase_prepared_encode(number, &checks, &message);
     return result_with(&message);
 }
 
@@ -164,42 +164,42 @@ static enum err apply_decide(struct world *w, uint32_t group, const struct messa
     struct two_phase_decide d;
     struct buffer message = {0};
     CU_ASSERT_EQUAL_FATAL(two_phase_decide_decode(bytes_view(&m->second), &d), OK);
-    enum err error = two_phase_may_decide(g->changes, two_phase_id(&d));
+    enum err error = two_phase_may_decide(g->two_phase, two_phase_id(&d));
     if (error != OK) {
         return error;
     }
-    if (change_in(&d.part) % 4 == 0 && g->value % 3 == 0) { /* a refused operation */
-        two_phase_abort(g->changes, two_phase_id(&d));
+    if (commit_in(&d.part) % 4 == 0 && g->value % 3 == 0) { /* a refused operation */
+        two_phase_abort(g->two_phase, two_phase_id(&d));
         return ERR_KEY_NOT_FOUND;
     }
     uint64_t odd = g->value % 2;
-    for (size_t i = 0; i < d.facts.compares.size; i++) {
-        odd += d.facts.compares.data[i] == TWO_PHASE_HOLDS ? 1 : 0;
+    for (size_t i = 0; i < d.checks.compares.size; i++) {
+        odd += d.checks.compares.data[i] == TWO_PHASE_HOLDS ? 1 : 0;
     }
     uint8_t even = odd % 2 == 0 ? 1 : 0;
-    struct two_phase_decision decision = {.change = two_phase_id(&d),
+    struct two_phase_decision decision = {.commit_id = two_phase_id(&d),
                                           .state = TWO_PHASE_COMMITTED,
                                           .revision = (int64_t)m->drawn,
                                           .path = view_of(&even, 1),
-                                          .taken_count = d.taken_count};
-    memcpy(decision.taken, d.taken, sizeof(d.taken[0]) * d.taken_count);
-    two_phase_commit(g->changes, &decision);
-    happen(w, group, decision.revision, change_in(&d.part), even == 1 ? 1 : 100);
+                                          .participant_count = d.participant_count};
+    memcpy(decision.participants, d.participants, sizeof(d.participants[0]) * d.participant_count);
+    two_phase_commit(g->two_phase, &decision);
+    happen(w, group, decision.revision, commit_in(&d.part), even == 1 ? 1 : 100);
     two_phase_decision_encode(&decision, &message);
     *result = result_with(&message);
     return OK;
 }
 
-static enum err apply_outcome(struct world *w, uint32_t group, const struct message *m, struct result **result)
+static enum err apply_finish(struct world *w, uint32_t group, const struct message *m, struct result **result)
 {
-    struct two_phase *c = w->groups[group].changes;
+    struct two_phase *c = w->groups[group].two_phase;
     struct two_phase_finish o;
     CU_ASSERT_EQUAL_FATAL(two_phase_finish_decode(bytes_view(&m->second), &o), OK);
     if (!two_phase_is_finished_by(c, &o)) {
         return ERR_DECIDED;
     }
     if (o.committed) {
-        happen(w, group, o.revision, change_in(&two_phase_prepare_of(c)->part), o.path.data[0] == 1 ? 1 : 100);
+        happen(w, group, o.revision, commit_in(&two_phase_prepare_of(c)->part), o.path.data[0] == 1 ? 1 : 100);
     }
     two_phase_release(c);
     *result = result_create();
@@ -209,20 +209,20 @@ static enum err apply_outcome(struct world *w, uint32_t group, const struct mess
 /* The state machine. */
 static enum err apply(struct world *w, uint32_t group, const struct message *m, struct result **result)
 {
-    struct two_phase *c = w->groups[group].changes;
+    struct two_phase *c = w->groups[group].two_phase;
     struct buffer message = {0};
     if (m->op == COMMAND_PREPARE) {
-        struct two_phase_prepare take;
-        CU_ASSERT_EQUAL_FATAL(two_phase_prepare_decode(bytes_view(&m->second), &take), OK);
-        enum err error = two_phase_prepare_group(c, m->drawn, &take);
-        *result = error == OK ? facts_of(w, group, m->drawn) : NULL;
+        struct two_phase_prepare prepare;
+        CU_ASSERT_EQUAL_FATAL(two_phase_prepare_decode(bytes_view(&m->second), &prepare), OK);
+        enum err error = two_phase_prepare_group(c, m->drawn, &prepare);
+        *result = error == OK ? checks_of(w, group, m->drawn) : NULL;
         return error;
     }
     if (m->op == COMMAND_DECIDE) {
         return apply_decide(w, group, m, result);
     }
     if (m->op == COMMAND_FINISH) {
-        return apply_outcome(w, group, m, result);
+        return apply_finish(w, group, m, result);
     }
     if (m->op == COMMAND_RESOLVE) {
         struct two_phase_decision decision;
@@ -245,9 +245,9 @@ static enum err apply(struct world *w, uint32_t group, const struct message *m, 
 /* The node restarts with what kv.db has. */
 static void restart(struct group *g)
 {
-    two_phase_free(&g->changes);
-    g->changes = row_store_changes(&g->rows);
-    two_phase_set_bounds(g->changes, RECORDS_MAX, ENDED_MAX);
+    two_phase_free(&g->two_phase);
+    g->two_phase = row_store_two_phase(&g->rows);
+    two_phase_set_bounds(g->two_phase, RECORDS_MAX, ENDED_MAX);
 }
 
 /* The leader appends its first command, which has a number. */
@@ -324,8 +324,8 @@ static void read_those_that_may(struct world *w)
 {
     for (size_t i = 0; i < w->read_count; i++) {
         struct read *r = &w->reads[i];
-        uint64_t taken = two_phase_prepared(w->groups[r->group].changes);
-        if (!r->done && (taken == 0 || r->at <= taken)) {
+        uint64_t prepared = two_phase_prepared(w->groups[r->group].two_phase);
+        if (!r->done && (prepared == 0 || r->at <= prepared)) {
             r->done = true;
             r->value = value_at(w, r->group, r->at);
         }
@@ -336,10 +336,10 @@ static void read_those_that_may(struct world *w)
 
 static void note_answer(struct world *w, size_t at)
 {
-    struct client_change *change = &w->changes[w->change_of[at]];
-    if (w->change_of[at] != 0 && !change->answered && coordinator_has_answer(w->coordinators[at])) {
-        change->answered = true;
-        change->answer = coordinator_error(w->coordinators[at]);
+    struct client_commit *commit = &w->commits[w->commit_of[at]];
+    if (w->commit_of[at] != 0 && !commit->answered && coordinator_has_answer(w->coordinators[at])) {
+        commit->answered = true;
+        commit->answer = coordinator_error(w->coordinators[at]);
     }
 }
 
@@ -369,38 +369,39 @@ static void propose(struct world *w, size_t at)
     }
 }
 
-static void add_coordinator(struct world *w, struct coordinator *c, uint32_t change)
+static void add_coordinator(struct world *w, struct coordinator *c, uint32_t commit_id)
 {
     CU_ASSERT_FATAL(w->coordinator_count < COORDINATORS_MAX - 1);
     w->coordinators[++w->coordinator_count] = c;
-    w->change_of[w->coordinator_count] = change;
+    w->commit_of[w->coordinator_count] = commit_id;
     propose(w, w->coordinator_count);
 }
 
-static void begin(struct world *w, uint32_t change)
+static void begin(struct world *w, uint32_t commit_id)
 {
     struct coordinator_part parts[GROUPS];
     size_t count = 0;
     size_t wanted = 2 + random_below(&w->random, GROUPS - 1);
     for (uint32_t g = 0; g < GROUPS; g++) {
         if (GROUPS - g <= wanted - count || random_below(&w->random, 2) == 0) {
-            parts[count++] = (struct coordinator_part){.group = g, .part = {.body = view_of(&change, sizeof(change))}};
-            w->changes[change].used[g] = true;
+            parts[count++] =
+                (struct coordinator_part){.group = g, .part = {.body = view_of(&commit_id, sizeof(commit_id))}};
+            w->commits[commit_id].used[g] = true;
             if (count == wanted) {
                 break;
             }
         }
     }
-    add_coordinator(w, coordinator_create(parts, count, random_below(&w->random, 2) == 0, false), change);
+    add_coordinator(w, coordinator_create(parts, count, random_below(&w->random, 2) == 0, false), commit_id);
 }
 
 /* A group has waited for long, or a decision is old. */
-static void settle(struct world *w, uint32_t group)
+static void recover(struct world *w, uint32_t group)
 {
-    struct two_phase *c = w->groups[group].changes;
+    struct two_phase *c = w->groups[group].two_phase;
     if (two_phase_prepared(c) != 0) {
-        const struct two_phase_prepare *take = two_phase_prepare_of(c);
-        add_coordinator(w, coordinator_recover(take->decider, take->change, group, two_phase_prepared(c)), 0);
+        const struct two_phase_prepare *prepare = two_phase_prepare_of(c);
+        add_coordinator(w, coordinator_recover(prepare->decider, prepare->commit_id, group, two_phase_prepared(c)), 0);
     } else if (two_phase_open_count(c) > 0) {
         add_coordinator(w, coordinator_recover(group, two_phase_open_at(c, 0), 0, 0), 0);
     }
@@ -463,7 +464,7 @@ static void step(struct world *w)
         send(w, &(struct message){.group = group});
     }
     if (chance(w, 1)) {
-        settle(w, group);
+        recover(w, group);
     }
     if (chance(w, 1) && w->coordinator_count > 0) {
         size_t at = 1 + random_below(&w->random, w->coordinator_count);
@@ -486,18 +487,18 @@ static bool is_busy(const struct world *w)
     return w->message_count + queued > 0;
 }
 
-static void settle_all(struct world *w)
+static void recover_all(struct world *w)
 {
     for (uint32_t group = 0; group < GROUPS; group++) {
-        settle(w, group);
+        recover(w, group);
     }
 }
 
 static void run(struct world *w)
 {
     w->faults = true;
-    for (uint32_t change = 1; change <= CHANGES; change++) {
-        begin(w, change);
+    for (uint32_t commit_id = 1; commit_id <= COMMITS; commit_id++) {
+        begin(w, commit_id);
         for (uint64_t i = random_below(&w->random, 60); i > 0; i--) {
             step(w);
         }
@@ -507,8 +508,8 @@ static void run(struct world *w)
     }
     w->faults = false;
     for (size_t i = 1; i < 100000; i++) {
-        if (i % 500 == 0 || !is_busy(w)) { /* live coordinators may wait for a group that a dead one has taken */
-            settle_all(w);
+        if (i % 500 == 0 || !is_busy(w)) { /* live coordinators may wait for a group that a dead one has prepared */
+            recover_all(w);
         }
         if (!is_busy(w)) {
             break;
@@ -537,37 +538,37 @@ static void check_effects(const struct world *w, bool *happened)
     memcpy(sorted, w->effects, w->effect_count * sizeof(sorted[0]));
     qsort(sorted, w->effect_count, sizeof(sorted[0]), by_revision);
     for (size_t i = 0, next = 0; i < w->effect_count; i = next) {
-        uint32_t change = sorted[i].change;
+        uint32_t commit_id = sorted[i].commit_id;
         bool touched[GROUPS] = {false};
         uint64_t sum = 0;
         for (next = i; next < w->effect_count && sorted[next].revision == sorted[i].revision; next++) {
             CU_ASSERT_FALSE(touched[sorted[next].group]);
-            CU_ASSERT_EQUAL(sorted[next].change, change);
+            CU_ASSERT_EQUAL(sorted[next].commit_id, commit_id);
             touched[sorted[next].group] = true;
             sum += values[sorted[next].group];
         }
         for (size_t k = i; k < next; k++) {
-            values[sorted[k].group] += change == 0 || sum % 2 == 0 ? 1 : 100;
+            values[sorted[k].group] += commit_id == 0 || sum % 2 == 0 ? 1 : 100;
             CU_ASSERT_EQUAL(values[sorted[k].group], sorted[k].value);
         }
-        if (change != 0) {
-            CU_ASSERT_FALSE(happened[change]); /* twice */
-            happened[change] = true;
-            CU_ASSERT_EQUAL(memcmp(touched, w->changes[change].used, sizeof(touched)), 0);
+        if (commit_id != 0) {
+            CU_ASSERT_FALSE(happened[commit_id]); /* twice */
+            happened[commit_id] = true;
+            CU_ASSERT_EQUAL(memcmp(touched, w->commits[commit_id].used, sizeof(touched)), 0);
         }
     }
 }
 
 static void check(const struct world *w)
 {
-    bool happened[CHANGES + 1] = {false};
+    bool happened[COMMITS + 1] = {false};
     check_effects(w, happened);
     for (size_t i = 0; i < GROUPS; i++) {
-        CU_ASSERT_EQUAL(two_phase_prepared(w->groups[i].changes), 0);
-        CU_ASSERT_EQUAL(two_phase_open_count(w->groups[i].changes), 0);
+        CU_ASSERT_EQUAL(two_phase_prepared(w->groups[i].two_phase), 0);
+        CU_ASSERT_EQUAL(two_phase_open_count(w->groups[i].two_phase), 0);
     }
-    for (size_t i = 1; i <= CHANGES; i++) {
-        const struct client_change *c = &w->changes[i];
+    for (size_t i = 1; i <= COMMITS; i++) {
+        const struct client_commit *c = &w->commits[i];
         CU_ASSERT_TRUE(!c->answered || c->answer != OK || happened[i]);
         CU_ASSERT_TRUE(!c->answered || c->answer == OK || c->answer == ERR_TIMEOUT || !happened[i]);
     }
@@ -578,11 +579,11 @@ static void check(const struct world *w)
     }
 }
 
-static void a_change_happens_in_all_groups_or_in_none(void)
+static void a_commit_happens_in_all_groups_or_in_none(void)
 {
     struct world *w = mem_alloc(sizeof(*w));
     const uint64_t schedules = short_or_long(500, 5000);
-    size_t answers[3] = {0}; /* OK, given up or refused, unknown */
+    size_t answers[3] = {0}; /* OK, aborted or refused, unknown */
     for (uint64_t seed = 1; seed <= schedules && CU_get_number_of_failures() == 0; seed++) {
         memset(w, 0, sizeof(*w));
         w->random = seed;
@@ -594,12 +595,12 @@ static void a_change_happens_in_all_groups_or_in_none(void)
         if (CU_get_number_of_failures() > 0) {
             printf("seed %" PRIu64 "\n", seed);
         }
-        for (size_t i = 1; i <= CHANGES; i++) {
-            enum err error = w->changes[i].answer;
-            answers[error == OK ? 0 : error == ERR_TIMEOUT ? 2 : 1] += w->changes[i].answered ? 1 : 0;
+        for (size_t i = 1; i <= COMMITS; i++) {
+            enum err error = w->commits[i].answer;
+            answers[error == OK ? 0 : error == ERR_TIMEOUT ? 2 : 1] += w->commits[i].answered ? 1 : 0;
         }
         for (size_t i = 0; i < GROUPS; i++) {
-            two_phase_free(&w->groups[i].changes);
+            two_phase_free(&w->groups[i].two_phase);
             row_store_free(&w->groups[i].rows);
         }
         for (size_t i = 1; i <= w->coordinator_count; i++) {
@@ -613,4 +614,4 @@ static void a_change_happens_in_all_groups_or_in_none(void)
     mem_free(w);
 }
 
-SUITE("partition: schedules of changes", TEST(a_change_happens_in_all_groups_or_in_none))
+SUITE("partition: schedules of two-phase commits", TEST(a_commit_happens_in_all_groups_or_in_none))

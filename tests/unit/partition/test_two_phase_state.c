@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_two_phase_state.c: what a group remembers about changes over several groups, rule by rule, and the encodings. The
+/* test_two_phase_state.c: what a group remembers about two-phase commits, rule by rule, and the encodings. The
  * schedules that need these rules are in test_two_phase_schedules.c, in random order. */
 #include "suite.h"
 
@@ -7,82 +7,82 @@
 
 #include "partition/coordinator.h"
 
-static const struct two_phase_prepare first_take = {.decider = 1, .part = {.body = {(const uint8_t *)"body", 4}}};
+static const struct two_phase_prepare first_prepare = {.decider = 1, .part = {.body = {(const uint8_t *)"body", 4}}};
 
 /* A decision that names one PREPARE of group 2. */
-static struct two_phase_decision decision(uint64_t change)
+static struct two_phase_decision decision(uint64_t commit_id)
 {
-    return (struct two_phase_decision){.change = change,
+    return (struct two_phase_decision){.commit_id = commit_id,
                                        .state = TWO_PHASE_COMMITTED,
-                                       .revision = (int64_t)change + 5,
+                                       .revision = (int64_t)commit_id + 5,
                                        .path = {(const uint8_t *)"\1\0", 2},
-                                       .taken_count = 1,
-                                       .taken = {{.group = 2, .first_sub = 3, .number = change}}};
+                                       .participant_count = 1,
+                                       .participants = {{.group = 2, .first_sub = 3, .number = commit_id}}};
 }
 
-static void commit(struct two_phase *c, uint64_t change)
+static void commit(struct two_phase *c, uint64_t commit_id)
 {
-    struct two_phase_decision d = decision(change);
-    CU_ASSERT_EQUAL_FATAL(two_phase_may_decide(c, change), OK);
+    struct two_phase_decision d = decision(commit_id);
+    CU_ASSERT_EQUAL_FATAL(two_phase_may_decide(c, commit_id), OK);
     two_phase_commit(c, &d);
 }
 
-/* The number of the PREPARE is the name of the change, and a taken group accepts no other one. */
-static void one_change_takes_a_group(void)
+/* The number of the PREPARE is the commit id, and a prepared group accepts no other one. */
+static void one_commit_prepares_a_group(void)
 {
     struct row_store rows = {0};
-    struct two_phase *c = row_store_changes(&rows);
+    struct two_phase *c = row_store_two_phase(&rows);
     CU_ASSERT_EQUAL(two_phase_prepared(c), 0);
-    CU_ASSERT_EQUAL(two_phase_prepare_group(c, 10, &first_take), OK);
+    CU_ASSERT_EQUAL(two_phase_prepare_group(c, 10, &first_prepare), OK);
     CU_ASSERT_EQUAL(two_phase_prepared(c), 10);
-    CU_ASSERT_EQUAL(two_phase_prepare_of(c)->change, 10);
+    CU_ASSERT_EQUAL(two_phase_prepare_of(c)->commit_id, 10);
     CU_ASSERT_EQUAL(two_phase_prepare_of(c)->decider, 1);
     CU_ASSERT_TRUE(view_equal(two_phase_prepare_of(c)->part.body, view_of_text("body")));
-    CU_ASSERT_EQUAL(two_phase_prepare_group(c, 11, &first_take), ERR_PREPARED);
+    CU_ASSERT_EQUAL(two_phase_prepare_group(c, 11, &first_prepare), ERR_PREPARED);
     CU_ASSERT_EQUAL(two_phase_may_decide(c, 9), ERR_PREPARED); /* it decides nothing meanwhile */
     two_phase_release(c);
     CU_ASSERT_EQUAL(two_phase_prepared(c), 0);
-    struct two_phase_prepare later = first_take;
-    later.change = 10;
+    struct two_phase_prepare later = first_prepare;
+    later.commit_id = 10;
     CU_ASSERT_EQUAL(two_phase_prepare_group(c, 12, &later), OK);
-    CU_ASSERT_EQUAL(two_phase_prepare_of(c)->change, 10);
+    CU_ASSERT_EQUAL(two_phase_prepare_of(c)->commit_id, 10);
     two_phase_release(c);
     CU_ASSERT_EQUAL(two_phase_prepare_group(c, 10, &later), ERR_INVALID); /* its first PREPARE would come later */
     two_phase_free(&c);
     row_store_free(&rows);
 }
 
-/* PREPARE arrives twice, and the second copy takes the group again after the outcome. The decision
+/* PREPARE arrives twice, and the second copy prepares the group again after FINISH. The decision
  * names the first one, so that the second has no effect. */
-static void a_second_take_of_the_same_request_is_let_go(void)
+static void a_second_prepare_of_the_same_request_is_aborted(void)
 {
     struct row_store rows[2] = {{.count = 0}};
-    struct two_phase *decider = row_store_changes(&rows[0]);
-    struct two_phase *taken = row_store_changes(&rows[1]);
+    struct two_phase *decider = row_store_two_phase(&rows[0]);
+    struct two_phase *prepared = row_store_two_phase(&rows[1]);
     struct two_phase_decision d;
     struct two_phase_finish o;
     commit(decider, 10);
-    CU_ASSERT_EQUAL(two_phase_prepare_group(taken, 14, &first_take), OK);
+    CU_ASSERT_EQUAL(two_phase_prepare_group(prepared, 14, &first_prepare), OK);
     two_phase_resolve(decider, 10, &d);
     two_phase_finish_of(&d, 2, 10, &o);
     CU_ASSERT_TRUE(o.committed);
     CU_ASSERT_EQUAL(o.first_sub, 3);
     CU_ASSERT_EQUAL(o.revision, 15);
-    CU_ASSERT_FALSE(two_phase_is_finished_by(taken, &o));
+    CU_ASSERT_FALSE(two_phase_is_finished_by(prepared, &o));
     two_phase_finish_of(&d, 2, 14, &o);
     CU_ASSERT_FALSE(o.committed);
-    CU_ASSERT_TRUE(two_phase_is_finished_by(taken, &o));
+    CU_ASSERT_TRUE(two_phase_is_finished_by(prepared, &o));
     two_phase_free(&decider);
-    two_phase_free(&taken);
+    two_phase_free(&prepared);
     row_store_free(&rows[0]);
     row_store_free(&rows[1]);
 }
 
-/* The question is an entry, so its answer is final. A change that was not decided by then never will be. */
-static void a_question_gives_up_what_is_not_decided(void)
+/* RESOLVE is an entry, so its answer is final. A commit that was not decided by then never will be. */
+static void resolve_aborts_what_is_not_decided(void)
 {
     struct row_store rows = {0};
-    struct two_phase *c = row_store_changes(&rows);
+    struct two_phase *c = row_store_two_phase(&rows);
     struct two_phase_decision d;
     two_phase_resolve(c, 10, &d);
     CU_ASSERT_EQUAL(d.state, TWO_PHASE_ABORTED);
@@ -100,11 +100,11 @@ static void a_question_gives_up_what_is_not_decided(void)
 static void trap_19_what_is_forgotten_is_never_decided(void)
 {
     struct row_store rows = {0};
-    struct two_phase *c = row_store_changes(&rows);
+    struct two_phase *c = row_store_two_phase(&rows);
     struct two_phase_decision d;
     two_phase_set_bounds(c, 10, 2);
-    for (uint64_t change = 10; change < 14; change++) {
-        two_phase_resolve(c, change, &d);
+    for (uint64_t commit_id = 10; commit_id < 14; commit_id++) {
+        two_phase_resolve(c, commit_id, &d);
     }
     CU_ASSERT_EQUAL(two_phase_may_decide(c, 10), ERR_ABORTED);
     CU_ASSERT_EQUAL(two_phase_may_decide(c, 5), ERR_ABORTED); /* it never asked; it has to begin again */
@@ -119,7 +119,7 @@ static void trap_19_what_is_forgotten_is_never_decided(void)
 static void a_decision_stays_until_all_groups_have_it(void)
 {
     struct row_store rows = {0};
-    struct two_phase *c = row_store_changes(&rows);
+    struct two_phase *c = row_store_two_phase(&rows);
     struct two_phase_decision d;
     two_phase_set_bounds(c, 2, 1);
     commit(c, 20);
@@ -144,7 +144,7 @@ static void the_state_goes_to_disk_and_back(void)
 {
     static const char *const wrong[] = {"takem", "over/1", "over/0000000000000000001x", "record/00000000000000000077"};
     struct row_store rows = {0};
-    struct two_phase *c = row_store_changes(&rows);
+    struct two_phase *c = row_store_two_phase(&rows);
     struct two_phase_decision d;
     two_phase_set_bounds(c, 10, 2);
     commit(c, 10);
@@ -152,12 +152,12 @@ static void the_state_goes_to_disk_and_back(void)
     two_phase_done(c, 12);
     two_phase_resolve(c, 9, &d);
     two_phase_resolve(c, 13, &d); /* and 9 is forgotten */
-    CU_ASSERT_EQUAL(two_phase_prepare_group(c, 20, &first_take), OK);
+    CU_ASSERT_EQUAL(two_phase_prepare_group(c, 20, &first_prepare), OK);
     two_phase_free(&c);
     CU_ASSERT_EQUAL(rows.count, 5);
-    c = row_store_changes(&rows);
+    c = row_store_two_phase(&rows);
     CU_ASSERT_EQUAL(two_phase_prepared(c), 20);
-    CU_ASSERT_EQUAL(two_phase_prepare_of(c)->change, 20);
+    CU_ASSERT_EQUAL(two_phase_prepare_of(c)->commit_id, 20);
     CU_ASSERT_EQUAL(two_phase_open_count(c), 1);
     CU_ASSERT_EQUAL(two_phase_may_decide(c, 12), ERR_DECIDED);
     CU_ASSERT_EQUAL(two_phase_may_decide(c, 13), ERR_ABORTED);
@@ -173,10 +173,10 @@ static void the_state_goes_to_disk_and_back(void)
 
 typedef enum err decode_fn(struct view in);
 
-static enum err take_again(struct view in)
+static enum err prepare_again(struct view in)
 {
-    struct two_phase_prepare take;
-    return two_phase_prepare_decode(in, &take);
+    struct two_phase_prepare prepare;
+    return two_phase_prepare_decode(in, &prepare);
 }
 
 static enum err decide_again(struct view in)
@@ -191,17 +191,17 @@ static enum err decision_again(struct view in)
     return two_phase_decision_decode(in, &d);
 }
 
-static enum err outcome_again(struct view in)
+static enum err finish_again(struct view in)
 {
-    struct two_phase_finish outcome;
-    return two_phase_finish_decode(in, &outcome);
+    struct two_phase_finish finish;
+    return two_phase_finish_decode(in, &finish);
 }
 
-static enum err taken_again(struct view in)
+static enum err prepared_again(struct view in)
 {
-    struct two_phase_checks facts;
+    struct two_phase_checks checks;
     uint64_t number = 0;
-    return two_phase_prepared_decode(in, &number, &facts);
+    return two_phase_prepared_decode(in, &number, &checks);
 }
 
 /* The text is accepted, but no shorter and no longer one. */
@@ -219,21 +219,21 @@ static void check_text(struct buffer *text, decode_fn *decode)
 static void every_cut_and_every_tail_is_refused(void)
 {
     struct buffer text = {0};
-    struct two_phase_decide decide = {.taken_count = 2, .first_sub = 7, .part = first_take.part};
+    struct two_phase_decide decide = {.participant_count = 2, .first_sub = 7, .part = first_prepare.part};
     struct two_phase_decision d = decision(10);
-    struct two_phase_finish outcome;
-    const struct two_phase_checks facts = {.changes = 3, .compares = view_of_text("c"), .ops = view_of_text("ops")};
-    two_phase_prepare_encode(&first_take, &text);
-    check_text(&text, take_again);
+    struct two_phase_finish finish;
+    const struct two_phase_checks checks = {.changes = 3, .compares = view_of_text("c"), .ops = view_of_text("ops")};
+    two_phase_prepare_encode(&first_prepare, &text);
+    check_text(&text, prepare_again);
     two_phase_decide_encode(&decide, &text);
     check_text(&text, decide_again);
     two_phase_decision_encode(&d, &text);
     check_text(&text, decision_again);
-    two_phase_finish_of(&d, 2, 10, &outcome);
-    two_phase_finish_encode(&outcome, &text);
-    check_text(&text, outcome_again);
-    two_phase_prepared_encode(9, &facts, &text);
-    check_text(&text, taken_again);
+    two_phase_finish_of(&d, 2, 10, &finish);
+    two_phase_finish_encode(&finish, &text);
+    check_text(&text, finish_again);
+    two_phase_prepared_encode(9, &checks, &text);
+    check_text(&text, prepared_again);
 }
 
 /* ---- the coordinator ------------------------------------------------------------------------------------------------ */
@@ -255,7 +255,7 @@ static struct coordinator_command next(struct coordinator *c, enum command_op op
     return command;
 }
 
-static void answer_taken(struct coordinator *c, uint32_t place, uint64_t number, uint64_t changes)
+static void answer_prepared(struct coordinator *c, uint32_t place, uint64_t number, uint64_t changes)
 {
     struct buffer text = {0};
     struct result *result = result_create();
@@ -265,39 +265,39 @@ static void answer_taken(struct coordinator *c, uint32_t place, uint64_t number,
     buffer_free(&text);
 }
 
-/* The highest group first, and one after another. So two changes never wait for each other. */
-static void groups_are_taken_from_the_highest_down(void)
+/* The highest group first, and one after another. So two commits never wait for each other. */
+static void groups_are_prepared_from_the_highest_down(void)
 {
     struct coordinator *c = coordinator_of_three();
     struct coordinator_command command = next(c, COMMAND_PREPARE, 9);
     struct coordinator_command none;
     CU_ASSERT_FALSE(coordinator_next(c, &none));
-    answer_taken(c, command.place, 20, 5);
+    answer_prepared(c, command.place, 20, 5);
     command = next(c, COMMAND_PREPARE, 4);
     struct result *nothing = NULL;
     coordinator_answer(c, command.place, ERR_PREPARED, &nothing); /* it waits there, and is never overtaken by DECIDE */
     command = next(c, COMMAND_PREPARE, 4);
     CU_ASSERT_TRUE(command.again);
-    answer_taken(c, command.place, 25, 2);
+    answer_prepared(c, command.place, 25, 2);
     CU_ASSERT_TRUE_FATAL(coordinator_next(c, &command));
     CU_ASSERT_EQUAL(command.op, COMMAND_DECIDE);
     struct two_phase_decide d;
     CU_ASSERT_EQUAL_FATAL(two_phase_decide_decode(view_of(command.second.data, command.second.size), &d), OK);
     CU_ASSERT_EQUAL(two_phase_id(&d), 20);
     /* Every group has sub numbers of its own. */
-    CU_ASSERT_EQUAL(d.taken[0].first_sub, 0);
-    CU_ASSERT_EQUAL(d.taken[1].first_sub, 5);
+    CU_ASSERT_EQUAL(d.participants[0].first_sub, 0);
+    CU_ASSERT_EQUAL(d.participants[1].first_sub, 5);
     CU_ASSERT_EQUAL(d.first_sub, 7);
     buffer_free(&command.second);
     coordinator_free(&c);
 }
 
-/* More changes than one revision can number: nothing happens, and the taken group is released. */
-static void a_change_that_is_too_large_is_refused(void)
+/* More changes than one revision can number: nothing happens, and the prepared group is released. */
+static void a_commit_that_is_too_large_is_refused(void)
 {
     struct coordinator *c = coordinator_of_three();
     struct coordinator_command command = next(c, COMMAND_PREPARE, 9);
-    answer_taken(c, command.place, 20, TWO_PHASE_CHANGES_MAX + 1);
+    answer_prepared(c, command.place, 20, TWO_PHASE_CHANGES_MAX + 1);
     CU_ASSERT_TRUE_FATAL(coordinator_has_answer(c));
     CU_ASSERT_EQUAL(coordinator_error(c), ERR_TOO_MANY_OPS);
     command = next(c, COMMAND_FINISH, 9);
@@ -307,8 +307,8 @@ static void a_change_that_is_too_large_is_refused(void)
     coordinator_free(&c);
 }
 
-SUITE("partition: changes over several groups", TEST(one_change_takes_a_group),
-      TEST(a_second_take_of_the_same_request_is_let_go), TEST(a_question_gives_up_what_is_not_decided),
+SUITE("partition: two-phase commits", TEST(one_commit_prepares_a_group),
+      TEST(a_second_prepare_of_the_same_request_is_aborted), TEST(resolve_aborts_what_is_not_decided),
       TEST(trap_19_what_is_forgotten_is_never_decided), TEST(a_decision_stays_until_all_groups_have_it),
       TEST(the_state_goes_to_disk_and_back), TEST(every_cut_and_every_tail_is_refused),
-      TEST(groups_are_taken_from_the_highest_down), TEST(a_change_that_is_too_large_is_refused))
+      TEST(groups_are_prepared_from_the_highest_down), TEST(a_commit_that_is_too_large_is_refused))

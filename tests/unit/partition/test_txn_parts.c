@@ -103,12 +103,12 @@ static void a_group_gets_only_its_own_values(void)
     partition_map_free(&map);
 }
 
-/* Chooses with these facts, in the order of the encoding: outer and inner compare; put b, the nested one, put y, range. */
+/* Chooses with these checks, in the order of the encoding: outer and inner compare; put b, the nested one, put y, range. */
 static enum err choose(const struct txn_body *body, const char *compares, const char *ops, struct buffer *path)
 {
-    struct two_phase_checks facts = {.compares = view_of(compares, 2), .ops = view_of(ops, 4)};
+    struct two_phase_checks checks = {.compares = view_of(compares, 2), .ops = view_of(ops, 4)};
     path->size = 0;
-    return two_phase_txn_choose(body, &facts, 50, path);
+    return two_phase_txn_choose(body, &checks, 50, path);
 }
 
 #define HOLDS "\3"
@@ -149,7 +149,7 @@ static void a_refusal_counts_only_on_the_chosen_branch(void)
     ops[0] = (char)two_phase_refusal_code(ERR_KEY_NOT_FOUND);
     CU_ASSERT_EQUAL(choose(body, HOLDS FAILS, ops, &path), ERR_KEY_NOT_FOUND);
     mem_free(body);
-    s.nested_else.range.revision = 51; /* the change has revision 51, so 50 is the newest */
+    s.nested_else.range.revision = 51; /* the commit has revision 51, so 50 is the newest */
     body = decode(&s.body, &encoded);
     CU_ASSERT_EQUAL(choose(body, HOLDS FAILS, "\0\0\0\0", &path), ERR_FUTURE_REVISION);
     mem_free(body);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_scenarios.c: transcripts. Each file in tests/scenario is a story that a reader who knows Raft can judge:
+ * test_scenarios.c: transcripts. Each file in tests/scenario is a scenario that a reader who knows Raft can judge:
  * commands, a line of four dashes, then every message that the nodes sent and every write that they did. The test plays
  * the commands and compares.
  *

@@ -232,7 +232,7 @@ static void the_feature_level_stays(void)
     source_remove(&later);
 }
 
-/* Alone, a group lacks the keys of the others, and would give out their revisions again (trap 41 of partitions). */
+/* Alone, a group lacks the keys of the others, and would give out their revisions again (trap P41). */
 static void trap_41_one_group_of_several_is_refused(void)
 {
     struct source s;

@@ -69,7 +69,7 @@ static void lease_read(struct client_actor *a, struct client_call *helper, const
     helper_done(a, helper, refusal_of_keys(a, helper->state, check->leases_access, result));
 }
 
-/* As lease_read, after a read of this node's own state. */
+/* Like lease_read, but for the result of a serializable read. */
 static void lease_read_here(struct client_actor *a, struct client_call *helper, const struct result *result)
 {
     struct check_state *check = check_of(helper);
@@ -118,7 +118,7 @@ struct command access_command(const struct client_call *call)
     return command;
 }
 
-/* The keys to which the call's user has this access. They stay out if they are too large for a request. */
+/* Encodes the keys to which the call's user has this access. The result is empty if they are too large for a request. */
 static struct buffer spans_of(const struct client_actor *a, const struct client_call *call, enum auth_access access)
 {
     struct buffer spans = {0};
@@ -129,7 +129,8 @@ static struct buffer spans_of(const struct client_actor *a, const struct client_
     return spans;
 }
 
-/* Another user may attach a key to the lease after the check. So the state machine checks again. */
+/* Another user may attach a key to the lease after the check. So the command names the keys that it may delete, and the state
+ * machine checks again. */
 static void stamp_revocation(const struct client_actor *a, struct client_call *call, int64_t id)
 {
     bool limited = a->auth->enabled && !auth_allows_all(a->auth, access_user(a, call), AUTH_WRITE);
@@ -232,10 +233,8 @@ static bool reaches_all_leases(const struct client_actor *a, const struct client
            !auth_allows_all(a->auth, access_user(a, call), AUTH_READ);
 }
 
-/*
- * The id 0 stands for all leases. Renewals come often, and must go on while a partition elects a leader. So this node's own state
- * allows them, except the first one of a stream in a cluster with one group.
- */
+/* Checks the keys of a lease; the id 0 stands for all leases. Renewals come often, and must go on while a partition elects a
+ * leader. So this node's own state may allow them, except the first one of a stream in a cluster with one group. */
 static enum err ask_about_lease(struct client_actor *a, struct client_call *call, const struct need *need, int64_t id)
 {
     struct check_state *check = &call->access->check;
@@ -258,7 +257,7 @@ static enum err ask_about_lease(struct client_actor *a, struct client_call *call
     return OK;
 }
 
-/* The result counts only if no helper was created. */
+/* Checks the need, or creates a helper to find out more. The result counts only if no helper was created. */
 static enum err check_or_ask(struct client_actor *a, struct client_call *call, const struct need *need)
 {
     struct check_state *check = &call->access->check;
@@ -288,7 +287,7 @@ bool access_is_refusal(enum err error)
            error == ERR_TOKEN_INVALID || error == ERR_TOKEN_OLD;
 }
 
-/* A write gets its line when its step ends. */
+/* Writes the audit line of a refusal. A write gets its line only when its step ends. */
 static void audit_refusal(struct client_actor *a, struct client_call *call, const struct need *need, enum err error)
 {
     if (!access_is_refusal(error) || need->kind == NEED_COMMAND) {

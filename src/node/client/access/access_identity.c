@@ -10,9 +10,9 @@
 #include <string.h>
 #include <strings.h>
 
-/* A simple token that is in use gets this fraction of auth.token_ttl_s on top, so that not each call has to renew it. */
+/* A simple token that is in use is extended by this fraction of auth.token_ttl_s more, so that not each call has to renew it. */
 #define RENEWAL_SHARE  8
-#define CLOCKS_APART_S 60 /* a new token may come from a node whose clock is ahead by this and that fraction */
+#define CLOCKS_APART_S 60 /* by which the clock of a token's issuer may be ahead, beside that fraction */
 
 /* libjwt needs about 0.6 ms for an RSA or ECDSA signature, on the thread that serves all clients. After this many wrong ones
  * in a second, the actor refuses tokens that it does not know yet with ERR_OVERLOAD. */

@@ -49,7 +49,7 @@ struct call_access *access_of(struct client_call *call);
 void access_set_credentials(struct client_call *call, const struct http_fields *fields);
 /* OK: the caller is a user whose log-in still counts. */
 MUST_USE enum err access_identify(struct client_actor *a, struct caller *caller);
-/* No simple token that a node has made until now expires later. */
+/* The latest time at which a simple token expires that any node has made until now. */
 uint64_t access_expiry_max_s(const struct client_actor *a);
 /* Lets the helper check the caller's Basic credentials, and takes the result. */
 void access_basic_ask(struct client_actor *a, const struct caller *caller, struct client_call *helper);

@@ -15,7 +15,7 @@ static bool is_full(const struct client_actor *a, bool long_lived)
            share_of(a, long_lived ? a->config.client_streams_max : a->config.client_requests_in_flight_max);
 }
 
-/* Frees the call at once. Otherwise a client that does not read would keep it. */
+/* Ends the call and frees it at once. Otherwise a client that does not read would keep it. */
 static void turn_out(struct client_actor *a, struct client_call *call)
 {
     struct http2_stream *stream = call->stream;
@@ -43,7 +43,7 @@ static void make_room(struct client_actor *a, bool long_lived, struct stranger_q
         longest = queue->count > longest->count ? queue : longest;
     }
     struct client_call *oldest = TAILQ_FIRST(&longest->calls);
-    /* If new log-ins of one address ended those that the node works on, none of them would finish. */
+    /* New log-ins of an address must not end those of its own that the node works on. Otherwise none of them would finish. */
     if (longest != own || long_lived || !oldest->dispatched || oldest->answered) {
         turn_out(a, oldest);
     }

@@ -529,7 +529,7 @@ static void apply_command(struct fixture *f, uint64_t index, const struct comman
 }
 
 /* The raft actor hears of these facts. */
-static void expect_facts(struct fixture *f, int64_t bound, uint64_t term)
+static void expect_sequencer_state(struct fixture *f, int64_t bound, uint64_t term)
 {
     struct raft_sequencer_state *facts =
         (struct raft_sequencer_state *)harness_find(f->actors.raft, RAFT_SEQUENCER_STATE);
@@ -550,7 +550,7 @@ static void the_sequencer_hears_what_is_applied(void)
     CU_ASSERT_PTR_NULL(harness_find(f.actors.raft, RAFT_SEQUENCER_STATE));
     f.actors.groups = harness_receiver();
     harness_started(f.apply, 2 * SECOND_US);
-    expect_facts(&f, 0, 0);
+    expect_sequencer_state(&f, 0, 0);
 
     struct configuration *c = mem_zalloc(sizeof(*c));
     struct buffer encoded = {0};
@@ -561,9 +561,9 @@ static void the_sequencer_hears_what_is_applied(void)
     buffer_free(&encoded);
     mem_free(c);
     apply_command(&f, 3, &(struct command){.op = COMMAND_BOUND, .revision = 100});
-    expect_facts(&f, 100, 0);
+    expect_sequencer_state(&f, 100, 0);
     apply_command(&f, 4, &(struct command){.op = COMMAND_LEADER, .group = 3, .term = 8});
-    expect_facts(&f, 100, 8);
+    expect_sequencer_state(&f, 100, 8);
     apply_puts(&f, 5, 5);
     harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_PTR_NULL(harness_find(f.actors.raft, RAFT_SEQUENCER_STATE));

@@ -227,7 +227,7 @@ void harness_play_disk(struct raft_harness *h)
 }
 
 /* Group 0 of a partitioned cluster remembers what the sequencer must know. */
-static void harness_apply_facts(struct raft_harness *h, const struct entries *block)
+static void harness_apply_sequencer_state(struct raft_harness *h, const struct entries *block)
 {
     bool changed = false;
     for (size_t i = 0; i < block->count; i++) {
@@ -260,7 +260,7 @@ void harness_play_apply(struct raft_harness *h)
     struct msg *m = NULL;
     while ((m = harness_take(h->actors.apply)) != NULL) {
         if (m->kind == APPLY_ENTRIES) {
-            harness_apply_facts(h, ((struct apply_entries *)m)->entries);
+            harness_apply_sequencer_state(h, ((struct apply_entries *)m)->entries);
             struct raft_index *applied = MSG_NEW(struct raft_index, RAFT_APPLIED, NULL);
             applied->revision = h->revision;
             applied->index = entries_last_index(((struct apply_entries *)m)->entries);

@@ -29,7 +29,7 @@ struct test {
     struct multi_harness harness;
     struct asked asked[REQUESTS_MAX];
     size_t count;
-    bool coordinator_died; /* so the leaders look for changes that it has left */
+    bool coordinator_died; /* so the leaders look for commits that it has left */
     uint64_t clock_us;
     size_t errors[3]; /* answers that are OK, refusals, unknown */
 };
@@ -363,7 +363,7 @@ static void check(struct test *t)
 
 /* ---- tests -------------------------------------------------------------------------------------------------------------- */
 
-/* Lets everything go on until all requests are answered and all changes are over. */
+/* Lets everything go on until all requests are answered and all commits are over. */
 static void settle(struct test *t)
 {
     struct multi_harness *h = &t->harness;
@@ -406,7 +406,7 @@ static void test_free(struct test *t)
     mem_free(t);
 }
 
-static void changes_are_those_of_one_store(void)
+static void commits_are_those_of_one_store(void)
 {
     size_t errors[3] = {0};
     for (uint64_t seed = 1; seed <= short_or_long(3, 10) && CU_get_number_of_failures() == 0; seed++) {
@@ -484,9 +484,9 @@ static void ask_all_groups(struct test *t)
     buffer_free(&body);
 }
 
-/* The coordinator may die after any of its steps. The leaders of the groups notice it, and the change happens in all
+/* The coordinator may die after any of its steps. The leaders of the groups notice it, and the commit happens in all
  * groups or in none. Writes that have waited go on. */
-static void a_dead_coordinator_leaves_no_half_change(void)
+static void a_dead_coordinator_leaves_no_half_commit(void)
 {
     size_t happened = 0;
     enum { ROUNDS = 60 };
@@ -521,5 +521,5 @@ static void a_dead_coordinator_leaves_no_half_change(void)
     CU_ASSERT_TRUE(happened < short_or_long(ROUNDS / 3 - 1, ROUNDS - 5));
 }
 
-SUITE("node span: changes over several groups", TEST(changes_are_those_of_one_store),
-      TEST(a_dead_coordinator_leaves_no_half_change))
+SUITE("node multi: two-phase commits", TEST(commits_are_those_of_one_store),
+      TEST(a_dead_coordinator_leaves_no_half_commit))

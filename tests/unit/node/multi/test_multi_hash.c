@@ -173,5 +173,5 @@ static void an_abandoned_hash_leaves_nothing(void)
     mem_free(h);
 }
 
-SUITE("node span hash", TEST(hashes_are_those_of_one_store), TEST(impossible_hashes_are_refused),
+SUITE("node multi hash", TEST(hashes_are_those_of_one_store), TEST(impossible_hashes_are_refused),
       TEST(an_abandoned_hash_leaves_nothing))

@@ -209,7 +209,7 @@ static void one_range(struct multi_harness *h, struct counts *counts)
     result_free(&wanted);
 }
 
-/* Also that no read of the present fails because of a compaction (traps 9 and 37 of partitions). */
+/* Also that no read of the present fails because of a compaction (traps P9 and P37). */
 static void ranges_are_those_of_one_store(void)
 {
     struct counts counts = {0};
@@ -328,5 +328,5 @@ static void a_silent_group_ends_the_range_at_its_deadline(void)
     mem_free(h);
 }
 
-SUITE("node span range", TEST(ranges_are_those_of_one_store), TEST(a_client_that_leaves_frees_its_range),
+SUITE("node multi range", TEST(ranges_are_those_of_one_store), TEST(a_client_that_leaves_frees_its_range),
       TEST(without_a_leader_only_serializable_ranges_are_answered), TEST(a_silent_group_ends_the_range_at_its_deadline))

@@ -215,4 +215,4 @@ static void transactions_are_those_of_one_store(void)
     CU_ASSERT_TRUE(compared > 1000);
 }
 
-SUITE("node span txn", TEST(transactions_are_those_of_one_store))
+SUITE("node multi txn", TEST(transactions_are_those_of_one_store))

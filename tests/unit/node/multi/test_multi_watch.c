@@ -81,7 +81,7 @@ static void write_some(struct fixture *f)
         write_key(f, revision, key, f->values[key] != 0 && random_below(&h->seed, 5) == 0);
         size_t other = (size_t)random_below(&h->seed, MULTI_KEYS);
         if (random_below(&h->seed, 4) == 0 && harness_group_of(other) > harness_group_of(key)) {
-            write_key(f, revision, other, false); /* one change over two groups */
+            write_key(f, revision, other, false); /* one commit over two groups */
         }
     }
 }
@@ -620,7 +620,7 @@ static void a_compaction_behind_the_progress_cancels_nothing(void)
     mem_free(f);
 }
 
-SUITE("node span watch", TEST(a_compaction_behind_the_progress_cancels_nothing), TEST(each_event_once_and_in_order),
+SUITE("node multi watch", TEST(a_compaction_behind_the_progress_cancels_nothing), TEST(each_event_once_and_in_order),
       TEST(each_event_once_or_compacted), TEST(trap_15_a_silent_group_delays_only_its_watchers),
       TEST(progress_reaches_the_revision_of_the_cluster), TEST(a_watcher_waits_for_groups_that_do_not_run_yet),
       TEST(watchers_of_one_range_share_their_parts))
