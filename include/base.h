@@ -53,7 +53,8 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-/* Code and text for operators. src/api maps errors to etcd's texts and gRPC codes. The audit log shows the texts, so they stay. */
+/* Code and text for operators. src/api maps errors to etcd's texts and gRPC codes. The audit log shows the texts, and
+ * relay_wire.c sends the names of the codes to other versions. So both must stay. */
 #define ERR_TABLE(X)                                                                      \
     X(OK, "ok")                                                                           \
     X(ERR_INVALID, "invalid argument")                                                    \

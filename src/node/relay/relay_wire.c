@@ -75,15 +75,21 @@ static void owned(struct codec *c, struct bytes *field)
     }
 }
 
-/* Errors travel by name, because their numbers differ between versions. An unknown one leaves the outcome open. */
-static enum err error(struct codec *c, enum err value)
+/* Errors travel by name, because their numbers differ between versions. Two keep the names that released versions know. */
+static struct view error_name(enum err value)
 {
 #define ERR_NAME(code, text) #code,
     static const char *const names[] = {ERR_TABLE(ERR_NAME)};
 #undef ERR_NAME
-    struct view name = view(c, view_of_text(names[value]));
-    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
-        if (view_equal(name, view_of_text(names[i]))) {
+    return view_of_text(value == ERR_PREPARED ? "ERR_TAKEN" : value == ERR_ABORTED ? "ERR_GIVEN_UP" : names[value]);
+}
+
+/* An unknown error leaves the outcome open. */
+static enum err error(struct codec *c, enum err value)
+{
+    struct view name = view(c, error_name(value));
+    for (size_t i = 0; i < ERR_COUNT; i++) {
+        if (view_equal(name, error_name((enum err)i))) {
             return (enum err)i;
         }
     }

@@ -5,6 +5,8 @@
 #include "node/relay/relay_stream.h"
 #include "node/relay/relay_wire.h"
 
+#include <string.h>
+
 /* Takes the message. Also decodes each beginning of its bytes, and the bytes with each one changed. */
 static void *travel(struct msg *m, bool answer)
 {
@@ -54,6 +56,26 @@ static void the_result_of_a_transaction_is_a_tree(void)
     MSG_FREE(m);
 }
 
+/* Another name would reach a node of a released version as ERR_TIMEOUT, and it would not repeat a refused write. */
+static void errors_keep_their_released_names(void)
+{
+    static const struct {
+        enum err error;
+        const char *name;
+    } cases[] = {{ERR_PREPARED, "ERR_TAKEN"}, {ERR_ABORTED, "ERR_GIVEN_UP"}, {ERR_DECIDED, "ERR_DECIDED"}};
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
+        struct buffer bytes = {0};
+        m->error = cases[i].error;
+        relay_wire_encode(&m->base, 0, &bytes);
+        CU_ASSERT_PTR_NOT_NULL(memmem(bytes.data, bytes.size, cases[i].name, strlen(cases[i].name)));
+        buffer_free(&bytes);
+        m = travel(&m->base, true);
+        CU_ASSERT_EQUAL(m->error, cases[i].error);
+        MSG_FREE(m);
+    }
+}
+
 static void an_event_needs_no_previous_value(void)
 {
     struct client_watch *m = MSG_NEW(struct client_watch, CLIENT_WATCH, release_client_watch);
@@ -100,4 +122,5 @@ static void a_stream_has_a_window_and_ends_at_a_gap(void)
 }
 
 SUITE("relay wire", TEST(a_read_keeps_the_time_that_is_left), TEST(the_result_of_a_transaction_is_a_tree),
-      TEST(an_event_needs_no_previous_value), TEST(a_stream_has_a_window_and_ends_at_a_gap))
+      TEST(errors_keep_their_released_names), TEST(an_event_needs_no_previous_value),
+      TEST(a_stream_has_a_window_and_ends_at_a_gap))
