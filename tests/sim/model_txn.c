@@ -185,7 +185,7 @@ static bool passes(const struct query *q, const struct model_version *v)
 static void run_range(struct run *r, const struct query *q)
 {
     struct buffer pairs = {0};
-    int64_t count = 0, prepared = 0;
+    int64_t count = 0, taken = 0;
     int64_t at = q->revision > 0 ? q->revision : now(r);
     bool backwards = q->sort_order == SORT_DESCEND;
     for (uint32_t i = 0; i < MODEL_KEYS_MAX; i++) {
@@ -198,12 +198,12 @@ static void run_range(struct run *r, const struct query *q)
         if (q->count_only || !passes(q, v)) {
             continue;
         }
-        if (q->limit == 0 || prepared < q->limit) {
+        if (q->limit == 0 || taken < q->limit) {
             model_pair_text(key, v, q->keys_only, &pairs);
         }
-        prepared++;
+        taken++;
     }
-    answer_text_head(r->answer, now(r), count, q->limit > 0 && prepared > q->limit, false);
+    answer_text_head(r->answer, now(r), count, q->limit > 0 && taken > q->limit, false);
     buffer_append(r->answer, pairs.data, pairs.size);
     buffer_free(&pairs);
 }

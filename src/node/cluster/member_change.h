@@ -43,7 +43,6 @@ int member_change_find(const struct configuration *c, uint64_t id);
 /* The feature level that the leader needs to carry out the request (feature.h). An older leader drops a request that it
  * cannot read. */
 unsigned member_request_feature_level(const struct member_request *request);
-/* The encoding of a request. */
 void member_request_encode(const struct member_request *request, struct buffer *out);
 MUST_USE enum err member_request_decode(struct view in, struct member_request *out);
 

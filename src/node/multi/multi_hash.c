@@ -58,7 +58,6 @@ static void release(struct multi_actor *a, struct multi_hash *h)
     mem_free(h);
 }
 
-/* Answer the client with the error, or with the sum of the groups' hashes. */
 static void conclude(struct multi_actor *a, struct multi_hash *h, enum err error)
 {
     struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);

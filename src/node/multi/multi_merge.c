@@ -57,7 +57,6 @@ static uint32_t event_copy(struct watch_batch *to, const struct watch_batch *fro
     return place;
 }
 
-/* The place for the next response. */
 static struct held_events *held_last(struct multi_part *p)
 {
     if (p->last != NULL && event_block_bytes(&p->last->events.events) < HELD_BYTES) {

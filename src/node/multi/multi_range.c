@@ -234,7 +234,6 @@ static bool may_repeat(const struct multi_read *read, const struct result *refus
     return read->request->query->revision <= 0 && !((const struct multi_range *)read)->begun;
 }
 
-/* Add what the first part of a piece tells about all of it. */
 static void note_totals(struct multi_range *r, const struct result *result)
 {
     size_t (*pair_bytes)(const struct key_value *pair) = r->read.request->parts.pair_bytes;
