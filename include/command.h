@@ -232,7 +232,7 @@ struct lease_info {
 
 /*
  * The state machine's answer to a command or a query. The holder owns it with everything it points to. The chunks back
- * the views in kvs, which are valid until result_free.
+ * the views in kvs, which are valid until result_free. A new field needs a line in relay_wire.c.
  */
 struct result {
     enum err error;

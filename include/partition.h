@@ -88,8 +88,6 @@ void partition_map_copy(const struct partition_map *from, struct partition_map *
 void partition_map_move(struct partition_map *from, struct partition_map *to);
 /* Frees what the map owns and leaves a map without partitions. */
 void partition_map_free(struct partition_map *m);
-/* Whether the maps have the same version and the same partitions. */
-bool partition_map_equal(const struct partition_map *a, const struct partition_map *b);
 
 /* The index of the partition that has the key. The map must have partitions. */
 size_t partition_map_find(const struct partition_map *m, struct view key);

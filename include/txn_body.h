@@ -40,7 +40,7 @@ enum query_kind {
     QUERY_TRANSFER,  /* for a split or merge: `body` (transfer.h) */
 };
 
-/* One allocation (query_create), moved from client to raft to apply. */
+/* One allocation (query_create), moved from client to raft to apply. A new field needs a line in relay_wire.c. */
 struct query {
     enum query_kind kind;
     bool serializable;

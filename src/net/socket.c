@@ -159,22 +159,6 @@ out:
     return error;
 }
 
-uint16_t socket_local_port(int fd)
-{
-    struct socket_address address = {.size = sizeof(struct sockaddr_in6)};
-    if (getsockname(fd, &address.any, &address.size) != 0) {
-        return 0;
-    }
-    switch (address.any.sa_family) {
-    case AF_INET:
-        return ntohs(address.v4.sin_port);
-    case AF_INET6:
-        return ntohs(address.v6.sin6_port);
-    default:
-        return 0;
-    }
-}
-
 enum socket_accepted socket_accept(int listening_fd, int *out)
 {
     for (int i = 0; i < ACCEPT_ABORTED_MAX; i++) {

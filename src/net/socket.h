@@ -50,9 +50,6 @@ void socket_remote_text(int fd, char *out, size_t out_size);
  */
 MUST_USE enum err socket_listen(const char *address, int *out, char *problem, size_t problem_size);
 
-/* The port that a socket is bound to, in host order; 0 if none. */
-uint16_t socket_local_port(int fd);
-
 enum socket_accepted {
     SOCKET_ACCEPTED,  /* *out is a connection */
     SOCKET_NONE,      /* no connection waits */

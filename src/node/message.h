@@ -9,6 +9,8 @@
  * A message owns everything it points to, unless a comment says otherwise. Its release function (node/message.c) frees
  * that. A receiver may change a message's kind and send it on without a copy: a read travels client -> raft -> apply in
  * one allocation.
+ *
+ * Requests to a group and their answers may travel to another node. A new field of one needs a line in relay/relay_wire.c.
  */
 #ifndef HOLDFAST_MESSAGE_H
 #define HOLDFAST_MESSAGE_H
@@ -990,7 +992,7 @@ enum space_kind { SPACE_GROUP = 850 };
 
 /* ---- to certificates ---------------------------------------------------------------------------- */
 
-enum certificates_kind { CERTIFICATES_SUBSCRIBE = 880 };
+enum certificates_kind { CERTIFICATES_SUBSCRIBE = 890 };
 
 /* client, peer, listener -> certificates: send struct certificates_changed (certificates_actor.h), now and after each
  * change. */

@@ -71,27 +71,6 @@ void partition_map_free(struct partition_map *m)
     *m = (struct partition_map){.count = 0};
 }
 
-static bool partition_equal(const struct partition *a, const struct partition *b)
-{
-    bool equal = strcmp(a->name, b->name) == 0 && view_equal(bytes_view(&a->from), bytes_view(&b->from)) &&
-                 view_equal(bytes_view(&a->to), bytes_view(&b->to)) && a->group == b->group && a->voters == b->voters &&
-                 a->node_count == b->node_count && a->founder_count == b->founder_count;
-    for (size_t i = 0; equal && i < a->node_count; i++) {
-        equal = strcmp(a->nodes[i], b->nodes[i]) == 0;
-    }
-    return equal && memcmp(a->founders, b->founders, a->founder_count * sizeof(a->founders[0])) == 0;
-}
-
-bool partition_map_equal(const struct partition_map *a, const struct partition_map *b)
-{
-    bool equal = a->version == b->version && a->next_group == b->next_group && a->count == b->count &&
-                 a->transfer.phase == b->transfer.phase && a->transfer.id == b->transfer.id;
-    for (size_t i = 0; equal && i < a->count; i++) {
-        equal = partition_equal(&a->items[i], &b->items[i]);
-    }
-    return equal;
-}
-
 /* ---- keys --------------------------------------------------------------------------------------- */
 
 size_t partition_map_find(const struct partition_map *m, struct view key)

@@ -5,6 +5,7 @@
  * search finds. libFuzzer: the first two bytes are the sizes of a key and of the end of a range, which follow.
  */
 #include "partition.h"
+#include "map_equal.h"
 
 #include <string.h>
 

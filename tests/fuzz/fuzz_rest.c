@@ -5,6 +5,7 @@
  * the target come If-Match, a zero byte and If-None-Match.
  */
 #include "base.h"
+#include "percent_encode.h"
 
 #include "text.h"
 #include "api/web/web.h"

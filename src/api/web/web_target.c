@@ -83,22 +83,6 @@ enum err web_percent_decode(struct view text, struct buffer *out)
     return OK;
 }
 
-void web_percent_encode(struct view bytes, struct buffer *out)
-{
-    static const char digits[] = "0123456789ABCDEF";
-    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/";
-    for (size_t i = 0; i < bytes.size; i++) {
-        uint8_t byte = bytes.data[i];
-        if (memchr(plain, byte, sizeof plain - 1) != NULL) {
-            buffer_u8(out, byte);
-        } else {
-            buffer_u8(out, '%');
-            buffer_u8(out, (uint8_t)digits[byte >> 4]);
-            buffer_u8(out, (uint8_t)digits[byte & 15]);
-        }
-    }
-}
-
 bool web_number(struct view text, int64_t *out)
 {
     uint64_t value = 0;

@@ -26,9 +26,6 @@ int web_hex_digit(uint8_t byte);
 /* Append the decoded form of a percent-encoded text. ERR_MALFORMED: a % without two digits. */
 MUST_USE enum err web_percent_decode(struct view text, struct buffer *out);
 
-/* Append text percent-encoded: all bytes except letters, digits and "-._~/". */
-void web_percent_encode(struct view bytes, struct buffer *out);
-
 /* Parse a decimal int64. False: not a number, or out of range. */
 bool web_number(struct view text, int64_t *out);
 

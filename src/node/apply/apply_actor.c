@@ -167,7 +167,7 @@ static void answer_compactions(struct apply_actor *a, int64_t revision)
 {
     size_t done = 0;
     while (done < a->compaction_count && a->compactions[done].result->physical_revision <= revision) {
-        apply_reply(a->links, a->compactions[done].request_id, &a->compactions[done].result, 0);
+        answer_result(a->links, a->compactions[done].request_id, &a->compactions[done].result, 0);
         done++;
     }
     a->compaction_count -= done;
@@ -190,7 +190,7 @@ static void answer_deletions(struct apply_actor *a)
     uint64_t request_id = 0;
     struct result *result = NULL;
     while ((result = kv_take_answer(a->kv, &request_id)) != NULL) {
-        apply_reply(a->links, request_id, &result, 0);
+        answer_result(a->links, request_id, &result, 0);
     }
 }
 
@@ -470,13 +470,8 @@ static void take_status(struct apply_actor *a, struct node_status *status)
     if (status->group == a->links->group) {
         status->applied_index = kv_applied_index(a->kv);
     }
-    struct actor *client = apply_client(a->links, status->request_id);
-    if (client == NULL) {
-        MSG_FREE(status);
-        return;
-    }
     status->base.kind = CLIENT_STATUS;
-    ACTOR_SEND(client, status);
+    answer_send(a->links, status->request_id, &status->base);
 }
 
 /* The numbers of all groups are added up, but the applied index belongs to the log of group 0. */

@@ -21,37 +21,11 @@ void apply_fail(enum err error, const char *what)
     actor_fatal(EXIT_CODE_DISK, "kv.db failed", detail);
 }
 
-struct actor *apply_client(const struct node_actors *links, uint64_t request_id)
-{
-    size_t index = REQUEST_CLIENT_OF(request_id);
-    return index < links->client_count ? links->clients[index] : NULL;
-}
-
 static void give_back(const struct node_actors *links, uint64_t charged)
 {
     if (charged > 0) {
         credits_give(links->answer_bytes, charged);
     }
-}
-
-void apply_reply(const struct node_actors *links, uint64_t request_id, struct result **result, uint64_t charged)
-{
-    struct actor *client = apply_client(links, request_id);
-    if (client == NULL) {
-        result_free(result);
-        give_back(links, charged);
-        return;
-    }
-    struct client_reply *answer = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
-    answer->request_id = request_id;
-    answer->error = OK;
-    answer->result = *result;
-    if (charged > 0) {
-        answer->credits = links->answer_bytes;
-        answer->charged = charged;
-    }
-    *result = NULL;
-    ACTOR_SEND(client, answer);
 }
 
 static void reads_push(struct pending_reads *queue, struct pending_read read)
@@ -62,10 +36,7 @@ static void reads_push(struct pending_reads *queue, struct pending_read read)
 
 static void refuse_read(struct apply_reads *r, struct read_request *request, enum err error)
 {
-    struct actor *client = apply_client(r->links, request->request_id);
-    if (client != NULL) {
-        client_refuse(client, request->request_id, error);
-    }
+    answer_error(r->links, request->request_id, error);
     MSG_FREE(request);
 }
 
@@ -137,7 +108,7 @@ static void hand_out_part(struct apply_reads *r, struct pending_read *pending)
         .read = pending->read,
         .held_since_us = pending->held_since_us,
     };
-    apply_reply(r->links, request->request_id, &part, pending->charged);
+    answer_result(r->links, request->request_id, &part, pending->charged);
     MSG_FREE(request);
 }
 
@@ -150,11 +121,8 @@ static void note_slice(struct apply_reads *r, struct pending_read *pending)
         return;
     }
     pending->slices++;
-    struct actor *client = apply_client(r->links, request->request_id);
-    if (pending->slices == APPLY_LONG_SLICES && client != NULL) {
-        struct client_barrier *told = MSG_NEW(struct client_barrier, CLIENT_READ_IS_LONG, NULL);
-        told->request_id = request->request_id;
-        ACTOR_SEND(client, told);
+    if (pending->slices == APPLY_LONG_SLICES) {
+        answer_is_long(r->links, request->request_id);
         request->deadline_us = UINT64_MAX;
     }
 }
@@ -198,7 +166,7 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
     }
     struct result *result = kv_read_finish(&pending->read);
     r->answered += pending->request->uncounted ? 0 : 1;
-    apply_reply(r->links, pending->request->request_id, &result, pending->charged);
+    answer_result(r->links, pending->request->request_id, &result, pending->charged);
     MSG_FREE(pending->request);
     return true;
 }
@@ -297,7 +265,7 @@ void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *re
         }
         struct parked_read parked = unpark(r, i);
         if (parked.read == NULL) {
-            client_refuse(apply_client(r->links, request->request_id), request->request_id, parked.error);
+            answer_error(r->links, request->request_id, parked.error);
             MSG_FREE(request);
             return;
         }
@@ -416,10 +384,7 @@ void reads_hold(struct apply_reads *r, enum err error)
     r->held = true;
     for (size_t i = 0; i < r->active.count; i++) {
         struct pending_read *pending = &r->active.items[r->active.first + i];
-        struct actor *client = apply_client(r->links, pending->request->request_id);
-        if (client != NULL) {
-            client_refuse(client, pending->request->request_id, error);
-        }
+        answer_error(r->links, pending->request->request_id, error);
         read_drop(r, pending);
     }
     r->active.first = r->active.count = 0;

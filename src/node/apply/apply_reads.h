@@ -18,7 +18,7 @@
 
 #include "kv.h"
 #include "node/message.h"
-#include "node/node_actors.h"
+#include "node/answers.h"
 
 /* A read that waits for its index or is being worked on. */
 struct pending_read {
@@ -77,10 +77,6 @@ void reads_free(struct apply_reads *r);
 
 /* ---- used by apply_actor.c too ------------------------------------------------------------------- */
 
-/* The client actor that sent this request; NULL: none of this node. */
-struct actor *apply_client(const struct node_actors *links, uint64_t request_id);
-/* Send a result to its client; it moves. charged: its bytes that were taken from the credit for answers. */
-void apply_reply(const struct node_actors *links, uint64_t request_id, struct result **result, uint64_t charged);
 /* End the process, because the table cannot be used any more (trap 19). */
 NO_RETURN void apply_fail(enum err error, const char *what);
 

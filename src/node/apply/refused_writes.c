@@ -35,7 +35,7 @@ static void answer(struct refused_writes *t, const struct node_actors *links, bo
             t->items[left++] = *w;
         } else {
             two_phase = two_phase || w->two_phase;
-            apply_reply(links, w->request_id, &w->result, 0);
+            answer_result(links, w->request_id, &w->result, 0);
         }
     }
     t->count = left;

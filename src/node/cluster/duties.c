@@ -184,9 +184,12 @@ static void before_sending(struct raft_actor *a, const struct raft_status *statu
     }
 }
 
-static uint64_t next_deadline(const struct raft_actor *a)
+uint64_t duties_deadline_us(const struct raft_actor *a)
 {
     const struct cluster_duties *d = a->duties;
+    if (d == NULL) {
+        return UINT64_MAX;
+    }
     uint64_t at_us = MIN(d->majority.look_at_us, d->look_for_peers_us);
     if (raft_actor_is_blank(a) && !d->quiet_seen) {
         at_us = MIN(at_us, d->quiet_at_us);
@@ -197,37 +200,33 @@ static uint64_t next_deadline(const struct raft_actor *a)
     return d->port_confirmed ? at_us : MIN(at_us, d->port_confirm_by_us);
 }
 
-/* The calls of raft_... functions are the same as in data_group_round (raft_actor.c). */
-static void round_once(struct raft_actor *a, uint64_t now_us)
+void duties_at(struct raft_actor *a, enum round_point point, const struct raft_status *status, uint64_t now_us)
 {
-    struct raft_status status;
-    duty_bootstrap_consider(a, now_us);
-    a->duties->look_for_peers_us = duty_peers_look(&a->duties->peers, now_us);
-    raft_proposals_flush(a, now_us);
-    duty_map_flush(a, now_us);
-    raft_proposals_flush_leader_only(a, now_us);
-    raft_members_flush(a, &status, now_us);
-    if (!raft_actor_is_blank(a)) {
-        duty_members_look(a, &status, now_us);
+    switch (point) {
+    case ROUND_BEGINS:
+        duty_bootstrap_consider(a, now_us);
+        a->duties->look_for_peers_us = duty_peers_look(&a->duties->peers, now_us);
+        break;
+    case ROUND_AFTER_PROPOSALS:
+        duty_map_flush(a, now_us);
+        break;
+    case ROUND_AFTER_MEMBERS:
+        if (!raft_actor_is_blank(a)) {
+            duty_members_look(a, status, now_us);
+        }
+        break;
+    case ROUND_BEFORE_CORE:
+        if (a->revisions.on) {
+            duty_sequencer_flush(a, now_us);
+        }
+        break;
+    case ROUND_BEFORE_SENDING:
+        before_sending(a, status, now_us);
+        break;
     }
-    raft_reads_flush(a, now_us);
-    raft_revisions_flush(a, now_us);
-    if (a->revisions.on) {
-        duty_sequencer_flush(a, now_us);
-    }
-    raft_actor_flush_core(a, &status, now_us);
-    before_sending(a, &status, now_us);
-    raft_output_send(a, &status);
-    if (a->effects.state_changed) {
-        duty_status_changed(a, &status);
-    }
-    raft_output_finish(a, &status, next_deadline(a), now_us);
 }
 
-/* The sequencer's answers may append entries, for which the core needs another FLUSH. */
-void duties_round(struct raft_actor *a, uint64_t now_us)
+bool duties_need_round(const struct cluster_duties *duties)
 {
-    do {
-        round_once(a, now_us);
-    } while (sequencer_can_answer(&a->duties->sequencer));
+    return duties != NULL && sequencer_can_answer(&duties->sequencer);
 }

@@ -18,9 +18,16 @@
 void duties_start(struct raft_actor *a, uint64_t now_us);
 /* Takes the message. */
 void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us);
-/* One round of the actor, after a batch of messages. */
-void duties_round(struct raft_actor *a, uint64_t now_us);
-/* *duties may be NULL. */
+/* The places in the replica's round at which the duties act. */
+enum round_point { ROUND_BEGINS, ROUND_AFTER_PROPOSALS, ROUND_AFTER_MEMBERS, ROUND_BEFORE_CORE, ROUND_BEFORE_SENDING };
+/* status: the present one at ROUND_AFTER_MEMBERS and ROUND_BEFORE_SENDING, else NULL. */
+void duties_at(struct raft_actor *a, enum round_point point, const struct raft_status *status, uint64_t now_us);
+/* In place of raft_status_changed, which it calls. */
+void duty_status_changed(struct raft_actor *a, const struct raft_status *status);
+/* The next three also work without duties. UINT64_MAX: they wait for no time. */
+uint64_t duties_deadline_us(const struct raft_actor *a);
+/* The sequencer has answers. They may append entries, for which the core needs another FLUSH. */
+bool duties_need_round(const struct cluster_duties *duties);
 void duties_free(struct cluster_duties **duties);
 
 /* Bring a queued request that changes the members a step further. True: it no longer waits. */

@@ -177,7 +177,4 @@ void duty_pilot_look(struct raft_actor *a, uint64_t now_us);
 
 /* ---- duty_status.c ------------------------------------------------------------------------------------- */
 
-/* The core reported state_changed: log what is new and tell the client actors, the supervisor and the listener. */
-void duty_status_changed(struct raft_actor *a, const struct raft_status *status);
-
 #endif

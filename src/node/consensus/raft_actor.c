@@ -12,7 +12,7 @@
  *       to peers: messages for other members
  *       to clients: the state of the cluster, and refusals
  *
- * Read data_group_round first: it is one round of the actor. raft_state.h lists the other files.
+ * Read round_once first: it is one round of the actor. raft_state.h lists the other files.
  * The actor of group 0 also has the duties of the node (cluster/duties.h). The actor never blocks.
  *
  * Invariants
@@ -380,41 +380,47 @@ static void expired(void *self, uint64_t now_us)
     take_tick(a, a->timer_generation, now_us);
 }
 
-void raft_actor_flush_core(struct raft_actor *a, struct raft_status *status, uint64_t now_us)
+static void duties_step(struct raft_actor *a, enum round_point point, const struct raft_status *status, uint64_t now_us)
 {
-    struct raft_event event = {.type = RAFT_EVENT_FLUSH, .now_us = now_us};
-    raft_actor_step(a, &event);
-    raft_status(a->core, status);
-    stage_times_note(&a->stage_times, status, now_us);
-    raft_status_note_rate(a, status, now_us);
+    if (a->duties != NULL) {
+        duties_at(a, point, status, now_us);
+    }
 }
 
-/* Group 0 takes the same steps, with its duties between them (duties_round). A new step belongs in both. */
-static void data_group_round(struct raft_actor *a, uint64_t now_us)
+static void round_once(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_status status;
+    duties_step(a, ROUND_BEGINS, NULL, now_us);
     raft_proposals_flush(a, now_us);
+    duties_step(a, ROUND_AFTER_PROPOSALS, NULL, now_us);
     raft_proposals_flush_leader_only(a, now_us);
     raft_members_flush(a, &status, now_us);
-    raft_placement_flush(a, &status, now_us);
+    if (a->duties != NULL) {
+        duties_at(a, ROUND_AFTER_MEMBERS, &status, now_us);
+    } else {
+        raft_placement_flush(a, &status, now_us);
+    }
     raft_reads_flush(a, now_us);
     raft_revisions_flush(a, now_us);
-    raft_actor_flush_core(a, &status, now_us);
+    duties_step(a, ROUND_BEFORE_CORE, NULL, now_us);
+    raft_actor_step(a, &(struct raft_event){.type = RAFT_EVENT_FLUSH, .now_us = now_us});
+    raft_status(a->core, &status);
+    stage_times_note(&a->stage_times, &status, now_us);
+    raft_status_note_rate(a, &status, now_us);
+    duties_step(a, ROUND_BEFORE_SENDING, &status, now_us);
     raft_output_send(a, &status);
     if (a->effects.state_changed) {
-        raft_status_changed(a, &status);
+        (a->duties != NULL ? duty_status_changed : raft_status_changed)(a, &status);
     }
-    raft_output_finish(a, &status, UINT64_MAX, now_us);
+    raft_output_finish(a, &status, duties_deadline_us(a), now_us);
 }
 
 static void step_and_carry_out(struct raft_actor *a, uint64_t now_us)
 {
     a->now_us = now_us;
-    if (a->duties != NULL) {
-        duties_round(a, now_us);
-    } else {
-        data_group_round(a, now_us);
-    }
+    do {
+        round_once(a, now_us);
+    } while (duties_need_round(a->duties));
 }
 
 static void finish(struct raft_actor *a)

@@ -2,6 +2,7 @@
 /* raft_state.c: small functions that the raft actor's files share: give the core an event, send a message to a member,
  * refuse a request. */
 #include "raft_state.h"
+#include "node/answers.h"
 
 #include <stdio.h>
 
@@ -15,18 +16,9 @@ void raft_actor_step(struct raft_actor *a, struct raft_event *event)
     raft_step(a->core, event, &a->effects);
 }
 
-struct actor *raft_actor_client_of(const struct raft_actor *a, uint64_t request_id)
-{
-    size_t client = REQUEST_CLIENT_OF(request_id);
-    return request_id != 0 && client < a->to.client_count ? a->to.clients[client] : NULL;
-}
-
 void raft_actor_refuse(struct raft_actor *a, uint64_t request_id, enum err error)
 {
-    struct actor *client = raft_actor_client_of(a, request_id);
-    if (client != NULL) {
-        client_refuse(client, request_id, error);
-    }
+    answer_error(&a->to, request_id, error);
 }
 
 void raft_actor_send(struct raft_actor *a, struct raft_message *message)

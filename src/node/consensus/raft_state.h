@@ -131,14 +131,10 @@ void raft_actor_start(struct raft_actor *a, uint64_t now_us);
 void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us);
 /* The member has connected, and a->peers has its handshake. */
 void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_us);
-/* Give the core its FLUSH. status: afterwards. */
-void raft_actor_flush_core(struct raft_actor *a, struct raft_status *status, uint64_t now_us);
 
 /* ---- raft_state.c -------------------------------------------------------------------------------------- */
 
 void raft_actor_step(struct raft_actor *a, struct raft_event *event);
-/* The client actor that numbered this request; NULL: none of this node. */
-struct actor *raft_actor_client_of(const struct raft_actor *a, uint64_t request_id);
 /* Answer a request of this node with an error. Requests of other nodes are ignored. */
 void raft_actor_refuse(struct raft_actor *a, uint64_t request_id, enum err error);
 /* Send a message to a member; takes what the message owns. */

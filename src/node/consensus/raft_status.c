@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raft_status.c: answers requests for the status of a group, and logs changes of its leader. */
 #include "raft_state.h"
+#include "node/answers.h"
 
 void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id)
 {
-    struct actor *client = raft_actor_client_of(a, request_id);
-    if (client != NULL) {
-        struct node_status *status = MSG_NEW(struct node_status, CLIENT_STATUS, NULL);
-        status->request_id = request_id;
-        raft_actor_status(a, status);
-        ACTOR_SEND(client, status);
-    }
+    struct node_status *status = MSG_NEW(struct node_status, CLIENT_STATUS, NULL);
+    status->request_id = request_id;
+    raft_actor_status(a, status);
+    answer_send(&a->to, request_id, &status->base);
 }
 
 void raft_actor_status(struct raft_actor *a, struct node_status *status)

@@ -1,25 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* retired.c: see retired.h. */
 #include "retired.h"
+#include "node/answers.h"
 
 struct retired_actor {
     const struct node_actors *links;
 };
 
-static void refuse(const struct node_actors *links, uint64_t request_id, enum err error)
-{
-    if (request_id != 0) {
-        client_refuse(links->clients[REQUEST_CLIENT_OF(request_id)], request_id, error);
-    }
-}
-
 static void refuse_snapshot(const struct node_actors *links, const struct snapshot_request *request, enum err error)
 {
     if (request->member == 0) {
-        struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
-        m->number = request->number;
-        m->error = error;
-        ACTOR_SEND(links->clients[REQUEST_CLIENT_OF(request->number)], m);
+        answer_send(links, request->number, &answer_snapshot_new(request->number, error)->base);
     }
 }
 
@@ -27,12 +18,12 @@ void retired_refuse(const struct node_actors *links, struct msg *m, enum err err
 {
     switch (m->kind) {
     case RAFT_PROPOSE:
-        refuse(links, ((const struct raft_propose *)m)->request_id, error);
+        answer_error(links, ((const struct raft_propose *)m)->request_id, error);
         break;
     case RAFT_READ:
     case APPLY_READ:
     case APPLY_READ_ON:
-        refuse(links, ((const struct read_request *)m)->request_id, error);
+        answer_error(links, ((const struct read_request *)m)->request_id, error);
         break;
     case APPLY_SNAPSHOT:
     case SNAPSHOT_BEGIN:
@@ -41,8 +32,8 @@ void retired_refuse(const struct node_actors *links, struct msg *m, enum err err
     case RAFT_STATUS:
     case APPLY_STATUS: /* returns without this group's part */
         m->kind = CLIENT_STATUS;
-        actor_send_base(links->clients[REQUEST_CLIENT_OF(((const struct node_status *)m)->request_id)], &m);
-        break;
+        answer_send(links, ((const struct node_status *)m)->request_id, m);
+        return;
     case RAFT_METRICS:
     case APPLY_METRICS: {
         struct node_metrics *metrics = (struct node_metrics *)m;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* multi_actor.c: the multi actor's handlers, and its answers to clients. Read multi_state.h first. */
+/* multi_actor.c: the multi actor's handlers. Read multi_state.h first. */
 #include "multi_job.h"
 #include "multi_read.h"
 
@@ -31,45 +31,6 @@ struct watermark_query *watermark_query(struct multi_actor *a, uint32_t group)
 uint64_t multi_timeout_us(const struct multi_actor *a)
 {
     return a->now_us + (uint64_t)a->config.request_timeout_ms * 1000;
-}
-
-/* ---- clients ---------------------------------------------------------------------------------------- */
-
-void multi_send(struct multi_actor *a, uint64_t id, struct msg *m)
-{
-    if (id != 0 && REQUEST_CLIENT_OF(id) < a->links->client_count) {
-        actor_send_base(a->links->clients[REQUEST_CLIENT_OF(id)], &m);
-    }
-    msg_free_base(&m);
-}
-
-void multi_answer(struct multi_actor *a, uint64_t request_id, struct result **result, uint64_t charged)
-{
-    struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
-    m->request_id = request_id;
-    m->result = *result;
-    *result = NULL;
-    if (charged > 0) {
-        m->credits = a->links->answer_bytes;
-        m->charged = charged;
-    }
-    multi_send(a, request_id, &m->base);
-}
-
-void multi_refuse(struct multi_actor *a, uint64_t request_id, enum err error)
-{
-    struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
-    ASSERT(error != OK);
-    m->request_id = request_id;
-    m->error = error;
-    multi_send(a, request_id, &m->base);
-}
-
-void multi_tell_long(struct multi_actor *a, uint64_t request_id)
-{
-    struct client_barrier *told = MSG_NEW(struct client_barrier, CLIENT_READ_IS_LONG, NULL);
-    told->request_id = request_id;
-    multi_send(a, request_id, &told->base);
 }
 
 /* ---- news of the node --------------------------------------------------------------------------------- */
@@ -125,7 +86,7 @@ static void take_proposal(struct multi_actor *a, struct raft_propose *request)
 {
     const struct command command = multi_command_of(request);
     if (command.op != COMMAND_LEASE_EXPIRE && multi_job_refusal(a) != OK) { /* apply limits the expiries */
-        multi_refuse(a, request->request_id, multi_job_refusal(a));
+        answer_error(a->links, request->request_id, multi_job_refusal(a));
         MSG_FREE(request);
     } else if (command.op == COMMAND_LEASE_REVOKE || command.op == COMMAND_LEASE_EXPIRE) {
         multi_lease_end(a, request);
@@ -146,7 +107,7 @@ static void take_read(struct multi_actor *a, struct read_request *request)
     if (kind == QUERY_LEASE_TTL) {
         multi_lease_keys(a, request);
     } else if (!known || !routes_have_map(&a->routes)) { /* after ERR_MOVED the client actor waits for a newer map */
-        multi_refuse(a, request->request_id, known ? ERR_MOVED : ERR_UNIMPLEMENTED);
+        answer_error(a->links, request->request_id, known ? ERR_MOVED : ERR_UNIMPLEMENTED);
         MSG_FREE(request);
     } else if (kind == QUERY_TXN) {
         multi_txn_take(a, request);

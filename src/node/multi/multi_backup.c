@@ -41,10 +41,7 @@ void multi_backup_cancel(struct multi_actor *a, uint64_t number)
 
 static void fail(struct multi_actor *a, const struct multi_backup *b, enum err error)
 {
-    struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
-    m->number = b->number;
-    m->error = error;
-    multi_send(a, b->number, &m->base);
+    answer_send(a->links, b->number, &answer_snapshot_new(b->number, error)->base);
     multi_backup_cancel(a, b->number);
 }
 

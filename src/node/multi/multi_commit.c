@@ -153,14 +153,14 @@ static void answer(struct multi_actor *a, struct multi_commit *c)
         multi_write_take(a, c->request);
         c->request = NULL;
     } else if (error == ERR_TIMEOUT || error == ERR_MOVED || error == ERR_NOT_AGREED) {
-        multi_refuse(a, c->request->request_id, error);
+        answer_error(a->links, c->request->request_id, error);
     } else {
         result = error == OK ? join(c) : result_create();
         if (result == NULL) { /* the answers do not fit together, which a changed map may cause */
-            multi_refuse(a, c->request->request_id, ERR_TIMEOUT);
+            answer_error(a->links, c->request->request_id, ERR_TIMEOUT);
         } else {
             result->error = error == OK ? result->error : error;
-            multi_answer(a, c->request->request_id, &result, 0);
+            answer_result(a->links, c->request->request_id, &result, 0);
         }
     }
     deadlines_clear(&a->deadlines, &c->until);
@@ -376,7 +376,7 @@ static void commit_begin(struct multi_actor *a, struct multi_commit *c)
         propose_next(a, c);
         return;
     }
-    multi_refuse(a, c->request->request_id, ERR_MOVED); /* the client actor asks again when it has a newer map */
+    answer_error(a->links, c->request->request_id, ERR_MOVED); /* the client actor asks again when it has a newer map */
     commit_free(a, c);
 }
 
@@ -411,7 +411,7 @@ void multi_commit_take(struct multi_actor *a, struct raft_propose *request)
         error = commit_read(c, &command) ? OK : ERR_UNIMPLEMENTED;
     }
     if (error != OK) {
-        multi_refuse(a, request->request_id, error);
+        answer_error(a->links, request->request_id, error);
         MSG_FREE(request);
         if (c != NULL) {
             commit_free(a, c);

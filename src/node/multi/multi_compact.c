@@ -24,7 +24,7 @@ static void compacted(struct multi_actor *a, void *job, enum err error)
     }
     uint32_t next = multi_group_after(a, j->kept.request.group);
     if (next == GROUP_DEFAULT) {
-        multi_answer(a, request->request_id, &j->held, 0);
+        answer_result(a->links, request->request_id, &j->held, 0);
         multi_job_end(a, j);
         return;
     }

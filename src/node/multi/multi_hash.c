@@ -60,14 +60,12 @@ static void release(struct multi_actor *a, struct multi_hash *h)
 
 static void conclude(struct multi_actor *a, struct multi_hash *h, enum err error)
 {
-    struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
-    m->number = h->request->number;
-    m->error = error;
+    struct client_snapshot *m = answer_snapshot_new(h->request->number, error);
     if (error == OK) {
         m->revision = h->revision;
         kv_hash_join(h->hashes, h->parts.count, &m->hash);
     }
-    multi_send(a, m->number, &m->base);
+    answer_send(a->links, m->number, &m->base);
     parts_drop(h);
     release(a, h);
 }

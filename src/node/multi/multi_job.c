@@ -170,9 +170,9 @@ void multi_job_answer(struct multi_actor *a, struct multi_job *job, uint64_t req
 {
     if (job->result != NULL) {
         job->result->error = error;
-        multi_answer(a, request_id, &job->result, 0);
+        answer_result(a->links, request_id, &job->result, 0);
     } else {
-        multi_refuse(a, request_id, error);
+        answer_error(a->links, request_id, error);
     }
     multi_job_end(a, job);
 }

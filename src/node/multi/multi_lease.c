@@ -289,7 +289,7 @@ static void keys_read(struct multi_actor *a, void *job, enum err error)
     if (j->held->kv_count > 1) {
         qsort(j->held->kvs, j->held->kv_count, sizeof(j->held->kvs[0]), key_order);
     }
-    multi_answer(a, k->request->request_id, &j->held, 0);
+    answer_result(a->links, k->request->request_id, &j->held, 0);
     multi_job_end(a, j);
 }
 

@@ -107,7 +107,7 @@ static void hand_out(struct multi_actor *a, struct multi_range *r, struct result
         continues = continues || group_has_more(r, i) || held_part(r, i) != NULL;
     }
     (*part)->partial = continues;
-    multi_answer(a, r->read.request->request_id, part, charged);
+    answer_result(a->links, r->read.request->request_id, part, charged);
     r->begun = r->answered = true;
     if (continues) {
         deadlines_clear(&a->deadlines, &r->read.deadline); /* the client says when it has gone */

@@ -20,7 +20,7 @@ void multi_read_end(struct multi_actor *a, struct multi_read *r)
 
 static void fail(struct multi_actor *a, struct multi_read *r, enum err error)
 {
-    multi_refuse(a, r->request->request_id, error);
+    answer_error(a->links, r->request->request_id, error);
     multi_read_end(a, r);
 }
 
@@ -30,7 +30,7 @@ void multi_read_refuse(struct multi_actor *a, struct multi_read *r, enum err err
     result->error = error;
     result->revision = r->revision;
     result->compact_revision = compact_revision;
-    multi_answer(a, r->request->request_id, &result, 0);
+    answer_result(a->links, r->request->request_id, &result, 0);
     multi_read_end(a, r);
 }
 
@@ -69,7 +69,7 @@ static void take_is_long(void *self, struct gather *gather)
     if (r->ops->may_be_long && !r->is_long) {
         r->is_long = true;
         deadlines_clear(&a->deadlines, &r->deadline);
-        multi_tell_long(a, r->request->request_id);
+        answer_is_long(a->links, r->request->request_id);
     }
 }
 

@@ -2,7 +2,7 @@
 /*
  * multi_state.h: the state of the multi actor, shared by its files.
  *
- *   multi_actor.c   messages and time, and answers to clients
+ *   multi_actor.c   messages and time
  *   multi_read.h    ranges, and transactions that only read
  *   multi_commit.c  transactions and range deletes that write: two-phase commit
  *   multi_watch.h   watches
@@ -15,6 +15,7 @@
 #define HOLDFAST_MULTI_STATE_H
 
 #include "multi_actor.h"
+#include "node/answers.h"
 
 #include "node/apply/auto_compact.h"
 #include "node/request/request.h"
@@ -93,13 +94,6 @@ struct multi_actor {
 struct watermark_query *watermark_query(struct multi_actor *a, uint32_t group);
 /* When a request that is sent now times out. */
 uint64_t multi_timeout_us(const struct multi_actor *a);
-/* Send a message, which moves, to the client actor with this request or call. It is dropped for the id 0. */
-void multi_send(struct multi_actor *a, uint64_t id, struct msg *m);
-/* Answer a client. The result moves; charged: as in struct client_reply. */
-void multi_answer(struct multi_actor *a, uint64_t request_id, struct result **result, uint64_t charged);
-void multi_refuse(struct multi_actor *a, uint64_t request_id, enum err error);
-/* Send CLIENT_READ_IS_LONG. */
-void multi_tell_long(struct multi_actor *a, uint64_t request_id);
 
 /* ---- multi_hash.c -------------------------------------------------------------------------------------- */
 

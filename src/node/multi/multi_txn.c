@@ -251,7 +251,7 @@ static void answer(struct multi_actor *a, struct multi_txn *t)
     }
     joined->revision = revision;
     joined->map_version = map_version;
-    multi_answer(a, t->read.request->request_id, &joined, charged);
+    answer_result(a->links, t->read.request->request_id, &joined, charged);
     multi_read_end(a, &t->read);
 }
 
@@ -286,7 +286,7 @@ void multi_txn_take(struct multi_actor *a, struct read_request *request)
     bool touched[PARTITIONS_MAX];
     struct txn_body *body = NULL;
     if (txn_body_decode(request->query->body, &body) != OK) {
-        multi_refuse(a, request->request_id, ERR_MOVED); /* the client actor sends such a body to group 0 */
+        answer_error(a->links, request->request_id, ERR_MOVED); /* the client actor sends such a body to group 0 */
         MSG_FREE(request);
         return;
     }

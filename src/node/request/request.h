@@ -69,7 +69,7 @@ struct requester {
     uint64_t counter;
     struct id_map open;
 
-    /* Only for kept_request.h. */
+    /* Set these, too, if the actor uses kept_request.h, and call deadlines_run. */
     const struct routes *routes;
     struct deadlines *deadlines;
     const uint64_t *now_us;

@@ -19,6 +19,7 @@
  *     hash or copy begins, because the first map of partitions may be applied while a request waits.
  */
 #include "snapshot_actor.h"
+#include "node/answers.h"
 
 #include "config.h"
 #include "snapshot_incoming.h"
@@ -78,8 +79,6 @@ struct snapshot_actor {
     char data_dir[PATH_TEXT_MAX + 1];
     uint64_t generation;
     const struct node_actors *links;
-    size_t client_count;
-    struct actor *clients[CLIENTS_MAX];
 
     struct kv_hasher *hasher; /* opened at the first hash */
     bool hashing;             /* the first request in `hashes` is being worked on */
@@ -94,28 +93,9 @@ struct snapshot_actor {
     struct receiver receivers[SNAPSHOT_RECEIVERS_MAX];
 };
 
-static struct client_snapshot *answer_new(uint64_t number)
-{
-    struct client_snapshot *m = MSG_NEW(struct client_snapshot, CLIENT_SNAPSHOT, release_client_snapshot);
-    m->number = number;
-    return m;
-}
-
-static void answer_send(struct snapshot_actor *a, struct client_snapshot **m)
-{
-    size_t client = REQUEST_CLIENT_OF((*m)->number);
-    if (client < a->client_count) {
-        ACTOR_SEND(a->clients[client], *m);
-    } else {
-        MSG_FREE(*m);
-    }
-}
-
 static void refuse(struct snapshot_actor *a, uint64_t number, enum err error)
 {
-    struct client_snapshot *m = answer_new(number);
-    m->error = error;
-    answer_send(a, &m);
+    answer_send(a->links, number, &answer_snapshot_new(number, error)->base);
 }
 
 /* ---- hashes --------------------------------------------------------------------------------------- */
@@ -126,15 +106,14 @@ static void hash_done(struct snapshot_actor *a, enum err error)
     a->hash_count--;
     memmove(&a->hashes[0], &a->hashes[1], a->hash_count * sizeof(a->hashes[0]));
     a->hashing = false;
-    struct client_snapshot *m = answer_new(request->number);
-    m->error = error;
+    struct client_snapshot *m = answer_snapshot_new(request->number, error);
     m->revision = request->revision;
     if (error == OK) {
         kv_hasher_result(a->hasher, &m->hash);
     } else {
         kv_hasher_close(&a->hasher); /* the connection may be the cause: open a new one for the next hash */
     }
-    answer_send(a, &m);
+    answer_send(a->links, m->number, &m->base);
     MSG_FREE(request);
 }
 
@@ -342,20 +321,12 @@ static void slots_update(struct snapshot_actor *a, uint64_t now_us)
     }
 }
 
-static void answer_fill(struct snapshot_actor *a, uint64_t request_id, enum err error)
-{
-    struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
-    m->request_id = request_id;
-    m->error = error;
-    ACTOR_SEND(a->clients[REQUEST_CLIENT_OF(request_id)], m);
-}
-
 /* After an error, the multi actor tells the client and cancels the copy. */
 static void take_fill(struct snapshot_actor *a, const struct snapshot_fill *m)
 {
     const struct receiver *r = receiver_find(a, m->number, 0);
     if (r == NULL || r->slot == NO_SLOT) {
-        answer_fill(a, m->request_id, ERR_STOPPED);
+        answer_error(a->links, m->request_id, ERR_STOPPED);
         return;
     }
     struct slot *s = &a->slots[r->slot];
@@ -364,7 +335,7 @@ static void take_fill(struct snapshot_actor *a, const struct snapshot_fill *m)
         s->filling = false;
         s->complete = true;
     }
-    answer_fill(a, m->request_id, error);
+    answer_error(a->links, m->request_id, error);
 }
 
 static void copy_slice(struct snapshot_actor *a, uint32_t slot, uint64_t now_us)
@@ -379,7 +350,7 @@ static void copy_slice(struct snapshot_actor *a, uint32_t slot, uint64_t now_us)
     } else if (s->complete && s->fill_id != 0) {
         s->complete = false;
         s->filling = true;
-        answer_fill(a, s->fill_id, OK);
+        answer_error(a->links, s->fill_id, OK);
     } else if (s->complete) {
         kv_snapshot_facts(s->snapshot, &facts);
         log_event(LOG_INFO, "snapshot made",
@@ -441,14 +412,14 @@ static void chunk_to_client(struct snapshot_actor *a, struct receiver *r, struct
 {
     uint64_t left = facts->bytes - r->offset;
     size_t size = left < CLIENT_SNAPSHOT_CHUNK_BYTES ? (size_t)left : CLIENT_SNAPSHOT_CHUNK_BYTES;
-    struct client_snapshot *m = answer_new(r->number);
+    struct client_snapshot *m = answer_snapshot_new(r->number, OK);
     m->revision = facts->revision;
     m->content.size = size == 0 ? SHA256_BYTES : size;
     m->content.data = mem_alloc(m->content.size);
     if (size == 0) { /* as etcd: the last message holds only the digest */
         sha256_finish(&r->digest, m->content.data);
         m->last = true;
-        answer_send(a, &m);
+        answer_send(a->links, m->number, &m->base);
         receiver_end(r);
         return;
     }
@@ -458,7 +429,7 @@ static void chunk_to_client(struct snapshot_actor *a, struct receiver *r, struct
     }
     r->outstanding += size;
     m->remaining = left - size;
-    answer_send(a, &m);
+    answer_send(a->links, m->number, &m->base);
 }
 
 /* How many bytes the rate limit allows now. Unused time counts up to SNAPSHOT_BURST_US. */
@@ -595,8 +566,6 @@ static void started(void *self, uint64_t now_us)
     struct snapshot_actor *a = self;
     UNUSED(now_us);
     a->incoming.group = a->links->group;
-    a->client_count = a->links->client_count;
-    memcpy(a->clients, a->links->clients, a->client_count * sizeof(a->clients[0]));
     for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
         slot_free(a, i); /* removes the files that an earlier process left */
     }

@@ -4,6 +4,7 @@
  * Every key of the table is in the sample. Every kind of mistake is refused with file, line and what was expected.
  */
 #include "suite.h"
+#include "map_equal.h"
 
 #include "config.h"
 #include "node/message.h"

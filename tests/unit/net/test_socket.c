@@ -4,6 +4,7 @@
  * share it, connecting and accepting never wait, and every failure of a connection is reported. (src/net/socket.h)
  */
 #include "net/socket.h"
+#include "local_port.h"
 #include "suite.h"
 
 #include <arpa/inet.h>

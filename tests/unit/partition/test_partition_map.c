@@ -4,6 +4,7 @@
  * them, and survives encoding. partition.h.
  */
 #include "suite.h"
+#include "map_equal.h"
 
 #include "partition.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The answer of GetPartitions has the whole map, and a client reads the same map from it. */
 #include "suite.h"
+#include "map_equal.h"
 
 #include "api/rpc/rpc_partitions.h"
 

@@ -3,6 +3,7 @@
  * test_web_target.c: paths, queries, percent-encoding, numbers.
  */
 #include "base.h"
+#include "percent_encode.h"
 #include "suite.h"
 
 #include "api/web/web_target.h"

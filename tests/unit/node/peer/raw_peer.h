@@ -8,6 +8,7 @@
 #define HOLDFAST_TESTS_RAW_PEER_H
 
 #include "../witness.h"
+#include "local_port.h"
 
 #include "net/peer_wire.h"
 #include "net/socket.h"

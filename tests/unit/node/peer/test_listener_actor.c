@@ -6,6 +6,7 @@
  * (src/node/peer/listener_actor.c)
  */
 #include "raw_peer.h"
+#include "local_port.h"
 #include "node/node.h"
 
 #include <errno.h>
