@@ -148,6 +148,7 @@ void overlay_prefetch(const struct overlay *o, const struct key_set *set)
         mem_prefetch(nodes[i], nodes[i] != NULL ? OVERLAY_PREFETCH_BYTES : 0);
     }
     for (size_t i = 0; i < set->count; i++) {
+        /* cppcheck-suppress uninitvar ; the first loop has set as many */
         if (nodes[i] != NULL && nodes[i]->hash != hashes[i] && nodes[i]->link.next != NULL) {
             mem_prefetch(nodes[i]->link.next, OVERLAY_PREFETCH_BYTES);
         }

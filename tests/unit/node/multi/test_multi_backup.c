@@ -36,7 +36,9 @@ static void answer(struct read_request *read, int64_t revision, const char *keys
         result_add(m->result, &(struct key_value){.key = view_of(keys, 1)}, true);
     }
     MSG_FREE(read);
+    harness_running = group; /* the sender */
     ACTOR_SEND(multi, m);
+    harness_running = NULL;
 }
 
 static void want_part(uint64_t request_id)
