@@ -249,4 +249,4 @@ clean:
 -include $(shell find $(OUT) -name '*.d' 2>/dev/null)
 # make deletes the files that only pattern rules name. .SECONDARY would keep them too, but make would not build a missing one.
 .PHONY: kept
-kept: $(PROTO_C) $(patsubst %.c,$(OUT)/%.o,$(wildcard tests/fuzz/*.c) $(SINGLE_TESTS:=.c))
+kept: $(PROTO_C) $(PROTO_H) $(patsubst %.c,$(OUT)/%.o,$(wildcard tests/fuzz/*.c) $(SINGLE_TESTS:=.c))
