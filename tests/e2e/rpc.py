@@ -19,6 +19,8 @@ import cluster
 
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
+# While no call waits, gRPC reads its sockets only at this interval. With the default of 5 s, each attempt to connect again times out.
+os.environ.setdefault("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100")
 
 import grpc  # noqa: E402  (reads the environment when it is imported)
 
