@@ -277,7 +277,7 @@ enum err peer_decoder_next(struct peer_decoder *d, struct peer_frame *out, bool 
     if (d->failed != OK) {
         return d->failed;
     }
-    struct view rest = peer_decoder_release_idle(d);
+    struct view rest = peer_decoder_remainder(d);
     if (rest.size < 4) {
         return OK;
     }
@@ -316,7 +316,7 @@ enum err peer_decoder_next(struct peer_decoder *d, struct peer_frame *out, bool 
     return OK;
 }
 
-struct view peer_decoder_release_idle(const struct peer_decoder *d)
+struct view peer_decoder_remainder(const struct peer_decoder *d)
 {
     if (d->in.size == d->start) {
         return view_of(NULL, 0);

@@ -130,6 +130,6 @@ void peer_decoder_feed(struct peer_decoder *d, struct view bytes);
 MUST_USE enum err peer_decoder_next(struct peer_decoder *d, struct peer_frame *out, bool *have);
 
 /* The bytes after the last frame returned; borrowed until the next call. */
-struct view peer_decoder_release_idle(const struct peer_decoder *d);
+struct view peer_decoder_remainder(const struct peer_decoder *d);
 
 #endif

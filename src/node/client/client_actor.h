@@ -123,6 +123,7 @@ struct client_call {
     void *state;                 /* belongs to the ops */
 
     bool long_lived;
+    bool listed;
     bool free_probe; /* it has taken no credits (client_calls.c) */
     bool has_leader; /* end the call when the cluster has had no leader for a while (metadata hasleader) */
     bool dispatched; /* its one message has arrived (not client-streaming) */
@@ -152,11 +153,11 @@ struct client_call {
     uint64_t bytes_held;
     uint64_t proposed_us;
     uint64_t started_us;
-    uint64_t events_unsent;              /* events of watches that were sent since the output queue was empty */
-    uint64_t max_staleness_us;           /* 0: none */
-    struct bytes command;                /* of a write until it is answered, because it may have to be proposed again */
-    struct client_call *next, *previous; /* in the list of long-lived calls */
-    struct client_call **list;           /* the head of the list that it is in; NULL: none */
+    uint64_t events_unsent;          /* events of watches that were sent since the output queue was empty */
+    uint64_t max_staleness_us;       /* 0: none */
+    struct bytes command;            /* of a write until it is answered, because it may have to be proposed again */
+    LIST_ENTRY(client_call) of_list; /* of long-lived calls, if `listed` */
+    struct client_call *next_free;   /* in the pool */
 
     /* for access/ */
     bool trusted;               /* its steps are not checked */
@@ -203,11 +204,11 @@ struct client_actor {
     size_t call_count;
     size_t internal_count;
     struct metrics_clients metrics;
-    struct client_call *long_lived[2]; /* two lists, so that all calls can be visited while some end */
-    size_t long_lived_current;         /* the list for new calls */
-    struct client_watches *watches;    /* of client_watch.c; NULL: not used yet */
-    struct deadline leaderless;        /* when it expires, long-lived calls with has_leader end */
-    struct keepalives *keepalives;     /* of client_lease.c; NULL: not used yet */
+    LIST_HEAD(client_calls, client_call) long_lived[2]; /* two lists, so that all calls can be visited while some end */
+    size_t long_lived_current;                          /* the list for new calls */
+    struct client_watches *watches;                     /* of client_watch.c; NULL: not used yet */
+    struct deadline leaderless;                         /* when it expires, long-lived calls with has_leader end */
+    struct keepalives *keepalives;                      /* of client_lease.c; NULL: not used yet */
     uint64_t random;
     bool stopping;
     uint64_t stop_at_us;

@@ -30,39 +30,24 @@
 
 static void list_add(struct client_actor *a, struct client_call *call)
 {
-    call->list = &a->long_lived[a->long_lived_current];
-    call->previous = NULL;
-    call->next = *call->list;
-    if (call->next != NULL) {
-        call->next->previous = call;
-    }
-    *call->list = call;
+    LIST_INSERT_HEAD(&a->long_lived[a->long_lived_current], call, of_list);
+    call->listed = true;
 }
 
 static void list_remove(struct client_call *call)
 {
-    if (call->list == NULL) {
-        return;
+    if (call->listed) {
+        LIST_REMOVE(call, of_list);
+        call->listed = false;
     }
-    if (call->previous != NULL) {
-        call->previous->next = call->next;
-    } else {
-        *call->list = call->next;
-    }
-    if (call->next != NULL) {
-        call->next->previous = call->previous;
-    }
-    call->next = call->previous = NULL;
-    call->list = NULL;
 }
 
 void calls_each_long_lived(struct client_actor *a, void (*what)(struct client_actor *a, struct client_call *call))
 {
-    struct client_call **old = &a->long_lived[a->long_lived_current];
+    const struct client_calls *old = &a->long_lived[a->long_lived_current];
     a->long_lived_current ^= 1;
-    ASSERT(a->long_lived[a->long_lived_current] == NULL);
-    while (*old != NULL) {
-        struct client_call *call = *old;
+    ASSERT(LIST_EMPTY(&a->long_lived[a->long_lived_current]));
+    for (struct client_call *call; (call = LIST_FIRST(old)) != NULL;) {
         list_remove(call);
         list_add(a, call);
         what(a, call);
@@ -75,7 +60,7 @@ static struct client_call *call_create(struct client_actor *a)
 {
     struct client_call *call = a->pool;
     if (call != NULL) {
-        a->pool = call->next;
+        a->pool = call->next_free;
         a->pool_count--;
     } else {
         call = mem_alloc(sizeof *call);
@@ -164,7 +149,7 @@ void call_close(struct client_actor *a, struct client_call *call)
     ASSERT(a->call_count > 0);
     a->call_count--;
     if (a->pool_count < CALL_POOL_MAX) {
-        call->next = a->pool;
+        call->next_free = a->pool;
         a->pool = call;
         a->pool_count++;
     } else {
@@ -644,9 +629,9 @@ void calls_end_now(struct client_actor *a)
 void calls_free(struct client_actor *a)
 {
     for (size_t i = 0; i < ARRAY_COUNT(a->long_lived); i++) {
-        while (a->long_lived[i] != NULL) {
-            ASSERT(a->long_lived[i]->connection == NULL); /* all others ended with their connections */
-            call_close(a, a->long_lived[i]);
+        for (struct client_call *call; (call = LIST_FIRST(&a->long_lived[i])) != NULL;) {
+            ASSERT(call->connection == NULL); /* all others ended with their connections */
+            call_close(a, call);
         }
     }
     calls_release_idle(a);
@@ -656,7 +641,7 @@ void calls_release_idle(struct client_actor *a)
 {
     while (a->pool != NULL) {
         struct client_call *call = a->pool;
-        a->pool = call->next;
+        a->pool = call->next_free;
         mem_free(call);
     }
     a->pool_count = 0;

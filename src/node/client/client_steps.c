@@ -504,7 +504,8 @@ static uint64_t pending_events(const struct client_actor *a)
 {
     uint64_t events = 0;
     for (size_t i = 0; i < ARRAY_COUNT(a->long_lived); i++) {
-        for (const struct client_call *call = a->long_lived[i]; call != NULL; call = call->next) {
+        const struct client_call *call = NULL;
+        LIST_FOREACH (call, &a->long_lived[i], of_list) {
             events += call->events_unsent > 0 && call->connection != NULL && call_queued_bytes(call) > 0
                           ? call->events_unsent
                           : 0;

@@ -384,7 +384,7 @@ static void greeting_welcome(struct listener *l, struct greeting *g, const struc
     }
     forget_tls_failures(l);
     struct peer_socket *m = MSG_NEW(struct peer_socket, PEER_SOCKET, release_socket);
-    struct view early = peer_decoder_release_idle(&g->decoder);
+    struct view early = peer_decoder_remainder(&g->decoder);
     buffer_append(&m->early, early.data, early.size);
     m->hello = greeting->hello;
     m->version = version;
@@ -476,7 +476,7 @@ static bool greeting_fill(struct listener *l, struct greeting *g, uint64_t now_u
 static bool greeting_sniff(struct listener *l, struct greeting *g, uint64_t now_us)
 {
     struct peer_refusal why;
-    struct view first = peer_decoder_release_idle(&g->decoder);
+    struct view first = peer_decoder_remainder(&g->decoder);
     g->sniffed = first.size >= TLS_SNIFF_BYTES;
     if (!g->sniffed || !tls_sniff(first)) {
         return g->sniffed;

@@ -160,7 +160,8 @@ bool routes_update(struct routes *r, struct client_groups *groups)
         MSG_FREE(groups);
         return false;
     }
-    size_t running = 0;
+    size_t running =
+        0; /* a request must not reach the actors of a group that has ended, if the message still lists them */
     for (size_t i = 0; i < groups->count; i++) {
         if (!partition_map_has_ended(&groups->map, groups->items[i].group)) {
             groups->items[running++] = groups->items[i];

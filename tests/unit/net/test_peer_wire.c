@@ -102,7 +102,7 @@ static void greeting_round_trip(void)
         CU_ASSERT_EQUAL(frame.group, 0);
         CU_ASSERT_EQUAL_FATAL(peer_greeting_decode(frame.body, &got), OK);
         assert_greeting_equal(&sent, &got);
-        CU_ASSERT_EQUAL(peer_decoder_release_idle(&d).size, 0);
+        CU_ASSERT_EQUAL(peer_decoder_remainder(&d).size, 0);
         peer_decoder_free(&d);
         buffer_free(&out);
     }
