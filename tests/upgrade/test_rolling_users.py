@@ -59,8 +59,9 @@ class Client:
             try:
                 request = user.rpc.PutRequest(key=key.encode(), lease=self.lease).SerializeToString()
                 self.written.append(put(request, timeout=5, metadata=user.metadata).header.revision)
-                renew = user.channel.unary_stream("/etcdserverpb.Lease/LeaseKeepAlive")
-                list(renew(user.rpc.LeaseKeepAliveRequest(ID=self.lease).SerializeToString(), timeout=5, metadata=user.metadata))
+                # One request and one answer. Read as a stream, a call to a stopping node can hang in gRPC 1.51 beyond its timeout.
+                renew = user.channel.unary_unary("/etcdserverpb.Lease/LeaseKeepAlive")
+                renew(user.rpc.LeaseKeepAliveRequest(ID=self.lease).SerializeToString(), timeout=5, metadata=user.metadata)
             except grpc.RpcError as error:
                 self.note(error)
 
