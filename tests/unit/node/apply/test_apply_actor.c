@@ -496,6 +496,7 @@ static void a_status_is_added_up(void)
     for (uint32_t group = 0; group < 2; group++) {
         struct node_status *m = MSG_NEW(struct node_status, APPLY_STATUS, NULL);
         m->group = group;
+        m->request_id = 1;
         m->revision = group == 0 ? 5 : 50;
         m->applied_index = 3;
         m->db_file_bytes = 1000000;
