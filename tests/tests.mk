@@ -11,12 +11,18 @@ $(OUT)/tests/%.o: tests/%.c | $(PROTO_H)
 $(OUT)/tests/unit/%.o: CFLAGS_ALL += $(if $(filter asan,$(MODE)),-O0)
 
 TEST_LIB_O := $(patsubst tests/%.c,$(OUT)/tests/%.o,$(wildcard tests/lib/*.c))
+# All that the tests of src/actor link
+ACTOR_TEST_PARTS := $(OUT)/tests/lib/suite.o $(patsubst %,$(OUT)/lib%.a,config partition command actor base)
 
 # Tests of holdfastctl link its files except main.c, which are in no library.
 CLI_TEST_O := $(filter-out %/main.o,$(call folder_objects,cli))
 # gold links the programs with sanitizers three times as fast as ld.
 TEST_LINKER := $(if $(filter asan tsan,$(MODE)),$(if $(shell command -v ld.gold),-fuse-ld=gold))
-link_test = $(Q)$(CC) $(LDFLAGS_ALL) $(TEST_LINKER) -o $@ $(filter %.o,$^) $(LIBRARY_FILES) $(PKG_LIBS) -lcunit
+link_test = $(Q)$(CC) $(LDFLAGS_ALL) $(TEST_LINKER) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(PKG_LIBS) -lcunit
+
+$(OUT)/tests/unit/actor/%: $(OUT)/tests/unit/actor/%.o $(ACTOR_TEST_PARTS)
+	$(call say,LD,$@)
+	$(link_test)
 
 $(OUT)/tests/unit/cli/%: $(OUT)/tests/unit/cli/%.o $(TEST_LIB_O) $(CLI_TEST_O) $(LIBRARY_FILES)
 	$(call say,LD,$@)
@@ -41,8 +47,8 @@ TEST_FOLDERS := $(filter-out %/actor %/node %/sim,$(patsubst %/,%,$(wildcard tes
 SINGLE_TESTS := $(foreach folder,actor node sim,$(call tests_in,tests/unit/$(folder)))
 
 define test_folder_rule
-$(OUT)/$(1)/all: $(addprefix $(OUT)/,$(addsuffix .o,$(call tests_in,$(1)))) $(TEST_LIB_O) \
-		$(if $(filter %/cli,$(1)),$(CLI_TEST_O)) $(LIBRARY_FILES) $(call folders_of,$(1))
+$(OUT)/$(1)/all: $(addprefix $(OUT)/,$(addsuffix .o,$(call tests_in,$(1)))) $(if $(filter %/cli,$(1)),$(CLI_TEST_O)) \
+		$(if $(filter %/stress,$(1)),$(ACTOR_TEST_PARTS),$(TEST_LIB_O) $(LIBRARY_FILES)) $(call folders_of,$(1))
 	$$(call say,LD,$$@)
 	$$(link_test)
 endef
@@ -65,24 +71,29 @@ UNIT_FOLDERS := $(filter-out tests/stress,$(TEST_FOLDERS))
 UNIT_TESTS   := $(call first,tests/unit/node/peer/%,$(SINGLE_TESTS) $(foreach folder,$(UNIT_FOLDERS),$(call tests_in,$(folder))))
 
 # ThreadSanitizer runs the tests that start threads. A test that includes a harness replaces src/actor, and has one thread.
+# Those of src/actor need only the lowest libraries, so `make test` does not build all sources once more for them.
 node_tests_with = $(basename $(shell grep -rlE --include='test_*.c' '$(1)' tests/unit/node 2>/dev/null))
-TSAN_SINGLE := $(filter-out $(call node_tests_with,include ".*(harness_runner|_harness)\.h"),\
-    $(call node_tests_with,actor_start|pthread_create|include ".*(witness|_fixture)\.h")) $(call tests_in,tests/unit/actor)
-TSAN_ITEMS   = $(call unit_items,tsan,$(call first,tests/unit/node/peer/%,$(call tests_in,tests/stress) $(TSAN_SINGLE)))
+TSAN_NODE   := $(call first,tests/unit/node/peer/%,$(filter-out $(call node_tests_with,include ".*(harness_runner|_harness)\.h"),\
+    $(call node_tests_with,actor_start|pthread_create|include ".*(witness|_fixture)\.h")))
+TSAN_ACTOR  := $(call tests_in,tests/unit/actor)
+ACTOR_ITEMS  = $(call unit_items,tsan,$(call tests_in,tests/stress) $(TSAN_ACTOR))
 
-# Five nodes under load through long series of faults. `make test-long` runs them, and `make test` leaves them out.
-E2E_LONG    := $(patsubst %,tests/e2e/test_%.py,promises five)
-E2E_FIRST   := $(E2E_LONG) tests/web/test_console_cluster.py tests/diff/test_diff.py \
-    $(patsubst %,tests/e2e/test_%.py,lost_files members large groups lease groups_long_reads groups_limits)
+# The end-to-end tests that take the most processor time: long series of faults, large stores, browsers, and version 0.1.
+# `make test` leaves them out, and every part of `make test-long` runs them.
+E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot crash groups_crash groups_limits \
+    groups_long_reads large_delete tls_peers) web/test_console_cluster examples/test_golinks_browser \
+    upgrade/test_rolling upgrade/test_tls_fallback)
+E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,members groups lease)
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade e2e)))
 # These need more than `all`: the released versions, or the programs with AddressSanitizer.
 E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -l '^import partitioned' tests/*/test_*.py 2>/dev/null)
 # End-to-end tests mostly wait for elections, so more of them run at a time than there are cores.
 TEST_JOBS    = $$(($(CORES) * 2 + 1))
 
-.PHONY: unit-programs stress-programs both-programs fuzz-programs test-programs asan-programs tsan-programs released-programs
+.PHONY: unit-programs stress-programs thread-programs both-programs fuzz-programs test-programs asan-programs tsan-programs released-programs
 unit-programs: $(addprefix $(OUT)/,$(addsuffix /all,$(UNIT_FOLDERS)) $(SINGLE_TESTS))
-stress-programs: $(addprefix $(OUT)/,tests/stress/all $(TSAN_SINGLE))
+stress-programs: $(addprefix $(OUT)/,tests/stress/all $(TSAN_ACTOR))
+thread-programs: $(addprefix $(OUT)/,$(TSAN_NODE))
 both-programs: $(OUT)/holdfastd $(OUT)/holdfastctl
 test-programs: released-programs asan-programs tsan-programs $(SIM)
 asan-programs:
@@ -103,7 +114,8 @@ check:
 	@$(MAKE) -j$(CORES) all
 	@tests/run --jobs $(TEST_JOBS) --build "$(MAKE) -j$(CORES) test-programs" \
 	    $(call script_items,$(filter-out $(E2E_LATE) $(E2E_LONG),$(E2E_SCRIPTS))) \
-	    --built $(SIM_SHORT_ITEMS) $(call script_items,$(E2E_LATE)) $(TSAN_ITEMS) $(call unit_items,asan,$(UNIT_TESTS))
+	    --built $(SIM_SHORT_ITEMS) $(call script_items,$(filter-out $(E2E_LONG),$(E2E_LATE))) $(ACTOR_ITEMS) \
+	    $(call unit_items,asan,$(UNIT_TESTS))
 
 # The edit loop: unit tests and tests by paper section, under AddressSanitizer. `make asan` runs their long forms.
 quick asan:
@@ -111,8 +123,8 @@ quick asan:
 	@tests/run --jobs $(TEST_JOBS) $(call unit_items,asan,$(UNIT_TESTS),$(if $(filter asan,$@),HOLDFAST_LONG=1))
 
 tsan:
-	@$(MAKE) -j$(CORES) tsan-programs
-	@tests/run $(TSAN_ITEMS)
+	@$(MAKE) -j$(CORES) MODE=tsan stress-programs thread-programs
+	@tests/run $(call unit_items,tsan,$(TSAN_NODE)) $(ACTOR_ITEMS)
 
 e2e: all
 	@$(MAKE) -j$(CORES) MODE=asan both-programs
@@ -120,7 +132,8 @@ e2e: all
 
 # ---- make test-long ----
 # The long searches have 16 parts, and PART=3 runs one of them. Each part also runs all that `make test` leaves out entirely:
-# E2E_LONG, MILLION_KEYS and the simulator's other scenarios. CHANGED="FILE..." adds up to 8 mutants and 8 analyses of these files.
+# E2E_LONG, TSAN_NODE, MILLION_KEYS and the simulator's other scenarios.
+# CHANGED="FILE..." adds up to 8 mutants and 8 analyses of these files.
 PART ?= 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16
 in_part = $(shell printf '%s\n' $(sort $(1)) | awk 'index(" $(PART) ", " " ((NR - 1) % 16 + 1) " ")')
 part_and_changed = $(sort $(call in_part,$(1)) $(wordlist 1,8,$(filter $(1),$(2))))
@@ -134,8 +147,9 @@ LONG_MUTANTS  = $(call part_and_changed,$(wildcard tests/sim/mutants/*.patch),\
 test-long:
 	@.ci/deps build test lint
 	@$(MAKE) -j$(CORES) all asan-programs $(SIM)
-	@tests/run --jobs $$(($(CORES) + 1)) $(call script_items,$(E2E_LONG)) $(SIM_LONG_ITEMS) \
+	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE) -j$(CORES) MODE=tsan thread-programs" $(call script_items,$(E2E_LONG)) \
 	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
+	    --built $(SIM_LONG_ITEMS) $(call unit_items,tsan,$(TSAN_NODE)) \
 	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(MILLION_KEYS),HOLDFAST_LONG=1)
 	@$(MAKE) sim-mutants MUTANTS="$(basename $(notdir $(LONG_MUTANTS)))"
 	@$(LINT) --deep $(call part_and_changed,$(SOURCES),$(CHANGED))

@@ -4,7 +4,7 @@ released.py: the programs of a released holdfast, built from the repository's hi
 
 Without the commit (a shallow clone, an unpacked archive) there is nothing to build from: programs() then raises
 unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0) and
-HOLDFAST_OLD_BIN_0_2 name directories that have the programs already. As a program, this file builds both releases.
+HOLDFAST_OLD_BIN_0_2 name directories that have the programs already. As a program, this file builds the newest release.
 """
 from __future__ import annotations
 
@@ -74,6 +74,5 @@ def programs(release: Release = V0_1, optimized: bool = False, names: Sequence[s
 
 
 if __name__ == "__main__":
-    for one in (V0_1, V0_2):
-        with contextlib.suppress(unittest.SkipTest):  # the tests report it
-            programs(one)
+    with contextlib.suppress(unittest.SkipTest):  # the tests report it
+        programs(V0_2)
