@@ -112,7 +112,7 @@ test:
 # While the end-to-end tests wait, the programs of all other tests are built.
 check:
 	@$(MAKE) -j$(CORES) all
-	@tests/run --jobs $(TEST_JOBS) --build "$(MAKE) -j$(CORES) test-programs" \
+	@tests/run --jobs $(TEST_JOBS) --build "$(MAKE_COMMAND) -j$(CORES) test-programs" \
 	    $(call script_items,$(filter-out $(E2E_LATE) $(E2E_LONG),$(E2E_SCRIPTS))) \
 	    --built $(SIM_SHORT_ITEMS) $(call script_items,$(filter-out $(E2E_LONG),$(E2E_LATE))) $(ACTOR_ITEMS) \
 	    $(call unit_items,asan,$(UNIT_TESTS))
@@ -147,7 +147,7 @@ LONG_MUTANTS  = $(call part_and_changed,$(wildcard tests/sim/mutants/*.patch),\
 test-long:
 	@.ci/deps build test lint
 	@$(MAKE) -j$(CORES) all asan-programs $(SIM)
-	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE) -j$(CORES) MODE=tsan thread-programs" $(call script_items,$(E2E_LONG)) \
+	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE_COMMAND) -j$(CORES) MODE=tsan thread-programs" $(call script_items,$(E2E_LONG)) \
 	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
 	    --built $(SIM_LONG_ITEMS) $(call unit_items,tsan,$(TSAN_NODE)) \
 	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(MILLION_KEYS),HOLDFAST_LONG=1)
