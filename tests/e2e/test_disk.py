@@ -208,6 +208,9 @@ class FullDisk(unittest.TestCase):
         for number in range(16 * 4):  # the log and the WALs may fill the disk for a moment
             e2e.wait_until(lambda n=number: self.taken(self.cluster["n1"], f"old/{n}", value), "a put is taken", 60, 0.05)
         log = os.path.join(self.small.data_dir, "raft.db")
+        # The log is trimmed only when kv.db has the keys, and they would not fit any more on the filled disk.
+        count = ["sqlite3", "-readonly", os.path.join(self.small.data_dir, "group-0", "kv.db"), "SELECT count(*) FROM kv_readable"]
+        e2e.wait_until(lambda: e2e.run(count)[1].strip() == str(16 * 4), "kv.db has the keys", 60, 0.05)
 
         def only_the_keys_are_left():
             """Others fill the disk, also what trimming the log gives back."""
