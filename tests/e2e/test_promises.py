@@ -231,7 +231,9 @@ class Promises(unittest.TestCase):
         self.assertIn("libeatmydata", pathlib.Path(f"/proc/{self.cluster['n1'].pid}/maps").read_text())
         self.write("b/1/", "c/").wait_for_more()
         self.cut_power(list(self.cluster))
-        with self.assertRaisesRegex((AssertionError, e2e.NodeEnded), "was acknowledged, and is|do not rise|a part of|ended with exit"):
+        # The kernel may have written some pages by itself. Then the files are torn, and a node ends or a group has no majority.
+        lost, torn = "was acknowledged, and is|do not rise|a part of", "ended with exit|is healthy"
+        with self.assertRaisesRegex((AssertionError, e2e.NodeEnded), f"{lost}|{torn}"):
             self.check_writes()
 
 
