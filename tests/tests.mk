@@ -79,7 +79,7 @@ TSAN_ACTOR  := $(call tests_in,tests/unit/actor)
 ACTOR_ITEMS  = $(call unit_items,tsan,$(call tests_in,tests/stress) $(TSAN_ACTOR))
 
 # The end-to-end tests that take the most processor time: long series of faults, large stores, browsers, and version 0.1.
-# `make test` leaves them out, and every part of `make test-long` runs them.
+# `make test` leaves them out. The longest stand first, so that the two halves of `make test-long` take the same time.
 E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot crash groups_crash groups_limits \
     groups_long_reads large_delete tls_peers) web/test_console_cluster examples/test_golinks_browser \
     upgrade/test_rolling upgrade/test_tls_fallback)
@@ -131,11 +131,12 @@ e2e: all
 	@tests/run --jobs $(TEST_JOBS) $(call script_items,$(E2E_SCRIPTS))
 
 # ---- make test-long ----
-# The long searches have 16 parts, and PART=3 runs one of them. Each part also runs all that `make test` leaves out entirely:
-# E2E_LONG, TSAN_NODE, MILLION_KEYS and the simulator's other scenarios.
+# The long searches have 16 parts, and PART=3 runs one of them. Each part also runs TSAN_NODE, and one half of what `make test`
+# leaves out entirely: E2E_LONG, MILLION_KEYS and the simulator's other scenarios. PART="1 2" runs both halves.
 # CHANGED="FILE..." adds up to 8 mutants and 8 analyses of these files.
 PART ?= 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16
 in_part = $(shell printf '%s\n' $(sort $(1)) | awk 'index(" $(PART) ", " " ((NR - 1) % 16 + 1) " ")')
+in_half = $(shell printf '%s\n' $(1) | awk 'BEGIN { split("$(PART)", parts); for (i in parts) half[parts[i] % 2] } NR % 2 in half')
 part_and_changed = $(sort $(call in_part,$(1)) $(wordlist 1,8,$(filter $(1),$(2))))
 
 MILLION_KEYS := $(addprefix tests/unit/kv/test_,lease mvcc txn)
@@ -147,10 +148,11 @@ LONG_MUTANTS  = $(call part_and_changed,$(wildcard tests/sim/mutants/*.patch),\
 test-long:
 	@.ci/deps build test lint
 	@$(MAKE) -j$(CORES) all asan-programs $(SIM)
-	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE_COMMAND) -j$(CORES) MODE=tsan thread-programs" $(call script_items,$(E2E_LONG)) \
+	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE_COMMAND) -j$(CORES) MODE=tsan thread-programs" \
+	    $(call script_items,$(call in_half,$(E2E_LONG))) \
 	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
 	    --built $(SIM_LONG_ITEMS) $(call unit_items,tsan,$(TSAN_NODE)) \
-	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(MILLION_KEYS),HOLDFAST_LONG=1)
+	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(call in_half,$(MILLION_KEYS)),HOLDFAST_LONG=1)
 	@$(MAKE) sim-mutants MUTANTS="$(basename $(notdir $(LONG_MUTANTS)))"
 	@$(LINT) --deep $(call part_and_changed,$(SOURCES),$(CHANGED))
 

@@ -91,7 +91,8 @@ SIM_SHORT_ITEMS = $(call sim_item,--scenario 1/9) $(call sim_item,--seeds 1-2 --
     $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--fresh 2)
 # The seeds of part $(1), if each part has $(2)
 part_seeds = --seeds $$(($(1) * $(2) - $(2) + 1))-$$(($(1) * $(2)))
-SIM_LONG_ITEMS = $(foreach k,2 3 4 5 6 7 8 9,$(call sim_item,--scenario $(k)/9)) $(call sim_item,--fresh 8) $(foreach part,$(PART),\
+SIM_LONG_ITEMS = $(foreach k,$(call in_half,2 3 4 5 6 7 8 9),$(call sim_item,--scenario $(k)/9)) $(call sim_item,--fresh 8) \
+    $(foreach part,$(PART),\
     $(call sim_item,$(call part_seeds,$(part),13)) $(call sim_item,$(call part_seeds,$(part),2) --users) \
     $(call sim_item,--seed $(part) --twice) $(call sim_item,--seed $(part) --whole) $(call sim_item,--seed $(part) --groups) \
     $(call sim_item,--seed $(part) --whole --groups))
