@@ -162,10 +162,10 @@ class Scenarios(unittest.TestCase):
         """Only if it was asked for; an event is never cut."""
         size = 700_000
         for side in self.each():
-            def put_two(octet, side=side):
+            def put_two(byte, side=side):
                 request = pb.TxnRequest()
                 for key in (b"large/1", b"large/2"):
-                    request.success.add().request_put.CopyFrom(pb.PutRequest(key=key, value=octet * size))
+                    request.success.add().request_put.CopyFrom(pb.PutRequest(key=key, value=byte * size))
                 return self.ask(side, "Txn", request, node=1).header.revision
 
             first = put_two(b"a")

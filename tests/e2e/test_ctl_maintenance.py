@@ -111,10 +111,10 @@ class Maintenance(CtlTest):
         self.assertEqual(os.listdir(self.directory), ["backup.db"])
         self.assertEqual(stat.S_IMODE(os.stat(self.file).st_mode), 0o600)
         with open(self.file, "rb") as file:
-            octets = file.read()
-        self.assertEqual(octets[-32:], hashlib.sha256(octets[:-32]).digest())
+            content = file.read()
+        self.assertEqual(content[-32:], hashlib.sha256(content[:-32]).digest())
         status = json.loads(self.ok("snapshot", "status", self.file, "-o", "json"))
-        self.assertEqual((status["bytes"], status["sha256"]), (len(octets) - 32, "right"))
+        self.assertEqual((status["bytes"], status["sha256"]), (len(content) - 32, "right"))
         self.assertIn(SERVER, status["kind"])
         self.assertIn("SHA-256 right", self.ok("snapshot", "status", self.file))
         if SERVER == "holdfast":
@@ -122,8 +122,8 @@ class Maintenance(CtlTest):
             self.assertEqual(sqlite3.connect(self.file).execute("PRAGMA integrity_check").fetchall(), [("ok",)])
         self.ok("put", "snap", input_text="y" * 200000)
         self.ok("snapshot", "save", self.file, "-o", "json")  # replaces the old one
-        for at in (0, len(octets) // 2, len(octets) - 1):
-            bad = bytearray(octets)
+        for at in (0, len(content) // 2, len(content) - 1):
+            bad = bytearray(content)
             bad[at] ^= 1
             with open(self.file, "wb") as file:
                 file.write(bad)
@@ -168,9 +168,9 @@ class Maintenance(CtlTest):
             database.execute("INSERT INTO t VALUES (42)")
         database.close()
         with open(source, "rb") as file:
-            octets = file.read()
-        whole = octets + hashlib.sha256(octets).digest()
-        for cuts in ([], [len(octets)], [1, 2, 3, len(octets) + 1], [len(whole) - 1], list(range(len(octets) - 40, len(whole), 7))):
+            content = file.read()
+        whole = content + hashlib.sha256(content).digest()
+        for cuts in ([], [len(content)], [1, 2, 3, len(content) + 1], [len(whole) - 1], list(range(len(content) - 40, len(whole), 7))):
             edges = [0, *cuts, len(whole)]
             self.ok("snapshot", "save", self.file, endpoints=self.snapshots([whole[a:b] for a, b in zip(edges, edges[1:])]))
             with open(self.file, "rb") as file:

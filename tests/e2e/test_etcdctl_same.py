@@ -350,9 +350,9 @@ class SameAsEtcd(Comparison):
             self.assertEqual(code, 0, err)
             self.assertEqual(out, f"Snapshot saved at {path}\n")
             with open(path, "rb") as file:
-                octets = file.read()
-            self.assertEqual(len(octets) % 512, 32)
-            self.assertEqual(hashlib.sha256(octets[:-32]).digest(), octets[-32:])
+                content = file.read()
+            self.assertEqual(len(content) % 512, 32)
+            self.assertEqual(hashlib.sha256(content[:-32]).digest(), content[-32:])
             if not clients.AGAINST_ETCD:
                 database = sqlite3.connect(path)
                 self.assertEqual(database.execute("PRAGMA integrity_check").fetchone(), ("ok",))

@@ -200,8 +200,8 @@ class Limits(e2e.ClusterTest):
         self.assertEqual(answer.count(b"HTTP/1.1 404"), 1, answer)
         # byte by byte
         with connect(self.node.client_port) as channel:
-            for octet in b"GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n":
-                channel.sendall(bytes([octet]))
+            for byte in b"GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n":
+                channel.sendall(bytes([byte]))
             self.assertIn(b"200", read_all(channel))
         # bad ones are answered or closed, never left hanging
         for bad in (b"GET\r\n\r\n", b"\r\n\r\n\r\n", b"GET / HTTP/9.9\r\n\r\n", b"GET / HTTP/1.1\r\nbad header\r\n\r\n",
@@ -332,7 +332,7 @@ class Rude(e2e.ClusterTest):
                 polite.put("polite", str(i))
                 self.assertEqual(polite.range("polite").kvs[0].value, str(i).encode())
 
-    def test_octet_by_octet(self):
+    def test_byte_by_byte(self):
         """Two hundred drip: prefaces, headers, messages announced as 1 MiB. None of it is charged before it comes."""
         header = h2_frame(HEADERS, 4, 1, h2_header(PUT.encode()))
         body = h2_frame(DATA, 0, 1, struct.pack(">BI", 0, 100000) + b"\x0a" * 50)

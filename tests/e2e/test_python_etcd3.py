@@ -209,9 +209,9 @@ class PythonEtcd3(unittest.TestCase):
             with tempfile.TemporaryFile() as file:
                 client.snapshot(file)
                 file.seek(0)
-                octets = file.read()
-            self.assertGreater(len(octets), 512)
-            self.assertEqual(hashlib.sha256(octets[:-32]).digest(), octets[-32:])
+                content = file.read()
+            self.assertGreater(len(content), 512)
+            self.assertEqual(hashlib.sha256(content[:-32]).digest(), content[-32:])
 
 
 def _hook(what, usual=threading.excepthook):

@@ -305,7 +305,7 @@ static void a_ring_never_falls_asleep(void)
 
 /* ---- everything at once ------------------------------------------------------------------------- */
 
-#define PIPE_OCTETS    20000
+#define PIPE_BYTES    20000
 #define EXPIRIES_LEAST 20
 
 /* Reads a pipe that one thread fills, receives numbers that other threads send, and sets deadlines for itself. */
@@ -313,7 +313,7 @@ struct busy {
     struct actor *actor;
     int read_fd;
     bool pipe_ended;
-    uint64_t octets, numbers, expiries, early_expiries, deadline_us, wrong_order;
+    uint64_t bytes, numbers, expiries, early_expiries, deadline_us, wrong_order;
     uint64_t next[SENDERS];
     uint64_t *out;
 };
@@ -321,7 +321,7 @@ struct busy {
 static void busy_check_end(struct busy *b)
 {
     if (b->pipe_ended && b->numbers == SENDERS * NUMBERS_PER_SENDER && b->expiries >= EXPIRIES_LEAST) {
-        b->out[0] = b->octets;
+        b->out[0] = b->bytes;
         b->out[1] = b->wrong_order;
         b->out[2] = b->early_expiries;
         actor_stopped(b->actor);
@@ -353,10 +353,10 @@ static void busy_ready(void *self, int fd, void *tag, uint32_t events, uint64_t 
     UNUSED(events);
     UNUSED(now_us);
     struct busy *b = self;
-    char octets[64];
-    ssize_t got = read(fd, octets, sizeof(octets));
+    char content[64];
+    ssize_t got = read(fd, content, sizeof(content));
     if (got > 0) {
-        b->octets += (uint64_t)got;
+        b->bytes += (uint64_t)got;
     } else if (got == 0) {
         actor_unwatch(b->actor, fd);
         b->pipe_ended = true;
@@ -392,7 +392,7 @@ static const struct actor_ops busy_ops = {
 static void *fill_pipe(void *argument)
 {
     int fd = *(int *)argument;
-    for (int i = 0; i < PIPE_OCTETS; i++) {
+    for (int i = 0; i < PIPE_BYTES; i++) {
         while (write(fd, "x", 1) < 0 && errno == EINTR) {}
     }
     close(fd);
@@ -425,7 +425,7 @@ static void messages_descriptors_and_deadlines_together(void)
     pthread_join(filler, NULL);
     actor_join(busy);
     actor_destroy(busy);
-    CU_ASSERT_EQUAL(out[0], PIPE_OCTETS);
+    CU_ASSERT_EQUAL(out[0], PIPE_BYTES);
     CU_ASSERT_EQUAL(out[1], 0);
     CU_ASSERT_EQUAL(out[2], 0);
     close(fds[0]);

@@ -101,10 +101,10 @@ static void hand_out(struct rig *r, uint64_t first, uint64_t last)
     for (uint64_t i = first; i <= last; i++) {
         char key[16];
         char value[16];
-        uint8_t octets[64];
+        uint8_t content[64];
         struct command c = put_of(i, key, value);
-        command_encode(&c, octets);
-        struct entry e = {.index = i, .term = 1, .type = ENTRY_COMMAND, .data = view_of(octets, command_size(&c))};
+        command_encode(&c, content);
+        struct entry e = {.index = i, .term = 1, .type = ENTRY_COMMAND, .data = view_of(content, command_size(&c))};
         entries_add(m->entries, &e);
     }
     ACTOR_SEND(r->actors.apply, m);
@@ -135,19 +135,19 @@ static void receive_table(const struct rig *r, uint64_t last)
         CU_ASSERT_EQUAL_FATAL(kv_snapshot_step(s, 1000, &done), OK);
     }
     kv_snapshot_facts(s, &facts);
-    uint8_t *octets = mem_alloc(facts.bytes);
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_read(s, 0, octets, facts.bytes), OK);
+    uint8_t *content = mem_alloc(facts.bytes);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_read(s, 0, content, facts.bytes), OK);
     sha256_start(&sum);
-    sha256_add(&sum, view_of(octets, facts.bytes));
+    sha256_add(&sum, view_of(content, facts.bytes));
     sha256_finish(&sum, digest);
     const struct kv_incoming_source source = {.member = 7, .index = 1, .term = 1, .bytes = facts.bytes};
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(r->folder, 0, 1, &source, &in), OK);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(octets, facts.bytes)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(content, facts.bytes)), OK);
     CU_ASSERT_EQUAL_FATAL(kv_incoming_complete(in, view_of(digest, sizeof(digest)), &meta), OK);
     CU_ASSERT_EQUAL(meta.applied_index, last);
     kv_incoming_close(&in);
     kv_snapshot_close(&s);
-    mem_free(octets);
+    mem_free(content);
     fixture_end(&other);
 }
 

@@ -107,12 +107,12 @@ static void it_is_a_leaders_work_and_a_terms(void)
 static void a_renewal_in_between_wins(void)
 {
     struct keeping x;
-    uint8_t octets[8] = {1};
+    uint8_t content[8] = {1};
     set_up(&x);
     grant(&x, 1, 10, 0);
     hear(&x, 2, 10 * SECOND_US, true);
     apply(&x, (struct command){
-                  .op = COMMAND_LEASE_KEEPALIVE, .ids = view_of(octets, 8), .cluster_time_us = 10 * SECOND_US});
+                  .op = COMMAND_LEASE_KEEPALIVE, .ids = view_of(content, 8), .cluster_time_us = 10 * SECOND_US});
     CU_ASSERT_EQUAL(proposed(&x, COMMAND_LEASE_EXPIRE, true), 1);
     CU_ASSERT_EQUAL(kv_lease_count(x.kv.kv), 1);
     hear(&x, 2, 20 * SECOND_US, true);

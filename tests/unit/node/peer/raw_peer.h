@@ -266,11 +266,11 @@ static inline void log_catch_end(struct log_catch *c)
 /* Take what has been logged so far. */
 static inline void log_catch_pump(struct log_catch *c)
 {
-    char octets[4096];
+    char content[4096];
     ssize_t came;
-    while ((came = read(c->read_fd, octets, sizeof(octets))) > 0) {
+    while ((came = read(c->read_fd, content, sizeof(content))) > 0) {
         ARRAY_RESERVE(c->text, c->capacity, c->size + (size_t)came + 1);
-        memcpy(c->text + c->size, octets, (size_t)came);
+        memcpy(c->text + c->size, content, (size_t)came);
         c->size += (size_t)came;
         c->text[c->size] = '\0';
     }

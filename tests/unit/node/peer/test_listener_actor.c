@@ -67,10 +67,10 @@ static void tear_down(struct rig *rig)
 
 static void expect_end(int fd)
 {
-    uint8_t octet;
+    uint8_t byte;
     size_t came = 1;
     raw_wait(fd, POLLIN);
-    CU_ASSERT_EQUAL(socket_read(fd, &octet, 1, &came), ERR_CLOSED);
+    CU_ASSERT_EQUAL(socket_read(fd, &byte, 1, &came), ERR_CLOSED);
 }
 
 /* ---- the client door ---------------------------------------------------------------------------- */
@@ -108,9 +108,9 @@ static void clients_in_turn(void)
     for (unsigned i = 0; i < 6; i++) {
         int dialled = raw_dial(rig.client_port);
         int moved = take_client(&rig.clients[i % 2]);
-        uint8_t octet = (uint8_t)i, got = 99;
+        uint8_t byte = (uint8_t)i, got = 99;
         size_t came = 0;
-        raw_write(dialled, &octet, 1);
+        raw_write(dialled, &byte, 1);
         raw_wait(moved, POLLIN);
         CU_ASSERT_EQUAL(socket_read(moved, &got, 1, &came), OK);
         CU_ASSERT_EQUAL(got, i);
@@ -267,7 +267,7 @@ static void peer_is_welcomed(void)
     tear_down(&rig);
 }
 
-static void hello_octet_by_octet(void)
+static void hello_byte_by_byte(void)
 {
     struct rig rig;
     set_up(&rig, 1);
@@ -520,6 +520,6 @@ static void never_started(void)
 }
 
 SUITE("listener actor", TEST(clients_in_turn), TEST(client_credit), TEST(out_of_descriptors), TEST(removed_node),
-      TEST(log_is_bounded), TEST(peer_is_welcomed), TEST(hello_octet_by_octet), TEST(refusals),
+      TEST(log_is_bounded), TEST(peer_is_welcomed), TEST(hello_byte_by_byte), TEST(refusals),
       TEST(refused_while_writing), TEST(strangers), TEST(foreign_protocols), TEST(mute_connections_end),
       TEST(too_many_half_open), TEST(stop_closes_the_doors), TEST(never_started))

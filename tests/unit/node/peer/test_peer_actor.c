@@ -674,7 +674,7 @@ static void messages_from_the_peer(void)
 }
 
 /* Bytes that the listener has read already come first. */
-static void early_octets(void)
+static void early_bytes(void)
 {
     struct rig rig;
     set_up(&rig);
@@ -1055,7 +1055,7 @@ SUITE("peer actor", TEST(dial_greet_send), TEST(unconnected_messages_are_dropped
       TEST(seeds_without_names_are_dialled), TEST(unknown_name_is_told), TEST(addresses_are_tried_in_turn),
       TEST(being_refused_is_told_once_per_reason), TEST(refused_behind_the_welcome),
       TEST(being_refused_as_removed_is_told_to_raft), TEST(answerers_that_do_not_fit), TEST(messages_from_the_peer),
-      TEST(early_octets), TEST(broken_input), TEST(newer_connection_replaces), TEST(older_start_is_refused),
+      TEST(early_bytes), TEST(broken_input), TEST(newer_connection_replaces), TEST(older_start_is_refused),
       TEST(newer_welcome_ends_older_input), TEST(news_of_the_peer_reach_raft), TEST(news_wait_for_our_connection),
       TEST(own_news_are_announced), TEST(configuration_ends_wrong_connections), TEST(output_is_bounded),
       TEST(stalled_peer_is_disconnected), TEST(slow_reader_gets_everything), TEST(too_large_message),

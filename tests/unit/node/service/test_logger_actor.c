@@ -84,14 +84,14 @@ static void read_until(struct rig *rig, const char *part, size_t count)
     while (count_of(rig, part) < count) {
         struct pollfd ready = {.fd = rig->read_fd, .events = POLLIN};
         CU_ASSERT_EQUAL_FATAL(poll(&ready, 1, WITNESS_PATIENCE_MS), 1);
-        char octets[65536];
-        ssize_t came = read(rig->read_fd, octets, sizeof(octets));
+        char content[65536];
+        ssize_t came = read(rig->read_fd, content, sizeof(content));
         CU_ASSERT_FATAL(came > 0);
         size_t skipped = rig->filler < (size_t)came ? rig->filler : (size_t)came;
         rig->filler -= skipped;
         size_t size = (size_t)came - skipped;
         ARRAY_RESERVE(rig->text, rig->capacity, rig->size + size + 1);
-        memcpy(rig->text + rig->size, octets + skipped, size);
+        memcpy(rig->text + rig->size, content + skipped, size);
         rig->size += size;
         rig->text[rig->size] = '\0';
     }
@@ -206,10 +206,10 @@ static void file_for_stderr(void)
     }
     actor_stop(rig.logger);
     actor_join(rig.logger);
-    char octets[65536] = "";
-    ssize_t size = pread(fd, octets, sizeof(octets) - 1, 0);
+    char content[65536] = "";
+    ssize_t size = pread(fd, content, sizeof(content) - 1, 0);
     CU_ASSERT_TRUE(size > 0);
-    CU_ASSERT_PTR_NOT_NULL(strstr(octets, "line number=499.\n"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(content, "line number=499.\n"));
     close(fd);
     unlink(path);
     tear_down(&rig);

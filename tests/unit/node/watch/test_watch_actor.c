@@ -144,7 +144,7 @@ static struct view key_name(int key)
 
 static void add_entry(struct fixture *f, struct entries *entries, const struct command *c)
 {
-    uint8_t octets[300];
+    uint8_t content[300];
     uint8_t inner[256];
     command_encode(c, inner);
     const struct command at = {
@@ -152,8 +152,8 @@ static void add_entry(struct fixture *f, struct entries *entries, const struct c
     if (f->gaps) {
         c = &at;
     }
-    command_encode(c, octets);
-    struct entry e = {.index = ++f->index, .term = 1, .type = ENTRY_COMMAND, .data = view_of(octets, command_size(c))};
+    command_encode(c, content);
+    struct entry e = {.index = ++f->index, .term = 1, .type = ENTRY_COMMAND, .data = view_of(content, command_size(c))};
     entries_add(entries, &e);
 }
 
@@ -167,11 +167,11 @@ static void end_and_begin(struct fixture *f, struct entries *entries, int key)
         {.kind = TXN_PUT, .key = key_name(key), .value = view_of_text(value)},
     };
     const struct txn_body body = {.success = ops, .success_count = ARRAY_COUNT(ops)};
-    struct buffer octets = {0};
-    txn_body_encode(&body, &octets);
-    const struct command txn = {.op = COMMAND_TXN, .key = key_name(key), .body = view_of(octets.data, octets.size)};
+    struct buffer content = {0};
+    txn_body_encode(&body, &content);
+    const struct command txn = {.op = COMMAND_TXN, .key = key_name(key), .body = view_of(content.data, content.size)};
     add_entry(f, entries, &txn);
-    buffer_free(&octets);
+    buffer_free(&content);
     f->revision = f->next_revision;
     model_add(f, key, true, "");
     model_add(f, key, false, value);
