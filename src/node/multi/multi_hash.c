@@ -11,46 +11,46 @@
 
 #include "node/request/gather.h"
 
+/* One group's share of step 2. CLIENT_SNAPSHOT answers its request. */
+struct hash_part {
+    struct request request;
+    struct multi_hash *hash;
+    struct actor *apply;
+};
+
 struct multi_hash {
     struct snapshot_request *request;
     struct gather watermarks; /* of steps 1 and 4 */
     struct deadline deadline; /* for them */
-    struct gather parts;      /* of step 2; their requests are answered by CLIENT_SNAPSHOT */
     unsigned tries;
     uint64_t map_version; /* by which the groups were asked; 0: keys were switching */
     int64_t revision;     /* of step 1 */
+    size_t part_count;    /* 0 until step 2 */
+    size_t waiting;       /* parts without an answer */
+    struct hash_part parts[PARTITIONS_MAX];
     struct kv_hash hashes[PARTITIONS_MAX];
 };
 
-/* False: a group is about to begin on this node. */
-static bool add_all_groups(struct multi_actor *a, struct gather *g, const struct gather_ops *ops)
-{
-    const struct partition_map *map = a->routes.map;
-    bool all = map->count > 0;
-    gather_free(g);
-    gather_init(g, &a->requester, ops, map->count);
-    for (size_t i = 0; all && i < map->count; i++) {
-        all = gather_add(g, routes_find(&a->routes, map->items[i].group));
-    }
-    return all;
-}
-
 /* Forget step 2. The snapshot actors need not answer. */
-static void parts_drop(struct multi_hash *h)
+static void parts_drop(struct multi_actor *a, struct multi_hash *h)
 {
-    for (size_t i = 0; i < h->parts.count; i++) {
-        if (h->parts.parts[i].request.id != 0) {
+    for (size_t i = 0; i < h->part_count; i++) {
+        if (h->parts[i].request.id != 0) {
             struct snapshot_ack *cancel = MSG_NEW(struct snapshot_ack, APPLY_SNAPSHOT_CANCEL, NULL);
-            cancel->number = h->parts.parts[i].request.id;
-            ACTOR_SEND(h->parts.parts[i].group.apply, cancel);
+            cancel->number = h->parts[i].request.id;
+            ACTOR_SEND(h->parts[i].apply, cancel);
+            request_forget(&a->requester, &h->parts[i].request);
         }
     }
-    gather_free(&h->parts);
+    h->part_count = 0;
 }
 
+/* It sends no message, so it also works when the groups' actors are gone. */
 static void release(struct multi_actor *a, struct multi_hash *h)
 {
-    gather_free(&h->parts);
+    for (size_t i = 0; i < h->part_count; i++) {
+        request_forget(&a->requester, &h->parts[i].request);
+    }
     gather_free(&h->watermarks);
     deadlines_clear(&a->deadlines, &h->deadline);
     (void)id_map_take(&a->hashes, h->request->number);
@@ -63,23 +63,30 @@ static void conclude(struct multi_actor *a, struct multi_hash *h, enum err error
     struct client_snapshot *m = answer_snapshot_new(h->request->number, error);
     if (error == OK) {
         m->revision = h->revision;
-        kv_hash_join(h->hashes, h->parts.count, &m->hash);
+        kv_hash_join(h->hashes, h->part_count, &m->hash);
     }
     answer_send(a->links, m->number, &m->base);
-    parts_drop(h);
+    parts_drop(a, h);
     release(a, h);
 }
 
 static void take_watermarks(void *self, struct gather *gather, const struct client_reply *failed);
-static const struct gather_ops hash_ops = {.done = take_watermarks};
 
 static void ask_watermarks(struct multi_actor *a, struct multi_hash *h)
 {
-    if (!add_all_groups(a, &h->watermarks, &hash_ops)) {
+    static const struct gather_ops ops = {.done = take_watermarks};
+    const struct partition_map *map = a->routes.map;
+    bool all = map->count > 0;
+    gather_free(&h->watermarks);
+    gather_init(&h->watermarks, &a->requester, &ops, map->count);
+    for (size_t i = 0; all && i < map->count; i++) {
+        all = gather_add(&h->watermarks, routes_find(&a->routes, map->items[i].group));
+    }
+    if (!all) { /* a group is about to begin on this node */
         conclude(a, h, ERR_LEADER_CHANGED);
         return;
     }
-    if (h->parts.count == 0) {
+    if (h->part_count == 0) {
         h->map_version = a->routes.map->transfer.phase == TRANSFER_SWITCHING ? 0 : a->routes.map->version;
     }
     gather_ask_watermarks(&h->watermarks, 0, multi_timeout_us(a));
@@ -90,7 +97,7 @@ static void ask_watermarks(struct multi_actor *a, struct multi_hash *h)
 static void repeat(struct multi_actor *a, struct multi_hash *h, enum err error)
 {
     if (h->tries++ < GATHER_TRIES_MAX) {
-        parts_drop(h);
+        parts_drop(a, h);
         ask_watermarks(a, h);
     } else {
         conclude(a, h, error);
@@ -99,21 +106,24 @@ static void repeat(struct multi_actor *a, struct multi_hash *h, enum err error)
 
 static void ask_hashes(struct multi_actor *a, struct multi_hash *h, int64_t revision)
 {
-    if (!add_all_groups(a, &h->parts, &hash_ops)) {
-        conclude(a, h, ERR_LEADER_CHANGED);
-        return;
-    }
-    for (size_t i = 0; i < h->parts.count; i++) {
-        struct gather_part *p = &h->parts.parts[i];
+    const struct partition_map *map = a->routes.map;
+    for (size_t i = 0; i < map->count; i++) {
+        const struct group_actors *group = routes_find(&a->routes, map->items[i].group);
+        if (group == NULL) {
+            conclude(a, h, ERR_LEADER_CHANGED);
+            return;
+        }
+        struct hash_part *p = &h->parts[h->part_count++];
+        *p = (struct hash_part){.hash = h, .apply = group->apply};
         struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
-        m->group = p->group.group;
+        m->group = group->group;
         m->number = request_open(&a->requester, &p->request);
         m->hash_revision = revision;
         m->at_watermark = true;
         m->hash_form = KV_HASH_STATE;
-        ACTOR_SEND(p->group.apply, m);
+        ACTOR_SEND(p->apply, m);
     }
-    h->parts.waiting = h->parts.count;
+    h->waiting = h->part_count;
 }
 
 static void take_watermarks(void *self, struct gather *gather, const struct client_reply *failed)
@@ -126,7 +136,7 @@ static void take_watermarks(void *self, struct gather *gather, const struct clie
         conclude(a, h, request_error(failed));
     } else if (wanted > gather_least_revision(gather)) {
         conclude(a, h, ERR_FUTURE_REVISION);
-    } else if (h->parts.count == 0) {
+    } else if (h->part_count == 0) {
         h->revision = gather_least_revision(gather);
         ask_hashes(a, h, wanted > 0 ? wanted : h->revision);
     } else if (gather_map_version(gather) <= h->map_version) {
@@ -156,15 +166,15 @@ void multi_hash_answer(struct multi_actor *a, const struct client_snapshot *m)
     if (request == NULL) {
         return;
     }
-    const struct gather_part *p = CONTAINER_OF(request, struct gather_part, request);
-    struct multi_hash *h = CONTAINER_OF(p->gather, struct multi_hash, parts);
+    const struct hash_part *p = CONTAINER_OF(request, struct hash_part, request);
+    struct multi_hash *h = p->hash;
     request_forget(&a->requester, request);
-    h->hashes[p - h->parts.parts] = m->hash;
+    h->hashes[p - h->parts] = m->hash;
     if (m->error == ERR_COMPACTED && h->request->hash_revision == 0) {
         repeat(a, h, m->error);
     } else if (m->error != OK) {
         conclude(a, h, m->error);
-    } else if (--h->parts.waiting == 0) {
+    } else if (--h->waiting == 0) {
         ask_watermarks(a, h);
     }
 }
@@ -173,7 +183,7 @@ void multi_hash_cancel(struct multi_actor *a, uint64_t number)
 {
     struct multi_hash *h = id_map_find(&a->hashes, number);
     if (h != NULL) {
-        parts_drop(h);
+        parts_drop(a, h);
         release(a, h);
     }
 }
