@@ -136,15 +136,6 @@ void release_client_reply(struct msg *m)
     }
 }
 
-void client_refuse(struct actor *client, uint64_t request_id, enum err error)
-{
-    ASSERT(error != OK);
-    struct client_reply *answer = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
-    answer->request_id = request_id;
-    answer->error = error;
-    ACTOR_SEND(client, answer);
-}
-
 struct raft_propose *leader_proposal(uint32_t group, const struct command *command)
 {
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);

@@ -840,9 +840,6 @@ struct client_reply {
  * large; smaller ones are refused because of overload. */
 #define ANSWER_SHARE_MAX 4
 
-/* Answer a request with an error, which is not OK. */
-void client_refuse(struct actor *client, uint64_t request_id, enum err error);
-
 /* CLIENT_STATUS carries struct node_status. */
 
 /* apply -> client: writes to this group with ids up to this one that are still unanswered were not carried out. */

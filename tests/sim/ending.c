@@ -26,8 +26,8 @@ static bool clients_finished(const struct cluster *c)
         if (m->state != MACHINE_RUNNING) {
             return false;
         }
-        size_t spans = c->groups != NULL ? GROUPS_MULTI_CLIENTS : 0;
-        for (size_t k = 0; k + spans < m->actors->client_count; k++) {
+        size_t multi_clients = c->groups != NULL ? GROUPS_MULTI_CLIENTS : 0;
+        for (size_t k = 0; k + multi_clients < m->actors->client_count; k++) {
             if (!client_finished(m->actors->clients[k])) {
                 return false;
             }

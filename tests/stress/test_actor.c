@@ -305,7 +305,7 @@ static void a_ring_never_falls_asleep(void)
 
 /* ---- everything at once ------------------------------------------------------------------------- */
 
-#define PIPE_BYTES    20000
+#define PIPE_BYTES     20000
 #define EXPIRIES_LEAST 20
 
 /* Reads a pipe that one thread fills, receives numbers that other threads send, and sets deadlines for itself. */

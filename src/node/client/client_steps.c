@@ -16,6 +16,7 @@
 #include "client_actor.h"
 
 #include "access/access.h"
+#include "node/answers.h"
 #include "node/group_links.h"
 #include "node/request/read_cursor.h"
 
@@ -101,7 +102,7 @@ static bool step_allowed(struct client_actor *a, struct client_call *call, const
     call->waits_for_map = false;
     call->waits_for_access = !access_check(a, call, need, send_again, &error);
     if (error != OK && !call->waits_for_access) {
-        client_refuse(a->actor, call->step.id, error);
+        answer_error(a->links, call->step.id, error);
     }
     return error == OK && !call->waits_for_access;
 }
@@ -137,7 +138,7 @@ static void send_proposal(struct client_actor *a, struct client_call *call)
     access_stamp(a, call);
     if (a->state.low_space && call->step_grows) {
         /* The refusal comes as a message, as it would from raft, so that ops are never called while they propose. */
-        client_refuse(a->actor, request_id, ERR_NO_SPACE_LEFT);
+        answer_error(a->links, request_id, ERR_NO_SPACE_LEFT);
         return;
     }
     const struct group_actors *to = call->needs_lease && routes_have_map(&a->routes)

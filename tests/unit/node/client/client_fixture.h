@@ -69,7 +69,8 @@ static inline void fixture_start(struct fixture *f, struct fixture_options optio
     s->streams = f->streams;
     s->bytes = f->bytes;
     s->actors = &f->actors;
-    f->client = client_actor_create(s);
+    f->client = f->actors.clients[s->client_index] = client_actor_create(s);
+    f->actors.client_count = s->client_index + 1;
     mem_free(s);
     actor_start(f->client);
 }

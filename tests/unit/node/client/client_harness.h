@@ -115,7 +115,8 @@ static inline void port_prepare(struct port *p)
 
 static inline void port_start(struct port *p)
 {
-    p->client = client_actor_create(p->settings);
+    p->client = p->actors.clients[p->settings->client_index] = client_actor_create(p->settings);
+    p->actors.client_count = MAX(p->actors.client_count, p->settings->client_index + 1);
     harness_started(p->client, p->now_us);
 }
 
@@ -299,7 +300,7 @@ static inline void port_reply(struct port *p, uint64_t id, struct result *result
 
 static inline void port_refuse(struct port *p, uint64_t id, enum err error)
 {
-    client_refuse(p->client, id, error);
+    harness_refuse(p->client, id, error);
     port_run(p);
 }
 

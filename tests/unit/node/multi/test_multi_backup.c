@@ -62,7 +62,7 @@ static void expect_fill(const char *key, bool partial)
 static struct read_request *lose_rows(enum err error, const char *last_key)
 {
     struct read_request *read = next_message(APPLY_READ_ON);
-    client_refuse(multi, read->request_id, error);
+    harness_refuse(multi, read->request_id, error);
     MSG_FREE(read);
     answer(next_message(RAFT_READ), REVISION + 9, "", false);
     read = next_message(APPLY_READ);
