@@ -158,6 +158,14 @@ enum err {
 /* The text of an error for operators; a static string. */
 const char *err_text(enum err error);
 
+/* What went wrong and what to do, for an operator. A function that takes one fills it when it returns an error. */
+struct problem {
+    char text[2048];
+};
+
+/* Replaces the text, as printf writes it. The end of a text that is too long is cut off. */
+void problem_set(struct problem *problem, const char *format, ...) PRINTF_LIKE(2, 3);
+
 /* ---- exit codes of the programs; documented in docs/operations.md ------------------------------ */
 
 enum exit_code {

@@ -158,13 +158,13 @@ struct config {
  *
  * path     borrowed
  * out      filled completely, or untouched
- * problem  on error: "FILE:LINE: what is wrong; what is expected" (problem_size bytes)
+ * problem  on error: "FILE:LINE: what is wrong; what is expected"
  *
  * ERR_CONFIG for any error in the file's content, ERR_IO if it cannot be read.
  */
-MUST_USE enum err config_load(const char *path, struct config *out, char *problem, size_t problem_size);
+MUST_USE enum err config_load(const char *path, struct config *out, struct problem *problem);
 /* The same for a file that declares a cluster. It may have only `partitions`; then all other members of *out are 0. */
-MUST_USE enum err config_load_declared(const char *path, struct config *out, char *problem, size_t problem_size);
+MUST_USE enum err config_load_declared(const char *path, struct config *out, struct problem *problem);
 
 /* Frees what a loaded configuration owns. No copy of it may be used afterwards. */
 void config_free(struct config *c);

@@ -28,7 +28,7 @@ enum kv_hash_form {
 
 struct kv_hasher;
 MUST_USE enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_hasher **out,
-                                 char *problem, size_t problem_size);
+                                 struct problem *problem);
 void kv_hasher_close(struct kv_hasher **h);
 /*
  * Starts to hash the committed data, up to a revision (0: all). A read transaction stays open until the last step.
@@ -67,7 +67,7 @@ struct kv_snapshot;
 /* Starts to copy the committed data. A file in the slot is removed. A read transaction stays open until the copy is
  * complete. ERR_DISK_FULL also when there is no room for the whole copy. */
 MUST_USE enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t generation, uint32_t slot,
-                                    struct kv_snapshot **out, char *problem, size_t problem_size);
+                                    struct kv_snapshot **out, struct problem *problem);
 /*
  * Copies at most `pages` pages of 4096 bytes. *done: the copy is complete and on the disk. After an error, only close.
  */

@@ -133,7 +133,7 @@ struct kv_writer;
 /* Opens or creates data_dir/group-<g>/kv-<generation>.db and the link kv.db. With synchronous=FULL, a committed batch
  * is a durable batch (trap 59). */
 MUST_USE enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_writer **out,
-                                 struct kv_meta *meta, char *problem, size_t problem_size);
+                                 struct kv_meta *meta, struct problem *problem);
 void kv_writer_close(struct kv_writer **w);
 /* Frees cached pages. */
 void kv_writer_release_idle(struct kv_writer *w);
@@ -172,7 +172,7 @@ void kv_writer_figures(struct kv_writer *w, struct db_figures *out);
 
 struct kv_reader;
 MUST_USE enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_reader **out,
-                                 char *problem, size_t problem_size);
+                                 struct problem *problem);
 void kv_reader_close(struct kv_reader **r);
 /* Frees cached pages, and the row of history that was returned last. */
 void kv_reader_release_idle(struct kv_reader *r);

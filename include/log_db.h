@@ -52,12 +52,12 @@ struct log_recovered {
  * data_dir       borrowed; must exist
  * cluster, node  names from the configuration; ERR_IDENTITY if an existing file has others
  * seed           randomness for a new member id
- * problem        out on error: one sentence that says what is wrong and what to do (problem_size bytes)
+ * problem        out on error: one sentence that says what is wrong and what to do
  *
  * Increases boot_number durably. ERR_NEWER_FORMAT, ERR_CORRUPT, ERR_IO, ERR_IDENTITY.
  */
 MUST_USE enum err log_db_open(const char *data_dir, const char *cluster, const char *node, uint64_t seed,
-                              struct log_db **out, char *problem, size_t problem_size);
+                              struct log_db **out, struct problem *problem);
 /* Syncs the mark and closes. NULL is fine. */
 void log_db_close(struct log_db **db);
 /* Frees cached pages. */

@@ -38,13 +38,13 @@ struct recover_found {
  * Locks data_dir/holdfast.lock for the life of the process. make: create the directory if its parent exists.
  * From then on, other users have no access to files that the process creates, nor to the databases.
  *
- * problem  on error: one sentence (problem_size bytes)
+ * problem  on error: one sentence
  *
  * ERR_BUSY_FILE: another process has the lock; ERR_IO.
  */
-MUST_USE enum err data_dir_take(const char *data_dir, bool make, char *problem, size_t problem_size);
+MUST_USE enum err data_dir_take(const char *data_dir, bool make, struct problem *problem);
 /* ERR_INVALID: the directory has the data of etcd, and none of holdfast. */
-MUST_USE enum err data_dir_check_origin(const char *data_dir, char *problem, size_t problem_size);
+MUST_USE enum err data_dir_check_origin(const char *data_dir, struct problem *problem);
 
 /*
  * Reads the data directory.
@@ -55,7 +55,7 @@ MUST_USE enum err data_dir_check_origin(const char *data_dir, char *problem, siz
  * ERR_NOT_FOUND: no cluster, or this node is not a member. ERR_UNIMPLEMENTED: the cluster has several partitions. Other errors are those of log_db_open and kv_writer_open.
  */
 MUST_USE enum err recover_look(const char *data_dir, const char *cluster, const char *node, uint32_t group,
-                               uint64_t seed, struct recover **out, char *problem, size_t problem_size);
+                               uint64_t seed, struct recover **out, struct problem *problem);
 const struct recover_found *recover_found(const struct recover *r);
 /* This node is the only member already. */
 bool recover_is_alone(const struct recover *r);

@@ -45,12 +45,12 @@ struct backup;
  * value.
  *
  * path     borrowed
- * problem  on error: one sentence that says what is wrong with the file and what to do (problem_size bytes)
+ * problem  on error: one sentence that says what is wrong with the file and what to do
  *
  * ERR_NOT_FOUND, ERR_IO: it cannot be read. ERR_INVALID: not a backup of holdfast. ERR_TRUNCATED, ERR_CHECKSUM,
  * ERR_CORRUPT: damaged. ERR_NEWER_FORMAT.
  */
-MUST_USE enum err backup_open(const char *path, struct backup **out, char *problem, size_t problem_size);
+MUST_USE enum err backup_open(const char *path, struct backup **out, struct problem *problem);
 void backup_close(struct backup **b); /* NULL is fine */
 const struct backup_facts *backup_facts(const struct backup *b);
 
@@ -87,10 +87,10 @@ struct restored {
  * Whether a backup may be restored into this directory: it does not exist, is empty, or holds what an interrupted
  * restore left. Changes nothing. ERR_BUSY_FILE: a process uses it. ERR_INVALID: it is not empty. ERR_IO.
  */
-MUST_USE enum err restore_look(const char *data_dir, char *problem, size_t problem_size);
+MUST_USE enum err restore_look(const char *data_dir, struct problem *problem);
 
 /* Whether the revision can be raised by so much: ERR_INVALID if revisions would run out. */
-MUST_USE enum err restore_check_bump(const struct backup *b, int64_t bump_revision, char *problem, size_t problem_size);
+MUST_USE enum err restore_check_bump(const struct backup *b, int64_t bump_revision, struct problem *problem);
 
 /*
  * Restore. Takes the directory (data_dir_take) for the life of the process.
@@ -99,20 +99,20 @@ MUST_USE enum err restore_check_bump(const struct backup *b, int64_t bump_revisi
  * After an error nothing is left but an empty directory, or the file `restoring` if even removing failed.
  */
 MUST_USE enum err restore_run(struct backup *b, const struct restore_settings *settings, struct restored *out,
-                              char *problem, size_t problem_size);
+                              struct problem *problem);
 
 /* The file that is there as long as a directory is not whole. */
 #define RESTORE_MARKER "restoring"
 
 /* Before a data directory is opened: ERR_CORRUPT if a restore into it was interrupted. */
-MUST_USE enum err restore_check_marker(const char *data_dir, char *problem, size_t problem_size);
+MUST_USE enum err restore_check_marker(const char *data_dir, struct problem *problem);
 /*
  * For a node that belongs to no cluster: ERR_CORRUPT if a backup was put into the directory
  * by hand. The node would found an empty cluster beside it.
  */
-MUST_USE enum err restore_check_stray(const char *data_dir, char *problem, size_t problem_size);
+MUST_USE enum err restore_check_stray(const char *data_dir, struct problem *problem);
 
 /* Why a node does not start with a table that log_db_recover refused with ERR_CLUSTER_MISMATCH, and what to do. */
-void restore_explain_foreign(const char *data_dir, char *problem, size_t problem_size);
+void restore_explain_foreign(const char *data_dir, struct problem *problem);
 
 #endif

@@ -31,10 +31,10 @@ struct salvage {
 
 /* Finds the table for each key. Call salvage_free also after an error, which `problem` explains. ERR_NOT_FOUND: the directory
  * has no map. ERR_CLUSTER_MISMATCH: a table is from another cluster. Other errors are those of kv_writer_open. */
-MUST_USE enum err salvage_look(const char *data_dir, struct salvage *out, char *problem, size_t problem_size);
+MUST_USE enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem);
 /* Makes the backup in snapshot slot 0 of group 0, without the missing ranges. The caller closes *out and removes the slot, also
  * after an error. Errors are those of kv_snapshot_begin. */
-MUST_USE enum err salvage_copy(const struct salvage *s, struct kv_snapshot **out, char *problem, size_t problem_size);
+MUST_USE enum err salvage_copy(const struct salvage *s, struct kv_snapshot **out, struct problem *problem);
 void salvage_free(struct salvage *s);
 
 #endif

@@ -44,7 +44,6 @@
 #include <unistd.h>
 
 #define ROOM_RETRY_S          1
-#define PROBLEM_TEXT_MAX      1024
 #define WALL_CLOCK_S          10 /* a step of the system's clock reaches the actors after this time */
 #define LISTEN_RETRY_S        1
 #define DATABASES_DESCRIPTORS 36 /* seven connections at most, their -wal and -shm, the mark, the lock */
@@ -545,21 +544,21 @@ static enum exit_code judge_damage(struct daemon *d)
  */
 static enum exit_code listen_on(const char *address, const sigset_t *stopping, int *fd)
 {
-    char problem[PROBLEM_TEXT_MAX] = "";
+    struct problem problem = {""};
     bool logged = false;
     for (;;) { /* until it works, cannot work, or is ended by a signal */
-        enum err error = socket_listen(address, fd, problem, sizeof(problem));
+        enum err error = socket_listen(address, fd, &problem);
         if (error == OK) {
             return EXIT_CODE_OK;
         }
         if (error != ERR_NOT_FOUND) {
-            fprintf(stderr, "holdfastd: %s\n", problem);
+            fprintf(stderr, "holdfastd: %s\n", problem.text);
             return EXIT_CODE_FAILURE;
         }
         if (!logged) {
             logged = true;
             log_event(LOG_WARNING, "waiting for name servers",
-                      "address=%s reason=\"%s\" next=\"trying again every second\"", address, problem);
+                      "address=%s reason=\"%s\" next=\"trying again every second\"", address, problem.text);
             (void)sd_notifyf(0, "STATUS=Waiting for name servers to resolve %s", address);
         }
         const struct timespec pause = {.tv_sec = LISTEN_RETRY_S};
@@ -574,7 +573,7 @@ static enum exit_code listen_on(const char *address, const sigset_t *stopping, i
  * Open the databases. On a full disk the reserve file is given up for that. If there is still no room, other programs
  * use the disk: wait until there is. EXIT_CODE_OK without databases: a signal came.
  */
-static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, char *problem, size_t problem_size)
+static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, struct problem *problem)
 {
     bool logged = false;
     d->space = space_open(d->config.data_dir, d->config.store.reserve_bytes, d->config.store.low_space_bytes);
@@ -584,14 +583,15 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, ch
             log_event(LOG_WARNING, "disk is short of space", "free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64,
                       facts.free_bytes, facts.reserve_bytes);
         }
-        enum exit_code code = node_stores_open(&d->config, random_id(), &d->stores, problem, problem_size);
+        enum exit_code code = node_stores_open(&d->config, random_id(), &d->stores, problem);
         if (code != EXIT_CODE_DISK_FULL) {
             return code;
         }
         if (!logged) {
             logged = true;
             log_event(LOG_ERROR, "waiting for disk space",
-                      "data_dir=%s reason=\"%s\" next=\"trying again every second\"", d->config.data_dir, problem);
+                      "data_dir=%s reason=\"%s\" next=\"trying again every second\"", d->config.data_dir,
+                      problem->text);
             (void)sd_notifyf(0, "STATUS=Waiting for disk space in %s", d->config.data_dir);
         }
         const struct timespec pause = {.tv_sec = ROOM_RETRY_S};
@@ -603,14 +603,14 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, ch
 
 static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping)
 {
-    char problem[PROBLEM_TEXT_MAX] = "";
-    if (data_dir_check_origin(d->config.data_dir, problem, sizeof(problem)) != OK) {
-        fprintf(stderr, "holdfastd: %s\n", problem);
+    struct problem problem = {""};
+    if (data_dir_check_origin(d->config.data_dir, &problem) != OK) {
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
         return EXIT_CODE_DATA_FORMAT;
     }
-    enum err taken = data_dir_take(d->config.data_dir, true, problem, sizeof(problem));
+    enum err taken = data_dir_take(d->config.data_dir, true, &problem);
     if (taken != OK) {
-        fprintf(stderr, "holdfastd: %s\n", problem);
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
         return taken == ERR_BUSY_FILE ? EXIT_CODE_IN_USE : EXIT_CODE_FAILURE;
     }
     if (d->config.auth.audit_log[0] != '\0') {
@@ -622,9 +622,9 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
         }
     }
     d->client_fd = d->peer_fd = d->metrics_fd = -1;
-    enum exit_code code = open_stores(d, stopping, problem, sizeof(problem));
+    enum exit_code code = open_stores(d, stopping, &problem);
     if (code != EXIT_CODE_OK) {
-        fprintf(stderr, "holdfastd: %s\n", problem);
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
         return code;
     }
     if (d->stores.log == NULL) {
@@ -695,10 +695,9 @@ static void print_config(const struct config *config)
 /* --check-config, after the configuration and the files that it names were read. */
 static enum exit_code finish_check(const struct config *config, const char *path)
 {
-    char problem[PROBLEM_TEXT_MAX] = "";
-    if (data_dir_check_origin(config->data_dir, problem, sizeof(problem)) != OK ||
-        audit_check_path(config, problem, sizeof(problem)) != OK) {
-        fprintf(stderr, "holdfastd: %s: %s\n", path, problem);
+    struct problem problem = {""};
+    if (data_dir_check_origin(config->data_dir, &problem) != OK || audit_check_path(config, &problem) != OK) {
+        fprintf(stderr, "holdfastd: %s: %s\n", path, problem.text);
         return EXIT_CODE_CONFIG;
     }
     exposure_warn(config, EXPOSURE_CHECK);
@@ -720,27 +719,25 @@ int main(int argc, char **argv)
     }
     const char *config_path = arguments.check_path != NULL ? arguments.check_path : arguments.config_path;
     static struct daemon daemon; /* too large for the stack */
-    char problem[PROBLEM_TEXT_MAX] = "";
-    enum err error = config_load(config_path, &daemon.config, problem, sizeof(problem));
+    struct problem problem = {""};
+    enum err error = config_load(config_path, &daemon.config, &problem);
     if (error != OK) {
-        fprintf(stderr, "holdfastd: %s\n", problem);
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
         return EXIT_CODE_CONFIG;
     }
     if (arguments.check_health) {
-        bool alive = health_check(&daemon.config, problem);
-        fprintf(alive ? stdout : stderr, "holdfastd: %s\n", problem);
+        bool alive = health_check(&daemon.config, &problem);
+        fprintf(alive ? stdout : stderr, "holdfastd: %s\n", problem.text);
         return alive ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
     }
-    if (token_keys_load(daemon.config.auth.token, daemon.config.auth.jwt_key, &daemon.token_keys, problem,
-                        sizeof(problem)) != OK) {
-        fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem);
+    if (token_keys_load(daemon.config.auth.token, daemon.config.auth.jwt_key, &daemon.token_keys, &problem) != OK) {
+        fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem.text);
         return EXIT_CODE_CONFIG;
     }
-    _Static_assert(PROBLEM_TEXT_MAX >= TLS_PROBLEM_MAX, "a problem of certificates fits");
     bool checks = arguments.check_path != NULL;
     if ((checks || !arguments.print_config) &&
-        certificates_load(&daemon.config, checks, &daemon.certificates, problem) != OK) {
-        fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem);
+        certificates_load(&daemon.config, checks, &daemon.certificates, &problem) != OK) {
+        fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem.text);
         return EXIT_CODE_CONFIG;
     }
     if (arguments.check_path != NULL) {

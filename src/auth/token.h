@@ -34,8 +34,7 @@ struct token_keys {
  * path     a private key in PEM, or the secret of HS256; "" for simple tokens
  * problem  on ERR_CONFIG: what is wrong, and what is expected
  */
-MUST_USE enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, char *problem,
-                                  size_t problem_size);
+MUST_USE enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, struct problem *problem);
 
 /* The public key that checks the simple tokens of these keys. */
 void token_signer(const struct token_keys *keys, uint8_t out[AUTH_SIGNER_BYTES]);

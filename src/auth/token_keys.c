@@ -73,7 +73,7 @@ static const char *derive_checking_key(struct token_keys *keys)
     return wrong;
 }
 
-enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, char *problem, size_t problem_size)
+enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, struct problem *problem)
 {
     static const char *const names[] = {
         [TOKEN_SIMPLE] = "simple", [TOKEN_RS256] = "RS256", [TOKEN_ES256] = "ES256", [TOKEN_HS256] = "HS256"};
@@ -82,7 +82,7 @@ enum err token_keys_load(const char *kind, const char *path, struct token_keys *
         at++;
     }
     if (at == ARRAY_COUNT(names)) {
-        (void)snprintf(problem, problem_size, "auth.token is \"%s\"; expected simple, RS256, ES256 or HS256", kind);
+        problem_set(problem, "auth.token is \"%s\"; expected simple, RS256, ES256 or HS256", kind);
         return ERR_CONFIG;
     }
     struct token_keys keys = {.kind = (enum token_kind)at};
@@ -96,7 +96,7 @@ enum err token_keys_load(const char *kind, const char *path, struct token_keys *
         wrong = wrong != NULL ? wrong : derive_checking_key(&keys);
     }
     if (wrong != NULL) {
-        (void)snprintf(problem, problem_size, "auth.jwt_key \"%s\": %s", path, wrong);
+        problem_set(problem, "auth.jwt_key \"%s\": %s", path, wrong);
         return ERR_CONFIG;
     }
     *out = keys;

@@ -49,13 +49,12 @@ enum { CONFIG_KEYS_MAX = 0 CONFIG_TABLE(CONFIG_ROW_COUNT) };
 
 enum err config_refuse(const struct config_problem *at, unsigned line, const char *format, ...)
 {
-    int used = snprintf(at->text, at->text_size, "%s:%u: ", at->path, line == 0 ? 1 : line);
-    if (used >= 0 && (size_t)used < at->text_size) {
-        va_list arguments;
-        va_start(arguments, format);
-        vsnprintf(at->text + used, at->text_size - (size_t)used, format, arguments);
-        va_end(arguments);
-    }
+    struct problem what;
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(what.text, sizeof(what.text), format, arguments);
+    va_end(arguments);
+    problem_set(at->problem, "%s:%u: %s", at->path, line == 0 ? 1 : line, what.text);
     return ERR_CONFIG;
 }
 
@@ -563,8 +562,8 @@ static enum err read_file(const char *path, struct buffer *out, const struct con
 out:
     if (error == ERR_IO) {
         char text[128];
-        snprintf(at->text, at->text_size, "%s:1: cannot be read: %s; expected a readable file", at->path,
-                 strerror_r(errno, text, sizeof(text)));
+        problem_set(at->problem, "%s:1: cannot be read: %s; expected a readable file", at->path,
+                    strerror_r(errno, text, sizeof(text)));
     }
     if (file != NULL) {
         fclose(file);
@@ -572,9 +571,9 @@ out:
     return error;
 }
 
-static enum err load(const char *path, bool declared, struct config *out, char *problem, size_t problem_size)
+static enum err load(const char *path, bool declared, struct config *out, struct problem *problem)
 {
-    const struct config_problem at = {.path = path, .text = problem, .text_size = problem_size};
+    const struct config_problem at = {.path = path, .problem = problem};
     struct buffer text = {0}, prepared = {0};
     struct config loaded;
     config_t file;
@@ -607,14 +606,14 @@ out:
     return error;
 }
 
-enum err config_load(const char *path, struct config *out, char *problem, size_t problem_size)
+enum err config_load(const char *path, struct config *out, struct problem *problem)
 {
-    return load(path, false, out, problem, problem_size);
+    return load(path, false, out, problem);
 }
 
-enum err config_load_declared(const char *path, struct config *out, char *problem, size_t problem_size)
+enum err config_load_declared(const char *path, struct config *out, struct problem *problem)
 {
-    return load(path, true, out, problem, problem_size);
+    return load(path, true, out, problem);
 }
 
 void config_free(struct config *c)

@@ -56,8 +56,7 @@ struct config_partition {
 /* Receives a problem as "FILE:LINE: what is wrong; what is expected". */
 struct config_problem {
     const char *path;
-    char *text;
-    size_t text_size;
+    struct problem *problem;
 };
 
 /* Writes the problem and returns ERR_CONFIG. line 0 (the whole file) is shown as 1. */

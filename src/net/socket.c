@@ -119,7 +119,7 @@ static int listen_on(const struct addrinfo *at)
     return fd;
 }
 
-enum err socket_listen(const char *address, int *out, char *problem, size_t problem_size)
+enum err socket_listen(const char *address, int *out, struct problem *problem)
 {
     enum err error = ERR_ADDRESS;
     char host[HOST_TEXT_MAX + 1];
@@ -129,7 +129,7 @@ enum err socket_listen(const char *address, int *out, char *problem, size_t prob
     int last_error = 0;
 
     if (address_split(address, host, sizeof(host), &port) != OK) {
-        (void)snprintf(problem, problem_size, "cannot listen on '%s': write host:port or [v6 address]:port", address);
+        problem_set(problem, "cannot listen on '%s': write host:port or [v6 address]:port", address);
         goto out;
     }
     (void)snprintf(service, sizeof(service), "%u", port);
@@ -137,7 +137,7 @@ enum err socket_listen(const char *address, int *out, char *problem, size_t prob
         .ai_flags = AI_PASSIVE | AI_NUMERICSERV, .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     int code = getaddrinfo(host[0] == '\0' ? NULL : host, service, &hints, &found);
     if (code != 0) {
-        (void)snprintf(problem, problem_size, "cannot listen on '%s': %s", address, gai_strerror(code));
+        problem_set(problem, "cannot listen on '%s': %s", address, gai_strerror(code));
         error = code == EAI_AGAIN ? ERR_NOT_FOUND : ERR_ADDRESS;
         goto out;
     }
@@ -150,8 +150,8 @@ enum err socket_listen(const char *address, int *out, char *problem, size_t prob
         }
         last_error = errno;
     }
-    (void)snprintf(problem, problem_size, "cannot listen on '%s': %s%s", address, strerrordesc_np(last_error),
-                   last_error == EADDRINUSE ? "; is another holdfastd running?" : "");
+    problem_set(problem, "cannot listen on '%s': %s%s", address, strerrordesc_np(last_error),
+                last_error == EADDRINUSE ? "; is another holdfastd running?" : "");
 out:
     if (found != NULL) {
         freeaddrinfo(found);

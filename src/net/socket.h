@@ -44,11 +44,11 @@ void socket_remote_text(int fd, char *out, size_t out_size);
  * IPv4.
  *
  *   out      the descriptor; the caller closes it
- *   problem  on error: one sentence that names the address (problem_size bytes)
+ *   problem  on error: one sentence that names the address
  *
  * ERR_ADDRESS. ERR_NOT_FOUND: the host is a name, and name servers do not answer now.
  */
-MUST_USE enum err socket_listen(const char *address, int *out, char *problem, size_t problem_size);
+MUST_USE enum err socket_listen(const char *address, int *out, struct problem *problem);
 
 enum socket_accepted {
     SOCKET_ACCEPTED,  /* *out is a connection */

@@ -42,7 +42,7 @@ static const char *read_whole(int fd, struct stat *facts, struct bytes *out)
     return got < 0 ? strerrordesc_np(errno) : NULL;
 }
 
-enum err tls_files_read(struct tls_files *files, char *problem)
+enum err tls_files_read(struct tls_files *files, struct problem *problem)
 {
     for (enum tls_file which = 0; which < TLS_FILES; which++) {
         if (!has(files, which)) {
@@ -55,7 +55,7 @@ enum err tls_files_read(struct tls_files *files, char *problem)
             (void)close(fd);
         }
         if (why != NULL) {
-            (void)snprintf(problem, TLS_PROBLEM_MAX, "%s cannot be read: %s", files->paths[which], why);
+            problem_set(problem, "%s cannot be read: %s", files->paths[which], why);
             return ERR_IO;
         }
         if (which == TLS_KEY_FILE) {
@@ -83,17 +83,17 @@ void tls_files_free(struct tls_files *files)
 
 /* ---- contexts ----------------------------------------------------------------------------------- */
 
-static STACK_OF(X509) * certificates_of(const struct tls_files *files, enum tls_file which, char *problem)
+static STACK_OF(X509) * certificates_of(const struct tls_files *files, enum tls_file which, struct problem *problem)
 {
     const char *why = NULL;
     STACK_OF(X509) *all = x509_read_all(bytes_view(&files->contents[which]), &why);
     if (all == NULL) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s %s", files->paths[which], why);
+        problem_set(problem, "%s %s", files->paths[which], why);
     }
     return all;
 }
 
-static enum err use_certificate(struct tls_context *context, const struct tls_files *files, char *problem)
+static enum err use_certificate(struct tls_context *context, const struct tls_files *files, struct problem *problem)
 {
     STACK_OF(X509) *chain = certificates_of(files, TLS_CERT_FILE, problem);
     if (chain == NULL) {
@@ -104,14 +104,14 @@ static enum err use_certificate(struct tls_context *context, const struct tls_fi
     X509 *own = sk_X509_shift(chain);
     EVP_PKEY *key = x509_read_key(bytes_view(&files->contents[TLS_KEY_FILE]), &why);
     if (key == NULL) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s %s", files->paths[TLS_KEY_FILE], why);
+        problem_set(problem, "%s %s", files->paths[TLS_KEY_FILE], why);
     } else if (X509_check_private_key(own, key) != 1) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s is not the key of the first certificate in %s",
-                       files->paths[TLS_KEY_FILE], files->paths[TLS_CERT_FILE]);
+        problem_set(problem, "%s is not the key of the first certificate in %s", files->paths[TLS_KEY_FILE],
+                    files->paths[TLS_CERT_FILE]);
     } else if (SSL_CTX_use_cert_and_key(context->ssl, own, key, chain, 1) != 1) {
         const char *reason = ERR_reason_error_string(ERR_peek_error());
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s cannot be used: %s", files->paths[TLS_CERT_FILE],
-                       reason != NULL ? reason : "OpenSSL refuses it");
+        problem_set(problem, "%s cannot be used: %s", files->paths[TLS_CERT_FILE],
+                    reason != NULL ? reason : "OpenSSL refuses it");
     } else {
         error = OK;
     }
@@ -136,12 +136,12 @@ static void name_cas(struct tls_context *context, STACK_OF(X509) * all)
 
 /* The lists come from the operator, as the CAs do. So they count without a signature of a known CA, too. */
 static enum err use_lists(struct tls_context *context, const struct tls_files *files, STACK_OF(X509) * cas,
-                          char *problem)
+                          struct problem *problem)
 {
     const char *why = NULL;
     STACK_OF(X509_CRL) *lists = x509_read_lists(bytes_view(&files->contents[TLS_CRL_FILE]), &why);
     if (lists == NULL) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s %s", files->paths[TLS_CRL_FILE], why);
+        problem_set(problem, "%s %s", files->paths[TLS_CRL_FILE], why);
         return ERR_CONFIG;
     }
     for (int i = 0; i < sk_X509_CRL_num(lists); i++) {
@@ -159,7 +159,7 @@ static enum err use_lists(struct tls_context *context, const struct tls_files *f
     return OK;
 }
 
-static enum err trust(struct tls_context *context, const struct tls_files *files, char *problem)
+static enum err trust(struct tls_context *context, const struct tls_files *files, struct problem *problem)
 {
     STACK_OF(X509) *all = certificates_of(files, TLS_CA_FILE, problem);
     if (all == NULL) {
@@ -278,11 +278,11 @@ static void find_expiry(struct tls_context *context)
 }
 
 enum err tls_context_create(const struct tls_files *files, enum tls_use use, enum tls_mode client_certificates,
-                            struct tls_context *out, char *problem)
+                            struct tls_context *out, struct problem *problem)
 {
     struct tls_context context = {.ssl = SSL_CTX_new(TLS_method()), .use = use};
     if (context.ssl == NULL) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "OpenSSL cannot start; check its configuration file openssl.cnf");
+        problem_set(problem, "OpenSSL cannot start; check its configuration file openssl.cnf");
         return ERR_CONFIG;
     }
     set_options(context.ssl, use, client_certificates);
@@ -319,7 +319,7 @@ static bool verifies_alone(const struct tls_context *context, char why[TLS_REASO
 }
 
 enum err tls_context_check(const struct tls_context *context, const struct tls_files *files,
-                           const struct config_member *node, char *problem)
+                           const struct config_member *node, struct problem *problem)
 {
     char why[TLS_REASON_MAX];
     const char *path = files->paths[TLS_CERT_FILE];
@@ -330,19 +330,17 @@ enum err tls_context_check(const struct tls_context *context, const struct tls_f
                             verifies(context, trusted, X509_PURPOSE_SSL_CLIENT, why)
                       : verifies_alone(context, why);
     if (!good) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s: %s", path, why);
+        problem_set(problem, "%s: %s", path, why);
     } else if (peers && !x509_names_node(own, node->name) && !x509_fits_node(own, node->name, node->peer)) {
         x509_subject(own, why, sizeof(why));
-        (void)snprintf(
-            problem, TLS_PROBLEM_MAX,
-            "%s: certificate '%s' does not name this node; expected '%s' as its common name or as a DNS name", path,
-            why, node->name);
+        problem_set(problem,
+                    "%s: certificate '%s' does not name this node; expected '%s' as its common name or as a DNS name",
+                    path, why, node->name);
     } else if (context->expires_s <= x509_seconds(NULL)) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s: an intermediate CA expired on %s", path,
-                       x509_date(context->expires_s, why));
+        problem_set(problem, "%s: an intermediate CA expired on %s", path, x509_date(context->expires_s, why));
     } else if (context->ca_expires_s != 0 && context->ca_expires_s < x509_seconds(NULL)) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX, "%s: the CA expired on %s", files->paths[TLS_CA_FILE],
-                       x509_date(context->ca_expires_s, why));
+        problem_set(problem, "%s: the CA expired on %s", files->paths[TLS_CA_FILE],
+                    x509_date(context->ca_expires_s, why));
     } else {
         return OK;
     }

@@ -11,8 +11,6 @@
 
 #include "config.h"
 
-#define TLS_PROBLEM_MAX 1024 /* size of every `problem` in this file */
-
 enum tls_use {
     TLS_FOR_CLIENT_PORT, /* accepts clients */
     TLS_FOR_PEERS,       /* accepts and dials nodes; both sides need a certificate */
@@ -30,7 +28,7 @@ struct tls_files {
 };
 
 /* Read the files that `paths` names. ERR_IO. Call tls_files_free in any case. */
-MUST_USE enum err tls_files_read(struct tls_files *files, char *problem);
+MUST_USE enum err tls_files_read(struct tls_files *files, struct problem *problem);
 uint64_t tls_files_checksum(const struct tls_files *files);
 /* Overwrite the contents and free them. */
 void tls_files_free(struct tls_files *files);
@@ -52,13 +50,13 @@ struct tls_context {
  * ERR_CONFIG: a file is not PEM, the key is encrypted or too weak, or it belongs to another certificate.
  */
 MUST_USE enum err tls_context_create(const struct tls_files *files, enum tls_use use, enum tls_mode client_certificates,
-                                     struct tls_context *out, char *problem);
+                                     struct tls_context *out, struct problem *problem);
 /*
  * Would the other side accept the certificate today? It must be valid and made for a server. For TLS_FOR_PEERS it must
  * also be made for a client, come from a CA of the context, and name `node`. ERR_CONFIG.
  */
 MUST_USE enum err tls_context_check(const struct tls_context *context, const struct tls_files *files,
-                                    const struct config_member *node, char *problem);
+                                    const struct config_member *node, struct problem *problem);
 /* Is the certificate valid for this host name or IP address? */
 bool tls_context_has_host(const struct tls_context *context, const char *host);
 

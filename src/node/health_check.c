@@ -86,7 +86,7 @@ static const char *ask(struct tls *tls, int fd)
     return memcmp(answer, HEALTHY, strlen(HEALTHY)) == 0 ? NULL : "/livez fails";
 }
 
-bool health_check(const struct config *config, char *said)
+bool health_check(const struct config *config, struct problem *said)
 {
     const struct config_tls *port = &config->client_tls;
     bool has_metrics_port = config->listen_metrics[0] != '\0';
@@ -112,6 +112,6 @@ bool health_check(const struct config *config, char *said)
         (void)close(fd);
     }
     tls_context_free(&context);
-    (void)snprintf(said, TLS_PROBLEM_MAX, "%s: %s", address, why != NULL ? why : "alive");
+    problem_set(said, "%s: %s", address, why != NULL ? why : "alive");
     return why == NULL;
 }

@@ -8,8 +8,8 @@
 /*
  * Ask the node of this configuration for /livez: at listen_metrics, or else at listen_client. It waits for the answer.
  *
- * said  gets the finding; TLS_PROBLEM_MAX bytes
+ * said  gets the finding
  */
-bool health_check(const struct config *config, char *said);
+bool health_check(const struct config *config, struct problem *said);
 
 #endif

@@ -39,13 +39,13 @@ enum exit_code node_exit_code(enum err error)
 }
 
 enum err node_table_open(const struct config *config, uint32_t group, uint64_t named, struct node_stores *out,
-                         char *problem, size_t problem_size)
+                         struct problem *problem)
 {
     uint64_t generation = named;
     enum err error = kv_generation_find(config->data_dir, group, named, &generation);
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s: the file of the key-value table cannot be found: %s",
-                       config->data_dir, err_text(error));
+        problem_set(problem, "%s: the file of the key-value table cannot be found: %s", config->data_dir,
+                    err_text(error));
         return error;
     }
     if (generation != named) {
@@ -53,12 +53,12 @@ enum err node_table_open(const struct config *config, uint32_t group, uint64_t n
                   "named=kv-%" PRIu64 ".db found=kv-%" PRIu64 ".db reason=\"raft.db has lost its last write\"", named,
                   generation);
     }
-    error = kv_writer_open(config->data_dir, group, generation, &out->writer, &out->meta, problem, problem_size);
+    error = kv_writer_open(config->data_dir, group, generation, &out->writer, &out->meta, problem);
     if (error == OK) {
-        error = kv_reader_open(config->data_dir, group, generation, &out->reader, problem, problem_size);
+        error = kv_reader_open(config->data_dir, group, generation, &out->reader, problem);
     }
     if (error == OK) {
-        error = kv_reader_open(config->data_dir, group, generation, &out->watch_reader, problem, problem_size);
+        error = kv_reader_open(config->data_dir, group, generation, &out->watch_reader, problem);
     }
     return error;
 }
@@ -69,37 +69,37 @@ static bool names_others(const struct config *config)
     return config->member_count > 1 || config->join_count > 0 || config->discovery_srv[0] != '\0';
 }
 
-enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out, char *problem,
-                                size_t problem_size)
+enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out,
+                                struct problem *problem)
 {
     memset(out, 0, sizeof(*out));
-    problem[0] = '\0';
+    problem->text[0] = '\0';
     uint64_t generation = 0;
-    enum err error = restore_check_marker(config->data_dir, problem, problem_size);
+    enum err error = restore_check_marker(config->data_dir, problem);
     if (error == OK) {
-        error = log_db_open(config->data_dir, config->cluster, config->node, seed, &out->log, problem, problem_size);
+        error = log_db_open(config->data_dir, config->cluster, config->node, seed, &out->log, problem);
     }
     if (error != OK) {
         goto fail;
     }
     error = log_db_generation(out->log, GROUP_DEFAULT, &generation);
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
+        problem_set(problem, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
         goto fail;
     }
-    error = node_table_open(config, GROUP_DEFAULT, generation, out, problem, problem_size);
+    error = node_table_open(config, GROUP_DEFAULT, generation, out, problem);
     if (error != OK) {
         goto fail;
     }
     log_db_set_has_others(out->log, names_others(config));
     error = log_db_recover(out->log, GROUP_DEFAULT, &out->meta, &out->recovered);
     if (error == ERR_CLUSTER_MISMATCH) {
-        restore_explain_foreign(config->data_dir, problem, problem_size);
+        restore_explain_foreign(config->data_dir, problem);
         goto fail;
     }
     if (error == ERR_TOO_FAR_BEHIND) {
-        (void)snprintf(
-            problem, problem_size,
+        problem_set(
+            problem,
             "%s has lost keys: kv.db is gone, empty or too old, and raft.db no longer has the missing entries. Put "
             "back the kv.db that belongs here, or restore a backup with holdfastctl snapshot restore. If the "
             "cluster has other members: write the peer address of one into 'join' and start again",
@@ -107,32 +107,32 @@ enum exit_code node_stores_open(const struct config *config, uint64_t seed, stru
         goto fail;
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
+        problem_set(problem, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
         goto fail;
     }
     log_db_identity(out->log, &out->identity);
     if (out->identity.cluster_id == 0) { /* else this node would create an empty cluster although a backup is there */
-        error = restore_check_stray(config->data_dir, problem, problem_size);
+        error = restore_check_stray(config->data_dir, problem);
         if (error != OK) {
             goto fail;
         }
     }
     error = log_db_member_starts(out->log, &out->starts);
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s/raft.mark cannot be read: %s", config->data_dir, err_text(error));
+        problem_set(problem, "%s/raft.mark cannot be read: %s", config->data_dir, err_text(error));
         goto fail;
     }
     error = kv_generations_clean(config->data_dir, GROUP_DEFAULT, out->meta.generation);
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s: old files of the key-value table cannot be removed: %s",
-                       config->data_dir, err_text(error));
+        problem_set(problem, "%s: old files of the key-value table cannot be removed: %s", config->data_dir,
+                    err_text(error));
         goto fail;
     }
     uint64_t after = out->meta.applied_index;
     if (after < out->recovered.last_log_index) {
         error = log_db_read_after(out->log, GROUP_DEFAULT, after, out->recovered.last_log_index, &out->tail);
         if (error != OK) {
-            (void)snprintf(problem, problem_size, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
+            problem_set(problem, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
             goto fail;
         }
     }

@@ -44,12 +44,12 @@ struct node_stores {
 /* Open everything under config->data_dir. On an error nothing stays open, `problem` explains it, and the result is the
  * exit code of the process. seed: randomness for a first start. */
 MUST_USE enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out,
-                                         char *problem, size_t problem_size);
+                                         struct problem *problem);
 void node_stores_close(struct node_stores *stores);
 /* Open the table of a group. named: the generation that raft.db names. On an error `problem` explains it, and the caller
  * closes the stores. */
 MUST_USE enum err node_table_open(const struct config *config, uint32_t group, uint64_t named, struct node_stores *out,
-                                  char *problem, size_t problem_size);
+                                  struct problem *problem);
 /* The exit code of a process that cannot open its files. */
 enum exit_code node_exit_code(enum err error);
 

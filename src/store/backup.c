@@ -40,44 +40,41 @@ static uint32_t big_endian(const uint8_t *at)
 
 /* ---- 1. whose file it is ------------------------------------------------------------------------- */
 
-static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES], uint64_t size, char *problem,
-                           size_t problem_size)
+static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES], uint64_t size, struct problem *problem)
 {
     static const char sqlite_magic[] = "SQLite format 3"; /* with its NUL */
     static const uint8_t bolt_magic[] = {0xed, 0xda, 0x0c, 0xed};
     if (memcmp(header + BOLT_MAGIC_AT, bolt_magic, sizeof(bolt_magic)) == 0) {
-        (void)snprintf(problem, problem_size,
-                       "%s is a snapshot of etcd, which holdfast cannot read; restore it with etcdutl, and copy its "
-                       "keys with etcdctl make-mirror",
-                       b->path);
+        problem_set(problem,
+                    "%s is a snapshot of etcd, which holdfast cannot read; restore it with etcdutl, and copy its "
+                    "keys with etcdctl make-mirror",
+                    b->path);
         return ERR_INVALID;
     }
     if (size < HEADER_BYTES || memcmp(header, sqlite_magic, sizeof(sqlite_magic)) != 0) {
-        (void)snprintf(problem, problem_size, "%s is not a backup: it is %s", b->path,
-                       size == 0 ? "empty" : "no SQLite database");
+        problem_set(problem, "%s is not a backup: it is %s", b->path, size == 0 ? "empty" : "no SQLite database");
         return ERR_INVALID;
     }
     uint32_t application = big_endian(header + HEADER_APPLICATION);
     if (application != DB_APPLICATION_KV) {
-        (void)snprintf(problem, problem_size, "%s is not a backup: it is %s", b->path,
-                       application == DB_APPLICATION_RAFT ? "raft.db, the log of a node; the keys are in group-0/kv.db"
-                                                          : "a database of another program");
+        problem_set(problem, "%s is not a backup: it is %s", b->path,
+                    application == DB_APPLICATION_RAFT ? "raft.db, the log of a node; the keys are in group-0/kv.db"
+                                                       : "a database of another program");
         return ERR_INVALID;
     }
     uint32_t format = big_endian(header + HEADER_FORMAT);
     if (format > KV_DB_FORMAT) {
-        (void)snprintf(problem, problem_size,
-                       "%s was written by a newer holdfast: it has format %" PRIu32
-                       ", this one knows formats up to %d; restore it with the newer version",
-                       b->path, format, KV_DB_FORMAT);
+        problem_set(problem,
+                    "%s was written by a newer holdfast: it has format %" PRIu32
+                    ", this one knows formats up to %d; restore it with the newer version",
+                    b->path, format, KV_DB_FORMAT);
         return ERR_NEWER_FORMAT;
     }
     uint32_t page = (uint32_t)header[HEADER_PAGE_SIZE] << 8 | header[HEADER_PAGE_SIZE + 1];
     if (page != DB_PAGE_BYTES) {
-        (void)snprintf(problem, problem_size,
-                       "%s has pages of %" PRIu32
-                       " bytes, holdfast uses %d; make the copy again without PRAGMA page_size",
-                       b->path, page, DB_PAGE_BYTES);
+        problem_set(problem,
+                    "%s has pages of %" PRIu32 " bytes, holdfast uses %d; make the copy again without PRAGMA page_size",
+                    b->path, page, DB_PAGE_BYTES);
         return ERR_INVALID;
     }
     b->facts.plain_copy = header[HEADER_WRITE_MODE] == HEADER_MODE_WAL;
@@ -86,7 +83,7 @@ static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES],
 }
 
 /* A plain copy of a table that was in use is incomplete without its write-ahead log. */
-static enum err check_no_wal(const struct backup *b, char *problem, size_t problem_size)
+static enum err check_no_wal(const struct backup *b, struct problem *problem)
 {
     size_t size = strlen(b->path) + sizeof("-wal");
     char *wal = mem_alloc(size);
@@ -95,11 +92,10 @@ static enum err check_no_wal(const struct backup *b, char *problem, size_t probl
     enum err error = vfs_file_exists(wal, &there);
     mem_free(wal);
     if (error == OK && there) {
-        (void)snprintf(
-            problem, problem_size,
-            "%s has a write-ahead log beside it, so it is no complete copy; make one with: sqlite3 -readonly "
-            "%s \"VACUUM INTO 'copy.db'\"",
-            b->path, b->path);
+        problem_set(problem,
+                    "%s has a write-ahead log beside it, so it is no complete copy; make one with: sqlite3 -readonly "
+                    "%s \"VACUUM INTO 'copy.db'\"",
+                    b->path, b->path);
         return ERR_INVALID;
     }
     return error;
@@ -107,20 +103,19 @@ static enum err check_no_wal(const struct backup *b, char *problem, size_t probl
 
 /* ---- 2. length and digest ------------------------------------------------------------------------ */
 
-static enum err check_length(struct backup *b, uint64_t size, char *problem, size_t problem_size)
+static enum err check_length(struct backup *b, uint64_t size, struct problem *problem)
 {
     uint64_t wanted = b->facts.bytes;
     if (size < wanted || wanted == 0) {
-        (void)snprintf(problem, problem_size, "%s is cut off: it has %" PRIu64 " of %" PRIu64 " bytes", b->path, size,
-                       wanted);
+        problem_set(problem, "%s is cut off: it has %" PRIu64 " of %" PRIu64 " bytes", b->path, size, wanted);
         return ERR_TRUNCATED;
     }
     b->facts.has_digest = size == wanted + SHA256_BYTES;
     if (size != wanted && !b->facts.has_digest) {
-        (void)snprintf(problem, problem_size,
-                       "%s is damaged: behind the database of %" PRIu64 " bytes are %" PRIu64
-                       " more, where a snapshot has %d or none",
-                       b->path, wanted, size - wanted, SHA256_BYTES);
+        problem_set(problem,
+                    "%s is damaged: behind the database of %" PRIu64 " bytes are %" PRIu64
+                    " more, where a snapshot has %d or none",
+                    b->path, wanted, size - wanted, SHA256_BYTES);
         return size - wanted < SHA256_BYTES ? ERR_TRUNCATED : ERR_CORRUPT;
     }
     return OK;
@@ -147,7 +142,7 @@ enum err backup_read_all(const struct backup *b, backup_piece_fn *piece, void *c
     return error;
 }
 
-static enum err check_digest(struct backup *b, char *problem, size_t problem_size)
+static enum err check_digest(struct backup *b, struct problem *problem)
 {
     uint8_t told[SHA256_BYTES];
     enum err error = backup_read_all(b, NULL, NULL, b->sha256);
@@ -155,9 +150,9 @@ static enum err check_digest(struct backup *b, char *problem, size_t problem_siz
         error = vfs_file_read(b->file, b->facts.bytes, told, sizeof(told));
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s cannot be read to its end: %s", b->path, err_text(error));
+        problem_set(problem, "%s cannot be read to its end: %s", b->path, err_text(error));
     } else if (b->facts.has_digest && memcmp(told, b->sha256, sizeof(told)) != 0) {
-        (void)snprintf(problem, problem_size, "%s is damaged: its SHA-256 is not the one at its end", b->path);
+        problem_set(problem, "%s is damaged: its SHA-256 is not the one at its end", b->path);
         error = ERR_CHECKSUM;
     }
     return error;
@@ -287,7 +282,7 @@ static enum err read_facts(struct backup *b)
     return error;
 }
 
-static enum err check_content(struct backup *b, char *problem, size_t problem_size)
+static enum err check_content(struct backup *b, struct problem *problem)
 {
     static const struct {
         const char *sql, *words;
@@ -308,8 +303,7 @@ static enum err check_content(struct backup *b, char *problem, size_t problem_si
         uint64_t count = 0;
         error = number_of(b, checks[i].sql, &count);
         if (error == OK && count > 0) {
-            (void)snprintf(problem, problem_size, "%s is damaged: it has %s (%" PRIu64 ")", b->path, checks[i].words,
-                           count);
+            problem_set(problem, "%s is damaged: it has %s (%" PRIu64 ")", b->path, checks[i].words, count);
             return ERR_CORRUPT;
         }
     }
@@ -317,13 +311,13 @@ static enum err check_content(struct backup *b, char *problem, size_t problem_si
         error = read_facts(b);
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s is damaged: %s", b->path,
-                       found[0] != '\0' && strcmp(found, "ok") != 0 ? found : sqlite3_errmsg(b->handle));
+        problem_set(problem, "%s is damaged: %s", b->path,
+                    found[0] != '\0' && strcmp(found, "ok") != 0 ? found : sqlite3_errmsg(b->handle));
     }
     return error;
 }
 
-static enum err open_database(struct backup *b, char *problem, size_t problem_size)
+static enum err open_database(struct backup *b, struct problem *problem)
 {
     char pragmas[128];
     char *uri = uri_of(b->path);
@@ -337,20 +331,20 @@ static enum err open_database(struct backup *b, char *problem, size_t problem_si
     }
     enum err error = error_of(rc);
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s cannot be opened: %s", b->path, sqlite3_errmsg(b->handle));
+        problem_set(problem, "%s cannot be opened: %s", b->path, sqlite3_errmsg(b->handle));
     }
     return error;
 }
 
 /* ---- the whole ----------------------------------------------------------------------------------- */
 
-static enum err open_file(struct backup *b, const char *path, char *problem, size_t problem_size)
+static enum err open_file(struct backup *b, const char *path, struct problem *problem)
 {
     uint8_t header[HEADER_BYTES] = {0};
     uint64_t size = 0;
     char *full = realpath(path, NULL); /* resolve links: the -wal file has the name of the real file */
     if (full == NULL) {
-        (void)snprintf(problem, problem_size, "%s cannot be opened: %s", path, strerrordesc_np(errno));
+        problem_set(problem, "%s cannot be opened: %s", path, strerrordesc_np(errno));
         return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
     }
     b->path = mem_strdup(full);
@@ -363,29 +357,29 @@ static enum err open_file(struct backup *b, const char *path, char *problem, siz
         error = vfs_file_read(b->file, 0, header, size < HEADER_BYTES ? (size_t)size : HEADER_BYTES);
     }
     if (error != OK && error != ERR_NOT_FOUND) { /* the VFS reports an empty file as missing */
-        (void)snprintf(problem, problem_size, "%s cannot be read: %s", b->path, err_text(error));
+        problem_set(problem, "%s cannot be read: %s", b->path, err_text(error));
         return error;
     }
-    error = check_kind(b, header, size, problem, problem_size);
+    error = check_kind(b, header, size, problem);
     if (error == OK) {
-        error = check_no_wal(b, problem, problem_size);
+        error = check_no_wal(b, problem);
     }
-    return error == OK ? check_length(b, size, problem, problem_size) : error;
+    return error == OK ? check_length(b, size, problem) : error;
 }
 
-enum err backup_open(const char *path, struct backup **out, char *problem, size_t problem_size)
+enum err backup_open(const char *path, struct backup **out, struct problem *problem)
 {
     struct backup *b = mem_zalloc(sizeof(*b));
-    problem[0] = '\0';
-    enum err error = open_file(b, path, problem, problem_size);
+    problem->text[0] = '\0';
+    enum err error = open_file(b, path, problem);
     if (error == OK) {
-        error = check_digest(b, problem, problem_size);
+        error = check_digest(b, problem);
     }
     if (error == OK) {
-        error = open_database(b, problem, problem_size);
+        error = open_database(b, problem);
     }
     if (error == OK) {
-        error = check_content(b, problem, problem_size);
+        error = check_content(b, problem);
     }
     if (error != OK) {
         backup_close(&b);

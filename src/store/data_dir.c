@@ -31,7 +31,7 @@ static bool has(const char *data_dir, const char *name)
     return access(path, F_OK) == 0;
 }
 
-enum err data_dir_check_origin(const char *data_dir, char *problem, size_t problem_size)
+enum err data_dir_check_origin(const char *data_dir, struct problem *problem)
 {
     static const char *const of_etcd[] = {"member/snap", "member/wal", "snap/db"};
     for (size_t i = 0; i < ARRAY_COUNT(of_etcd); i++) {
@@ -43,8 +43,8 @@ enum err data_dir_check_origin(const char *data_dir, char *problem, size_t probl
                       "data_dir=%s found=%s", data_dir, of_etcd[i]);
             return OK;
         }
-        (void)snprintf(
-            problem, problem_size,
+        problem_set(
+            problem,
             "data_dir %s is a data directory of etcd (it has %s), which holdfast cannot open. Give holdfast an empty "
             "data_dir, and copy the keys from the running etcd: see \"Moving from etcd\" in install.md",
             data_dir, of_etcd[i]);
@@ -132,11 +132,11 @@ static void close_all_to_others(const char *data_dir)
     (void)closedir(dir);
 }
 
-enum err data_dir_take(const char *data_dir, bool make, char *problem, size_t problem_size)
+enum err data_dir_take(const char *data_dir, bool make, struct problem *problem)
 {
     (void)umask(umask(FILES_UMASK) | FILES_UMASK);
     if (make && !make_directory(data_dir)) {
-        (void)snprintf(problem, problem_size, "data_dir %s cannot be made: %s", data_dir, strerrordesc_np(errno));
+        problem_set(problem, "data_dir %s cannot be made: %s", data_dir, strerrordesc_np(errno));
         return ERR_IO;
     }
     char path[LOCK_PATH_MAX];
@@ -144,7 +144,7 @@ enum err data_dir_take(const char *data_dir, bool make, char *problem, size_t pr
     int flags = O_RDWR | O_CLOEXEC | (make ? O_CREAT : 0);
     int fd = openat(AT_FDCWD, path, flags, LOCK_FILE_MODE);
     if (fd < 0) {
-        (void)snprintf(problem, problem_size, "%s cannot be opened: %s", path, strerrordesc_np(errno));
+        problem_set(problem, "%s cannot be opened: %s", path, strerrordesc_np(errno));
         return ERR_IO;
     }
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -154,10 +154,9 @@ enum err data_dir_take(const char *data_dir, bool make, char *problem, size_t pr
     }
     struct flock holder = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     if (fcntl(fd, F_GETLK, &holder) == 0 && holder.l_type != F_UNLCK) {
-        (void)snprintf(problem, problem_size, "data directory %s is used by process %ld; stop it first", data_dir,
-                       (long)holder.l_pid);
+        problem_set(problem, "data directory %s is used by process %ld; stop it first", data_dir, (long)holder.l_pid);
     } else {
-        (void)snprintf(problem, problem_size, "data directory %s is used by another process", data_dir);
+        problem_set(problem, "data directory %s is used by another process", data_dir);
     }
     (void)close(fd);
     return ERR_BUSY_FILE;

@@ -228,7 +228,7 @@ enum err db_raise_format(struct db *db, int format)
     return error;
 }
 
-static enum err check_format(struct db *db, bool *empty, int *found, char *problem, size_t problem_size)
+static enum err check_format(struct db *db, bool *empty, int *found, struct problem *problem)
 {
     const struct db_settings *s = &db->settings;
     int64_t application_id = 0;
@@ -249,15 +249,14 @@ static enum err check_format(struct db *db, bool *empty, int *found, char *probl
         return OK;
     }
     if (application_id != s->application_id || format <= 0) {
-        (void)snprintf(problem, problem_size,
-                       "%s is not a holdfast file of this kind; move it out of the data directory", s->path);
+        problem_set(problem, "%s is not a holdfast file of this kind; move it out of the data directory", s->path);
         return ERR_CORRUPT;
     }
     if (format > s->format) {
-        (void)snprintf(problem, problem_size,
-                       "%s has format %" PRId64 ", this holdfast knows formats up to %d; start the "
-                       "newer holdfast that wrote it",
-                       s->path, format, s->format);
+        problem_set(problem,
+                    "%s has format %" PRId64 ", this holdfast knows formats up to %d; start the "
+                    "newer holdfast that wrote it",
+                    s->path, format, s->format);
         return ERR_NEWER_FORMAT;
     }
     *found = (int)format;
@@ -266,7 +265,7 @@ static enum err check_format(struct db *db, bool *empty, int *found, char *probl
 
 /* On failure SQLite returns another journal mode instead of an error. That happens where files cannot be mapped into
  * memory. */
-static enum err switch_to_wal(struct db *db, char *problem, size_t problem_size)
+static enum err switch_to_wal(struct db *db, struct problem *problem)
 {
     sqlite3_stmt *pragma = NULL;
     bool wal = false;
@@ -283,21 +282,21 @@ static enum err switch_to_wal(struct db *db, char *problem, size_t problem_size)
     enum err error = db_error(db, rc, "PRAGMA journal_mode=WAL");
     (void)sqlite3_finalize(pragma);
     if (error == OK && !wal) {
-        (void)snprintf(problem, problem_size,
-                       "%s cannot use a write-ahead log on this file system; use a local one for the "
-                       "data directory",
-                       db->path);
+        problem_set(problem,
+                    "%s cannot use a write-ahead log on this file system; use a local one for the "
+                    "data directory",
+                    db->path);
         error = ERR_IO;
     }
     return error;
 }
 
-static enum err set_up(struct db *db, bool *created, char *problem, size_t problem_size)
+static enum err set_up(struct db *db, bool *created, struct problem *problem)
 {
     char pragmas[256];
     bool empty = false;
     int format = db->settings.first_format;
-    enum err error = check_format(db, &empty, &format, problem, problem_size);
+    enum err error = check_format(db, &empty, &format, problem);
     if (error != OK) {
         return error;
     }
@@ -312,7 +311,7 @@ static enum err set_up(struct db *db, bool *created, char *problem, size_t probl
         error = db_execute(db, "PRAGMA page_size=4096; PRAGMA auto_vacuum=INCREMENTAL;");
     }
     if (error == OK) {
-        error = switch_to_wal(db, problem, problem_size);
+        error = switch_to_wal(db, problem);
     }
     if (error == OK) {
         (void)snprintf(pragmas, sizeof(pragmas),
@@ -365,13 +364,13 @@ static int on_commit(void *context, sqlite3 *handle, const char *name, int frame
     return SQLITE_OK;
 }
 
-enum err db_open(struct db *db, const struct db_settings *settings, bool *created, char *problem, size_t problem_size)
+enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem)
 {
     memset(db, 0, sizeof(*db));
     db->settings = *settings;
     db->path = mem_strdup(settings->path);
     db->settings.path = db->path;
-    problem[0] = '\0';
+    problem->text[0] = '\0';
 
     int flags = settings->schema != NULL ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY;
     errno = 0;
@@ -382,7 +381,7 @@ enum err db_open(struct db *db, const struct db_settings *settings, bool *create
         error = db_error(db, sqlite3_busy_timeout(db->handle, settings->busy_timeout_ms), "open");
     }
     if (error == OK) {
-        error = set_up(db, created, problem, problem_size);
+        error = set_up(db, created, problem);
     }
     if (error == OK) {
         /* Set the hook last: PRAGMA wal_autocheckpoint removes it. */
@@ -393,9 +392,9 @@ enum err db_open(struct db *db, const struct db_settings *settings, bool *create
         error = db_number(db, "PRAGMA data_version", &db->data_version);
     }
     if (error != OK) {
-        if (problem[0] == '\0') {
-            (void)snprintf(problem, problem_size, "%s cannot be opened: %s (%s)", settings->path, err_text(error),
-                           db->handle != NULL ? sqlite3_errmsg(db->handle) : "");
+        if (problem->text[0] == '\0') {
+            problem_set(problem, "%s cannot be opened: %s (%s)", settings->path, err_text(error),
+                        db->handle != NULL ? sqlite3_errmsg(db->handle) : "");
         }
         db_close(db);
     }

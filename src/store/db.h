@@ -113,8 +113,7 @@ struct db {
  *
  * ERR_NEWER_FORMAT, ERR_CORRUPT (also for a file that is not holdfast's), ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL.
  */
-MUST_USE enum err db_open(struct db *db, const struct db_settings *settings, bool *created, char *problem,
-                          size_t problem_size);
+MUST_USE enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem);
 /* Closes; harmless on a zeroed struct. */
 void db_close(struct db *db);
 /* Sets the limit of the cache, and frees the unchanged pages beyond it. ERR_IO, ERR_CORRUPT. */

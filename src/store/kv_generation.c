@@ -53,8 +53,7 @@ static enum err is_part(const char *data_dir, uint32_t group, uint64_t generatio
     return error;
 }
 
-enum err kv_connect(struct db *db, const char *path, const char *name, int cache_kib, char *problem,
-                    size_t problem_size)
+enum err kv_connect(struct db *db, const char *path, const char *name, int cache_kib, struct problem *problem)
 {
     bool created = false;
     const struct db_settings settings = {
@@ -65,7 +64,7 @@ enum err kv_connect(struct db *db, const char *path, const char *name, int cache
         .cache_kib = cache_kib,
         .busy_timeout_ms = KV_CONNECT_BUSY_MS,
     };
-    return db_open(db, &settings, &created, problem, problem_size);
+    return db_open(db, &settings, &created, problem);
 }
 
 static enum err is_there(const char *data_dir, uint32_t group, uint64_t generation, bool *out)

@@ -47,16 +47,16 @@ struct kv_hasher {
 };
 
 enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_hasher **out,
-                        char *problem, size_t problem_size)
+                        struct problem *problem)
 {
     struct kv_hasher *h = mem_zalloc(sizeof(*h));
     char *path = NULL;
-    problem[0] = '\0';
+    problem->text[0] = '\0';
     enum err error = kv_path(data_dir, group, generation, &path);
     if (error != OK) {
         goto out;
     }
-    error = kv_connect(&h->db, path, "kv.db", KV_HASHER_CACHE_KIB, problem, problem_size);
+    error = kv_connect(&h->db, path, "kv.db", KV_HASHER_CACHE_KIB, problem);
     const struct {
         sqlite3_stmt **statement;
         const char *sql;
@@ -74,9 +74,8 @@ enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generatio
     }
 out:
     if (error != OK) {
-        if (problem[0] == '\0') {
-            (void)snprintf(problem, problem_size, "%s/group-%" PRIu32 "/kv.db cannot be read: %s", data_dir, group,
-                           err_text(error));
+        if (problem->text[0] == '\0') {
+            problem_set(problem, "%s/group-%" PRIu32 "/kv.db cannot be read: %s", data_dir, group, err_text(error));
         }
         kv_hasher_close(&h);
     } else {

@@ -169,8 +169,8 @@ uint64_t kv_incoming_received(const struct kv_incoming *in)
 static enum err read_table(const char *path, struct kv_meta *out)
 {
     struct db db = {0};
-    char problem[256];
-    enum err error = kv_connect(&db, path, "received kv.db", KV_INCOMING_CACHE_KIB, problem, sizeof(problem));
+    struct problem problem = {""};
+    enum err error = kv_connect(&db, path, "received kv.db", KV_INCOMING_CACHE_KIB, &problem);
     if (error == OK) {
         error = kv_meta_read(&db, out);
     }

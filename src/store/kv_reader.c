@@ -29,16 +29,16 @@ struct kv_reader {
 };
 
 enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_reader **out,
-                        char *problem, size_t problem_size)
+                        struct problem *problem)
 {
     struct kv_reader *r = mem_zalloc(sizeof(*r));
     char *path = NULL;
-    problem[0] = '\0';
+    problem->text[0] = '\0';
     enum err error = kv_path(data_dir, group, generation, &path);
     if (error != OK) {
         goto out;
     }
-    error = kv_connect(&r->db, path, "kv.db", KV_READER_CACHE_KIB, problem, problem_size);
+    error = kv_connect(&r->db, path, "kv.db", KV_READER_CACHE_KIB, problem);
     if (error == OK) {
         error = db_prepare(&r->db,
                            "SELECT change, create_revision, version, lease, depth, deleted "
@@ -75,9 +75,8 @@ enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generatio
     }
 out:
     if (error != OK) {
-        if (problem[0] == '\0') {
-            (void)snprintf(problem, problem_size, "%s/group-%" PRIu32 "/kv.db cannot be read: %s", data_dir, group,
-                           err_text(error));
+        if (problem->text[0] == '\0') {
+            problem_set(problem, "%s/group-%" PRIu32 "/kv.db cannot be read: %s", data_dir, group, err_text(error));
         }
         kv_reader_close(&r);
     } else {

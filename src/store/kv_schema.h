@@ -40,8 +40,7 @@ MUST_USE enum err kv_part_path(const char *data_dir, uint32_t group, uint64_t ge
 
 /* Opens the table at `path` for reading. Waits a moment if another process recovers the WAL. name: of the file, for
  * messages. Errors and problem are those of db_open. */
-MUST_USE enum err kv_connect(struct db *db, const char *path, const char *name, int cache_kib, char *problem,
-                             size_t problem_size);
+MUST_USE enum err kv_connect(struct db *db, const char *path, const char *name, int cache_kib, struct problem *problem);
 
 _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readable contain this number");
 

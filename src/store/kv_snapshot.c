@@ -148,11 +148,11 @@ static enum err copy_open(struct kv_snapshot *s)
 }
 
 enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t generation, uint32_t slot,
-                           struct kv_snapshot **out, char *problem, size_t problem_size)
+                           struct kv_snapshot **out, struct problem *problem)
 {
     struct kv_snapshot *s = mem_zalloc(sizeof(*s));
     char *path = NULL;
-    problem[0] = '\0';
+    problem->text[0] = '\0';
     enum err error = kv_path(data_dir, group, generation, &path);
     if (error == OK) {
         error = slot_path(data_dir, group, slot, &s->path);
@@ -162,7 +162,7 @@ enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t genera
         error = kv_snapshot_remove(data_dir, group, slot);
     }
     if (error == OK) {
-        error = kv_connect(&s->source, path, "kv.db", KV_SNAPSHOT_CACHE_KIB, problem, problem_size);
+        error = kv_connect(&s->source, path, "kv.db", KV_SNAPSHOT_CACHE_KIB, problem);
     }
     if (error == OK) {
         error = read_facts(s);
@@ -174,9 +174,8 @@ enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t genera
         error = copy_open(s);
     }
     if (error != OK) {
-        if (problem[0] == '\0') {
-            (void)snprintf(problem, problem_size, "kv.db cannot be copied to snapshot-%" PRIu32 ".db: %s", slot,
-                           err_text(error));
+        if (problem->text[0] == '\0') {
+            problem_set(problem, "kv.db cannot be copied to snapshot-%" PRIu32 ".db: %s", slot, err_text(error));
         }
         kv_snapshot_close(&s);
     } else {

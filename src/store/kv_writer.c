@@ -52,14 +52,14 @@ struct kv_writer {
 };
 
 /* Makes group-<g>/ and the link kv.db for operators. */
-static enum err folder_make(const char *data_dir, uint32_t group, char *problem, size_t problem_size)
+static enum err folder_make(const char *data_dir, uint32_t group, struct problem *problem)
 {
     size_t size = strlen(data_dir) + KV_NAME_MAX;
     char *folder = mem_alloc(size);
     (void)snprintf(folder, size, "%s/group-%" PRIu32, data_dir, group);
     enum err error = host_folder_make(folder);
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "the folder %s cannot be made: %s", folder, err_text(error));
+        problem_set(problem, "the folder %s cannot be made: %s", folder, err_text(error));
     }
     mem_free(folder);
     return error;
@@ -118,15 +118,15 @@ static enum err prepare_all(struct kv_writer *w)
 /* ---- opening ----------------------------------------------------------------------------------- */
 
 enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_writer **out,
-                        struct kv_meta *meta, char *problem, size_t problem_size)
+                        struct kv_meta *meta, struct problem *problem)
 {
     struct kv_writer *w = mem_zalloc(sizeof(*w));
     struct kv_meta found = {0};
     char *path = NULL;
     bool created = false;
-    problem[0] = '\0';
+    problem->text[0] = '\0';
     w->group = group;
-    enum err error = folder_make(data_dir, group, problem, problem_size);
+    enum err error = folder_make(data_dir, group, problem);
     if (error != OK) {
         goto out;
     }
@@ -151,7 +151,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
         .keep_bytes = KV_WAL_KEEP_BYTES,
         .warn_bytes = KV_WAL_WARN_BYTES,
     };
-    error = db_open(&w->db, &settings, &created, problem, problem_size);
+    error = db_open(&w->db, &settings, &created, problem);
     if (error == OK) {
         error = prepare_all(w);
     }
@@ -169,9 +169,8 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     }
 out:
     if (error != OK) {
-        if (problem[0] == '\0') {
-            (void)snprintf(problem, problem_size, "%s/group-%" PRIu32 "/kv.db cannot be used: %s", data_dir, group,
-                           err_text(error));
+        if (problem->text[0] == '\0') {
+            problem_set(problem, "%s/group-%" PRIu32 "/kv.db cannot be used: %s", data_dir, group, err_text(error));
         }
         kv_writer_close(&w);
     } else {

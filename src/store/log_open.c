@@ -93,7 +93,7 @@ static enum err identity_create(struct log_db *db, uint64_t seed)
 }
 
 /* Reads the node row into the identity and compares the names. *there: the file has such a row. */
-static enum err identity_read(struct log_db *db, bool *there, char *problem, size_t problem_size)
+static enum err identity_read(struct log_db *db, bool *there, struct problem *problem)
 {
     struct node_identity *id = &db->identity;
     sqlite3_stmt *select = NULL;
@@ -107,11 +107,11 @@ static enum err identity_read(struct log_db *db, bool *there, char *problem, siz
         if (cluster == NULL || name == NULL) {
             error = ERR_CORRUPT;
         } else if (strcmp(cluster, id->cluster) != 0 || strcmp(name, id->name) != 0) {
-            (void)snprintf(problem, problem_size,
-                           "%s belongs to node \"%s\" of cluster \"%s\", the configuration says node "
-                           "\"%s\" of cluster \"%s\"; correct the configuration or use an empty data "
-                           "directory",
-                           db->db.path, name, cluster, id->name, id->cluster);
+            problem_set(problem,
+                        "%s belongs to node \"%s\" of cluster \"%s\", the configuration says node "
+                        "\"%s\" of cluster \"%s\"; correct the configuration or use an empty data "
+                        "directory",
+                        db->db.path, name, cluster, id->name, id->cluster);
             error = ERR_IDENTITY;
         }
         id->member_id = db_column_u64(select, 0);
@@ -233,7 +233,7 @@ static enum err boot(struct log_db *db, bool there, uint64_t seed)
     return db_commit(&db->db);
 }
 
-static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed, char *problem, size_t problem_size)
+static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed, struct problem *problem)
 {
     char *path = NULL;
     char *wal_path = NULL;
@@ -248,10 +248,10 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         error = vfs_path(data_dir, "raft.mark", &mark_path);
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size,
-                       "the data directory %s cannot be used: its path is too "
-                       "long or not readable",
-                       data_dir);
+        problem_set(problem,
+                    "the data directory %s cannot be used: its path is too "
+                    "long or not readable",
+                    data_dir);
         goto out;
     }
     bool expected = false;
@@ -260,12 +260,12 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         error = raft_mark_open(mark_path, expected, &db->mark);
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s cannot be opened or written: %s", mark_path, err_text(error));
+        problem_set(problem, "%s cannot be opened or written: %s", mark_path, err_text(error));
         goto out;
     }
     error = find_damage(db, wal_path);
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s or %s cannot be read: %s", wal_path, mark_path, err_text(error));
+        problem_set(problem, "%s or %s cannot be read: %s", wal_path, mark_path, err_text(error));
         goto out;
     }
     static const char *const upgrades[] = {LOG_UPGRADE_1, LOG_UPGRADE_2, LOG_UPGRADE_3, LOG_UPGRADE_4};
@@ -286,13 +286,13 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         .warn_bytes = LOG_WAL_WARN_BYTES,
         .urgent = true,
     };
-    error = db_open(&db->db, &settings, &created, problem, problem_size);
+    error = db_open(&db->db, &settings, &created, problem);
     if (error != OK) {
         goto out;
     }
     error = prepare_all(db);
     if (error == OK) {
-        error = identity_read(db, &there, problem, problem_size);
+        error = identity_read(db, &there, problem);
     }
     if (error == OK) {
         error = boot(db, there, seed);
@@ -309,8 +309,8 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     if (error == OK) {
         error = raft_mark_write_note(db->mark, RAFT_MARK_NO_NOTE);
     }
-    if (error != OK && problem[0] == '\0') {
-        (void)snprintf(problem, problem_size, "%s cannot be used: %s", path, err_text(error));
+    if (error != OK && problem->text[0] == '\0') {
+        problem_set(problem, "%s cannot be used: %s", path, err_text(error));
     }
 out:
     mem_free(path);
@@ -320,15 +320,15 @@ out:
 }
 
 enum err log_db_open(const char *data_dir, const char *cluster, const char *node, uint64_t seed, struct log_db **out,
-                     char *problem, size_t problem_size)
+                     struct problem *problem)
 {
     ASSERT(strlen(cluster) <= MEMBER_NAME_MAX);
     ASSERT(strlen(node) <= MEMBER_NAME_MAX);
     struct log_db *db = mem_zalloc(sizeof(*db));
     (void)snprintf(db->identity.cluster, sizeof(db->identity.cluster), "%s", cluster);
     (void)snprintf(db->identity.name, sizeof(db->identity.name), "%s", node);
-    problem[0] = '\0';
-    enum err error = open_all(db, data_dir, seed, problem, problem_size);
+    problem->text[0] = '\0';
+    enum err error = open_all(db, data_dir, seed, problem);
     if (error != OK) {
         /* Opening failed, so leave the WAL as it is: it is evidence. */
         db->db.failed = true;

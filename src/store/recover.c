@@ -21,7 +21,7 @@ struct recover {
     struct recover_found found;
 };
 
-static enum err look_at_table(struct recover *r, const char *data_dir, char *problem, size_t problem_size)
+static enum err look_at_table(struct recover *r, const char *data_dir, struct problem *problem)
 {
     uint64_t named = 0, generation = 0;
     enum err error = log_db_generation(r->log, r->group, &named);
@@ -29,10 +29,10 @@ static enum err look_at_table(struct recover *r, const char *data_dir, char *pro
         error = kv_generation_find(data_dir, r->group, named, &generation);
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s: the table's file cannot be found: %s", data_dir, err_text(error));
+        problem_set(problem, "%s: the table's file cannot be found: %s", data_dir, err_text(error));
         return error;
     }
-    return kv_writer_open(data_dir, r->group, generation, &r->writer, &r->found.kv, problem, problem_size);
+    return kv_writer_open(data_dir, r->group, generation, &r->writer, &r->found.kv, problem);
 }
 
 static void note_log(struct recover *r, const struct log_recovered *log)
@@ -65,13 +65,12 @@ static int find_own(const struct recover_found *found)
 }
 
 /* Whether the map in the table, or a replica on this disk, shows another group than 0. */
-static enum err find_other_groups(struct recover *r, const char *data_dir, bool *found, char *problem,
-                                  size_t problem_size)
+static enum err find_other_groups(struct recover *r, const char *data_dir, bool *found, struct problem *problem)
 {
     struct kv_reader *reader = NULL;
     struct buffer rows = {0};
     struct partition_map map = {0};
-    enum err error = kv_reader_open(data_dir, r->group, r->found.kv.generation, &reader, problem, problem_size);
+    enum err error = kv_reader_open(data_dir, r->group, r->found.kv.generation, &reader, problem);
     error = error == OK ? kv_reader_system(reader, &rows) : error;
     for (struct reader in = {.data = rows.data, .size = rows.size}; error == OK && in.size > 0 && !in.failed;) {
         struct view name = reader_view(&in);
@@ -90,15 +89,15 @@ static enum err find_other_groups(struct recover *r, const char *data_dir, bool 
 
 /* The logs of the groups on one node end at different moments, and the node may lack some groups. Going on from them could show
  * half of a transaction. */
-static enum err refuse_partitions(struct recover *r, const char *data_dir, char *problem, size_t problem_size)
+static enum err refuse_partitions(struct recover *r, const char *data_dir, struct problem *problem)
 {
     bool found = false;
-    enum err error = find_other_groups(r, data_dir, &found, problem, problem_size);
+    enum err error = find_other_groups(r, data_dir, &found, problem);
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s: the partitions cannot be read: %s", data_dir, err_text(error));
+        problem_set(problem, "%s: the partitions cannot be read: %s", data_dir, err_text(error));
     } else if (found) {
-        (void)snprintf(
-            problem, problem_size,
+        problem_set(
+            problem,
             "%s belongs to a cluster with several partitions, which cannot be recovered in place; start a majority of the voters again, or make a backup with holdfastctl snapshot salvage and restore it with holdfastctl snapshot restore",
             data_dir);
         error = ERR_UNIMPLEMENTED;
@@ -107,21 +106,21 @@ static enum err refuse_partitions(struct recover *r, const char *data_dir, char 
 }
 
 enum err recover_look(const char *data_dir, const char *cluster, const char *node, uint32_t group, uint64_t seed,
-                      struct recover **out, char *problem, size_t problem_size)
+                      struct recover **out, struct problem *problem)
 {
     struct recover *r = mem_zalloc(sizeof(*r));
     struct log_recovered log = {0};
-    problem[0] = '\0';
+    problem->text[0] = '\0';
     r->group = group;
-    enum err error = restore_check_marker(data_dir, problem, problem_size);
+    enum err error = restore_check_marker(data_dir, problem);
     if (error == OK) {
-        error = log_db_open(data_dir, cluster, node, seed, &r->log, problem, problem_size);
+        error = log_db_open(data_dir, cluster, node, seed, &r->log, problem);
     }
     if (error == OK) {
-        error = look_at_table(r, data_dir, problem, problem_size);
+        error = look_at_table(r, data_dir, problem);
     }
     if (error == OK) {
-        error = refuse_partitions(r, data_dir, problem, problem_size);
+        error = refuse_partitions(r, data_dir, problem);
     }
     if (error != OK) {
         goto out;
@@ -129,25 +128,24 @@ enum err recover_look(const char *data_dir, const char *cluster, const char *nod
     error = log_db_recover(r->log, r->group, &r->found.kv, &log);
     log_db_identity(r->log, &r->found.identity);
     if (error == ERR_CLUSTER_MISMATCH) {
-        restore_explain_foreign(data_dir, problem, problem_size);
+        restore_explain_foreign(data_dir, problem);
         goto out;
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "%s/raft.db cannot be read: %s", data_dir, err_text(error));
+        problem_set(problem, "%s/raft.db cannot be read: %s", data_dir, err_text(error));
         goto out;
     }
     note_log(r, &log);
     int own = find_own(&r->found);
     if (r->found.identity.cluster_id == 0 || r->found.configuration.count == 0) {
-        (void)snprintf(problem, problem_size, "%s holds no member of a cluster: this node has not joined one yet",
-                       data_dir);
+        problem_set(problem, "%s holds no member of a cluster: this node has not joined one yet", data_dir);
         error = ERR_NOT_FOUND;
     } else if (own < 0) {
-        (void)snprintf(problem, problem_size,
-                       "%s belongs to a node that is no member of its cluster any more: it was "
-                       "removed or replaced, and may lack what was written since; recover from a "
-                       "member, or restore a backup with holdfastctl snapshot restore",
-                       data_dir);
+        problem_set(problem,
+                    "%s belongs to a node that is no member of its cluster any more: it was "
+                    "removed or replaced, and may lack what was written since; recover from a "
+                    "member, or restore a backup with holdfastctl snapshot restore",
+                    data_dir);
         error = ERR_NOT_FOUND;
     } else {
         r->found.own_index = (size_t)own;

@@ -66,13 +66,13 @@ static enum err copy_table(const struct backup *b, const char *data_dir)
 }
 
 /* Starts each lease again at the cluster time of the backup. */
-static enum err renew_leases(const char *data_dir, const struct kv_meta *kv, struct kv_batch *batch, char *problem,
-                             size_t problem_size)
+static enum err renew_leases(const char *data_dir, const struct kv_meta *kv, struct kv_batch *batch,
+                             struct problem *problem)
 {
     struct kv_reader *reader = NULL;
     struct kv_lease *leases = NULL;
     size_t count = 0;
-    enum err error = kv_reader_open(data_dir, RESTORE_GROUP, 0, &reader, problem, problem_size);
+    enum err error = kv_reader_open(data_dir, RESTORE_GROUP, 0, &reader, problem);
     if (error == OK) {
         error = kv_reader_leases(reader, &leases, &count);
     }
@@ -103,13 +103,13 @@ static void describe_cluster(const struct restore_settings *s, uint64_t member_i
 
 /* Writes the new membership and the revision. The membership counts as one more log entry, of a later term. */
 static enum err adapt_table(const struct backup *b, const struct restore_settings *s, uint64_t member_id,
-                            struct kv_meta *kv, char *problem, size_t problem_size)
+                            struct kv_meta *kv, struct problem *problem)
 {
     struct kv_writer *writer = NULL;
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
-    enum err error = kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, kv, problem, problem_size);
+    enum err error = kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, kv, problem);
     if (error == OK) {
-        error = renew_leases(s->data_dir, kv, batch, problem, problem_size);
+        error = renew_leases(s->data_dir, kv, batch, problem);
     }
     if (error == OK) {
         describe_cluster(s, member_id, &kv->configuration);
@@ -130,9 +130,8 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
     if (error == OK && b->facts.partitions.count > 0) {
         struct kv_meta *same = mem_alloc(sizeof(*same));
         kv_writer_close(&writer);
-        error = restore_groups(s->data_dir, &b->facts.partitions, &kv->configuration, batch, problem, problem_size);
-        error =
-            error == OK ? kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, same, problem, problem_size) : error;
+        error = restore_groups(s->data_dir, &b->facts.partitions, &kv->configuration, batch, problem);
+        error = error == OK ? kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, same, problem) : error;
         mem_free(same);
     }
     if (error == OK) {
@@ -146,10 +145,10 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
 /* ---- the log ------------------------------------------------------------------------------------- */
 
 static enum err open_log(const struct restore_settings *s, struct log_db **out, struct log_recovered *found,
-                         char *problem, size_t problem_size)
+                         struct problem *problem)
 {
     static const struct kv_meta none = {.revision = 1};
-    enum err error = log_db_open(s->data_dir, s->cluster, s->own->name, s->seed, out, problem, problem_size);
+    enum err error = log_db_open(s->data_dir, s->cluster, s->own->name, s->seed, out, problem);
     return error == OK ? log_db_recover(*out, RESTORE_GROUP, &none, found) : error;
 }
 
@@ -178,49 +177,49 @@ static enum err begin_log(struct log_db *log, const struct log_recovered *found,
 
 /* ---- the whole ----------------------------------------------------------------------------------- */
 
-enum err restore_check_bump(const struct backup *b, int64_t bump_revision, char *problem, size_t problem_size)
+enum err restore_check_bump(const struct backup *b, int64_t bump_revision, struct problem *problem)
 {
     int64_t room = REVISION_MAX - backup_facts(b)->revision;
     if (bump_revision >= 0 && bump_revision < room / 2) {
         return OK;
     }
-    (void)snprintf(problem, problem_size,
-                   "the revision cannot be raised by %" PRId64 ": a store has %" PRId64
-                   " revisions, and half of those that are left must remain",
-                   bump_revision, REVISION_MAX);
+    problem_set(problem,
+                "the revision cannot be raised by %" PRId64 ": a store has %" PRId64
+                " revisions, and half of those that are left must remain",
+                bump_revision, REVISION_MAX);
     return ERR_INVALID;
 }
 
 /* A store with a range of keys is one group of a cluster with partitions. Alone it lacks the keys of the others, and it would
  * give out their revisions again. */
-static enum err check_whole(const struct backup *b, char *problem, size_t problem_size)
+static enum err check_whole(const struct backup *b, struct problem *problem)
 {
     if (!backup_facts(b)->partial) {
         return OK;
     }
-    (void)snprintf(problem, problem_size,
-                   "%s has one group of a cluster with partitions; it lacks the keys of the others. "
-                   "Expected a file of holdfastctl snapshot save",
-                   b->path);
+    problem_set(problem,
+                "%s has one group of a cluster with partitions; it lacks the keys of the others. "
+                "Expected a file of holdfastctl snapshot save",
+                b->path);
     return ERR_INVALID;
 }
 
-static enum err check_room(const struct backup *b, const char *data_dir, char *problem, size_t problem_size)
+static enum err check_room(const struct backup *b, const char *data_dir, struct problem *problem)
 {
     uint64_t free_bytes = 0;
     uint64_t copies = b->facts.partitions.count > 1 ? 2 : 1; /* while the keys of a partition move to its table */
     uint64_t needed = copies * b->facts.bytes + RESTORE_ROOM_BYTES;
     enum err error = host_free_bytes(data_dir, &free_bytes);
     if (error == OK && free_bytes < needed) {
-        (void)snprintf(problem, problem_size, "data_dir %s has %" PRIu64 " bytes free, the restore needs %" PRIu64,
-                       data_dir, free_bytes, needed);
+        problem_set(problem, "data_dir %s has %" PRIu64 " bytes free, the restore needs %" PRIu64, data_dir, free_bytes,
+                    needed);
         error = ERR_DISK_FULL;
     }
     return error;
 }
 
-static enum err make_all(struct backup *b, const struct restore_settings *s, struct restored *out, char *problem,
-                         size_t problem_size)
+static enum err make_all(struct backup *b, const struct restore_settings *s, struct restored *out,
+                         struct problem *problem)
 {
     struct log_db *log = NULL;
     struct log_recovered found = {0};
@@ -229,11 +228,11 @@ static enum err make_all(struct backup *b, const struct restore_settings *s, str
         error = copy_table(b, s->data_dir);
     }
     if (error == OK) {
-        error = open_log(s, &log, &found, problem, problem_size);
+        error = open_log(s, &log, &found, problem);
     }
     if (error == OK) {
         log_db_identity(log, &out->identity);
-        error = adapt_table(b, s, out->identity.member_id, &out->kv, problem, problem_size);
+        error = adapt_table(b, s, out->identity.member_id, &out->kv, problem);
     }
     if (error == OK) {
         error = begin_log(log, &found, s->cluster_id, &out->kv);
@@ -247,42 +246,42 @@ static enum err make_all(struct backup *b, const struct restore_settings *s, str
     return error == OK ? restore_folder_end(s->data_dir) : error;
 }
 
-enum err restore_run(struct backup *b, const struct restore_settings *settings, struct restored *out, char *problem,
-                     size_t problem_size)
+enum err restore_run(struct backup *b, const struct restore_settings *settings, struct restored *out,
+                     struct problem *problem)
 {
     const char *data_dir = settings->data_dir;
     ASSERT(settings->cluster_id != 0);
     memset(out, 0, sizeof(*out));
-    problem[0] = '\0';
-    enum err error = restore_check_bump(b, settings->bump_revision, problem, problem_size);
+    problem->text[0] = '\0';
+    enum err error = restore_check_bump(b, settings->bump_revision, problem);
     if (error == OK) {
-        error = check_whole(b, problem, problem_size);
+        error = check_whole(b, problem);
     }
     if (error == OK) {
-        error = restore_look(data_dir, problem, problem_size);
+        error = restore_look(data_dir, problem);
     }
     if (error == OK) {
-        error = data_dir_take(data_dir, true, problem, problem_size);
+        error = data_dir_take(data_dir, true, problem);
     }
     if (error == OK) { /* check again, now that the lock keeps other processes out */
-        error = restore_folder_check_empty(data_dir, problem, problem_size);
+        error = restore_folder_check_empty(data_dir, problem);
     }
     if (error == OK) {
-        error = check_room(b, data_dir, problem, problem_size);
+        error = check_room(b, data_dir, problem);
     }
     if (error != OK) {
         return error;
     }
     error = restore_folder_clear(data_dir);
     if (error == OK) {
-        error = make_all(b, settings, out, problem, problem_size);
+        error = make_all(b, settings, out, problem);
     }
     if (error == OK) {
         return OK;
     }
-    if (problem[0] == '\0') {
-        (void)snprintf(problem, problem_size, "%s cannot be restored to %s: %s", b->path, data_dir,
-                       error == ERR_CHECKSUM ? "the file changed while it was copied" : err_text(error));
+    if (problem->text[0] == '\0') {
+        problem_set(problem, "%s cannot be restored to %s: %s", b->path, data_dir,
+                    error == ERR_CHECKSUM ? "the file changed while it was copied" : err_text(error));
     }
     if (restore_folder_clear(data_dir) != OK) {
         log_event(LOG_WARNING, "an interrupted restore is left", "data_dir=\"%s\"", data_dir);

@@ -19,7 +19,7 @@
 #define HEADER_APPLICATION 68 /* SQLite's file format, "The Database Header" */
 #define STRAY_PATH_MAX     4096
 
-enum err restore_check_marker(const char *data_dir, char *problem, size_t problem_size)
+enum err restore_check_marker(const char *data_dir, struct problem *problem)
 {
     char *path = NULL;
     bool there = false;
@@ -29,12 +29,12 @@ enum err restore_check_marker(const char *data_dir, char *problem, size_t proble
         mem_free(path);
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "the data directory %s cannot be read: %s", data_dir, err_text(error));
+        problem_set(problem, "the data directory %s cannot be read: %s", data_dir, err_text(error));
     } else if (there) {
-        (void)snprintf(problem, problem_size,
-                       "a restore into %s was interrupted, so its data is not whole; run holdfastctl snapshot restore "
-                       "again, or empty the directory",
-                       data_dir);
+        problem_set(problem,
+                    "a restore into %s was interrupted, so its data is not whole; run holdfastctl snapshot restore "
+                    "again, or empty the directory",
+                    data_dir);
         error = ERR_CORRUPT;
     }
     return error;
@@ -91,7 +91,7 @@ static bool find_stray(const char *path, const char *const *own, size_t own_coun
     return found;
 }
 
-enum err restore_check_stray(const char *data_dir, char *problem, size_t problem_size)
+enum err restore_check_stray(const char *data_dir, struct problem *problem)
 {
     char group[STRAY_PATH_MAX];
     char stray[STRAY_PATH_MAX];
@@ -103,20 +103,18 @@ enum err restore_check_stray(const char *data_dir, char *problem, size_t problem
         !find_stray(data_dir, own_names, ARRAY_COUNT(own_names), stray, sizeof(stray))) {
         return OK;
     }
-    (void)snprintf(
-        problem, problem_size,
-        "%s is a backup, but this node has no data: holdfastd does not read a backup from there; move the file "
-        "elsewhere, empty %s, and run: holdfastctl snapshot restore FILE -f CONFIG",
-        stray, data_dir);
+    problem_set(problem,
+                "%s is a backup, but this node has no data: holdfastd does not read a backup from there; move the file "
+                "elsewhere, empty %s, and run: holdfastctl snapshot restore FILE -f CONFIG",
+                stray, data_dir);
     return ERR_CORRUPT;
 }
 
-void restore_explain_foreign(const char *data_dir, char *problem, size_t problem_size)
+void restore_explain_foreign(const char *data_dir, struct problem *problem)
 {
-    (void)snprintf(
-        problem, problem_size,
-        "%s/group-0/kv.db is the store of another cluster than the log beside it: put back the file that "
-        "belongs here. To bring back a backup, empty the directory and run: holdfastctl snapshot restore FILE "
-        "-f CONFIG",
-        data_dir);
+    problem_set(problem,
+                "%s/group-0/kv.db is the store of another cluster than the log beside it: put back the file that "
+                "belongs here. To bring back a backup, empty the directory and run: holdfastctl snapshot restore FILE "
+                "-f CONFIG",
+                data_dir);
 }

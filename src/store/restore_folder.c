@@ -96,7 +96,7 @@ static bool is_made(const char *name)
 }
 
 /* Accepts files without data, and the files that an interrupted restore left. */
-enum err restore_folder_check_empty(const char *data_dir, char *problem, size_t problem_size)
+enum err restore_folder_check_empty(const char *data_dir, struct problem *problem)
 {
     bool interrupted = is_there(data_dir, RESTORE_MARKER);
     enum err error = OK;
@@ -105,7 +105,7 @@ enum err restore_folder_check_empty(const char *data_dir, char *problem, size_t 
         if (errno == ENOENT) {
             return OK;
         }
-        (void)snprintf(problem, problem_size, "data_dir %s cannot be read: %s", data_dir, strerrordesc_np(errno));
+        problem_set(problem, "data_dir %s cannot be read: %s", data_dir, strerrordesc_np(errno));
         return ERR_IO;
     }
     for (const struct dirent *e = readdir(dir); error == OK && e != NULL; e = readdir(dir)) {
@@ -115,11 +115,10 @@ enum err restore_folder_check_empty(const char *data_dir, char *problem, size_t 
             fine = fine || strcmp(e->d_name, harmless[i]) == 0;
         }
         if (!fine) {
-            (void)snprintf(
-                problem, problem_size,
-                "data_dir %s is not empty: it has %s; a restore makes a new data directory, so move what is in "
-                "it elsewhere first",
-                data_dir, e->d_name);
+            problem_set(problem,
+                        "data_dir %s is not empty: it has %s; a restore makes a new data directory, so move what is in "
+                        "it elsewhere first",
+                        data_dir, e->d_name);
             error = ERR_INVALID;
         }
     }
@@ -127,16 +126,16 @@ enum err restore_folder_check_empty(const char *data_dir, char *problem, size_t 
     return error;
 }
 
-enum err restore_look(const char *data_dir, char *problem, size_t problem_size)
+enum err restore_look(const char *data_dir, struct problem *problem)
 {
-    problem[0] = '\0';
+    problem->text[0] = '\0';
     if (is_there(data_dir, LOCK)) { /* a running node has other files as well, but "in use" is the better message */
-        enum err error = data_dir_take(data_dir, false, problem, problem_size);
+        enum err error = data_dir_take(data_dir, false, problem);
         if (error != OK) {
             return error;
         }
     }
-    return restore_folder_check_empty(data_dir, problem, problem_size);
+    return restore_folder_check_empty(data_dir, problem);
 }
 
 enum err restore_folder_clear(const char *data_dir)

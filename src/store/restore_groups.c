@@ -37,7 +37,7 @@ static void add_range(struct kv_batch *batch, const struct partition *p)
 
 /* A table without keys, as if entry 1 of term 1 had been applied. */
 static enum err begin_table(const char *data_dir, const struct partition *p, const struct configuration *cluster,
-                            const struct kv_batch *first, char *problem, size_t problem_size)
+                            const struct kv_batch *first, struct problem *problem)
 {
     struct kv_writer *writer = NULL;
     struct kv_meta *meta = mem_zalloc(sizeof(*meta));
@@ -50,7 +50,7 @@ static enum err begin_table(const char *data_dir, const struct partition *p, con
     batch->members->feature_level = FEATURE_LEVEL_PARTITIONS;
     batch->members->members[batch->members->count++] = cluster->members[0];
     add_range(batch, p);
-    enum err error = kv_writer_open(data_dir, p->group, 0, &writer, meta, problem, problem_size);
+    enum err error = kv_writer_open(data_dir, p->group, 0, &writer, meta, problem);
     error = error == OK ? kv_writer_write(writer, batch) : error;
     kv_writer_close(&writer);
     kv_batch_free(&batch);
@@ -120,7 +120,7 @@ static enum err move_keys(const char *data_dir, const struct partition *p)
 }
 
 enum err restore_groups(const char *data_dir, const struct partition_map *saved, const struct configuration *cluster,
-                        struct kv_batch *first, char *problem, size_t problem_size)
+                        struct kv_batch *first, struct problem *problem)
 {
     struct partition_map map;
     struct buffer encoded = {0};
@@ -130,7 +130,7 @@ enum err restore_groups(const char *data_dir, const struct partition_map *saved,
         if (p->group == 0) {
             add_range(first, p);
         } else {
-            error = begin_table(data_dir, p, cluster, first, problem, problem_size);
+            error = begin_table(data_dir, p, cluster, first, problem);
             error = error == OK ? move_keys(data_dir, p) : error;
         }
     }

@@ -18,7 +18,6 @@
  * The table of group 0 is a copy of the backup, and is closed. ERR_IO, ERR_DISK_FULL, ERR_CORRUPT
  */
 MUST_USE enum err restore_groups(const char *data_dir, const struct partition_map *saved,
-                                 const struct configuration *cluster, struct kv_batch *first, char *problem,
-                                 size_t problem_size);
+                                 const struct configuration *cluster, struct kv_batch *first, struct problem *problem);
 
 #endif

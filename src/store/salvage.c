@@ -49,17 +49,15 @@ static enum err take_row(struct tables *all, struct table *t, struct view name, 
     return OK;
 }
 
-static enum err read_table(const char *data_dir, struct tables *all, struct table *t, char *problem,
-                           size_t problem_size)
+static enum err read_table(const char *data_dir, struct tables *all, struct table *t, struct problem *problem)
 {
     struct kv_writer *writer = NULL;
     struct kv_reader *reader = NULL;
     struct kv_meta meta = {0};
     struct buffer rows = {0};
-    enum err error =
-        kv_writer_open(data_dir, t->range.group, t->range.generation, &writer, &meta, problem, problem_size);
+    enum err error = kv_writer_open(data_dir, t->range.group, t->range.generation, &writer, &meta, problem);
     if (error == OK) {
-        error = kv_reader_open(data_dir, t->range.group, t->range.generation, &reader, problem, problem_size);
+        error = kv_reader_open(data_dir, t->range.group, t->range.generation, &reader, problem);
     }
     error = error == OK ? kv_reader_system(reader, &rows) : error;
     for (struct reader in = {.data = rows.data, .size = rows.size}; error == OK && in.size > 0 && !in.failed;) {
@@ -74,23 +72,22 @@ static enum err read_table(const char *data_dir, struct tables *all, struct tabl
     return error;
 }
 
-static enum err add_table(const char *data_dir, uint32_t group, struct tables *all, char *problem, size_t problem_size)
+static enum err add_table(const char *data_dir, uint32_t group, struct tables *all, struct problem *problem)
 {
     struct table *t = &all->items[all->count++];
     char *path = NULL;
     bool there = false;
     t->range = (struct salvage_range){.group = group, .missing = true};
-    problem[0] = '\0';
+    problem->text[0] = '\0';
     enum err error = kv_generation_find(data_dir, group, 0, &t->range.generation);
     error = error == OK ? kv_path(data_dir, group, t->range.generation, &path) : error;
     error = error == OK ? vfs_file_exists(path, &there) : error;
-    error = error == OK && there ? read_table(data_dir, all, t, problem, problem_size) : error;
+    error = error == OK && there ? read_table(data_dir, all, t, problem) : error;
     if (error == OK && !t->range.missing && t->cluster_id != all->items[0].cluster_id) {
-        (void)snprintf(problem, problem_size, "%s is from another cluster than group-0", path);
+        problem_set(problem, "%s is from another cluster than group-0", path);
         error = ERR_CLUSTER_MISMATCH;
-    } else if (error != OK && problem[0] == '\0') {
-        (void)snprintf(problem, problem_size, "%s/group-%" PRIu32 " cannot be read: %s", data_dir, group,
-                       err_text(error));
+    } else if (error != OK && problem->text[0] == '\0') {
+        problem_set(problem, "%s/group-%" PRIu32 " cannot be read: %s", data_dir, group, err_text(error));
     }
     mem_free(path);
     return error;
@@ -150,22 +147,22 @@ static struct view add_range(struct salvage *s, const struct tables *all, struct
     return to;
 }
 
-enum err salvage_look(const char *data_dir, struct salvage *out, char *problem, size_t problem_size)
+enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem)
 {
     struct tables *all = mem_zalloc(sizeof(*all));
-    enum err error = add_table(data_dir, 0, all, problem, problem_size);
+    enum err error = add_table(data_dir, 0, all, problem);
     *out = (struct salvage){.data_dir = data_dir, .generation = all->items[0].range.generation};
     if (error == OK && all->map.count == 0) {
-        (void)snprintf(problem, problem_size,
-                       "%s has no map of partitions; use recover --plan for a cluster without partitions", data_dir);
+        problem_set(problem, "%s has no map of partitions; use recover --plan for a cluster without partitions",
+                    data_dir);
         error = ERR_NOT_FOUND;
     }
     for (size_t i = 0; error == OK && i < partition_map_group_count(&all->map); i++) {
         uint32_t group = partition_map_group_at(&all->map, i)->group;
-        error = group != 0 ? add_table(data_dir, group, all, problem, problem_size) : OK;
+        error = group != 0 ? add_table(data_dir, group, all, problem) : OK;
     }
     if (error == OK && all->count < ARRAY_COUNT(all->items)) { /* group 0 may not have written the last split yet */
-        error = add_table(data_dir, all->map.next_group, all, problem, problem_size);
+        error = add_table(data_dir, all->map.next_group, all, problem);
     }
     for (struct view from = {0}; error == OK && (out->count == 0 || from.size > 0);) {
         from = add_range(out, all, from);
@@ -222,10 +219,10 @@ static enum err read_part(struct kv_reader *reader, struct view to, struct resul
 }
 
 static enum err copy_range(const struct salvage *s, const struct salvage_range *range, struct kv_snapshot *copy,
-                           char *problem, size_t problem_size)
+                           struct problem *problem)
 {
     struct kv_reader *reader = NULL;
-    enum err error = kv_reader_open(s->data_dir, range->group, range->generation, &reader, problem, problem_size);
+    enum err error = kv_reader_open(s->data_dir, range->group, range->generation, &reader, problem);
     if (error != OK) {
         return error;
     }
@@ -239,26 +236,26 @@ static enum err copy_range(const struct salvage *s, const struct salvage_range *
         result_free(&part);
     }
     if (error != OK) {
-        (void)snprintf(problem, problem_size, "the keys of %s/group-%" PRIu32 " cannot be copied: %s", s->data_dir,
-                       range->group, err_text(error));
+        problem_set(problem, "the keys of %s/group-%" PRIu32 " cannot be copied: %s", s->data_dir, range->group,
+                    err_text(error));
     }
     kv_reader_scan_end(reader);
     kv_reader_close(&reader);
     return error;
 }
 
-enum err salvage_copy(const struct salvage *s, struct kv_snapshot **out, char *problem, size_t problem_size)
+enum err salvage_copy(const struct salvage *s, struct kv_snapshot **out, struct problem *problem)
 {
-    enum err error = kv_snapshot_begin(s->data_dir, 0, s->generation, 0, out, problem, problem_size);
+    enum err error = kv_snapshot_begin(s->data_dir, 0, s->generation, 0, out, problem);
     for (bool done = false; error == OK && !done;) {
         error = kv_snapshot_step(*out, COPY_PAGES, &done);
     }
     for (size_t i = 0; error == OK && i < s->count; i++) {
-        error = s->ranges[i].missing ? OK : copy_range(s, &s->ranges[i], *out, problem, problem_size);
+        error = s->ranges[i].missing ? OK : copy_range(s, &s->ranges[i], *out, problem);
     }
     error = error == OK ? kv_snapshot_fill(*out, &(struct result){.revision = s->revision}) : error;
-    if (error != OK && problem[0] == '\0') {
-        (void)snprintf(problem, problem_size, "the backup cannot be made in %s: %s", s->data_dir, err_text(error));
+    if (error != OK && problem->text[0] == '\0') {
+        problem_set(problem, "the backup cannot be made in %s: %s", s->data_dir, err_text(error));
     }
     return error;
 }

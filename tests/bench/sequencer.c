@@ -91,10 +91,10 @@ int main(int argc, char **argv)
     static struct node_stores stores;
     static struct node_actors actors;
     static struct askers askers;
-    char problem[1024] = "expected the configuration file of a new cluster with one member and partitions";
-    if (argc != 2 || config_load(argv[1], &config, problem, sizeof(problem)) != OK || config.partitions == NULL ||
-        node_stores_open(&config, random_id(), &stores, problem, sizeof(problem)) != EXIT_CODE_OK) {
-        fprintf(stderr, "sequencer: %s\n", problem);
+    struct problem problem = {"expected the configuration file of a new cluster with one member and partitions"};
+    if (argc != 2 || config_load(argv[1], &config, &problem) != OK || config.partitions == NULL ||
+        node_stores_open(&config, random_id(), &stores, &problem) != EXIT_CODE_OK) {
+        fprintf(stderr, "sequencer: %s\n", problem.text);
         return 1;
     }
     askers.member_id = stores.identity.member_id;

@@ -493,16 +493,16 @@ void cluster_start_node(struct cluster *c, size_t node)
     }
     loss_perhaps(c, node);
     perhaps_flip(c, node);
-    char problem[400];
+    struct problem problem = {""};
     struct node_stores stores;
     disk_power_on(c->disk, PATH_NODE(node));
-    enum exit_code code = node_stores_open(&m->config, random_next(&c->random), &stores, problem, sizeof(problem));
+    enum exit_code code = node_stores_open(&m->config, random_next(&c->random), &stores, &problem);
     if (code == EXIT_CODE_OK && disk_is_dead(c->disk, PATH_NODE(node))) {
         node_stores_close(&stores);
         code = EXIT_CODE_DISK;
     }
     if (code != EXIT_CODE_OK) {
-        start_refused(c, node, code, problem);
+        start_refused(c, node, code, problem.text);
         return;
     }
     versions_starts(c, node, &stores);

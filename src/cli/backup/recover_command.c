@@ -12,8 +12,6 @@
 
 #include <string.h>
 
-#define PROBLEM_TEXT_MAX 1024
-
 static const char *role_text(const struct member *m)
 {
     return m->voter_incoming || m->voter_outgoing ? "voter" : "standby";
@@ -145,18 +143,16 @@ int command_recover(const struct cli_arguments *arguments)
 {
     struct config *config = mem_zalloc(sizeof(*config));
     struct recover *r = NULL;
-    char problem[PROBLEM_TEXT_MAX] = "";
+    struct problem problem = {""};
     int code = CLI_FAILED;
     if (arguments->plan == arguments->force) {
         code = cli_misuse(arguments, "expected either --plan or --force");
         goto out;
     }
     const char *path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
-    if (config_load(path, config, problem, sizeof(problem)) != OK ||
-        data_dir_take(config->data_dir, false, problem, sizeof(problem)) != OK ||
-        recover_look(config->data_dir, config->cluster, config->node, GROUP_DEFAULT, random_id(), &r, problem,
-                     sizeof(problem)) != OK) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+    if (config_load(path, config, &problem) != OK || data_dir_take(config->data_dir, false, &problem) != OK ||
+        recover_look(config->data_dir, config->cluster, config->node, GROUP_DEFAULT, random_id(), &r, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
         goto out;
     }
     const struct recover_found *f = recover_found(r);

@@ -12,8 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define PROBLEM_TEXT_MAX 2048
-#define FILES_UMASK      0027 /* as in the systemd unit: all keys and values are in them */
+#define FILES_UMASK 0027 /* as in the systemd unit: all keys and values are in them */
 #define BUMP_ADVICE \
     "100000000000" /* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
 
@@ -126,7 +125,7 @@ static void print_json(const struct config *config, const struct backup_facts *f
 }
 
 static enum err restore(const struct config *config, struct backup *b, int64_t bump, struct restored *done,
-                        char *problem, size_t problem_size)
+                        struct problem *problem)
 {
     const struct config_member *listed = &config->members[config->node_index];
     struct member own = {0};
@@ -142,7 +141,7 @@ static enum err restore(const struct config *config, struct backup *b, int64_t b
         .seed = random_id(),
         .cluster_id = random_id(),
     };
-    return restore_run(b, &settings, done, problem, problem_size);
+    return restore_run(b, &settings, done, problem);
 }
 
 static enum cli_exit restore_node(const struct cli_arguments *arguments, const char *path)
@@ -150,19 +149,19 @@ static enum cli_exit restore_node(const struct cli_arguments *arguments, const c
     struct config *config = mem_zalloc(sizeof(*config));
     struct restored *done = mem_zalloc(sizeof(*done));
     struct backup *b = NULL;
-    char problem[PROBLEM_TEXT_MAX] = "";
+    struct problem problem = {""};
     int64_t bump = arguments->bump_revision;
     bool json = arguments->output == OUTPUT_JSON;
     const char *config_path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
-    enum err error = config_load(config_path, config, problem, sizeof(problem));
+    enum err error = config_load(config_path, config, &problem);
     if (error == OK) { /* first, because checking the backup may take long */
-        error = restore_look(config->data_dir, problem, sizeof(problem));
+        error = restore_look(config->data_dir, &problem);
     }
     if (error == OK) {
-        error = backup_open(path, &b, problem, sizeof(problem));
+        error = backup_open(path, &b, &problem);
     }
     if (error == OK) {
-        error = restore_check_bump(b, bump, problem, sizeof(problem));
+        error = restore_check_bump(b, bump, &problem);
     }
     if (error == OK && !json) {
         restore_print_backup(path, backup_facts(b));
@@ -173,10 +172,10 @@ static enum cli_exit restore_node(const struct cli_arguments *arguments, const c
     }
     if (error == OK && !arguments->plan) {
         (void)umask(FILES_UMASK);
-        error = restore(config, b, bump, done, problem, sizeof(problem));
+        error = restore(config, b, bump, done, &problem);
     }
     if (error != OK) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else if (json) {
         print_json(config, backup_facts(b), bump, arguments->plan ? NULL : done);
     } else if (arguments->plan) {

@@ -21,8 +21,6 @@
 
 #include <string.h>
 
-#define PROBLEM_TEXT_MAX 2048
-
 enum change_kind { CHANGE_CREATE, CHANGE_REPLACE, CHANGE_DELETE, CHANGE_KINDS };
 
 /* The keys of the cluster below the prefix, read page by page at one revision. */
@@ -351,7 +349,7 @@ static enum cli_exit run(struct restoring *r)
 
 enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix)
 {
-    char problem[PROBLEM_TEXT_MAX] = "";
+    struct problem problem = {""};
     struct restoring r = {.arguments = arguments, .path = path, .prefix = prefix};
     struct view first = prefix;
     struct bytes end = {0};
@@ -361,8 +359,8 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
     r.batch = mem_zalloc(sizeof(*r.batch));
     if (r.differences == NULL) {
         code = file_problem();
-    } else if (backup_open(path, &r.backup, problem, sizeof(problem)) != OK) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+    } else if (backup_open(path, &r.backup, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else {
         (void)cli_key_end(&first, NULL, true, false, &end);
         r.pages.session = &r.session;

@@ -14,9 +14,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROBLEM_TEXT_MAX 1024
-#define COPY_BYTES       65536
-#define FILE_MODE        0600 /* it contains all keys and values */
+#define COPY_BYTES 65536
+#define FILE_MODE  0600 /* it contains all keys and values */
 
 static const char *keys_text(const struct salvage_range *range, char out[PARTITION_RANGE_TEXT_MAX])
 {
@@ -100,20 +99,20 @@ static void warn_of_leases(const struct kv_snapshot *copy)
 }
 
 /* An existing file stays, because it may be the last good backup. */
-static bool save(const struct salvage *s, const char *path, char problem[PROBLEM_TEXT_MAX])
+static bool save(const struct salvage *s, const char *path, struct problem *problem)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
     if (fd < 0) {
-        (void)snprintf(problem, PROBLEM_TEXT_MAX, "%s cannot be created: %s", path, strerror(errno));
+        problem_set(problem, "%s cannot be created: %s", path, strerror(errno));
         return false;
     }
     FILE *file = fdopen(fd, "w");
     ASSERT(file != NULL); /* fails only without memory */
     struct kv_snapshot *copy = NULL;
     char *folder = mem_strdup(path);
-    bool good = salvage_copy(s, &copy, problem, PROBLEM_TEXT_MAX) == OK;
+    bool good = salvage_copy(s, &copy, problem) == OK;
     if (good && (!write_copy(copy, file) || host_folder_sync(dirname(folder)) != OK)) {
-        (void)snprintf(problem, PROBLEM_TEXT_MAX, "%s cannot be written: %s", path, strerror(errno));
+        problem_set(problem, "%s cannot be written: %s", path, strerror(errno));
         good = false;
     }
     (void)fclose(file);
@@ -140,20 +139,19 @@ int command_snapshot_salvage(const struct cli_arguments *arguments)
     }
     struct config *config = mem_zalloc(sizeof(*config));
     struct salvage s = {0};
-    char problem[PROBLEM_TEXT_MAX] = "";
-    bool good = config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, problem,
-                            sizeof(problem)) == OK &&
-                data_dir_take(config->data_dir, false, problem, sizeof(problem)) == OK &&
-                salvage_look(config->data_dir, &s, problem, sizeof(problem)) == OK;
+    struct problem problem = {""};
+    bool good = config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
+                data_dir_take(config->data_dir, false, &problem) == OK &&
+                salvage_look(config->data_dir, &s, &problem) == OK;
     if (good && !is_complete(&s) && !arguments->force) {
-        (void)snprintf(
-            problem, sizeof(problem),
+        problem_set(
+            &problem,
             "nothing saved; copy these folders from another stopped node, or leave their keys out with --force");
         good = false;
     }
-    good = good && save(&s, path, problem);
+    good = good && save(&s, path, &problem);
     if (!good) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else if (arguments->output == OUTPUT_JSON) {
         print_json(&s);
     } else {

@@ -21,8 +21,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FILE_READ_BYTES  (256 * 1024)
-#define PROBLEM_TEXT_MAX 1024
+#define FILE_READ_BYTES (256 * 1024)
 
 /* A digest of all added bytes except the last SHA256_BYTES, which are kept for comparison. */
 struct tail_digest {
@@ -287,7 +286,7 @@ static void print_status(const struct cli_arguments *arguments, const char *kind
 int command_snapshot_status(const struct cli_arguments *arguments)
 {
     const char *path = arguments->words[2];
-    char problem[PROBLEM_TEXT_MAX] = "";
+    struct problem problem = {""};
     const char *kind = NULL;
     struct tail_digest digest = {0};
     struct backup *store = NULL; /* NULL if the file is not from holdfast */
@@ -303,7 +302,7 @@ int command_snapshot_status(const struct cli_arguments *arguments)
     if (code != CLI_OK) {
         return code;
     }
-    enum err error = backup_open(path, &store, problem, sizeof(problem));
+    enum err error = backup_open(path, &store, &problem);
     if (error == OK && !right) { /* a copy made by SQLite has no digest */
         print_status(arguments, kind, backup_facts(store)->bytes, "none", backup_facts(store));
     } else {
@@ -311,7 +310,7 @@ int command_snapshot_status(const struct cli_arguments *arguments)
                      error == OK ? backup_facts(store) : NULL);
     }
     if (error != OK && error != ERR_INVALID) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
         code = CLI_FAILED;
     } else if (error != OK && !right) {
         fprintf(stderr,

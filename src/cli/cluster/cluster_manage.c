@@ -21,7 +21,6 @@
 #define LEADER_TIMEOUT_MS 2000 /* afterwards the endpoint's own answer is used */
 #define LOOK_EVERY_MS     300
 #define APPLY_STEPS_MAX   1000 /* the plan may never become empty if another operator changes members at the same time */
-#define PROBLEM_TEXT_MAX  1024
 #define ROLE_TEXT_MAX     64
 
 static volatile sig_atomic_t stopping;
@@ -552,13 +551,13 @@ static enum cli_exit apply(struct cli_session *session, const struct config *dec
 /* Print the plan for the configuration that --file names, and carry it out if `applies`. */
 static int run_declared(const struct cli_arguments *arguments, bool applies)
 {
-    char problem[PROBLEM_TEXT_MAX] = "";
+    struct problem problem = {""};
     if (arguments->file == NULL) {
         return cli_misuse(arguments, "--file is missing");
     }
     struct config *declared = mem_zalloc(sizeof(*declared));
-    if (config_load_declared(arguments->file, declared, problem, sizeof(problem)) != OK) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+    if (config_load_declared(arguments->file, declared, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
         mem_free(declared);
         return CLI_FAILED;
     }

@@ -393,14 +393,14 @@ static int apply(const struct cli_arguments *arguments, const struct config *dec
 static int with_file(const struct cli_arguments *arguments,
                      int (*work)(const struct cli_arguments *, const struct config *))
 {
-    char problem[PROBLEM_TEXT_MAX] = "";
+    struct problem problem = {""};
     if (arguments->file == NULL) {
         return cli_misuse(arguments, "--file is missing");
     }
     struct config *config = mem_zalloc(sizeof(*config));
     int code = CLI_FAILED;
-    if (config_load_declared(arguments->file, config, problem, sizeof(problem)) != OK) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+    if (config_load_declared(arguments->file, config, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else if (config->partitions == NULL) {
         fprintf(stderr,
                 "holdfastctl: %s has no partitions; expected partitions = ( { name = ...; to = ...; }, ... );\n",

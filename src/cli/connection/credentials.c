@@ -22,14 +22,14 @@ static struct {
 /* On the machine of a node, its configuration says how to reach it. Options take precedence. */
 static enum cli_exit load_node(struct cli_arguments *a)
 {
-    char problem[TLS_PROBLEM_MAX];
+    struct problem problem = {""};
     bool named = a->node_config != NULL;
     if (!named && (a->endpoints_given || access(CLI_CONFIG_DEFAULT, R_OK) != 0)) {
         return CLI_OK;
     }
     own.node = mem_zalloc(sizeof(*own.node));
-    if (config_load(named ? a->node_config : CLI_CONFIG_DEFAULT, own.node, problem, sizeof(problem)) != OK) {
-        return named ? (enum cli_exit)cli_misuse(a, problem) : CLI_OK;
+    if (config_load(named ? a->node_config : CLI_CONFIG_DEFAULT, own.node, &problem) != OK) {
+        return named ? (enum cli_exit)cli_misuse(a, problem.text) : CLI_OK;
     }
     const struct config_tls *tls = &own.node->client_tls;
     if (!a->endpoints_given && (named || tls->mode == TLS_REQUIRE)) {
@@ -54,7 +54,7 @@ static enum cli_exit load_node(struct cli_arguments *a)
 }
 
 /* Make a context, unless the files are those of the present one. */
-static bool read_tls(char problem[TLS_PROBLEM_MAX])
+static bool read_tls(struct problem *problem)
 {
     const struct cli_arguments *a = own.arguments;
     struct tls_files files = {.paths = {a->cert_file, a->key_file, a->ca_file}};
@@ -74,10 +74,10 @@ static bool read_tls(char problem[TLS_PROBLEM_MAX])
 
 void credentials_refresh(void)
 {
-    char problem[TLS_PROBLEM_MAX];
-    uint64_t checksum = own.tls.ssl == NULL || read_tls(problem) ? 0 : checksum64(view_of_text(problem));
+    struct problem problem = {""};
+    uint64_t checksum = own.tls.ssl == NULL || read_tls(&problem) ? 0 : checksum64(view_of_text(problem.text));
     if (checksum != 0 && checksum != own.problem_checksum) {
-        fprintf(stderr, "holdfastctl: %s; the files stay in use as they were\n", problem);
+        fprintf(stderr, "holdfastctl: %s; the files stay in use as they were\n", problem.text);
     }
     own.problem_checksum = checksum;
 }
@@ -98,10 +98,10 @@ static enum cli_exit load_tls(const struct cli_arguments *a)
     if ((a->cert_file == NULL) != (a->key_file == NULL)) {
         return cli_misuse(a, "--cert and --key go together, as do HOLDFASTCTL_CERT and HOLDFASTCTL_KEY");
     }
-    char problem[TLS_PROBLEM_MAX];
-    bool good = !used || read_tls(problem);
+    struct problem problem = {""};
+    bool good = !used || read_tls(&problem);
     if (!good) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }
     return good ? CLI_OK : CLI_USAGE;
 }

@@ -49,14 +49,14 @@ static enum cli_exit read_text(const struct cli_arguments *arguments, struct buf
         }
         size--;
         enum txn_part before = text.part;
-        char problem[512];
+        struct problem problem = {""};
         struct view content = view_of(line, (size_t)size);
         const char *encoding = line_number == 1 ? text_begin(&content) : NULL;
         if (encoding != NULL) {
             fprintf(stderr, "holdfastctl: the transaction is %s\n", encoding);
             code = CLI_USAGE;
-        } else if (txn_text_line(&text, content, problem, sizeof(problem)) != OK) {
-            fprintf(stderr, "holdfastctl: line %u: %s\n", line_number, problem);
+        } else if (txn_text_line(&text, content, &problem) != OK) {
+            fprintf(stderr, "holdfastctl: line %u: %s\n", line_number, problem.text);
             code = arguments->interactive ? CLI_OK : CLI_USAGE; /* the user may try again */
         } else if (text.part != before) {
             ask(arguments, text.part);

@@ -498,7 +498,7 @@ void txn_text_free(struct txn_text *t)
     }
 }
 
-enum err txn_text_line(struct txn_text *t, struct view line, char *problem, size_t problem_size)
+enum err txn_text_line(struct txn_text *t, struct view line, struct problem *problem)
 {
     const Etcdserverpb__TxnRequest *request = t->request;
     size_t entries = t->part == TXN_COMPARES  ? request->n_compare
@@ -509,7 +509,7 @@ enum err txn_text_line(struct txn_text *t, struct view line, char *problem, size
         if (line.size == 0) {
             return OK;
         }
-        (void)snprintf(problem, problem_size, "text after the third blank line");
+        problem_set(problem, "text after the third blank line");
         return ERR_MALFORMED;
     }
     if (line.size == 0) {
@@ -517,15 +517,14 @@ enum err txn_text_line(struct txn_text *t, struct view line, char *problem, size
         return OK;
     }
     if (line.size > TXN_LINE_BYTES_MAX || entries >= TXN_ENTRIES_MAX) {
-        (void)snprintf(problem, problem_size, "the transaction is too large");
+        problem_set(problem, "the transaction is too large");
         return ERR_TOO_LARGE;
     }
     const char *wrong = t->part == TXN_COMPARES ? add_compare(t, line) : add_op(t, line);
     if (wrong != NULL) {
         char stray[TEXT_STRAY_MAX];
         bool found = text_find_stray(line, stray);
-        (void)snprintf(problem, problem_size, "%s%s%s%s", wrong, found ? " (" : "", found ? stray : "",
-                       found ? ")" : "");
+        problem_set(problem, "%s%s%s%s", wrong, found ? " (" : "", found ? stray : "", found ? ")" : "");
         return ERR_MALFORMED;
     }
     return OK;

@@ -48,10 +48,10 @@ void txn_text_free(struct txn_text *t);
 /*
  * Parse one line, without its newline.
  *
- * problem  on error: one sentence (problem_size bytes)
+ * problem  on error: one sentence
  *
  * ERR_MALFORMED, ERR_TOO_LARGE.
  */
-MUST_USE enum err txn_text_line(struct txn_text *t, struct view line, char *problem, size_t problem_size);
+MUST_USE enum err txn_text_line(struct txn_text *t, struct view line, struct problem *problem);
 
 #endif

@@ -220,7 +220,7 @@ static void print_group(const struct cli_arguments *arguments, const char *group
 
 int command_certs_create(const struct cli_arguments *arguments)
 {
-    char problem[1024];
+    struct problem problem = {""};
     struct config config;
     struct authority ca = {.arguments = arguments};
     GENERAL_NAMES *trial = GENERAL_NAMES_new();
@@ -232,9 +232,8 @@ int command_certs_create(const struct cli_arguments *arguments)
     if (strpbrk(arguments->install_dir, "\"\\\n") != NULL) {
         return cli_misuse(arguments, "--install-dir: expected a path without quotes, backslashes and line ends");
     }
-    if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, &config, problem,
-                    sizeof(problem)) != OK) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+    if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, &config, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
         return CLI_FAILED;
     }
     good = open_ca(&ca, config.cluster, true);

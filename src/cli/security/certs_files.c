@@ -45,9 +45,9 @@ static bool fail(const char *path, const char *why)
 
 static bool read_files(struct tls_files *files)
 {
-    char problem[TLS_PROBLEM_MAX];
-    if (tls_files_read(files, problem) != OK) {
-        fprintf(stderr, "holdfastctl: %s\n", problem);
+    struct problem problem = {""};
+    if (tls_files_read(files, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
         return false;
     }
     return true;
@@ -129,11 +129,11 @@ static struct view content_of(BIO *memory)
 /* The file of the CA may list further CAs after it. They stay when the CA is extended. */
 static void append_other_cas(const char *path, BIO *out)
 {
-    char problem[TLS_PROBLEM_MAX];
+    struct problem problem = {""};
     const char *why = NULL;
     struct tls_files old = {.paths = {path}};
     STACK_OF(X509) *all =
-        tls_files_read(&old, problem) == OK ? x509_read_all(bytes_view(&old.contents[TLS_CERT_FILE]), &why) : NULL;
+        tls_files_read(&old, &problem) == OK ? x509_read_all(bytes_view(&old.contents[TLS_CERT_FILE]), &why) : NULL;
     for (int i = 1; i < sk_X509_num(all); i++) {
         int written = PEM_write_bio_X509(out, sk_X509_value(all, i));
         ASSERT(written == 1);

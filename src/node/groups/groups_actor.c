@@ -34,8 +34,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define OPEN_RETRY_US     (100 * UINT64_C(1000)) /* the disk is full, or another process has locked a file */
-#define GROUP_PROBLEM_MAX 1024
+#define OPEN_RETRY_US (100 * UINT64_C(1000)) /* the disk is full, or another process has locked a file */
 
 /* A group that has left the map runs for so many more election timeouts. It tells the requests under way that their keys have
  * moved, also those of nodes with an older map. */
@@ -81,7 +80,7 @@ struct groups_actor {
 
 static void fail(struct groups_actor *a, enum err error, const char *problem)
 {
-    char detail[GROUP_PROBLEM_MAX + 64];
+    char detail[sizeof(struct problem) + 64];
     (void)snprintf(detail, sizeof(detail), "group=%" PRIu32 " error=\"%s\" problem=\"%s\"", a->opening, err_text(error),
                    problem);
     actor_fatal(node_exit_code(error), "the files of a group cannot be used", detail);
@@ -260,15 +259,15 @@ static bool has_files(struct groups_actor *a)
 
 static void open_table(struct groups_actor *a, const struct partition *p, const struct group_find *m, uint64_t now_us)
 {
-    char problem[GROUP_PROBLEM_MAX] = "";
-    enum err error = node_table_open(&a->config, m->group, m->generation, &a->stores, problem, sizeof(problem));
+    struct problem problem = {""};
+    enum err error = node_table_open(&a->config, m->group, m->generation, &a->stores, &problem);
     bool begins = !m->known && is_founder(a, p);
     if (error == OK && begins && a->stores.meta.applied_index == 0) {
-        (void)snprintf(problem, sizeof(problem), "its first state cannot be written");
+        problem_set(&problem, "its first state cannot be written");
         error = begin_table(a, p);
     }
     if (error != OK) {
-        open_failed(a, error, problem, now_us);
+        open_failed(a, error, problem.text, now_us);
         return;
     }
     struct group_open *open = MSG_NEW(struct group_open, LOG_OPEN_GROUP, release_group_open);

@@ -279,7 +279,7 @@ static bool is_below(const char *path, const char *folder)
     return strncmp(path, folder, size) == 0 && (folder[size - 1] == '/' || path[size] == '/');
 }
 
-enum err audit_check_path(const struct config *config, char *problem, size_t problem_size)
+enum err audit_check_path(const struct config *config, struct problem *problem)
 {
     const char *path = config->auth.audit_log;
     char copy[sizeof(config->auth.audit_log) + 1];
@@ -290,7 +290,7 @@ enum err audit_check_path(const struct config *config, char *problem, size_t pro
     (void)snprintf(copy, sizeof(copy), "%s/", path);
     if (path[strlen(path) - 1] == '/' || strcmp(copy, SERVICE_LOGS) == 0 ||
         (stat(path, &facts) == 0 && S_ISDIR(facts.st_mode))) {
-        (void)snprintf(problem, problem_size, "auth.audit_log \"%s\" is a directory; expected a file", path);
+        problem_set(problem, "auth.audit_log \"%s\" is a directory; expected a file", path);
         return ERR_CONFIG;
     }
     const char *advice = NULL;

@@ -26,6 +26,6 @@ const struct audit *audit_actor_create(const char *path);
 void audit_write(const struct audit *audit, struct view line);
 
 /* For --check-config: warn of a place in which the log will be lost or cannot be written. ERR_CONFIG: it is a directory. */
-MUST_USE enum err audit_check_path(const struct config *config, char *problem, size_t problem_size);
+MUST_USE enum err audit_check_path(const struct config *config, struct problem *problem);
 
 #endif

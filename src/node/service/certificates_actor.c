@@ -26,7 +26,8 @@ static const struct config_tls *settings_of(const struct config *config, enum tl
     return port == TLS_CLIENT_PORT ? &config->client_tls : &config->peer_tls;
 }
 
-static enum err read_files(const struct config *config, enum tls_port port, struct tls_files *out, char *problem)
+static enum err read_files(const struct config *config, enum tls_port port, struct tls_files *out,
+                           struct problem *problem)
 {
     const struct config_tls *tls = settings_of(config, port);
     *out = (struct tls_files){.paths = {tls->cert_file, tls->key_file, tls->ca_file, tls->crl_file}};
@@ -34,7 +35,7 @@ static enum err read_files(const struct config *config, enum tls_port port, stru
 }
 
 static enum err create_context(const struct config *config, enum tls_port port, const struct tls_files *files,
-                               struct tls_context *out, char *problem)
+                               struct tls_context *out, struct problem *problem)
 {
     return tls_context_create(files, port == TLS_CLIENT_PORT ? TLS_FOR_CLIENT_PORT : TLS_FOR_PEERS,
                               config->client_tls.client_certificates, out, problem);
@@ -73,7 +74,7 @@ static void warn_of_flaws(const struct config *config, const struct tls_files *f
 }
 
 static enum err load_first(const struct config *config, enum tls_port port, const struct tls_files *files, bool strict,
-                           struct tls_context *out, char *problem)
+                           struct tls_context *out, struct problem *problem)
 {
     enum err error = create_context(config, port, files, out, problem);
     if (error != OK) {
@@ -85,19 +86,18 @@ static enum err load_first(const struct config *config, enum tls_port port, cons
         }
         /* The clock may not be set yet, and the other port may work. Better files need no restart. */
         log_event(LOG_ERROR, "certificate will be refused", "port=%s reason=\"%s\" next=\"replace the files\"",
-                  port_names[port], problem);
+                  port_names[port], problem->text);
     }
     if (strict && files->key_is_public) {
-        (void)snprintf(problem, TLS_PROBLEM_MAX,
-                       "%.900s: all users of this machine have access to this key; expected mode 600 or 640",
-                       files->paths[TLS_KEY_FILE]);
+        problem_set(problem, "%s: all users of this machine have access to this key; expected mode 600 or 640",
+                    files->paths[TLS_KEY_FILE]);
         return ERR_CONFIG;
     }
     warn_of_flaws(config, files, out);
     return OK;
 }
 
-enum err certificates_load(const struct config *config, bool strict, struct certificates *out, char *problem)
+enum err certificates_load(const struct config *config, bool strict, struct certificates *out, struct problem *problem)
 {
     enum err error = OK;
     *out = (struct certificates){.calendar_s = x509_seconds(NULL) - (int64_t)(stopwatch_us() / US_PER_S)};
@@ -105,15 +105,15 @@ enum err certificates_load(const struct config *config, bool strict, struct cert
         if (settings_of(config, port)->mode == TLS_OFF) {
             continue;
         }
-        char why[TLS_PROBLEM_MAX];
+        struct problem why = {""};
         struct tls_files files;
-        error = read_files(config, port, &files, why);
+        error = read_files(config, port, &files, &why);
         if (error == OK) {
             out->checksums[port] = tls_files_checksum(&files);
-            error = load_first(config, port, &files, strict, &out->ports[port], why);
+            error = load_first(config, port, &files, strict, &out->ports[port], &why);
         }
         if (error != OK) {
-            (void)snprintf(problem, TLS_PROBLEM_MAX, "%s_tls: %.1000s", port_names[port], why);
+            problem_set(problem, "%s_tls: %s", port_names[port], why.text);
         }
         tls_files_free(&files);
     }
@@ -200,7 +200,8 @@ static void tell(const struct certificates_actor *a, const struct subscriber *to
     ACTOR_SEND(to->actor, m);
 }
 
-static enum err replace(struct certificates_actor *a, enum tls_port port, const struct tls_files *files, char *problem)
+static enum err replace(struct certificates_actor *a, enum tls_port port, const struct tls_files *files,
+                        struct problem *problem)
 {
     struct tls_context context = {0};
     enum err error = create_context(&a->config, port, files, &context, problem);
@@ -219,27 +220,27 @@ static enum err replace(struct certificates_actor *a, enum tls_port port, const 
 /* True: the port has a new context. Invalid files are tried at every look, because they may become valid with time. */
 static bool look(struct certificates_actor *a, enum tls_port port)
 {
-    char problem[TLS_PROBLEM_MAX];
+    struct problem problem = {""};
     struct tls_files files;
     struct invalid_files *invalid = &a->invalid[port];
-    enum err error = read_files(&a->config, port, &files, problem);
+    enum err error = read_files(&a->config, port, &files, &problem);
     uint64_t checksum = tls_files_checksum(&files);
     bool changed = checksum != a->current.checksums[port];
     if (error == OK && changed) {
-        error = replace(a, port, &files, problem);
+        error = replace(a, port, &files, &problem);
     }
     tls_files_free(&files);
     if (error == OK) {
         invalid->looks = 0;
         return changed;
     }
-    checksum ^= checksum64(view_of_text(problem));
+    checksum ^= checksum64(view_of_text(problem.text));
     invalid->looks = checksum == invalid->checksum ? invalid->looks + 1 : 1;
     invalid->checksum = checksum;
     if (invalid->looks == INVALID_LOOKS) {
         log_event(LOG_ERROR, "new certificate files are invalid; the old certificate stays in use",
                   "port=%s reason=\"%s\" next=\"correct the files before the node restarts\"", port_names[port],
-                  problem);
+                  problem.text);
     }
     return false;
 }

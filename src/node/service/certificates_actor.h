@@ -35,11 +35,11 @@ struct certificates_changed {
  *
  * strict   also refuse what a node starts with, and only logs: a certificate that others would refuse, and a key that
  *          all users can read
- * problem  TLS_PROBLEM_MAX bytes
  *
  * ERR_IO, ERR_CONFIG.
  */
-MUST_USE enum err certificates_load(const struct config *config, bool strict, struct certificates *out, char *problem);
+MUST_USE enum err certificates_load(const struct config *config, bool strict, struct certificates *out,
+                                    struct problem *problem);
 /* Replace *to by a copy of *from. */
 void certificates_copy(struct certificates *to, const struct certificates *from);
 void certificates_free(struct certificates *certificates);

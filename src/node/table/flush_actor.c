@@ -258,20 +258,19 @@ static void open_failed(enum err error, const char *problem)
 /* raft.db refers to the new table already, so the old one cannot be used again. */
 static void install(struct flush_actor *a)
 {
-    char problem[512] = "";
+    struct problem problem = {""};
     struct install *m = a->install;
     a->install = NULL;
     kv_writer_close(&a->writer);
-    enum err error =
-        kv_writer_open(a->data_dir, m->group, m->generation, &a->writer, &m->meta, problem, sizeof(problem));
+    enum err error = kv_writer_open(a->data_dir, m->group, m->generation, &a->writer, &m->meta, &problem);
     if (error == OK) {
-        error = kv_reader_open(a->data_dir, m->group, m->generation, &m->reader, problem, sizeof(problem));
+        error = kv_reader_open(a->data_dir, m->group, m->generation, &m->reader, &problem);
     }
     if (error == OK) {
-        error = kv_reader_open(a->data_dir, m->group, m->generation, &m->watch_reader, problem, sizeof(problem));
+        error = kv_reader_open(a->data_dir, m->group, m->generation, &m->watch_reader, &problem);
     }
     if (error != OK) {
-        open_failed(error, problem);
+        open_failed(error, problem.text);
     }
     error = kv_generations_clean(a->data_dir, m->group, m->generation);
     if (error != OK) { /* the next start removes them */

@@ -119,12 +119,12 @@ static void hash_done(struct snapshot_actor *a, enum err error)
 
 static enum err hash_begin(struct snapshot_actor *a)
 {
-    char problem[512];
+    struct problem problem = {""};
     enum err error = OK;
     if (a->hasher == NULL) {
-        error = kv_hasher_open(a->data_dir, a->links->group, a->generation, &a->hasher, problem, sizeof(problem));
+        error = kv_hasher_open(a->data_dir, a->links->group, a->generation, &a->hasher, &problem);
         if (error != OK) {
-            log_event(LOG_WARNING, "kv.db cannot be hashed", "reason=\"%s\"", problem);
+            log_event(LOG_WARNING, "kv.db cannot be hashed", "reason=\"%s\"", problem.text);
             return error;
         }
     }
@@ -296,7 +296,7 @@ static void receivers_assign(struct snapshot_actor *a, uint32_t slot)
 /* Give up the slots without receivers. Then begin a copy for the receivers that wait, unless another one is being made. */
 static void slots_update(struct snapshot_actor *a, uint64_t now_us)
 {
-    char problem[512];
+    struct problem problem = {""};
     for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
         a->slots[i].shrinking = a->slots[i].snapshot != NULL && !slot_in_use(a, i);
         if (a->slots[i].shrinking && slot_in_use(a, NO_SLOT)) {
@@ -307,10 +307,10 @@ static void slots_update(struct snapshot_actor *a, uint64_t now_us)
     if (slot == NO_SLOT || copying(a) != NO_SLOT || !slot_in_use(a, NO_SLOT)) {
         return;
     }
-    enum err error = kv_snapshot_begin(a->data_dir, a->links->group, a->generation, slot, &a->slots[slot].snapshot,
-                                       problem, sizeof(problem));
+    enum err error =
+        kv_snapshot_begin(a->data_dir, a->links->group, a->generation, slot, &a->slots[slot].snapshot, &problem);
     if (error != OK) {
-        log_event(LOG_WARNING, "kv.db cannot be copied", "reason=\"%s\"", problem);
+        log_event(LOG_WARNING, "kv.db cannot be copied", "reason=\"%s\"", problem.text);
         receivers_refuse(a, NO_SLOT, error);
         return;
     }

@@ -32,7 +32,7 @@ int __wrap_epoll_wait(int fd, struct epoll_event *events, int most, int timeout_
 void __wrap_poller_set_timer(struct poller *poller, uint64_t at_us);
 uint64_t __wrap_stopwatch_us(void);
 uint64_t __wrap_random_id(void);
-enum err __wrap_socket_listen(const char *address, int *out, char *problem, size_t problem_size);
+enum err __wrap_socket_listen(const char *address, int *out, struct problem *problem);
 
 static struct actor_thread *thread;
 static void *(*thread_run)(void *);
@@ -102,11 +102,10 @@ uint64_t __wrap_random_id(void)
 }
 
 /* main opens the client port first. */
-enum err __wrap_socket_listen(const char *address, int *out, char *problem, size_t problem_size)
+enum err __wrap_socket_listen(const char *address, int *out, struct problem *problem)
 {
     UNUSED(address);
     UNUSED(problem);
-    UNUSED(problem_size);
     const struct sockaddr_un unnamed = {.sun_family = AF_UNIX}; /* the kernel chooses a name */
     *out = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
     ASSERT(bind(*out, (const struct sockaddr *)&unnamed, sizeof(unnamed.sun_family)) == 0);

@@ -60,10 +60,10 @@ static void add_signer(struct auth *auth, const struct token_keys *keys, uint64_
 static void after_the_first_signer_a_hash_makes_no_new_token(void)
 {
     static struct token_keys known, unknown;
-    char problem[128];
+    struct problem problem = {""};
     struct auth *a = auth_create();
-    CU_ASSERT_EQUAL(token_keys_load("", "", &known, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL(token_keys_load("", "", &unknown, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL(token_keys_load("", "", &known, &problem), OK);
+    CU_ASSERT_EQUAL(token_keys_load("", "", &unknown, &problem), OK);
     CU_ASSERT_EQUAL(auth_change_apply(a, &(struct auth_change){.kind = AUTH_USER_ADD, .user = "u", .hash = "h"}, NULL),
                     OK);
     CU_ASSERT_TRUE(counts(a, &unknown, 5000));

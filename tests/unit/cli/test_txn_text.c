@@ -9,9 +9,9 @@
 
 static enum err take(struct txn_text *t, const char *line)
 {
-    char problem[256] = "";
-    enum err error = txn_text_line(t, view_of_text(line), problem, sizeof(problem));
-    CU_ASSERT_EQUAL(error != OK, problem[0] != '\0');
+    struct problem problem = {""};
+    enum err error = txn_text_line(t, view_of_text(line), &problem);
+    CU_ASSERT_EQUAL(error != OK, problem.text[0] != '\0');
     return error;
 }
 
@@ -111,13 +111,12 @@ static void refused_lines_change_nothing(void)
 static void typographic_characters_are_named(void)
 {
     struct txn_text t;
-    char problem[512];
+    struct problem problem = {""};
     txn_text_start(&t);
-    CU_ASSERT_EQUAL(txn_text_line(&t, view_of_text("mod(\u201ck\u201d) > \"0\""), problem, sizeof(problem)),
-                    ERR_MALFORMED);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "a typographic quote does not quote; write \" or '"));
-    CU_ASSERT_EQUAL(txn_text_line(&t, view_of_text("mod(k)\u00a0> 0"), problem, sizeof(problem)), ERR_MALFORMED);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "is a no-break space; expected a blank"));
+    CU_ASSERT_EQUAL(txn_text_line(&t, view_of_text("mod(\u201ck\u201d) > \"0\""), &problem), ERR_MALFORMED);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "a typographic quote does not quote; write \" or '"));
+    CU_ASSERT_EQUAL(txn_text_line(&t, view_of_text("mod(k)\u00a0> 0"), &problem), ERR_MALFORMED);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "is a no-break space; expected a blank"));
     CU_ASSERT_EQUAL(take(&t, ""), OK);
     CU_ASSERT_EQUAL(take(&t, "put k \"\u201cx\u201d\""), OK); /* quoted, they are text */
     txn_text_free(&t);
@@ -138,8 +137,8 @@ static void hostile_bytes(void)
             line[i] = random_below(&random, 20) == 0 ? (char)random_next(&random)
                                                      : alphabet[random_below(&random, sizeof(alphabet))];
         }
-        char problem[256];
-        enum err error = txn_text_line(&t, view_of(line, size), problem, sizeof(problem));
+        struct problem problem = {""};
+        enum err error = txn_text_line(&t, view_of(line, size), &problem);
         CU_ASSERT_TRUE(error == OK || error == ERR_MALFORMED);
         mem_free(line);
         txn_text_free(&t);

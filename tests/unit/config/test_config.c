@@ -35,7 +35,7 @@ _Static_assert(CONFIG_APPEND_BYTES_MAX + CONFIG_REQUEST_BYTES_MAX + 1024 <= PEER
     ");\n"                                                                    /* 9 */
 
 static char path[] = "/tmp/holdfast-test-config-XXXXXX";
-static char problem[512];
+static struct problem problem = {""};
 
 /* Loads `text` as a file. */
 static enum err load(const char *text, struct config *out)
@@ -45,8 +45,8 @@ static enum err load(const char *text, struct config *out)
     CU_ASSERT_TRUE_FATAL(fd >= 0);
     CU_ASSERT_EQUAL(write(fd, text, strlen(text)), (ssize_t)strlen(text));
     close(fd);
-    problem[0] = '\0';
-    enum err error = config_load(path, out, problem, sizeof(problem));
+    problem.text[0] = '\0';
+    enum err error = config_load(path, out, &problem);
     unlink(path);
     return error;
 }
@@ -60,10 +60,11 @@ static bool refused(const char *text, unsigned line, const char *words)
     enum err error = load(text, &c);
     char place[128];
     snprintf(place, sizeof(place), "%s:%u: ", path, line);
-    bool good = error == ERR_CONFIG && strncmp(problem, place, strlen(place)) == 0 && strstr(problem, words) != NULL &&
-                strstr(problem, "; expected ") != NULL && memcmp(&c, &untouched, sizeof(c)) == 0;
+    bool good = error == ERR_CONFIG && strncmp(problem.text, place, strlen(place)) == 0 &&
+                strstr(problem.text, words) != NULL && strstr(problem.text, "; expected ") != NULL &&
+                memcmp(&c, &untouched, sizeof(c)) == 0;
     if (!good) {
-        fprintf(stderr, "\n  error %d line %u words \"%s\": %s\n", (int)error, line, words, problem);
+        fprintf(stderr, "\n  error %d line %u words \"%s\": %s\n", (int)error, line, words, problem.text);
     }
     return good;
 }
@@ -236,7 +237,7 @@ static void check_prints_back(const struct config *c)
     if (error == OK) {
         CU_ASSERT_EQUAL(memcmp(c, &again, sizeof(again)), 0);
     } else {
-        fprintf(stderr, "\n%s\n%s\n", problem, (const char *)text.data);
+        fprintf(stderr, "\n%s\n%s\n", problem.text, (const char *)text.data);
     }
     buffer_free(&text);
 }
@@ -308,10 +309,10 @@ static void printed_form_has_every_key(void)
 static void sample_parses_and_names_every_key(void)
 {
     struct config c, plain;
-    enum err error = config_load(SAMPLE_PATH, &c, problem, sizeof(problem));
+    enum err error = config_load(SAMPLE_PATH, &c, &problem);
     CU_ASSERT_EQUAL(error, OK);
     if (error != OK) {
-        fprintf(stderr, "\n%s\n", problem);
+        fprintf(stderr, "\n%s\n", problem.text);
         return;
     }
     check_prints_back(&c);
@@ -354,19 +355,19 @@ static void sample_parses_and_names_every_key(void)
 static void unreadable_file_is_an_io_error(void)
 {
     struct config c;
-    CU_ASSERT_EQUAL(config_load("/nonexistent/x.conf", &c, problem, sizeof(problem)), ERR_IO);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "/nonexistent/x.conf:1: cannot be read: No such file"));
-    CU_ASSERT_EQUAL(config_load("/tmp", &c, problem, sizeof(problem)), ERR_IO);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "/tmp:1: cannot be read: Is a directory"));
+    CU_ASSERT_EQUAL(config_load("/nonexistent/x.conf", &c, &problem), ERR_IO);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "/nonexistent/x.conf:1: cannot be read: No such file"));
+    CU_ASSERT_EQUAL(config_load("/tmp", &c, &problem), ERR_IO);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "/tmp:1: cannot be read: Is a directory"));
 }
 
 static void problem_is_cut_to_its_room(void)
 {
-    char small[12];
+    char long_path[sizeof(problem.text) + 100] = "/nonexistent/";
     struct config c;
-    memset(small, 'x', sizeof(small));
-    CU_ASSERT_EQUAL(config_load("/nonexistent/x.conf", &c, small, sizeof(small)), ERR_IO);
-    CU_ASSERT_EQUAL(small[sizeof(small) - 1], '\0');
+    memset(long_path + strlen(long_path), 'x', sizeof(problem.text));
+    CU_ASSERT_EQUAL(config_load(long_path, &c, &problem), ERR_IO);
+    CU_ASSERT_EQUAL(strlen(problem.text), sizeof(problem.text) - 1);
 }
 
 static void the_policy_is_read_and_printed(void)
@@ -448,7 +449,7 @@ static void characters_that_only_look_right_are_named(void)
                          "c",
                          &c),
                     ERR_CONFIG);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, ":1: saved as UTF-16; save it as UTF-8"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, ":1: saved as UTF-16; save it as UTF-8"));
 }
 
 static void zero_byte_is_refused(void)
@@ -459,11 +460,11 @@ static void zero_byte_is_refused(void)
     CU_ASSERT_TRUE_FATAL(fd >= 0);
     CU_ASSERT_EQUAL(write(fd, text, sizeof(text) - 1), (ssize_t)sizeof(text) - 1);
     struct config c;
-    CU_ASSERT_EQUAL(config_load(path, &c, problem, sizeof(problem)), ERR_CONFIG);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, ":2: zero byte"));
+    CU_ASSERT_EQUAL(config_load(path, &c, &problem), ERR_CONFIG);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, ":2: zero byte"));
     CU_ASSERT_EQUAL(ftruncate(fd, 2 * 1024 * 1024), 0);
-    CU_ASSERT_EQUAL(config_load(path, &c, problem, sizeof(problem)), ERR_CONFIG);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "file is too large"));
+    CU_ASSERT_EQUAL(config_load(path, &c, &problem), ERR_CONFIG);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "file is too large"));
     close(fd);
     unlink(path);
 }
@@ -478,7 +479,7 @@ static void unknown_keys_are_refused_at_every_depth(void)
                                 "   weight = 2; }\n);\n",
                            8, "unknown key \"members.weight\""));
     /* and the message names what is there instead */
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "expected one of name, peer, client"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "expected one of name, peer, client"));
     CU_ASSERT_TRUE(refused("clusters = 1;\n", 1, "log"));
 }
 
@@ -522,17 +523,17 @@ static void numbers_out_of_range_are_refused(void)
         snprintf(words, sizeof(words), "%s.%s is ", key->group, key->key);
         snprintf(text, sizeof(text), ONE_NUMBER, key->group, key->key, (long long)key->least - 1);
         CU_ASSERT_TRUE(refused(text, 12, words));
-        CU_ASSERT_PTR_NOT_NULL(strstr(problem, "out of range"));
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "out of range"));
         snprintf(text, sizeof(text), ONE_NUMBER, key->group, key->key, (long long)key->most + 1);
         CU_ASSERT_TRUE(refused(text, 12, words));
-        CU_ASSERT_PTR_NOT_NULL(strstr(problem, "out of range"));
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "out of range"));
 
         struct config c;
         const uint64_t ends[] = {key->least, key->most};
         for (size_t k = 0; k < ARRAY_COUNT(ends); k++) {
             snprintf(text, sizeof(text), ONE_NUMBER, key->group, key->key, (long long)ends[k]);
             if (load(text, &c) != OK) {
-                CU_ASSERT_PTR_NULL(strstr(problem, "out of range"));
+                CU_ASSERT_PTR_NULL(strstr(problem.text, "out of range"));
             }
         }
     }

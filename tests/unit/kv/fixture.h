@@ -29,15 +29,15 @@ struct fixture {
 
 static inline void fixture_open(struct fixture *f)
 {
-    char problem[256] = "";
+    struct problem problem = {""};
     struct kv_meta meta = {0};
     struct kv_reader *reader = NULL;
-    enum err error = kv_writer_open(f->directory, 0, 0, &f->writer, &meta, problem, sizeof(problem));
+    enum err error = kv_writer_open(f->directory, 0, 0, &f->writer, &meta, &problem);
     if (error == OK) {
-        error = kv_reader_open(f->directory, 0, 0, &reader, problem, sizeof(problem));
+        error = kv_reader_open(f->directory, 0, 0, &reader, &problem);
     }
     if (error != OK) {
-        (void)fprintf(stderr, "fixture: %s: %s\n", err_text(error), problem);
+        (void)fprintf(stderr, "fixture: %s: %s\n", err_text(error), problem.text);
         abort();
     }
     f->kv = kv_create(&reader, &meta, &f->limits);

@@ -25,7 +25,7 @@ static void recorded_is_what_history_holds(void)
     struct fixture f;
     struct event_block events;
     struct kv_reader *reader = NULL;
-    char problem[256] = "";
+    struct problem problem = {""};
     fixture_start(&f);
     fixture_put(&f, "earlier", "no watcher");
     kv_events_take(f.kv, &events);
@@ -53,7 +53,7 @@ static void recorded_is_what_history_holds(void)
     fixture_tell(&f);
     CU_ASSERT_EQUAL(kv_committed_revision(f.kv), kv_revision(f.kv));
 
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f.directory, 0, 0, &reader, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f.directory, 0, 0, &reader, &problem), OK);
     int64_t compacted = -1;
     CU_ASSERT_EQUAL(kv_reader_compact_revision(reader, &compacted), OK);
     CU_ASSERT_EQUAL(compacted, 0);

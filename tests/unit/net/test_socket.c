@@ -81,11 +81,11 @@ static int listen_text(const char *host, char *text, size_t text_size)
 {
     for (int i = 0; i < 100; i++) {
         struct socket_address free_one;
-        char problem[256] = "";
+        struct problem problem = {""};
         int fd = listen_free(AF_INET, &free_one);
         snprintf(text, text_size, "%s:%u", host, ntohs(free_one.v4.sin_port));
         close(fd);
-        if (socket_listen(text, &fd, problem, sizeof(problem)) == OK) {
+        if (socket_listen(text, &fd, &problem) == OK) {
             return fd;
         }
     }
@@ -130,16 +130,17 @@ static void any_address_takes_v4(void)
 static void taken_port(void)
 {
     struct socket_address address;
-    char text[64], problem[256] = "";
+    char text[64];
+    struct problem problem = {""};
     int first = listen_free(AF_INET, &address), second = -1;
     /* the first one even allows sharing, and it is still refused */
     int one = 1;
     CU_ASSERT_EQUAL(setsockopt(first, SOL_SOCKET, SO_REUSEPORT, &one, sizeof(one)), 0);
     snprintf(text, sizeof(text), "127.0.0.1:%u", ntohs(address.v4.sin_port));
-    CU_ASSERT_EQUAL(socket_listen(text, &second, problem, sizeof(problem)), ERR_ADDRESS);
+    CU_ASSERT_EQUAL(socket_listen(text, &second, &problem), ERR_ADDRESS);
     CU_ASSERT_EQUAL(second, -1);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, text));
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "already in use"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, text));
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "already in use"));
     close(first);
 }
 
@@ -148,12 +149,12 @@ static void bad_addresses(void)
     static const char *const bad[] = {"", "127.0.0.1", "no port", "127.0.0.1:99999",
                                       "192.0.2.1:2380"}; /* the last one is not an address of this machine */
     for (size_t i = 0; i < ARRAY_COUNT(bad); i++) {
-        char problem[256] = "";
+        struct problem problem = {""};
         int fd = -1;
-        CU_ASSERT_EQUAL(socket_listen(bad[i], &fd, problem, sizeof(problem)), ERR_ADDRESS);
+        CU_ASSERT_EQUAL(socket_listen(bad[i], &fd, &problem), ERR_ADDRESS);
         CU_ASSERT_EQUAL(fd, -1);
-        CU_ASSERT_PTR_NOT_NULL(strstr(problem, "cannot listen on"));
-        CU_ASSERT_PTR_NOT_NULL(strstr(problem, bad[i]));
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "cannot listen on"));
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, bad[i]));
     }
 }
 

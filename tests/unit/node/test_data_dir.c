@@ -23,14 +23,15 @@ int fsync(int fd)
 static void the_parent_of_a_new_directory_is_synced(void)
 {
     for (int made_before = 0; made_before < 2; made_before++) {
-        char parent[] = "/tmp/holdfast-test-parent-XXXXXX", data[64], lock[96], problem[256];
+        char parent[] = "/tmp/holdfast-test-parent-XXXXXX", data[64], lock[96];
+        struct problem problem = {""};
         struct stat facts = {0};
         CU_ASSERT_TRUE_FATAL(mkdtemp(parent) != NULL && stat(parent, &facts) == 0);
         (void)snprintf(data, sizeof(data), "%s/data/", parent);
         (void)snprintf(lock, sizeof(lock), "%sholdfast.lock", data);
         CU_ASSERT_TRUE(!made_before || mkdir(data, 0755) == 0);
         synced = 0;
-        CU_ASSERT_EQUAL(data_dir_take(data, true, problem, sizeof(problem)), OK);
+        CU_ASSERT_EQUAL(data_dir_take(data, true, &problem), OK);
         CU_ASSERT_EQUAL(synced, facts.st_ino);
         CU_ASSERT_TRUE(unlink(lock) == 0 && rmdir(data) == 0 && rmdir(parent) == 0);
     }

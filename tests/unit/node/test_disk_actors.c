@@ -102,12 +102,12 @@ static void flush_waits_for_a_lock(void)
 {
     char folder[TEST_PATH_MAX];
     char path[2 * TEST_PATH_MAX];
-    char problem[512] = "";
+    struct problem problem = {""};
     struct kv_meta meta;
     struct kv_writer *writer = NULL;
     test_folder_make(folder);
     (void)snprintf(path, sizeof(path), "%.500s/group-0/kv-0.db", folder);
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, 0, 0, &writer, &meta, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, 0, 0, &writer, &meta, &problem), OK);
 
     struct node_actors actors = {.raft = harness_receiver(), .apply = harness_receiver()};
     struct actor *flush = flush_actor_create(writer, folder, &actors);

@@ -29,7 +29,7 @@ struct rig {
 
 static void set_up(struct rig *r)
 {
-    char problem[512] = "";
+    struct problem problem = {""};
     struct kv_meta meta;
     struct kv_writer *writer = NULL;
     struct kv_reader *reader = NULL;
@@ -48,9 +48,9 @@ static void set_up(struct rig *r)
     r->config.watch.bytes_max = 1 << 20;
     r->config.watch.response_bytes_max = 1 << 20;
     test_folder_make(r->folder);
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(r->folder, 0, 0, &writer, &meta, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(r->folder, 0, 0, &reader, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(r->folder, 0, 0, &watch_reader, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(r->folder, 0, 0, &writer, &meta, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(r->folder, 0, 0, &reader, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(r->folder, 0, 0, &watch_reader, &problem), OK);
     r->actors.raft = harness_receiver();
     r->actors.client_count = 1;
     r->actors.clients[0] = harness_receiver();
@@ -120,7 +120,7 @@ static void receive_table(const struct rig *r, uint64_t last)
     struct kv_meta meta;
     struct sha256 sum;
     uint8_t digest[SHA256_BYTES];
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     bool done = false;
     fixture_start(&other);
     for (uint64_t i = 1; i <= last; i++) {
@@ -130,7 +130,7 @@ static void receive_table(const struct rig *r, uint64_t last)
         CU_ASSERT_EQUAL(fixture_error(&other, &c), OK);
     }
     fixture_flush(&other);
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(other.directory, 0, 0, 0, &s, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(other.directory, 0, 0, 0, &s, &problem), OK);
     while (!done) {
         CU_ASSERT_EQUAL_FATAL(kv_snapshot_step(s, 1000, &done), OK);
     }

@@ -25,9 +25,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define TEST_PATH_MAX    512
-#define TEST_PROBLEM_MAX 512
-#define TEST_FILE_MAX    (64 << 20)
+#define TEST_PATH_MAX 512
+#define TEST_FILE_MAX (64 << 20)
 
 static const struct kv_meta kv_empty = {.revision = 1};
 
@@ -141,11 +140,11 @@ static inline void test_files_free(struct test_files *files)
 
 static inline struct log_db *test_log_open(const char *folder)
 {
-    char problem[TEST_PROBLEM_MAX] = "";
+    struct problem problem = {""};
     struct log_db *db = NULL;
-    enum err error = log_db_open(folder, "demo", "n1", 42, &db, problem, sizeof(problem));
+    enum err error = log_db_open(folder, "demo", "n1", 42, &db, &problem);
     if (error != OK) {
-        (void)fprintf(stderr, "log_db_open: %s: %s\n", err_text(error), problem);
+        (void)fprintf(stderr, "log_db_open: %s: %s\n", err_text(error), problem.text);
         return NULL;
     }
     return db;

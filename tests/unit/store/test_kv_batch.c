@@ -74,7 +74,7 @@ static void the_cache_shrinks_after_a_refused_batch_and_in_other_groups(void)
     struct fixture f;
     struct kv_writer *other = NULL;
     struct kv_meta meta;
-    char problem[256];
+    struct problem problem = {""};
     fault_vfs_install();
     fixture_start(&f);
     (void)reads_for_batch(f.writer, 2);
@@ -84,7 +84,7 @@ static void the_cache_shrinks_after_a_refused_batch_and_in_other_groups(void)
     CU_ASSERT(sqlite3_memory_used() < SMALL_BYTES);
 
     kv_writer_release_idle(f.writer);
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f.directory, 1, 0, &other, &meta, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f.directory, 1, 0, &other, &meta, &problem), OK);
     (void)reads_for_batch(other, 2);
     CU_ASSERT(sqlite3_memory_used() < SMALL_BYTES);
     kv_writer_close(&other);

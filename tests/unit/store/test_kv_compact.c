@@ -15,9 +15,9 @@ static const struct kv_compact_bounds small = {.window_max = 9, .look_rows = 4, 
 
 static struct kv_writer *writer_open(const char *folder, struct kv_meta *meta)
 {
-    char problem[TEST_PROBLEM_MAX] = "";
+    struct problem problem = {""};
     struct kv_writer *w = NULL;
-    if (kv_writer_open(folder, 0, 0, &w, meta, problem, sizeof(problem)) != OK) {
+    if (kv_writer_open(folder, 0, 0, &w, meta, &problem) != OK) {
         return NULL;
     }
     kv_writer_set_compact_bounds(w, &small);
@@ -65,11 +65,11 @@ static bool is_kept(int64_t revision, int64_t newest, int64_t compacted)
 
 static void check_rows(const char *folder, int64_t newest, int64_t compacted)
 {
-    char problem[TEST_PROBLEM_MAX] = "";
+    struct problem problem = {""};
     struct kv_reader *r = NULL;
     struct kv_history row;
     struct kv_current current;
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &r, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &r, &problem), OK);
     for (int64_t revision = 2; revision <= newest; revision++) {
         bool kept = is_kept(revision, newest, compacted);
         CU_ASSERT_EQUAL(kv_reader_history(r, change_id(revision, 0), &row), kept ? OK : ERR_NOT_FOUND);

@@ -26,9 +26,9 @@ static void table_make(const char *folder, uint64_t generation, uint64_t index)
 {
     struct kv_writer *w = NULL;
     struct kv_meta meta;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     struct kv_batch *b = mem_zalloc(sizeof(*b));
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, 0, generation, &w, &meta, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, 0, generation, &w, &meta, &problem), OK);
     CU_ASSERT_EQUAL(meta.generation, generation);
     b->number = 1;
     b->applied_index = index;
@@ -43,9 +43,9 @@ static void table_make(const char *folder, uint64_t generation, uint64_t index)
 static void name_it(const char *folder, uint64_t generation)
 {
     struct log_db *db = NULL;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     uint64_t found = 0;
-    CU_ASSERT_EQUAL_FATAL(log_db_open(folder, "demo", "n1", 1, &db, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(log_db_open(folder, "demo", "n1", 1, &db, &problem), OK);
     CU_ASSERT_EQUAL(log_db_begin(db), OK);
     CU_ASSERT_EQUAL(log_db_set_generation(db, 0, generation), OK);
     CU_ASSERT_EQUAL(log_db_commit(db), OK);
@@ -58,15 +58,15 @@ static enum exit_code open_node(const char *folder, struct kv_meta *meta, bool *
 {
     struct config config;
     struct node_stores stores;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     settings_make(folder, &config);
-    enum exit_code code = node_stores_open(&config, 3, &stores, problem, sizeof(problem));
+    enum exit_code code = node_stores_open(&config, 3, &stores, &problem);
     if (code == EXIT_CODE_OK) {
         *meta = stores.meta;
         *damaged = stores.recovered.damaged;
         node_stores_close(&stores);
     } else {
-        (void)fprintf(stderr, "%s\n", problem);
+        (void)fprintf(stderr, "%s\n", problem.text);
     }
     return code;
 }

@@ -33,9 +33,9 @@ static enum err hash_form(const char *directory, int64_t revision, uint64_t slic
                           struct kv_hash *out)
 {
     struct kv_hasher *h = NULL;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     bool done = false;
-    CU_ASSERT_EQUAL_FATAL(kv_hasher_open(directory, 0, 0, &h, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_hasher_open(directory, 0, 0, &h, &problem), OK);
     enum err error = kv_hasher_begin(h, revision, false, form);
     while (error == OK && !done) {
         error = kv_hasher_step(h, slice, &done);
@@ -151,12 +151,12 @@ static void others_write_on(void)
     struct kv_hash before;
     struct kv_hash during;
     struct kv_hasher *h = NULL;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     bool done = false;
     fixture_start(&f);
     live(&f, 3, 50);
     CU_ASSERT_EQUAL(hash_of(f.directory, 0, 100, &before), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_hasher_open(f.directory, 0, 0, &h, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_hasher_open(f.directory, 0, 0, &h, &problem), OK);
     CU_ASSERT_EQUAL(kv_hasher_begin(h, 0, false, KV_HASH_STATE), OK);
     while (!done) {
         CU_ASSERT_EQUAL_FATAL(kv_hasher_step(h, 20, &done), OK);

@@ -15,7 +15,7 @@ static struct bytes copy_of(int keys)
     struct fixture f;
     struct kv_snapshot *s = NULL;
     struct kv_snapshot_facts facts;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     bool done = false;
     struct bytes out = {0};
     fixture_start(&f);
@@ -25,7 +25,7 @@ static struct bytes copy_of(int keys)
         fixture_put(&f, key, "a value of some bytes, so that there are pages");
     }
     fixture_flush(&f);
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 0, &s, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 0, &s, &problem), OK);
     while (!done) {
         CU_ASSERT_EQUAL_FATAL(kv_snapshot_step(s, 1000, &done), OK);
     }
@@ -94,7 +94,7 @@ static void whole(void)
     struct kv_meta facts;
     struct kv_meta meta;
     struct bytes bytes = copy_of(300);
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     fixture_start(&f);
     fixture_put(&f, "living", "table");
     fixture_flush(&f);
@@ -109,7 +109,7 @@ static void whole(void)
     CU_ASSERT_EQUAL(facts.revision, 301);
     CU_ASSERT_EQUAL(facts.generation, 1);
     struct kv_writer *w = NULL;
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f.directory, 0, 1, &w, &meta, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f.directory, 0, 1, &w, &meta, &problem), OK);
     CU_ASSERT_EQUAL(meta.applied_index, 300);
     CU_ASSERT_EQUAL(meta.generation, 1);
     kv_writer_close(&w);

@@ -31,7 +31,7 @@ static void as_of_its_beginning(void)
     struct fixture f;
     struct kv_snapshot *s = NULL;
     struct kv_snapshot_facts facts;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     char path[2 * TEST_PATH_MAX];
     char text[64];
     bool done = false;
@@ -40,7 +40,7 @@ static void as_of_its_beginning(void)
     fixture_start(&f);
     fill(&f, 0, 300);
     uint64_t applied = f.index;
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, &problem), OK);
     while (!done) {
         CU_ASSERT_EQUAL_FATAL(kv_snapshot_step(s, 5, &done), OK);
         fill(&f, more, more + 10);
@@ -84,19 +84,19 @@ static void begun_again(void)
 {
     struct fixture f;
     struct kv_snapshot *s = NULL;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     char path[2 * TEST_PATH_MAX];
     char text[64];
     bool done = false;
     fixture_start(&f);
     fill(&f, 0, 200);
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, &problem), OK);
     CU_ASSERT_EQUAL(kv_snapshot_step(s, 3, &done), OK);
     CU_ASSERT_FALSE(done);
     kv_snapshot_close(&s);
     test_file_write(f.directory, "group-0/snapshot-1.db-wal", view_of_text("left by a crash"));
     test_file_write(f.directory, "group-0/snapshot-1.db-journal", view_of_text("and this"));
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, &problem), OK);
     while (!done) {
         CU_ASSERT_EQUAL_FATAL(kv_snapshot_step(s, 1000, &done), OK);
     }
@@ -110,9 +110,9 @@ static void begun_again(void)
 static enum err copy_all(const struct fixture *f)
 {
     struct kv_snapshot *s = NULL;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     bool done = false;
-    enum err error = kv_snapshot_begin(f->directory, 0, 0, 1, &s, problem, sizeof(problem));
+    enum err error = kv_snapshot_begin(f->directory, 0, 0, 1, &s, &problem);
     while (error == OK && !done) {
         error = kv_snapshot_step(s, 10, &done);
     }
@@ -143,13 +143,13 @@ static void a_copy_that_cannot_shrink_is_removed_at_once(void)
 {
     struct fixture f;
     struct kv_snapshot *s = NULL;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     char path[2 * TEST_PATH_MAX];
     bool done = false;
     fixture_start(&f);
     fill(&f, 0, 4000);
     fault_vfs_install();
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 1, &s, &problem), OK);
     CU_ASSERT_EQUAL(kv_snapshot_step(s, 10000, &done), OK);
     for (uint64_t nth = 1; nth <= 2; nth++) { /* the truncation, the sync */
         fault_vfs_arm(FAULT_CHANGE, "snapshot-1.db", nth, SQLITE_IOERR, FAULT_ONCE);

@@ -300,7 +300,7 @@ static enum err write_batch(struct kv_writer *w, int64_t revision)
 static void own_reader_does_not_pin(void)
 {
     char folder[TEST_PATH_MAX];
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     struct kv_meta meta;
     struct kv_writer *w = NULL;
     struct kv_reader *r = NULL;
@@ -308,8 +308,8 @@ static void own_reader_does_not_pin(void)
     struct kv_history history;
     struct db_figures figures;
     test_folder_make(folder);
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, 0, 0, &w, &meta, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &r, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, 0, 0, &w, &meta, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &r, &problem), OK);
     uint64_t wal_bytes_max = 0;
     for (int64_t i = 2; i < 60; i++) {
         CU_ASSERT_EQUAL(write_batch(w, i), OK);

@@ -53,13 +53,13 @@ struct run {
 /* A node's life until the first error: open, recover, all states, a trim, a checkpoint, the mark. */
 static void live(const char *folder, struct run *out)
 {
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     struct log_db *db = NULL;
     struct log_recovered found = {0};
     memset(out, 0, sizeof(*out));
-    out->error = log_db_open(folder, "demo", "n1", 5, &db, problem, sizeof(problem));
+    out->error = log_db_open(folder, "demo", "n1", 5, &db, &problem);
     if (out->error != OK) {
-        CU_ASSERT_NOT_EQUAL(problem[0], '\0');
+        CU_ASSERT_NOT_EQUAL(problem.text[0], '\0');
         return;
     }
     out->opened = true;

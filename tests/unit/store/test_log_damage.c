@@ -112,10 +112,10 @@ enum outcome {
 /* Opens the files. *found_step is the step that they contain if they are undamaged. */
 static enum outcome look(const char *folder, const struct kv_meta *kv, size_t whole_step, size_t *found_step)
 {
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     struct log_db *db = NULL;
     struct log_recovered found = {0};
-    enum err error = log_db_open(folder, "demo", "n1", 1, &db, problem, sizeof(problem));
+    enum err error = log_db_open(folder, "demo", "n1", 1, &db, &problem);
     if (error == OK) {
         error = log_db_recover(db, 0, kv, &found);
     }
@@ -407,13 +407,13 @@ static void flips_after_a_checkpoint(void)
         size_t said = 0;
         size_t whole = 0;
         for (size_t at = 0; at < files.wal.size; at += at < 32 ? 1 : short_or_long(19997, 1999)) {
-            char problem[TEST_PROBLEM_MAX];
+            struct problem problem = {""};
             struct log_db *db = NULL;
             struct log_recovered found = {0};
             files.wal.data[at] ^= 0x40;
             test_files_write(folder, &files);
             files.wal.data[at] ^= 0x40;
-            enum err error = log_db_open(folder, "demo", "n1", 1, &db, problem, sizeof(problem));
+            enum err error = log_db_open(folder, "demo", "n1", 1, &db, &problem);
             if (error == OK) {
                 error = log_db_recover(db, 0, &kv_empty, &found);
             }

@@ -383,10 +383,10 @@ static void configuration_found(void)
 
 /* ---- what is refused --------------------------------------------------------------------------- */
 
-static enum err open_as(const char *folder, const char *cluster, const char *node, char *problem)
+static enum err open_as(const char *folder, const char *cluster, const char *node, struct problem *problem)
 {
     struct log_db *db = NULL;
-    enum err error = log_db_open(folder, cluster, node, 1, &db, problem, TEST_PROBLEM_MAX);
+    enum err error = log_db_open(folder, cluster, node, 1, &db, problem);
     log_db_close(&db);
     return error;
 }
@@ -395,14 +395,14 @@ static enum err open_as(const char *folder, const char *cluster, const char *nod
 static void other_identity_refused(void)
 {
     char folder[TEST_PATH_MAX];
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     test_folder_make(folder);
     struct log_db *db = open_ready(folder);
     log_db_close(&db);
-    CU_ASSERT_EQUAL(open_as(folder, "demo", "n2", problem), ERR_IDENTITY);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "belongs to node \"n1\" of cluster \"demo\""));
-    CU_ASSERT_EQUAL(open_as(folder, "other", "n1", problem), ERR_IDENTITY);
-    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", problem), OK);
+    CU_ASSERT_EQUAL(open_as(folder, "demo", "n2", &problem), ERR_IDENTITY);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "belongs to node \"n1\" of cluster \"demo\""));
+    CU_ASSERT_EQUAL(open_as(folder, "other", "n1", &problem), ERR_IDENTITY);
+    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), OK);
     /* A refused start does not count as a start. */
     struct node_identity identity;
     db = open_ready(folder);
@@ -417,31 +417,31 @@ static void other_formats_refused(void)
 {
     char folder[TEST_PATH_MAX];
     char path[TEST_PATH_MAX + 32];
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     test_folder_make(folder);
     (void)snprintf(path, sizeof(path), "%s/raft.db", folder);
     struct log_db *db = open_ready(folder);
     log_db_close(&db);
 
     CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=99", NULL, 0));
-    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", problem), ERR_NEWER_FORMAT);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "has format 99"));
+    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), ERR_NEWER_FORMAT);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "has format 99"));
     CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=2", NULL, 0));
-    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", problem), OK);
+    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), OK);
 
     CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA application_id=5", NULL, 0));
-    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", problem), ERR_CORRUPT);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "not a holdfast file"));
+    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), ERR_CORRUPT);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "not a holdfast file"));
 
     test_file_write(folder, "raft.db",
                     view_of_text("this is no database, but it is long enough "
                                  "to look like a file with something in it"));
-    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", problem), ERR_CORRUPT);
-    CU_ASSERT_NOT_EQUAL(problem[0], '\0');
+    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), ERR_CORRUPT);
+    CU_ASSERT_NOT_EQUAL(problem.text[0], '\0');
     test_folder_remove(folder);
 
-    CU_ASSERT_EQUAL(open_as("/nonexistent/folder", "demo", "n1", problem), ERR_IO);
-    CU_ASSERT_NOT_EQUAL(problem[0], '\0');
+    CU_ASSERT_EQUAL(open_as("/nonexistent/folder", "demo", "n1", &problem), ERR_IO);
+    CU_ASSERT_NOT_EQUAL(problem.text[0], '\0');
 }
 
 /* Another program's write lock delays the node but is no error. Nothing is begun, and the commit succeeds once the lock

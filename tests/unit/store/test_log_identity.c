@@ -182,7 +182,7 @@ static void what_an_older_version_made_of_it(void)
         char folder[TEST_PATH_MAX];
         char path[TEST_PATH_MAX + 32];
         char said[64];
-        char problem[TEST_PROBLEM_MAX];
+        struct problem problem = {""};
         struct kv_meta kv;
         struct log_recovered found;
         test_folder_make(folder);
@@ -190,7 +190,7 @@ static void what_an_older_version_made_of_it(void)
         table_of(&kv, id, members);
         lose(folder, "raft.db");
         struct log_db *db = NULL;
-        CU_ASSERT_EQUAL_FATAL(log_db_open(folder, "demo", "n1", 4711, &db, problem, sizeof(problem)), OK);
+        CU_ASSERT_EQUAL_FATAL(log_db_open(folder, "demo", "n1", 4711, &db, &problem), OK);
         log_db_close(&db);
         (void)snprintf(path, sizeof(path), "%s/raft.db", folder);
         CU_ASSERT_TRUE(test_sqlite3("", path, "INSERT INTO hard_state VALUES(0, 0, 0, 1, 1, 8, 3, 8, 3, 0, 0)", said,

@@ -43,21 +43,22 @@ static uint64_t make_member(const char *folder, bool joined, bool member, uint64
     return identity.member_id;
 }
 
-static enum err look(const char *folder, struct recover **out, char *problem)
+static enum err look(const char *folder, struct recover **out, struct problem *problem)
 {
-    return recover_look(folder, "demo", "n1", 0, 43, out, problem, TEST_PROBLEM_MAX);
+    return recover_look(folder, "demo", "n1", 0, 43, out, problem);
 }
 
 static void alone_with_all_it_had(void)
 {
-    char folder[TEST_PATH_MAX], problem[TEST_PROBLEM_MAX] = "";
+    char folder[TEST_PATH_MAX];
+    struct problem problem = {""};
     struct recover *r = NULL;
     struct configuration alone;
     struct member own = {.peer = "new:2380", .client = "new:2379"};
     test_folder_make(folder);
     uint64_t id = make_member(folder, true, true, 40);
 
-    CU_ASSERT_EQUAL_FATAL(look(folder, &r, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(look(folder, &r, &problem), OK);
     const struct recover_found *f = recover_found(r);
     CU_ASSERT_EQUAL(f->identity.member_id, id);
     CU_ASSERT_EQUAL(f->identity.cluster_id, 99);
@@ -70,7 +71,7 @@ static void alone_with_all_it_had(void)
     CU_ASSERT_FALSE(f->damaged);
     CU_ASSERT_FALSE(recover_is_alone(r));
     recover_close(&r); /* a look changes nothing */
-    CU_ASSERT_EQUAL_FATAL(look(folder, &r, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(look(folder, &r, &problem), OK);
     CU_ASSERT_EQUAL(recover_found(r)->last_index, 40);
     CU_ASSERT_EQUAL_FATAL(recover_force(r, &own, 555, &alone), OK);
     CU_ASSERT_EQUAL(alone.cluster_id, 555);
@@ -109,7 +110,7 @@ static void alone_with_all_it_had(void)
     log_recovered_free(&found);
     log_db_close(&db);
 
-    CU_ASSERT_EQUAL_FATAL(look(folder, &r, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(look(folder, &r, &problem), OK);
     CU_ASSERT_TRUE(recover_is_alone(r));
     recover_close(&r);
     test_folder_remove(folder);
@@ -118,7 +119,8 @@ static void alone_with_all_it_had(void)
 /* A damaged log may be all that is left. The operator has decided to use it, and the node votes again. */
 static void a_damaged_survivor(void)
 {
-    char folder[TEST_PATH_MAX], problem[TEST_PROBLEM_MAX] = "";
+    char folder[TEST_PATH_MAX];
+    struct problem problem = {""};
     struct recover *r = NULL;
     struct configuration alone;
     struct member own = {.peer = "new:2380", .client = "new:2379"};
@@ -135,13 +137,13 @@ static void a_damaged_survivor(void)
     test_files_read(folder, &files); /* an older raft.db with the current mark */
     struct test_files mixed = {.db = before.db, .wal = before.wal, .mark = files.mark};
     test_files_write(folder, &mixed);
-    CU_ASSERT_EQUAL_FATAL(look(folder, &r, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(look(folder, &r, &problem), OK);
     CU_ASSERT_TRUE(recover_found(r)->damaged);
     CU_ASSERT_EQUAL(recover_found(r)->last_index, 40);
     CU_ASSERT_EQUAL(recover_found(r)->current_term, 9); /* from the mark */
     CU_ASSERT_EQUAL(recover_force(r, &own, 555, &alone), OK);
     recover_close(&r);
-    CU_ASSERT_EQUAL_FATAL(look(folder, &r, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(look(folder, &r, &problem), OK);
     CU_ASSERT_FALSE(recover_found(r)->damaged);
     CU_ASSERT_EQUAL(recover_found(r)->last_term, 10);
     recover_close(&r);
@@ -157,13 +159,14 @@ static void nothing_to_recover(void)
         const char *words;
     } cases[] = {{false, "has not joined one yet"}, {true, "no member of its cluster any more"}};
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
-        char folder[TEST_PATH_MAX], problem[TEST_PROBLEM_MAX] = "";
+        char folder[TEST_PATH_MAX];
+        struct problem problem = {""};
         struct recover *r = NULL;
         test_folder_make(folder);
         (void)make_member(folder, cases[i].joined, false, 5);
-        CU_ASSERT_EQUAL(look(folder, &r, problem), ERR_NOT_FOUND);
+        CU_ASSERT_EQUAL(look(folder, &r, &problem), ERR_NOT_FOUND);
         CU_ASSERT_PTR_NULL(r);
-        CU_ASSERT_PTR_NOT_NULL(strstr(problem, cases[i].words));
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, cases[i].words));
         test_folder_remove(folder);
     }
 }
@@ -171,15 +174,16 @@ static void nothing_to_recover(void)
 /* Two processes, one directory. */
 static void one_process_per_directory(void)
 {
-    char folder[TEST_PATH_MAX], problem[TEST_PROBLEM_MAX] = "";
+    char folder[TEST_PATH_MAX];
+    struct problem problem = {""};
     test_folder_make(folder);
-    CU_ASSERT_EQUAL(data_dir_take(folder, false, problem, sizeof(problem)), ERR_IO);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "holdfast.lock cannot be opened"));
-    CU_ASSERT_EQUAL(data_dir_take(folder, true, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL(data_dir_take(folder, false, &problem), ERR_IO);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "holdfast.lock cannot be opened"));
+    CU_ASSERT_EQUAL(data_dir_take(folder, true, &problem), OK);
     pid_t child = fork();
     if (child == 0) {
-        enum err error = data_dir_take(folder, true, problem, sizeof(problem));
-        _exit(error == ERR_BUSY_FILE && strstr(problem, "is used by process") != NULL ? 0 : 1);
+        enum err error = data_dir_take(folder, true, &problem);
+        _exit(error == ERR_BUSY_FILE && strstr(problem.text, "is used by process") != NULL ? 0 : 1);
     }
     int status = 1;
     CU_ASSERT_EQUAL(waitpid(child, &status, 0), child);

@@ -76,7 +76,8 @@ static void source_remove(struct source *s)
     (void)nftw(s->folder, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
 
-static enum err restore_as(struct source *s, uint64_t cluster_id, int64_t bump, struct restored *out, char *problem)
+static enum err restore_as(struct source *s, uint64_t cluster_id, int64_t bump, struct restored *out,
+                           struct problem *problem)
 {
     const struct restore_settings settings = {.data_dir = s->data_dir,
                                               .cluster = "demo",
@@ -86,15 +87,15 @@ static enum err restore_as(struct source *s, uint64_t cluster_id, int64_t bump, 
                                               .seed = 5,
                                               .cluster_id = cluster_id};
     struct backup *b = NULL;
-    enum err error = backup_open(s->file, &b, problem, TEST_PROBLEM_MAX);
+    enum err error = backup_open(s->file, &b, problem);
     if (error == OK) {
-        error = restore_run(b, &settings, out, problem, TEST_PROBLEM_MAX);
+        error = restore_run(b, &settings, out, problem);
     }
     backup_close(&b);
     return error;
 }
 
-static enum err restore(struct source *s, int64_t bump, struct restored *out, char *problem)
+static enum err restore(struct source *s, int64_t bump, struct restored *out, struct problem *problem)
 {
     return restore_as(s, 555, bump, out, problem);
 }
@@ -104,8 +105,8 @@ static void check_node(const struct source *s, const struct restored *done, stru
 {
     struct log_recovered found = {0};
     struct node_identity identity;
-    char problem[TEST_PROBLEM_MAX];
-    CU_ASSERT_EQUAL(restore_check_marker(s->data_dir, problem, sizeof(problem)), OK);
+    struct problem problem = {""};
+    CU_ASSERT_EQUAL(restore_check_marker(s->data_dir, &problem), OK);
     struct log_db *log = test_log_open(s->data_dir);
     CU_ASSERT_PTR_NOT_NULL_FATAL(log);
     CU_ASSERT_EQUAL_FATAL(log_db_recover(log, 0, &done->kv, &found), OK);
@@ -134,8 +135,8 @@ static void check_node(const struct source *s, const struct restored *done, stru
                                      .cache_bytes_max = FIXTURE_CACHE_BYTES}};
     struct kv_meta meta = {0};
     struct kv_reader *reader = NULL;
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(s->data_dir, 0, 0, &f->writer, &meta, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(s->data_dir, 0, 0, &reader, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(s->data_dir, 0, 0, &f->writer, &meta, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(s->data_dir, 0, 0, &reader, &problem), OK);
     CU_ASSERT_EQUAL(meta.revision, done->kv.revision);
     CU_ASSERT_EQUAL(meta.configuration.cluster_id, 555);
     CU_ASSERT_EQUAL(meta.configuration.feature_level, done->kv.configuration.feature_level);
@@ -149,9 +150,10 @@ static void everything_carries_over(void)
     struct source s;
     struct restored done;
     struct fixture f;
-    char problem[TEST_PROBLEM_MAX], text[64];
+    struct problem problem = {""};
+    char text[64];
     source_make(&s);
-    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, &problem), OK);
     CU_ASSERT_EQUAL(done.kv.revision, 6);
     CU_ASSERT_EQUAL(done.kv.compact_revision, 0);
     check_node(&s, &done, &f);
@@ -181,15 +183,15 @@ static void a_lease_has_its_whole_time_again(void)
     struct restored done;
     struct kv_reader *reader = NULL;
     struct kv_lease *leases = NULL;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     size_t count = 0;
     source_make(&s);
     sqlite3 *db = NULL;
     CU_ASSERT_EQUAL(sqlite3_open(s.file, &db), SQLITE_OK);
     CU_ASSERT_EQUAL(sqlite3_exec(db, "UPDATE meta SET cluster_time_us = 20000000", NULL, NULL, NULL), SQLITE_OK);
     (void)sqlite3_close(db);
-    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, problem), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(s.data_dir, 0, 0, &reader, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(s.data_dir, 0, 0, &reader, &problem), OK);
     CU_ASSERT_EQUAL(kv_reader_leases(reader, &leases, &count), OK);
     CU_ASSERT_EQUAL_FATAL(count, 1);
     CU_ASSERT_EQUAL(leases[0].id, LEASE);
@@ -206,10 +208,10 @@ static void the_feature_level_stays(void)
     struct restored done;
     struct fixture f;
     struct bytes table = {0};
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     source_make(&s);
     source_make(&later);
-    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, &problem), OK);
     CU_ASSERT_EQUAL(done.kv.configuration.feature_level, 0);
     check_node(&s, &done, &f); /* the cluster agrees on the newest level */
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
@@ -223,7 +225,7 @@ static void the_feature_level_stays(void)
     fixture_close(&f);
     CU_ASSERT_TRUE(test_file_read(s.data_dir, "group-0/kv-0.db", &table));
     test_file_write(later.folder, "backup.db", bytes_view(&table));
-    CU_ASSERT_EQUAL_FATAL(restore(&later, 0, &done, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(restore(&later, 0, &done, &problem), OK);
     CU_ASSERT_EQUAL(done.kv.configuration.feature_level, FEATURE_LEVEL_NEWEST);
     check_node(&later, &done, &f);
     fixture_close(&f);
@@ -238,15 +240,15 @@ static void trap_41_one_group_of_several_is_refused(void)
     struct source s;
     struct fixture f;
     struct restored done;
-    char problem[TEST_PROBLEM_MAX] = "";
+    struct problem problem = {""};
     const struct command bound = {.op = COMMAND_BOUND, .revision = 1000};
     fixture_start(&f);
     fixture_agree_on_partitions(&f);
     CU_ASSERT_EQUAL(fixture_error(&f, &bound), OK);
     fixture_flush(&f);
     source_copy(&s, &f);
-    CU_ASSERT_EQUAL(restore(&s, 0, &done, problem), ERR_INVALID);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "one group of a cluster with partitions"));
+    CU_ASSERT_EQUAL(restore(&s, 0, &done, &problem), ERR_INVALID);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "one group of a cluster with partitions"));
     CU_ASSERT_NOT_EQUAL(access(s.data_dir, F_OK), 0);
     fixture_end(&f);
     source_remove(&s);
@@ -257,11 +259,12 @@ static void a_raised_revision(void)
     struct source s;
     struct restored done;
     struct fixture f;
-    char problem[TEST_PROBLEM_MAX], text[64];
+    struct problem problem = {""};
+    char text[64];
     source_make(&s);
-    CU_ASSERT_EQUAL(restore(&s, INT64_MAX, &done, problem), ERR_INVALID);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "cannot be raised by"));
-    CU_ASSERT_EQUAL_FATAL(restore(&s, 1000, &done, problem), OK);
+    CU_ASSERT_EQUAL(restore(&s, INT64_MAX, &done, &problem), ERR_INVALID);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "cannot be raised by"));
+    CU_ASSERT_EQUAL_FATAL(restore(&s, 1000, &done, &problem), OK);
     CU_ASSERT_EQUAL(done.kv.revision, 1006);
     CU_ASSERT_EQUAL(done.kv.compact_revision, 1006);
     check_node(&s, &done, &f);
@@ -293,17 +296,18 @@ static void a_backup_of_format_1(void)
     struct restored done;
     struct fixture f;
     struct backup *b = NULL;
-    char problem[TEST_PROBLEM_MAX], text[64];
+    struct problem problem = {""};
+    char text[64];
     sqlite3 *db = NULL;
     source_make(&s);
     CU_ASSERT_EQUAL(unlink(s.file), 0);
     CU_ASSERT_EQUAL(sqlite3_open(s.file, &db), SQLITE_OK);
     CU_ASSERT_EQUAL(sqlite3_exec(db, old, NULL, NULL, NULL), SQLITE_OK);
     (void)sqlite3_close(db);
-    CU_ASSERT_EQUAL_FATAL(backup_open(s.file, &b, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(backup_open(s.file, &b, &problem), OK);
     CU_ASSERT_TRUE(backup_facts(b)->plain_copy);
     backup_close(&b);
-    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, &problem), OK);
     check_node(&s, &done, &f);
     CU_ASSERT_STRING_EQUAL(fixture_get(&f, "a", 0, text), "old");
     fixture_close(&f);
@@ -403,29 +407,29 @@ static void wrong_files_have_words_of_their_own(void)
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         struct bytes bad = bytes_copy(bytes_view(&good));
         struct restored done;
-        char problem[TEST_PROBLEM_MAX] = "";
+        struct problem problem = {""};
         change_file(&bad, cases[i].change);
         test_file_write(s.folder, "backup.db", bytes_view(&bad));
-        CU_ASSERT_EQUAL(restore(&s, 0, &done, problem), cases[i].error);
-        CU_ASSERT_PTR_NOT_NULL(strstr(problem, cases[i].words));
-        if (strstr(problem, cases[i].words) == NULL) {
-            (void)fprintf(stderr, "case %zu: %s\n", i, problem);
+        CU_ASSERT_EQUAL(restore(&s, 0, &done, &problem), cases[i].error);
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, cases[i].words));
+        if (strstr(problem.text, cases[i].words) == NULL) {
+            (void)fprintf(stderr, "case %zu: %s\n", i, problem.text);
         }
         CU_ASSERT_NOT_EQUAL(access(s.data_dir, F_OK), 0); /* nothing was made */
         bytes_free(&bad);
     }
     struct backup *b = NULL;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     append_digest(&good);
     test_file_write(s.folder, "backup.db", bytes_view(&good));
-    CU_ASSERT_EQUAL_FATAL(backup_open(s.file, &b, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(backup_open(s.file, &b, &problem), OK);
     CU_ASSERT_TRUE(backup_facts(b)->has_digest);
     CU_ASSERT_EQUAL(backup_facts(b)->key_count, 2);
     CU_ASSERT_EQUAL(backup_facts(b)->lease_count, 1);
     backup_close(&b);
     test_file_write(s.folder, "backup.db-wal", view_of("x", 1));
-    CU_ASSERT_EQUAL(backup_open(s.file, &b, problem, sizeof(problem)), ERR_INVALID);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "VACUUM INTO"));
+    CU_ASSERT_EQUAL(backup_open(s.file, &b, &problem), ERR_INVALID);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "VACUUM INTO"));
     bytes_free(&good);
     source_remove(&s);
 }
@@ -435,14 +439,14 @@ static void a_key_without_a_value(void)
 {
     struct source s;
     struct restored done;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     sqlite3 *db = NULL;
     source_make(&s);
     CU_ASSERT_EQUAL(sqlite3_open(s.file, &db), SQLITE_OK);
     CU_ASSERT_EQUAL(sqlite3_exec(db, "DELETE FROM history WHERE key = CAST('c' AS BLOB)", NULL, NULL, NULL), SQLITE_OK);
     (void)sqlite3_close(db);
-    CU_ASSERT_EQUAL(restore(&s, 0, &done, problem), ERR_CORRUPT);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "keys without a value (1)"));
+    CU_ASSERT_EQUAL(restore(&s, 0, &done, &problem), ERR_CORRUPT);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "keys without a value (1)"));
     source_remove(&s);
 }
 
@@ -450,9 +454,10 @@ static void a_key_without_a_value(void)
 
 static bool is_whole(const struct source *s)
 {
-    char problem[TEST_PROBLEM_MAX], path[2 * TEST_PATH_MAX];
+    struct problem problem = {""};
+    char path[2 * TEST_PATH_MAX];
     (void)snprintf(path, sizeof(path), "%s/raft.db", s->data_dir);
-    return restore_check_marker(s->data_dir, problem, sizeof(problem)) == OK && access(path, F_OK) == 0;
+    return restore_check_marker(s->data_dir, &problem) == OK && access(path, F_OK) == 0;
 }
 
 /* The restore is killed at the first write, the second, and so on until it succeeds. No node starts with the unfinished
@@ -467,25 +472,25 @@ static void killed_at_any_write(void)
         struct restored done;
         struct fixture f;
         int status = 0;
-        char problem[TEST_PROBLEM_MAX] = "";
+        struct problem problem = {""};
         source_make(&s);
         nth += short_or_long(5, 1);
         pid_t child = fork();
         if (child == 0) {
             fault_vfs_install();
             fault_vfs_arm(FAULT_CHANGE, "", nth, SQLITE_IOERR, FAULT_KILL);
-            _exit(restore(&s, 1000, &done, problem) == OK ? 0 : 1);
+            _exit(restore(&s, 1000, &done, &problem) == OK ? 0 : 1);
         }
         CU_ASSERT_EQUAL_FATAL(waitpid(child, &status, 0), child);
         through = WIFEXITED(status);
         CU_ASSERT(!through || WEXITSTATUS(status) == 0);
         CU_ASSERT_EQUAL(is_whole(&s), through);
-        refused += restore_check_marker(s.data_dir, problem, sizeof(problem)) == ERR_CORRUPT ? 1 : 0;
+        refused += restore_check_marker(s.data_dir, &problem) == ERR_CORRUPT ? 1 : 0;
         if (through) {
-            CU_ASSERT_EQUAL(restore(&s, 1000, &done, problem), ERR_INVALID);
-            CU_ASSERT_PTR_NOT_NULL(strstr(problem, "is not empty"));
+            CU_ASSERT_EQUAL(restore(&s, 1000, &done, &problem), ERR_INVALID);
+            CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "is not empty"));
         } else {
-            CU_ASSERT_EQUAL_FATAL(restore(&s, 1000, &done, problem), OK);
+            CU_ASSERT_EQUAL_FATAL(restore(&s, 1000, &done, &problem), OK);
             check_node(&s, &done, &f);
             fixture_close(&f);
         }
@@ -503,16 +508,16 @@ static void a_failing_disk_leaves_nothing(void)
     for (uint64_t nth = 1; struck; nth += short_or_long(5, 1)) {
         struct source s;
         struct restored done;
-        char problem[TEST_PROBLEM_MAX] = "";
+        struct problem problem = {""};
         source_make(&s);
         fault_vfs_arm(FAULT_CHANGE, "", nth, SQLITE_FULL, FAULT_DIE);
-        enum err error = restore(&s, 0, &done, problem);
+        enum err error = restore(&s, 0, &done, &problem);
         struck = fault_vfs_struck();
         fault_vfs_disarm();
         if (error != OK) {
-            CU_ASSERT_NOT_EQUAL(problem[0], '\0');
-            CU_ASSERT_EQUAL(restore_look(s.data_dir, problem, sizeof(problem)), OK);
-            CU_ASSERT_EQUAL(restore_check_marker(s.data_dir, problem, sizeof(problem)), OK);
+            CU_ASSERT_NOT_EQUAL(problem.text[0], '\0');
+            CU_ASSERT_EQUAL(restore_look(s.data_dir, &problem), OK);
+            CU_ASSERT_EQUAL(restore_check_marker(s.data_dir, &problem), OK);
         } else {
             CU_ASSERT_TRUE(is_whole(&s));
         }
@@ -527,12 +532,12 @@ static void a_directory_that_is_not_empty(void)
 {
     struct source s;
     struct restored done;
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     source_make(&s);
     CU_ASSERT_EQUAL(mkdir(s.data_dir, 0700), 0);
     test_file_write(s.data_dir, "notes.txt", view_of_text("mine"));
-    CU_ASSERT_EQUAL(restore(&s, 0, &done, problem), ERR_INVALID);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "is not empty: it has notes.txt"));
+    CU_ASSERT_EQUAL(restore(&s, 0, &done, &problem), ERR_INVALID);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "is not empty: it has notes.txt"));
     struct bytes kept = {0};
     CU_ASSERT_TRUE(test_file_read(s.data_dir, "notes.txt", &kept));
     bytes_free(&kept);
@@ -545,21 +550,22 @@ static void a_backup_put_there_by_hand(void)
     static const char *const names[] = {"group-0/kv.db", "kv.db", "backup.db"};
     struct source s;
     struct bytes content = {0};
-    char problem[TEST_PROBLEM_MAX] = "", group[2 * TEST_PATH_MAX];
+    struct problem problem = {""};
+    char group[2 * TEST_PATH_MAX];
     source_make(&s);
     CU_ASSERT_TRUE(test_file_read(s.folder, "backup.db", &content));
-    CU_ASSERT_EQUAL(restore_check_stray(s.data_dir, problem, sizeof(problem)), OK); /* no directory */
+    CU_ASSERT_EQUAL(restore_check_stray(s.data_dir, &problem), OK); /* no directory */
     CU_ASSERT_EQUAL(mkdir(s.data_dir, 0700), 0);
     (void)snprintf(group, sizeof(group), "%s/group-0", s.data_dir);
     CU_ASSERT_EQUAL(mkdir(group, 0700), 0);
     test_file_write(group, "kv-0.db", bytes_view(&content)); /* the node's own name */
     test_file_write(group, "notes.db", view_of_text("short"));
-    CU_ASSERT_EQUAL(restore_check_stray(s.data_dir, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL(restore_check_stray(s.data_dir, &problem), OK);
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         test_file_write(s.data_dir, names[i], bytes_view(&content));
-        CU_ASSERT_EQUAL(restore_check_stray(s.data_dir, problem, sizeof(problem)), ERR_CORRUPT);
-        CU_ASSERT_PTR_NOT_NULL(strstr(problem, names[i]));
-        CU_ASSERT_PTR_NOT_NULL(strstr(problem, "holdfastctl snapshot restore"));
+        CU_ASSERT_EQUAL(restore_check_stray(s.data_dir, &problem), ERR_CORRUPT);
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, names[i]));
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "holdfastctl snapshot restore"));
         (void)snprintf(group, sizeof(group), "%s/%s", s.data_dir, names[i]);
         (void)unlink(group);
     }
@@ -575,18 +581,18 @@ static void a_store_of_another_cluster(void)
     struct restored done, foreign;
     struct fixture f;
     struct log_recovered found = {0};
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     source_make(&s);
     source_make(&other);
-    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, problem), OK);
-    CU_ASSERT_EQUAL_FATAL(restore_as(&other, 556, 0, &foreign, problem), OK);
+    CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(restore_as(&other, 556, 0, &foreign, &problem), OK);
     foreign.kv.configuration.members[0].id ^= 1; /* the tests always use the same seed */
     struct log_db *log = test_log_open(s.data_dir);
     CU_ASSERT_PTR_NOT_NULL_FATAL(log);
     CU_ASSERT_EQUAL(log_db_recover(log, 0, &foreign.kv, &found), ERR_CLUSTER_MISMATCH);
     log_db_close(&log);
-    restore_explain_foreign(s.data_dir, problem, sizeof(problem));
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem, "holdfastctl snapshot restore FILE"));
+    restore_explain_foreign(s.data_dir, &problem);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "holdfastctl snapshot restore FILE"));
     check_node(&s, &done, &f);
     fixture_close(&f);
     source_remove(&s);

@@ -21,10 +21,10 @@ static const struct state expects = {"1", NULL, NULL, 5}, has_adopted = {"3", "r
 
 static void write_table(const char *folder, uint32_t group, const struct state *state, struct view map)
 {
-    char problem[PARTITION_PROBLEM_MAX];
+    struct problem problem = {""};
     struct kv_writer *writer = NULL;
     struct kv_meta meta;
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, group, 0, &writer, &meta, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(folder, group, 0, &writer, &meta, &problem), OK);
     const struct configuration members = {
         .cluster_id = state->cluster_id,
         .feature_level = FEATURE_LEVEL_PARTITIONS,
@@ -50,14 +50,15 @@ static void write_table(const char *folder, uint32_t group, const struct state *
 static void expect(enum transfer_phase phase, const struct state *source, const struct state *target, enum err error,
                    const char *expected)
 {
-    char folder[TEST_PATH_MAX], problem[PARTITION_PROBLEM_MAX];
+    char folder[TEST_PATH_MAX];
+    struct problem problem = {""};
     struct partition_map map = {0};
     struct buffer encoded = {0};
     struct salvage s;
     partition_map_begin(&map, "main");
     if (phase != TRANSFER_NONE) {
         const struct partition fresh = {.founder_count = 1, .founders = {1}};
-        CU_ASSERT_EQUAL_FATAL(partition_map_split(&map, view_of_text("m"), false, &fresh, problem), OK);
+        CU_ASSERT_EQUAL_FATAL(partition_map_split(&map, view_of_text("m"), false, &fresh, problem.text), OK);
     }
     while (map.transfer.phase != phase) {
         partition_map_advance(&map);
@@ -66,7 +67,7 @@ static void expect(enum transfer_phase phase, const struct state *source, const 
     test_folder_make(folder);
     write_table(folder, 0, source, view_of(encoded.data, encoded.size));
     write_table(folder, 1, target, (struct view){0});
-    CU_ASSERT_EQUAL(salvage_look(folder, &s, problem, sizeof(problem)), error);
+    CU_ASSERT_EQUAL(salvage_look(folder, &s, &problem), error);
     CU_ASSERT_EQUAL_FATAL(s.count, strlen(expected));
     for (size_t i = 0; i < s.count; i++) {
         CU_ASSERT_EQUAL(s.ranges[i].missing ? '-' : '0' + (int)s.ranges[i].group, expected[i]);

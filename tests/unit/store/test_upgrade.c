@@ -60,14 +60,14 @@ static void shape_of(const char *path, char *out, size_t size)
 
 static struct kv_writer *kv_open(const char *folder, struct kv_meta *meta)
 {
-    char problem[TEST_PROBLEM_MAX] = "";
+    struct problem problem = {""};
     struct kv_writer *w = NULL;
-    return kv_writer_open(folder, 0, 0, &w, meta, problem, sizeof(problem)) == OK ? w : NULL;
+    return kv_writer_open(folder, 0, 0, &w, meta, &problem) == OK ? w : NULL;
 }
 
 static void check_kv_content(const char *folder, const struct kv_meta *meta)
 {
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     struct kv_reader *r = NULL;
     struct kv_current current;
     struct kv_history history;
@@ -78,7 +78,7 @@ static void check_kv_content(const char *folder, const struct kv_meta *meta)
     CU_ASSERT_EQUAL(meta->configuration.count, 1);
     CU_ASSERT_EQUAL(meta->configuration.policy.voters, 1); /* as many as there were */
     CU_ASSERT_EQUAL(meta->configuration.policy.heal_after_s, 60);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &r, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &r, &problem), OK);
     CU_ASSERT_EQUAL(kv_reader_current(r, view_of_text("k"), &current), OK);
     CU_ASSERT_EQUAL(current.change, change_id(3, 0));
     CU_ASSERT_EQUAL(current.version, 2);
@@ -147,16 +147,16 @@ static void log_of_format_1_is_brought_up(void)
 {
     static char old_shape[32768], new_shape[32768];
     char old_folder[TEST_PATH_MAX], new_folder[TEST_PATH_MAX], path[2 * TEST_PATH_MAX];
-    char problem[TEST_PROBLEM_MAX] = "";
+    struct problem problem = {""};
     struct log_db *db = NULL;
     test_folder_make(old_folder);
     test_folder_make(new_folder);
     (void)snprintf(path, sizeof(path), "%s/raft.db", old_folder);
     write_old(path, raft_1);
-    CU_ASSERT_EQUAL_FATAL(log_db_open(old_folder, "demo", "n1", 1, &db, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(log_db_open(old_folder, "demo", "n1", 1, &db, &problem), OK);
     shape_of(path, old_shape, sizeof(old_shape));
     log_db_close(&db);
-    CU_ASSERT_EQUAL_FATAL(log_db_open(new_folder, "demo", "n1", 1, &db, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(log_db_open(new_folder, "demo", "n1", 1, &db, &problem), OK);
     (void)snprintf(path, sizeof(path), "%s/raft.db", new_folder);
     shape_of(path, new_shape, sizeof(new_shape));
     CU_ASSERT_STRING_EQUAL(old_shape, new_shape);
@@ -196,10 +196,10 @@ static struct kv_batch *batch_of_level(unsigned level, uint64_t index)
 
 static int system_rows_of(const char *folder)
 {
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     struct kv_reader *r = NULL;
     struct buffer rows = {0};
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &r, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &r, &problem), OK);
     CU_ASSERT_EQUAL(kv_reader_system(r, &rows), OK);
     kv_reader_close(&r);
     struct reader in = {.data = rows.data, .size = rows.size};

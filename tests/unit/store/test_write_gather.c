@@ -12,7 +12,7 @@ static char folder[TEST_PATH_MAX];
 static void open_file(struct db *db, bool writes)
 {
     char path[TEST_PATH_MAX + 8];
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     bool created = false;
     (void)snprintf(path, sizeof(path), "%s/t.db", folder);
     const struct db_settings settings = {.path = path,
@@ -22,7 +22,7 @@ static void open_file(struct db *db, bool writes)
                                          .first_format = 1,
                                          .schema = writes ? "CREATE TABLE t(v)" : NULL,
                                          .cache_kib = 64};
-    CU_ASSERT_EQUAL_FATAL(db_open(db, &settings, &created, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(db_open(db, &settings, &created, &problem), OK);
 }
 
 static enum err insert(struct db *db, int bytes)

@@ -31,7 +31,7 @@ int sync_file_range(int fd, off64_t offset, off64_t count, unsigned int flags)
 static void set_up(struct db *db, bool urgent)
 {
     char path[TEST_PATH_MAX + 8];
-    char problem[TEST_PROBLEM_MAX];
+    struct problem problem = {""};
     bool created = false;
     writeback_install();
     test_folder_make(folder);
@@ -44,7 +44,7 @@ static void set_up(struct db *db, bool urgent)
                                          .schema = "CREATE TABLE t(v)",
                                          .cache_kib = 64,
                                          .urgent = urgent};
-    CU_ASSERT_EQUAL_FATAL(db_open(db, &settings, &created, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(db_open(db, &settings, &created, &problem), OK);
     pieces = 0;
 }
 

@@ -36,7 +36,7 @@ static void count_read(struct msg *m)
 
 static void set_up_with(struct fixture *f, const struct config *config)
 {
-    char problem[512] = "";
+    struct problem problem = {""};
     struct kv_meta meta;
     struct kv_reader *reader = NULL;
     const struct kv_limits limits = {.batch_changes_max = 100000,
@@ -47,8 +47,8 @@ static void set_up_with(struct fixture *f, const struct config *config)
     memset(f, 0, sizeof(*f));
     released = 0;
     test_folder_make(f->folder);
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, &meta, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &reader, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, &meta, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &reader, &problem), OK);
     f->actors.raft = harness_receiver();
     f->actors.flush = harness_receiver();
     f->actors.snapshot = harness_receiver();

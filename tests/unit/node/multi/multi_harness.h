@@ -74,14 +74,14 @@ static inline size_t harness_group_of(size_t key)
 
 static inline void harness_store_open(struct harness_group *g, struct kv_reader **watch_reader)
 {
-    char problem[512] = "";
+    struct problem problem = {""};
     struct kv_meta meta;
     struct kv_reader *reader = NULL;
     test_folder_make(g->folder);
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(g->folder, 0, 0, &g->writer, &meta, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(g->folder, 0, 0, &reader, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(g->folder, 0, 0, &g->writer, &meta, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(g->folder, 0, 0, &reader, &problem), OK);
     if (watch_reader != NULL) {
-        CU_ASSERT_EQUAL_FATAL(kv_reader_open(g->folder, 0, 0, watch_reader, problem, sizeof(problem)), OK);
+        CU_ASSERT_EQUAL_FATAL(kv_reader_open(g->folder, 0, 0, watch_reader, &problem), OK);
     }
     g->kv = kv_create(&reader, &meta, &harness_limits);
 }

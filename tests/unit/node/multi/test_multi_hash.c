@@ -51,7 +51,7 @@ static struct client_snapshot *await(struct multi_harness *h, bool busy)
 /* The hash of the store that has all keys. */
 static enum err expected(struct multi_harness *h, int64_t revision, struct kv_hash *out)
 {
-    char problem[512];
+    struct problem problem = {""};
     struct kv_hasher *hasher = NULL;
     struct kv_batch *batch = kv_seal(h->reference.kv);
     bool done = false;
@@ -60,7 +60,7 @@ static enum err expected(struct multi_harness *h, int64_t revision, struct kv_ha
         kv_flushed(h->reference.kv, batch->number);
         kv_batch_free(&batch);
     }
-    CU_ASSERT_EQUAL_FATAL(kv_hasher_open(h->reference.folder, 0, 0, &hasher, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_hasher_open(h->reference.folder, 0, 0, &hasher, &problem), OK);
     enum err error = kv_hasher_begin(hasher, revision, true, KV_HASH_STATE);
     while (error == OK && !done) {
         error = kv_hasher_step(hasher, 100, &done);

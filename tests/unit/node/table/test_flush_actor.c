@@ -28,8 +28,8 @@ struct fixture {
 
 static void begin(struct fixture *f, struct kv_meta *meta)
 {
-    char problem[TEST_PROBLEM_MAX] = "";
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, meta, problem, sizeof(problem)), OK);
+    struct problem problem = {""};
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, meta, &problem), OK);
     f->actors = (struct node_actors){.raft = harness_receiver(), .apply = harness_receiver()};
     f->flush = flush_actor_create(f->writer, f->folder, &f->actors);
     f->now_us = SECOND;

@@ -75,7 +75,7 @@ struct fixture {
 
 static void set_up(struct fixture *f, uint64_t seed)
 {
-    char problem[512] = "";
+    struct problem problem = {""};
     struct kv_meta meta;
     struct kv_reader *reader = NULL;
     struct kv_reader *watch_reader = NULL;
@@ -94,9 +94,9 @@ static void set_up(struct fixture *f, uint64_t seed)
     f->config.watch.bytes_max = 60000;
     f->config.watch.response_bytes_max = 1 << 20;
     test_folder_make(f->folder);
-    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, &meta, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &reader, problem, sizeof(problem)), OK);
-    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &watch_reader, problem, sizeof(problem)), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_open(f->folder, 0, 0, &f->writer, &meta, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &reader, &problem), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &watch_reader, &problem), OK);
     f->actors.raft = harness_receiver();
     f->actors.flush = harness_receiver();
     f->actors.client_count = 2;
