@@ -158,7 +158,7 @@ enum err {
 /* The text of an error for operators; a static string. */
 const char *err_text(enum err error);
 
-/* What went wrong and what to do, for an operator. A function that takes one fills it when it returns an error. */
+/* Tells an operator what went wrong and what to do. A function that takes one fills it when it returns an error. */
 struct problem {
     char text[2048];
 };
