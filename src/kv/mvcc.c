@@ -197,6 +197,10 @@ static void compact(struct kv *kv, const struct command *c, struct result *resul
     }
     if (result != NULL && *refusal == ERR_COMPACTED) {
         result->compact_revision = compacted;
+        /* With partitions, the leader of group 0 may have passed the client's compaction on before it came here. */
+        if (kv->ranges.map_version != 0 && (c->flags & COMMAND_PHYSICAL) != 0) {
+            result->physical_revision = kv->compact_revision;
+        }
     }
 }
 

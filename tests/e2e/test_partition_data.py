@@ -119,6 +119,14 @@ class Calls(e2e.ClusterTest):
         self.assertIn("compacted", refusal(call, self.client, "KV/Compact", "Compaction", revision=new))
         self.assertIn("future", refusal(call, self.client, "KV/Compact", "Compaction", revision=1 << 40))
 
+    def test_a_physical_compaction_waits_for_the_rows_of_all_groups(self):
+        """The leader of group 0 lets the other groups follow by itself, and may be faster than the client's request."""
+        for node in list(self.cluster) * 2:
+            revision = [call(self.client, "KV/Txn", success=puts([b"a", b"h", b"p", b"z"])).header.revision for _ in range(3)][-1]
+            call(node.client, "KV/Compact", "Compaction", revision=revision, physical=True)
+            kept = [rows(node, group, "SELECT count(*) FROM history")[0][0] for group in range(4)]
+            self.assertLessEqual(max(kept), 1, kept)
+
 
 class OwnClusters(unittest.TestCase):
     def start(self, count, extra=""):
