@@ -79,7 +79,7 @@ TSAN_ACTOR  := $(call tests_in,tests/unit/actor)
 ACTOR_ITEMS  = $(call unit_items,tsan,$(call tests_in,tests/stress) $(TSAN_ACTOR))
 
 # The end-to-end tests that take the most processor time: long series of faults, large stores, browsers, and version 0.1.
-# `make test` leaves them out. The longest stand first, so that the two halves of `make test-long` take the same time.
+# `make test` leaves them out. The longest stand first, so that the halves of `make test-long` take a similar time.
 E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot crash groups_crash groups_limits \
     groups_long_reads large_delete tls_peers) web/test_console_cluster examples/test_golinks_browser \
     upgrade/test_rolling upgrade/test_tls_fallback)
