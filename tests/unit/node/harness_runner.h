@@ -10,8 +10,6 @@
 
 #include "harness_actor.h"
 
-#include "node/message.h"
-
 #include <stdlib.h>
 
 struct actor *harness_running;
@@ -91,15 +89,6 @@ NO_RETURN void actor_fatal(enum exit_code code, const char *event, const char *d
 NO_RETURN void actor_start_again(const char *event, const char *detail)
 {
     actor_fatal(EXIT_CODE_OK, event, detail);
-}
-
-/* Plays a group that refuses a request of the actor. */
-static inline void harness_refuse(struct actor *to, uint64_t request_id, enum err error)
-{
-    struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
-    m->request_id = request_id;
-    m->error = error;
-    ACTOR_SEND(to, m);
 }
 
 #endif

@@ -10,6 +10,7 @@
 #include "../harness_runner.h"
 #include "http2_client.h"
 
+#include "node/answers.h"
 #include "node/message.h"
 #include "node/node.h"
 
@@ -300,7 +301,7 @@ static inline void port_reply(struct port *p, uint64_t id, struct result *result
 
 static inline void port_refuse(struct port *p, uint64_t id, enum err error)
 {
-    harness_refuse(p->client, id, error);
+    answer_error(&p->actors, id, error);
     port_run(p);
 }
 

@@ -11,6 +11,7 @@
 
 #include "../harness_runner.h"
 
+#include "node/answers.h"
 #include "node/apply/apply_actor.h"
 #include "node/multi/multi_actor.h"
 #include "node/table/snapshot_actor.h"
@@ -289,7 +290,7 @@ static inline void harness_raft(struct multi_harness *h, struct harness_group *g
     g->waiting_count = g->silent ? g->waiting_count : 0;
     while ((m = harness_take(g->actors.raft)) != NULL) {
         if (m->kind == RAFT_READ && g->leaderless) {
-            harness_refuse(h->multi, ((struct read_request *)m)->request_id, ERR_NO_LEADER);
+            answer_error(&h->actors, ((struct read_request *)m)->request_id, ERR_NO_LEADER);
             msg_free_base(&m);
         } else if (m->kind == RAFT_READ && g->silent) {
             ARRAY_RESERVE(g->waiting, g->waiting_capacity, g->waiting_count + 1);

@@ -5,6 +5,7 @@
 #define REVISION 50
 
 static struct actor *multi, *group;
+static struct node_actors actors = {.client_count = MULTI_CLIENT + 1};
 static uint64_t now_us;
 
 /* Skips the messages that end a read. Free the result. */
@@ -62,7 +63,7 @@ static void expect_fill(const char *key, bool partial)
 static struct read_request *lose_rows(enum err error, const char *last_key)
 {
     struct read_request *read = next_message(APPLY_READ_ON);
-    harness_refuse(multi, read->request_id, error);
+    answer_error(&actors, read->request_id, error);
     MSG_FREE(read);
     answer(next_message(RAFT_READ), REVISION + 9, "", false);
     read = next_message(APPLY_READ);
@@ -74,7 +75,6 @@ static struct read_request *lose_rows(enum err error, const char *last_key)
 static void each_key_comes_once_and_at_one_revision(void)
 {
     static const struct config config = {.request_timeout_ms = 7000};
-    static struct node_actors actors = {.client_count = MULTI_CLIENT + 1};
     group = actors.clients[0] = harness_receiver();
     multi = actors.clients[MULTI_CLIENT] = multi_actor_create(MULTI_CLIENT, &config, &actors);
     harness_started(multi, now_us);

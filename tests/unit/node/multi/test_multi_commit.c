@@ -74,7 +74,7 @@ static void propose(struct test *t, struct harness_group *g, struct raft_propose
     struct multi_harness *h = &t->harness;
     uint64_t luck = random_below(&h->seed, 100);
     if (luck < 3) {
-        harness_refuse(h->actors.clients[REQUEST_CLIENT_OF(m->request_id)], m->request_id, ERR_LEADER_CHANGED);
+        answer_error(&h->actors, m->request_id, ERR_LEADER_CHANGED);
     } else if (luck < 6 && REQUEST_CLIENT_OF(m->request_id) == MULTI_CLIENT) {
         struct entry noop = {.type = ENTRY_NOOP};
         append_entry(g, &noop, m->request_id);
