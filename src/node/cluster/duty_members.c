@@ -112,9 +112,6 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     if (error == OK && target->count < view->configuration->count) {
         error = duty_reports_allow(a, view, target);
     }
-    if (error == OK && level > target->feature_level) {
-        target->feature_level = level; /* one entry changes both */
-    }
     bool is_new = configuration_find(view->configuration, request->id) < 0;
     if (error == OK) {
         struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};

@@ -324,6 +324,7 @@ enum err member_change(const struct pilot_view *view, const struct member_reques
     struct configuration *c = mem_dup(view->configuration, sizeof(*c));
     enum err error = change(view, request, c);
     if (error == OK) {
+        c->feature_level = MAX(c->feature_level, member_request_feature_level(request)); /* one entry changes both */
         *out = *c;
     }
     mem_free(c);
