@@ -269,11 +269,11 @@ void connection_close(struct client_connection *c)
 
 /* Closing a socket with unread input would reset the connection, and the client might lose the end of the output. So end
  * only the output, and discard input for a while. */
-static void linger(struct client_connection *c, uint64_t now_us)
+static void linger(struct client_connection *c, uint64_t until_us)
 {
     (void)shutdown(c->fd, SHUT_WR);
     c->lingering = true;
-    c->linger_until_us = now_us + CONNECTION_LINGER_US;
+    c->linger_until_us = until_us;
     look_at(c, c->linger_until_us);
 }
 
@@ -359,7 +359,7 @@ static enum err refuse_plain(struct client_connection *c, uint64_t now_us)
     log_refusal(c, "a client uses plain text, but this port requires TLS", "its endpoints must begin with https://",
                 now_us);
     enum err error = socket_write(c->fd, answer, sizeof answer - 1, &done);
-    linger(c, now_us);
+    linger(c, now_us + CONNECTION_LINGER_US);
     return error;
 }
 
@@ -376,7 +376,7 @@ static enum err read_handshake(struct client_connection *c, size_t *done, uint64
     } else if (error == ERR_PROTOCOL) {
         note_failed_handshake(c, tls_reason(c->tls), now_us);
         tls_free(&c->tls);
-        linger(c, now_us); /* so that the client gets the alert */
+        linger(c, now_us + CONNECTION_LINGER_US); /* so that the client gets the alert */
         return OK;
     } else if (error != OK) {
         note_failed_handshake(c, "the client closed the connection; it may not trust this node's certificate", now_us);
@@ -522,11 +522,11 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
     }
     if (!c->dirty && !c->lingering && is_finished(c)) {
         tls_end(c->tls, c->fd);
-        if (c->input_ended || c->draining) {
+        if (c->input_ended || (c->draining && c->protocol == PROTOCOL_UNKNOWN)) {
             connection_close(c);
             return;
         }
-        linger(c, now_us);
+        linger(c, now_us + (c->draining ? CONNECTION_DRAINED_US : CONNECTION_LINGER_US));
     }
     update_stall(c, now_us);
     watch(c);

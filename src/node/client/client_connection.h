@@ -46,6 +46,9 @@
 #define CONNECTION_WAITING_BYTES_MAX (64 * 1024)
 #define CONNECTION_KEEP_BYTES        (16 * 1024) /* capacity of the output buffer that is kept when it is empty */
 
+/* For a client to see that the node has ended the connection in order. A request that crosses the GOAWAY must not cause
+ * a reset: the client could not tell whether it was carried out. Idle clients delay a node's stop by this time. */
+#define CONNECTION_DRAINED_US   UINT64_C(200000)
 #define CONNECTION_LINGER_US    UINT64_C(2000000)  /* for a client to read an answer that it did not expect */
 #define CONNECTION_REQUEST_US   UINT64_C(30000000) /* to send the rest of a request */
 #define CONNECTION_HANDSHAKE_US UINT64_C(10000000)
