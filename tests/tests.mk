@@ -171,8 +171,9 @@ test-arm64:
 	    PKG_CONFIG=aarch64-linux-gnu-pkg-config $(BUILD)/arm64/$(MODE)/holdfastd $(BUILD)/arm64/$(MODE)/holdfastctl
 	@tests/e2e/arm64.sh $(BUILD)/arm64/$(MODE)
 
-# libFuzzer (which needs clang) sends hostile bytes through the decoders. The number of inputs and the seed are fixed, so that
-# each run does the same. It starts from the inputs in tests/fuzz/corpus. A longer run: make fuzz FUZZ_INPUTS=50000000 FUZZ_SEED=2
+# libFuzzer (which needs clang) sends hostile bytes through the decoders. The number of inputs and the seed are fixed, but two
+# runs can still differ. It starts from the inputs in tests/fuzz/corpus: add each input that fails.
+# A longer run: make fuzz FUZZ_INPUTS=50000000 FUZZ_SEED=2
 FUZZ_SOURCES := $(patsubst tests/%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
 FUZZ_INPUTS  ?= 200000
 FUZZ_SEED    ?= 1
