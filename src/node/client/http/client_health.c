@@ -17,6 +17,9 @@
 /* The key that health checks read. Its value does not matter. */
 #define HEALTH_KEY "health"
 
+/* A node that joins can read a moment before its port serves (enum client_port). It is not healthy or ready until then. */
+#define NOT_SERVING "this node does not accept clients yet"
+
 #define HEALTH_REASON_MAX PARTITION_OUTAGES_TEXT_MAX
 _Static_assert(HEALTH_REASON_MAX + 64 <= WEB_HEALTH_BODY_MAX, "the reason fits into the answer");
 
@@ -142,6 +145,18 @@ static bool query_says(struct view query, const char *wanted, const char *as)
     return false;
 }
 
+/* Why a linearizable read cannot show that the node is healthy. NULL: it can. */
+static const char *known_reason(const struct client_actor *a, bool all, char room[HEALTH_REASON_MAX])
+{
+    if (a->state.leader_id == 0) {
+        return "RAFT NO LEADER";
+    }
+    if (all && outage_reason(a, room)) {
+        return room;
+    }
+    return a->state.port == PORT_PROBES ? NOT_SERVING : NULL;
+}
+
 static void start_health(struct client_actor *a, const struct web_request *request)
 {
     bool serializable = query_says(request->target.query, "serializable", "true");
@@ -152,8 +167,9 @@ static void start_health(struct client_actor *a, const struct web_request *reque
     char reason[HEALTH_REASON_MAX], room[WEB_HEALTH_BODY_MAX];
     struct web_answer answer;
     struct rpc_error error;
-    if (!a->stopping && !serializable && (a->state.leader_id == 0 || (all && outage_reason(a, reason)))) {
-        health_say(a, a->state.leader_id == 0 ? "RAFT NO LEADER" : reason, room, &answer);
+    const char *known = a->stopping || serializable ? NULL : known_reason(a, all, reason);
+    if (known != NULL) {
+        health_say(a, known, room, &answer);
         web_answer_request(request, &answer);
         return;
     }
@@ -210,7 +226,9 @@ static void checks_go_on(struct client_actor *a, struct client_call *call)
         if (!carrier->checks.wanted[check]) {
             continue;
         }
-        if (check_reads(check)) {
+        if (check == WEB_CHECK_LINEARIZABLE_READ && a->state.port == PORT_PROBES) {
+            (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], NOT_SERVING);
+        } else if (check_reads(check)) {
             ask(a, call, check == WEB_CHECK_SERIALIZABLE_READ);
             return;
         }

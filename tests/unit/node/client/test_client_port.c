@@ -63,6 +63,56 @@ static void probes_are_answered_and_nothing_else(void)
     port_end(&p);
 }
 
+/* The node has a leader and could read, but still ends the connections of clients. A load balancer must not send any. */
+static void is_not_ready_before_it_serves(void)
+{
+    static const char *const asks[] = {
+        "GET /health HTTP/1.1\r\n\r\n",
+        "GET /health?exclude=partitions HTTP/1.1\r\n\r\n",
+        "GET /readyz?exclude=serializable_read HTTP/1.1\r\n\r\n",
+    };
+    char got[1000];
+    struct port p;
+    port_prepare(&p);
+    p.settings->state.port = PORT_PROBES;
+    port_start(&p);
+    for (size_t i = 0; i < ARRAY_COUNT(asks); i++) {
+        CU_ASSERT_FALSE(ends_after(&p, asks[i], strlen(asks[i]), got, sizeof got));
+        CU_ASSERT_EQUAL(strncmp(got, "HTTP/1.1 503 ", 13), 0);
+        CU_ASSERT_PTR_NOT_NULL(strstr(got, "this node does not accept clients yet"));
+    }
+    port_end(&p);
+}
+
+/* A client sends its next request before it has read the GOAWAY. If that write failed, the client could not tell that
+ * the request was not carried out, and would not send it to another node. */
+static void client_can_write_until_it_has_read_the_go_away(void)
+{
+    struct port p;
+    port_prepare(&p);
+    port_start(&p);
+    struct caller c = caller_open(&p);
+    caller_run(&c);
+    p.client->ops->stop(p.client->self, p.now_us);
+    port_run(&p);
+    int32_t put = http2_client_unary(c.client, PATH_PUT, VIEW("\x0a\x01k"), NULL);
+    struct buffer out = {0};
+    http2_client_take(c.client, &out);
+    CU_ASSERT_EQUAL(send(c.fd, out.data, out.size, MSG_NOSIGNAL), (ssize_t)out.size);
+    buffer_free(&out);
+    port_run(&p);
+    CU_ASSERT_EQUAL(p.actors.raft->count, 0);
+    caller_run(&c);
+    CU_ASSERT_EQUAL(http2_client_go_away(c.client), 0);
+    CU_ASSERT_TRUE(c.ended && caller_answer(&c, put)->closed);
+    CU_ASSERT_FALSE(p.client->stopped);
+    port_wait(&p, p.now_us + SECOND); /* a client that never closes holds the node for less than this */
+    CU_ASSERT_TRUE(p.client->stopped);
+    (void)close(c.fd);
+    http2_client_destroy(&c.client);
+    port_end(&p);
+}
+
 /* The node was removed: GOAWAY is sent, long-lived calls end, and other calls in progress still get their answers. */
 static void connections_of_a_removed_node_end_in_order(void)
 {
@@ -122,4 +172,5 @@ static void tls_is_named_in_the_log(void)
 }
 
 SUITE("node client port", TEST(tls_is_named_in_the_log), TEST(probes_are_answered_and_nothing_else),
+      TEST(is_not_ready_before_it_serves), TEST(client_can_write_until_it_has_read_the_go_away),
       TEST(connections_of_a_removed_node_end_in_order))
