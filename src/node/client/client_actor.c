@@ -214,7 +214,8 @@ static void end_now(struct client_actor *a)
     while (!LIST_EMPTY(&a->shared.all)) {
         connection_close(LIST_FIRST(&a->shared.all));
     }
-    calls_end_now(a); /* calls that were created for clients that were disconnected just now */
+    calls_end_now(a);                         /* calls that were created for clients that were disconnected just now */
+    connections_flush(&a->shared, a->now_us); /* frees the closed connections */
 }
 
 static void expired(void *self, uint64_t now_us)
