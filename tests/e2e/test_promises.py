@@ -234,6 +234,8 @@ class Promises(unittest.TestCase):
         # The kernel may have written some pages by itself. Then the files are torn, and a node ends or a group has no majority.
         lost, torn = "was acknowledged, and is|do not rise|a part of", "ended with exit|is healthy"
         with self.assertRaisesRegex((AssertionError, e2e.NodeEnded), f"{lost}|{torn}") as raised:
+            for node in self.cluster:
+                node.wait_healthy()  # check_writes would pass over a node that has ended already
             self.check_writes()
         if "is healthy" in str(raised.exception):
             self.assertRegex("".join(node.log_text() for node in self.cluster), "log damaged|files were put back")
