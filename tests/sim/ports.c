@@ -347,6 +347,7 @@ struct port_facts port_facts(const struct port *port)
     const struct client_actor *a = port->actor;
     struct port_facts facts = port->facts;
     facts.serves = a != NULL && a->auth != NULL && a->state.port == PORT_SERVES && !a->stopping;
+    facts.partitioned = a != NULL && a->routes.partitioned;
     facts.rights_revision = a != NULL && a->auth != NULL ? a->auth->revision : 0;
     return facts;
 }

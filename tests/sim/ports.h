@@ -44,6 +44,7 @@ struct port_facts {
     struct cluster *cluster;
     size_t node, index;
     bool serves;              /* it accepts calls */
+    bool partitioned;         /* it has a map */
     uint64_t rights_revision; /* of its copy of the users and roles */
     uint64_t
         logged_revision; /* of the newest users and roles that the node's log had when the running function was due */

@@ -4,7 +4,8 @@
  * the first node applies it. Apart from the decoder of a change it shares no code with src/auth.
  *
  * Rules
- *  1. A write or a linearizable read is allowed or refused by rights that were in force while it ran.
+ *  1. A write or a linearizable read is allowed or refused by rights that were in force while it ran. So is a renewal,
+ *     except that a node without partitions allows it by its own rights (docs/users.md).
  *  2. A node allows no call by older rights than those in its log. So a node that joins knows the rights of that time.
  *  3. A node relays no call by older rights than those at its start.
  *  4. With one group, a read or an event shows a revision only to a user who had the right at that revision or later.

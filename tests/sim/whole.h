@@ -74,8 +74,8 @@ struct whole_op {
     int64_t revision, count;
     uint64_t values[WHOLE_KEYS];
     struct rights_call rights;
-    uint64_t
-        rights_since; /* the revision of the rights when it was asked; for a serializable read that in its node's log */
+    uint64_t rights_since, rights_logged; /* the revision of the rights when it was asked, and that in its node's log */
+    bool by_own_rights;                   /* its node may allow it without asking the leader */
 };
 
 /* The place of one call. */

@@ -244,7 +244,9 @@ static void begin(struct whole_slot *slot, const struct whole_op *drawn)
                           .error = ERR_TIMEOUT,
                           .spans = spans_groups(w, drawn),
                           .rights = drawn->rights};
-    op.rights_since = op.kind == WHOLE_LOCAL_READ ? port_facts(slot->port).logged_revision : w->rights.revision;
+    op.rights_since = w->rights.revision;
+    op.rights_logged = port_facts(slot->port).logged_revision;
+    op.by_own_rights = op.kind == WHOLE_LOCAL_READ || (op.kind == WHOLE_RENEW && !port_facts(slot->port).partitioned);
     w->compacted = op.kind == WHOLE_COMPACT && op.named > w->compacted ? op.named : w->compacted;
     if (slot->since_us == 0 && w->insists && (keys_of(&op) & w->dead_keys) == 0) {
         slot->since_us = op.asked_us;
@@ -353,10 +355,10 @@ static void judge_rights(const struct whole_slot *slot, const struct whole_op *o
     }
     h->allowed += allowed && rights_now(h)->enabled;
     h->refused += !allowed;
-    if (op->kind != WHOLE_LOCAL_READ) {
+    if (allowed && op->by_own_rights) {
+        rights_expect(h, &op->rights, op->rights_logged, true, 2);
+    } else if (op->kind != WHOLE_LOCAL_READ) {
         rights_expect(h, &op->rights, op->rights_since, allowed, 1);
-    } else if (allowed) {
-        rights_expect(h, &op->rights, op->rights_since, true, 2);
     }
     if (allowed && slot->call.relayed) {
         rights_expect(h, &op->rights, w->rights_at_start[port_facts(slot->port).node], true, 3);

@@ -216,7 +216,7 @@ static bool needs_newest_rights(const struct client_actor *a, const struct clien
     }
     bool is_first = a->routes.partitioned && (call->access == NULL || !call->access->has_caught_up);
     if (need->kind == NEED_LEASE) {
-        return is_first;
+        return is_first || a->state.rights_in_doubt;
     }
     if (!needs_leader(call, need)) {
         bool first_watcher = need->kind == NEED_KEYS && is_first;

@@ -289,6 +289,24 @@ static void a_node_that_has_missed_all_users_changes_no_member(void)
     end();
 }
 
+/* The log has the entry that enables authentication, and the node has not applied it. */
+static void no_lease_is_renewed_while_the_rights_are_in_doubt(void)
+{
+    begin_without_users(TOKEN_SIMPLE);
+    struct client_state *state = MSG_NEW(struct client_state, CLIENT_STATE, NULL);
+    state->leader_id = 20;
+    state->rights_in_doubt = true;
+    ACTOR_SEND(p.client, state);
+    int32_t id = call("/etcdserverpb.Lease/LeaseKeepAlive", VIEW("\x08\x05"));
+    CHANGE(AUTH_USER_ADD, .user = "root");
+    CHANGE(AUTH_USER_GRANT, .user = "root", .role = "root");
+    CHANGE(AUTH_ENABLE);
+    answer(p.actors.raft, QUERY_REVISION, NULL);
+    caller_expect(&c, id, WRONG_TOKEN);
+    CU_ASSERT_EQUAL(p.actors.raft->count, 0);
+    end();
+}
+
 /* A check with a read of its own would miss a key that is attached between the two reads. */
 static void the_keys_of_a_lease_are_checked_in_the_answer(void)
 {
@@ -343,5 +361,5 @@ SUITE("client access", TEST(a_simple_token_lives_while_it_is_used),
       TEST(wrong_signatures_are_checked_once_and_only_some_in_a_second),
       TEST(a_full_table_drops_sessions_that_expire_early), TEST(an_old_copy_denies_no_write_during_an_election),
       TEST(some_calls_go_on_when_the_leader_is_lost), TEST(a_node_that_has_missed_all_users_changes_no_member),
-      TEST(the_keys_of_a_lease_are_checked_in_the_answer), TEST(a_revocation_begins_the_check_of_leases_again),
-      TEST(clients_leave_while_their_checks_wait))
+      TEST(no_lease_is_renewed_while_the_rights_are_in_doubt), TEST(the_keys_of_a_lease_are_checked_in_the_answer),
+      TEST(a_revocation_begins_the_check_of_leases_again), TEST(clients_leave_while_their_checks_wait))
