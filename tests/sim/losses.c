@@ -86,6 +86,16 @@ bool loss_happens(struct cluster *c, size_t node, enum loss loss)
     return true;
 }
 
+/* With an older disk such a node would lead again before any other node can tell it. */
+static bool votes_alone(const struct checks_node *n)
+{
+    bool alone = n->force.count > 0;
+    for (size_t i = 0; i < n->force.count; i++) {
+        alone = alone && (n->force.items[i].id == n->member_id || (!n->force.items[i].in && !n->force.items[i].out));
+    }
+    return alone;
+}
+
 /* A separate random state, so that the other seeds draw the same as without losses. */
 void loss_perhaps(struct cluster *c, size_t node)
 {
@@ -104,7 +114,9 @@ void loss_perhaps(struct cluster *c, size_t node)
     /* After a power cut raft.mark may be as old as the copy of raft.db. The node could not notice the loss. */
     bool unnoticed = loss == LOSS_LOG_OLDER && m->last_cut != DISK_CUT_PROCESS;
     if (!has_copy(c, node)) {
-        loss_copy(c, node);
+        if (!votes_alone(n)) {
+            loss_copy(c, node);
+        }
     } else if (drawn < 60 && !unnoticed && (c->plan.on || !becomes_another(loss)) && cluster_may_damage(c, node)) {
         (void)loss_happens(c, node, loss);
     }
