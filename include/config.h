@@ -127,6 +127,8 @@ struct config {
     struct {
         uint64_t reserve_bytes;
         uint64_t low_space_bytes;
+        uint64_t scan_bytes_per_second, scan_interval_s;
+        uint32_t repairs_per_day;
     } store;
 
     struct {

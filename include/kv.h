@@ -21,6 +21,7 @@
 #include "auth.h"
 #include "base.h"
 #include "command.h"
+#include "digests.h"
 #include "entry.h"
 #include "kv_table.h"
 #include "watch.h"
@@ -239,6 +240,10 @@ int64_t kv_compact_revision(const struct kv *kv);
 int64_t kv_events_from(const struct kv *kv);
 uint64_t kv_applied_index(const struct kv *kv);
 uint64_t kv_applied_term(const struct kv *kv);
+/* Borrowed. All are 0 below FEATURE_LEVEL_0_3. */
+const struct digests *kv_digests(const struct kv *kv);
+/* As kv_reader_mark_damaged. */
+MUST_USE enum err kv_mark_damaged(const struct kv *kv, const char **reason);
 /* Checksum over all live rows and history in key order at the current revision, to compare states. */
 MUST_USE enum err kv_hash(struct kv *kv, uint64_t *out);
 /* A read transaction of kv.db is open. */

@@ -17,6 +17,7 @@ struct kv_hash {
     int64_t revision;         /* the hashed revision */
     int64_t compact_revision; /* at that time; if there is none: -1, or 0 in KV_HASH_HISTORY */
     uint64_t sum, row_count;  /* of the hashed rows, for kv_hash_join */
+    uint64_t bounds;          /* stands for the range of keys that the table served; only on this node */
 };
 
 /* Two forms cover different data. Members can be compared only if they use the same form. */
@@ -69,7 +70,8 @@ struct kv_snapshot;
 MUST_USE enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t generation, uint32_t slot,
                                     struct kv_snapshot **out, struct problem *problem);
 /*
- * Copies at most `pages` pages of 4096 bytes. *done: the copy is complete and on the disk. After an error, only close.
+ * Copies or checks about `pages` pages of 4096 bytes. *done: the copy is complete, sound and on the disk. ERR_CORRUPT: the copy is
+ * damaged, and probably the table too. After an error, only close.
  */
 MUST_USE enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done);
 /*

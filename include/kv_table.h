@@ -83,6 +83,7 @@ struct kv_batch {
     int64_t revision;
     int64_t compact_revision;
     uint64_t cluster_time_us;
+    uint64_t digest;
     struct configuration *members; /* to write to the members table; NULL: unchanged. Owned. */
     struct buffer *history;        /* encoded rows, in pieces: one large buffer would be copied each time it grows */
     size_t piece_count, piece_capacity;
@@ -120,7 +121,8 @@ void kv_batch_free(struct kv_batch **b);
  */
 MUST_USE enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named, uint64_t *out);
 /*
- * Removes the generations before and after the current one, which a finished or interrupted installation left. ERR_IO.
+ * Removes the generations before and after the current one, which a finished or interrupted installation left. A damaged one
+ * is kept aside (kv_check.h). ERR_IO.
  */
 MUST_USE enum err kv_generations_clean(const char *data_dir, uint32_t group, uint64_t current);
 /* Removes all files of a group other than 0, which are closed. After a crash meanwhile they are not usable. ERR_IO. */
@@ -145,6 +147,16 @@ MUST_USE enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *ba
  * (src/store/kv_compact.h). Runs one slice of some milliseconds; call it between batches. ERR_BUSY_FILE as
  * kv_writer_write. */
 MUST_USE enum err kv_writer_compact_slice(struct kv_writer *w);
+/* All rows have a checksum. */
+bool kv_writer_has_checksums(const struct kv_writer *w);
+/* The format has checksums, but some older rows have none yet. */
+bool kv_writer_lacks_checksums(const struct kv_writer *w);
+/* Gives checksums to some of them. Errors as kv_writer_write. */
+MUST_USE enum err kv_writer_backfill_slice(struct kv_writer *w);
+/* The writer has found damage within the file. */
+bool kv_writer_is_damaged(const struct kv_writer *w);
+/* As kv_reader_mark_damaged. */
+MUST_USE enum err kv_writer_mark_damaged(const struct kv_writer *w, const char **reason);
 /* Keeps the rows that a read at this revision needs, although it may be compacted; INT64_MAX: no such read. Not below a
  * compact_revision that was written before. */
 void kv_writer_hold(struct kv_writer *w, int64_t revision);
@@ -182,10 +194,13 @@ void kv_reader_release_idle(struct kv_reader *r);
 void kv_reader_release(struct kv_reader *r);
 /* Whether a snapshot is open. */
 bool kv_reader_is_open(const struct kv_reader *r);
-/* Rows are valid until the next call on the reader. ERR_NOT_FOUND, ERR_IO, ERR_CORRUPT. */
+/* Marks the file as damaged (kv_check.h). *reason is replaced if the reader has found the damage itself; then it is borrowed from
+ * the reader. ERR_IO, ERR_DISK_FULL. */
+MUST_USE enum err kv_reader_mark_damaged(const struct kv_reader *r, const char **reason);
+/* Rows are checked against their checksums, and are valid until the next call on the reader. ERR_NOT_FOUND, ERR_IO, ERR_CORRUPT. */
 MUST_USE enum err kv_reader_current(struct kv_reader *r, struct view key, struct kv_current *out);
 MUST_USE enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_history *out);
-/* The size of this row's value, without reading the value. */
+/* The size of this row's value, without reading the value. So it is not checked. */
 MUST_USE enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out);
 /* Scans `current` in key order from `start` (inclusive). One scan at a time. During a scan kv_reader_history may be
  * called, kv_reader_current must not. */

@@ -16,7 +16,9 @@
 
 struct log_db;
 
-#define LOG_DAMAGE_TEXT_MAX 160 /* bytes of a sentence about damage */
+/* Checks the structure of the raft.db of a stopped node, and the checksum of each entry. It writes nothing. ERR_CORRUPT and other
+ * errors are explained in `problem`. */
+MUST_USE enum err log_db_check(const char *data_dir, struct problem *problem);
 
 /* Identity of this node, drawn when the data directory is empty. */
 struct node_identity {
@@ -32,13 +34,14 @@ struct log_recovered {
     uint64_t current_term, voted_for;
     uint64_t trimmed_index, trimmed_term;
     uint64_t last_log_index, last_log_term; /* = trimmed_* for an empty log */
+    uint64_t applied_index;                 /* the replica goes on after it */
     struct raft_term_run *term_runs;
     size_t term_run_count;
     uint64_t persist_sequence;
-    bool damaged;                          /* the disk has lost or changed acknowledged data */
-    char damage_text[LOG_DAMAGE_TEXT_MAX]; /* the damage, for the log line */
-    bool may_not_vote;                     /* durable flag: damaged now, or earlier and not caught up since */
-    bool lost_entries;                     /* ... and acknowledged entries are gone from this disk */
+    bool damaged;                      /* the disk has lost or changed acknowledged data */
+    char damage_text[DAMAGE_TEXT_MAX]; /* the damage, for the log line */
+    bool may_not_vote;                 /* durable flag: damaged now, or earlier and not caught up since */
+    bool lost_entries;                 /* ... and acknowledged entries are gone from this disk */
     /* from the last log_db_observe that was written: entries up to it are committed */
     uint64_t observed_commit_index;
     struct configuration configuration; /* the newest CONFIG entry in the log ... */
@@ -96,6 +99,7 @@ MUST_USE enum err log_db_begin_group(struct log_db *db, uint32_t group, const st
  *
  * kv   borrowed; from that group's KV table. Its generation is recorded in raft.db. An applied_index beyond the last
  *      entry, or an entry of another term there, proves damage too. The log then restarts after kv->applied_index.
+ *      A damaged table counts as ending where the log begins.
  * out  if the log holds no CONFIG entry, configuration is kv->configuration, and configuration_index is its
  *      applied_index
  *

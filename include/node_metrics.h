@@ -13,6 +13,7 @@
 
 #include "actor.h"
 #include "certificate_facts.h"
+#include "damage.h"
 #include "histogram.h"
 #include "membership.h"
 #include "raft.h"
@@ -20,7 +21,7 @@
 #include "store.h"
 
 #define METRICS_GROUPS_MAX 512                            /* GROUPS_MAX */
-#define METRICS_STOPS_MAX  (112 + 2 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
+#define METRICS_STOPS_MAX  (112 + 3 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
 #define METRICS_METHODS    64                             /* at least the number of gRPC methods */
 #define METRICS_CODES      17                             /* gRPC's */
 #define METRICS_VERSIONS   8                              /* of client libraries; further ones are counted together */
@@ -115,6 +116,11 @@ struct node_metrics {
     size_t group_count;
     struct metrics_group groups[METRICS_GROUPS_MAX];
 
+    bool checks_now;         /* from the asker: each replica begins a scan and a comparison */
+    uint64_t wall_offset_us; /* from the asker: added to a time of the steady clock, it gives the time since 1970 */
+    size_t check_count, check_capacity;
+    struct replica_check *checks; /* owned; of all replicas, also those that serve no clients */
+
     size_t peer_count; /* peers whose id is known */
     struct metrics_peer peers[MEMBERS_MAX];
     struct metrics_clients clients;
@@ -127,6 +133,8 @@ struct node_metrics *node_metrics_create(const struct node_actors *actors, struc
                                          uint64_t request_id);
 /* The entry of a group, which is added if it is new. */
 struct metrics_group *node_metrics_group(struct node_metrics *m, uint32_t group);
+/* Copied. */
+void node_metrics_add_check(struct node_metrics *m, const struct replica_check *check);
 /* Insert a stop before those that are left. */
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind);
 /* Add the runner's statistics of the current actor and send the message to the next stop. *m moves. */

@@ -41,7 +41,7 @@ struct pilot_member {
     uint64_t silent_us; /* time since it was last heard; 0: alive */
     uint64_t steady_us; /* for how long it has been alive without a break, as far as this leader knows */
     bool caught_up;     /* voters: receive entries as they come; standbys: by rounds (Thesis §4.2.1) */
-    bool unfit;         /* its log is damaged, so it may not vote, or its disk hangs */
+    bool unfit;         /* its log or table is damaged, or its disk hangs */
     bool draining;      /* the operator wants it neither to vote nor to lead */
 };
 

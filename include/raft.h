@@ -58,6 +58,8 @@ enum raft_message_type {
     RAFT_READ_REVISION_REPLY = 19, /* ... from the leader of the group */
     RAFT_BATCH = 20,               /* small messages of several groups (node/groups/batcher_actor.h) */
     RAFT_RELAY = 21,               /* between a node without a replica and one with it (node/relay/relay_stream.h) */
+    RAFT_CHECK =
+        22, /* a report about the sender's table (node/consensus/comparison.h), to nodes that understand level 3 */
 };
 
 /*
@@ -78,7 +80,8 @@ enum raft_message_type {
  *   read_index_reply      read_id, read_index, granted; not granted: ask again, the leader is new or gone
  *   install_snapshot      last_included_index and _term (with `from` they identify the snapshot), offset, chunk,
  *                         chunk_checksum, total_bytes; done: the last chunk. The core of the receiver gets
- *                         the message for its term only; the node takes the chunk
+ *                         the message for its term only; the node takes the chunk. repairs: the receiver has asked for it, and
+ *                         the sender need not lead
  *   install_snapshot_     the same identity; offset: bytes that are durable, so the next one to send (an
  *     reply               interrupted transfer continues there); granted: accepted; done: installed and durable,
  *                         or not needed; neither: given up, or from an old term
@@ -91,7 +94,7 @@ enum raft_message_type {
  *   sequence_reply        group, group_term and read_id as received; revision
  *   read_revision         read_id
  *   read_revision_reply   read_id as received; read_index and revision to read at
- *   batch                 chunk
+ *   batch, check          chunk
  *   relay                 session_id; chunk and its offset; total_bytes: received so far; from_server; server_leaves:
  *                         the relay server is about to stop; done: the session is over
  */
@@ -126,6 +129,7 @@ struct raft_message {
         /* the leader asked this candidate to take over: the vote is not refused because a leader is alive (trap 6) */
         bool flag_transfer;
         bool server_leaves; /* relay: the server is about to stop */
+        bool repairs;       /* install_snapshot */
     };
     /* forward_refused: ERR_NOT_LEADER, ERR_OVERLOAD, ERR_NOT_AGREED, or ERR_LEADER_CHANGED while the leader hands over */
     enum err refusal;
@@ -169,8 +173,11 @@ struct raft_boot {
     /* The members as of applied_index, from kv.db. NULL or count 0: no configuration was applied. Newer ones are taken
      * from the tail. */
     const struct configuration *configuration;
-    uint64_t configuration_index;   /* the index of its entry, or any index from there to applied_index */
-    bool voting_suspended;          /* the log has lost entries (trap 22) */
+    uint64_t configuration_index; /* the index of its entry, or any index from there to applied_index */
+    bool voting_suspended;        /* the log has lost entries (trap 22) */
+    /* kv.db is damaged, and applied_index is trimmed_index. Until a snapshot is installed, the node votes and acknowledges, but
+     * neither applies nor stands for election. */
+    bool lacks_table;
     uint64_t last_persist_sequence; /* sequence numbers continue after this one */
     uint32_t election_timeout_ms, heartbeat_ms;
     uint32_t idle_heartbeat_ms; /* of an idle leader (pace.c); 0: heartbeat_ms */
@@ -221,6 +228,7 @@ enum raft_event_type {
     RAFT_EVENT_PEER_UP,              /* there is a new connection to the member */
     RAFT_EVENT_PEER_DOWN,            /* the connection broke, and messages on their way are lost */
     RAFT_EVENT_PEER_SERVES,          /* the member has passed on requests of its clients */
+    RAFT_EVENT_PEER_TABLE,           /* the member has said whether it lacks its table; then it cannot take over */
     RAFT_EVENT_PARTITIONED,          /* the cluster has partitions: from now on PEER_DOWN may start an election */
     RAFT_EVENT_REMOVED,              /* a member refused to connect: this node was removed from the cluster */
     RAFT_EVENT_BOOTSTRAP,            /* write the first configuration as entry 1; only on an empty log */
@@ -265,6 +273,10 @@ struct raft_event {
         uint64_t peer;                             /* PEER_UP, PEER_DOWN, PEER_SERVES: member id */
         const struct configuration *configuration; /* BOOTSTRAP */
         struct {
+            uint64_t member;
+            bool lacks;
+        } peer_table;
+        struct {
             /* SNAPSHOT_READY answers effects.snapshots_wanted: the snapshot has been made, or an earlier one is still
              * good. error: OK; ERR_NOT_FOUND: the member no longer needs one; ERR_INVALID: the log starts after
              * `index`, so a newer one is needed. */
@@ -288,7 +300,7 @@ struct raft_event {
              * file. Forget what was handed out for apply before.
              *
              * Not accepted: this node has committed as much already, or does not follow. Delete the file and answer
-             * `done`.
+             * `done`. A node that lacks its table accepts any snapshot that reaches the start of its log.
              */
             uint64_t index, term, cluster_time_us;
             const struct configuration *configuration; /* as of index */
@@ -420,6 +432,7 @@ struct raft_status {
     /* Cluster time as this node knows it. It never goes back while this node leads. Leases expire by it. */
     uint64_t cluster_time_us;
     bool voting_suspended;
+    bool lacks_table;    /* as in struct raft_boot */
     bool term_committed; /* leader: an entry of its term is committed */
     /* age of the oldest write that is not durable, on this node and on the leader */
     uint64_t disk_age_us, leader_disk_age_us;
@@ -453,6 +466,7 @@ struct raft_progress {
     uint64_t round_count, last_round_us;
     bool caught_up;
     bool voting_suspended; /* by the member's last answer: its log has lost entries */
+    bool lacks_table;
 };
 bool raft_progress_of(const struct raft *r, uint64_t member, struct raft_progress *out);
 

@@ -29,7 +29,7 @@ struct recover_found {
     uint64_t first_index, last_index, last_term; /* first_index > last_index: the log is empty */
     uint64_t committed_index;                    /* entries up to here are committed; later ones may be */
     bool damaged;                                /* the disk lost acknowledged data ... */
-    char damage_text[LOG_DAMAGE_TEXT_MAX];       /* ... "" if an earlier start found the damage */
+    char damage_text[DAMAGE_TEXT_MAX];           /* ... "" if an earlier start found the damage */
     struct configuration configuration;          /* the newest one in the log */
     size_t own_index;                            /* index of this node in the configuration */
 };

@@ -28,6 +28,7 @@
 struct backup_facts {
     uint64_t bytes;           /* of the database, without the digest */
     bool has_digest;          /* written by `snapshot save` */
+    bool has_checksums;       /* all its rows have one; not so before holdfast 0.3 */
     bool plain_copy;          /* copied from a data directory by something else than SQLite */
     int64_t revision;         /* 1 when empty */
     int64_t compact_revision; /* 0: never */
@@ -41,8 +42,8 @@ struct backup_facts {
 struct backup;
 
 /*
- * Open a backup and check all of it: kind, format, length, digest, SQLite's structure, and that every key has its
- * value.
+ * Open a backup and check all of it: kind, format, length, digest, SQLite's structure, the checksum of every row,
+ * and that no row is missing.
  *
  * path     borrowed
  * problem  on error: one sentence that says what is wrong with the file and what to do

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * salvage.h: a backup from the tables of one node of a cluster with partitions, after a majority was lost for good. It works
+ * salvage.h: a backup from the tables of one node, after a majority was lost for good, or when the only copy is damaged. It works
  * offline: the caller has locked the data directory. It does not read raft.db, so a folder group-N may come from another node.
  *
  * Each table has what its replica had applied. The replicas have stopped at different moments, so the backup may have only a
@@ -27,14 +27,22 @@ struct salvage {
     int64_t revision;     /* the newest one of all tables */
     size_t count, capacity;
     struct salvage_range *ranges; /* all keys, in order */
+
+    /* What salvage_copy has left out, because it is damaged. */
+    size_t gap_count, gap_capacity;
+    struct salvage_range
+        *gaps;          /* `from` is the last key that is saved, or where a range begins; `to` is the next one */
+    bool lacks_users;   /* all users and roles */
+    bool lacks_leases;  /* some of them */
+    uint64_t key_count; /* that it has saved */
 };
 
 /* Finds the table for each key. Call salvage_free also after an error, which `problem` explains. ERR_NOT_FOUND: the directory
- * has no map. ERR_CLUSTER_MISMATCH: a table is from another cluster. Other errors are those of kv_writer_open. */
+ * has no table. ERR_CLUSTER_MISMATCH: a table is from another cluster. ERR_CORRUPT, ERR_NEWER_FORMAT, ERR_IO. */
 MUST_USE enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem);
 /* Makes the backup in snapshot slot 0 of group 0, without the missing ranges. The caller closes *out and removes the slot, also
  * after an error. Errors are those of kv_snapshot_begin. */
-MUST_USE enum err salvage_copy(const struct salvage *s, struct kv_snapshot **out, struct problem *problem);
+MUST_USE enum err salvage_copy(struct salvage *s, struct kv_snapshot **out, struct problem *problem);
 void salvage_free(struct salvage *s);
 
 #endif

@@ -5,6 +5,7 @@
  *   log_db.h        raft.db: log, term, vote and identity of the node
  *   kv_table.h      kv.db: keys, revisions and leases; written in batches, read by key and by range
  *   kv_snapshot.h   copies of kv.db for backups and other nodes, and hashes to compare members
+ *   kv_check.h      scans of kv.db for damage, and what becomes of a damaged file
  *   space.h         free space on the disk
  *
  * This header has what they share. The files in a data directory:
@@ -40,6 +41,8 @@
 #define LOG_DB_FORMAT (DB_FORMAT_0_1 + FEATURE_LEVEL_NEWEST)
 #define KV_DB_FORMAT  (DB_FORMAT_0_1 + FEATURE_LEVEL_NEWEST)
 
+#define DAMAGE_TEXT_MAX 160 /* bytes of a sentence about damage */
+
 /* What kv.db says about itself, as it is on the disk. */
 struct kv_meta {
     uint64_t generation; /* of the file: a received snapshot gets the next number */
@@ -48,6 +51,9 @@ struct kv_meta {
     int64_t compact_revision;  /* 0: never compacted */
     uint64_t cluster_time_us;  /* greatest time stamp of an applied entry */
     uint64_t compact_progress; /* up to this change, history is free of rows that compaction removes */
+    uint64_t digest;           /* of what all entries have changed (digests.h); 0: the group keeps none yet */
+    bool has_checksums;        /* all rows have one */
+    bool damaged;              /* the table cannot be used. Only generation and perhaps configuration describe it */
     /* From the newest CONFIG entry at or below applied_index, even if the log no longer has that entry. count 0: no
      * such entry was applied yet. */
     struct configuration configuration;

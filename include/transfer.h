@@ -6,6 +6,7 @@
  *   phase of the map   source                          target
  *   copying                                            EXPECT   compaction waits
  *                      OFFER   compaction waits
+ *                      READ_SCANNED
  *                      READ_ROWS ...                   IMPORT ...
  *   switching          GIVE    refuses the keys
  *                      READ_ROWS ...                   IMPORT ...
@@ -37,6 +38,8 @@ enum transfer_kind {
     /* Since 0.3, for src/node/multi/key_sizes.h. Reads rows after the change `after`; those before have `through` bytes. The answer
      * has sample keys, and last the step with both numbers moved on. It has no pair if the group uses at most `id` bytes. */
     TRANSFER_READ_SIZES,
+    /* Since 0.3, also for backups. Has no pair, and gets ERR_OVERLOAD until the replica has scanned its kv.db for this question. */
+    TRANSFER_READ_SCANNED,
 };
 
 #define TRANSFER_ROW_BYTES 64 /* that a row takes in kv.db beside its key and value, roughly */

@@ -46,7 +46,7 @@
 #define ROOM_RETRY_S          1
 #define WALL_CLOCK_S          10 /* a step of the system's clock reaches the actors after this time */
 #define LISTEN_RETRY_S        1
-#define DATABASES_DESCRIPTORS 36 /* seven connections at most, their -wal and -shm, the mark, the lock */
+#define DATABASES_DESCRIPTORS 40 /* nine connections at most, their -wal and -shm, the mark, the lock */
 #define GROUP_DESCRIPTORS     14 /* of each data group: six connections with their -wal, and two -shm */
 
 /* ---- limits ------------------------------------------------------------------------------------------ */
@@ -249,6 +249,9 @@ static void build(struct daemon *d)
     d->bytes = credits_create(d->config.client_bytes_in_flight_max);
 
     d->actors.answer_bytes = d->bytes;
+    for (size_t i = 0; i < ARRAY_COUNT(d->actors.scan_turns); i++) {
+        d->actors.scan_turns[i] = credits_create(1);
+    }
     node_create_core(&d->config, &d->stores, random_id(), d->boot_id, &d->actors);
     create_peers(d);
     create_clients(d);
@@ -437,6 +440,9 @@ static void destroy(struct daemon *d)
     credits_destroy(d->requests);
     credits_destroy(d->streams);
     credits_destroy(d->bytes);
+    for (size_t i = 0; i < ARRAY_COUNT(a->scan_turns); i++) {
+        credits_destroy(a->scan_turns[i]);
+    }
 }
 
 /* ---- signals ----------------------------------------------------------------------------------------- */
@@ -497,9 +503,27 @@ static bool is_alone(const struct daemon *d)
 {
     const struct configuration *members = &d->stores.recovered.configuration;
     const struct config *config = &d->config;
-    return members->count > 0
-               ? members->count == 1
-               : config->member_count == 1 && config->join_count == 0 && config->discovery_srv[0] == '\0';
+    if (members->count > 0) {
+        return members->count == 1;
+    }
+    bool knew_others = d->stores.meta.damaged && d->stores.starts.items[0].member_id != 0;
+    return !knew_others && config->member_count == 1 && config->join_count == 0 && config->discovery_srv[0] == '\0';
+}
+
+/* Only another member can replace a damaged kv.db. */
+static enum exit_code judge_table(const struct daemon *d)
+{
+    if (!d->stores.meta.damaged || !is_alone(d)) {
+        return EXIT_CODE_OK;
+    }
+    fprintf(
+        stderr,
+        "holdfastd: %s/group-0/kv.db is damaged (%s), and this cluster has no other member that has a copy. Nothing "
+        "was deleted. Check the disk. Then restore a backup with holdfastctl snapshot restore; without one, make it "
+        "from the sound keys first: holdfastctl snapshot salvage FILE -f %s. If you have put a sound file back, remove "
+        "kv-%" PRIu64 ".db-damaged beside it\n",
+        d->config.data_dir, d->stores.damage.reason, d->config_path, d->stores.meta.generation);
+    return EXIT_CODE_DATA_FORMAT;
 }
 
 /*
@@ -630,7 +654,8 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
     if (d->stores.log == NULL) {
         return EXIT_CODE_OK;
     }
-    code = judge_damage(d);
+    code = judge_table(d);
+    code = code == EXIT_CODE_OK ? judge_damage(d) : code;
     if (code != EXIT_CODE_OK) {
         node_stores_close(&d->stores);
         return code;
@@ -754,5 +779,6 @@ int main(int argc, char **argv)
     mem_keep_freed();
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */
     writeback_install();
+    kv_scan_install();
     return (int)run(&daemon);
 }

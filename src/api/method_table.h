@@ -136,6 +136,8 @@
       client_get_partitions_ops, holdfast__v1__get_partitions_request, holdfast__v1__get_partitions_response)          \
     X(CHANGE_PARTITIONS, "/holdfast.v1.Cluster/ChangePartitions", UNARY, RULE_CLUSTER, "cluster/partitions/change",    \
       client_change_partitions_ops, holdfast__v1__change_partitions_request, holdfast__v1__change_partitions_response) \
+    X(CHECK, "/holdfast.v1.Cluster/Check", UNARY, RULE_ROOT, "cluster/check", client_check_ops,                        \
+      holdfast__v1__check_request, holdfast__v1__check_response)                                                       \
     X(HEALTH_CHECK, "/grpc.health.v1.Health/Check", UNARY, RULE_OPEN, NULL, client_health_check_ops,                   \
       grpc__health__v1__health_check_request, grpc__health__v1__health_check_response)                                 \
     X(HEALTH_WATCH, "/grpc.health.v1.Health/Watch", SERVER_STREAM, RULE_OPEN, NULL, client_health_watch_ops,           \

@@ -385,6 +385,42 @@ static void write_actors(const struct node_metrics *f, struct buffer *out)
     }
 }
 
+static uint64_t timestamp_s(const struct node_metrics *f, uint64_t at_us)
+{
+    return at_us == 0 ? 0 : (at_us + f->wall_offset_us) / 1000000;
+}
+
+/* The figures are those of all replicas together, or of the worst one. */
+static void write_checks(const struct node_metrics *f, struct buffer *out)
+{
+    static const char progress[] = "holdfast_scan_progress_ratio";
+    uint64_t damaged = 0, disputed = 0, unchecked = 0, repairs = 0, permille = 0;
+    uint64_t scanned_us = f->check_count > 0 ? UINT64_MAX : 0, compared_us = UINT64_MAX;
+    for (size_t i = 0; i < f->check_count; i++) {
+        const struct replica_check *c = &f->checks[i];
+        damaged += condition_lacks_table(c->condition);
+        disputed += c->condition == CONDITION_DISPUTED;
+        unchecked += !condition_lacks_table(c->condition) && !c->has_checksums;
+        repairs += c->repairs;
+        permille += c->scanned_us == 0 && c->scan_permille == 1000 ? 0 : c->scan_permille;
+        scanned_us = MIN(c->scanned_us, scanned_us);
+        compared_us = c->members > 1 ? MIN(c->compared_us, compared_us) : compared_us;
+    }
+    gauge(out, "holdfast_replicas_damaged", "Replicas whose kv.db is damaged, and not yet replaced.", damaged);
+    gauge(out, "holdfast_replicas_disputed", "Replicas that differ from another member's while no majority decides.",
+          disputed);
+    gauge(out, "holdfast_replicas_without_checksums", "Replicas with rows that have no checksum yet.", unchecked);
+    counter(out, "holdfast_repairs_total", "Damaged kv.db files that were replaced, also before this start.", repairs);
+    head(out, progress, "gauge", "How much the scans for damage have read; 1 between two scans.");
+    print(out, "%s %.3f\n", progress, (double)permille / 1000 / (double)MAX(f->check_count, (size_t)1));
+    gauge(out, "holdfast_scan_completed_timestamp_seconds",
+          "Since then a scan of each replica has ended; 0: not since the start.", timestamp_s(f, scanned_us));
+    if (compared_us != UINT64_MAX) {
+        gauge(out, "holdfast_comparison_completed_timestamp_seconds",
+              "Since then a majority has confirmed each replica; 0: not since the start.", timestamp_s(f, compared_us));
+    }
+}
+
 /* Only if the node runs several groups. */
 static void write_groups(const struct node_metrics *f, struct buffer *out)
 {
@@ -530,6 +566,7 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_grpc(&metrics->clients, out);
     write_actors(metrics, out);
     write_own(metrics, out);
+    write_checks(metrics, out);
     write_groups(metrics, out);
     if (keys->partitions > 0) {
         gauge(out, "holdfast_partitions", "Partitions of the cluster.", keys->partitions);

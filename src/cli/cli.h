@@ -94,6 +94,8 @@ struct cli_arguments {
     const char *partition_name, *partition_nodes, *partition_voters;
     bool partition_hex, partition_lower;
 
+    const char *replace_group; /* check; NULL: not given */
+
     /* snapshot restore */
     size_t prefix_at; /* words before --prefix */
     bool exact;
@@ -199,6 +201,8 @@ int command_snapshot_status(const struct cli_arguments *arguments);  /* offline 
 int command_snapshot_restore(const struct cli_arguments *arguments); /* offline, except with --prefix */
 int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
+int command_check(const struct cli_arguments *arguments);
+int command_check_files(const struct cli_arguments *arguments);  /* offline: check with -f */
 int command_certs_create(const struct cli_arguments *arguments); /* offline */
 int command_certs_client(const struct cli_arguments *arguments); /* offline */
 int command_certs_renew(const struct cli_arguments *arguments);  /* offline */

@@ -159,6 +159,13 @@
       "space reserved for a full disk by a file in data_dir; 0: none")                                                 \
     X("store", "low_space_bytes", CONFIG_U64, struct config, store.low_space_bytes, "bytes", 0, 1024 * GIB, 128 * MIB, \
       "free space below which writes that need space are refused; 0: never")                                           \
+    X("store", "scan_bytes_per_second", CONFIG_U64, struct config, store.scan_bytes_per_second, "bytes", 0,            \
+      1024 * GIB, 4 * MIB,                                                                                             \
+      "rate at which the node reads its kv.db files to find damage; 0: only for holdfastctl check")                    \
+    X("store", "scan_interval_s", CONFIG_U64, struct config, store.scan_interval_s, "s", 1, 31536000, 3600,            \
+      "pause between two scans of a file")                                                                             \
+    X("store", "repairs_per_day", CONFIG_U32, struct config, store.repairs_per_day, "repairs", 0, 100000, 3,           \
+      "how often in a day a damaged kv.db of one group is replaced by a copy; 0: never")                               \
                                                                                                                        \
     X("compaction", "keep_s", CONFIG_U64, struct config, compaction.keep_s, "s", 0, 315360000, 3600,                   \
       "age at which history is compacted by itself; 0: never by age")                                                  \

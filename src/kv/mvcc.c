@@ -15,6 +15,7 @@
  *     before the first change.
  */
 #include "kv/group/participant.h"
+#include "digest.h"
 #include "history.h"
 #include "kv/write/large_delete.h"
 #include "kv/lease/lease.h"
@@ -44,6 +45,11 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     kv->committed_revision = meta->revision;
     kv->applied_index = meta->applied_index;
     kv->applied_term = meta->applied_term;
+    kv->feature_level = meta->configuration.feature_level;
+    kv->digest = meta->digest;
+    if (meta->applied_index > 0) {
+        digests_add(&kv->digests, meta->applied_index, meta->digest);
+    }
     kv->next_number = 1;
     kv->auth = auth_create();
     kv->load_error = system_load(kv);
@@ -298,7 +304,9 @@ static enum err configuration_apply(struct kv *kv, struct view data)
     if (kv->open->members == NULL) {
         kv->open->members = mem_zalloc(sizeof(*kv->open->members));
     }
-    return configuration_decode(data, kv->open->members);
+    enum err error = configuration_decode(data, kv->open->members);
+    kv->feature_level = MAX(kv->open->members->feature_level, kv->feature_level);
+    return error;
 }
 
 void kv_prefetch(const struct kv *kv, const struct entry *entries, size_t count)
@@ -356,7 +364,8 @@ enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool wa
     kv->open_entries++;
     kv->applied_index = e->index;
     kv->applied_term = e->term;
-    if (result != NULL) {
+    error = digest_entry(kv, refusal != OK);
+    if (error == OK && result != NULL) {
         result->revision = kv->present;
         result->map_version = kv->ranges.map_version;
         if (refusal != OK) {
@@ -369,6 +378,11 @@ enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool wa
 out:
     result_free(&result);
     return error;
+}
+
+enum err kv_mark_damaged(const struct kv *kv, const char **reason)
+{
+    return kv_reader_mark_damaged(kv->reader, reason);
 }
 
 int64_t kv_revision(const struct kv *kv)

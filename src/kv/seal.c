@@ -79,6 +79,7 @@ struct kv_batch *kv_seal(struct kv *kv)
     batch->revision = kv->revision;
     batch->compact_revision = kv->compact_revision;
     batch->cluster_time_us = kv->cluster_time_us;
+    batch->digest = kv->digest;
     kv->sealed_beside_overlay =
         batch->current_count > 0 || batch->dropped.through != 0 || large_deletes_open_count(kv) > 0;
 

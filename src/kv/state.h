@@ -11,6 +11,7 @@
  *   history.c  a key's chain of revisions, jump pointers
  *   system.c   rows beside the keys; users.c has users and roles in them
  *   seal.c     batches for the flush actor
+ *   digest.c   a running checksum of all changes, which members compare
  *   hash.c     checksum of the logical state
  *
  * A key is looked for in these layers, from the top:
@@ -62,6 +63,9 @@ struct kv {
     int64_t compact_revision;
     uint64_t cluster_time_us; /* greatest time stamp of an applied entry */
     uint64_t applied_index, applied_term;
+    unsigned feature_level; /* of the last applied configuration */
+    uint64_t digest;        /* digest.h; it includes the changes so far of the entry that is being applied */
+    struct digests digests;
 
     struct kv_batch *open; /* NULL after sealing, until an entry is applied */
     uint64_t open_entries;

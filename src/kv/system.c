@@ -2,6 +2,7 @@
 /* system.c: see system.h. */
 #include "system.h"
 
+#include "digest.h"
 #include "state.h"
 
 #include <string.h>
@@ -69,6 +70,7 @@ void system_put(struct kv *kv, struct view name, struct view value)
 {
     ASSERT(name.size > 0);
     kv_batch_add_system(kv->open, name, value, false);
+    digest_change(kv, 0, name, value);
     row_set(&kv->system, name, value);
     kv->system.changes++;
 }
@@ -80,6 +82,7 @@ void system_remove(struct kv *kv, struct view name)
         return;
     }
     kv_batch_add_system(kv->open, name, view_of(NULL, 0), true);
+    digest_change(kv, 1, name, view_of(NULL, 0));
     row->removed = true;
     bytes_free(&row->value);
     kv->system.count--;

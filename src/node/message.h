@@ -17,6 +17,7 @@
 
 #include "actor.h"
 #include "command.h"
+#include "damage.h"
 #include "entry.h"
 #include "feature.h"
 #include "node_metrics.h"
@@ -44,8 +45,9 @@
 struct group_actors {
     uint32_t group;
     struct actor *raft, *apply, *watch, *flush, *snapshot;
-    bool began_empty; /* the replica had no state when it was opened */
-    uint64_t link;    /* not 0: the relay stands in. It changes when the relay has lost the watchers */
+    bool began_empty;         /* the replica had no state when it was opened */
+    enum condition condition; /* as last told */
+    uint64_t link;            /* not 0: the relay stands in. It changes when the relay has lost the watchers */
 };
 
 /* groups -> the actors that all groups share (LOG_GROUP, PEER_GROUP, SPACE_GROUP): this node runs a replica of the group,
@@ -131,6 +133,11 @@ enum raft_kind {
     RAFT_ENDS,
     RAFT_REPORT,
     RAFT_REPORTS,
+    RAFT_SCANNED,
+    RAFT_HASHED,
+    RAFT_CHECKSUMS,
+    RAFT_CONDITION,
+    RAFT_CHECK_STATE,
 };
 
 /* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
@@ -262,18 +269,45 @@ struct raft_log_entries {
     struct entries *entries;
 };
 
-/* apply -> raft (RAFT_APPLIED): applied up to this index. flush -> raft (RAFT_KV_DURABLE): kv.db holds everything up to
- * it. snapshot -> raft (RAFT_INSTALLED): the received snapshot of this generation is in use, and another can be
- * received. */
+/* flush -> raft (RAFT_KV_DURABLE): kv.db holds everything up to this index. snapshot -> raft (RAFT_INSTALLED): the received snapshot
+ * of this generation is in use, and another can be received. */
 struct raft_index {
     struct msg base;
     uint32_t group;
     uint64_t index;
-    uint64_t cluster_time_us; /* RAFT_APPLIED: the greatest time stamp in the applied entries; 0: none */
-    uint64_t lease_count;     /* RAFT_APPLIED */
-    int64_t revision;         /* RAFT_APPLIED: of the store */
-    uint32_t decider;         /* RAFT_APPLIED: if this group is prepared, the commit's decider; else the group itself */
 };
+
+/* apply -> raft: applied up to this index. */
+struct raft_applied {
+    struct msg base;
+    uint32_t group;
+    uint32_t decider; /* if this group is prepared, the commit's decider; else the group itself */
+    uint64_t index;
+    uint64_t cluster_time_us; /* the greatest time stamp in the applied entries; 0: none */
+    uint64_t lease_count;
+    int64_t revision; /* of the store */
+    struct digests digests;
+};
+
+/* snapshot -> raft: the progress of a scan (table/table_scan.h). */
+struct raft_scanned {
+    struct msg base;
+    uint32_t permille; /* 1000: it is over, and the next fields count */
+    enum err error;
+    bool fast;
+};
+
+/* flush -> raft, when that has changed: whether all rows of kv.db have a checksum. */
+struct raft_checksums {
+    struct msg base;
+    bool complete;
+};
+
+/*
+ * RAFT_HASHED carries struct client_snapshot, snapshot -> raft: the hash that raft has asked for.
+ * RAFT_CONDITION carries struct group_told, raft of a data group -> raft of group 0, while the replica is not sound and once after.
+ * RAFT_CHECK_STATE carries struct node_metrics, to each replica of the node: add struct replica_check.
+ */
 
 /*
  * apply -> raft, in group 0 of a partitioned cluster: what the sequencer must know (partition/sequencer.h). apply sends
@@ -398,7 +432,7 @@ struct group_open {
     struct kv_meta meta;
     enum err error; /* the following are set if it is OK */
     struct log_recovered recovered;
-    struct entries *tail; /* the log after meta.applied_index; NULL: none */
+    struct entries *tail; /* the log after recovered.applied_index; NULL: none */
 };
 
 /* ---- to groups ---------------------------------------------------------------------------------- */
@@ -410,6 +444,7 @@ enum groups_kind {
     GROUPS_OPENED,
     GROUPS_LOG_READY,
     GROUPS_LEFT,
+    GROUPS_REPAIRED,
     GROUPS_RETIRED
 };
 
@@ -425,6 +460,7 @@ struct groups_map {
 /* GROUPS_LOG_READY carries struct group_told, the answer to LOG_GROUP: the log actor answers the group's messages now. */
 
 /* GROUPS_LEFT carries struct group_told, raft -> groups: the group goes on without this replica, which is silent from now on.
+ * GROUPS_REPAIRED carries struct group_told, raft -> groups: the replica has a table again, so clients may use it.
  * GROUPS_RETIRED carries nothing: an actor of a replica has closed its files (node/groups/retired.h). */
 
 /* ---- to batcher --------------------------------------------------------------------------------- */
@@ -531,6 +567,15 @@ enum apply_kind {
     APPLY_INSTALL,
     APPLY_ENDS, /* struct msg; groups -> apply: the replica ends, so its reads must go elsewhere */
     APPLY_INSTALLED,
+    APPLY_CONDEMN,
+    APPLY_SCANNED, /* struct raft_scanned; snapshot -> apply: a fast scan is over */
+};
+
+/* raft -> apply: a majority has another state than this replica had at this index. Treat kv.db as damaged. */
+struct apply_condemn {
+    struct msg base;
+    uint64_t index;
+    char reason[DAMAGE_TEXT_MAX];
 };
 
 /*
@@ -716,6 +761,7 @@ enum snapshot_kind {
     SNAPSHOT_DISCARD,
     SNAPSHOT_METRICS,
     SNAPSHOT_FILL,
+    SNAPSHOT_SCAN, /* struct msg; raft or apply -> snapshot: scan kv.db now, as fast as possible */
 };
 
 /*
@@ -728,7 +774,7 @@ struct snapshot_request {
     uint32_t group;
     uint64_t number;       /* call_stream_number of the client's call */
     bool snapshot;         /* false: a hash */
-    uint64_t member;       /* the copy is for this member; 0: for a client */
+    uint64_t member;       /* the copy is for this member, or the hash for raft; 0: for a client */
     int64_t hash_revision; /* 0: the newest */
     bool at_watermark;     /* from multi: hash only this group, at a revision up to its watermark */
     enum kv_hash_form hash_form;
@@ -852,8 +898,8 @@ struct client_barrier {
 /* CLIENT_READ_IS_LONG carries struct client_barrier, apply -> client: this read takes long. It has no timeout any more
  * and ends when it is complete or when its client leaves (APPLY_READ_ON with `over`). */
 
-/* CLIENT_UNKNOWN carries struct client_barrier, raft -> client: a snapshot has replaced entries that this node has not
- * seen. So the outcome of writes to this group with ids up to this one that are still unanswered is unknown. */
+/* CLIENT_UNKNOWN carries struct client_barrier: this replica will not see some entries, because a snapshot has replaced
+ * them (from apply) or because it ends (from raft). So the outcome of writes to this group with ids up to this one that are still unanswered is unknown. */
 
 /* groups -> relay -> every client actor and the multi actor, at the start and after each change: which group serves which keys,
  * and the actors of the groups. The relay names itself for groups without a replica here. Each message replaces the one before.
@@ -902,6 +948,7 @@ struct client_state {
     struct configuration configuration;
     struct outages outages;
     struct rooms rooms;
+    struct alarms alarms;
 };
 
 /* snapshot -> client: a hash, or the next chunk of a copy of kv.db. */

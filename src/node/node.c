@@ -38,6 +38,31 @@ enum exit_code node_exit_code(enum err error)
     }
 }
 
+static enum err open_generation(const struct config *config, uint32_t group, uint64_t generation,
+                                struct node_stores *out, struct problem *problem)
+{
+    enum err error = kv_writer_open(config->data_dir, group, generation, &out->writer, &out->meta, problem);
+    error = error == OK ? kv_reader_open(config->data_dir, group, generation, &out->reader, problem) : error;
+    return error == OK ? kv_reader_open(config->data_dir, group, generation, &out->watch_reader, problem) : error;
+}
+
+static enum err read_damage(const struct config *config, uint32_t group, uint64_t generation, struct node_stores *out,
+                            struct problem *problem)
+{
+    enum err error = kv_damage_read(config->data_dir, group, generation, config->store.repairs_per_day, &out->damage);
+    if (error != OK) {
+        problem_set(problem, "%s/group-%" PRIu32 " cannot be read: %s", config->data_dir, group, err_text(error));
+    }
+    return error;
+}
+
+static void close_table(struct node_stores *stores)
+{
+    kv_writer_close(&stores->writer);
+    kv_reader_close(&stores->reader);
+    kv_reader_close(&stores->watch_reader);
+}
+
 enum err node_table_open(const struct config *config, uint32_t group, uint64_t named, struct node_stores *out,
                          struct problem *problem)
 {
@@ -53,13 +78,23 @@ enum err node_table_open(const struct config *config, uint32_t group, uint64_t n
                   "named=kv-%" PRIu64 ".db found=kv-%" PRIu64 ".db reason=\"raft.db has lost its last write\"", named,
                   generation);
     }
-    error = kv_writer_open(config->data_dir, group, generation, &out->writer, &out->meta, problem);
-    if (error == OK) {
-        error = kv_reader_open(config->data_dir, group, generation, &out->reader, problem);
+    error = read_damage(config, group, generation, out, problem);
+    if (error == OK && !out->damage.marked) {
+        error = open_generation(config, group, generation, out, problem);
     }
-    if (error == OK) {
-        error = kv_reader_open(config->data_dir, group, generation, &out->watch_reader, problem);
+    if (error == ERR_CORRUPT) {
+        close_table(out);
+        log_event(LOG_ERROR, "kv.db is damaged", "detail=\"group %" PRIu32 ": %s\"", group, kv_damage_reason(problem));
+        error = kv_damage_mark(config->data_dir, group, generation, kv_damage_reason(problem));
+        error = error == OK ? read_damage(config, group, generation, out, problem) : error;
     }
+    if (error != OK || !out->damage.marked) {
+        return error;
+    }
+    error = open_generation(config, group, KV_GENERATION_EMPTY, out, problem);
+    out->meta.generation = generation;
+    out->meta.damaged = true;
+    kv_damage_members(config->data_dir, group, generation, &out->meta.configuration);
     return error;
 }
 
@@ -128,7 +163,7 @@ enum exit_code node_stores_open(const struct config *config, uint64_t seed, stru
                     err_text(error));
         goto fail;
     }
-    uint64_t after = out->meta.applied_index;
+    uint64_t after = out->recovered.applied_index;
     if (after < out->recovered.last_log_index) {
         error = log_db_read_after(out->log, GROUP_DEFAULT, after, out->recovered.last_log_index, &out->tail);
         if (error != OK) {
@@ -145,9 +180,7 @@ fail:
 void node_stores_close(struct node_stores *stores)
 {
     log_db_close(&stores->log);
-    kv_writer_close(&stores->writer);
-    kv_reader_close(&stores->reader);
-    kv_reader_close(&stores->watch_reader);
+    close_table(stores);
     entries_free(&stores->tail);
     log_recovered_free(&stores->recovered);
     memset(stores, 0, sizeof(*stores));
@@ -192,6 +225,10 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
     struct raft_actor_settings settings = {.config = *config, .hello = *hello, .actors = actors};
     settings.configuration = *node_configuration(stores);
     settings.starts = stores->starts;
+    settings.checks = (struct checks_boot){.damage = stores->damage,
+                                           .digest = stores->meta.digest,
+                                           .revision = stores->meta.revision,
+                                           .has_checksums = stores->meta.has_checksums};
     settings.term_runs = found->term_run_count > 0
                              ? mem_dup(found->term_runs, found->term_run_count * sizeof(found->term_runs[0]))
                              : NULL;
@@ -205,9 +242,10 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
         .term_run_count = found->term_run_count,
         .tail = stores->tail,
         .last_log_index = found->last_log_index,
-        .applied_index = stores->meta.applied_index,
+        .applied_index = found->applied_index,
+        .lacks_table = stores->meta.damaged,
         .cluster_time_us = stores->meta.cluster_time_us,
-        .configuration_index = MIN(found->configuration_index, stores->meta.applied_index),
+        .configuration_index = MIN(found->configuration_index, found->applied_index),
         .voting_suspended = found->may_not_vote,
         .last_persist_sequence = found->persist_sequence,
         .election_timeout_ms = config->raft.election_timeout_ms,
@@ -228,8 +266,7 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
     stores->tail = NULL;
 
     actors->flush = flush_actor_create(stores->writer, config->data_dir, actors);
-    actors->snapshot = snapshot_actor_create(config->data_dir, stores->meta.generation,
-                                             config->raft.snapshot_bytes_per_second, actors);
+    actors->snapshot = snapshot_actor_create(config, &stores->meta, actors);
     struct kv *kv = kv_create(&stores->reader, &stores->meta, &limits);
     if (actors->group == GROUP_DEFAULT) {
         actors->starts_with_map = kv_map_version(kv) != 0;

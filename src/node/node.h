@@ -34,10 +34,11 @@ struct node_stores {
     struct kv_writer *writer;
     struct kv_reader *reader;
     struct kv_reader *watch_reader; /* for the watch actor */
-    struct kv_meta meta;
+    struct kv_meta meta;            /* of an empty table if it is damaged */
+    struct kv_damage damage;
     struct log_recovered recovered;
     struct node_identity identity;
-    struct entries *tail;        /* log entries after meta.applied_index; NULL if there are none */
+    struct entries *tail;        /* log entries after recovered.applied_index; NULL if there are none */
     struct member_starts starts; /* of other members, as stored in raft.db */
 };
 
@@ -46,8 +47,8 @@ struct node_stores {
 MUST_USE enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out,
                                          struct problem *problem);
 void node_stores_close(struct node_stores *stores);
-/* Open the table of a group. named: the generation that raft.db names. On an error `problem` explains it, and the caller
- * closes the stores. */
+/* Open the table of a group. named: the generation that raft.db names. A damaged table is marked, and an empty one
+ * opened instead. On an error `problem` explains it, and the caller closes the stores. */
 MUST_USE enum err node_table_open(const struct config *config, uint32_t group, uint64_t named, struct node_stores *out,
                                   struct problem *problem);
 /* The exit code of a process that cannot open its files. */

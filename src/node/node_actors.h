@@ -8,8 +8,8 @@
 
 #include "message.h"
 
-/* The actors that each group has for itself. */
-enum group_role { GROUP_RAFT, GROUP_APPLY, GROUP_WATCH, GROUP_FLUSH, GROUP_SNAPSHOT, GROUP_ROLES };
+/* The actors that each group has for itself, in the order in which they close kv.db. Only if the writer is last does SQLite remove the WAL. */
+enum group_role { GROUP_RAFT, GROUP_APPLY, GROUP_WATCH, GROUP_SNAPSHOT, GROUP_FLUSH, GROUP_ROLES };
 
 /* Complete before the first actor starts, and unchanged while any actor runs. */
 struct node_actors {
@@ -33,6 +33,8 @@ struct node_actors {
     struct actor *discovery;      /* NULL without discovery_srv, and in the simulator */
     struct actor *certificates;   /* NULL without TLS, and in the simulator */
     struct credits *answer_bytes; /* limits the bytes of answers to reads; NULL in the simulator: no limit */
+    struct credits
+        *scan_turns[2]; /* one credit each, for a slow and a fast scan; NULL: replicas scan at the same time */
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
     size_t checking_count;     /* the first of them, which check rights and get CLIENT_AUTH */

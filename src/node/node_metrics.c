@@ -16,11 +16,17 @@ static void add_stop(struct node_metrics *m, struct actor *actor, uint32_t kind)
     }
 }
 
+static void release(struct msg *m)
+{
+    mem_free(((struct node_metrics *)m)->actors);
+    mem_free(((struct node_metrics *)m)->checks);
+}
+
 struct node_metrics *node_metrics_create(const struct node_actors *actors, struct actor *asker, uint32_t asker_kind,
                                          uint64_t request_id)
 {
     _Static_assert(GROUPS_MAX == METRICS_GROUPS_MAX, "each group has an entry");
-    _Static_assert(CLIENTS_MAX + PEER_SLOTS_MAX + 6 + 2 * GROUPS_MAX <= METRICS_STOPS_MAX,
+    _Static_assert(CLIENTS_MAX + PEER_SLOTS_MAX + 6 + 3 * GROUPS_MAX <= METRICS_STOPS_MAX,
                    "there is a stop for every actor");
     struct node_metrics *m = MSG_NEW(struct node_metrics, asker_kind, NULL);
     m->request_id = request_id;
@@ -51,6 +57,13 @@ struct metrics_group *node_metrics_group(struct node_metrics *m, uint32_t group)
     return &m->groups[m->group_count++];
 }
 
+void node_metrics_add_check(struct node_metrics *m, const struct replica_check *check)
+{
+    m->base.release = release;
+    ARRAY_RESERVE(m->checks, m->check_capacity, m->check_count + 1);
+    m->checks[m->check_count++] = *check;
+}
+
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind)
 {
     ASSERT(m->stop_count < METRICS_STOPS_MAX);
@@ -73,11 +86,6 @@ void node_metrics_count_version(struct metrics_version all[METRICS_VERSIONS], co
     }
     all[at].unary += unary;
     all[at].streams += streams;
-}
-
-static void release(struct msg *m)
-{
-    mem_free(((struct node_metrics *)m)->actors);
 }
 
 void node_metrics_pass_on(struct node_metrics **m)

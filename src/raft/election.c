@@ -113,7 +113,7 @@ void election_init(struct raft *r, bool restarted)
 
 bool election_may_campaign(const struct raft *r)
 {
-    return !r->voting_suspended && !membership_is_removed(r) && membership_ever_votes(r) &&
+    return !r->voting_suspended && !r->lacks_table && !membership_is_removed(r) && membership_ever_votes(r) &&
            !disk_health_hangs(r); /* its clients would never hear of a write (trap 49) */
 }
 

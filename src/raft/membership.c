@@ -520,6 +520,9 @@ bool membership_is_removed(const struct raft *r)
 void membership_reset(struct raft *r, uint64_t index, const struct configuration *c)
 {
     size_t gone = 0;
+    if (r->configurations[0].index > index) {
+        return; /* a node that lacks its table may have committed more than the snapshot has */
+    }
     while (gone < r->configuration_count && r->configurations[gone].index <= index) {
         mem_free(r->configurations[gone++].configuration);
     }
@@ -527,7 +530,6 @@ void membership_reset(struct raft *r, uint64_t index, const struct configuration
     while (r->configuration_count > gone && membership_current_index(r) > r->log.last_index) {
         mem_free(r->configurations[--r->configuration_count].configuration);
     }
-    ASSERT(gone > 0); /* the lowest one was at or below the commit index */
     r->configurations[0] = (struct configuration_at){.index = index, .configuration = mem_dup(c, sizeof(*c))};
     memmove(&r->configurations[1], &r->configurations[gone],
             (r->configuration_count - gone) * sizeof(*r->configurations));

@@ -143,7 +143,7 @@ static void persist_flush(struct raft *r, struct raft_effects *out)
 static void apply_flush(struct raft *r, struct raft_effects *out)
 {
     uint64_t through = raft_min(r->commit_index, r->log.durable_index);
-    if (out->apply != NULL || through <= r->apply_handed_index || raft_log_reset_pending(&r->log)) {
+    if (out->apply != NULL || through <= r->apply_handed_index || raft_log_reset_pending(&r->log) || r->lacks_table) {
         return;
     }
     uint64_t outstanding = raft_log_bytes_between(&r->log, r->last_applied, r->apply_handed_index);
@@ -232,6 +232,7 @@ static void received_old(struct raft *r, const struct raft_message *m)
     case RAFT_READ_REVISION_REPLY:
     case RAFT_BATCH:
     case RAFT_RELAY:
+    case RAFT_CHECK:
         break;
     }
 }
@@ -302,6 +303,7 @@ static void received(struct raft *r, const struct raft_message *m, struct raft_e
     case RAFT_READ_REVISION_REPLY:
     case RAFT_BATCH:
     case RAFT_RELAY:
+    case RAFT_CHECK:
         break; /* handled by the raft actors, not by the core */
     }
 }
@@ -421,6 +423,9 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
     case RAFT_EVENT_PEER_SERVES:
         pace_member_serves(r, event->peer);
         break;
+    case RAFT_EVENT_PEER_TABLE:
+        replication_peer_table(r, event->peer_table.member, event->peer_table.lacks);
+        break;
     case RAFT_EVENT_PARTITIONED:
         r->partitioned = true;
         break;
@@ -503,6 +508,7 @@ struct raft *raft_create(const struct raft_boot *boot)
     r->current_term = boot->current_term;
     r->voted_for = boot->voted_for;
     r->voting_suspended = boot->voting_suspended;
+    r->lacks_table = boot->lacks_table;
     r->hard_state_sequence = boot->last_persist_sequence;
     raft_log_init(&r->log, boot);
     ASSERT(raft_log_last_term(&r->log) <= r->current_term);
@@ -549,6 +555,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
     *out = r->status;
     out->id = r->id;
     out->voted_for = r->voted_for;
+    out->lacks_table = r->lacks_table;
     out->commit_index = r->commit_index;
     out->last_applied = r->last_applied;
     out->last_log_index = r->log.last_index;

@@ -205,6 +205,7 @@ struct progress {
     uint64_t disk_retry_us;
     uint64_t disk_age_us;  /* by its last answer, as is low_space */
     bool voting_suspended; /* its log has lost entries, by its last answer (trap 22) */
+    bool lacks_table;      /* by RAFT_EVENT_PEER_TABLE */
     /* its log is shorter than promised_index: its files are older copies, and it does not know */
     bool older_files;
     bool low_space;
@@ -299,6 +300,7 @@ struct raft {
     uint64_t current_term, voted_for;
     bool voting_suspended;
     bool hard_state_dirty;
+    bool lacks_table;              /* struct raft_boot */
     bool leader_lease, vote_guard; /* settings */
     bool data_group;               /* setting; struct raft_boot */
     bool leader_heard;             /* election.c: a leader was heard since the last flush */
@@ -452,6 +454,7 @@ void replication_on_log_entries(struct raft *r, uint64_t from_index, struct entr
 void replication_member_damaged(struct raft *r, uint64_t member);
 void replication_peer_up(struct raft *r, uint64_t peer);
 void replication_peer_down(struct raft *r, uint64_t peer);
+void replication_peer_table(struct raft *r, uint64_t peer, bool lacks);
 /* Another configuration is in force: keep the progress of the members that stay. */
 void replication_configuration_changed(struct raft *r);
 /* Whether a quorum was heard within the election timeout (Thesis §6.2). */

@@ -366,7 +366,7 @@ static void forget_all(struct raft_log *log, uint64_t index)
 
 void raft_log_reset(struct raft_log *log, uint64_t index, uint64_t term)
 {
-    ASSERT(index > log->trimmed_index);
+    ASSERT(index >= log->trimmed_index);
     bool holds = index <= log->last_index && raft_log_term_at(log, index) == term;
     /* The reset deletes the rows up to index. An earlier truncation below it still applies to the rows after it. */
     log->truncate_from = log->truncate_from == 0 ? 0 : raft_max(log->truncate_from, index + 1);
@@ -380,7 +380,7 @@ void raft_log_reset(struct raft_log *log, uint64_t index, uint64_t term)
         struct log_pending *p = &log->pending[(log->pending_start + i) % PERSISTS_OUTSTANDING_MAX];
         p->last_index = raft_min(p->last_index, log->handed_index);
     }
-    if (holds) {
+    if (holds && index > log->trimmed_index) {
         raft_log_trim(log, index);
     } else {
         log->trimmed_index = index;

@@ -432,6 +432,14 @@ void replication_peer_down(struct raft *r, uint64_t peer)
     }
 }
 
+void replication_peer_table(struct raft *r, uint64_t peer, bool lacks)
+{
+    struct progress *p = replication_find(r, peer);
+    if (p != NULL) {
+        p->lacks_table = lacks;
+    }
+}
+
 /* ---- check-quorum ------------------------------------------------------------------------------------------------ */
 
 static uint64_t heard_of(void *context, uint64_t id)
@@ -668,6 +676,7 @@ bool raft_progress_of(const struct raft *r, uint64_t member, struct raft_progres
         .disk_age_us = p->disk_age_us,
         .low_space = p->low_space,
         .voting_suspended = p->voting_suspended,
+        .lacks_table = p->lacks_table,
         .probing = p->state == PROGRESS_PROBE,
         .needs_snapshot = p->state == PROGRESS_SNAPSHOT,
         .snapshot_index = p->state == PROGRESS_SNAPSHOT && p->snapshot_ready ? p->snapshot_index : 0,

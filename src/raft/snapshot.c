@@ -17,7 +17,8 @@
  * LOG_KEEP_FACTOR times that size. Then the snapshot is given up, and the member needs a newer one.
  *
  * Invariants
- *  1. A log never starts again at or below commit_index. An old snapshot changes nothing (trap 47).
+ *  1. A log never starts again at or below commit_index. An old snapshot changes nothing (trap 47). The exception
+ *     is a node that lacks its table: it has applied nothing, and its log has all committed entries after the snapshot.
  *  2. Entries after the snapshot's last entry stay if the log has that entry (trap 47).
  *  3. No trim passes the index of a snapshot that is being made or sent, up to the limit above.
  */
@@ -153,14 +154,15 @@ void snapshot_on_installed(struct raft *r, struct raft_event *event)
     uint64_t index = event->snapshot_installed.index;
     uint64_t term = event->snapshot_installed.term;
     bool follows = r->role == RAFT_FOLLOWER || r->role == RAFT_PRE_CANDIDATE;
-    uint64_t has = raft_max(r->commit_index, r->last_applied);
-    event->snapshot_installed.accepted = follows && index > has && term <= r->current_term && term > 0;
+    bool needed = r->lacks_table ? index >= r->log.trimmed_index : index > raft_max(r->commit_index, r->last_applied);
+    event->snapshot_installed.accepted = follows && needed && term <= r->current_term && term > 0;
     if (!event->snapshot_installed.accepted) {
         r->reply_due = r->leader != 0 && r->role == RAFT_FOLLOWER; /* tell the leader how far this node is */
         return;
     }
     raft_log_reset(&r->log, index, term);
-    r->commit_index = index;
+    r->lacks_table = false;
+    r->commit_index = raft_max(r->commit_index, index);
     r->last_applied = index;
     r->apply_handed_index = index;
     r->kv_durable_index = index;

@@ -31,7 +31,8 @@ static bool can_lead(const struct raft *r, uint64_t id)
         return false; /* its last answers may have come after the news of its connection */
     }
     return at >= 0 && c->members[at].voter_incoming && p != NULL && p->state == PROGRESS_REPLICATE &&
-           !p->voting_suspended && disk_health_works(r, p) && r->now_us - p->last_heard_us < r->election_timeout_us;
+           !p->voting_suspended && !p->lacks_table && disk_health_works(r, p) &&
+           r->now_us - p->last_heard_us < r->election_timeout_us;
 }
 
 /* The member whose log is closest to ours. 0: none can lead. */

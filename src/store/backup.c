@@ -5,14 +5,14 @@
  *
  *   1. the first 100 bytes: file type, format, expected length
  *   2. the length, and the SHA-256 that `snapshot save` writes at the end
- *   3. SQLite's integrity_check, then that every key has the history row that holds its value
+ *   3. SQLite's integrity_check, then a scan of all rows with their checksums (kv_check.h)
  *
  * SQLite opens the file as immutable: it takes no locks, looks for no journal and writes nothing. So a backup may lie
  * on a read-only file system.
  */
 #include "backup.h"
 
-#include "db.h"
+#include "kv_scan.h"
 #include "kv_table.h"
 #include "vfs_file.h"
 
@@ -21,17 +21,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HEADER_BYTES        100 /* SQLite's file format, "The Database Header" */
-#define HEADER_PAGE_SIZE    16
-#define HEADER_WRITE_MODE   18 /* 2: write-ahead log */
-#define HEADER_PAGES        28
-#define HEADER_FORMAT       60
-#define HEADER_APPLICATION  68
-#define HEADER_MODE_WAL     2
-#define BOLT_MAGIC_AT       16 /* bbolt's first page, which begins every etcd snapshot */
-#define BACKUP_READ_BYTES   ((size_t)1 << 20)
-#define BACKUP_CACHE_KIB    65536 /* integrity_check looks at indexes in their own order */
-#define URI_SIZE(path_size) ((path_size)*3 + sizeof("file:?immutable=1"))
+#define HEADER_BYTES       100 /* SQLite's file format, "The Database Header" */
+#define HEADER_PAGE_SIZE   16
+#define HEADER_WRITE_MODE  18 /* 2: write-ahead log */
+#define HEADER_PAGES       28
+#define HEADER_FORMAT      60
+#define HEADER_APPLICATION 68
+#define HEADER_MODE_WAL    2
+#define BOLT_MAGIC_AT      16 /* bbolt's first page, which begins every etcd snapshot */
+#define BACKUP_READ_BYTES  ((size_t)1 << 20)
+#define BACKUP_CACHE_KIB   65536 /* integrity_check looks at indexes in their own order */
 
 static uint32_t big_endian(const uint8_t *at)
 {
@@ -77,6 +76,8 @@ static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES],
                     b->path, page, DB_PAGE_BYTES);
         return ERR_INVALID;
     }
+    b->db.format = (int)format;
+    b->db.settings = (struct db_settings){.name = "backup", .application_id = DB_APPLICATION_KV};
     b->facts.plain_copy = header[HEADER_WRITE_MODE] == HEADER_MODE_WAL;
     b->facts.bytes = (uint64_t)big_endian(header + HEADER_PAGES) * DB_PAGE_BYTES;
     return OK;
@@ -160,20 +161,6 @@ static enum err check_digest(struct backup *b, struct problem *problem)
 
 /* ---- 3. what is in it ---------------------------------------------------------------------------- */
 
-/* The URI file:PATH?immutable=1, with characters escaped that are special in a URI. */
-static char *uri_of(const char *path)
-{
-    size_t size = URI_SIZE(strlen(path));
-    char *uri = mem_alloc(size);
-    size_t at = (size_t)snprintf(uri, size, "file:");
-    for (const char *c = path; *c != '\0'; c++) {
-        bool special = *c == '%' || *c == '?' || *c == '#';
-        at += (size_t)snprintf(uri + at, size - at, special ? "%%%02X" : "%c", special ? (unsigned char)*c : *c);
-    }
-    (void)snprintf(uri + at, size - at, "?immutable=1");
-    return uri;
-}
-
 static enum err error_of(int rc)
 {
     switch (rc & 0xff) {
@@ -194,7 +181,7 @@ static enum err error_of(int rc)
 static enum err number_of(struct backup *b, const char *sql, uint64_t *out)
 {
     sqlite3_stmt *s = NULL;
-    int rc = sqlite3_prepare_v2(b->handle, sql, -1, &s, NULL);
+    int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, &s, NULL);
     rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
     enum err error = rc == SQLITE_DONE ? ERR_CORRUPT : error_of(rc);
     if (error == OK) {
@@ -207,7 +194,7 @@ static enum err number_of(struct backup *b, const char *sql, uint64_t *out)
 static enum err text_of(struct backup *b, const char *sql, char *out, size_t out_size)
 {
     sqlite3_stmt *s = NULL;
-    int rc = sqlite3_prepare_v2(b->handle, sql, -1, &s, NULL);
+    int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, &s, NULL);
     rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
     enum err error = rc == SQLITE_DONE ? ERR_CORRUPT : error_of(rc);
     if (error == OK) {
@@ -223,7 +210,7 @@ static enum err read_partitions(struct backup *b)
 {
     sqlite3_stmt *s = NULL;
     int rc = sqlite3_prepare_v2(
-        b->handle,
+        b->db.handle,
         "SELECT m.value FROM system m, system e, meta WHERE m.name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB)"
         " AND e.name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB) AND CAST(e.value AS INTEGER) = meta.revision + 1",
         -1, &s, NULL);
@@ -282,6 +269,23 @@ static enum err read_facts(struct backup *b)
     return error;
 }
 
+static enum err scan_rows(struct backup *b, struct problem *problem)
+{
+    struct kv_scan *scan = kv_scan_on(&b->db, 0);
+    enum err error = OK;
+    uint64_t bytes = 0;
+    for (bool done = false; error == OK && !done;) {
+        error = kv_scan_step(scan, &bytes, &done);
+    }
+    b->facts.has_checksums = kv_scan_had_checksums(scan);
+    if (error != OK) {
+        problem_set(problem, "%s is damaged: %s", b->path,
+                    error == ERR_CORRUPT ? kv_scan_damage(scan) : err_text(error));
+    }
+    kv_scan_close(&scan);
+    return error;
+}
+
 static enum err check_content(struct backup *b, struct problem *problem)
 {
     static const struct {
@@ -312,7 +316,7 @@ static enum err check_content(struct backup *b, struct problem *problem)
     }
     if (error != OK) {
         problem_set(problem, "%s is damaged: %s", b->path,
-                    found[0] != '\0' && strcmp(found, "ok") != 0 ? found : sqlite3_errmsg(b->handle));
+                    found[0] != '\0' && strcmp(found, "ok") != 0 ? found : sqlite3_errmsg(b->db.handle));
     }
     return error;
 }
@@ -320,18 +324,15 @@ static enum err check_content(struct backup *b, struct problem *problem)
 static enum err open_database(struct backup *b, struct problem *problem)
 {
     char pragmas[128];
-    char *uri = uri_of(b->path);
-    int flags = SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX;
-    int rc = sqlite3_open_v2(uri, &b->handle, flags, NULL);
-    mem_free(uri);
+    int rc = db_open_immutable(b->path, &b->db.handle);
     if (rc == SQLITE_OK) { /* the schema of a foreign file must not run our functions */
         (void)snprintf(pragmas, sizeof(pragmas),
                        "PRAGMA trusted_schema=OFF; PRAGMA cell_size_check=ON; PRAGMA cache_size=-%d", BACKUP_CACHE_KIB);
-        rc = sqlite3_exec(b->handle, pragmas, NULL, NULL, NULL);
+        rc = sqlite3_exec(b->db.handle, pragmas, NULL, NULL, NULL);
     }
     enum err error = error_of(rc);
     if (error != OK) {
-        problem_set(problem, "%s cannot be opened: %s", b->path, sqlite3_errmsg(b->handle));
+        problem_set(problem, "%s cannot be opened: %s", b->path, sqlite3_errmsg(b->db.handle));
     }
     return error;
 }
@@ -381,6 +382,9 @@ enum err backup_open(const char *path, struct backup **out, struct problem *prob
     if (error == OK) {
         error = check_content(b, problem);
     }
+    if (error == OK && b->db.format >= DB_FORMAT_0_1) {
+        error = scan_rows(b, problem);
+    }
     if (error != OK) {
         backup_close(&b);
         return error;
@@ -398,7 +402,7 @@ void backup_close(struct backup **b)
     }
     (void)sqlite3_finalize(freed->scan);
     (void)sqlite3_finalize(freed->lease);
-    (void)sqlite3_close(freed->handle);
+    db_close(&freed->db);
     vfs_file_close(&freed->file);
     partition_map_free(&freed->facts.partitions);
     mem_free(freed->path);
@@ -417,7 +421,7 @@ enum err backup_scan_start(struct backup *b, struct view prefix)
     (void)sqlite3_finalize(b->scan);
     b->scan = NULL;
     b->prefix = prefix;
-    int rc = sqlite3_prepare_v2(b->handle,
+    int rc = sqlite3_prepare_v2(b->db.handle,
                                 "SELECT c.key, h.value, c.lease FROM current c JOIN history h ON h.change = c.change"
                                 " WHERE c.key >= ?1 AND c.deleted = 0 ORDER BY c.key",
                                 -1, &b->scan, NULL);
@@ -445,7 +449,7 @@ enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s)
 {
     int rc = SQLITE_OK;
     if (b->lease == NULL) {
-        rc = sqlite3_prepare_v2(b->handle, "SELECT ttl_s FROM leases WHERE lease_id = ?1", -1, &b->lease, NULL);
+        rc = sqlite3_prepare_v2(b->db.handle, "SELECT ttl_s FROM leases WHERE lease_id = ?1", -1, &b->lease, NULL);
     }
     if (rc != SQLITE_OK) {
         return error_of(rc);

@@ -7,12 +7,12 @@
 
 #include "../base/sha256.h"
 
-#include <sqlite3.h>
+#include "db.h"
 
 struct backup {
     char *path; /* in full, links resolved */
     struct vfs_file *file;
-    sqlite3 *handle;
+    struct db db; /* not from db_open */
     sqlite3_stmt *scan, *lease;
     struct view prefix;           /* of the scan */
     uint8_t sha256[SHA256_BYTES]; /* of the database, as computed when the backup was checked */

@@ -6,6 +6,7 @@
 #include "writeback.h"
 
 #include <errno.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -29,6 +30,7 @@ static enum err error_of(int rc)
     case SQLITE_SCHEMA:
     case SQLITE_CONSTRAINT: /* a row that we never write */
     case SQLITE_MISMATCH:
+    case SQLITE_TOOBIG:
         return ERR_CORRUPT;
     default:
         return ERR_IO;
@@ -50,6 +52,23 @@ static bool is_write_error(int rc)
     }
 }
 
+void db_make_printable(char *text)
+{
+    for (; *text != '\0'; text++) {
+        *text = (char)(*text == '"' ? '\'' : *text >= ' ' && *text <= '~' && *text != '\\' ? *text : ' ');
+    }
+}
+
+enum err db_damaged(struct db *db, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(db->damage, sizeof(db->damage), format, arguments);
+    va_end(arguments);
+    db_make_printable(db->damage);
+    return ERR_CORRUPT;
+}
+
 enum err db_error(struct db *db, int rc, const char *what)
 {
     enum err error = vfs_no_room(rc) ? ERR_DISK_FULL : error_of(rc);
@@ -66,9 +85,12 @@ enum err db_error(struct db *db, int rc, const char *what)
         db->full_logged = true;
         return error;
     }
+    db->failed = true;
+    if (error == ERR_CORRUPT && db->settings.application_id == DB_APPLICATION_KV) {
+        return db_damaged(db, "SQLite says: %s", sqlite3_errmsg(db->handle));
+    }
     log_event(LOG_ERROR, "database error", "file=%s while=\"%s\" code=%d error=\"%s\" text=\"%s\"", db->settings.name,
               what, rc, err_text(error), db->handle != NULL ? sqlite3_errmsg(db->handle) : "");
-    db->failed = true;
     db->write_failed = db->write_failed || is_write_error(rc);
     return error;
 }
@@ -87,6 +109,11 @@ enum err db_prepare(struct db *db, const char *sql, sqlite3_stmt **out)
     db->statements[db->statement_count++] = statement;
     *out = statement;
     return OK;
+}
+
+enum err db_prepare_once(struct db *db, const char *sql, sqlite3_stmt **statement)
+{
+    return *statement == NULL ? db_prepare(db, sql, statement) : OK;
 }
 
 enum err db_execute(struct db *db, const char *sql)
@@ -250,7 +277,7 @@ static enum err check_format(struct db *db, bool *empty, int *found, struct prob
     }
     if (application_id != s->application_id || format <= 0) {
         problem_set(problem, "%s is not a holdfast file of this kind; move it out of the data directory", s->path);
-        return ERR_CORRUPT;
+        return db_damaged(db, "it is not a holdfast file of this kind");
     }
     if (format > s->format) {
         problem_set(problem,
@@ -401,6 +428,21 @@ enum err db_open(struct db *db, const struct db_settings *settings, bool *create
     return error;
 }
 
+int db_open_immutable(const char *path, sqlite3 **out)
+{
+    size_t size = 3 * strlen(path) + sizeof("file:?immutable=1");
+    char *uri = mem_alloc(size);
+    size_t at = (size_t)snprintf(uri, size, "file:");
+    for (const char *c = path; *c != '\0'; c++) {
+        bool special = *c == '%' || *c == '?' || *c == '#';
+        at += (size_t)snprintf(uri + at, size - at, special ? "%%%02X" : "%c", special ? (unsigned char)*c : *c);
+    }
+    (void)snprintf(uri + at, size - at, "?immutable=1");
+    int rc = sqlite3_open_v2(uri, out, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, NULL);
+    mem_free(uri);
+    return rc;
+}
+
 enum err db_files_remove(const char *path)
 {
     /* Remove the -wal first. A crash then leaves a database that lacks its newest commits, which is harmless because no
@@ -444,7 +486,10 @@ void db_close(struct db *db)
     }
     write_gather_free(&db->gather);
     mem_free(db->path);
+    char damage[sizeof(db->damage)];
+    memcpy(damage, db->damage, sizeof(damage));
     memset(db, 0, sizeof(*db));
+    memcpy(db->damage, damage, sizeof(damage));
 }
 
 /* ---- transactions ------------------------------------------------------------------------------ */
@@ -531,26 +576,35 @@ void db_rollback(struct db *db)
     db->format = db->format_before;
 }
 
-enum err db_check_structure(struct db *db)
+static enum err check_structure_once(struct db *db, const char *sql)
 {
-    enum err error = OK;
     sqlite3_stmt *check = NULL;
-    int rc = sqlite3_prepare_v2(db->handle, "PRAGMA quick_check(1)", -1, &check, NULL);
-    if (rc == SQLITE_OK) {
-        rc = sqlite3_step(check);
-        if (rc == SQLITE_ROW) {
-            const char *text = (const char *)sqlite3_column_text(check, 0);
-            if (text == NULL || strcmp(text, "ok") != 0) {
-                log_event(LOG_ERROR, "database structure broken", "file=%s found=\"%s\"", db->settings.name,
-                          text != NULL ? text : "");
-                error = ERR_CORRUPT;
-            }
-            rc = SQLITE_OK;
-        }
-    }
-    if (error == OK) {
-        error = db_error(db, rc, "quick_check");
+    errno = 0;
+    int rc = sqlite3_prepare_v2(db->handle, sql, -1, &check, NULL);
+    rc = rc == SQLITE_OK ? sqlite3_step(check) : rc;
+    const char *text = rc == SQLITE_ROW ? (const char *)sqlite3_column_text(check, 0) : NULL;
+    enum err error = db_error(db, rc, sql);
+    if (text != NULL && strcmp(text, "ok") != 0) {
+        const char *after_title = strstr(text, "***\n");
+        error = db_damaged(db, "SQLite says: %s", after_title != NULL ? after_title + strlen("***\n") : text);
     }
     (void)sqlite3_finalize(check);
     return error;
+}
+
+enum err db_check_structure(struct db *db, const char *table)
+{
+    char sql[64] = "PRAGMA quick_check(1)";
+    char first[sizeof(db->damage)];
+    if (table != NULL) {
+        (void)snprintf(sql, sizeof(sql), "PRAGMA integrity_check(%s)", table);
+    }
+    enum err error = check_structure_once(db, sql);
+    if (error != ERR_CORRUPT || db->failed) {
+        return error;
+    }
+    /* SQLite reports a failed read in the same way. Damage gives the same text again. */
+    memcpy(first, db->damage, sizeof(first));
+    error = check_structure_once(db, sql);
+    return error == ERR_CORRUPT && strcmp(first, db->damage) == 0 ? ERR_CORRUPT : ERR_IO;
 }

@@ -50,7 +50,7 @@
 _Static_assert(DB_VACUUM_FREE_KEPT < DB_VACUUM_FREE_MIN, "giving pages back makes progress");
 #define DB_APPLICATION_RAFT 0x68666c67 /* "hflg" */
 #define DB_APPLICATION_KV   0x68666b76 /* "hfkv" */
-#define DB_STATEMENTS_MAX   40
+#define DB_STATEMENTS_MAX   72
 
 struct db_settings {
     const char *path; /* absolute, as vfs_path returns it */
@@ -86,7 +86,8 @@ struct db {
     bool checkpoint_full; /* the operation that failed was a checkpoint */
     bool giving_back;     /* free pages are being given back until DB_VACUUM_FREE_KEPT are left */
     bool in_transaction;
-    bool unsynced; /* transactions are committed without a sync (db_set_sync) */
+    bool unsynced;                /* transactions are committed without a sync (db_set_sync) */
+    char damage[DAMAGE_TEXT_MAX]; /* why ERR_CORRUPT was returned last; it outlasts db_close */
     int64_t data_version;
     int format, format_before; /* of the file; of its last committed state */
 
@@ -121,13 +122,22 @@ MUST_USE enum err db_set_cache(struct db *db, uint64_t kib);
 /* Frees cached pages. */
 void db_release_idle(struct db *db);
 
+/* Opens a file without its WAL and without locks, for reading. Returns a result code of SQLite. Close *out also after an error. */
+int db_open_immutable(const char *path, sqlite3 **out);
 /* Removes a database that no process has open, with its -wal, -shm and -journal. A missing file is no error. ERR_IO. */
 MUST_USE enum err db_files_remove(const char *path);
 
-/* Maps an SQLite result code to an error. Logs it, except SQLITE_BUSY, and marks the handle failed. */
+/* Maps an SQLite result code to an error. Except for SQLITE_BUSY it marks the handle failed, and logs the error. Damage
+ * of a KV table is only noted, as by db_damaged. */
 MUST_USE enum err db_error(struct db *db, int rc, const char *what);
+/* Notes what is wrong with the file, and returns ERR_CORRUPT. The text must not have keys or values. */
+MUST_USE enum err db_damaged(struct db *db, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Replaces what does not belong into a quoted value of a log line. */
+void db_make_printable(char *text);
 /* Prepares a statement that lives as long as the connection. */
 MUST_USE enum err db_prepare(struct db *db, const char *sql, sqlite3_stmt **out);
+/* The same, unless *statement is prepared already. */
+MUST_USE enum err db_prepare_once(struct db *db, const char *sql, sqlite3_stmt **statement);
 MUST_USE enum err db_execute(struct db *db, const char *sql);
 /* Runs a statement once and returns its one number. Errors are those of db_step; ERR_CORRUPT if there is no row. */
 MUST_USE enum err db_number(struct db *db, const char *sql, int64_t *out);
@@ -181,8 +191,8 @@ MUST_USE enum err db_check_names(struct db *db);
 MUST_USE enum err db_remember_names(struct db *db);
 /* db_commit calls this after each commit. */
 void db_count_commit(struct db *db, uint64_t took_us);
-/* Checks the structure of the whole file, for a file that is known to be damaged. ERR_CORRUPT. */
-MUST_USE enum err db_check_structure(struct db *db);
+/* Lets SQLite check the structure of one table with its indexes, or of the whole file (NULL). ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err db_check_structure(struct db *db, const char *table);
 void db_figures(struct db *db, struct db_figures *out);
 
 #endif

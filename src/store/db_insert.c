@@ -9,10 +9,11 @@ static void add(struct buffer *sql, const char *text)
     buffer_append(sql, text, strlen(text));
 }
 
-static enum err prepare(struct db *db, const char *table, int columns, int rows, sqlite3_stmt **out)
+static enum err prepare(struct db *db, const char *table, int columns, bool replaces, int rows, sqlite3_stmt **out)
 {
     struct buffer sql = {0};
-    add(&sql, "INSERT OR FAIL INTO "); /* without FAIL, SQLite would copy pages so that it could undo the statement */
+    /* Without FAIL, SQLite would copy pages so that it could undo the statement. */
+    add(&sql, replaces ? "REPLACE INTO " : "INSERT OR FAIL INTO ");
     add(&sql, table);
     for (int i = 0; i < rows * columns; i++) {
         add(&sql, i == 0 ? " VALUES(?" : i % columns == 0 ? "),(?" : ",?");
@@ -24,11 +25,15 @@ static enum err prepare(struct db *db, const char *table, int columns, int rows,
     return error;
 }
 
-enum err db_insert_prepare(struct db *db, const char *table, int columns, struct db_insert *out)
+enum err db_insert_prepare(struct db *db, const char *table, int columns, bool replaces, struct db_insert *out)
 {
-    *out = (struct db_insert){.columns = columns};
-    enum err error = prepare(db, table, columns, 1, &out->one);
-    return error == OK ? prepare(db, table, columns, DB_INSERT_ROWS, &out->many) : error;
+    *out = (struct db_insert){0};
+    enum err error = prepare(db, table, columns, replaces, 1, &out->one);
+    if (error == OK && !replaces) {
+        error = prepare(db, table, columns, false, DB_INSERT_ROWS, &out->many);
+    }
+    out->columns = error == OK ? columns : 0;
+    return error;
 }
 
 sqlite3_stmt *db_insert_next(struct db_insert *insert, size_t rows_left, int *before)

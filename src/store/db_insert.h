@@ -20,12 +20,16 @@
 struct db_insert {
     sqlite3_stmt *one, *many;
     sqlite3_stmt *chosen; /* one of the two */
-    int columns;
-    int bound; /* rows in `chosen` that are not yet inserted */
+    int columns;          /* 0: not prepared */
+    int bound;            /* rows in `chosen` that are not yet inserted */
 };
 
-/* table  with the names of its columns, as in "log(id, term)" */
-MUST_USE enum err db_insert_prepare(struct db *db, const char *table, int columns, struct db_insert *out);
+/*
+ * table     perhaps with the names of its columns, as in "log(id, term)"
+ * replaces  a row takes the place of one with its key. Such rows are inserted one by one: rows_left must be 1
+ */
+MUST_USE enum err db_insert_prepare(struct db *db, const char *table, int columns, bool replaces,
+                                    struct db_insert *out);
 
 /* The statement for the next row, whose columns are its parameters from *before + 1 on. rows_left includes this row. */
 sqlite3_stmt *db_insert_next(struct db_insert *insert, size_t rows_left, int *before);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* group_files.c: removes the folder of a Raft group that this node no longer has a replica of (kv_table.h). */
+#include "kv_damage.h"
 #include "kv_snapshot.h"
 #include "kv_table.h"
 #include "vfs_file.h"
@@ -42,8 +43,9 @@ enum err kv_group_remove(const char *data_dir, uint32_t group)
     for (uint32_t slot = 0; error == OK && slot < KV_SNAPSHOT_SLOTS; slot++) {
         error = kv_snapshot_remove(data_dir, group, slot);
     }
+    error = error == OK ? kv_damage_forget(data_dir, group) : error;
     /* The table goes last, so that a start after a crash finds the other files by it. */
-    const uint64_t order[] = {generation + 1, generation > 0 ? generation - 1 : 0, generation};
+    const uint64_t order[] = {KV_GENERATION_EMPTY, generation + 1, generation > 0 ? generation - 1 : 0, generation};
     for (size_t i = 0; error == OK && i < ARRAY_COUNT(order); i++) {
         error = kv_generation_remove(data_dir, group, order[i]);
     }

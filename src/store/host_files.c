@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -79,6 +80,18 @@ enum err host_folder_make(const char *path)
         return errno_error();
     }
     return folder_sync_of(path);
+}
+
+enum err host_database_rename(const char *from, const char *to)
+{
+    if (!vfs_is_host()) {
+        return OK;
+    }
+    char from_wal[PATH_MAX + sizeof("-wal")], to_wal[PATH_MAX + sizeof("-wal")];
+    (void)snprintf(from_wal, sizeof(from_wal), "%s-wal", from);
+    (void)snprintf(to_wal, sizeof(to_wal), "%s-wal", to);
+    bool renamed = rename(from, to) == 0 && (rename(from_wal, to_wal) == 0 || errno == ENOENT);
+    return renamed ? folder_sync_of(to) : ERR_IO;
 }
 
 enum err host_link_make(const char *link_path, const char *target)

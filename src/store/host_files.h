@@ -18,6 +18,8 @@ MUST_USE enum err host_folder_sync(const char *path);
 /* Makes `link_path` a symbolic link to `target`, which lies in the same folder. It replaces another link but never a
  * file. ERR_INVALID if a file is in the way, ERR_IO. */
 MUST_USE enum err host_link_make(const char *link_path, const char *target);
+/* Renames a database with its -wal, within one folder. No connection may write to it. ERR_IO. */
+MUST_USE enum err host_database_rename(const char *from, const char *to);
 /* The inode number of the path; 0 in the simulator. ERR_NOT_FOUND if there is no such name, ERR_IO. */
 MUST_USE enum err host_inode(const char *path, uint64_t *inode);
 

@@ -7,48 +7,35 @@
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define COMPACT_WINDOW_MAX (512 * 1024) /* rows to delete that are collected first: 4 MiB of change numbers */
 #define COMPACT_LOOK_ROWS  4096         /* rows read in one slice */
-#define COMPACT_ROWS_MAX   4096         /* rows deleted in one slice ... */
+#define COMPACT_ROWS_MAX   4096         /* rows deleted in one slice */
 #else                                   /* the simulator: many windows, many slices */
 #define COMPACT_WINDOW_MAX 32
 #define COMPACT_LOOK_ROWS  20
 #define COMPACT_ROWS_MAX   10
 #endif
-#define COMPACT_SLICE_US  3000 /* ... unless this time is over before */
-#define COMPACT_LOOK_TIME 16   /* rows between two looks at the stopwatch */
+#define COMPACT_LOOK_BYTES ((size_t)4 << 20) /* of values, read in one slice */
+#define COMPACT_SLICE_US   3000              /* a slice deletes no more rows after this time */
+#define COMPACT_LOOK_TIME  16                /* rows between two looks at the stopwatch */
 
 static uint64_t before_revision(int64_t revision)
 {
     return change_id(revision, 0) - 1;
 }
 
-enum err kv_compact_open(struct kv_compact *c, struct db *db, int64_t compact_revision, uint64_t progress)
+enum err kv_compact_open(struct kv_compact *c, struct kv_meta_row *meta)
 {
+    struct db *db = meta->writes.db;
     *c = (struct kv_compact){
-        .db = db,
+        .meta = meta,
         .bounds = {.window_max = COMPACT_WINDOW_MAX, .look_rows = COMPACT_LOOK_ROWS, .rows_max = COMPACT_ROWS_MAX},
-        .durable = compact_revision,
+        .durable = meta->state.compact_revision,
         .held = INT64_MAX,
-        .wanted = compact_revision,
-        .progress = progress,
+        .wanted = meta->state.compact_revision,
+        .rows = {.db = db, .table = TABLE_HISTORY},
     };
-    const struct {
-        sqlite3_stmt **out;
-        const char *sql;
-    } list[] = {
-        {&c->look, "SELECT change, deleted, previous_change FROM history "
-                   "WHERE change > ?1 AND change < ?2 ORDER BY change LIMIT ?3"},
-        {&c->key_of, "SELECT key FROM history WHERE change = ?1"},
-        {&c->history_delete, "DELETE FROM history WHERE change = ?1"},
-        {&c->current_delete, "DELETE FROM current WHERE key = ?1 AND change = ?2"},
-        {&c->progress_write, "UPDATE meta SET compact_progress = ?1"},
-    };
-    for (size_t i = 0; i < ARRAY_COUNT(list); i++) {
-        enum err error = db_prepare(db, list[i].sql, list[i].out);
-        if (error != OK) {
-            return error;
-        }
-    }
-    return OK;
+    enum err error = db_prepare(db, "DELETE FROM history WHERE change = ?1", &c->history_delete);
+    return error == OK ? db_prepare(db, "DELETE FROM current WHERE key = ?1 AND change = ?2", &c->current_delete)
+                       : error;
 }
 
 /* ---- changes in ascending order --------------------------------------------------------------------- */
@@ -164,41 +151,39 @@ void kv_compact_hold(struct kv_compact *c, int64_t revision)
 
 /* ---- looking ---------------------------------------------------------------------------------------- */
 
+/* It reads whole rows for their checksums: a damaged previous_change would delete the value of another key. */
 static enum err look(struct kv_compact *c)
 {
-    sqlite3_stmt *s = c->look;
-    uint64_t oldest_kept = change_id(c->target, 0);
-    uint64_t rows = 0;
-    bool row = false;
-    db_bind_u64(s, 1, c->looked);
-    db_bind_u64(s, 2, change_id(c->target + 1, 0));
-    db_bind_u64(s, 3, c->bounds.look_rows);
-    enum err error = db_step(c->db, s, &row);
-    while (error == OK && row) {
-        uint64_t change = db_column_u64(s, 0);
-        uint64_t previous = db_column_u64(s, 2);
-        if (previous != 0) {
-            list_add(&c->superseded, previous);
-        }
-        if (sqlite3_column_int(s, 1) != 0 && change < oldest_kept) {
-            list_add(&c->deletions, change);
-        }
-        c->looked = change;
-        rows++;
-        if (c->superseded.count + c->deletions.count >= c->bounds.window_max) {
+    uint64_t oldest_kept = change_id(c->target, 0), after_last = change_id(c->target + 1, 0);
+    size_t bytes = 0;
+    enum err error = kv_cursor_seek(&c->rows, (union kv_cell){c->looked + 1});
+    for (uint64_t rows = 0; error == OK && rows < c->bounds.look_rows && bytes < COMPACT_LOOK_BYTES &&
+                            c->superseded.count + c->deletions.count < c->bounds.window_max;
+         rows++) {
+        error = kv_cursor_next(&c->rows);
+        const struct kv_history row = kv_cursor_history(&c->rows);
+        if (error != OK || row.change >= after_last) {
+            error = error == OK ? ERR_NOT_FOUND : error;
             break;
         }
-        error = db_step(c->db, s, &row);
+        if (row.previous_change != 0) {
+            list_add(&c->superseded, row.previous_change);
+        }
+        if (row.deleted && row.change < oldest_kept) {
+            list_add(&c->deletions, row.change);
+        }
+        c->looked = row.change;
+        bytes += row.value.size;
     }
-    db_done(s);
-    if (error != OK) {
+    kv_cursor_end(&c->rows);
+    bool end = error == ERR_NOT_FOUND;
+    if (error != OK && !end) {
         return error;
     }
     list_sort_new(&c->superseded);
     list_sort_new(&c->deletions);
-    bool end = !row && rows < c->bounds.look_rows;
     if (end) {
-        c->looked = change_id(c->target + 1, 0) - 1;
+        c->looked = after_last - 1;
     }
     if (end || c->superseded.count + c->deletions.count >= c->bounds.window_max) {
         c->phase = COMPACT_SUPERSEDED;
@@ -211,22 +196,20 @@ static enum err look(struct kv_compact *c)
 static enum err delete_change(struct kv_compact *c, uint64_t change)
 {
     db_bind_u64(c->history_delete, 1, change);
-    return db_run(c->db, c->history_delete);
+    return db_run(c->rows.db, c->history_delete);
 }
 
 /* Removes a deletion, and its key's row in `current` unless the key has been written again since. */
 static enum err delete_deletion(struct kv_compact *c, uint64_t change)
 {
-    bool row = false;
-    db_bind_u64(c->key_of, 1, change);
-    enum err error = db_step(c->db, c->key_of, &row);
-    if (error == OK && row) {
-        db_bind_blob(c->current_delete, 1, db_column_view(c->key_of, 0));
+    enum err error = kv_cursor_find(&c->rows, (union kv_cell){change});
+    if (error == OK) {
+        db_bind_blob(c->current_delete, 1, kv_cursor_history(&c->rows).key);
         db_bind_u64(c->current_delete, 2, change);
-        error = db_run(c->db, c->current_delete);
+        error = db_run(c->rows.db, c->current_delete);
     }
-    db_done(c->key_of);
-    return error == OK ? delete_change(c, change) : error;
+    kv_cursor_end(&c->rows);
+    return error == OK ? delete_change(c, change) : error == ERR_NOT_FOUND ? OK : error;
 }
 
 /* The window is empty, so it is done. Its progress becomes durable with the next write. */
@@ -234,13 +217,12 @@ static enum err finish_window(struct kv_compact *c)
 {
     uint64_t most = before_revision(c->target);
     uint64_t progress = MIN(c->looked, most);
-    if (progress > c->progress) {
-        db_bind_u64(c->progress_write, 1, progress);
-        enum err error = db_run(c->db, c->progress_write);
+    if (progress > c->meta->state.compact_progress) {
+        c->meta->state.compact_progress = progress;
+        enum err error = kv_meta_write(c->meta);
         if (error != OK) {
             return error;
         }
-        c->progress = progress;
     }
     c->phase = COMPACT_LOOK;
     if (c->looked == change_id(c->target + 1, 0) - 1) {
@@ -250,13 +232,14 @@ static enum err finish_window(struct kv_compact *c)
         list_clear(&c->deletions);
     } else if (c->target < c->wanted) { /* read the remaining rows once, for both targets */
         c->target = c->wanted;
-        c->looked = c->progress;
+        c->looked = c->meta->state.compact_progress;
     }
     return OK;
 }
 
-static enum err delete_some(struct kv_compact *c)
+static enum err delete_some(void *context)
 {
+    struct kv_compact *c = context;
     uint64_t until_us = stopwatch_us() + COMPACT_SLICE_US;
     enum err error = OK;
     for (uint64_t rows = 0; error == OK && rows < c->bounds.rows_max; rows++) {
@@ -279,37 +262,22 @@ static enum err delete_some(struct kv_compact *c)
 
 static enum err delete_slice(struct kv_compact *c)
 {
-    uint64_t progress = c->progress;
     int64_t done = c->done;
-    enum err error = db_set_sync(c->db, false);
-    if (error != OK) {
-        return error;
-    }
-    error = db_begin(c->db);
-    if (error == OK) {
-        error = delete_some(c);
-        if (error == OK) {
-            error = db_commit(c->db);
-        } else {
-            db_rollback(c->db);
-        }
-    }
+    enum err error = kv_meta_transaction(c->meta, false, delete_some, c);
     if (error == ERR_DISK_FULL) {
         /* The deletions are undone, but their changes are no longer in the lists. Start again after the last finished
          * window. */
-        c->progress = progress;
         c->done = done;
         c->phase = COMPACT_IDLE;
         list_clear(&c->superseded);
         list_clear(&c->deletions);
     }
-    enum err restored = db_set_sync(c->db, true);
-    return error != OK ? error : restored;
+    return error;
 }
 
 enum err kv_compact_slice(struct kv_compact *c)
 {
-    if (c->db->failed) {
+    if (c->rows.db->failed) {
         return ERR_IO;
     }
     switch (c->phase) {
@@ -318,7 +286,7 @@ enum err kv_compact_slice(struct kv_compact *c)
             return OK;
         }
         c->target = c->wanted;
-        c->looked = c->progress;
+        c->looked = c->meta->state.compact_progress;
         c->phase = COMPACT_LOOK;
         return OK;
     case COMPACT_LOOK:

@@ -29,8 +29,7 @@
 #ifndef HOLDFAST_STORE_KV_COMPACT_H
 #define HOLDFAST_STORE_KV_COMPACT_H
 
-#include "db.h"
-#include "kv_table.h"
+#include "kv_meta.h"
 
 enum kv_compact_phase { COMPACT_IDLE, COMPACT_LOOK, COMPACT_SUPERSEDED, COMPACT_DELETIONS };
 
@@ -49,22 +48,22 @@ struct change_list {
 };
 
 struct kv_compact {
-    struct db *db; /* the writer's */
+    struct kv_meta_row *meta; /* the writer's */
     struct kv_compact_bounds bounds;
     enum kv_compact_phase phase;
-    int64_t durable;   /* compact_revision; 0: none */
-    int64_t held;      /* rows that a read at this revision needs stay; INT64_MAX: no such read */
-    int64_t wanted;    /* the lesser of both */
-    int64_t target;    /* the revision that the current pass compacts to */
-    int64_t done;      /* at or below it nothing is left to remove */
-    uint64_t progress; /* durable */
-    uint64_t looked;   /* rows up to here were read for `target` */
+    int64_t durable; /* compact_revision; 0: none */
+    int64_t held;    /* rows that a read at this revision needs stay; INT64_MAX: no such read */
+    int64_t wanted;  /* the lesser of both */
+    int64_t target;  /* the revision that the current pass compacts to */
+    int64_t done;    /* at or below it nothing is left to remove */
+    uint64_t looked; /* rows up to here were read for `target` */
     struct change_list superseded, deletions;
-    sqlite3_stmt *look, *key_of, *history_delete, *current_delete, *progress_write;
+    struct kv_cursor rows;
+    sqlite3_stmt *history_delete, *current_delete;
 };
 
-/* progress: from the table meta. The statements belong to the connection and are closed with it. */
-MUST_USE enum err kv_compact_open(struct kv_compact *c, struct db *db, int64_t compact_revision, uint64_t progress);
+/* The statements belong to the connection and are closed with it. */
+MUST_USE enum err kv_compact_open(struct kv_compact *c, struct kv_meta_row *meta);
 void kv_compact_free(struct kv_compact *c);
 /* Call after a batch with this compact_revision was committed. */
 void kv_compact_want(struct kv_compact *c, int64_t compact_revision);

@@ -9,7 +9,7 @@
  * one before it, which was not removed yet. The next one is unfinished (then kv-<n>.db-part exists too), or complete
  * but not recorded yet.
  */
-#include "db.h"
+#include "kv_damage.h"
 #include "kv_schema.h"
 #include "kv_table.h"
 #include "vfs_file.h"
@@ -28,7 +28,11 @@
 static enum err file_path(const char *data_dir, uint32_t group, uint64_t generation, const char *suffix, char **out)
 {
     char name[KV_NAME_MAX];
-    (void)snprintf(name, sizeof(name), "group-%" PRIu32 "/kv-%" PRIu64 ".db%s", group, generation, suffix);
+    if (generation == KV_GENERATION_EMPTY) {
+        (void)snprintf(name, sizeof(name), "group-%" PRIu32 "/kv-empty.db%s", group, suffix);
+    } else {
+        (void)snprintf(name, sizeof(name), "group-%" PRIu32 "/kv-%" PRIu64 ".db%s", group, generation, suffix);
+    }
     return vfs_path(data_dir, name, out);
 }
 
@@ -160,20 +164,16 @@ enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named
 
 enum err kv_generation_remove(const char *data_dir, uint32_t group, uint64_t generation)
 {
-    char *path = NULL;
-    char *part_path = NULL;
-    enum err error = kv_path(data_dir, group, generation, &path);
-    if (error == OK) {
-        error = kv_part_path(data_dir, group, generation, &part_path);
+    static const char *const suffixes[] = {"", "-part", KV_MARK_SUFFIX};
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < ARRAY_COUNT(suffixes); i++) {
+        char *path = NULL;
+        error = file_path(data_dir, group, generation, suffixes[i], &path);
+        if (error == OK) {
+            error = i == 0 ? db_files_remove(path) : vfs_file_remove(path);
+        }
+        mem_free(path);
     }
-    if (error == OK) {
-        error = db_files_remove(path);
-    }
-    if (error == OK) {
-        error = vfs_file_remove(part_path);
-    }
-    mem_free(part_path);
-    mem_free(path);
     return error;
 }
 
@@ -185,7 +185,8 @@ enum err kv_generations_clean(const char *data_dir, uint32_t group, uint64_t cur
         error = kv_generation_remove(data_dir, group, current + 1);
     }
     if (error == OK && current > 0) {
-        error = kv_generation_remove(data_dir, group, current - 1);
+        error = kv_damage_keep(data_dir, group, current - 1);
+        error = error == OK ? kv_generation_remove(data_dir, group, current - 1) : error;
     }
     return error;
 }

@@ -19,12 +19,9 @@
  *     older.
  *  2. Only data that all members share is hashed: no log index, no links between rows, no compaction progress.
  */
-#include "db.h"
-
 #include "kv_meta.h"
 #include "kv_schema.h"
 #include "kv_snapshot.h"
-#include "partition.h"
 
 #include <stdio.h>
 
@@ -33,7 +30,8 @@
 struct kv_hasher {
     struct db db;
     enum kv_hash_form form;
-    sqlite3_stmt *begin, *end, *meta, *rows, *row;
+    sqlite3_stmt *begin, *end;
+    struct kv_cursor meta, system, rows, row;
     bool held;
     bool scanning;
     uint64_t compact_change; /* the last change of the compact revision */
@@ -42,8 +40,7 @@ struct kv_hasher {
     int64_t revision;
     uint64_t sum, count;
     struct buffer scratch;
-    sqlite3_stmt *range;   /* prepared at its first use */
-    struct bytes from, to; /* the keys that the group serves */
+    struct kv_bounds bounds;
 };
 
 enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_hasher **out,
@@ -57,21 +54,11 @@ enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generatio
         goto out;
     }
     error = kv_connect(&h->db, path, "kv.db", KV_HASHER_CACHE_KIB, problem);
-    const struct {
-        sqlite3_stmt **statement;
-        const char *sql;
-    } list[] = {
-        {&h->begin, "BEGIN"},
-        {&h->end, "COMMIT"},
-        {&h->meta, "SELECT revision, compact_revision, compact_progress FROM meta"},
-        {&h->rows, "SELECT change, deleted, previous_change, create_revision, version, lease, key, "
-                   "value FROM history WHERE change <= ?1 ORDER BY change"},
-        {&h->row, "SELECT change, deleted, previous_change, create_revision, version, lease, key, "
-                  "value FROM history WHERE change = ?1"},
-    };
-    for (size_t i = 0; error == OK && i < ARRAY_COUNT(list); i++) {
-        error = db_prepare(&h->db, list[i].sql, list[i].statement);
-    }
+    error = error == OK ? db_prepare(&h->db, "BEGIN", &h->begin) : error;
+    error = error == OK ? db_prepare(&h->db, "COMMIT", &h->end) : error;
+    h->meta = (struct kv_cursor){.db = &h->db, .table = TABLE_META};
+    h->system = (struct kv_cursor){.db = &h->db, .table = TABLE_SYSTEM};
+    h->rows = h->row = (struct kv_cursor){.db = &h->db, .table = TABLE_HISTORY};
 out:
     if (error != OK) {
         if (problem->text[0] == '\0') {
@@ -88,7 +75,7 @@ out:
 static void release(struct kv_hasher *h)
 {
     if (h->scanning) {
-        db_done(h->rows);
+        kv_cursor_end(&h->rows);
         h->scanning = false;
     }
     if (h->held) {
@@ -110,165 +97,111 @@ void kv_hasher_close(struct kv_hasher **h)
     release(freed);
     db_close(&freed->db);
     buffer_free(&freed->scratch);
-    bytes_free(&freed->from);
-    bytes_free(&freed->to);
+    kv_cursor_free(&freed->system);
+    kv_bounds_free(&freed->bounds);
     mem_free(freed);
-}
-
-static enum err read_meta(struct kv_hasher *h, int64_t *newest)
-{
-    bool row = false;
-    enum err error = db_step(&h->db, h->meta, &row);
-    if (error == OK && !row) {
-        error = ERR_CORRUPT;
-    }
-    if (error == OK) {
-        *newest = sqlite3_column_int64(h->meta, 0);
-        h->compact_revision = sqlite3_column_int64(h->meta, 1);
-        h->progress = db_column_u64(h->meta, 2);
-    }
-    db_done(h->meta);
-    return error;
-}
-
-/* During a split or merge, the table also has rows of keys that another group serves. */
-static enum err read_range(struct kv_hasher *h)
-{
-    bool row = false;
-    enum err error = OK;
-    if (h->range == NULL) {
-        error = db_prepare(&h->db,
-                           "SELECT substr(name, 7), value FROM system "
-                           "WHERE name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)",
-                           &h->range);
-    }
-    if (error == OK) {
-        error = db_step(&h->db, h->range, &row);
-    }
-    if (error == OK && row) {
-        h->from = bytes_copy(db_column_view(h->range, 0));
-        h->to = bytes_copy(db_column_view(h->range, 1));
-    }
-    (void)sqlite3_reset(h->range);
-    return error;
 }
 
 enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form)
 {
-    int64_t newest = 0;
+    struct kv_state state = {0};
     bool row = false;
-    bool partitioned = false;
     release(h);
-    bytes_free(&h->from);
-    bytes_free(&h->to);
     enum err error = db_step(&h->db, h->begin, &row);
     db_done(h->begin);
     h->held = error == OK;
-    if (error == OK) {
-        error = read_meta(h, &newest);
+    error = error == OK ? kv_state_read(&h->meta, &state) : error;
+    error = error == OK ? kv_bounds_read(&h->system, &state, &h->bounds) : error;
+    if (error == OK && h->bounds.partitioned && !at_watermark) {
+        error = ERR_MOVED;
     }
-    if (error == OK) {
-        error = kv_meta_is_partitioned(&h->db, &partitioned);
-    }
-    if (error == OK && partitioned) {
-        error = at_watermark ? read_range(h) : ERR_MOVED;
-    }
-    if (error == OK && revision > newest && !at_watermark) {
+    if (error == OK && revision > state.revision && !at_watermark) {
         error = ERR_FUTURE_REVISION;
     }
-    h->revision = revision > 0 ? revision : newest;
-    if (error == OK && h->revision < h->compact_revision) {
+    h->revision = revision > 0 ? revision : state.revision;
+    if (error == OK && h->revision < state.compact_revision) {
         error = ERR_COMPACTED;
     }
+    error = error == OK ? kv_cursor_seek(&h->rows, (union kv_cell){0}) : error;
     if (error != OK) {
         release(h);
         return error;
     }
     h->form = form;
+    h->compact_revision = state.compact_revision;
+    h->progress = state.compact_progress;
     h->compact_change = change_id(h->compact_revision, (uint32_t)CHANGE_SUB_MAX);
     h->sum = 0;
     h->count = 0;
-    db_bind_u64(h->rows, 1, change_id(h->revision, (uint32_t)CHANGE_SUB_MAX));
     h->scanning = true;
     return OK;
 }
 
-static uint64_t row_checksum(struct kv_hasher *h, sqlite3_stmt *s)
+static uint64_t row_checksum(struct kv_hasher *h, const struct kv_history *row)
 {
     h->scratch.size = 0;
-    buffer_u64(&h->scratch, db_column_u64(s, 0));
-    buffer_u8(&h->scratch, sqlite3_column_int(s, 1) != 0);
-    buffer_u64(&h->scratch, db_column_u64(s, 3));
-    buffer_u64(&h->scratch, db_column_u64(s, 4));
-    buffer_u64(&h->scratch, db_column_u64(s, 5));
-    buffer_view(&h->scratch, db_column_view(s, 6));
-    buffer_view(&h->scratch, db_column_view(s, 7));
+    buffer_u64(&h->scratch, row->change);
+    buffer_u8(&h->scratch, row->deleted);
+    buffer_u64(&h->scratch, (uint64_t)row->create_revision);
+    buffer_u64(&h->scratch, (uint64_t)row->version);
+    buffer_u64(&h->scratch, (uint64_t)row->lease);
+    buffer_view(&h->scratch, row->key);
+    buffer_view(&h->scratch, row->value);
     return checksum64(view_of(h->scratch.data, h->scratch.size));
 }
 
 /* Whether a row counts, as long as no later row supersedes it. */
-static bool counts(const struct kv_hasher *h, sqlite3_stmt *s)
+static bool counts(const struct kv_hasher *h, const struct kv_history *row)
 {
-    uint64_t change = db_column_u64(s, 0);
-    bool deleted = sqlite3_column_int(s, 1) != 0;
     if (h->form == KV_HASH_STATE) {
-        return !deleted;
+        return !row->deleted;
     }
-    return change > h->compact_change || !deleted || change_revision(change) == h->compact_revision;
+    return row->change > h->compact_change || !row->deleted || change_revision(row->change) == h->compact_revision;
 }
 
 static enum err take_back(struct kv_hasher *h, uint64_t change)
 {
-    bool row = false;
-    db_bind_u64(h->row, 1, change);
-    enum err error = db_step(&h->db, h->row, &row);
-    if (error == OK && row && counts(h, h->row)) {
-        h->sum -= row_checksum(h, h->row);
+    enum err error = kv_cursor_find(&h->row, (union kv_cell){change});
+    const struct kv_history row = kv_cursor_history(&h->row);
+    if (error == OK && counts(h, &row)) {
+        h->sum -= row_checksum(h, &row);
         h->count--;
     }
-    db_done(h->row);
-    return error;
+    kv_cursor_end(&h->row);
+    return error == ERR_NOT_FOUND ? OK : error;
 }
 
+/* ERR_NOT_FOUND: the row is after the revision. */
 static enum err take_row(struct kv_hasher *h)
 {
-    uint64_t change = db_column_u64(h->rows, 0);
-    uint64_t previous = db_column_u64(h->rows, 2);
-    if (!partition_bounds_cover(bytes_view(&h->from), bytes_view(&h->to), db_column_view(h->rows, 6),
-                                view_of(NULL, 0))) {
+    const struct kv_history row = kv_cursor_history(&h->rows);
+    if (change_revision(row.change) > h->revision) {
+        return ERR_NOT_FOUND;
+    }
+    if (!kv_bounds_have(&h->bounds, row.key)) {
         return OK;
     }
-    if (counts(h, h->rows)) {
-        h->sum += row_checksum(h, h->rows);
+    if (counts(h, &row)) {
+        h->sum += row_checksum(h, &row);
         h->count++;
     }
-    bool supersedes = h->form == KV_HASH_STATE || change <= h->compact_change;
-    if (supersedes && change > h->progress && previous != 0) {
-        return take_back(h, previous);
-    }
-    return OK;
+    bool supersedes = h->form == KV_HASH_STATE || row.change <= h->compact_change;
+    return supersedes && row.change > h->progress && row.previous_change != 0 ? take_back(h, row.previous_change) : OK;
 }
 
 enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done)
 {
     enum err error = OK;
-    bool row = true;
     ASSERT(h->scanning);
-    for (uint64_t i = 0; error == OK && row && i < rows_max; i++) {
-        error = db_step(&h->db, h->rows, &row);
-        if (error == OK && row) {
-            error = take_row(h);
-        }
+    for (uint64_t i = 0; error == OK && i < rows_max; i++) {
+        error = kv_cursor_next(&h->rows);
+        error = error == OK ? take_row(h) : error;
     }
     if (error != OK) {
         release(h);
-        return error;
     }
-    *done = !row;
-    if (!row) {
-        release(h);
-    }
-    return OK;
+    *done = error == ERR_NOT_FOUND;
+    return *done ? OK : error;
 }
 
 void kv_hash_join(const struct kv_hash *parts, size_t count, struct kv_hash *out)
@@ -307,6 +240,8 @@ void kv_hasher_result(const struct kv_hasher *h, struct kv_hash *out)
         .compact_revision = never_compacted ? -1 : h->compact_revision,
         .sum = h->sum,
         .row_count = h->count,
+        .bounds =
+            checksum64(bytes_view(&h->bounds.from)) ^ (3 * checksum64(bytes_view(&h->bounds.to))) ^ h->bounds.none,
     };
     buffer_free(&all);
 }

@@ -172,7 +172,7 @@ static enum err read_table(const char *path, struct kv_meta *out)
     struct problem problem = {""};
     enum err error = kv_connect(&db, path, "received kv.db", KV_INCOMING_CACHE_KIB, &problem);
     if (error == OK) {
-        error = kv_meta_read(&db, out);
+        error = kv_meta_read(&db, out, NULL);
     }
     db_close(&db);
     return error;

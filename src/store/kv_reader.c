@@ -7,8 +7,8 @@
  * index), so a burst halves the cost of each read. While a reader holds its snapshot, the WAL cannot restart (trap 25).
  * So the owner releases it as soon as it has nothing more to read.
  */
-#include "db.h"
-
+#include "kv_damage.h"
+#include "kv_meta.h"
 #include "kv_schema.h"
 
 #include <stdio.h>
@@ -18,14 +18,14 @@
 
 struct kv_reader {
     struct db db;
-    sqlite3_stmt *current, *history, *scan, *changes, *compacted, *begin, *end;
+    struct kv_cursor current, history, changes, leases, system, meta;
+    sqlite3_stmt *begin, *end;
     /* prepared at their first use */
-    sqlite3_stmt *leases, *lease_keys, *value_size, *count_from, *count_between, *count_all, *system;
-    sqlite3_stmt *key_at, *format, *map_version;
+    sqlite3_stmt *lease_keys, *value_size, *count_from, *count_between, *count_all, *key_at;
     bool scanning;
     bool scanning_changes;
-    bool held;                              /* a read transaction is open */
-    struct buffer current_row, history_row; /* copies of the rows that were returned last */
+    bool held;                 /* a read transaction is open */
+    struct buffer history_row; /* a copy of the row that was returned last */
 };
 
 enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_reader **out,
@@ -39,34 +39,11 @@ enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generatio
         goto out;
     }
     error = kv_connect(&r->db, path, "kv.db", KV_READER_CACHE_KIB, problem);
-    if (error == OK) {
-        error = db_prepare(&r->db,
-                           "SELECT change, create_revision, version, lease, depth, deleted "
-                           "FROM current WHERE key = ?1",
-                           &r->current);
-    }
-    if (error == OK) {
-        error = db_prepare(&r->db,
-                           "SELECT key, create_revision, version, lease, deleted, previous_change, "
-                           "jump_change, value FROM history WHERE change = ?1",
-                           &r->history);
-    }
-    if (error == OK) {
-        error = db_prepare(&r->db,
-                           "SELECT change, create_revision, version, lease, depth, deleted, key "
-                           "FROM current WHERE key >= ?1 ORDER BY key",
-                           &r->scan);
-    }
-    if (error == OK) {
-        error = db_prepare(&r->db,
-                           "SELECT key, create_revision, version, lease, deleted, previous_change, "
-                           "jump_change, value, change FROM history WHERE change >= ?1 "
-                           "ORDER BY change",
-                           &r->changes);
-    }
-    if (error == OK) {
-        error = db_prepare(&r->db, "SELECT compact_revision FROM meta", &r->compacted);
-    }
+    r->current = (struct kv_cursor){.db = &r->db, .table = TABLE_CURRENT};
+    r->history = r->changes = (struct kv_cursor){.db = &r->db, .table = TABLE_HISTORY};
+    r->leases = (struct kv_cursor){.db = &r->db, .table = TABLE_LEASES};
+    r->system = (struct kv_cursor){.db = &r->db, .table = TABLE_SYSTEM};
+    r->meta = (struct kv_cursor){.db = &r->db, .table = TABLE_META};
     if (error == OK) {
         error = db_prepare(&r->db, "BEGIN", &r->begin);
     }
@@ -94,7 +71,8 @@ void kv_reader_close(struct kv_reader **r)
         return;
     }
     db_close(&reader->db);
-    buffer_free(&reader->current_row);
+    kv_cursor_free(&reader->current);
+    kv_cursor_free(&reader->system);
     buffer_free(&reader->history_row);
     mem_free(reader);
 }
@@ -141,76 +119,37 @@ void kv_reader_release(struct kv_reader *r)
     db_done(r->end);
 }
 
-/* Reads the columns that the statements for one key and for a scan share. */
-static void take_current(sqlite3_stmt *s, struct kv_current *out)
+enum err kv_reader_mark_damaged(const struct kv_reader *r, const char **reason)
 {
-    out->change = db_column_u64(s, 0);
-    out->create_revision = sqlite3_column_int64(s, 1);
-    out->version = sqlite3_column_int64(s, 2);
-    out->lease = sqlite3_column_int64(s, 3);
-    out->depth = db_column_u64(s, 4);
-    out->deleted = sqlite3_column_int(s, 5) != 0;
-}
-
-/* Reads the columns that both statements on history share: all but the key, the value and the change. */
-static void take_history(sqlite3_stmt *s, struct kv_history *out)
-{
-    out->create_revision = sqlite3_column_int64(s, 1);
-    out->version = sqlite3_column_int64(s, 2);
-    out->lease = sqlite3_column_int64(s, 3);
-    out->deleted = sqlite3_column_int(s, 4) != 0;
-    out->previous_change = db_column_u64(s, 5);
-    out->jump_change = db_column_u64(s, 6);
+    return kv_damage_mark_db(&r->db, reason);
 }
 
 enum err kv_reader_current(struct kv_reader *r, struct view key, struct kv_current *out)
 {
     ASSERT(!r->scanning);
     enum err error = hold(r);
-    if (error != OK) {
-        return error;
-    }
-    bool row = false;
-    db_bind_blob(r->current, 1, key);
-    error = db_step(&r->db, r->current, &row);
-    if (error == OK && !row) {
-        error = ERR_NOT_FOUND;
-    }
+    error = error == OK ? kv_cursor_find(&r->current, (union kv_cell){.bytes = key}) : error;
     if (error == OK) {
-        r->current_row.size = 0;
-        buffer_append(&r->current_row, key.data, key.size);
-        take_current(r->current, out);
-        out->key = view_of(r->current_row.data, key.size);
+        *out = kv_cursor_current(&r->current);
+        out->key = view_of(r->current.start.data, key.size);
     }
-    db_done(r->current);
+    kv_cursor_end(&r->current);
     return error;
 }
 
 enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_history *out)
 {
     enum err error = hold(r);
-    if (error != OK) {
-        return error;
-    }
-    bool row = false;
-    sqlite3_stmt *s = r->history;
-    db_bind_u64(s, 1, change);
-    error = db_step(&r->db, s, &row);
-    if (error == OK && !row) {
-        error = ERR_NOT_FOUND;
-    }
+    error = error == OK ? kv_cursor_find(&r->history, (union kv_cell){change}) : error;
     if (error == OK) {
-        struct view key = db_column_view(s, 0);
-        struct view value = db_column_view(s, 7);
+        *out = kv_cursor_history(&r->history);
         r->history_row.size = 0;
-        buffer_append(&r->history_row, key.data, key.size);
-        buffer_append(&r->history_row, value.data, value.size);
-        out->change = change;
-        out->key = view_of(r->history_row.data, key.size);
-        out->value = view_of(r->history_row.data + key.size, value.size);
-        take_history(s, out);
+        buffer_append(&r->history_row, out->key.data, out->key.size);
+        buffer_append(&r->history_row, out->value.data, out->value.size);
+        out->key.data = r->history_row.data;
+        out->value.data = r->history_row.data + out->key.size;
     }
-    db_done(s);
+    kv_cursor_end(&r->history);
     return error;
 }
 
@@ -218,8 +157,8 @@ enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out)
 {
     enum err error = hold(r);
     bool row = false;
-    if (error == OK && r->value_size == NULL) {
-        error = db_prepare(&r->db, "SELECT length(value) FROM history WHERE change = ?1", &r->value_size);
+    if (error == OK) {
+        error = db_prepare_once(&r->db, "SELECT length(value) FROM history WHERE change = ?1", &r->value_size);
     }
     if (error != OK) {
         return error;
@@ -240,36 +179,24 @@ enum err kv_reader_scan_start(struct kv_reader *r, struct view start)
 {
     ASSERT(!r->scanning);
     enum err error = hold(r);
-    if (error != OK) {
-        return error;
-    }
-    /* Copied, because the caller may use the row after the statement is stepped again. */
-    r->current_row.size = 0;
-    buffer_append(&r->current_row, start.data, start.size);
-    db_bind_blob(r->scan, 1, view_of(r->current_row.data, start.size));
-    r->scanning = true;
-    return OK;
+    error = error == OK ? kv_cursor_seek(&r->current, (union kv_cell){.bytes = start}) : error;
+    r->scanning = error == OK;
+    return error;
 }
 
 enum err kv_reader_scan_next(struct kv_reader *r, struct kv_current *out)
 {
     ASSERT(r->scanning);
-    bool row = false;
-    enum err error = db_step(&r->db, r->scan, &row);
-    if (error != OK) {
-        return error;
+    enum err error = kv_cursor_next(&r->current);
+    if (error == OK) {
+        *out = kv_cursor_current(&r->current);
     }
-    if (!row) {
-        return ERR_NOT_FOUND;
-    }
-    take_current(r->scan, out);
-    out->key = db_column_view(r->scan, 6);
-    return OK;
+    return error;
 }
 
 void kv_reader_scan_end(struct kv_reader *r)
 {
-    db_done(r->scan);
+    kv_cursor_end(&r->current);
     r->scanning = false;
 }
 
@@ -277,87 +204,75 @@ enum err kv_reader_history_start(struct kv_reader *r, uint64_t from_change)
 {
     ASSERT(!r->scanning_changes);
     enum err error = hold(r);
-    if (error == OK) {
-        db_bind_u64(r->changes, 1, from_change);
-        r->scanning_changes = true;
-    }
+    error = error == OK ? kv_cursor_seek(&r->changes, (union kv_cell){from_change}) : error;
+    r->scanning_changes = error == OK;
     return error;
 }
 
 enum err kv_reader_history_next(struct kv_reader *r, struct kv_history *out)
 {
     ASSERT(r->scanning_changes);
-    bool row = false;
-    sqlite3_stmt *s = r->changes;
-    enum err error = db_step(&r->db, s, &row);
-    if (error != OK) {
-        return error;
+    enum err error = kv_cursor_next(&r->changes);
+    if (error == OK) {
+        *out = kv_cursor_history(&r->changes);
     }
-    if (!row) {
-        return ERR_NOT_FOUND;
-    }
-    out->key = db_column_view(s, 0);
-    out->value = db_column_view(s, 7);
-    out->change = db_column_u64(s, 8);
-    take_history(s, out);
-    return OK;
+    return error;
 }
 
 void kv_reader_history_end(struct kv_reader *r)
 {
-    db_done(r->changes);
+    kv_cursor_end(&r->changes);
     r->scanning_changes = false;
+}
+
+static enum err read_state(struct kv_reader *r, struct kv_state *out)
+{
+    enum err error = hold(r);
+    return error == OK ? kv_state_read(&r->meta, out) : error;
 }
 
 enum err kv_reader_compact_revision(struct kv_reader *r, int64_t *out)
 {
-    enum err error = hold(r);
-    if (error != OK) {
-        return error;
-    }
-    bool row = false;
-    error = db_step(&r->db, r->compacted, &row);
-    if (error == OK && !row) {
-        error = ERR_CORRUPT;
-    }
+    struct kv_state state = {0};
+    enum err error = read_state(r, &state);
     if (error == OK) {
-        *out = sqlite3_column_int64(r->compacted, 0);
+        *out = state.compact_revision;
     }
-    db_done(r->compacted);
     return error;
 }
 
 /* ---- leases, at the start ------------------------------------------------------------------------ */
 
+/* Ends a walk over a whole table, which has stopped with `error`. */
+static enum err end_table(struct kv_cursor *c, enum err error, const struct kv_state *state, uint64_t found)
+{
+    bool leases = c->table == TABLE_LEASES;
+    uint64_t wanted = leases ? state->lease_count : state->system_count;
+    kv_cursor_end(c);
+    if (error == ERR_NOT_FOUND && state->has_checksums && found != wanted) {
+        return db_damaged(c->db, "it has %" PRIu64 " of %" PRIu64 " %s", found, wanted,
+                          leases ? "leases" : "system rows");
+    }
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
 enum err kv_reader_leases(struct kv_reader *r, struct kv_lease **out, size_t *count)
 {
     struct kv_lease *leases = NULL;
+    struct kv_state state = {0};
     size_t capacity = 0;
     size_t found = 0;
-    bool row = false;
-    enum err error = hold(r);
-    if (error != OK) {
-        return error;
-    }
-    if (r->leases == NULL) {
-        error = db_prepare(&r->db, "SELECT lease_id, ttl_s, deadline_us, granted_us FROM leases", &r->leases);
-    }
-    while (error == OK) {
-        error = db_step(&r->db, r->leases, &row);
-        if (error != OK || !row) {
-            break;
-        }
+    enum err error = read_state(r, &state);
+    error = error == OK ? kv_cursor_seek(&r->leases, (union kv_cell){(uint64_t)INT64_MIN}) : error;
+    while (error == OK && (error = kv_cursor_next(&r->leases)) == OK) {
+        const union kv_cell *cells = r->leases.cells;
         ARRAY_RESERVE(leases, capacity, found + 1);
-        leases[found++] = (struct kv_lease){
-            .id = sqlite3_column_int64(r->leases, 0),
-            .ttl_s = sqlite3_column_int64(r->leases, 1),
-            .deadline_us = db_column_u64(r->leases, 2),
-            .granted_us = db_column_u64(r->leases, 3),
-        };
+        leases[found++] = (struct kv_lease){.id = (int64_t)cells[0].number,
+                                            .ttl_s = (int64_t)cells[1].number,
+                                            .deadline_us = cells[2].number,
+                                            .granted_us = cells[3].number};
     }
-    if (r->leases != NULL) {
-        db_done(r->leases);
-    }
+    error = end_table(&r->leases, error, &state, found);
     if (error != OK) {
         mem_free(leases);
         return error;
@@ -378,9 +293,8 @@ enum err kv_reader_lease_keys(struct kv_reader *r, struct kv_lease_key **out, si
     if (error != OK) {
         return error;
     }
-    if (r->lease_keys == NULL) { /* the condition must match the partial index */
-        error = db_prepare(&r->db, "SELECT lease, key FROM current WHERE lease <> 0", &r->lease_keys);
-    }
+    /* The condition must match the partial index. */
+    error = db_prepare_once(&r->db, "SELECT lease, key FROM current WHERE lease <> 0", &r->lease_keys);
     while (error == OK) {
         error = db_step(&r->db, r->lease_keys, &row);
         if (error != OK || !row) {
@@ -393,10 +307,9 @@ enum err kv_reader_lease_keys(struct kv_reader *r, struct kv_lease_key **out, si
             .key = view_of(NULL, key.size),
         };
         buffer_append(&key_bytes, key.data, key.size);
+        error = kv_rows_check_indexed(&r->current, key, keys[found - 1].lease);
     }
-    if (r->lease_keys != NULL) {
-        db_done(r->lease_keys);
-    }
+    db_done(r->lease_keys);
     if (error == OK && found > 0) {
         keys = mem_realloc(keys, found * sizeof(*keys) + key_bytes.size);
         uint8_t *room = (uint8_t *)(keys + found);
@@ -424,8 +337,8 @@ static enum err count(struct kv_reader *r, sqlite3_stmt **s, const char *sql, st
 {
     bool row = false;
     enum err error = hold(r);
-    if (error == OK && *s == NULL) {
-        error = db_prepare(&r->db, sql, s);
+    if (error == OK) {
+        error = db_prepare_once(&r->db, sql, s);
     }
     if (error != OK) {
         return error;
@@ -465,8 +378,8 @@ enum err kv_reader_key_at(struct kv_reader *r, uint64_t place, struct buffer *ou
 {
     bool row = false;
     enum err error = hold(r);
-    if (error == OK && r->key_at == NULL) {
-        error = db_prepare(&r->db, "SELECT key FROM current ORDER BY key LIMIT 1 OFFSET ?1", &r->key_at);
+    if (error == OK) {
+        error = db_prepare_once(&r->db, "SELECT key FROM current ORDER BY key LIMIT 1 OFFSET ?1", &r->key_at);
     }
     if (error != OK) {
         return error;
@@ -481,49 +394,40 @@ enum err kv_reader_key_at(struct kv_reader *r, uint64_t place, struct buffer *ou
     return error == OK && !row ? ERR_NOT_FOUND : error;
 }
 
-/* The writer may have added the table since this reader was opened. */
-static enum err has_system(struct kv_reader *r, uint64_t *out)
+/* ERR_NOT_FOUND: the file has no such table. */
+static enum err begin_system(struct kv_reader *r, struct kv_state *state)
 {
-    const struct view none = {0};
-    return count(r, &r->format, "SELECT count(*) FROM sqlite_master WHERE name = 'system'", none, 0, none, out);
+    bool there = r->system.from != NULL;
+    enum err error = read_state(r, state);
+    error = error == OK && !there ? kv_has_system(&r->db, state, &there) : error;
+    return error == OK && !there ? ERR_NOT_FOUND : error;
 }
 
 enum err kv_reader_system(struct kv_reader *r, struct buffer *out)
 {
-    bool row = false;
-    uint64_t there = 0;
-    enum err error = has_system(r, &there);
-    if (error != OK || there == 0) {
-        return error;
+    struct kv_state state = {0};
+    uint64_t found = 0;
+    enum err error = begin_system(r, &state);
+    error = error == OK ? kv_cursor_seek(&r->system, (union kv_cell){.bytes = {0}}) : error;
+    for (; error == OK && (error = kv_cursor_next(&r->system)) == OK; found++) {
+        buffer_view(out, r->system.cells[0].bytes);
+        buffer_view(out, r->system.cells[1].bytes);
     }
-    if (r->system == NULL) {
-        error = db_prepare(&r->db, "SELECT name, value FROM system", &r->system);
-    }
-    while (error == OK) {
-        error = db_step(&r->db, r->system, &row);
-        if (error != OK || !row) {
-            break;
-        }
-        buffer_view(out, db_column_view(r->system, 0));
-        buffer_view(out, db_column_view(r->system, 1));
-    }
-    if (r->system != NULL) {
-        db_done(r->system);
-    }
-    return error;
+    return end_table(&r->system, error, &state, found);
 }
 
 enum err kv_reader_map_version(struct kv_reader *r, uint64_t *out)
 {
-    const struct view none = {0};
-    if (r->map_version == NULL) {
-        enum err error = has_system(r, out);
-        if (error != OK || *out == 0) {
-            return error;
-        }
+    struct kv_state state = {0};
+    enum err error = begin_system(r, &state);
+    error = error == OK ? kv_cursor_find(&r->system, (union kv_cell){.bytes = view_of_text("ranges")}) : error;
+    const struct view *digits = &r->system.cells[1].bytes;
+    *out = 0;
+    for (size_t i = 0; error == OK && i < digits->size; i++) {
+        *out = 10 * *out + (uint64_t)(digits->data[i] - '0');
     }
-    return count(r, &r->map_version, "SELECT CAST(value AS INTEGER) FROM system WHERE name = CAST('ranges' AS BLOB)",
-                 none, 0, none, out);
+    kv_cursor_end(&r->system);
+    return error == ERR_NOT_FOUND ? OK : error;
 }
 
 void kv_reader_sizes(struct kv_reader *r, uint64_t *file_bytes, uint64_t *used_bytes)

@@ -10,7 +10,9 @@
  *   leases      the existing leases, with times in cluster time. The keys of a lease are found through an index on
  *               current.lease
  *   meta        one row: up to which log entry the table is current. Written in the same transaction as the data
- *               (trap 18). compact_progress: up to this change, history is free of rows that compaction removes
+ *               (trap 18). compact_progress: up to this change, history is free of rows that compaction removes.
+ *               Since format 5 it has the digest (digests.h), and what shows damage in the small tables: the numbers of
+ *               leases and system rows, and a checksum of the members. lacks_checksums: see kv_rows.h
  *   members     the configuration as of meta.applied_index (trap 44). removed_members: ids of former members, which
  *               never come back (trap 42). declared_members: members that are to be added
  *   system      what the state machine remembers beside the keys, by name (src/kv/system.h). Only since format 4
@@ -20,7 +22,8 @@
  * change is revision << 20 | order within the revision. It is one integer, so that history is a rowid table.
  *
  * Format 2 added leases and the compaction of history. Its new parts are macros of their own, so that a new file and an
- * upgraded one are made from the same text. Format 3 comes with feature level 1 (feature.h), format 4 with level 2.
+ * upgraded one are made from the same text. Format 3 comes with feature level 1 (feature.h), format 4 with level 2,
+ * format 5 with level 3.
  */
 #ifndef HOLDFAST_STORE_KV_SCHEMA_H
 #define HOLDFAST_STORE_KV_SCHEMA_H
@@ -174,8 +177,34 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
     " AND name < CAST('range0' AS BLOB)"                                   \
     " ORDER BY name;"
 
-/* From format 4 to 5, with feature level 3: a permission of a large role has a row of its own (auth_rows.c). */
+/* These need kv_rows_add_function. */
+#define KV_HISTORY_CHECKSUM \
+    "checksum(change, key, create_revision, version, lease, deleted, previous_change, jump_change, value)"
+#define KV_CURRENT_CHECKSUM "checksum(key, change, create_revision, version, lease, depth, deleted)"
+
+/* For a file whose tables leases, system and meta were changed by plain SQL. Their rows must be known to be sound. */
+#define KV_RENEW_CHECKSUMS                                                                                  \
+    "UPDATE leases SET checksum = checksum(lease_id, ttl_s, deadline_us, granted_us) WHERE checksum IS NULL;" \
+    "UPDATE system SET checksum = checksum(name, value) WHERE checksum IS NULL;"                            \
+    "UPDATE meta SET lease_count = (SELECT count(*) FROM leases), system_count = (SELECT count(*) FROM system);" \
+    "UPDATE meta SET checksum = checksum(one, applied_index, applied_term, revision, compact_revision, cluster_id," \
+    " cluster_time_us, compact_progress, digest, lease_count, system_count, lacks_checksums, members_checksum);"
+
+/* From format 4 to 5, with feature level 3: rows have checksums, and a permission of a large role has a row of its own
+ * (auth_rows.c). */
 #define KV_UPGRADE_4 \
+    "ALTER TABLE history ADD COLUMN checksum INTEGER;" \
+    "ALTER TABLE current ADD COLUMN checksum INTEGER;" \
+    "ALTER TABLE leases ADD COLUMN checksum INTEGER;" \
+    "ALTER TABLE system ADD COLUMN checksum INTEGER;" \
+    "ALTER TABLE meta ADD COLUMN digest INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN lease_count INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN system_count INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN lacks_checksums INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN members_checksum INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN checksum INTEGER;" \
+    "UPDATE meta SET lacks_checksums = EXISTS(SELECT 1 FROM history) OR EXISTS(SELECT 1 FROM current);" \
+    KV_RENEW_CHECKSUMS \
     "DROP VIEW IF EXISTS roles_readable;" \
     "CREATE VIEW roles_readable AS" \
     " SELECT " SQL_PRINTABLE("s.role") " AS name," \

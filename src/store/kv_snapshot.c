@@ -13,13 +13,14 @@
  * included, may have to wait for data written here. When the whole copy was synced at the end, a put took 370 ms (p99)
  * instead of 80 ms.
  *
+ * A scan checks the finished copy, so that damage does not spread to other members or to a backup.
+ *
  * File names contain a slot number, not a log index. So the files that a crash left are found without listing a folder,
  * which an SQLite VFS cannot do.
  */
-#include "db.h"
-
 #include "host_files.h"
 #include "kv_meta.h"
+#include "kv_scan.h"
 #include "kv_schema.h"
 #include "kv_snapshot.h"
 #include "vfs_file.h"
@@ -30,11 +31,14 @@
 #include <string.h>
 
 #define KV_SNAPSHOT_CACHE_KIB  1024
+#define KV_SNAPSHOT_SCAN_KIB   16384
 #define KV_SNAPSHOT_NAME_MAX   64
 #define KV_SNAPSHOT_ROOM_BYTES (UINT64_C(16) << 20) /* to stay free besides the copy */
 
 struct kv_snapshot {
-    struct db source;
+    struct db source; /* the table; the copy while it is scanned */
+    struct kv_scan *scan;
+    bool has_checksums;
     sqlite3 *copy;
     sqlite3_backup *backup;
     char *path;
@@ -86,32 +90,24 @@ static enum err copy_error(int rc)
 
 static enum err read_facts(struct kv_snapshot *s)
 {
-    sqlite3_stmt *meta = NULL;
-    bool row = false;
+    struct kv_cursor meta = {.db = &s->source, .table = TABLE_META}, system = {.db = &s->source, .table = TABLE_SYSTEM};
+    struct kv_state state = {0};
+    struct kv_bounds bounds = {0};
+    int64_t pages = 0;
     enum err error = db_execute(&s->source, "BEGIN");
-    if (error == OK) {
-        error = db_prepare(&s->source,
-                           "SELECT applied_index, applied_term, revision, compact_revision, "
-                           "(SELECT page_count FROM pragma_page_count()) FROM meta",
-                           &meta);
-    }
-    if (error == OK) {
-        error = db_step(&s->source, meta, &row);
-    }
-    if (error == OK && !row) {
-        error = ERR_CORRUPT;
-    }
-    if (error == OK) {
-        s->facts.applied_index = db_column_u64(meta, 0);
-        s->facts.applied_term = db_column_u64(meta, 1);
-        s->facts.revision = sqlite3_column_int64(meta, 2);
-        s->facts.compact_revision = sqlite3_column_int64(meta, 3);
-        s->facts.bytes = db_column_u64(meta, 4) * DB_PAGE_BYTES;
-    }
-    if (meta != NULL) {
-        db_done(meta);
-    }
-    return error == OK ? kv_meta_is_partitioned(&s->source, &s->facts.partitioned) : error;
+    error = error == OK ? kv_state_read(&meta, &state) : error;
+    error = error == OK ? kv_bounds_read(&system, &state, &bounds) : error;
+    error = error == OK ? db_number(&s->source, "PRAGMA page_count", &pages) : error;
+    s->has_checksums = state.has_checksums;
+    s->facts = (struct kv_snapshot_facts){.applied_index = state.applied_index,
+                                          .applied_term = state.applied_term,
+                                          .revision = state.revision,
+                                          .compact_revision = state.compact_revision,
+                                          .bytes = (uint64_t)pages * DB_PAGE_BYTES,
+                                          .partitioned = bounds.partitioned};
+    kv_bounds_free(&bounds);
+    kv_cursor_free(&system);
+    return error;
 }
 
 /* Checks that there is room for the whole copy, before the first page is written. */
@@ -199,6 +195,7 @@ static void sources_close(struct kv_snapshot *s)
         (void)sqlite3_close(s->copy);
         s->copy = NULL;
     }
+    kv_scan_close(&s->scan);
     db_close(&s->source);
 }
 
@@ -216,24 +213,41 @@ static enum err leave_wal(const char *path)
     return copy_error(rc != SQLITE_OK ? rc : closed);
 }
 
-static enum err complete(struct kv_snapshot *s)
+static enum err end_writing(struct kv_snapshot *s)
 {
     int rc = sqlite3_backup_finish(s->backup);
     s->backup = NULL;
     enum err error = copy_error(rc);
     sources_close(s);
-    if (error == OK) {
-        error = leave_wal(s->path);
+    return error == OK ? leave_wal(s->path) : error;
+}
+
+static enum err complete(struct kv_snapshot *s)
+{
+    sources_close(s);
+    enum err error = vfs_file_open_write(s->path, &s->file);
+    error = error == OK ? vfs_file_sync(s->file) : error;
+    return error == OK ? vfs_file_size(s->file, &s->facts.bytes) : error;
+}
+
+static enum err begin_scan(struct kv_snapshot *s)
+{
+    struct problem problem;
+    enum err error = end_writing(s);
+    error = error == OK ? kv_connect(&s->source, s->path, "copy of kv.db", KV_SNAPSHOT_SCAN_KIB, &problem) : error;
+    s->scan = error == OK ? kv_scan_on(&s->source, KV_STRUCTURE_FAST_BYTES) : NULL;
+    return error;
+}
+
+static enum err scan_some(struct kv_snapshot *s, uint32_t pages, bool *done)
+{
+    enum err error = OK;
+    uint64_t bytes = 0;
+    for (uint64_t all = 0; error == OK && !*done && all < (uint64_t)pages * DB_PAGE_BYTES; all += bytes) {
+        error = kv_scan_step(s->scan, &bytes, done);
     }
-    if (error == OK) {
-        error = vfs_file_open_write(s->path, &s->file);
-    }
-    if (error == OK) {
-        error = vfs_file_sync(s->file);
-    }
-    if (error == OK) {
-        error = vfs_file_size(s->file, &s->facts.bytes);
-    }
+    error = error == OK && *done ? complete(s) : error;
+    *done = *done && error == OK;
     return error;
 }
 
@@ -254,18 +268,14 @@ static enum err sync_some(struct kv_snapshot *s, uint32_t pages)
 
 enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
 {
+    *done = false;
+    if (s->scan != NULL) {
+        return scan_some(s, pages, done);
+    }
     ASSERT(s->backup != NULL);
     errno = 0;
     int rc = sqlite3_backup_step(s->backup, (int)pages);
-    if (rc == SQLITE_OK) {
-        *done = false;
-        return sync_some(s, pages);
-    }
-    enum err error = rc == SQLITE_DONE ? complete(s) : copy_error(rc);
-    if (error == OK) {
-        *done = true;
-    }
-    return error;
+    return rc == SQLITE_OK ? sync_some(s, pages) : rc == SQLITE_DONE ? begin_scan(s) : copy_error(rc);
 }
 
 /* ---- the keys of all groups ---------------------------------------------------------------------- */
@@ -273,27 +283,35 @@ enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
 /* The table counts as compacted at the revision. It lacks the deletions of that revision, so a watch can begin only after it. */
 static int fill_begin(struct kv_snapshot *s, int64_t revision)
 {
-    static const char *const inserts[] = {
-        ("INSERT INTO history SELECT coalesce(max(change) + 1, ?1), ?2, ?3, ?4, ?5, 0, 0, 0, ?6 "
-         "FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575"),
-        "INSERT INTO current VALUES(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0)",
+    static const struct {
+        const char *begin, *checksum, *end;
+    } inserts[] = {
+        {"INSERT INTO history SELECT next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6",
+         ", checksum(next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6)",
+         " FROM (SELECT coalesce(max(change) + 1, ?1) AS next FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575)"},
+        {"INSERT INTO current VALUES(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0",
+         ", checksum(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0)", ")"},
         /* a lease that has ended since the revision ends again, a second after the restore */
-        "INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0 WHERE ?5 <> 0",
+        {"INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0", ", NULL", " WHERE ?5 <> 0"},
     };
     s->facts.revision = s->facts.compact_revision = revision;
     char *sql = sqlite3_mprintf(
         "PRAGMA cache_size=-16384; BEGIN; DELETE FROM history; DELETE FROM current; "
         "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB 'auth*' AND CAST(name AS TEXT) <> 'map'; "
-        "UPDATE system SET name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB) WHERE CAST(name AS TEXT) = 'map'; "
-        "INSERT INTO system VALUES(CAST('" KV_EVENTS_FROM_ROW "' AS BLOB), CAST('%lld' AS BLOB)); "
+        "INSERT INTO system(name, value) SELECT CAST('" KV_SAVED_MAP_ROW "' AS BLOB), value FROM system "
+        "WHERE CAST(name AS TEXT) = 'map'; DELETE FROM system WHERE CAST(name AS TEXT) = 'map'; "
+        "INSERT INTO system(name, value) VALUES(CAST('" KV_EVENTS_FROM_ROW "' AS BLOB), CAST('%lld' AS BLOB)); "
         "UPDATE meta SET revision = %lld, compact_revision = %lld, compact_progress = 0",
         (long long)revision + 1, (long long)revision, (long long)revision);
     vfs_file_close(&s->file);
     int rc = sql == NULL ? SQLITE_NOMEM : copy_connect(s);
+    rc = rc == SQLITE_OK ? kv_rows_add_function(s->copy) : rc;
     rc = rc == SQLITE_OK ? sqlite3_exec(s->copy, sql, NULL, NULL, NULL) : rc;
     sqlite3_free(sql);
     for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(inserts); i++) {
-        rc = sqlite3_prepare_v2(s->copy, inserts[i], -1, &s->inserts[i], NULL);
+        sql = sqlite3_mprintf("%s%s%s", inserts[i].begin, s->has_checksums ? inserts[i].checksum : "", inserts[i].end);
+        rc = sql == NULL ? SQLITE_NOMEM : sqlite3_prepare_v2(s->copy, sql, -1, &s->inserts[i], NULL);
+        sqlite3_free(sql);
     }
     return rc;
 }
@@ -328,13 +346,20 @@ enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part)
     for (size_t i = 0; rc == SQLITE_OK && i < part->kv_count; i++) {
         rc = fill_pair(s, &part->kvs[i]);
     }
+    if (rc == SQLITE_OK && !part->partial && s->has_checksums) {
+        rc = sqlite3_exec(s->copy, "UPDATE meta SET lacks_checksums = 0;" KV_RENEW_CHECKSUMS, NULL, NULL, NULL);
+    }
     if (rc == SQLITE_OK && !part->partial) {
         rc = sqlite3_exec(s->copy, "COMMIT; PRAGMA incremental_vacuum", NULL, NULL, NULL);
     }
     if (rc != SQLITE_OK) {
         return copy_error(rc);
     }
-    return part->partial ? sync_some(s, (uint32_t)(part->bytes / DB_PAGE_BYTES)) : complete(s);
+    if (part->partial) {
+        return sync_some(s, (uint32_t)(part->bytes / DB_PAGE_BYTES));
+    }
+    error = end_writing(s);
+    return error == OK ? complete(s) : error;
 }
 
 /* ---- the complete copy --------------------------------------------------------------------------- */

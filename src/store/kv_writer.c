@@ -6,12 +6,11 @@
  * With synchronous=FULL a committed batch is durable. So its applied_index may be reported, and the log may be trimmed
  * up to it (traps 18 and 59).
  */
-#include "db_insert.h"
-
 #include "host_files.h"
+#include "kv_backfill.h"
 #include "kv_batch.h"
 #include "kv_compact.h"
-#include "kv_meta.h"
+#include "kv_damage.h"
 #include "kv_partitions.h"
 #include "kv_schema.h"
 #include "vfs_file.h"
@@ -40,14 +39,18 @@ struct kv_writer {
     uint32_t group;
     uint64_t postponed_at; /* the number of commits when the checkpoint was postponed; 0: never */
     struct kv_compact compact;
-    struct db_insert history_insert;
-    sqlite3_stmt *current_write, *members_clear, *member_insert;
+    struct kv_backfill backfill;
+    struct kv_meta_row meta;
+    struct kv_cursor meta_reads; /* after an upgrade, which adds columns */
+    struct kv_inserter history, current, leases, system;
+    const struct kv_batch *batch; /* that is being written */
+    sqlite3_stmt *members_clear, *member_insert;
     sqlite3_stmt *member_drain; /* prepared when it is needed: the column exists since format 3 */
     sqlite3_stmt *removed_clear, *removed_insert;
     sqlite3_stmt *policy_write, *declared_clear, *declared_insert;
-    sqlite3_stmt *cluster_write, *meta_write, *lease_write, *lease_delete;
+    sqlite3_stmt *lease_delete;
     /* prepared when they are needed: the tables exist since format 4 */
-    sqlite3_stmt *system_write, *system_delete, *partition_write;
+    sqlite3_stmt *system_delete, *partition_write;
     sqlite3_stmt *drops[2];
 };
 
@@ -85,8 +88,6 @@ static enum err prepare_all(struct kv_writer *w)
         sqlite3_stmt **out;
         const char *sql;
     } list[] = {
-        {&w->current_write, "REPLACE INTO current(key, change, create_revision, version, lease, "
-                            "depth, deleted) VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)"},
         {&w->members_clear, "DELETE FROM members"},
         {&w->member_insert, "INSERT INTO members(position, member_id, name, peer, client, "
                             "voter_incoming, voter_outgoing, leaving, added_as) "
@@ -97,11 +98,6 @@ static enum err prepare_all(struct kv_writer *w)
         {&w->declared_clear, "DELETE FROM declared_members"},
         {&w->declared_insert, "INSERT INTO declared_members(position, member_id, peer, learner) "
                               "VALUES(?1, ?2, ?3, ?4)"},
-        {&w->cluster_write, "UPDATE meta SET cluster_id = ?1"},
-        {&w->meta_write, "UPDATE meta SET applied_index = ?1, applied_term = ?2, revision = ?3, "
-                         "compact_revision = ?4, cluster_time_us = ?5"},
-        {&w->lease_write, "REPLACE INTO leases(lease_id, ttl_s, deadline_us, granted_us) "
-                          "VALUES(?1, ?2, ?3, ?4)"},
         {&w->lease_delete, "DELETE FROM leases WHERE lease_id = ?1"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(list); i++) {
@@ -110,9 +106,14 @@ static enum err prepare_all(struct kv_writer *w)
             return error;
         }
     }
-    return db_insert_prepare(
-        &w->db, "history(change, key, create_revision, version, lease, deleted, previous_change, jump_change, value)",
-        9, &w->history_insert);
+    w->history = (struct kv_inserter){.db = &w->db, .table = TABLE_HISTORY};
+    w->current = (struct kv_inserter){.db = &w->db, .table = TABLE_CURRENT};
+    w->leases = (struct kv_inserter){.db = &w->db, .table = TABLE_LEASES};
+    w->system = (struct kv_inserter){.db = &w->db, .table = TABLE_SYSTEM};
+    w->meta.writes = (struct kv_inserter){.db = &w->db, .table = TABLE_META};
+    w->meta_reads = (struct kv_cursor){.db = &w->db, .table = TABLE_META};
+    w->backfill.meta = &w->meta;
+    return db_error(&w->db, kv_rows_add_function(w->db.handle), "open");
 }
 
 /* ---- opening ----------------------------------------------------------------------------------- */
@@ -130,7 +131,8 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     if (error != OK) {
         goto out;
     }
-    error = kv_path(data_dir, group, generation, &path);
+    error = kv_generation_remove(data_dir, group, KV_GENERATION_EMPTY);
+    error = error == OK ? kv_path(data_dir, group, generation, &path) : error;
     if (error != OK) {
         goto out;
     }
@@ -156,10 +158,13 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
         error = prepare_all(w);
     }
     if (error == OK) {
-        error = kv_meta_read(&w->db, &found);
+        error = kv_meta_read(&w->db, &found, &w->meta.state);
+    }
+    if (error == OK && !created) {
+        error = kv_damage_check_wal(&w->db, found.applied_index);
     }
     if (error == OK) {
-        error = kv_compact_open(&w->compact, &w->db, found.compact_revision, found.compact_progress);
+        error = kv_compact_open(&w->compact, &w->meta);
     }
     if (error == OK) {
         error = db_checkpoint_all(&w->db);
@@ -169,12 +174,16 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     }
 out:
     if (error != OK) {
-        if (problem->text[0] == '\0') {
+        if (error == ERR_CORRUPT && w->db.damage[0] != '\0') {
+            problem_set(problem, "%s/group-%" PRIu32 KV_IS_DAMAGED "%s", data_dir, group, w->db.damage);
+        } else if (problem->text[0] == '\0') {
             problem_set(problem, "%s/group-%" PRIu32 "/kv.db cannot be used: %s", data_dir, group, err_text(error));
         }
         kv_writer_close(&w);
     } else {
-        link_make(data_dir, group, generation);
+        if (generation != KV_GENERATION_EMPTY) {
+            link_make(data_dir, group, generation);
+        }
         found.generation = generation;
         *meta = found;
         *out = w;
@@ -189,41 +198,13 @@ void kv_writer_close(struct kv_writer **w)
     *w = NULL;
     if (writer != NULL) {
         kv_compact_free(&writer->compact);
+        kv_backfill_free(&writer->backfill);
         db_close(&writer->db);
         mem_free(writer);
     }
 }
 
 /* ---- writing ----------------------------------------------------------------------------------- */
-
-static enum err write_history_row(struct kv_writer *w, const struct kv_history *row, size_t left)
-{
-    int at = 0;
-    sqlite3_stmt *s = db_insert_next(&w->history_insert, left, &at);
-    db_bind_u64(s, at + 1, row->change);
-    db_bind_blob(s, at + 2, row->key);
-    db_bind_i64(s, at + 3, row->create_revision);
-    db_bind_i64(s, at + 4, row->version);
-    db_bind_i64(s, at + 5, row->lease);
-    db_bind_u64(s, at + 6, row->deleted ? 1 : 0);
-    db_bind_u64(s, at + 7, row->previous_change);
-    db_bind_u64(s, at + 8, row->jump_change);
-    db_bind_blob(s, at + 9, row->value);
-    return db_insert_bound(&w->db, &w->history_insert);
-}
-
-static enum err write_current_row(struct kv_writer *w, const struct kv_current *row)
-{
-    sqlite3_stmt *s = w->current_write;
-    db_bind_blob(s, 1, row->key);
-    db_bind_u64(s, 2, row->change);
-    db_bind_i64(s, 3, row->create_revision);
-    db_bind_i64(s, 4, row->version);
-    db_bind_i64(s, 5, row->lease);
-    db_bind_u64(s, 6, row->depth);
-    db_bind_u64(s, 7, row->deleted ? 1 : 0);
-    return db_run(&w->db, s);
-}
 
 static enum err write_history(struct kv_writer *w, const struct kv_batch *batch)
 {
@@ -232,7 +213,7 @@ static enum err write_history(struct kv_writer *w, const struct kv_batch *batch)
     enum err error = OK;
     kv_batch_history_start(batch, &at);
     while (error == OK && kv_batch_history_next(&at, &row)) {
-        error = write_history_row(w, &row, at.left + 1);
+        error = kv_insert_history(&w->history, &row, at.left + 1);
     }
     return error;
 }
@@ -246,9 +227,9 @@ static enum err write_deleted(struct kv_writer *w, const struct kv_batch *batch)
         kv_deleted_keys_start(d, &at);
         for (; kv_deleted_keys_next(&at, &row.key, &row.previous_change); row.change++) {
             const struct kv_current newest = {.key = row.key, .change = row.change, .depth = 1, .deleted = true};
-            enum err error = write_history_row(w, &row, 1);
+            enum err error = kv_insert_history(&w->history, &row, 1);
             if (error == OK) {
-                error = write_current_row(w, &newest);
+                error = kv_insert_current(&w->current, &newest);
             }
             if (error != OK) {
                 return error;
@@ -265,17 +246,14 @@ static enum err write_current(struct kv_writer *w, const struct kv_batch *batch)
     enum err error = OK;
     kv_batch_current_start(batch, &at);
     while (error == OK && kv_batch_current_next(&at, &row)) {
-        error = write_current_row(w, &row);
+        error = kv_insert_current(&w->current, &row);
     }
     return error;
 }
 
 static enum err write_draining(struct kv_writer *w, size_t position)
 {
-    enum err error = OK;
-    if (w->member_drain == NULL) {
-        error = db_prepare(&w->db, "UPDATE members SET draining = 1 WHERE position = ?1", &w->member_drain);
-    }
+    enum err error = db_prepare_once(&w->db, "UPDATE members SET draining = 1 WHERE position = ?1", &w->member_drain);
     if (error == OK) {
         db_bind_u64(w->member_drain, 1, position);
         error = db_run(&w->db, w->member_drain);
@@ -285,11 +263,9 @@ static enum err write_draining(struct kv_writer *w, size_t position)
 
 static enum err write_members(struct kv_writer *w, const struct configuration *c)
 {
-    db_bind_u64(w->cluster_write, 1, c->cluster_id);
-    enum err error = db_run(&w->db, w->cluster_write);
-    if (error == OK) {
-        error = db_run(&w->db, w->members_clear);
-    }
+    w->meta.state.cluster_id = c->cluster_id;
+    w->meta.state.members_checksum = kv_members_checksum(c);
+    enum err error = db_run(&w->db, w->members_clear);
     for (size_t i = 0; error == OK && i < c->count; i++) {
         const struct member *m = &c->members[i];
         sqlite3_stmt *s = w->member_insert;
@@ -334,26 +310,28 @@ static enum err write_members(struct kv_writer *w, const struct configuration *c
     return error;
 }
 
+/* Runs a deletion of one row, and then writes the new row unless `cells` is NULL. *count follows. */
+static enum err replace_counted(struct kv_inserter *in, sqlite3_stmt *deletion, const union kv_cell *cells,
+                                uint64_t *count)
+{
+    enum err error = db_run(in->db, deletion);
+    *count += (uint64_t)(cells != NULL) - (uint64_t)sqlite3_changes(in->db->handle);
+    return error == OK && cells != NULL ? kv_insert(in, cells, 1) : error;
+}
+
 static enum err write_leases(struct kv_writer *w, const struct kv_batch *batch)
 {
     struct kv_batch_cursor at;
     struct kv_lease row;
     bool ended = false;
+    enum err error = OK;
     kv_batch_lease_start(batch, &at);
-    while (kv_batch_lease_next(&at, &row, &ended)) {
-        sqlite3_stmt *s = ended ? w->lease_delete : w->lease_write;
-        db_bind_i64(s, 1, row.id);
-        if (!ended) {
-            db_bind_i64(s, 2, row.ttl_s);
-            db_bind_u64(s, 3, row.deadline_us);
-            db_bind_u64(s, 4, row.granted_us);
-        }
-        enum err error = db_run(&w->db, s);
-        if (error != OK) {
-            return error;
-        }
+    while (error == OK && kv_batch_lease_next(&at, &row, &ended)) {
+        const union kv_cell cells[] = {{(uint64_t)row.id}, {(uint64_t)row.ttl_s}, {row.deadline_us}, {row.granted_us}};
+        db_bind_i64(w->lease_delete, 1, row.id);
+        error = replace_counted(&w->leases, w->lease_delete, ended ? NULL : cells, &w->meta.state.lease_count);
     }
-    return OK;
+    return error;
 }
 
 static enum err write_system(struct kv_writer *w, const struct kv_batch *batch)
@@ -362,21 +340,13 @@ static enum err write_system(struct kv_writer *w, const struct kv_batch *batch)
     struct view name;
     struct view value;
     bool removed = false;
-    enum err error = OK;
-    if (batch->system_count > 0 && w->system_write == NULL) {
-        error = db_prepare(&w->db, "REPLACE INTO system(name, value) VALUES(?1, ?2)", &w->system_write);
-        if (error == OK) {
-            error = db_prepare(&w->db, "DELETE FROM system WHERE name = ?1", &w->system_delete);
-        }
-    }
+    enum err error =
+        batch->system_count > 0 ? db_prepare_once(&w->db, "DELETE FROM system WHERE name = ?1", &w->system_delete) : OK;
     kv_batch_system_start(batch, &at);
     while (error == OK && kv_batch_system_next(&at, &name, &value, &removed)) {
-        sqlite3_stmt *s = removed ? w->system_delete : w->system_write;
-        db_bind_blob(s, 1, name);
-        if (!removed) {
-            db_bind_blob(s, 2, value);
-        }
-        error = db_run(&w->db, s);
+        const union kv_cell cells[] = {{.bytes = name}, {.bytes = value}};
+        db_bind_blob(w->system_delete, 1, name);
+        error = replace_counted(&w->system, w->system_delete, removed ? NULL : cells, &w->meta.state.system_count);
         if (error == OK && !removed && view_equal(name, view_of_text("map"))) {
             error = kv_partitions_write(&w->db, &w->partition_write, value);
         }
@@ -392,7 +362,7 @@ static enum err write_dropped(struct kv_writer *w, const struct kv_dropped *d)
                                         "DELETE " DROPPED_ROWS};
     enum err error = OK;
     for (size_t i = 0; error == OK && d->through != 0 && i < ARRAY_COUNT(texts); i++) {
-        error = w->drops[i] == NULL ? db_prepare(&w->db, texts[i], &w->drops[i]) : OK;
+        error = db_prepare_once(&w->db, texts[i], &w->drops[i]);
         if (error == OK) {
             db_bind_u64(w->drops[i], 1, d->after);
             db_bind_u64(w->drops[i], 2, d->through);
@@ -404,51 +374,32 @@ static enum err write_dropped(struct kv_writer *w, const struct kv_dropped *d)
     return error;
 }
 
-static enum err write_batch(struct kv_writer *w, const struct kv_batch *batch)
+static enum err raise_format(struct kv_writer *w, unsigned feature_level)
 {
-    enum err error = db_begin(&w->db);
-    if (error != OK) {
-        return error;
-    }
-    error = write_history(w, batch);
-    if (error == OK) {
-        error = write_deleted(w, batch);
-    }
-    if (error == OK) {
-        error = write_current(w, batch);
-    }
-    if (error == OK) {
-        error = write_dropped(w, &batch->dropped);
-    }
-    if (error == OK) {
-        error = write_leases(w, batch);
-    }
-    if (error == OK && batch->members != NULL) {
-        error = db_raise_format(&w->db, DB_FORMAT_0_1 + (int)batch->members->feature_level);
-    }
-    if (error == OK && batch->members != NULL) {
-        error = write_members(w, batch->members);
-    }
-    if (error == OK) {
-        error = write_system(w, batch);
-    }
-    if (error == OK) {
-        db_bind_u64(w->meta_write, 1, batch->applied_index);
-        db_bind_u64(w->meta_write, 2, batch->applied_term);
-        db_bind_i64(w->meta_write, 3, batch->revision);
-        db_bind_i64(w->meta_write, 4, batch->compact_revision);
-        db_bind_u64(w->meta_write, 5, batch->cluster_time_us);
-        error = db_run(&w->db, w->meta_write);
-    }
-    if (error != OK) {
-        db_rollback(&w->db);
-        return error;
-    }
-    error = db_commit(&w->db);
-    if (error == OK) {
-        kv_compact_want(&w->compact, batch->compact_revision);
-    }
-    return error;
+    int before = w->db.format;
+    enum err error = db_raise_format(&w->db, DB_FORMAT_0_1 + (int)feature_level);
+    return error == OK && w->db.format != before ? kv_state_read(&w->meta_reads, &w->meta.state) : error;
+}
+
+static enum err write_batch(void *context)
+{
+    struct kv_writer *w = context;
+    const struct kv_batch *batch = w->batch;
+    enum err error = batch->members != NULL ? raise_format(w, batch->members->feature_level) : OK;
+    error = error == OK ? write_history(w, batch) : error;
+    error = error == OK ? write_deleted(w, batch) : error;
+    error = error == OK ? write_current(w, batch) : error;
+    error = error == OK ? write_dropped(w, &batch->dropped) : error;
+    error = error == OK ? write_leases(w, batch) : error;
+    error = error == OK && batch->members != NULL ? write_members(w, batch->members) : error;
+    error = error == OK ? write_system(w, batch) : error;
+    w->meta.state.applied_index = batch->applied_index;
+    w->meta.state.applied_term = batch->applied_term;
+    w->meta.state.revision = batch->revision;
+    w->meta.state.compact_revision = batch->compact_revision;
+    w->meta.state.cluster_time_us = batch->cluster_time_us;
+    w->meta.state.digest = batch->digest;
+    return error == OK ? kv_meta_write(&w->meta) : error;
 }
 
 /* If a batch had clearly more keys than pages, the next one may change many of these pages again. Then they stay in the cache.
@@ -472,7 +423,11 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
 {
     enum err error = w->db.failed ? ERR_IO : db_set_cache(&w->db, KV_WRITER_BATCH_CACHE_KIB);
     if (error == OK) {
-        error = write_batch(w, batch);
+        w->batch = batch;
+        error = kv_meta_transaction(&w->meta, true, write_batch, w);
+    }
+    if (error == OK) {
+        kv_compact_want(&w->compact, batch->compact_revision);
     }
     if (w->db.failed) {
         return error;
@@ -493,6 +448,31 @@ bool kv_writer_postpones_checkpoint(const struct kv_writer *w)
 enum err kv_writer_compact_slice(struct kv_writer *w)
 {
     return kv_compact_slice(&w->compact);
+}
+
+bool kv_writer_has_checksums(const struct kv_writer *w)
+{
+    return w->meta.state.has_checksums && !w->meta.state.lacks_checksums;
+}
+
+bool kv_writer_lacks_checksums(const struct kv_writer *w)
+{
+    return w->meta.state.lacks_checksums;
+}
+
+enum err kv_writer_backfill_slice(struct kv_writer *w)
+{
+    return kv_backfill_slice(&w->backfill);
+}
+
+bool kv_writer_is_damaged(const struct kv_writer *w)
+{
+    return w->db.damage[0] != '\0';
+}
+
+enum err kv_writer_mark_damaged(const struct kv_writer *w, const char **reason)
+{
+    return kv_damage_mark_db(&w->db, reason);
 }
 
 void kv_writer_hold(struct kv_writer *w, int64_t revision)

@@ -241,7 +241,7 @@ static enum err append(struct log_db *db, struct log_group *g, const struct entr
  * one start. */
 static enum err begin_again(struct log_db *db, struct log_group *g, uint64_t index, uint64_t term)
 {
-    ASSERT(index > g->trimmed_index);
+    ASSERT(index >= g->trimmed_index);
     ASSERT(index <= LOG_INDEX_MAX);
     uint64_t last = MIN(index, g->last_log_index);
     if (last > g->trimmed_index) {

@@ -66,7 +66,7 @@ static enum err prepare_all(struct log_db *db)
             return error;
         }
     }
-    return db_insert_prepare(&db->db, "log(id, term, type, origin, request_id, op, key_size, crc, data)", 9,
+    return db_insert_prepare(&db->db, "log(id, term, type, origin, request_id, op, key_size, crc, data)", 9, false,
                              &db->entry_insert);
 }
 

@@ -33,6 +33,7 @@
 struct recovery {
     struct log_db *db;
     const struct kv_meta *kv;
+    struct kv_meta *stand_in; /* for a damaged table; `kv` points to it */
     struct log_group group;
     bool known;          /* the file has a hard_state row for the group */
     bool led_by_another; /* another member was the leader when the row was written */
@@ -41,7 +42,7 @@ struct recovery {
     uint64_t expected_index; /* the log ended at this index or later */
     bool differs;            /* two sources contradict each other about the same entries */
     bool damaged;
-    char damage_text[LOG_DAMAGE_TEXT_MAX];
+    char damage_text[DAMAGE_TEXT_MAX];
 
     /* The entries read so far: */
     struct raft_term_run *runs;
@@ -280,7 +281,10 @@ static enum err repair(struct recovery *r)
     enum err error = OK;
     if (r->damaged) {
         /* The file may now mix pages of different ages. Go on only if the b-tree is sound. */
-        error = db_check_structure(&r->db->db);
+        error = db_check_structure(&r->db->db, NULL);
+        if (error == ERR_CORRUPT) {
+            log_event(LOG_ERROR, "database structure broken", "file=raft.db found=\"%s\"", r->db->db.damage);
+        }
         if (error != OK) {
             return error;
         }
@@ -436,6 +440,7 @@ static void fill(struct recovery *r, struct log_recovered *out)
     out->voted_for = g->voted_for;
     out->trimmed_index = g->trimmed_index;
     out->trimmed_term = g->trimmed_term;
+    out->applied_index = r->kv->applied_index;
     out->last_log_index = g->last_log_index;
     out->last_log_term = g->last_log_term;
     out->term_runs = r->runs;
@@ -483,6 +488,10 @@ static enum err read_all(struct recovery *r)
     bool restored = false;
     bool apart = false;
     enum err error = read_state(r);
+    if (r->stand_in != NULL) {
+        r->stand_in->applied_index = g->trimmed_index;
+        r->stand_in->applied_term = g->trimmed_term;
+    }
     bool begun_behind_table = r->known && g->last_log_term > g->current_term;
     if (error == OK && (!r->known || begun_behind_table)) {
         error = log_identity_restore(r->db, g->group, r->kv, !begun_behind_table, &restored);
@@ -532,6 +541,9 @@ enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta 
     }
     struct recovery r = {.db = db, .kv = kv};
     struct log_recovered found = {0};
+    if (kv->damaged) {
+        r.kv = r.stand_in = mem_dup(kv, sizeof(*kv));
+    }
     r.group.group = group;
     uint64_t generation = 0;
     enum err error = log_db_generation(db, group, &generation);
@@ -569,6 +581,7 @@ enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta 
     }
     bytes_free(&r.configuration);
     mem_free(r.runs);
+    mem_free(r.stand_in);
     return note_step(db, group, error);
 }
 

@@ -41,9 +41,9 @@ struct log_db {
     uint64_t saved_cluster_id;
     bool in_batch;
     bool failure_noted;
-    char damage_text[LOG_DAMAGE_TEXT_MAX]; /* damage found before any group was read; "": none */
-    bool lost_commits;                     /* ... and committed transactions were lost */
-    bool has_others;                       /* there are other members that can supply what this disk lacks */
+    char damage_text[DAMAGE_TEXT_MAX]; /* damage found before any group was read; "": none */
+    bool lost_commits;                 /* ... and committed transactions were lost */
+    bool has_others;                   /* there are other members that can supply what this disk lacks */
 
     struct db_insert entry_insert;
     sqlite3_stmt *entry_delete, *entry_read, *entry_term;

@@ -5,6 +5,7 @@
  */
 #include "recover.h"
 
+#include "kv_check.h"
 #include "kv_table.h"
 #include "partition.h"
 #include "raft_mark.h"
@@ -24,13 +25,23 @@ struct recover {
 static enum err look_at_table(struct recover *r, const char *data_dir, struct problem *problem)
 {
     uint64_t named = 0, generation = 0;
+    struct kv_damage damage = {0};
     enum err error = log_db_generation(r->log, r->group, &named);
     if (error == OK) {
         error = kv_generation_find(data_dir, r->group, named, &generation);
     }
+    error = error == OK ? kv_damage_read(data_dir, r->group, generation, 0, &damage) : error;
     if (error != OK) {
         problem_set(problem, "%s: the table's file cannot be found: %s", data_dir, err_text(error));
         return error;
+    }
+    if (damage.marked) {
+        problem_set(problem,
+                    "%s/group-%" PRIu32
+                    "/kv.db is damaged (%s); recover from another member, restore a backup, or save the "
+                    "sound keys with holdfastctl snapshot salvage",
+                    data_dir, r->group, damage.reason);
+        return ERR_CORRUPT;
     }
     return kv_writer_open(data_dir, r->group, generation, &r->writer, &r->found.kv, problem);
 }

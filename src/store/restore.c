@@ -125,6 +125,7 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
         batch->revision = kv->revision;
         batch->compact_revision = kv->compact_revision;
         batch->cluster_time_us = kv->cluster_time_us;
+        batch->digest = kv->digest;
         batch->members = mem_dup(&kv->configuration, sizeof(kv->configuration));
     }
     if (error == OK && b->facts.partitions.count > 0) {

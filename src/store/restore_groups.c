@@ -3,6 +3,7 @@
 #include "restore_groups.h"
 
 #include "feature.h"
+#include "kv_rows.h"
 #include "kv_schema.h"
 #include "vfs_file.h"
 
@@ -47,7 +48,7 @@ static enum err begin_table(const char *data_dir, const struct partition *p, con
     batch->compact_revision = first->compact_revision;
     batch->members = mem_zalloc(sizeof(*batch->members));
     batch->members->cluster_id = cluster->cluster_id;
-    batch->members->feature_level = FEATURE_LEVEL_PARTITIONS;
+    batch->members->feature_level = cluster->feature_level; /* the rows move between tables of one format */
     batch->members->members[batch->members->count++] = cluster->members[0];
     add_range(batch, p);
     enum err error = kv_writer_open(data_dir, p->group, 0, &writer, meta, problem);
@@ -68,10 +69,11 @@ static const char *const moves[] = {
     "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND key < ?2",
     "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND length(?2) = 0",
     "INSERT INTO other.history SELECT * FROM main.history WHERE change IN (SELECT change FROM other.current)",
-    "INSERT INTO other.leases SELECT DISTINCT lease, 1, 1 << 62, 0 FROM other.current WHERE lease <> 0",
+    ("INSERT INTO other.leases(lease_id, ttl_s, deadline_us, granted_us) "
+     "SELECT DISTINCT lease, 1, 1 << 62, 0 FROM other.current WHERE lease <> 0"),
     ("INSERT INTO other.system SELECT * FROM main.system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"),
-    ("INSERT INTO main.system SELECT CAST(printf('lease/%u', lease_id) AS BLOB), ?3 FROM other.leases WHERE true "
-     "ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?3 AS BLOB)"),
+    ("INSERT INTO main.system(name, value) SELECT CAST(printf('lease/%u', lease_id) AS BLOB), ?3 FROM other.leases "
+     "WHERE true ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?3 AS BLOB)"),
     "DELETE FROM main.history WHERE change IN (SELECT change FROM other.current)",
     "DELETE FROM main.current WHERE key IN (SELECT key FROM other.current)",
     "COMMIT",
@@ -119,6 +121,24 @@ static enum err move_keys(const char *data_dir, const struct partition *p)
     return error;
 }
 
+/* The moves have changed the small tables. New rows have no checksum, also if they were changed again. */
+static enum err renew_checksums(const char *data_dir, uint32_t group)
+{
+    char *path = NULL;
+    sqlite3 *db = NULL;
+    enum err error = kv_path(data_dir, group, 0, &path);
+    if (error == OK) {
+        errno = 0;
+        int rc = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+        rc = rc == SQLITE_OK ? kv_rows_add_function(db) : rc;
+        rc = rc == SQLITE_OK ? sqlite3_exec(db, "PRAGMA trusted_schema=OFF;" KV_RENEW_CHECKSUMS, NULL, NULL, NULL) : rc;
+        error = rc == SQLITE_OK ? OK : vfs_no_room(rc) ? ERR_DISK_FULL : ERR_IO;
+    }
+    (void)sqlite3_close(db);
+    mem_free(path);
+    return error;
+}
+
 enum err restore_groups(const char *data_dir, const struct partition_map *saved, const struct configuration *cluster,
                         struct kv_batch *first, struct problem *problem)
 {
@@ -133,6 +153,9 @@ enum err restore_groups(const char *data_dir, const struct partition_map *saved,
             error = begin_table(data_dir, p, cluster, first, problem);
             error = error == OK ? move_keys(data_dir, p) : error;
         }
+    }
+    for (size_t i = 0; error == OK && cluster->feature_level >= FEATURE_LEVEL_0_3 && i < map.count; i++) {
+        error = renew_checksums(data_dir, map.items[i].group);
     }
     partition_map_encode(&map, &encoded);
     kv_batch_add_system(first, view_of_text("map"), view_of(encoded.data, encoded.size), false);

@@ -3,9 +3,9 @@
 #include "salvage.h"
 
 #include "command.h"
-#include "db.h"
+#include "kv_check.h"
 #include "kv_schema.h"
-#include "kv_table.h"
+#include "salvage_rows.h"
 #include "vfs_file.h"
 
 #include <stdio.h>
@@ -19,7 +19,8 @@ struct table {
     struct salvage_range range; /* missing: the group has no table here, or one that never had a state */
     bool serves;                /* the keys of `range` */
     uint64_t map_version;       /* with which they have changed last */
-    uint64_t cluster_id;
+    uint64_t cluster_id;        /* 0: not known */
+    bool has_state;
 };
 
 struct tables {
@@ -49,27 +50,30 @@ static enum err take_row(struct tables *all, struct table *t, struct view name, 
     return OK;
 }
 
+/* ERR_NOT_FOUND: the file has no such table. */
+static enum err seek_system(struct sound_rows *rows)
+{
+    bool there = rows->db.format >= DB_FORMAT_0_1 + FEATURE_LEVEL_PARTITIONS;
+    return there ? sound_rows_seek(rows, TABLE_SYSTEM, view_of(NULL, 0)) : ERR_NOT_FOUND;
+}
+
 static enum err read_table(const char *data_dir, struct tables *all, struct table *t, struct problem *problem)
 {
-    struct kv_writer *writer = NULL;
-    struct kv_reader *reader = NULL;
+    struct sound_rows rows;
     struct kv_meta meta = {0};
-    struct buffer rows = {0};
-    enum err error = kv_writer_open(data_dir, t->range.group, t->range.generation, &writer, &meta, problem);
-    if (error == OK) {
-        error = kv_reader_open(data_dir, t->range.group, t->range.generation, &reader, problem);
-    }
-    error = error == OK ? kv_reader_system(reader, &rows) : error;
-    for (struct reader in = {.data = rows.data, .size = rows.size}; error == OK && in.size > 0 && !in.failed;) {
-        struct view name = reader_view(&in);
-        error = take_row(all, t, name, reader_view(&in));
+    struct kv_state state;
+    enum err error = sound_rows_open(&rows, data_dir, t->range.group, t->range.generation, problem);
+    error = error == OK ? sound_rows_meta(&rows, &meta, &state) : error;
+    error = error == OK ? seek_system(&rows) : error;
+    while (error == OK && (error = sound_rows_next(&rows)) == OK) {
+        error = take_row(all, t, rows.cursor.cells[0].bytes, rows.cursor.cells[1].bytes);
     }
     t->range.revision = meta.revision;
     t->cluster_id = meta.configuration.cluster_id;
-    buffer_free(&rows);
-    kv_reader_close(&reader);
-    kv_writer_close(&writer);
-    return error;
+    t->has_state = meta.applied_index > 0;
+    t->range.missing = t->range.missing || (rows.skipped && !t->serves); /* its range may be among the damaged rows */
+    sound_rows_close(&rows);
+    return error == ERR_NOT_FOUND ? OK : error;
 }
 
 static enum err add_table(const char *data_dir, uint32_t group, struct tables *all, struct problem *problem)
@@ -83,7 +87,8 @@ static enum err add_table(const char *data_dir, uint32_t group, struct tables *a
     error = error == OK ? kv_path(data_dir, group, t->range.generation, &path) : error;
     error = error == OK ? vfs_file_exists(path, &there) : error;
     error = error == OK && there ? read_table(data_dir, all, t, problem) : error;
-    if (error == OK && !t->range.missing && t->cluster_id != all->items[0].cluster_id) {
+    bool ids_known = t->cluster_id != 0 && all->items[0].cluster_id != 0;
+    if (error == OK && !t->range.missing && ids_known && t->cluster_id != all->items[0].cluster_id) {
         problem_set(problem, "%s is from another cluster than group-0", path);
         error = ERR_CLUSTER_MISMATCH;
     } else if (error != OK && problem->text[0] == '\0') {
@@ -147,25 +152,47 @@ static struct view add_range(struct salvage *s, const struct tables *all, struct
     return to;
 }
 
+/* Without a map, group 0 has all keys. */
+static enum err look_without_map(struct salvage *s, const struct table *t, struct problem *problem)
+{
+    if (!t->has_state) {
+        problem_set(problem, "%s has no keys of a cluster", s->data_dir);
+        return ERR_NOT_FOUND;
+    }
+    if (t->serves || t->map_version != 0) {
+        problem_set(problem,
+                    "the map of partitions in %s/group-0 is damaged; copy that folder from another stopped node",
+                    s->data_dir);
+        return ERR_CORRUPT;
+    }
+    ARRAY_RESERVE(s->ranges, s->capacity, 1);
+    s->ranges[s->count++] = (struct salvage_range){.generation = t->range.generation, .revision = t->range.revision};
+    return OK;
+}
+
+static enum err look_by_map(struct salvage *s, struct tables *all, struct problem *problem)
+{
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < partition_map_group_count(&all->map); i++) {
+        uint32_t group = partition_map_group_at(&all->map, i)->group;
+        error = group != 0 ? add_table(s->data_dir, group, all, problem) : OK;
+    }
+    if (error == OK && all->count < ARRAY_COUNT(all->items)) { /* group 0 may not have written the last split yet */
+        error = add_table(s->data_dir, all->map.next_group, all, problem);
+    }
+    for (struct view from = {0}; error == OK && (s->count == 0 || from.size > 0);) {
+        from = add_range(s, all, from);
+    }
+    return error;
+}
+
 enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem)
 {
     struct tables *all = mem_zalloc(sizeof(*all));
     enum err error = add_table(data_dir, 0, all, problem);
     *out = (struct salvage){.data_dir = data_dir, .generation = all->items[0].range.generation};
-    if (error == OK && all->map.count == 0) {
-        problem_set(problem, "%s has no map of partitions; use recover --plan for a cluster without partitions",
-                    data_dir);
-        error = ERR_NOT_FOUND;
-    }
-    for (size_t i = 0; error == OK && i < partition_map_group_count(&all->map); i++) {
-        uint32_t group = partition_map_group_at(&all->map, i)->group;
-        error = group != 0 ? add_table(data_dir, group, all, problem) : OK;
-    }
-    if (error == OK && all->count < ARRAY_COUNT(all->items)) { /* group 0 may not have written the last split yet */
-        error = add_table(data_dir, all->map.next_group, all, problem);
-    }
-    for (struct view from = {0}; error == OK && (out->count == 0 || from.size > 0);) {
-        from = add_range(out, all, from);
+    if (error == OK) {
+        error = all->map.count == 0 ? look_without_map(out, &all->items[0], problem) : look_by_map(out, all, problem);
     }
     for (struct table *t = all->items; t < all->items + all->count; t++) {
         out->revision = MAX(t->range.revision, out->revision);
@@ -177,61 +204,91 @@ enum err salvage_look(const char *data_dir, struct salvage *out, struct problem 
     return error;
 }
 
+static void ranges_free(struct salvage_range *ranges, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        bytes_free(&ranges[i].from);
+        bytes_free(&ranges[i].to);
+    }
+    mem_free(ranges);
+}
+
 void salvage_free(struct salvage *s)
 {
-    for (size_t i = 0; i < s->count; i++) {
-        bytes_free(&s->ranges[i].from);
-        bytes_free(&s->ranges[i].to);
-    }
-    mem_free(s->ranges);
+    ranges_free(s->ranges, s->count);
+    ranges_free(s->gaps, s->gap_count);
     *s = (struct salvage){0};
 }
 
 /* ---- copying ----------------------------------------------------------------------------------------- */
 
-/* Reads the next keys of the scan. *done: the range has no more. */
-static enum err read_part(struct kv_reader *reader, struct view to, struct result *part, bool *done)
+/* The walk over one range. */
+struct walk {
+    struct salvage *s;
+    const struct salvage_range *range;
+    struct sound_rows rows;
+    struct buffer saved; /* the last key that was */
+};
+
+static void note_gap(struct walk *w, struct view next)
+{
+    struct salvage *s = w->s;
+    if (w->rows.skipped) {
+        ARRAY_RESERVE(s->gaps, s->gap_capacity, s->gap_count + 1);
+        s->gaps[s->gap_count++] = (struct salvage_range){.from = bytes_copy(view_of(w->saved.data, w->saved.size)),
+                                                         .to = bytes_copy(next),
+                                                         .group = w->range->group,
+                                                         .missing = true};
+    }
+    w->rows.skipped = false;
+    w->saved.size = 0;
+    buffer_append(&w->saved, next.data, next.size);
+}
+
+/* Reads the next keys. *done: the range has no more. */
+static enum err read_part(struct walk *w, struct result *part, bool *done)
 {
     while (part->bytes < PART_BYTES) {
-        struct kv_current current;
         struct kv_history row;
-        enum err error = kv_reader_scan_next(reader, &current);
-        if (error != OK || !is_before(current.key, to)) {
+        enum err error = sound_rows_next(&w->rows);
+        const struct kv_current current = kv_cursor_current(&w->rows.cursor);
+        if (error != OK || !is_before(current.key, bytes_view(&w->range->to))) {
+            note_gap(w, bytes_view(&w->range->to));
             *done = true;
             return error == ERR_NOT_FOUND ? OK : error;
         }
-        if (current.deleted) {
-            continue;
+        error = current.deleted ? OK : sound_rows_history(&w->rows, &current, &row);
+        w->rows.skipped = w->rows.skipped || error == ERR_NOT_FOUND;
+        if (error != OK && error != ERR_NOT_FOUND) {
+            return error;
         }
-        error = kv_reader_history(reader, current.change, &row);
-        if (error != OK) {
-            return error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
+        if (error == OK && !current.deleted) {
+            const struct key_value pair = {.key = row.key,
+                                           .value = row.value,
+                                           .create_revision = row.create_revision,
+                                           .mod_revision = change_revision(row.change),
+                                           .version = row.version,
+                                           .lease = row.lease};
+            result_add(part, &pair, false);
+            w->s->key_count++;
+            note_gap(w, row.key);
         }
-        const struct key_value pair = {.key = row.key,
-                                       .value = row.value,
-                                       .create_revision = row.create_revision,
-                                       .mod_revision = change_revision(row.change),
-                                       .version = row.version,
-                                       .lease = row.lease};
-        result_add(part, &pair, false);
     }
     return OK;
 }
 
-static enum err copy_range(const struct salvage *s, const struct salvage_range *range, struct kv_snapshot *copy,
+static enum err copy_range(struct salvage *s, const struct salvage_range *range, struct kv_snapshot *copy,
                            struct problem *problem)
 {
-    struct kv_reader *reader = NULL;
-    enum err error = kv_reader_open(s->data_dir, range->group, range->generation, &reader, problem);
-    if (error != OK) {
-        return error;
-    }
-    error = kv_reader_scan_start(reader, bytes_view(&range->from));
+    struct walk w = {.s = s, .range = range};
+    enum err error = sound_rows_open(&w.rows, s->data_dir, range->group, range->generation, problem);
+    note_gap(&w, bytes_view(&range->from));
+    error = error == OK ? sound_rows_seek(&w.rows, TABLE_CURRENT, bytes_view(&range->from)) : error;
     for (bool done = false; error == OK && !done;) {
         struct result *part = result_create();
         part->revision = s->revision;
         part->partial = true;
-        error = read_part(reader, bytes_view(&range->to), part, &done);
+        error = read_part(&w, part, &done);
         error = error == OK ? kv_snapshot_fill(copy, part) : error;
         result_free(&part);
     }
@@ -239,17 +296,77 @@ static enum err copy_range(const struct salvage *s, const struct salvage_range *
         problem_set(problem, "the keys of %s/group-%" PRIu32 " cannot be copied: %s", s->data_dir, range->group,
                     err_text(error));
     }
-    kv_reader_scan_end(reader);
-    kv_reader_close(&reader);
+    sound_rows_close(&w.rows);
+    buffer_free(&w.saved);
     return error;
 }
 
-enum err salvage_copy(const struct salvage *s, struct kv_snapshot **out, struct problem *problem)
+/* A lease that is damaged counts as unknown (kv_snapshot_facts). */
+static enum err read_leases(struct sound_rows *rows, struct kv_batch *batch)
 {
-    enum err error = kv_snapshot_begin(s->data_dir, 0, s->generation, 0, out, problem);
+    const union kv_cell *cells = rows->cursor.cells;
+    enum err error = sound_rows_seek(rows, TABLE_LEASES, view_of(NULL, 0));
+    while (error == OK && (error = sound_rows_next(rows)) == OK) {
+        const struct kv_lease lease = {(int64_t)cells[0].number, (int64_t)cells[1].number, cells[2].number,
+                                       cells[3].number};
+        kv_batch_add_lease(batch, &lease, false);
+    }
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+/* *whole: no row is damaged or missing. */
+static enum err read_system(struct sound_rows *rows, const struct kv_state *state, struct kv_batch *batch, bool *whole)
+{
+    rows->skipped = false;
+    enum err error = seek_system(rows);
+    while (error == OK && (error = sound_rows_next(rows)) == OK) {
+        kv_batch_add_system(batch, rows->cursor.cells[0].bytes, rows->cursor.cells[1].bytes, false);
+    }
+    *whole = !rows->skipped && (!state->has_checksums || batch->system_count == state->system_count);
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+/* Writes all of group 0 except for the keys into a new table, KV_GENERATION_EMPTY. So the backup has no page of a damaged file. */
+static enum err make_base(struct salvage *s, struct problem *problem)
+{
+    struct sound_rows rows;
+    struct kv_meta meta = {0};
+    struct kv_state state = {0};
+    struct kv_writer *writer = NULL;
+    struct kv_batch *batch = mem_zalloc(sizeof(*batch));
+    bool whole = true;
+    enum err error = sound_rows_open(&rows, s->data_dir, 0, s->generation, problem);
+    error = error == OK ? sound_rows_meta(&rows, &meta, &state) : error;
+    error = error == OK ? read_leases(&rows, batch) : error;
+    s->lacks_leases = rows.skipped || (state.has_checksums && batch->lease_count != state.lease_count);
+    error = error == OK ? read_system(&rows, &state, batch, &whole) : error;
+    if (!whole) { /* a part of the rights could allow too much */
+        s->lacks_users = true;
+        batch->system.size = batch->system_count = 0;
+    }
+    meta.configuration.feature_level = MAX(meta.configuration.feature_level, (unsigned)FEATURE_LEVEL_PARTITIONS);
+    batch->members = mem_dup(&meta.configuration, sizeof(meta.configuration));
+    batch->applied_index = meta.applied_index;
+    batch->applied_term = meta.applied_term;
+    batch->cluster_time_us = meta.cluster_time_us;
+    batch->revision = s->revision;
+    batch->number = 1;
+    error = error == OK ? kv_writer_open(s->data_dir, 0, KV_GENERATION_EMPTY, &writer, &meta, problem) : error;
+    error = error == OK ? kv_writer_write(writer, batch) : error;
+    kv_writer_close(&writer);
+    kv_batch_free(&batch);
+    sound_rows_close(&rows);
+    return error;
+}
+
+enum err salvage_copy(struct salvage *s, struct kv_snapshot **out, struct problem *problem)
+{
+    enum err error = make_base(s, problem);
+    error = error == OK ? kv_snapshot_begin(s->data_dir, 0, KV_GENERATION_EMPTY, 0, out, problem) : error;
     for (bool done = false; error == OK && !done;) {
         error = kv_snapshot_step(*out, COPY_PAGES, &done);
     }
+    error = error == OK ? kv_generation_remove(s->data_dir, 0, KV_GENERATION_EMPTY) : error;
     for (size_t i = 0; error == OK && i < s->count; i++) {
         error = s->ranges[i].missing ? OK : copy_range(s, &s->ranges[i], *out, problem);
     }

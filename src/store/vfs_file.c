@@ -202,6 +202,16 @@ enum err vfs_file_remove(const char *path)
     return rc == SQLITE_IOERR_DELETE_NOENT ? OK : io_error(rc);
 }
 
+uint64_t vfs_time_s(void)
+{
+    const sqlite3_int64 ms_until_1970 = INT64_C(210866760000000); /* SQLite counts Julian days */
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    sqlite3_int64 ms = 0;
+    ASSERT(vfs != NULL);
+    (void)vfs->xCurrentTimeInt64(vfs, &ms);
+    return (uint64_t)MAX(ms - ms_until_1970, 0) / 1000;
+}
+
 bool vfs_is_host(void)
 {
     const sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);

@@ -41,6 +41,9 @@ MUST_USE enum err vfs_file_remove(const char *path);
 /* fdatasync. ERR_IO */
 MUST_USE enum err vfs_file_sync(struct vfs_file *file);
 
+/* Seconds since 1970, by the clock of the VFS. */
+uint64_t vfs_time_s(void);
+
 /* Whether the default VFS keeps real files of the operating system (a "unix*" VFS, or a shim over it). */
 bool vfs_is_host(void);
 

@@ -88,6 +88,9 @@ function outageNote() {
     if (cluster?.leader_id && cluster.outage) {
         return h("p.problem", {}, `Some keys cannot be read or written: ${cluster.outage}.`);
     }
+    if (cluster?.damage) {
+        return h("p.problem", {}, `Damage was found: ${cluster.damage}.`);
+    }
     return cluster && !cluster.leader_id && h("p.note", {}, "The cluster has no leader. Reads and changes of keys wait for one.");
 }
 

@@ -238,7 +238,7 @@ class Promises(unittest.TestCase):
                 node.wait_healthy()  # check_writes would pass over a node that has ended already
             self.check_writes()
         if "is healthy" in str(raised.exception):
-            self.assertRegex("".join(node.log_text() for node in self.cluster), "log damaged|files were put back")
+            self.assertRegex("".join(node.log_text() for node in self.cluster), "log damaged|files were put back|kv.db is damaged")
 
 
 if __name__ == "__main__":

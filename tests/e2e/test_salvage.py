@@ -82,10 +82,12 @@ class Salvage(unittest.TestCase):
         self.assertEqual(code, 0, err)
         self.assertIn("group-0 lacks 1 of the leases", err)
 
-    def test_a_cluster_without_partitions_is_referred_to_recover(self):
+    def test_a_directory_without_a_table_is_refused(self):
         (one,), backup = self.start(1, "")
         self.assertEqual(one.terminate(), 0)
-        self.assertIn("use recover --plan", self.command(one, "snapshot", "salvage", backup, code=1))
+        shutil.rmtree(one.group_dir)
+        self.assertIn("has no keys of a cluster", self.command(one, "snapshot", "salvage", backup, code=1))
+        self.assertFalse(os.path.exists(backup))
 
 
 if __name__ == "__main__":

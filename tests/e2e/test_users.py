@@ -335,8 +335,9 @@ class Lifetime(unittest.TestCase):
         damage = "UPDATE system SET value = '{' WHERE CAST(name AS TEXT) = 'auth'; SELECT changes()"
         self.assertEqual(e2e.run(["sqlite3", os.path.join(node.group_dir, "kv.db"), damage])[1], "1\n")
         node.start()
-        self.assertNotEqual(node.wait(), 0)
-        self.assertIn("action=load", node.log_text())
+        node.wait_log("replica waits for a copy")
+        with rpc.Client(node.client_address) as stranger:
+            self.assertIsNotNone(refusal(stranger.range, "k", serializable=True))
 
     def test_users_survive_a_crash_and_a_restore_and_views_show_no_hash(self):
         cluster = e2e.Cluster(1, extra=FAST)

@@ -7,6 +7,7 @@
 #include "base.h"
 
 #include "api/rpc/rpc_admin.h"
+#include "api/rpc/rpc_damage.h"
 #include "api/rpc/rpc_cluster.h"
 #include "api/rpc/rpc_lease.h"
 #include "api/rpc/rpc_maintenance.h"
@@ -78,7 +79,9 @@ static void maintenance(struct view in)
     struct rpc_error error = {0};
     uint64_t target = 0;
     int64_t revision = 0;
-    if (!rpc_alarm_decode(in, &error)) {
+    bool flag = false;
+    (void)(rpc_check_decode(in, &flag) == OK);
+    if (!rpc_alarm_decode(in, &flag, &error)) {
         ASSERT(error.text != NULL && error.text[0] != '\0');
     }
     ASSERT(rpc_downgrade_decode(in, &error) || error.text[0] != '\0');

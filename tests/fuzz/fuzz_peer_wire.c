@@ -14,6 +14,7 @@
  */
 #include "net/peer_handshake.h"
 #include "net/peer_wire.h"
+#include "node/consensus/comparison.h"
 
 #include "raft.h"
 
@@ -130,12 +131,26 @@ static void stream(struct view input, size_t piece, size_t frame_bytes_max)
     peer_decoder_free(&d);
 }
 
+/* Two equal reports never outvote a third one that is equal, too. */
+static void judge_report(struct view in)
+{
+    static const struct configuration members = {.count = 3, .members = {{.id = 1}, {.id = 2}, {.id = 3}}};
+    struct check_report reports[3];
+    for (size_t i = 0; i < ARRAY_COUNT(reports); i++) {
+        if (check_report_decode(in, i + 1, &reports[i]) != OK) {
+            return;
+        }
+    }
+    ASSERT(!comparison_judge(&reports[0], reports, ARRAY_COUNT(reports), &members).wrong);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 1) {
         return 0;
     }
     struct view input = view_of(data + 1, size - 1);
+    judge_report(input);
     if (data[0] < 128) {
         stream(input, 1 + (size_t)data[0], data[0] % 2 == 0 ? PEER_HELLO_FRAME_BYTES_MAX : PEER_FRAME_BYTES_MAX);
         return 0;

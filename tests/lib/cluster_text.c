@@ -96,6 +96,7 @@ static const char *type_text(enum raft_message_type type)
     case RAFT_READ_REVISION_REPLY:
     case RAFT_BATCH:
     case RAFT_RELAY:
+    case RAFT_CHECK:
         return "read_revision_reply";
     }
     return "?";
@@ -168,6 +169,7 @@ void cluster_print_message(struct buffer *out, const struct raft_message *m)
     case RAFT_READ_REVISION_REPLY:
     case RAFT_BATCH:
     case RAFT_RELAY:
+    case RAFT_CHECK:
         break;
     }
 }

@@ -283,10 +283,11 @@ void checks_node_started(struct checks *c, size_t node, const struct node_stores
     n->durable_vote = found->voted_for;
     n->durable_sequence = found->persist_sequence;
     persists_clear(n);
-    n->handed_index = stores->meta.applied_index;
+    n->handed_index = found->applied_index;
+    n->lacks_table = stores->meta.damaged;
     n->in_table = configuration_find(&stores->meta.configuration, n->member_id) >= 0;
     n->configs.count = 0;
-    n->configs.base = stores->meta.applied_index;
+    n->configs.base = found->applied_index;
     for (size_t i = 0; stores->tail != NULL && i < stores->tail->count; i++) {
         if (stores->tail->items[i].type == ENTRY_CONFIG) {
             checks_configs_add(&n->configs, stores->tail->items[i].index);
@@ -389,7 +390,7 @@ static void on_persist(struct checks *c, size_t node, const struct raft_persist 
     uint64_t reset = persist->reset_index;
     if (reset != 0) {
         if (reset > c->model.count || c->model.entries[reset - 1].term != persist->reset_term ||
-            reset <= n->handed_index) {
+            reset + n->lacks_table <= n->handed_index) {
             checks_fail(c, node, RULE_SNAPSHOT_COMMITTED,
                         "a snapshot replaces the log up to entry %" PRIu64 " of term %" PRIu64
                         "; it has handed out entry %" PRIu64 " for apply, and %zu are committed",
@@ -453,6 +454,7 @@ static void on_durable(struct checks *c, size_t node, uint64_t sequence)
         log_take(&c->model, &n->durable, p);
         if (p->reset_index != 0) {
             n->handed_index = p->reset_index;
+            n->lacks_table = false;
             c->snapshots_installed++;
         }
         for (size_t i = 0; i < p->count; i++) {

@@ -89,6 +89,7 @@ struct checks_node {
     struct checks_persist *persists;
     size_t persist_first, persist_count, persist_capacity;
     uint64_t handed_index;   /* last entry handed out for apply */
+    bool lacks_table;        /* it waits for a copy, which may end at handed_index */
     bool in_table;           /* at its last start, its kv.db had it among the members */
     uint64_t fresh_last;     /* the last entry of this batch that no node had handed out before */
     uint64_t fresh_count;    /* number of such entries */

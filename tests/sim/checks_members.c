@@ -199,10 +199,13 @@ static void check_in_force(struct checks *c, size_t node, const struct raft_stat
         return;
     }
     bool right = k->count > 0 ? s->configuration_index == k->indexes[k->count - 1] : s->configuration_index <= k->base;
-    if (!right) {
+    /* A snapshot within the log does not change its end, and the log actor hears of it only at the next flush. */
+    uint64_t newest = k->count > 0 ? k->indexes[k->count - 1] : k->base;
+    bool of_snapshot = s->configuration_index == s->last_applied && s->configuration_index + 1 == s->first_log_index;
+    if (!right && !(of_snapshot && s->configuration_index > newest)) {
         checks_fail(c, node, RULE_CONFIGURATION_NEWEST,
                     "configuration %" PRIu64 " is in force, the newest in its log is %" PRIu64, s->configuration_index,
-                    k->count > 0 ? k->indexes[k->count - 1] : k->base);
+                    newest);
     }
 }
 

@@ -303,7 +303,8 @@ static void take_unknown(struct sim_client *c, const struct client_barrier *unkn
 static void client_started(void *self, uint64_t now_us)
 {
     struct sim_client *c = self;
-    if (c->s.actors->groups == NULL) { /* else the client waits for the map of partitions, as real ones do */
+    if (c->s.actors->groups == NULL &&
+        !c->s.waits_for_port) { /* else the client waits for the map of partitions, as real ones do */
         c->s.to = group_actors_of(c->s.actors);
     }
     for (size_t i = 0; i < CLIENT_SLOTS_MAX; i++) {
@@ -346,11 +347,15 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_WATCH:
         watches_receive(&c->watches, &c->s, (const struct client_watch *)m);
         break;
+    case CLIENT_STATE:
+        if (c->s.actors->groups == NULL && ((const struct client_state *)m)->port == PORT_SERVES) {
+            c->s.to = group_actors_of(c->s.actors);
+        }
+        break;
     case CLIENT_READ_IS_LONG: /* only reads in several parts get this, and these clients send none */
     case CLIENT_SOCKET:
     case CLIENT_CERTIFICATES:
     case CLIENT_SNAPSHOT:
-    case CLIENT_STATE:
     case CLIENT_METRICS:
     case CLIENT_AUTH:
     case CLIENT_SESSION:
@@ -378,7 +383,11 @@ static bool slot_works(const struct sim_client *c, size_t slot)
 static void client_expired(void *self, uint64_t now_us)
 {
     struct sim_client *c = self;
-    if (c->s.to.raft == NULL) { /* the node does not run the group yet */
+    bool rests = (c->s.load->resting >> (c->s.node - 1) & 1) != 0;
+    if (rests) {
+        watches_close(&c->watches, &c->s);
+    }
+    if (rests || c->s.to.raft == NULL) { /* the node does not run the group yet */
         c->watches.at_us = now_us + FINISH_RETRY_US;
         for (size_t i = 0; i < CLIENT_SLOTS_MAX; i++) {
             c->slots[i].at_us = now_us + FINISH_RETRY_US;

@@ -25,6 +25,7 @@ struct client_load {
     size_t value_bytes_max;
     bool single_groups;   /* no two-phase commits */
     size_t only_reads_on; /* the clients of this node, from 1, do not write; 0: none */
+    uint32_t resting;     /* a bit for each node whose clients send nothing */
     bool finishing;       /* read all keys, linearizably, until one read succeeds; then stop */
 };
 
@@ -33,6 +34,7 @@ struct client_settings {
     uint32_t group;         /* that it sends its requests to */
     struct group_actors to; /* set by the client: in a cluster with partitions, once the node runs the group */
     uint64_t seed, origin;
+    bool waits_for_port; /* the node lacks its table, so the client begins when the port opens, as real ones do */
     const struct client_load *load; /* borrowed for the actor's life */
     struct history *history;
     struct watch_history *watches;

@@ -86,14 +86,19 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
     checks_sent(groups_checks_of(c, m), node, m);
     groups_sent(c, node, m);
     whole_sent(c, m);
+    damage_sent(c, to, m);
     if (c->scenario_state.sent != NULL) {
         c->scenario_state.sent(c, to, m);
     }
 }
 
-bool cluster_check_state(struct cluster *c, size_t node, struct checks *checks, struct kv *kv)
+bool cluster_check_state(struct cluster *c, size_t node, uint32_t group, struct kv *kv)
 {
+    struct checks *checks = group == GROUP_DEFAULT ? &c->checks : &c->groups->items[group - 1].checks;
     uint64_t hash = 0;
+    if (damage_is_in(c, node, group)) {
+        return true;
+    }
     checks_state(checks, node, kv);
     enum err error = kv_hash(kv, &hash);
     if (error == OK) {
@@ -116,7 +121,7 @@ static void check_applied(struct cluster *c, size_t node)
         cluster_fail(c, "rule 8 of whole.h: n%zu goes back to map %" PRIu64, node + 1, kv_map_version(kv));
     }
     m->map_version = kv_map_version(kv);
-    if (applied >= m->hash_after && cluster_check_state(c, node, &c->checks, kv)) {
+    if (applied >= m->hash_after && cluster_check_state(c, node, GROUP_DEFAULT, kv)) {
         m->hash_after = applied - applied % CLUSTER_HASH_INTERVAL + CLUSTER_HASH_INTERVAL;
     }
 }
@@ -179,8 +184,13 @@ static void on_fatal(void *context, size_t path_node, enum exit_code code, const
     size_t node = path_node - 1;
     struct machine *m = &c->machines[node];
     bool dead = disk_is_dead(c->disk, path_node);
-    /* A flipped bit can make a checkpoint leave out a frame, and so leave a broken tree in the file. SQLite may
-     * notice that much later. Then the node is right to stop for good. */
+    if (strcmp(event, "kv.db is damaged") == 0) {
+        damage_found(c, node, detail);
+        disk_cut(c->disk, path_node, DISK_CUT_PROCESS);
+        node_is_down(c, node, DISK_CUT_PROCESS);
+        cluster_restart_later(c, node, 1000);
+        return;
+    }
     if (code == EXIT_CODE_OK) { /* the other nodes told it that its files are older */
         c->figures.renewed++;
         disk_cut(c->disk, path_node, DISK_CUT_PROCESS);
@@ -191,6 +201,8 @@ static void on_fatal(void *context, size_t path_node, enum exit_code code, const
         cluster_restart_later(c, node, 1000);
         return;
     }
+    /* A flipped bit can make a checkpoint leave out a frame, and so leave a broken tree in the file. SQLite may
+     * notice that much later. Then the node is right to stop for good. */
     bool broken = m->flipped && strstr(detail, err_text(ERR_CORRUPT)) != NULL;
     if (!dead && !broken && (!m->faulty_disk || (code != EXIT_CODE_DISK && code != EXIT_CODE_DISK_FULL))) {
         cluster_fail(c, "n%zu ended with exit code %d, although its disk works: %s: %s", node + 1, (int)code, event,
@@ -332,6 +344,7 @@ struct cluster *cluster_create(uint64_t seed, size_t node_count, const struct me
     struct config shared;
     draw_config(c, &shared);
     draw_snapshots(c, &shared);
+    damage_config(c, &shared);
     for (size_t i = 0; i < node_count; i++) {
         struct machine *m = &c->machines[i];
         m->config = shared;
@@ -352,6 +365,7 @@ struct cluster *cluster_create(uint64_t seed, size_t node_count, const struct me
     }
     c->restarts = true;
     c->restart_us_max = 2000000;
+    c->damage.random = seed ^ UINT64_C(0x64616d616765);
     c->loss_random = seed ^ UINT64_C(0x6c6f73736573);
     c->loses_files = random_below(&c->loss_random, 3) == 0;
     log_set_sink(keep_line, c);
@@ -449,7 +463,7 @@ static void create_peers(struct cluster *c, size_t node, const struct peer_hello
     }
 }
 
-static void create_clients(struct cluster *c, size_t node)
+static void create_clients(struct cluster *c, size_t node, bool lacks_table)
 {
     struct machine *m = &c->machines[node];
     struct node_actors *a = m->actors;
@@ -460,6 +474,7 @@ static void create_clients(struct cluster *c, size_t node)
             .group = c->whole != NULL ? UINT32_MAX : GROUP_DEFAULT, /* CLUSTER_RESTING_CLIENT */
             .seed = random_next(&c->random),
             .origin = m->boot_id,
+            .waits_for_port = lacks_table,
             .load = &c->load,
             .history = &c->history,
             .watches = &c->watches,
@@ -517,6 +532,8 @@ void cluster_start_node(struct cluster *c, size_t node)
               stores.recovered.trimmed_index, stores.meta.applied_index, stores.recovered.damaged,
               stores.recovered.may_not_vote, stores.recovered.damage_text);
     checks_node_started(&c->checks, node, &stores);
+    damage_opened(c, node, GROUP_DEFAULT, &stores.meta);
+    bool lacks_table = stores.meta.damaged;
 
     m->actors = mem_zalloc(sizeof(*m->actors));
     m->map_version = 0;
@@ -533,7 +550,7 @@ void cluster_start_node(struct cluster *c, size_t node)
     if (c->whole != NULL) {
         ports_create(c, node);
     }
-    create_clients(c, node);
+    create_clients(c, node, lacks_table);
     groups_create(c, node, &hello);
     struct node_actors *a = m->actors;
     actor_start(a->timer);
@@ -730,6 +747,9 @@ static bool votes(const struct cluster *c, size_t node)
 
 bool cluster_may_damage(const struct cluster *c, size_t node)
 {
+    if (!damage_is_over(c, 0)) {
+        return false;
+    }
     if (c->plan.on) {
         return members_may_destroy(c, node);
     }

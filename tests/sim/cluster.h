@@ -11,6 +11,7 @@
 #define HOLDFAST_SIM_CLUSTER_H
 
 #include "clients.h"
+#include "damage.h"
 #include "groups.h"
 #include "losses.h"
 #include "members.h"
@@ -83,6 +84,7 @@ struct cluster {
     struct client_load load;
     struct machine machines[CLUSTER_NODES_MAX]; /* machine i is node i+1 in names and paths */
     struct cluster_figures figures;
+    struct damage damage;
     struct members_plan plan;
     struct members_figures members;
     struct versions_plan versions;
@@ -131,7 +133,7 @@ void cluster_move_leader(struct cluster *c, size_t asked, size_t target);
 void cluster_restart_later(struct cluster *c, size_t node, uint64_t delay_us);
 void cluster_fail(struct cluster *c, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Compare a replica with its group's model and with the other replicas. False: it cannot be read, and the node or the run has ended. */
-bool cluster_check_state(struct cluster *c, size_t node, struct checks *checks, struct kv *kv);
+bool cluster_check_state(struct cluster *c, size_t node, uint32_t group, struct kv *kv);
 
 /* Number of nodes that run, and number of nodes with a whole log, running or not. */
 size_t cluster_running(const struct cluster *c);

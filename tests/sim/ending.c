@@ -60,6 +60,11 @@ static bool leases_ended(const struct cluster *c)
     return c->checks.model.leases_alive == 0 && groups_leases_ended(c);
 }
 
+static bool damage_has_ended(const struct cluster *c)
+{
+    return damage_is_over(c, 0);
+}
+
 static bool watches_done(const struct cluster *c)
 {
     for (size_t i = 0; i < c->watches.count; i++) {
@@ -161,6 +166,7 @@ void ending_run(struct cluster *c)
         run_until(c, versions_settled, "the members have not agreed on the newest version");
     }
     run_until(c, placements_reached, "a group lacks the members that its partition asks for");
+    run_until(c, damage_has_ended, "rule 3 of damage.h: a damaged table is neither scanned nor replaced");
     if (c->whole != NULL) {
         whole_end(c);
         run_until(c, placements_reached, "a group lacks its members after the last split or merge");

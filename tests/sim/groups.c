@@ -200,6 +200,7 @@ static void opened(struct cluster *c, size_t node, const struct group_open *m)
         buffer_free(&data);
     }
     checks_node_started(&g->checks, node, &stores);
+    damage_opened(c, node, m->group, &m->meta);
 }
 
 void groups_sent(struct cluster *c, size_t node, const struct msg *m)
@@ -218,7 +219,7 @@ void groups_sent(struct cluster *c, size_t node, const struct msg *m)
 static void check_hash(struct sim_group *g, size_t node, struct kv *kv)
 {
     if (kv_applied_index(kv) % CLUSTER_HASH_INTERVAL == 0) {
-        (void)cluster_check_state(g->cluster, node, &g->checks, kv);
+        (void)cluster_check_state(g->cluster, node, g->number, kv);
     }
 }
 

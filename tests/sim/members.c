@@ -373,7 +373,7 @@ static void befall(struct cluster *c)
     struct machine *m = &c->machines[node];
     if (m->gone) {
         come_back(c, node);
-    } else if (m->boot > 0 && machine_works(c, node) && members_may_destroy(c, node)) {
+    } else if (m->boot > 0 && machine_works(c, node) && cluster_may_damage(c, node)) {
         if (draw(&c->plan, 0, 2) == 0 && !was_removed(c, node)) {
             kill_for_good(c, node);
         } else {

@@ -23,6 +23,7 @@ static const struct {
     {scenarios_pauses, &scenarios_pauses_count},
     {scenarios_wide, &scenarios_wide_count},
     {scenarios_revisions, &scenarios_revisions_count},
+    {scenarios_damage, &scenarios_damage_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

@@ -14,6 +14,7 @@
  *     scenarios_wide.c     leases with more keys than one revision can number
  *     scenarios_revisions.c  late answers about revisions
  *     scenarios_time.c     cluster time, trap 53
+ *     scenarios_damage.c   damaged tables, and entries that one member applies wrongly
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  */
 #ifndef HOLDFAST_SIM_SCENARIOS_H
@@ -58,6 +59,8 @@ extern const struct scenario scenarios_lead[];
 extern const size_t scenarios_lead_count;
 extern const struct scenario scenarios_losses[];
 extern const size_t scenarios_losses_count;
+extern const struct scenario scenarios_damage[];
+extern const size_t scenarios_damage_count;
 extern const struct scenario scenarios_groups[];
 extern const size_t scenarios_groups_count;
 extern const struct scenario scenarios_promises[];

@@ -38,7 +38,7 @@ struct options {
     uint64_t length_s;
     size_t node_count; /* 0: drawn */
     size_t jobs;
-    bool verbose, twice, no_fork, keep_going, fixed, users, whole, groups;
+    bool verbose, twice, no_fork, keep_going, fixed, users, whole, groups, damage;
     size_t first_scenario, scenarios; /* each of them runs with each seed. 0: faults are drawn */
     size_t scenario_step;
 };
@@ -61,6 +61,7 @@ struct outcome {
     struct net_figures net;
     uint64_t injected, snapshots_installed;
     struct whole_figures whole;
+    struct damage_figures damage;
     uint64_t complete_seeds; /* none of those figures is 0 */
     uint64_t replicas_dropped, relayed;
 };
@@ -106,8 +107,9 @@ static void print_failure(const struct cluster *c, const char *what)
                seed_of(present_run), name, SIM_COMMIT, at_s, what, name, seed_of(present_run));
     } else {
         printf("FAILED seed=%" PRIu64 " commit=%s at=%.6f s nodes=%zu: %s\n"
-               "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s%s%s\n",
+               "  replay: make sim SEED=%" PRIu64 " LENGTH=%" PRIu64 "%s%s%s%s\n",
                c->seed, SIM_COMMIT, at_s, c->node_count, what, c->seed, opt.length_s, opt.groups ? " GROUPS=1" : "",
+               opt.damage ? " DAMAGE=1" : "",
                opt.users   ? " USERS=1"
                : opt.whole ? " WHOLE=1"
                            : "",
@@ -160,6 +162,7 @@ static void note_outcome(const struct cluster *c, struct outcome *out)
         .terms = c->checks.greatest_term,
         .snapshots_installed = c->checks.snapshots_installed,
         .machines = c->figures,
+        .damage = c->damage.figures,
         .members_change = c->plan.on,
         .members = c->members,
         .versions_mixed = c->versions.on,
@@ -232,6 +235,9 @@ static void run_seed(uint64_t seed, struct outcome *out)
     }
     if (opt.groups) {
         placements_begin(c);
+    }
+    if (opt.damage) {
+        damage_begin(c);
     }
     versions_begin(c);
     members_begin(c);
@@ -435,6 +441,13 @@ static void add(struct outcome *sum, const struct outcome *o)
     sum->whole.resumed += o->whole.resumed;
     sum->whole.relayed += o->whole.relayed;
     sum->whole.unhealthy += o->whole.unhealthy;
+    sum->damage.made += o->damage.made;
+    sum->damage.in_wal += o->damage.in_wal;
+    sum->damage.at_leaders += o->damage.at_leaders;
+    sum->damage.in_snapshots += o->damage.in_snapshots;
+    sum->damage.in_transfers += o->damage.in_transfers;
+    sum->damage.repaired += o->damage.repaired;
+    sum->damage.scans += o->damage.scans;
     sum->net.sent += o->net.sent;
     sum->net.lost += o->net.lost;
     sum->net.connections += o->net.connections;
@@ -462,6 +475,10 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
     printf("  disks that lost files or went back to a copy %" PRIu64 ", nodes that learned it from others %" PRIu64
            "\n",
            sum->machines.losses, sum->machines.renewed);
+    printf("  scans %" PRIu64 "; tables damaged %" PRIu64 " (in the WAL %" PRIu64 ", at leaders %" PRIu64
+           ", during snapshots %" PRIu64 ", during splits and merges %" PRIu64 "), found and repaired %" PRIu64 "\n",
+           sum->damage.scans, sum->damage.made, sum->damage.in_wal, sum->damage.at_leaders, sum->damage.in_snapshots,
+           sum->damage.in_transfers, sum->damage.repaired);
     printf("  snapshots begun %" PRIu64 ", installed %" PRIu64 "\n", sum->machines.snapshots_sent,
            sum->snapshots_installed);
     printf("  transfers requested %" PRIu64 ", targets told to take over %" PRIu64 "\n", sum->machines.transfers,
@@ -592,14 +609,16 @@ static void parse_scenario(const char *name)
 
 static void usage(void)
 {
-    fprintf(stderr, "sim [--seeds N|FROM-TO] [--scenario NAME|all|K/N] [--length VIRTUAL_SECONDS] "
-                    "[--nodes 3|5] [--jobs N]\n"
-                    "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--groups] [--users] [-v]\n"
-                    "--scenario K/N: every Nth scenario, from the Kth; N is at most 9\n"
-                    "--whole: whole nodes, with users and with groups that are split and merged\n"
-                    "--users: whole nodes with users and one group\n"
-                    "--groups: several Raft groups, which move between the nodes\n"
-                    "--fixed: members never change\n");
+    fprintf(stderr,
+            "sim [--seeds N|FROM-TO] [--scenario NAME|all|K/N] [--length VIRTUAL_SECONDS] "
+            "[--nodes 3|5] [--jobs N]\n"
+            "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--groups] [--users] [--damage] [-v]\n"
+            "--scenario K/N: every Nth scenario, from the Kth; N is at most 9\n"
+            "--whole: whole nodes, with users and with groups that are split and merged\n"
+            "--users: whole nodes with users and one group\n"
+            "--groups: several Raft groups, which move between the nodes\n"
+            "--damage: pages of kv.db are damaged\n"
+            "--fixed: members never change\n");
     exit(64);
 }
 
@@ -618,6 +637,8 @@ static void parse(int argc, char **argv)
             opt.users = opt.whole = true;
         } else if (strcmp(argv[i], "--whole") == 0) {
             opt.whole = true;
+        } else if (strcmp(argv[i], "--damage") == 0) {
+            opt.damage = true;
         } else if (strcmp(argv[i], "--fixed") == 0) {
             opt.fixed = true;
         } else if (strcmp(argv[i], "--groups") == 0) {

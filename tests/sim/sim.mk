@@ -27,7 +27,7 @@ SIM      := $(OUT)/tests/sim/sim
 SIM_CORE := $(filter-out src/base/stopwatch.c,\
 	$(wildcard $(addprefix src/,$(addsuffix /*.c,base command config auth pilot partition raft kv kv/* store)))) \
 	src/net/peer_handshake.c src/net/peer_wire.c \
-	$(addprefix src/node/,answers.c group_links.c node.c message.c node_metrics.c service/timer_actor.c) \
+	$(addprefix src/node/,answers.c damaged_table.c group_links.c node.c message.c node_metrics.c service/timer_actor.c) \
 	src/actor/limits.c src/node/client/client_watch.c \
 	$(wildcard $(addprefix src/node/,consensus/*.c cluster/*.c groups/*.c relay/*.c log/*.c apply/*.c multi/*.c request/*.c table/*.c watch/*.c))
 SIM_CORE_O := $(patsubst src/%.c,$(OUT)/small/%.o,$(SIM_CORE))
@@ -60,6 +60,7 @@ SEED   ?=
 SCENARIO ?=
 LENGTH ?= 60
 JOBS   ?= $(CORES)
+SIM_KINDS = $(if $(USERS),--users) $(if $(WHOLE),--whole) $(if $(GROUPS),--groups) $(if $(DAMAGE),--damage)
 
 # malloc keeps more freed memory at hand, and gets new memory in large pages.
 SIM_MALLOC := glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=8388608:glibc.malloc.mmap_threshold=8388608:glibc.malloc.hugetlb=1
@@ -70,9 +71,9 @@ sim: $(SIM)
 ifneq ($(SCENARIO),)
 	$(SIM) --scenario $(SCENARIO) $(if $(SEEDS),--seeds $(SEEDS) --jobs $(JOBS) --keep-going,--seed $(or $(SEED),1) --twice) $(if $(V),-v)
 else ifneq ($(SEED),)
-	$(SIM) --seed $(SEED) $(if $(USERS),--users) $(if $(WHOLE),--whole) $(if $(GROUPS),--groups) --length $(LENGTH) --twice $(if $(V),-v)
+	$(SIM) --seed $(SEED) $(SIM_KINDS) --length $(LENGTH) --twice $(if $(V),-v)
 else ifneq ($(SEEDS),)
-	$(SIM) --seeds $(SEEDS) $(if $(USERS),--users) $(if $(WHOLE),--whole) $(if $(GROUPS),--groups) --length $(LENGTH) --jobs $(JOBS) --keep-going
+	$(SIM) --seeds $(SEEDS) $(SIM_KINDS) --length $(LENGTH) --jobs $(JOBS) --keep-going
 else
 	$(SIM) --scenario all --jobs $(JOBS)
 	$(SIM) --seeds 1-5 --length $(LENGTH) --jobs $(JOBS) --twice
@@ -81,6 +82,8 @@ else
 	$(SIM) --seeds 1-8 --whole --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --seeds 1-6 --groups --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --seeds 8-16 --whole --groups --length $(LENGTH) --jobs $(JOBS)
+	$(SIM) --seeds 1-48 --damage --length $(LENGTH) --jobs $(JOBS)
+	$(SIM) --seeds 1-16 --damage --whole --groups --length $(LENGTH) --jobs $(JOBS)
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 
@@ -88,14 +91,15 @@ endif
 sim_item = "sim/$(strip $(1))=GLIBC_TUNABLES=$(SIM_MALLOC) $(SIM) --length $(LENGTH) $(1)"
 SIM_SHORT_ITEMS = $(call sim_item,--scenario 1/9) $(call sim_item,--seeds 1-2 --twice) $(call sim_item,--seeds 3-16) \
     $(call sim_item,--seeds 1-3 --users) $(call sim_item,--seed 1 --whole) $(call sim_item,--seeds 1-2 --groups) \
-    $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--fresh 2)
+    $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--seeds 1-2 --damage) $(call sim_item,--fresh 2)
 # The seeds of part $(1), if each part has $(2)
 part_seeds = --seeds $$(($(1) * $(2) - $(2) + 1))-$$(($(1) * $(2)))
 SIM_LONG_ITEMS = $(foreach k,$(call in_half,2 3 4 5 6 7 8 9),$(call sim_item,--scenario $(k)/9)) $(call sim_item,--fresh 8) \
     $(foreach part,$(PART),\
     $(call sim_item,$(call part_seeds,$(part),13)) $(call sim_item,$(call part_seeds,$(part),2) --users) \
     $(call sim_item,--seed $(part) --twice) $(call sim_item,--seed $(part) --whole) $(call sim_item,--seed $(part) --groups) \
-    $(call sim_item,--seed $(part) --whole --groups))
+    $(call sim_item,--seed $(part) --whole --groups) $(call sim_item,$(call part_seeds,$(part),3) --damage) \
+    $(call sim_item,--seed $(part) --damage --whole --groups))
 
 # Splits, merges and moves under all faults.
 .PHONY: sim-partitions

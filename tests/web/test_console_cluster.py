@@ -9,6 +9,7 @@ from browser import Browser
 from console import ConsoleTest
 
 import cluster as e2e
+import damage
 import secured
 import web
 from web import b64
@@ -56,6 +57,15 @@ class Changes(ConsoleTest):
         b.wait_text("The cluster has no leader")
         cluster.running()[0].kill9()
         b.wait_text("No connection", "#outage")
+
+    def test_a_damaged_member_is_named(self):
+        cluster = self.new_cluster(3, extra="store = { repairs_per_day = 0; };").start()
+        self.node = cluster["n1"]
+        self.load()
+        damage.zero(damage.stop(cluster["n2"]), "meta")
+        cluster["n2"].start()
+        self.browser.wait_text("the replica of group 0 at n2 is damaged, and cannot be repaired", "#outage .problem")
+        self.wait_lines(STATES, ["up", "damaged", "up"])
 
     def test_from_three_voters_to_five(self):
         b = self.browser

@@ -28,12 +28,13 @@ static bool malformed(struct rpc_error *error)
     return false;
 }
 
-bool rpc_alarm_decode(struct view in, struct rpc_error *error)
+bool rpc_alarm_decode(struct view in, bool *lists, struct rpc_error *error)
 {
     enum { ALARM_ACTION = 1, ALARM_MEMBER, ALARM_TYPE };
     enum { ACTION_GET = 0, ACTION_ACTIVATE, ACTION_DEACTIVATE };
+    enum { TYPE_NONE = 0, TYPE_NOSPACE, TYPE_CORRUPT };
     int32_t action = ACTION_GET;
-    int32_t type = 0;
+    int32_t type = TYPE_NONE;
     struct proto_reader r = proto_reader_of(in);
     while (proto_next(&r)) {
         if (r.field == ALARM_ACTION) {
@@ -50,9 +51,10 @@ bool rpc_alarm_decode(struct view in, struct rpc_error *error)
     if (action < ACTION_GET || action > ACTION_DEACTIVATE) {
         return refuse(error, CODE_INVALID, "holdfast: unknown alarm action");
     }
-    if (action == ACTION_ACTIVATE && type != 0) { /* type NONE does nothing in etcd either */
-        return refuse(error, CODE_UNIMPLEMENTED, "holdfast: has no alarms, nothing makes the cluster read-only");
+    if (action == ACTION_ACTIVATE && type != TYPE_NONE) { /* that does nothing in etcd either */
+        return refuse(error, CODE_UNIMPLEMENTED, "holdfast: has no alarms that a client can raise");
     }
+    *lists = action == ACTION_GET && (type == TYPE_NONE || type == TYPE_CORRUPT);
     *error = nothing_wrong;
     return true;
 }

@@ -3,8 +3,8 @@
  * rpc_admin.h: the remaining methods of etcd's Maintenance service: Alarm, MoveLeader, Downgrade.
  * Decodes requests and encodes responses; pure functions.
  *
- * holdfast has no alarms or downgrades. It answers like an etcd without any: no alarm is active, no
- * downgrade is running. A request that would change one of them is refused with an explanation.
+ * holdfast raises and ends its only alarm by itself (rpc_damage.h), and has no downgrades. A request that would start one of
+ * them is refused with an explanation.
  */
 #ifndef HOLDFAST_API_RPC_ADMIN_H
 #define HOLDFAST_API_RPC_ADMIN_H
@@ -22,8 +22,8 @@
  * False: the request is refused or malformed, and *error says why.
  */
 
-/* Alarm: answer with an empty list (rpc_bare_write with the store's revision). */
-MUST_USE bool rpc_alarm_decode(struct view in, struct rpc_error *error);
+/* Alarm. *lists: answer with the alarms; otherwise with none, because none has changed. */
+MUST_USE bool rpc_alarm_decode(struct view in, bool *lists, struct rpc_error *error);
 /* Downgrade: true for `cancel`, which has nothing to cancel. Answer with the current version. */
 MUST_USE bool rpc_downgrade_decode(struct view in, struct rpc_error *error);
 size_t rpc_downgrade_size(const struct response_header *header);

@@ -8,6 +8,7 @@
 #include "holdfast.pb-c.h"
 #include "proto.h"
 #include "rpc_answer.h"
+#include "rpc_damage.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -301,8 +302,12 @@ uint8_t *rpc_get_cluster_encode(const struct response_header *header, const stru
     response.wish = &wish;
     response.leader_id = facts->leader_id;
     response.leader_client = leader;
-    char outage[sizeof(facts->outage)];
+    char outage[sizeof(facts->outage)], damage[sizeof(facts->damage)];
+    struct rpc_alarms alarms;
     response.outage = memcpy(outage, facts->outage, sizeof(outage));
+    response.damage = memcpy(damage, facts->damage, sizeof(damage));
+    response.alarms = rpc_alarms_of(&facts->alarms, &alarms);
+    response.n_alarms = facts->alarms.count;
     response.from_leader = facts->report->leads;
     response.configuration_index = facts->configuration_index;
     response.change_pending = facts->change_pending;

@@ -7,6 +7,7 @@
 #define HOLDFAST_API_RPC_CLUSTER_H
 
 #include "certificate_facts.h"
+#include "damage.h"
 #include "feature.h"
 #include "member_request.h"
 #include "partition.h"
@@ -27,6 +28,8 @@ struct cluster_facts {
     bool change_pending;
     uint64_t leader_id; /* 0: unknown */
     char outage[PARTITION_OUTAGES_TEXT_MAX];
+    struct alarms alarms;
+    char damage[ALARMS_TEXT_MAX];
     const struct cluster_report *report;
     const struct upgrade_report *upgrade;
     struct certificate_facts certificates;

@@ -9,6 +9,8 @@
 #include "rpc_answer.h"
 #include "api/version.h"
 
+#include <stdio.h>
+
 /* ---- requests ------------------------------------------------------------------------------------- */
 
 /* Decoded in place: protobuf-c would allocate forty times the size of each unknown field. */
@@ -47,7 +49,8 @@ uint8_t *rpc_status_encode(const struct response_header *header, const struct st
     char no_leader[] = "etcdserver: no leader";
     char no_space[] = "etcdserver: mvcc: database space exceeded";
     char disk_hangs[] = "holdfast: the disk of this member hangs";
-    char *errors[3];
+    char corrupt[MEMBERS_MAX][sizeof("memberID:18446744073709551615 alarm:CORRUPT ")];
+    char *errors[3 + MEMBERS_MAX];
 
     Etcdserverpb__ResponseHeader head = rpc_header(header);
     Etcdserverpb__DowngradeInfo downgrade;
@@ -70,6 +73,11 @@ uint8_t *rpc_status_encode(const struct response_header *header, const struct st
     }
     if (facts->disk_hangs) {
         errors[response.n_errors++] = disk_hangs;
+    }
+    for (size_t i = 0; facts->alarms != NULL && i < facts->alarms->count; i++) {
+        (void)snprintf(corrupt[i], sizeof(corrupt[i]), "memberID:%" PRIu64 " alarm:CORRUPT ",
+                       facts->alarms->items[i].member);
+        errors[response.n_errors++] = corrupt[i];
     }
     response.dbsizeinuse = (int64_t)facts->db_used_bytes;
     response.islearner = facts->is_learner;

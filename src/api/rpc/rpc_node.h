@@ -6,6 +6,7 @@
 #define HOLDFAST_API_RPC_NODE_H
 
 #include "base.h"
+#include "damage.h"
 #include "membership.h"
 #include "rpc_kv.h"
 
@@ -17,6 +18,7 @@ struct status_facts {
     bool is_learner;
     bool low_space;  /* writes that need disk space are refused */
     bool disk_hangs; /* of this member */
+    const struct alarms *alarms;
 };
 
 enum health { HEALTH_UNKNOWN = 0, HEALTH_SERVING = 1, HEALTH_NOT_SERVING = 2, HEALTH_SERVICE_UNKNOWN = 3 };

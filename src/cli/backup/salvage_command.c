@@ -37,17 +37,50 @@ static bool is_complete(const struct salvage *s)
     return complete;
 }
 
+/* Names what is damaged. */
+static bool is_sound(const struct salvage *s)
+{
+    char keys[PARTITION_RANGE_TEXT_MAX];
+    for (const struct salvage_range *r = s->gaps; r < s->gaps + s->gap_count; r++) {
+        fprintf(stderr, "holdfastctl: %s/group-%" PRIu32 " is damaged, and has lost keys within %s\n", s->data_dir,
+                r->group, keys_text(r, keys));
+    }
+    if (s->lacks_users) {
+        fprintf(
+            stderr,
+            "holdfastctl: %s/group-0 is damaged where it has its users. The backup has no users, roles or partitions, so "
+            "authentication is off after the restore\n",
+            s->data_dir);
+    }
+    if (s->lacks_leases) {
+        fprintf(stderr, "holdfastctl: %s/group-0 is damaged, and has lost leases\n", s->data_dir);
+    }
+    return s->gap_count == 0 && !s->lacks_users && !s->lacks_leases;
+}
+
+static bool has_gap(const struct salvage *s, uint32_t group)
+{
+    bool has = false;
+    for (size_t i = 0; i < s->gap_count; i++) {
+        has = has || s->gaps[i].group == group;
+    }
+    return has;
+}
+
 static void print_text(const struct salvage *s, const char *path)
 {
     char keys[PARTITION_RANGE_TEXT_MAX];
     for (const struct salvage_range *r = s->ranges; r < s->ranges + s->count; r++) {
         if (!r->missing) {
-            printf("group %" PRIu32 " has %s up to revision %" PRId64 "\n", r->group, keys_text(r, keys), r->revision);
+            printf("group %" PRIu32 " has %s%s up to revision %" PRId64 "\n", r->group,
+                   has_gap(s, r->group) ? "only a part of " : "", keys_text(r, keys), r->revision);
         }
     }
-    printf("Later writes are missing. The last transactions over several partitions may be incomplete.\n"
-           "Snapshot saved at %s\n",
-           path);
+    if (s->gap_count > 0) {
+        printf("Damaged keys are left out, and %" PRIu64 " are saved. Keep a copy of %s.\n", s->key_count, s->data_dir);
+    }
+    printf("Later writes are missing.%s\nSnapshot saved at %s\n",
+           s->count > 1 ? " The last transactions over several partitions may be incomplete." : "", path);
 }
 
 static void print_json(const struct salvage *s)
@@ -99,7 +132,7 @@ static void warn_of_leases(const struct kv_snapshot *copy)
 }
 
 /* An existing file stays, because it may be the last good backup. */
-static bool save(const struct salvage *s, const char *path, struct problem *problem)
+static bool save(struct salvage *s, const char *path, bool force, struct problem *problem)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
     if (fd < 0) {
@@ -111,6 +144,11 @@ static bool save(const struct salvage *s, const char *path, struct problem *prob
     struct kv_snapshot *copy = NULL;
     char *folder = mem_strdup(path);
     bool good = salvage_copy(s, &copy, problem) == OK;
+    if (good && !is_sound(s) && (!force || s->key_count == 0)) {
+        problem_set(problem, "nothing saved; restore a backup or use another node%s",
+                    s->key_count > 0 ? ", or save the rest with --force" : ", because no key can be read");
+        good = false;
+    }
     if (good && (!write_copy(copy, file) || host_folder_sync(dirname(folder)) != OK)) {
         problem_set(problem, "%s cannot be written: %s", path, strerror(errno));
         good = false;
@@ -139,6 +177,7 @@ int command_snapshot_salvage(const struct cli_arguments *arguments)
     }
     struct config *config = mem_zalloc(sizeof(*config));
     struct salvage s = {0};
+    log_set_level(LOG_WARNING); /* the notices are about the new file */
     struct problem problem = {""};
     bool good = config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
                 data_dir_take(config->data_dir, false, &problem) == OK &&
@@ -149,7 +188,7 @@ int command_snapshot_salvage(const struct cli_arguments *arguments)
             "nothing saved; copy these folders from another stopped node, or leave their keys out with --force");
         good = false;
     }
-    good = good && save(&s, path, &problem);
+    good = good && save(&s, path, arguments->force, &problem);
     if (!good) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else if (arguments->output == OUTPUT_JSON) {

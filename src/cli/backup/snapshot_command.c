@@ -21,7 +21,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FILE_READ_BYTES (256 * 1024)
+#define SQLITE_PAGE_BYTES 4096
+#define FILE_READ_BYTES   (256 * 1024)
 
 /* A digest of all added bytes except the last SHA256_BYTES, which are kept for comparison. */
 struct tail_digest {
@@ -120,6 +121,11 @@ static void on_done(void *context, const struct grpc_answer *answer)
     }
     if (answer->status != GRPC_OK) {
         cli_loop_stop(&save->loop, cli_refused(cli_loop_endpoint(&save->loop), answer->status, answer->message));
+        if (answer->status == GRPC_DATA_LOSS) {
+            fprintf(
+                stderr,
+                "holdfastctl: a replica is damaged, or members differ: run holdfastctl check, and then try again\n");
+        }
     } else if (!tail_is_right(&save->digest)) {
         fprintf(stderr, "holdfastctl: %s: the snapshot is damaged: its SHA-256 does not match the received data\n",
                 cli_loop_endpoint(&save->loop));
@@ -269,8 +275,8 @@ static void print_status(const struct cli_arguments *arguments, const char *kind
     if (arguments->output == OUTPUT_JSON) {
         printf("{\"kind\":\"%s\",\"bytes\":%" PRIu64 ",\"sha256\":\"%s\"", kind, bytes, sha256);
         if (store != NULL) {
-            printf(",\"revision\":%" PRId64 ",\"keys\":%" PRIu64 ",\"leases\":%" PRIu64, store->revision,
-                   store->key_count, store->lease_count);
+            printf(",\"revision\":%" PRId64 ",\"keys\":%" PRIu64 ",\"leases\":%" PRIu64 ",\"checksums\":%s",
+                   store->revision, store->key_count, store->lease_count, store->has_checksums ? "true" : "false");
         }
         printf("}\n");
         return;
@@ -281,6 +287,11 @@ static void print_status(const struct cli_arguments *arguments, const char *kind
                store->lease_count);
     }
     printf("\n");
+    if (store != NULL && !store->has_checksums) {
+        fprintf(
+            stderr,
+            "holdfastctl: note: rows from before holdfast 0.3 have no checksums, so their values were not checked\n");
+    }
 }
 
 int command_snapshot_status(const struct cli_arguments *arguments)
@@ -303,10 +314,14 @@ int command_snapshot_status(const struct cli_arguments *arguments)
         return code;
     }
     enum err error = backup_open(path, &store, &problem);
+    bool has_digest = error == ERR_INVALID || (digest.summed_bytes + SHA256_BYTES) % SQLITE_PAGE_BYTES != 0;
     if (error == OK && !right) { /* a copy made by SQLite has no digest */
         print_status(arguments, kind, backup_facts(store)->bytes, "none", backup_facts(store));
     } else {
-        print_status(arguments, kind, digest.summed_bytes, right ? "right" : "wrong",
+        print_status(arguments, kind, digest.summed_bytes,
+                     right        ? "right"
+                     : has_digest ? "wrong"
+                                  : "none",
                      error == OK ? backup_facts(store) : NULL);
     }
     if (error != OK && error != ERR_INVALID) {

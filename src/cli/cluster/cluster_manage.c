@@ -249,6 +249,7 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
         listing_text(&l, "last_change", NULL, c->autopilot->last_change);
         listing_close(&l);
     }
+    listing_text(&l, "damage", NULL, c->damage);
     if (has_partitions(c)) {
         listing_text(&l, "outage", NULL, c->outage);
         code = partitions_list_groups(session, &l);
@@ -257,7 +258,7 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
     return code;
 }
 
-/* fails_on_outage: return CLI_FAILED if a partition is down. It is false after a change, because the change has worked. */
+/* fails_on_outage: return CLI_FAILED if a partition is down or a replica damaged. It is false after a change, because the change has worked. */
 static enum cli_exit print_cluster(struct cli_session *session, bool fails_on_outage)
 {
     Holdfast__V1__GetClusterResponse *cluster = NULL;
@@ -276,8 +277,10 @@ static enum cli_exit print_cluster(struct cli_session *session, bool fails_on_ou
         code = has_partitions(cluster) ? partitions_list_groups(session, &groups) : CLI_OK;
         listing_end(&groups);
         printf("%s%s", cluster->outage, cluster->outage[0] != '\0' ? "\n" : "");
+        printf("%s%s", cluster->damage, cluster->damage[0] != '\0' ? "\n" : "");
     }
-    code = cluster->leader_id != 0 && (!fails_on_outage || cluster->outage[0] == '\0') ? code : CLI_FAILED;
+    bool troubled = cluster->outage[0] != '\0' || cluster->damage[0] != '\0';
+    code = cluster->leader_id != 0 && (!fails_on_outage || !troubled) ? code : CLI_FAILED;
     cli_free(cluster);
     return code;
 }

@@ -8,6 +8,7 @@
 #include "feature.h"
 #include "holdfast.pb-c.h"
 #include "cli/output/listing.h"
+#include "damage.h"
 #include "net/grpc.h"
 #include "partition.h"
 
@@ -26,6 +27,7 @@ struct member_status {
     bool certificate_files_invalid;
     bool listed;
     char outage[PARTITION_OUTAGES_TEXT_MAX]; /* the partitions that it knows to be down */
+    char damage[ALARMS_TEXT_MAX];
     bool may_have_partitions;
 };
 
@@ -90,6 +92,7 @@ static void read_version(struct member_status *of)
     if (cluster != NULL) {
         (void)snprintf(of->version, sizeof(of->version), "%s", cluster->version);
         (void)snprintf(of->outage, sizeof(of->outage), "%s", cluster->outage);
+        (void)snprintf(of->damage, sizeof(of->damage), "%s", cluster->damage);
         of->may_have_partitions =
             cluster->upgrade != NULL && cluster->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
         of->certificate_files_invalid = cluster->certificate_files_invalid;
@@ -375,6 +378,10 @@ int command_status(const struct cli_arguments *arguments)
             print_margin(&s, informed, arguments->output == OUTPUT_JSON);
         } else if (informed != NULL) {
             fprintf(arguments->output == OUTPUT_JSON ? stderr : stdout, "%s\n", informed->outage);
+        }
+        if (informed != NULL && informed->damage[0] != '\0') {
+            fprintf(arguments->output == OUTPUT_JSON ? stderr : stdout, "%s\n", informed->damage);
+            code = CLI_FAILED;
         }
         release(&s);
     }

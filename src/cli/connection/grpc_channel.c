@@ -804,8 +804,8 @@ enum err grpc_channel_work(struct grpc_channel *channel)
         error = connect_next(
             channel,
             channel->tls != NULL
-                ? "closed the connection at once: a node that is not yet a member of its cluster, a balancer without a server, or a server without TLS"
-                : "closed the connection at once: a node that is not yet a member of its cluster, a balancer without a "
+                ? "closed the connection at once: a node that is not yet a member of its cluster or has a damaged kv.db, a balancer without a server, or a server without TLS"
+                : "closed the connection at once: a node that is not yet a member of its cluster or has a damaged kv.db, a balancer without a "
                   "server, or a server that expects TLS");
     } else if (error != OK) {
         error = break_off(channel, "connection broke");

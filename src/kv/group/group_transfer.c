@@ -3,6 +3,7 @@
 #include "group_transfer.h"
 
 #include "group_lease.h"
+#include "kv/digest.h"
 #include "kv/write/large_delete.h"
 
 #define ROW_NAME "transfer"
@@ -124,6 +125,7 @@ static enum err import_rows(struct kv *kv, const struct transfer_step *s)
                                           .depth = 1,
                                           .deleted = row.deleted};
         kv_batch_add_history(kv->open, &row);
+        digest_row(kv, &row);
         kv_batch_add_current(kv->open, &newest);
         t->rows++;
         t->bytes += row.key.size + row.value.size;

@@ -193,6 +193,9 @@ enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *
     if (result->error != OK) {
         return OK;
     }
+    if (s.kind == TRANSFER_READ_SCANNED) {
+        return OK; /* the apply actor has held it back */
+    }
     if (s.kind == TRANSFER_READ_SIZES) {
         return read_sizes(kv, &s, result);
     }

@@ -2,6 +2,8 @@
 /* lease_table.c: see lease_table.h. */
 #include "lease_table.h"
 
+#include "kv/digest.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -131,6 +133,7 @@ void lease_table_renew(struct lease_table *t, struct lease *lease, uint64_t dead
 
 void lease_table_mark(struct lease_table *t, struct lease *lease)
 {
+    t->changes_digest += digest_mix(digest_mix(1, (uint64_t)lease->id), lease->deadline_us);
     if (!lease->changed) {
         lease->changed = true;
         ARRAY_RESERVE(t->changed, t->changed_capacity, t->changed_count + 1);

@@ -54,6 +54,7 @@ struct lease_table {
     struct deadlines taken; /* only a set: all times are 0 */
     int64_t *changed;       /* ids; some may be gone, some may appear twice */
     size_t changed_count, changed_capacity;
+    uint64_t changes_digest; /* of the leases that the present entry has marked (kv/digest.h) */
 };
 
 #define LEASES_MAX ((size_t)1 << 24) /* the state machine refuses more (lease.c) */

@@ -2,6 +2,7 @@
 /* large_delete.c: see large_delete.h. */
 #include "large_delete.h"
 
+#include "kv/digest.h"
 #include "kv/history.h"
 #include "kv/lease/lease.h"
 #include "kv/memory/merge.h"
@@ -126,6 +127,7 @@ struct large_delete *large_delete_begin(struct kv *kv, struct key_range range, u
 {
     struct large_delete *d = deletion_add(kv, first_change);
     ASSERT(!range.single);
+    digest_change(kv, first_change, range.start, range.unbounded ? view_of(NULL, 0) : range.end);
     d->range = range;
     d->range.start = arena_copy(&d->keys, range.start);
     d->range.end = arena_copy(&d->keys, range.end);
@@ -141,6 +143,7 @@ struct large_delete *large_delete_begin_lease(struct kv *kv, int64_t lease, cons
     struct buffer end = {0};
     struct large_delete *d = deletion_add(kv, first_change);
     ASSERT(count > 0);
+    digest_change(kv, first_change + count, keys[0], keys[count - 1]);
     d->lease = lease;
     d->items = mem_alloc(count * sizeof(d->items[0]));
     d->capacity = d->named_count = count;

@@ -8,6 +8,7 @@
  */
 #include "write.h"
 
+#include "kv/digest.h"
 #include "kv/history.h"
 #include "large_delete.h"
 #include "kv/lease/lease.h"
@@ -46,6 +47,7 @@ static void change_write(struct write *w, struct newest *newest, const struct hi
     row->previous_change = link->previous_change;
     row->jump_change = link->jump_change;
     kv_batch_add_history(kv->open, row);
+    digest_row(kv, row);
     events_record(kv, row);
     if (newest->node == NULL) {
         bool known = newest->current.change != 0;

@@ -17,6 +17,7 @@
 #include "batch_size.h"
 #include "lease_expiry.h"
 #include "map_report.h"
+#include "node/damaged_table.h"
 #include "node/install.h"
 #include "silent_coordinator.h"
 #include "refused_writes.h"
@@ -80,6 +81,7 @@ struct apply_actor {
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed;
     uint64_t slow_applies;
     bool installing;                 /* a received snapshot is being opened: entries and reads wait */
+    uint64_t installed_index;        /* of the last received snapshot */
     uint64_t applied_reported;       /* index of the last RAFT_APPLIED */
     bool sequencer_told;             /* RAFT_SEQUENCER_STATE was sent ... */
     uint64_t sequencer_changes;      /* ... after so many changes of the system rows */
@@ -92,13 +94,14 @@ struct kv *apply_actor_kv(struct apply_actor *self)
     return self->kv;
 }
 
-static void send_barriers(struct apply_actor *a, const struct apply_entries *block)
+/* CLIENT_BARRIER or CLIENT_UNKNOWN to each client actor that has a request number in `through`. */
+static void tell_outcome(struct apply_actor *a, uint32_t kind, const uint64_t *through, size_t count)
 {
-    for (size_t i = 0; i < block->barrier_count && i < a->client_count; i++) {
-        if (block->barriers[i] != 0) {
-            struct client_barrier *barrier = MSG_NEW(struct client_barrier, CLIENT_BARRIER, NULL);
+    for (size_t i = 0; i < count && i < a->client_count; i++) {
+        if (through[i] != 0) {
+            struct client_barrier *barrier = MSG_NEW(struct client_barrier, kind, NULL);
             barrier->group = a->links->group;
-            barrier->request_id = block->barriers[i];
+            barrier->request_id = through[i];
             ACTOR_SEND(a->clients[i], barrier);
         }
     }
@@ -200,7 +203,7 @@ static void work_on_deletions(struct apply_actor *a, uint64_t keys_max)
 {
     enum err error = keys_max == UINT64_MAX ? kv_work_all(a->kv) : kv_work(a->kv, keys_max);
     if (error != OK) {
-        apply_fail(error, "delete");
+        apply_fail(a->kv, a->links, error, "delete");
     }
     answer_deletions(a);
 }
@@ -277,7 +280,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             uint64_t auth_before = kv_auth(a->kv)->changes;
             enum err error = kv_apply(a->kv, e, now_us, ours, &result);
             if (error != OK) {
-                apply_fail(error, "apply");
+                apply_fail(a->kv, a->links, error, "apply");
             }
             if (kv_auth(a->kv)->changes != auth_before) {
                 auth_report_change(e, a->links);
@@ -310,7 +313,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             work_on_deletions(a, UINT64_MAX);
             refused_writes_end(&a->taken, a->links);
         }
-        send_barriers(a, block);
+        tell_outcome(a, CLIENT_BARRIER, block->barriers, block->barrier_count);
         a->block_first++;
         a->block_count--;
         a->entry_at = 0;
@@ -380,7 +383,8 @@ static void begin_install(struct apply_actor *a, struct install *m)
     a->installing = true;
     log_event(LOG_NOTICE, "installing a snapshot", "generation=%" PRIu64 " applied_before=%" PRIu64, m->generation,
               kv_applied_index(a->kv));
-    /* The snapshot contains the entries that wait here. raft has told their clients that the outcome is unknown. */
+    /* The snapshot contains the entries that wait here. */
+    tell_outcome(a, CLIENT_UNKNOWN, m->proposed, CLIENTS_MAX);
     for (size_t i = 0; i < a->block_count; i++) {
         MSG_FREE(a->blocks[a->block_first + i]);
     }
@@ -401,7 +405,7 @@ static void take_installed(struct apply_actor *a, struct install *m)
     a->installing = false;
     a->sequencer_told = false;
     reads_go_on(&a->reads);
-    a->flushed_index = a->sealed_index = kv_applied_index(a->kv);
+    a->installed_index = a->flushed_index = a->sealed_index = kv_applied_index(a->kv);
     a->compacted_revision = m->compacted_revision;
     a->overlay_full_logged = false;
     struct raft_index *installed = MSG_NEW(struct raft_index, SNAPSHOT_INSTALL, NULL);
@@ -522,6 +526,16 @@ static void take_flushed(struct apply_actor *a, const struct apply_flushed *m, u
     reads_wake(&a->reads, a->kv, now_us);
 }
 
+/* The verdict may be about a table that a snapshot has replaced since. */
+static void condemn(const struct apply_actor *a, const struct apply_condemn *m)
+{
+    const char *reason = m->reason;
+    if (!a->installing && m->index >= a->installed_index) {
+        enum err marked = kv_mark_damaged(a->kv, &reason);
+        table_is_damaged(a->links->group, marked, reason);
+    }
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct apply_actor *a = self;
@@ -577,6 +591,12 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         return;
     case APPLY_FLUSHED:
         take_flushed(a, (const struct apply_flushed *)m, now_us);
+        break;
+    case APPLY_SCANNED:
+        reads_scanned(&a->reads, ((const struct raft_scanned *)m)->error, now_us);
+        break;
+    case APPLY_CONDEMN:
+        condemn(a, (const struct apply_condemn *)m);
         break;
     case APPLY_WATCH:
         watch_sender_take(&a->watchers, a->kv, (const struct apply_watch *)m);
@@ -636,12 +656,13 @@ static void flush(void *self, uint64_t now_us)
     tell_sequencer_state(a);
     uint64_t applied = kv_applied_index(a->kv);
     if (applied != a->applied_reported && !a->installing) {
-        struct raft_index *report = MSG_NEW(struct raft_index, RAFT_APPLIED, NULL);
+        struct raft_applied *report = MSG_NEW(struct raft_applied, RAFT_APPLIED, NULL);
         report->group = a->links->group;
         report->index = applied;
         report->cluster_time_us = kv_cluster_time_us(a->kv);
         report->lease_count = kv_lease_count(a->kv);
         report->revision = kv_revision(a->kv);
+        report->digests = *kv_digests(a->kv);
         struct kv_commit change;
         report->decider =
             kv_prepared(a->kv) != 0 && kv_unfinished_commit(a->kv, &change) ? change.decider : report->group;

@@ -3,11 +3,12 @@
  * apply_actor.h: the apply actor owns the state machine (kv.h). It applies committed entries, answers the requests that
  * clients of this node made with them, and answers reads.
  *
- * In    from raft: APPLY_ENTRIES, APPLY_READ, APPLY_STATUS, APPLY_CLOCK, APPLY_INSTALL
+ * In    from raft: APPLY_ENTRIES, APPLY_READ, APPLY_STATUS, APPLY_CLOCK, APPLY_INSTALL, APPLY_CONDEMN
  *       from clients: APPLY_READ for serializable reads, APPLY_READ_ON, APPLY_SNAPSHOT, APPLY_SNAPSHOT_CANCEL
  *       from flush: APPLY_FLUSHED, APPLY_COMPACTED, APPLY_INSTALLED
+ *       from snapshot: APPLY_SCANNED
  *       from watch: APPLY_WATCH
- * Out   to clients: CLIENT_REPLY, CLIENT_STATUS, CLIENT_BARRIER, CLIENT_READ_IS_LONG
+ * Out   to clients: CLIENT_REPLY, CLIENT_STATUS, CLIENT_BARRIER, CLIENT_UNKNOWN, CLIENT_READ_IS_LONG
  *       to raft: RAFT_APPLIED, RAFT_MAP, and RAFT_PROPOSE for expired leases and automatic compaction
  *       to flush: FLUSH_BATCH, FLUSH_HOLD, FLUSH_INSTALL
  *       to watch: WATCH_CHANGES, WATCH_INSTALL

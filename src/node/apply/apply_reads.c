@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* apply_reads.c: see apply_reads.h. */
 #include "apply_reads.h"
+#include "node/damaged_table.h"
+#include "transfer.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,15 +12,16 @@
 #define APPLY_READS_ACTIVE_MAX 64    /* large reads that advance together; further ones queue */
 #define APPLY_CHARGE_BYTES     65536 /* an answer is charged in steps of at least this size */
 #define APPLY_READS_QUEUED_MAX 65536 /* waiting or active; reads of clients that have disconnected count too */
+#define APPLY_SCAN_FRESH_US    UINT64_C(60000000) /* a scan that has ended so long ago answers no question */
 
-void apply_fail(enum err error, const char *what)
+void apply_fail(const struct kv *kv, const struct node_actors *links, enum err error, const char *what)
 {
-    char detail[200];
-    (void)snprintf(detail, sizeof(detail), "action=%s error=\"%s\"", what, err_text(error));
-    if (error == ERR_NEWER_FORMAT) {
-        actor_fatal(EXIT_CODE_DATA_FORMAT, "the log holds an entry of a newer version", detail);
+    const char *reason = "its rows contradict each other";
+    if (error == ERR_CORRUPT) {
+        enum err marked = kv_mark_damaged(kv, &reason);
+        table_is_damaged(links->group, marked, reason);
     }
-    actor_fatal(EXIT_CODE_DISK, "kv.db failed", detail);
+    table_has_failed(error, what);
 }
 
 static void give_back(const struct node_actors *links, uint64_t charged)
@@ -139,7 +142,7 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
     bool done = false;
     enum err error = kv_read_step(kv, pending->read, APPLY_READ_ROWS_MAX, &done);
     if (error != OK) {
-        apply_fail(error, "read");
+        apply_fail(kv, r->links, error, "read");
     }
     /* Later parts of an answer are not charged: the client actor has reserved the memory for them. */
     if (pending->request->read_id == 0 && !charge(r, pending)) {
@@ -189,6 +192,33 @@ static bool must_wait(const struct apply_reads *r, const struct kv *kv, const st
     return r->held || request->read_index > kv_applied_index(kv) || undecided;
 }
 
+/* For TRANSFER_READ_SCANNED: begins a scan, and returns ERR_OVERLOAD until that has a result. Each scan answers one question. */
+static enum err await_scan(struct apply_reads *r, const struct query *query, uint64_t now_us)
+{
+    struct transfer_step step;
+    if (query == NULL || query->kind != QUERY_TRANSFER || transfer_step_decode(query->body, &step) != OK ||
+        step.kind != TRANSFER_READ_SCANNED) {
+        return OK;
+    }
+    if (now_us < r->scan_fresh_until_us) {
+        r->scan_fresh_until_us = 0;
+        return r->scan_error;
+    }
+    if (!r->scan_is_asked) {
+        struct msg *scan = MSG_NEW(struct msg, SNAPSHOT_SCAN, NULL);
+        actor_send_base(r->links->snapshot, &scan);
+        r->scan_is_asked = true;
+    }
+    return ERR_OVERLOAD;
+}
+
+void reads_scanned(struct apply_reads *r, enum err error, uint64_t now_us)
+{
+    r->scan_fresh_until_us = r->scan_is_asked ? now_us + APPLY_SCAN_FRESH_US : 0;
+    r->scan_is_asked = false;
+    r->scan_error = error;
+}
+
 void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us)
 {
     if (request->deadline_us < now_us) {
@@ -197,6 +227,11 @@ void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *reque
     }
     if (r->ended || r->waiting.count + r->active.count >= APPLY_READS_QUEUED_MAX) {
         refuse_read(r, request, r->ended ? ERR_LEADER_CHANGED : ERR_OVERLOAD);
+        return;
+    }
+    enum err error = await_scan(r, request->query, now_us);
+    if (error != OK) {
+        refuse_read(r, request, error);
         return;
     }
     if (must_wait(r, kv, request)) {

@@ -55,6 +55,10 @@ struct apply_reads {
     bool held;            /* the table is being replaced: all reads wait */
     bool ended;           /* all reads are refused */
     uint64_t answered;
+
+    bool scan_is_asked; /* for TRANSFER_READ_SCANNED, like the next two */
+    enum err scan_error;
+    uint64_t scan_fresh_until_us;
 };
 
 /* Take a read; the request moves in. It begins at once if its index is applied. */
@@ -73,11 +77,13 @@ void reads_hold(struct apply_reads *r, enum err error);
 void reads_go_on(struct apply_reads *r);
 /* The replica ends. All reads are refused with ERR_LEADER_CHANGED, also later ones. */
 void reads_end(struct apply_reads *r, struct kv *kv, uint64_t now_us);
+/* A fast scan of kv.db has ended. */
+void reads_scanned(struct apply_reads *r, enum err error, uint64_t now_us);
 void reads_free(struct apply_reads *r);
 
 /* ---- used by apply_actor.c too ------------------------------------------------------------------- */
 
 /* End the process, because the table cannot be used any more (trap 19). */
-NO_RETURN void apply_fail(enum err error, const char *what);
+NO_RETURN void apply_fail(const struct kv *kv, const struct node_actors *links, enum err error, const char *what);
 
 #endif

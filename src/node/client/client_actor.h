@@ -296,6 +296,8 @@ void call_status(struct client_actor *a, struct client_call *call);
 bool call_group_status(struct client_actor *a, struct client_call *call, uint32_t group);
 /* Ask every actor of the node for its metrics; ops->metrics follows. */
 void call_metrics(struct client_actor *a, struct client_call *call);
+/* The same. start: each replica also begins a scan and a comparison. */
+void call_checks(struct client_actor *a, struct client_call *call, bool start);
 /* Read the members, confirmed by a quorum; ops->status or ops->refused follows. */
 void call_members(struct client_actor *a, struct client_call *call);
 /* Change the members, the membership policy or the leader. ops->status follows when the change is complete, or

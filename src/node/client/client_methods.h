@@ -19,6 +19,12 @@ METHOD_TABLE(DECLARE_OPS)
 /* The answer of GetCluster for this status. Free it with mem_free. */
 uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_status *status, size_t *size);
 
+/* client_damage.c */
+/* NULL: all replicas of this node are sound. */
+const struct alarm *client_own_alarm(const struct client_actor *a);
+/* The alarms of all members, as many as fit. "": this node knows none. */
+void client_damage_text(const struct client_actor *a, char out[ALARMS_TEXT_MAX]);
+
 /* client_partitions.c */
 /* Names the partitions whose keys cannot be written, as many as fit. "": this node knows none. */
 void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGES_TEXT_MAX]);

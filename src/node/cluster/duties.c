@@ -86,6 +86,7 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     metrics->leader_changes = a->leader_changes;
     metrics->late_heartbeats = a->late_heartbeats;
     duty_peers_metrics(&a->duties->peers, metrics);
+    duty_alarms_visit(a, metrics);
 }
 
 /* A `break` passes the message on to the replica, which also frees those that it does not use. */
@@ -128,7 +129,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         duty_groups_add(a, &((const struct group_told *)m)->actors);
         break;
     case RAFT_APPLIED:
-        d->rights.applied_index = ((const struct raft_index *)m)->index;
+        d->rights.applied_index = ((const struct raft_applied *)m)->index;
         break;
     case RAFT_SEQUENCER_STATE:
         duty_sequencer_take_state(a, (const struct raft_sequencer_state *)m);
@@ -143,6 +144,13 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_MAP:
         duty_map_take(a, &((struct groups_map *)m)->map);
         break;
+    case RAFT_CONDITION:
+        duty_alarms_take(a, &((const struct group_told *)m)->actors);
+        break;
+    case RAFT_SCANNED:
+    case RAFT_HASHED:
+    case RAFT_CHECKSUMS:
+    case RAFT_CHECK_STATE:
     case RAFT_PROPOSE:
     case RAFT_READ:
     case RAFT_STATUS:

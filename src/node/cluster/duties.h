@@ -35,6 +35,8 @@ bool duty_members_advance(struct raft_actor *a, const struct raft_status *status
                           uint64_t now_us);
 /* Refuse a request that another node has forwarded. */
 void duty_members_refuse(struct raft_actor *a, const struct member_waiting *w, enum err error);
+/* The condition of a replica or a report may have changed. */
+void duty_alarms_look(struct raft_actor *a);
 /* Group 0 asks for revisions for its own writes and reads. */
 void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question);
 /* A round of ReadIndex that the sequencer began is over. */

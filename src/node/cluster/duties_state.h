@@ -11,6 +11,7 @@
  *   duty_port.c       whether clients may use this node
  *   duty_rights.c     whether the log has users and roles that the client actors do not know
  *   duty_majority.c   logs when the cluster has no leader for long
+ *   duty_alarms.c     which members have a damaged replica
  *   duty_status.c     tells the rest of the node, and the log, what has changed
  *
  * With partitions:
@@ -66,6 +67,7 @@ struct cluster_duties {
     struct group_links groups;        /* of this node */
     struct group_reports *reports;    /* the reports of all groups; NULL: none yet */
     struct rooms rooms;               /* of all nodes */
+    struct alarms alarms;
 
     /* duty_map.c */
     struct partition_map map; /* as last applied */
@@ -101,6 +103,12 @@ void duty_identity_log(const struct raft_actor *a, const struct configuration *m
 /* Keep the start of another member, so that this node recognises older files of that member, even after its own
  * restart. */
 void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello);
+
+/* ---- duty_alarms.c ------------------------------------------------------------------------------------- */
+
+void duty_alarms_take(struct raft_actor *a, const struct group_actors *group);
+/* Adds a stop at each replica of this node, for RAFT_CHECK_STATE. */
+void duty_alarms_visit(const struct raft_actor *a, struct node_metrics *metrics);
 
 /* ---- duty_groups.c ------------------------------------------------------------------------------------- */
 

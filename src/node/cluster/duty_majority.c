@@ -41,7 +41,9 @@ static bool is_itself(void *context, uint64_t id)
 static bool is_stuck(struct raft_actor *a, const struct configuration *c)
 {
     bool member = configuration_find(c, a->own.member_id) >= 0;
-    return configuration_has_quorum(c, is_there_by_id, a) && (member || !configuration_has_quorum(c, is_itself, a));
+    bool has_own_advice = condition_lacks_table(a->checks.own.condition); /* raft_repair.c */
+    return !has_own_advice && configuration_has_quorum(c, is_there_by_id, a) &&
+           (member || !configuration_has_quorum(c, is_itself, a));
 }
 
 /* The names of the voters that are not connected. */

@@ -9,7 +9,7 @@
  *            In a cluster with partitions the node also waits until it knows their map (duty_map.c). After a
  *            start it also waits until it has heard from the cluster, because it may have been removed while it was off.
  *            The first member that it calls tells it so. If no member answers within an election timeout, the node
- *            answers what it can without the others.
+ *            answers what it can without the others. A node whose kv.db of group 0 is damaged waits for the copy.
  *   closed   when the node knows that it was removed, from the log or because a member refuses to connect
  */
 #include "duties_state.h"
@@ -33,8 +33,7 @@ bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uin
         a->duties->port_confirmed || now_us >= a->duties->port_confirm_by_us || hears_cluster(a, status);
     a->duties->joins =
         !is_member(a) || (a->duties->joins && a->duties->rights.applied_index < status->configuration_index);
-    a->duties->port = status->removed                                                           ? PORT_CLOSED
-                      : !a->duties->joins && a->duties->port_confirmed && !a->duties->map_waits ? PORT_SERVES
-                                                                                                : PORT_PROBES;
+    bool waits = a->duties->joins || a->duties->map_waits || condition_lacks_table(a->checks.own.condition);
+    a->duties->port = status->removed ? PORT_CLOSED : !waits && a->duties->port_confirmed ? PORT_SERVES : PORT_PROBES;
     return a->duties->port != before;
 }

@@ -62,6 +62,7 @@ bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, u
         r->leader_due_us = UINT64_MAX;
     }
     r->in_doubt = r->applied_index < r->index || status->voting_suspended ||
+                  condition_lacks_table(a->checks.own.condition) ||
                   (r->leader_due_us != UINT64_MAX && raft_peers_any(&a->peers));
     return r->in_doubt != before;
 }

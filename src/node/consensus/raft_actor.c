@@ -38,6 +38,7 @@ void raft_actor_start(struct raft_actor *a, uint64_t now_us)
     boot->core.configuration = &boot->configuration;
     boot->core.term_runs = boot->term_runs;
     a->core = raft_create(&boot->core);
+    raft_checks_start(a, &boot->checks, boot->core.applied_index, now_us);
     mem_free(boot->term_runs);
     mem_free(boot);
     a->boot = NULL;
@@ -71,12 +72,14 @@ static void take_snapshot_message(struct raft_actor *a, struct raft_message *mes
     struct bytes chunk = message->chunk;
     message->chunk = (struct bytes){0};
     const struct raft_message head = *message;
+    /* The sender of a repair need not lead. But a node that installs its snapshot must not follow a leader of an earlier term. */
+    message->type = head.type == RAFT_INSTALL_SNAPSHOT && head.repairs ? RAFT_CHECK : head.type;
     struct raft_event event = {.type = RAFT_EVENT_RECEIVED, .now_us = now_us, .received = message};
     raft_actor_step(a, &event);
-    if (head.type == RAFT_INSTALL_SNAPSHOT) {
-        raft_snapshots_take_chunk(&a->snapshots, &head, &chunk);
-    } else {
+    if (head.type == RAFT_INSTALL_SNAPSHOT_REPLY) {
         raft_snapshots_take_reply(&a->snapshots, &head, now_us);
+    } else if (raft_repair_takes_from(a, head.from)) {
+        raft_snapshots_take_chunk(&a->snapshots, &head, &chunk);
     }
     bytes_free(&chunk);
 }
@@ -102,6 +105,9 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     case RAFT_READ_REVISION:
     case RAFT_READ_REVISION_REPLY:
         raft_revisions_received(a, message, now_us);
+        return;
+    case RAFT_CHECK:
+        raft_checks_received(a, message);
         return;
     case RAFT_MEMBERS:
     case RAFT_MEMBERS_REPLY:
@@ -133,6 +139,7 @@ void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_u
     struct raft_event event = {.type = RAFT_EVENT_PEER_UP, .now_us = now_us, .peer = member_id};
     raft_actor_step(a, &event);
     raft_snapshots_peer_up(&a->snapshots, member_id, now_us);
+    raft_checks_hurry(&a->checks);
 }
 
 /* A data group hears of connections from group 0, which has chosen the slots. */
@@ -165,8 +172,7 @@ static void take_change_members(struct raft_actor *a, const struct raft_change_m
     }
 }
 
-/* This replica will not see some entries, because a snapshot replaces them or because it ends. They may be requests of this node, so
- * their outcome is unknown. */
+/* A replica that ends will not see the entries of the requests that it has proposed. */
 static void tell_unknown(struct raft_actor *a)
 {
     for (size_t i = 0; i < a->to.client_count; i++) {
@@ -202,9 +208,21 @@ static void take_durable(struct raft_actor *a, uint64_t sequence, uint64_t now_u
 {
     struct raft_event event = {.type = RAFT_EVENT_DURABLE, .now_us = now_us, .sequence = sequence};
     raft_actor_step(a, &event);
-    if (raft_snapshots_durable(&a->snapshots, sequence)) {
-        tell_unknown(a);
-    }
+    raft_snapshots_durable(&a->snapshots, sequence, a->barrier.current);
+}
+
+static void take_applied(struct raft_actor *a, const struct raft_applied *m, uint64_t now_us)
+{
+    struct raft_event event = {.type = RAFT_EVENT_APPLIED, .now_us = now_us};
+    event.index = m->index;
+    event.cluster_time_us = m->cluster_time_us;
+    event.has_leases = m->lease_count > 0;
+    a->lease_count = m->lease_count;
+    a->revisions.applied_revision = m->revision;
+    a->placement.decider = m->decider;
+    a->placement.prepared = m->decider != a->to.group;
+    raft_checks_applied(&a->checks, m);
+    raft_actor_step(a, &event);
 }
 
 /* A tick is ignored if the timer has been set again since. */
@@ -284,6 +302,7 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         break;
     case RAFT_INSTALLED:
         raft_snapshots_installed(&a->snapshots, ((const struct raft_index *)m)->index);
+        raft_repair_installed(a);
         break;
     case RAFT_IDENTITY:
         raft_placement_follow(a, (const struct peer_identity *)m);
@@ -319,22 +338,29 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         break;
     }
     case RAFT_APPLIED:
+        take_applied(a, (const struct raft_applied *)m, now_us);
+        break;
     case RAFT_KV_DURABLE:
-        event.type = m->kind == RAFT_APPLIED ? RAFT_EVENT_APPLIED : RAFT_EVENT_KV_DURABLE;
+        event.type = RAFT_EVENT_KV_DURABLE;
         event.index = ((const struct raft_index *)m)->index;
-        event.cluster_time_us = ((const struct raft_index *)m)->cluster_time_us;
-        if (m->kind == RAFT_APPLIED) {
-            a->lease_count = ((const struct raft_index *)m)->lease_count;
-            event.has_leases = a->lease_count > 0;
-            a->revisions.applied_revision = ((const struct raft_index *)m)->revision;
-            a->placement.decider = ((const struct raft_index *)m)->decider;
-            a->placement.prepared = a->placement.decider != a->to.group;
-        }
         raft_actor_step(a, &event);
         break;
     case RAFT_METRICS:
         add_metrics(a, (struct node_metrics *)m);
         m = NULL;
+        break;
+    case RAFT_CHECK_STATE:
+        raft_checks_add_state(a, (struct node_metrics *)m);
+        m = NULL;
+        break;
+    case RAFT_SCANNED:
+        raft_checks_scanned(a, (const struct raft_scanned *)m);
+        break;
+    case RAFT_CHECKSUMS:
+        a->checks.state.has_checksums = ((const struct raft_checksums *)m)->complete;
+        break;
+    case RAFT_HASHED:
+        raft_checks_hashed(&a->checks, (const struct client_snapshot *)m);
         break;
     case RAFT_SPACE:
         event.type = RAFT_EVENT_SPACE;
@@ -357,6 +383,7 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_REPORTS:
     case RAFT_SEQUENCER_STATE:
     case RAFT_MAP:
+    case RAFT_CONDITION:
         break; /* meant for the duties */
     }
     msg_free_base(&m);
@@ -402,6 +429,7 @@ static void round_once(struct raft_actor *a, uint64_t now_us)
     }
     raft_reads_flush(a, now_us);
     raft_revisions_flush(a, now_us);
+    raft_checks_flush(a, now_us);
     duties_step(a, ROUND_BEFORE_CORE, NULL, now_us);
     raft_actor_step(a, &(struct raft_event){.type = RAFT_EVENT_FLUSH, .now_us = now_us});
     raft_status(a->core, &status);
@@ -486,6 +514,7 @@ static void destroy(void *self)
     proposal_queue_free(&a->leader_only);
     raft_reads_free(a);
     raft_revisions_free(a);
+    raft_checks_free(&a->checks);
     duties_free(&a->duties);
     mem_free(a->members.waiting);
     raft_effects_release(&a->effects);
@@ -521,6 +550,7 @@ struct actor *raft_actor_create(struct raft_actor_settings *settings)
     settings->boot.tail = NULL;
     a->boot->configuration = settings->configuration;
     a->boot->starts = settings->starts;
+    a->boot->checks = settings->checks;
     a->boot->term_runs = settings->term_runs;
     settings->term_runs = NULL;
     a->links = settings->actors;

@@ -9,6 +9,7 @@
 #define HOLDFAST_RAFT_ACTOR_H
 
 #include "config.h"
+#include "raft_checks.h"
 #include "node/node_actors.h"
 
 struct raft_actor;
@@ -20,6 +21,7 @@ struct raft_actor_settings {
     struct configuration configuration;
     struct raft_term_run *term_runs; /* moves in */
     struct member_starts starts;     /* of other members, as stored in raft.db */
+    struct checks_boot checks;
     const struct node_actors *actors;
 };
 struct actor *raft_actor_create(struct raft_actor_settings *settings);

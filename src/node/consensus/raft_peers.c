@@ -65,6 +65,7 @@ void raft_peers_send_to(struct raft_peers *p, uint32_t group, struct raft_messag
     send->group = group;
     send->message = *message;
     memset(message, 0, sizeof(*message));
-    bool batched = p->batcher != NULL && send->message.entries == NULL && send->message.chunk.size == 0;
+    bool batched = p->batcher != NULL && send->message.entries == NULL &&
+                   (send->message.chunk.size == 0 || send->message.type == RAFT_CHECK);
     ACTOR_SEND(batched ? p->batcher : p->to->peers[at], send);
 }

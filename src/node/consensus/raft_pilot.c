@@ -43,7 +43,7 @@ static void view_member(const struct raft_actor *a, uint64_t id, uint64_t now_us
         bool votes = configuration_is_voter(raft_configuration(a->core), id);
         out->alive = progress.last_heard_us != 0 && now_us - progress.last_heard_us < timeout_us(a);
         out->caught_up = votes ? !progress.probing && !progress.needs_snapshot : progress.caught_up;
-        out->unfit = progress.voting_suspended || progress.disk_age_us >= timeout_us(a);
+        out->unfit = progress.voting_suspended || progress.lacks_table || progress.disk_age_us >= timeout_us(a);
     }
     out->silent_us = out->alive ? 0 : now_us - heard_us;
     uint64_t since_us = alive_since(&a->pilot, id);

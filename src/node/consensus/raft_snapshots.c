@@ -59,10 +59,13 @@ static void ask_for_snapshot(struct raft_snapshots *s, uint64_t member)
     ACTOR_SEND(s->to->apply, m);
 }
 
-static void core_sent(struct raft_snapshots *s, uint64_t member, bool installed, uint64_t now_us)
+static void core_sent(struct raft_snapshots *s, const struct snapshot_send *send, bool installed, uint64_t now_us)
 {
+    if (send->repairs) {
+        return;
+    }
     struct raft_event event = {.type = RAFT_EVENT_SNAPSHOT_SENT, .now_us = now_us};
-    event.snapshot_sent.member = member;
+    event.snapshot_sent.member = send->member;
     event.snapshot_sent.installed = installed;
     raft_step(s->core, &event, s->effects);
 }
@@ -88,6 +91,28 @@ void raft_snapshots_wanted(struct raft_snapshots *s)
     s->effects->snapshot_wanted_count = 0;
 }
 
+void raft_snapshots_begin_repair(struct raft_snapshots *s, uint64_t member)
+{
+    struct snapshot_send *send = send_find(s, member) == NULL ? send_find(s, 0) : NULL;
+    if (send != NULL) {
+        *send = (struct snapshot_send){.member = member, .repairs = true};
+        ask_for_snapshot(s, member);
+    }
+}
+
+void raft_snapshots_end_repair(struct raft_snapshots *s, uint64_t member)
+{
+    struct snapshot_send *send = send_find(s, member);
+    if (send != NULL && send->repairs) {
+        send_end(s, send);
+    }
+}
+
+bool raft_snapshots_sends_to(struct raft_snapshots *s, uint64_t member)
+{
+    return send_find(s, member) != NULL;
+}
+
 void raft_snapshots_ready(struct raft_snapshots *s, const struct snapshot_ready *m, uint64_t now_us)
 {
     struct snapshot_send *send = send_find(s, m->member);
@@ -98,14 +123,16 @@ void raft_snapshots_ready(struct raft_snapshots *s, const struct snapshot_ready 
     if (m->error != OK) {
         log_event(LOG_WARNING, "snapshot cannot be sent", "member=%016" PRIx64 " error=\"%s\"", m->member,
                   err_text(m->error));
-        core_sent(s, m->member, false, now_us);
+        core_sent(s, send, false, now_us);
         *send = (struct snapshot_send){.member = 0};
         return;
     }
     struct raft_event event = {.type = RAFT_EVENT_SNAPSHOT_READY, .now_us = now_us};
     event.snapshot_ready.member = m->member;
     event.snapshot_ready.index = m->index;
-    raft_step(s->core, &event, s->effects);
+    if (!send->repairs) {
+        raft_step(s->core, &event, s->effects);
+    }
     if (event.snapshot_ready.error == ERR_INVALID) { /* the log has been trimmed past it: make a newer one */
         ask_for_snapshot(s, m->member);
     } else if (event.snapshot_ready.error != OK) {
@@ -127,7 +154,8 @@ void raft_snapshots_send_chunk(struct raft_snapshots *s, struct snapshot_chunk *
     struct raft_status status;
     raft_status(s->core, &status);
     /* A node that no longer leads must not send the chunk under the term of its successor. */
-    if (m->member == 0 || send == NULL || !send->ready || send->index != m->index || status.role != RAFT_LEADER) {
+    if (m->member == 0 || send == NULL || !send->ready || send->index != m->index || s->withholds ||
+        (status.role != RAFT_LEADER && !send->repairs)) {
         return;
     }
     struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT,
@@ -140,6 +168,7 @@ void raft_snapshots_send_chunk(struct raft_snapshots *s, struct snapshot_chunk *
                                    .total_bytes = m->total_bytes,
                                    .chunk_checksum = checksum64(bytes_view(&m->content)),
                                    .chunk = m->content,
+                                   .repairs = send->repairs,
                                    .done = m->done};
     m->content = (struct bytes){0};
     raft_peers_send(s->peers, &message);
@@ -149,7 +178,7 @@ void raft_snapshots_take_reply(struct raft_snapshots *s, const struct raft_messa
 {
     struct snapshot_send *send = send_find(s, message->from);
     if (message->from == 0 || send == NULL || !send->ready || send->index != message->last_included_index ||
-        send->term != message->last_included_term || message->term != current_term(s)) {
+        send->term != message->last_included_term || (message->term != current_term(s) && !send->repairs)) {
         return;
     }
     if (message->granted && !message->done) {
@@ -163,7 +192,7 @@ void raft_snapshots_take_reply(struct raft_snapshots *s, const struct raft_messa
     log_event(message->done ? LOG_NOTICE : LOG_WARNING,
               message->done ? "snapshot installed by member" : "snapshot refused by member",
               "member=%016" PRIx64 " index=%" PRIu64, send->member, send->index);
-    core_sent(s, send->member, message->done, now_us);
+    core_sent(s, send, message->done, now_us);
     send_end(s, send);
 }
 
@@ -185,7 +214,8 @@ void raft_snapshots_tick(struct raft_snapshots *s, uint64_t now_us)
         if (send->member == 0) {
             continue;
         }
-        if (status.role != RAFT_LEADER || configuration_find(raft_configuration(s->core), send->member) < 0) {
+        if ((status.role != RAFT_LEADER && !send->repairs) ||
+            configuration_find(raft_configuration(s->core), send->member) < 0) {
             send_end(s, send);
         } else if (send->ready && now_us - send->moved_us >= s->repeat_us) {
             send->moved_us = now_us;
@@ -215,11 +245,13 @@ void raft_snapshots_take_chunk(struct raft_snapshots *s, const struct raft_messa
 {
     struct raft_status status;
     raft_status(s->core, &status);
-    if (message->term != status.current_term || message->from != status.leader) {
+    if (!message->repairs && (message->term != status.current_term || message->from != status.leader)) {
         reply(s, message->from, message->last_included_index, message->last_included_term, 0, false, false);
         return;
     }
-    if (message->last_included_index <= status.commit_index) { /* trap 47: not needed, so answer that it is done */
+    bool needed = status.lacks_table ? message->last_included_index + 1 >= status.first_log_index
+                                     : message->last_included_index > status.commit_index && !message->repairs;
+    if (!needed) { /* trap 47: answer that it is done */
         reply(s, message->from, message->last_included_index, message->last_included_term, message->offset, true, true);
         return;
     }
@@ -233,7 +265,7 @@ void raft_snapshots_take_chunk(struct raft_snapshots *s, const struct raft_messa
     m->offset = message->offset;
     m->total_bytes = message->total_bytes;
     /* A new replica of a partition must not make its node short of space, because then the cluster refuses writes. */
-    m->keep_free_bytes = status.commit_index == 0 ? s->low_space_bytes : 0;
+    m->keep_free_bytes = status.commit_index == 0 && !status.lacks_table ? s->low_space_bytes : 0;
     m->done = message->done;
     m->content = *chunk;
     *chunk = (struct bytes){0};
@@ -272,19 +304,19 @@ uint64_t raft_snapshots_persist(struct raft_snapshots *s, const struct raft_pers
     return s->whole.meta.generation;
 }
 
-bool raft_snapshots_durable(struct raft_snapshots *s, uint64_t sequence)
+void raft_snapshots_durable(struct raft_snapshots *s, uint64_t sequence, const uint64_t proposed[CLIENTS_MAX])
 {
     if (s->whole.member == 0 || s->whole_sequence == 0 || sequence < s->whole_sequence) {
-        return false;
+        return;
     }
     struct install *install = MSG_NEW(struct install, APPLY_INSTALL, release_install);
     install->group = s->to->group;
     install->generation = s->installing = s->whole.meta.generation;
+    memcpy(install->proposed, proposed, sizeof(install->proposed));
     ACTOR_SEND(s->to->apply, install);
     reply(s, s->whole.member, s->whole.index, s->whole.term, s->whole.offset, true, true);
     memset(&s->whole, 0, sizeof(s->whole));
     s->whole_sequence = 0;
-    return true;
 }
 
 void raft_snapshots_installed(struct raft_snapshots *s, uint64_t generation)

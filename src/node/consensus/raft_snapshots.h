@@ -30,6 +30,7 @@
 
 struct snapshot_send {
     uint64_t member; /* 0: free */
+    bool repairs;    /* the member has asked for it. The core does not know of it, and this node need not lead */
     bool ready;      /* made and still needed, so chunks are sent */
     uint64_t index, term;
     uint64_t acknowledged; /* bytes that the member has durably */
@@ -45,6 +46,7 @@ struct raft_snapshots {
     uint64_t repeat_us;       /* without progress for this long the window is sent again */
     uint64_t low_space_bytes; /* a new replica must leave so much disk space free; 0 in group 0 */
     struct snapshot_send sends[MEMBERS_MAX];
+    bool withholds; /* no chunk is sent, because this table may be wrong (raft_checks.c) */
 
     struct snapshot_taken whole; /* a complete snapshot that the core has accepted; member 0: none */
     uint64_t whole_sequence;     /* of the persist that makes the log start again; 0: not handed out yet */
@@ -56,6 +58,10 @@ void raft_snapshots_init(struct raft_snapshots *s, struct raft *core, struct raf
                          const struct config *config);
 /* Ask for the snapshots that effects.snapshots_wanted names, and clear it. */
 void raft_snapshots_wanted(struct raft_snapshots *s);
+/* The member lacks its table (raft_repair.c): send it a snapshot, unless one is on its way. */
+void raft_snapshots_begin_repair(struct raft_snapshots *s, uint64_t member);
+void raft_snapshots_end_repair(struct raft_snapshots *s, uint64_t member);
+bool raft_snapshots_sends_to(struct raft_snapshots *s, uint64_t member);
 void raft_snapshots_ready(struct raft_snapshots *s, const struct snapshot_ready *m, uint64_t now_us);
 /* A chunk that the snapshot actor has read: send it to the member. */
 void raft_snapshots_send_chunk(struct raft_snapshots *s, struct snapshot_chunk *m);
@@ -67,9 +73,8 @@ void raft_snapshots_taken(struct raft_snapshots *s, const struct snapshot_taken 
 /* A persist is being handed out. Returns the generation that it must name: 0, unless it makes the log start again after
  * the received snapshot. */
 uint64_t raft_snapshots_persist(struct raft_snapshots *s, const struct raft_persist *persist);
-/* Persists up to `sequence` are durable. True if the received snapshot takes over now; then the caller tells the
- * clients. */
-bool raft_snapshots_durable(struct raft_snapshots *s, uint64_t sequence);
+/* Persists up to `sequence` are durable, so a received snapshot may take over. `proposed`: as in struct install. */
+void raft_snapshots_durable(struct raft_snapshots *s, uint64_t sequence, const uint64_t proposed[CLIENTS_MAX]);
 /* All actors of the node use this generation now. */
 void raft_snapshots_installed(struct raft_snapshots *s, uint64_t generation);
 /* There is a new connection to a member, and what was on its way is lost. */

@@ -11,6 +11,7 @@
  *   raft_reads.c      linearizable reads, and reads of bounded staleness
  *   raft_revisions.c  partitioned cluster: revisions for the writes and reads of this group
  *   raft_snapshots.c  sends and receives snapshots
+ *   raft_checks.c     compares the state with that of the other members; raft_repair.c replaces a damaged table
  *   raft_peers.c      which nodes are connected; sends messages to them
  *   raft_members.c    requests about members wait here; hands over the leadership
  *   raft_pilot.c      the members as the leader sees them
@@ -19,7 +20,7 @@
  *   raft_status.c     the status of the group, and log lines about its leader
  *   raft_state.c      small functions that the other files share
  *
- * Libraries, which send no messages: feature_gate.c, proposal_queue.c, request_outcome.c, stage_times.c.
+ * Libraries, which send no messages: comparison.c, feature_gate.c, proposal_queue.c, request_outcome.c, stage_times.c.
  */
 #ifndef HOLDFAST_RAFT_STATE_H
 #define HOLDFAST_RAFT_STATE_H
@@ -27,6 +28,7 @@
 #include "node/group_links.h"
 #include "proposal_queue.h"
 #include "raft_actor.h"
+#include "raft_checks.h"
 #include "raft_members.h"
 #include "raft_peers.h"
 #include "raft_revisions.h"
@@ -47,6 +49,7 @@ struct raft_actor_boot {
     struct configuration configuration;
     struct raft_term_run *term_runs;
     struct member_starts starts;
+    struct checks_boot checks;
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per group, so fields are ordered by topic */
@@ -71,6 +74,7 @@ struct raft_actor {
     bool ends;           /* RAFT_ENDS has come */
     uint64_t stop_at_us; /* the latest time to stop at */
     struct raft_snapshots snapshots;
+    struct raft_checks checks;
     uint64_t random_state;
     uint64_t upgraded_since_us; /* leader: since when every member understands more than is in use; 0: not so */
 

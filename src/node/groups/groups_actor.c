@@ -117,6 +117,7 @@ static void tell_senders(const struct groups_actor *a, const struct group_actors
     tell(a->links->raft, RAFT_GROUP, group);
 }
 
+/* The relay does not hear of a replica that lacks its table, so it lets other nodes serve that group. */
 static void tell_replicas(struct groups_actor *a)
 {
     a->untold_count = 0;
@@ -124,8 +125,11 @@ static void tell_replicas(struct groups_actor *a)
     for (size_t i = 0; i < ARRAY_COUNT(receivers); i++) {
         struct client_groups *m = client_groups_new(a->running->count);
         partition_map_copy(&a->map, &m->map);
-        m->count = a->running->count;
-        memcpy(m->items, a->running->items, m->count * sizeof(m->items[0]));
+        for (size_t k = 0; k < a->running->count; k++) {
+            if (receivers[i] == a->links->batcher || !condition_lacks_table(a->running->items[k].condition)) {
+                m->items[m->count++] = a->running->items[k];
+            }
+        }
         ACTOR_SEND(receivers[i], m);
     }
 }
@@ -197,6 +201,15 @@ static void take_left(struct groups_actor *a, const struct group_actors *group)
     }
 }
 
+static void take_repaired(struct groups_actor *a, const struct group_actors *group)
+{
+    size_t at = group_links_find(a->running, group->group);
+    if (at != SIZE_MAX && a->running->items[at].raft == group->raft) {
+        a->running->items[at].condition = CONDITION_SOUND;
+        tell_replicas(a);
+    }
+}
+
 /* ---- opening a group --------------------------------------------------------------------------------- */
 
 static bool is_founder(const struct groups_actor *a, const struct partition *p)
@@ -261,7 +274,7 @@ static void open_table(struct groups_actor *a, const struct partition *p, const 
 {
     struct problem problem = {""};
     enum err error = node_table_open(&a->config, m->group, m->generation, &a->stores, &problem);
-    bool begins = !m->known && is_founder(a, p);
+    bool begins = !m->known && is_founder(a, p) && !a->stores.meta.damaged;
     if (error == OK && begins && a->stores.meta.applied_index == 0) {
         problem_set(&problem, "its first state cannot be written");
         error = begin_table(a, p);
@@ -343,6 +356,7 @@ static void take_opened(struct groups_actor *a, struct group_open *m, uint64_t n
     node_create_group(&a->config, &a->own, &a->stores, random_next(&a->random_state), actors);
     node_stores_close(&a->stores);
     struct group_actors created = group_actors_of(actors);
+    created.condition = m->meta.damaged ? CONDITION_REPAIRING : CONDITION_SOUND;
     created.began_empty = m->meta.applied_index == 0;
     size_t at = group_links_add(a->running, &created);
     a->replicas[at] = (struct replica){.actors = actors, .ends_at_us = UINT64_MAX};
@@ -405,6 +419,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case GROUPS_LEFT:
         take_left(a, &((const struct group_told *)m)->actors);
+        break;
+    case GROUPS_REPAIRED:
+        take_repaired(a, &((const struct group_told *)m)->actors);
         break;
     case GROUPS_RETIRED:
         take_retired(a);

@@ -35,6 +35,7 @@ void retired_refuse(const struct node_actors *links, struct msg *m, enum err err
         answer_send(links, ((const struct node_status *)m)->request_id, m);
         return;
     case RAFT_METRICS:
+    case RAFT_CHECK_STATE:
     case APPLY_METRICS: {
         struct node_metrics *metrics = (struct node_metrics *)m;
         node_metrics_skip(&metrics);

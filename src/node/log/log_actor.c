@@ -137,7 +137,8 @@ static void open_group(struct log_actor *a, struct group_open *m)
         m->error = log_db_recover(a->db, m->group, &m->meta, &m->recovered);
     }
     if (m->error == OK) {
-        m->error = log_db_read_after(a->db, m->group, m->meta.applied_index, m->recovered.last_log_index, &m->tail);
+        m->error =
+            log_db_read_after(a->db, m->group, m->recovered.applied_index, m->recovered.last_log_index, &m->tail);
     }
 }
 

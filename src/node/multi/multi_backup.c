@@ -2,9 +2,10 @@
 /*
  * multi_backup.c: a client's snapshot of a cluster with partitions. The file is that of a cluster without partitions.
  *
- *  1. A range over all keys begins, in parts. So all groups are read as of one revision (trap P40).
- *  2. The snapshot actor of group 0 copies its table, for members, leases and users, and removes the keys.
- *  3. It gets the parts of the range, one at a time. After the last one it sends the file to the client.
+ *  1. The groups scan their tables, one after the other.
+ *  2. A range over all keys begins, in parts. So all groups are read as of one revision (trap P40).
+ *  3. The snapshot actor of group 0 copies its table, for members, leases and users, and removes the keys.
+ *  4. It gets the parts of the range, one at a time. After the last one it sends the file to the client.
  */
 #include "multi_job.h"
 
@@ -14,6 +15,7 @@
 struct multi_backup {
     struct multi_job job;
     uint64_t number;
+    uint32_t group;    /* that is being scanned */
     uint64_t until_us; /* for the part that is being read */
     bool complete;     /* the snapshot actor has got the last part */
 };
@@ -112,11 +114,36 @@ static void read_all(struct multi_actor *a, void *job, enum err error)
     mem_free(query);
 }
 
+static multi_job_fn take_scanned;
+
+static void scan(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_backup *b = job;
+    UNUSED(error);
+    multi_job_scan(a, &b->job, b->group, take_scanned);
+}
+
+static void take_scanned(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_backup *b = job;
+    if (error == ERR_OVERLOAD) {
+        multi_job_wait(a, &b->job, MULTI_JOB_POLL_US, scan);
+    } else if (error != OK && error != ERR_MOVED) {
+        fail(a, b, error);
+    } else if ((b->group = multi_group_after(a, b->group)) != GROUP_DEFAULT) {
+        scan(a, b, OK);
+    } else {
+        b->until_us = multi_timeout_us(a);
+        read_all(a, b, OK);
+    }
+}
+
 void multi_backup_begin(struct multi_actor *a, uint64_t number)
 {
     struct multi_backup *b = multi_job_create(a, sizeof(*b), NULL);
     b->number = number;
     b->until_us = multi_timeout_us(a);
     id_map_add(&a->backups, number, b);
-    read_all(a, b, OK);
+    bool scans = routes_have_map(&a->routes) && a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_3;
+    (scans ? scan : read_all)(a, b, OK);
 }

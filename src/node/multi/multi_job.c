@@ -2,6 +2,8 @@
 /* multi_job.c: see multi_job.h. */
 #include "multi_job.h"
 
+#include "transfer.h"
+
 bool multi_leads(const struct multi_actor *a)
 {
     return a->state != NULL && a->state->leader_id != 0 && a->state->leader_id == a->state->member_id;
@@ -104,6 +106,15 @@ void multi_job_read(struct multi_job *job, uint32_t group, const struct query *q
     job->kept.query = query_create(query);
     prepare(job, group, until_us, then);
     kept_request_send(&job->kept);
+}
+
+void multi_job_scan(struct multi_actor *a, struct multi_job *job, uint32_t group, multi_job_fn *then)
+{
+    struct buffer body = {0};
+    transfer_step_encode(&(struct transfer_step){.kind = TRANSFER_READ_SCANNED}, &body);
+    const struct query q = {.kind = QUERY_TRANSFER, .serializable = true, .body = view_of(body.data, body.size)};
+    multi_job_read(job, group, &q, multi_timeout_us(a), then);
+    buffer_free(&body);
 }
 
 uint64_t multi_job_expect(struct multi_job *job, uint64_t until_us, multi_job_fn *then)

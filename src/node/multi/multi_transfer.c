@@ -11,7 +11,6 @@
 
 #include <inttypes.h>
 
-#define TRANSFER_POLL_US       UINT64_C(5000)    /* the group is writing kv.db */
 #define TRANSFER_STEP_US       UINT64_C(2000000) /* a step without an answer is repeated */
 #define TRANSFER_PROGRESS_US   UINT64_C(2000000) /* between two reports in the map */
 #define TRANSFER_MARGIN_PART   16                /* of the bytes so far; so much room must stay */
@@ -26,6 +25,7 @@ struct multi_transfer {
     uint64_t since_us;                    /* of the phase, or of the last report */
     uint64_t proposed_version;            /* the map is about to have this version */
     struct transfer_state source, target; /* id 0: not known. Without views */
+    bool scanned;                         /* the source, where this node reads it */
     bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
     uint64_t timeouts;                    /* in this phase */
     struct rooms rooms;                   /* as first heard, plus what the rows copied until then had taken */
@@ -36,7 +36,7 @@ static multi_job_fn work;
 static void failed(struct multi_actor *a, struct multi_transfer *t, enum err error)
 {
     if (error == ERR_OVERLOAD) {
-        multi_job_wait(a, &t->job, TRANSFER_POLL_US, work);
+        multi_job_wait(a, &t->job, MULTI_JOB_POLL_US, work);
         return;
     }
     if (error == ERR_TIMEOUT && ++t->timeouts == TRANSFER_WARN_TIMEOUTS) {
@@ -111,6 +111,17 @@ static void read_step(struct multi_actor *a, struct multi_transfer *t, uint32_t 
     buffer_free(&body);
 }
 
+static void take_scanned(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_transfer *t = job;
+    t->scanned = error == OK;
+    if (error != OK) {
+        failed(a, t, error);
+    } else {
+        work(a, t, OK);
+    }
+}
+
 static void map_changed(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
@@ -182,6 +193,8 @@ static void copy(struct multi_actor *a, struct multi_transfer *t, const struct p
         give_up(a, t, full->name);
     } else if (t->caught_up || a->now_us - t->since_us >= TRANSFER_PROGRESS_US) {
         report(a, t, t->caught_up);
+    } else if (!t->scanned && a->state->feature_level >= FEATURE_LEVEL_0_3) {
+        multi_job_scan(a, &t->job, plan->source, take_scanned);
     } else {
         read_step(a, t, plan->source, TRANSFER_READ_ROWS, t->target.imported);
     }
@@ -244,7 +257,7 @@ static void enter_phase(struct multi_actor *a, struct multi_transfer *t, const s
     if (plan->id != t->id) {
         t->id = plan->id;
         t->source = t->target = (struct transfer_state){.id = 0};
-        t->caught_up = false;
+        t->caught_up = t->scanned = false;
         t->rooms.count = 0;
     }
     t->phase = plan->phase;

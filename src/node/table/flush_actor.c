@@ -5,10 +5,11 @@
  * Each batch from apply is one transaction. A committed batch is on disk (synchronous=FULL, trap 59), so
  * RAFT_KV_DURABLE follows every commit, and the log may be trimmed up to it. Checkpoints run between the transactions.
  *
- * While no batch waits, the actor does two kinds of background work in slices of a few milliseconds. The pauses between
+ * While no batch waits, the actor does three kinds of background work in slices of a few milliseconds. The pauses between
  * slices are longer than the slices, so that other users of the disk and the processor do not notice them.
  *
  *  - Compaction deletes the rows of compacted revisions. SQLite uses the pages that become free for new rows.
+ *  - Rows that were written before the file had checksums get theirs.
  *  - When more pages are free than in use, they are returned to the file system. When the disk is short of space, all
  *    free pages are returned, at once.
  *
@@ -22,7 +23,9 @@
 #include "flush_actor.h"
 
 #include "config.h"
+#include "kv_check.h"
 #include "node/apply/batch_size.h"
+#include "node/damaged_table.h"
 #include "node/install.h"
 
 #include <stdio.h>
@@ -53,14 +56,19 @@ struct flush_actor {
     uint64_t slice_at_us;       /* when the next slice of background work may run */
     bool scarce;                /* the disk is short of space */
     bool may_give_back;         /* pages may have become free since the last look */
+    bool has_checksums;         /* as raft knows it */
     int64_t compacted_reported; /* revision of the last APPLY_COMPACTED */
 };
 
-static void fail(enum err error, const char *what)
+static NO_RETURN void fail(const struct flush_actor *a, enum err error, const char *what)
 {
-    char detail[200];
-    (void)snprintf(detail, sizeof(detail), "action=%s error=\"%s\"", what, err_text(error));
-    actor_fatal(error == ERR_FOREIGN_WRITE ? EXIT_CODE_DATA_FORMAT : EXIT_CODE_DISK, "kv.db failed", detail);
+    const char *reason = "";
+    if (error == ERR_CORRUPT &&
+        kv_writer_is_damaged(a->writer)) { /* a file that has lost its name needs an operator instead */
+        enum err marked = kv_writer_mark_damaged(a->writer, &reason);
+        table_is_damaged(a->links->group, marked, reason);
+    }
+    table_has_failed(error, what);
 }
 
 /* Nothing was written, and it can be tried again: another process holds the write lock, or the disk is full. */
@@ -130,7 +138,7 @@ static void maintain(struct flush_actor *a, bool idle)
 {
     enum err error = kv_writer_maintain(a->writer, idle);
     if (error != OK && !is_stall(error)) {
-        fail(error, "checkpoint");
+        fail(a, error, "checkpoint");
     }
 }
 
@@ -153,7 +161,7 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
             break;
         }
         if (error != OK) {
-            fail(error, "write");
+            fail(a, error, "write");
         }
         if (a->stall_logged) {
             log_event(LOG_NOTICE, "flush continues", "batch=%" PRIu64, a->waiting[written]->batch->number);
@@ -175,7 +183,7 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
     a->waiting_count -= written;
 }
 
-/* ---- compaction ----------------------------------------------------------------------------------- */
+/* ---- compaction and checksums --------------------------------------------------------------------- */
 
 static void report_compacted(struct flush_actor *a)
 {
@@ -190,24 +198,41 @@ static void report_compacted(struct flush_actor *a)
     ACTOR_SEND(a->apply, told);
 }
 
-/* Do one slice of compaction if there is work, no batch waits, and the pause after the last slice is over. */
-static void compact_some(struct flush_actor *a, uint64_t now_us)
+static void report_checksums(struct flush_actor *a)
 {
-    if (a->waiting_count > 0 || now_us < a->slice_at_us || !kv_writer_compacting(a->writer)) {
+    if (kv_writer_has_checksums(a->writer) != a->has_checksums) {
+        struct raft_checksums *told = MSG_NEW(struct raft_checksums, RAFT_CHECKSUMS, NULL);
+        told->complete = a->has_checksums = !a->has_checksums;
+        ACTOR_SEND(a->raft, told);
+    }
+}
+
+/* Checksums make rows longer, so they wait while the disk is short of space. */
+static bool has_slices(const struct flush_actor *a)
+{
+    return a->waiting_count == 0 &&
+           (kv_writer_compacting(a->writer) || (kv_writer_lacks_checksums(a->writer) && !a->scarce));
+}
+
+/* Do one slice of compaction or of checksums, if the pause after the last slice is over. */
+static void work_some(struct flush_actor *a, uint64_t now_us)
+{
+    if (now_us < a->slice_at_us || !has_slices(a)) {
         return;
     }
     uint64_t start_us = actor_stopwatch_us();
-    enum err error = kv_writer_compact_slice(a->writer);
+    bool compacts = kv_writer_compacting(a->writer);
+    enum err error = compacts ? kv_writer_compact_slice(a->writer) : kv_writer_backfill_slice(a->writer);
     if (is_stall(error)) {
         a->slice_at_us = now_us + FLUSH_RETRY_US;
         return;
     }
-    if (error == OK) {
-        error = kv_writer_maintain(a->writer, false);
-        error = is_stall(error) ? OK : error;
-    }
     if (error != OK) {
-        fail(error, "compact");
+        fail(a, error, compacts ? "compact" : "add_checksums");
+    }
+    maintain(a, false);
+    if (!compacts && !kv_writer_lacks_checksums(a->writer)) {
+        log_event(LOG_NOTICE, "all rows have checksums", "group=%" PRIu32, a->links->group);
     }
     uint64_t took_us = actor_stopwatch_us() - start_us;
     a->slice_at_us = now_us + FLUSH_SLICE_PAUSE_US + took_us * FLUSH_SLICE_SHARE;
@@ -241,7 +266,7 @@ static void give_back_some(struct flush_actor *a, uint64_t now_us)
         return;
     }
     if (error != OK) {
-        fail(error, "vacuum");
+        fail(a, error, "vacuum");
     }
     a->slice_at_us = now_us + FLUSH_SLICE_PAUSE_US + (actor_stopwatch_us() - start_us) * FLUSH_SLICE_SHARE;
     a->may_give_back = more;
@@ -251,7 +276,7 @@ static void give_back_some(struct flush_actor *a, uint64_t now_us)
 
 static void open_failed(enum err error, const char *problem)
 {
-    actor_fatal(error == ERR_CORRUPT || error == ERR_NEWER_FORMAT ? EXIT_CODE_DATA_FORMAT : EXIT_CODE_DISK,
+    actor_fatal(error == ERR_NEWER_FORMAT ? EXIT_CODE_DATA_FORMAT : EXIT_CODE_DISK,
                 "received snapshot cannot be opened", problem);
 }
 
@@ -268,6 +293,10 @@ static void install(struct flush_actor *a)
     }
     if (error == OK) {
         error = kv_reader_open(a->data_dir, m->group, m->generation, &m->watch_reader, &problem);
+    }
+    if (error == ERR_CORRUPT) {
+        const char *reason = kv_damage_reason(&problem);
+        table_is_damaged(m->group, kv_damage_mark(a->data_dir, m->group, m->generation, reason), reason);
     }
     if (error != OK) {
         open_failed(error, problem.text);
@@ -294,10 +323,11 @@ static void flush(void *self, uint64_t now_us)
     if (a->install != NULL && a->waiting_count == 0) {
         install(a);
     }
-    compact_some(a, now_us);
+    work_some(a, now_us);
     give_back_some(a, now_us);
+    report_checksums(a);
     uint64_t at_us = a->retry_at_us;
-    if (a->waiting_count == 0 && kv_writer_compacting(a->writer) && a->slice_at_us < at_us) {
+    if (has_slices(a) && a->slice_at_us < at_us) {
         at_us = a->slice_at_us;
     }
     /* While batches wait for another process's lock, a quiet_at_us in the past would make the actor spin. */
@@ -361,6 +391,7 @@ struct actor *flush_actor_create(struct kv_writer *writer, const char *data_dir,
     ASSERT(strlen(data_dir) <= PATH_TEXT_MAX);
     memcpy(a->data_dir, data_dir, strlen(data_dir) + 1);
     a->writer = writer;
+    a->has_checksums = kv_writer_has_checksums(writer);
     a->links = actors;
     a->retry_at_us = UINT64_MAX;
     a->quiet_at_us = UINT64_MAX;

@@ -6,7 +6,7 @@
  *       FLUSH_INSTALL, a received snapshot that replaces the table (node/install.h)
  *       from space: whether the disk is short of space
  * Out   to apply: APPLY_FLUSHED, APPLY_COMPACTED, APPLY_INSTALLED
- *       to raft: RAFT_KV_DURABLE, up to which index the log may be trimmed
+ *       to raft: RAFT_KV_DURABLE, RAFT_CHECKSUMS, up to which index the log may be trimmed
  */
 #ifndef HOLDFAST_FLUSH_ACTOR_H
 #define HOLDFAST_FLUSH_ACTOR_H

@@ -13,7 +13,8 @@
  *  2. A receiver gets a copy that was begun after its request. Receivers that wait share the next copy.
  *  3. A slot's file is removed when its last receiver is done: in slices, unless a new copy or a stop waits. The start
  *     of the process removes what is left.
- *  4. An error ends only the hash or the copy that it concerns. The node goes on.
+ *  4. An error ends only the hash or the copy that it concerns. The node goes on. If it was damage, a scan of
+ *     kv.db follows at once.
  *  5. A client that reads nothing for SNAPSHOT_STALL_US is refused, because others wait for the few slots.
  *  6. If the table is one group of several, a client's request for the whole store gets ERR_MOVED. That is checked when the
  *     hash or copy begins, because the first map of partitions may be applied while a request waits.
@@ -23,6 +24,7 @@
 
 #include "config.h"
 #include "snapshot_incoming.h"
+#include "table_scan.h"
 
 #include "base/sha256.h"
 
@@ -78,13 +80,15 @@ struct slot {
 struct snapshot_actor {
     char data_dir[PATH_TEXT_MAX + 1];
     uint64_t generation;
+    bool lacks_table; /* that generation is damaged */
     const struct node_actors *links;
 
-    struct kv_hasher *hasher; /* opened at the first hash */
+    struct kv_hasher *hasher; /* open during a hash */
     bool hashing;             /* the first request in `hashes` is being worked on */
     struct snapshot_request *hashes[HASHES_MAX];
     size_t hash_count;
 
+    struct table_scan scan;
     struct snapshot_incoming incoming;
     uint64_t bytes_per_second;             /* to all members together; 0: no limit */
     uint64_t allowed_bytes, allowed_at_us; /* bytes that the limit allowed at that time */
@@ -98,7 +102,24 @@ static void refuse(struct snapshot_actor *a, uint64_t number, enum err error)
     answer_send(a->links, number, &answer_snapshot_new(number, error)->base);
 }
 
+static void suspect(struct snapshot_actor *a, enum err error)
+{
+    if (error == ERR_CORRUPT) {
+        table_scan_hurry(&a->scan);
+    }
+}
+
 /* ---- hashes --------------------------------------------------------------------------------------- */
+
+static void hash_answer(struct snapshot_actor *a, const struct snapshot_request *request, struct client_snapshot *m)
+{
+    if (request->member != 0) {
+        m->base.kind = RAFT_HASHED;
+        ACTOR_SEND(a->links->raft, m);
+    } else {
+        answer_send(a->links, m->number, &m->base);
+    }
+}
 
 static void hash_done(struct snapshot_actor *a, enum err error)
 {
@@ -110,23 +131,20 @@ static void hash_done(struct snapshot_actor *a, enum err error)
     m->revision = request->revision;
     if (error == OK) {
         kv_hasher_result(a->hasher, &m->hash);
-    } else {
-        kv_hasher_close(&a->hasher); /* the connection may be the cause: open a new one for the next hash */
     }
-    answer_send(a->links, m->number, &m->base);
+    kv_hasher_close(&a->hasher);
+    suspect(a, error);
+    hash_answer(a, request, m);
     MSG_FREE(request);
 }
 
 static enum err hash_begin(struct snapshot_actor *a)
 {
     struct problem problem = {""};
-    enum err error = OK;
-    if (a->hasher == NULL) {
-        error = kv_hasher_open(a->data_dir, a->links->group, a->generation, &a->hasher, &problem);
-        if (error != OK) {
-            log_event(LOG_WARNING, "kv.db cannot be hashed", "reason=\"%s\"", problem.text);
-            return error;
-        }
+    enum err error = kv_hasher_open(a->data_dir, a->links->group, a->generation, &a->hasher, &problem);
+    if (error != OK) {
+        log_event(LOG_WARNING, "kv.db cannot be hashed", "reason=\"%s\"", problem.text);
+        return error;
     }
     error =
         kv_hasher_begin(a->hasher, a->hashes[0]->hash_revision, a->hashes[0]->at_watermark, a->hashes[0]->hash_form);
@@ -231,6 +249,7 @@ static void receiver_refuse(struct snapshot_actor *a, struct receiver *r, enum e
 /* Refuse all receivers of a slot; with NO_SLOT all that wait. */
 static void receivers_refuse(struct snapshot_actor *a, uint32_t slot, enum err error)
 {
+    suspect(a, error);
     for (size_t i = 0; i < SNAPSHOT_RECEIVERS_MAX; i++) {
         struct receiver *r = &a->receivers[i];
         if (is_receiver(r) && r->slot == slot) {
@@ -564,11 +583,11 @@ static void take_go(struct snapshot_actor *a, const struct snapshot_go *go)
 static void started(void *self, uint64_t now_us)
 {
     struct snapshot_actor *a = self;
-    UNUSED(now_us);
     a->incoming.group = a->links->group;
     for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
         slot_free(a, i); /* removes the files that an earlier process left */
     }
+    actor_set_deadline(actor_self(), now_us); /* for the first scan */
 }
 
 static void take_request(struct snapshot_actor *a, struct snapshot_request *request)
@@ -577,7 +596,12 @@ static void take_request(struct snapshot_actor *a, struct snapshot_request *requ
         a->hashes[a->hash_count++] = request;
         return;
     }
-    struct receiver *r = request->snapshot ? receiver_find(a, 0, 0) : NULL;
+    if (!request->snapshot) {
+        hash_answer(a, request, answer_snapshot_new(request->number, ERR_OVERLOAD));
+        MSG_FREE(request);
+        return;
+    }
+    struct receiver *r = receiver_find(a, 0, 0);
     struct receiver *before = request->member != 0 ? receiver_find(a, 0, request->member) : NULL;
     if (before != NULL) { /* raft has given that transfer up */
         receiver_end(before);
@@ -625,6 +649,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case SNAPSHOT_FILL:
         take_fill(a, (const struct snapshot_fill *)m);
         break;
+    case SNAPSHOT_SCAN:
+        table_scan_hurry(&a->scan);
+        break;
     case SNAPSHOT_GO:
         take_go(a, (const struct snapshot_go *)m);
         break;
@@ -645,7 +672,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case SNAPSHOT_INSTALL: /* copies that were begun continue to read the old table */
         a->generation = ((const struct raft_index *)m)->index;
         snapshot_incoming_installed(&a->incoming);
-        kv_hasher_close(&a->hasher);
+        table_scan_drop(&a->scan);
+        a->lacks_table = false;
         if (a->hashing) {
             hash_done(a, ERR_LEADER_CHANGED);
         }
@@ -685,6 +713,9 @@ static void flush(void *self, uint64_t now_us)
     slots_update(a, now_us);
     bool shrinking = slots_shrink(a);
     bool more = shrinking || a->hash_count > 0 || copying(a) != NO_SLOT;
+    if (!a->lacks_table) {
+        at_us = MIN(table_scan_work(&a->scan, a->data_dir, a->generation, now_us), at_us);
+    }
     actor_set_deadline(actor_self(), more ? now_us : at_us);
 }
 
@@ -721,6 +752,7 @@ static void destroy(void *self)
     }
     kv_hasher_close(&a->hasher);
     kv_incoming_close(&a->incoming.file);
+    table_scan_drop(&a->scan);
     mem_free(a);
 }
 
@@ -733,15 +765,18 @@ static const struct actor_ops snapshot_actor_ops = {
     .destroy = destroy,
 };
 
-struct actor *snapshot_actor_create(const char *data_dir, uint64_t generation, uint64_t bytes_per_second,
+struct actor *snapshot_actor_create(const struct config *config, const struct kv_meta *meta,
                                     const struct node_actors *actors)
 {
     struct snapshot_actor *a = mem_zalloc(sizeof(*a));
-    ASSERT(strlen(data_dir) <= PATH_TEXT_MAX);
-    memcpy(a->data_dir, data_dir, strlen(data_dir) + 1);
+    memcpy(a->data_dir, config->data_dir, sizeof(a->data_dir));
     a->links = actors;
-    a->generation = generation;
-    a->bytes_per_second = bytes_per_second;
+    a->generation = meta->generation;
+    a->lacks_table = meta->damaged;
+    a->bytes_per_second = config->raft.snapshot_bytes_per_second;
+    a->scan = (struct table_scan){.links = actors,
+                                  .bytes_per_second = config->store.scan_bytes_per_second,
+                                  .interval_us = config->store.scan_interval_s * 1000000};
     for (size_t i = 0; i < SNAPSHOT_RECEIVERS_MAX; i++) {
         a->receivers[i].slot = NO_SLOT;
     }

@@ -2,24 +2,24 @@
 /*
  * snapshot_actor.h: the snapshot actor reads kv.db as a whole: it computes its hash, and it sends a copy of the file to
  * a client or to a member that lacks entries which the log no longer holds (Raft §7). It also writes the snapshot that
- * this node receives (snapshot_incoming.h).
+ * this node receives (snapshot_incoming.h), and scans kv.db for damage (table_scan.h).
  *
  * In    from apply: SNAPSHOT_BEGIN, once kv.db holds all that was applied when the request came; SNAPSHOT_CANCEL;
  *       SNAPSHOT_INSTALL, a received snapshot is in use now
  *       from clients: SNAPSHOT_ACK
  *       from raft: SNAPSHOT_GO and SNAPSHOT_STOP for a member's copy; SNAPSHOT_CHUNK and SNAPSHOT_DISCARD for a
- *       received one
+ *       received one; SNAPSHOT_SCAN
  * Out   to clients: CLIENT_SNAPSHOT
- *       to raft: RAFT_SNAPSHOT_READY, RAFT_SNAPSHOT_CHUNK, RAFT_CHUNK_TAKEN, RAFT_INSTALLED
+ *       to raft: RAFT_SNAPSHOT_READY, RAFT_SNAPSHOT_CHUNK, RAFT_CHUNK_TAKEN, RAFT_INSTALLED, RAFT_SCANNED, RAFT_HASHED
  */
 #ifndef HOLDFAST_SNAPSHOT_ACTOR_H
 #define HOLDFAST_SNAPSHOT_ACTOR_H
 
+#include "config.h"
 #include "node/node_actors.h"
 
-/* data_dir is copied. generation: of the table in use. bytes_per_second: limit for snapshots to members; 0: no
- * limit. */
-struct actor *snapshot_actor_create(const char *data_dir, uint64_t generation, uint64_t bytes_per_second,
+/* config and meta, which describes the table in use, are borrowed for the call. */
+struct actor *snapshot_actor_create(const struct config *config, const struct kv_meta *meta,
                                     const struct node_actors *actors);
 
 #endif

@@ -18,16 +18,18 @@
  */
 #include "watch_actor.h"
 
+#include "node/damaged_table.h"
 #include "node/install.h"
 #include "watch_state.h"
 
-#include <stdio.h>
-
-void watch_fail(enum err error, const char *what)
+void watch_fail(const struct watch_actor *a, enum err error, const char *what)
 {
-    char detail[200];
-    (void)snprintf(detail, sizeof(detail), "action=\"%s\" error=\"%s\"", what, err_text(error));
-    actor_fatal(EXIT_CODE_DISK, "kv.db failed", detail);
+    const char *reason = "its history cannot be read";
+    if (error == ERR_CORRUPT) {
+        enum err marked = kv_reader_mark_damaged(a->reader, &reason);
+        table_is_damaged(a->links->group, marked, reason);
+    }
+    table_has_failed(error, what);
 }
 
 /* ---- the source ------------------------------------------------------------------------------------- */

@@ -323,7 +323,7 @@ static void scan_work(struct watch_actor *a, struct watch_scan *scan)
         return;
     }
     if (error != OK) {
-        watch_fail(error, "read history");
+        watch_fail(a, error, "read_history");
     }
     gather_deliver(a, &a->scratch, a->ring.revision);
     scan->next = through + 1;

@@ -217,7 +217,7 @@ static enum err previous_find(struct watch_actor *a, struct watch_batch *b, size
             break;
         }
         if (error != OK) {
-            watch_fail(error, "read previous");
+            watch_fail(a, error, "read_previous");
         }
         if (change_revision(change) < revision) {
             break;

@@ -260,6 +260,6 @@ MUST_USE enum err moved_check_table(struct watch_actor *a);
 
 /* ---- watch_actor.c ---------------------------------------------------------------------------------- */
 
-NO_RETURN void watch_fail(enum err error, const char *what);
+NO_RETURN void watch_fail(const struct watch_actor *a, enum err error, const char *what);
 
 #endif

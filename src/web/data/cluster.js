@@ -12,7 +12,8 @@ import {firstOrigins, originOf} from "./reach.js";
  * @typedef {{header: {cluster_id?: string, member_id: string, raft_term?: string}, cluster: string, members?: Member[],
  *     wish?: {voters?: number, heal_after_s?: number, paused?: boolean}, leader_id?: string, from_leader?: boolean,
  *     autopilot?: {action?: "WAIT" | "CHANGE", reason?: string, last_change?: string, last_change_ago_ms?: string},
- *     change_pending?: boolean, voters_wanted?: number, version: string, outage?: string,
+ *     change_pending?: boolean, voters_wanted?: number, version: string, outage?: string, damage?: string,
+ *     alarms?: {member_id: string, condition: "CONDITION_REPAIRING" | "CONDITION_DISPUTED" | "CONDITION_STUCK"}[],
  *     upgrade?: {release?: string, waits_for?: string}}} Cluster
  * @typedef {"writes" | "ranges" | "syncs" | "stage_disk" | "stage_commit" | "stage_apply"} Timed
  * @typedef {"clock_ms" | "applied_index" | "revision" | "compact_revision" | "free_bytes" | "connections" | "watchers" | "leases"

@@ -13,6 +13,7 @@ const ROLES = {
     ROLE_VOTER: "voter", ROLE_STANDBY: "standby", ROLE_JOINING: "becoming a voter", ROLE_LEAVING: "giving up its vote",
     ROLE_DECLARED: "declared",
 };
+const CONDITIONS = {CONDITION_REPAIRING: "repairs damage", CONDITION_DISPUTED: "differs from others", CONDITION_STUCK: "damaged"};
 
 /** @param {Member} member */
 export function roleBadges(member) {
@@ -31,6 +32,10 @@ export function healthOf(member) {
     }
     if (cluster?.from_leader && !member.alive && !outage()) {
         return [`silent for ${duration(Number(member.silent_ms ?? 0) / 1000)}`, "bad"];
+    }
+    const alarm = cluster?.alarms?.find(one => one.member_id === member.id);
+    if (alarm) {
+        return [CONDITIONS[alarm.condition], "bad"];
     }
     if (!status) {
         const failed = failedFeedOf(member);

@@ -6,6 +6,7 @@
  * is void, and its files go. Traps 46, 47, 58. (src/node/install.h)
  */
 #include "harness_runner.h"
+#include "harness_snapshot.h"
 #include "node/apply/apply_actor.h"
 #include "node/install.h"
 #include "node/node.h"
@@ -55,7 +56,7 @@ static void set_up(struct rig *r)
     r->actors.client_count = 1;
     r->actors.clients[0] = harness_receiver();
     r->actors.flush = flush_actor_create(writer, r->folder, &r->actors);
-    r->actors.snapshot = snapshot_actor_create(r->folder, 0, 0, &r->actors);
+    r->actors.snapshot = harness_snapshot_actor(r->folder, &r->actors);
     r->actors.apply = apply_actor_create(kv_create(&reader, &meta, &limits), 7, NULL, &r->actors);
     r->actors.watch = watch_actor_create(&watch_reader, &r->config, 5, &r->actors);
     harness_started(r->actors.flush, r->now_us);
@@ -274,6 +275,27 @@ static void takes_the_place(void)
     tear_down(&r);
 }
 
+/* Trap 51: the snapshot may contain request 4. Its client must hear so before the next term's barrier says that it was lost,
+ * and only messages of one sender keep their order. */
+static void unknown_comes_before_the_barrier(void)
+{
+    struct rig r;
+    set_up(&r);
+    receive_table(&r, 100);
+    struct install *m = MSG_NEW(struct install, APPLY_INSTALL, release_install);
+    m->generation = 1;
+    m->proposed[0] = REQUEST_ID(0, 4);
+    ACTOR_SEND(r.actors.apply, m);
+    harness_round(r.actors.apply, ++r.now_us);
+    struct msg *told = harness_take(r.actors.clients[0]);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(told);
+    CU_ASSERT_EQUAL(told->kind, CLIENT_UNKNOWN);
+    CU_ASSERT_EQUAL(((struct client_barrier *)told)->request_id, REQUEST_ID(0, 4));
+    msg_free_base(&told);
+    rounds(&r, 6);
+    tear_down(&r);
+}
+
 /* While the new table is being opened nothing of the old one is said or written. */
 static void nothing_in_between(void)
 {
@@ -299,4 +321,5 @@ static void nothing_in_between(void)
     tear_down(&r);
 }
 
-SUITE("node: installing a table", TEST(takes_the_place), TEST(nothing_in_between))
+SUITE("node: installing a table", TEST(takes_the_place), TEST(unknown_comes_before_the_barrier),
+      TEST(nothing_in_between))

@@ -27,7 +27,8 @@ static const enum raft_message_type types[] = {RAFT_REQUEST_PRE_VOTE,
                                                RAFT_READ_REVISION,
                                                RAFT_READ_REVISION_REPLY,
                                                RAFT_BATCH,
-                                               RAFT_RELAY};
+                                               RAFT_RELAY,
+                                               RAFT_CHECK};
 
 static struct entries *two_entries(void)
 {
@@ -132,6 +133,7 @@ static struct raft_message full(enum raft_message_type type)
         m.read_id = 51;
         break;
     case RAFT_BATCH:
+    case RAFT_CHECK:
         m.chunk = bytes_copy(view_of_text("lines"));
         break;
     case RAFT_RELAY:
@@ -233,7 +235,7 @@ static bool is_encoded_as(const struct raft_message *m, uint8_t format, size_t s
 static void a_new_field_does_not_change_older_formats(void)
 {
     static const size_t sizes[] = {43, 27, 43, 27, 91, 91, 35, 43, 35, 27, 28,
-                                   71, 51, 27, 27, 59, 59, 35, 51, 31, 55}; /* as in `types` */
+                                   71, 51, 27, 27, 59, 59, 35, 51, 31, 55, 31}; /* as in `types` */
     _Static_assert(ARRAY_COUNT(sizes) == ARRAY_COUNT(types), "each type has its size");
     for (size_t i = 0; i < ARRAY_COUNT(types); i++) {
         CU_ASSERT_TRUE(is_encoded_as(&(struct raft_message){.type = types[i]}, 1, sizes[i]));

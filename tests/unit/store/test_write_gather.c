@@ -41,7 +41,7 @@ static uint64_t rows_in_files(void)
     sqlite3_stmt *count = NULL;
     bool row = false;
     open_file(&reader, false);
-    CU_ASSERT_EQUAL(db_check_structure(&reader), OK);
+    CU_ASSERT_EQUAL(db_check_structure(&reader, NULL), OK);
     CU_ASSERT_EQUAL_FATAL(db_prepare(&reader, "SELECT count(*) FROM t", &count), OK);
     CU_ASSERT_EQUAL_FATAL(db_step(&reader, count, &row), OK);
     uint64_t rows = db_column_u64(count, 0);

@@ -74,7 +74,7 @@ static void commits_and_checkpoints_go_in_pieces_unless_urgent(void)
         CU_ASSERT_EQUAL(pieces, urgent == 1 ? 0 : PIECES);
         CU_ASSERT_EQUAL(db_maintain(&db, true), OK);
         CU_ASSERT_EQUAL(pieces, urgent == 1 ? 0 : 2 * PIECES);
-        CU_ASSERT_EQUAL(db_check_structure(&db), OK);
+        CU_ASSERT_EQUAL(db_check_structure(&db, NULL), OK);
         tear_down(&db);
     }
 }

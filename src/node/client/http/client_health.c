@@ -146,8 +146,11 @@ static bool query_says(struct view query, const char *wanted, const char *as)
 }
 
 /* Why a linearizable read cannot show that the node is healthy. NULL: it can. */
-static const char *known_reason(const struct client_actor *a, bool all, char room[HEALTH_REASON_MAX])
+static const char *known_reason(const struct client_actor *a, struct view query, bool all, char room[HEALTH_REASON_MAX])
 {
+    if (client_own_alarm(a) != NULL && !query_says(query, "exclude", "CORRUPT")) {
+        return "ALARM CORRUPT";
+    }
     if (a->state.leader_id == 0) {
         return "RAFT NO LEADER";
     }
@@ -167,7 +170,7 @@ static void start_health(struct client_actor *a, const struct web_request *reque
     char reason[HEALTH_REASON_MAX], room[WEB_HEALTH_BODY_MAX];
     struct web_answer answer;
     struct rpc_error error;
-    const char *known = a->stopping || serializable ? NULL : known_reason(a, all, reason);
+    const char *known = a->stopping || serializable ? NULL : known_reason(a, request->target.query, all, reason);
     if (known != NULL) {
         health_say(a, known, room, &answer);
         web_answer_request(request, &answer);
@@ -209,7 +212,13 @@ static void check_here(const struct client_actor *a, struct checks_carrier *carr
     if (check == WEB_CHECK_NON_LEARNER && a->state.configuration.count > 0 &&
         !configuration_is_voter(&a->state.configuration, a->state.member_id)) {
         (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "this node has no vote");
-    } /* WEB_CHECK_DATA_CORRUPTION always passes: a node that finds damage stops (operations.md) */
+    }
+    const struct alarm *alarm = client_own_alarm(a);
+    if (check == WEB_CHECK_DATA_CORRUPTION && alarm != NULL) {
+        (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0],
+                       "alarm activated: CORRUPT: the replica of group %" PRIu32 " %s", alarm->group,
+                       condition_text((enum condition)alarm->condition));
+    }
 }
 
 static bool check_reads(enum web_check check)
@@ -325,7 +334,7 @@ static void count_keys(struct client_actor *a, struct client_call *call)
 static void metrics_counted(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct metrics_carrier *carrier = call->carrier;
-    carrier->counted = true;
+    carrier->counted = a->state.port != PORT_PROBES || client_own_alarm(a) == NULL; /* else the table is a stand-in */
     carrier->keys = (uint64_t)result->count;
     call_set_timer(a, call, UINT64_MAX);
     call_metrics(a, call);

@@ -1,37 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_maintenance.c: Alarm, Defragment and Downgrade. Most answers follow from the request and the node's state.
+ * client_maintenance.c: Defragment and Downgrade. The answers follow from the request and the node's state.
  */
 #include "node/client/client_methods.h"
 
 #include "api/rpc/rpc_admin.h"
 #include "api/rpc/rpc_maintenance.h"
-
-/* The header of the answer needs the store's revision, so ask the node for its status. */
-static void ask_status(struct client_actor *a, struct client_call *call, bool decoded, struct rpc_error error)
-{
-    if (decoded) {
-        call_status(a, call);
-    } else {
-        call_fail(a, call, error);
-    }
-}
-
-/* ---- Alarm ---------------------------------------------------------------------------------------- */
-
-static void alarm_message(struct client_actor *a, struct client_call *call, struct view message)
-{
-    struct rpc_error error;
-    bool decoded = rpc_alarm_decode(message, &error);
-    ask_status(a, call, decoded, error);
-}
-
-static void alarm_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
-{
-    call_answer_bare(a, call, status->revision);
-}
-
-const struct call_ops client_alarm_ops = {.message = alarm_message, .status = alarm_status};
 
 /* ---- Defragment ------------------------------------------------------------------------------------ */
 
@@ -55,7 +29,11 @@ static void downgrade_message(struct client_actor *a, struct client_call *call, 
 {
     struct rpc_error error;
     bool decoded = rpc_downgrade_decode(message, &error);
-    ask_status(a, call, decoded, error);
+    if (decoded) {
+        call_status(a, call); /* for the revision in the header */
+    } else {
+        call_fail(a, call, error);
+    }
 }
 
 static void downgrade_status(struct client_actor *a, struct client_call *call, const struct node_status *status)

@@ -181,8 +181,10 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         .leader_id = status->raft.leader,
         .report = &status->report,
         .upgrade = &status->upgrade,
+        .alarms = a->state.alarms,
     };
     client_outages_text(a, out->outage);
+    client_damage_text(a, out->damage);
     certificates_describe(&a->shared.certificates, a->now_us, &out->certificates);
 }
 

@@ -53,6 +53,12 @@ static void send_request(struct client_actor *a, struct client_call *call)
 static void ask(struct client_actor *a, struct client_call *call, bool snapshot, int64_t revision)
 {
     const struct snapshot_state state = {.snapshot = snapshot, .hash_revision = revision};
+    for (size_t i = 0; snapshot && i < a->state.alarms.count; i++) {
+        if (a->state.alarms.items[i].condition == CONDITION_DISPUTED) { /* the backup could have the wrong keys */
+            call_fail_with(a, call, ERR_CORRUPT);
+            return;
+        }
+    }
     call->state = mem_dup(&state, sizeof(state));
     send_request(a, call);
 }

@@ -30,6 +30,7 @@ static void status_answer(struct client_actor *a, struct client_call *call, cons
         .db_used_bytes = status->db_used_bytes,
         .low_space = status->raft.cluster_low_space,
         .disk_hangs = status->raft.disk_hangs,
+        .alarms = &a->state.alarms,
         .is_learner =
             status->configuration.count > 0 && !configuration_is_voter(&status->configuration, a->state.member_id),
     };

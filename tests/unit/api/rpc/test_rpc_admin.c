@@ -15,19 +15,24 @@ static bool is(struct rpc_error error, uint8_t code, const char *text)
     return error.code == code && strcmp(error.text, text) == 0;
 }
 
-/* There are no alarms: lists are empty, and a request to raise one is refused. */
+/* Only GET lists alarms, and only of the type CORRUPT. A request to raise one is refused. */
 static void alarms(void)
 {
     struct rpc_error e;
-    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW(""), &e));
-    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x10\x05"), &e));                 /* GET for one member */
-    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x08\x01\x10\x05"), &e));         /* ACTIVATE NONE */
-    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x08\x02\x10\x05\x18\x01"), &e)); /* DEACTIVATE NOSPACE */
-    CU_ASSERT_FALSE(rpc_alarm_decode(VIEW("\x08\x01\x18\x01"), &e));
-    CU_ASSERT_TRUE(is(e, 12, "holdfast: has no alarms, nothing makes the cluster read-only"));
-    CU_ASSERT_FALSE(rpc_alarm_decode(VIEW("\x08\x07"), &e));
+    bool lists = false;
+    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW(""), &lists, &e) && lists);
+    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x18\x01"), &lists, &e) && !lists);         /* GET NOSPACE */
+    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x18\x02"), &lists, &e) && lists);          /* GET CORRUPT */
+    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x08\x02\x18\x02"), &lists, &e) && !lists); /* DEACTIVATE CORRUPT */
+    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW(""), &lists, &e));
+    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x10\x05"), &lists, &e));                 /* GET for one member */
+    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x08\x01\x10\x05"), &lists, &e));         /* ACTIVATE NONE */
+    CU_ASSERT_TRUE(rpc_alarm_decode(VIEW("\x08\x02\x10\x05\x18\x01"), &lists, &e)); /* DEACTIVATE NOSPACE */
+    CU_ASSERT_FALSE(rpc_alarm_decode(VIEW("\x08\x01\x18\x01"), &lists, &e));
+    CU_ASSERT_TRUE(is(e, 12, "holdfast: has no alarms that a client can raise"));
+    CU_ASSERT_FALSE(rpc_alarm_decode(VIEW("\x08\x07"), &lists, &e));
     CU_ASSERT_TRUE(is(e, 3, "holdfast: unknown alarm action"));
-    CU_ASSERT_FALSE(rpc_alarm_decode(VIEW("\x08"), &e));
+    CU_ASSERT_FALSE(rpc_alarm_decode(VIEW("\x08"), &lists, &e));
     CU_ASSERT_EQUAL(e.code, 13);
 }
 

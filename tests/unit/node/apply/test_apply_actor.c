@@ -360,18 +360,18 @@ static void dies_of(void (*ask_for)(struct fixture *f), char *said, size_t size)
     *end = '\n';
 }
 
-/* Trap 19: an entry that cannot be applied, or a read that cannot be answered, for the disk's sake ends the process. It
- * is neither skipped nor answered with less: the other nodes could. */
+/* Trap 19: an entry that cannot be applied, or a read that cannot be answered, because of a damaged table ends the process. It
+ * is neither skipped nor answered with less: the other nodes could. The process starts again, to fetch a copy. */
 static void an_error_of_the_disk_is_the_end(void)
 {
     char said[4096];
     char code[32];
-    (void)snprintf(code, sizeof(code), "(exit code %d)", (int)EXIT_CODE_DISK);
+    (void)snprintf(code, sizeof(code), "(exit code %d)", (int)EXIT_CODE_OK);
     dies_of(read_all, said, sizeof(said));
-    CU_ASSERT_PTR_NOT_NULL(strstr(said, "action=read"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(said, "no such table: current"));
     CU_ASSERT_PTR_NOT_NULL(strstr(said, code));
     dies_of(put_one, said, sizeof(said));
-    CU_ASSERT_PTR_NOT_NULL(strstr(said, "action=apply"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(said, "no such table: current"));
     CU_ASSERT_PTR_NOT_NULL(strstr(said, code));
 }
 

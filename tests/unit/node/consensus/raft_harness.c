@@ -261,7 +261,7 @@ void harness_play_apply(struct raft_harness *h)
     while ((m = harness_take(h->actors.apply)) != NULL) {
         if (m->kind == APPLY_ENTRIES) {
             harness_apply_sequencer_state(h, ((struct apply_entries *)m)->entries);
-            struct raft_index *applied = MSG_NEW(struct raft_index, RAFT_APPLIED, NULL);
+            struct raft_applied *applied = MSG_NEW(struct raft_applied, RAFT_APPLIED, NULL);
             applied->revision = h->revision;
             applied->index = entries_last_index(((struct apply_entries *)m)->entries);
             ACTOR_SEND(h->actor, applied);
@@ -406,6 +406,8 @@ static void harness_answer(struct raft_harness *h, struct harness_other *o, cons
     case RAFT_BATCH:
     case RAFT_RELAY:
         harness_keep_revision(h, m);
+        break;
+    case RAFT_CHECK:
         break;
     }
 }

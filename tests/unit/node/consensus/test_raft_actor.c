@@ -472,7 +472,7 @@ static struct apply_clock clock_told(struct fixture *f, size_t *count)
 
 static void applied(struct fixture *f, uint64_t index, uint64_t lease_count)
 {
-    struct raft_index *m = MSG_NEW(struct raft_index, RAFT_APPLIED, NULL);
+    struct raft_applied *m = MSG_NEW(struct raft_applied, RAFT_APPLIED, NULL);
     m->index = index;
     m->lease_count = lease_count;
     ACTOR_SEND(f->raft, m);

@@ -14,7 +14,7 @@
 #include "node/answers.h"
 #include "node/apply/apply_actor.h"
 #include "node/multi/multi_actor.h"
-#include "node/table/snapshot_actor.h"
+#include "../harness_snapshot.h"
 #include "node/watch/watch_actor.h"
 
 #include "../../store/store_test.h"
@@ -139,7 +139,7 @@ static inline void harness_open(struct multi_harness *h, uint64_t seed)
         g->actors = h->actors;
         g->actors.raft = harness_receiver();
         g->actors.flush = harness_receiver();
-        g->actors.snapshot = snapshot_actor_create(g->folder, 0, 0, &g->actors);
+        g->actors.snapshot = harness_snapshot_actor(g->folder, &g->actors);
         g->actors.apply = apply_actor_create(g->kv, 7, NULL, &g->actors);
         g->actors.watch = watch_actor_create(&watch_reader, &h->config, seed, &g->actors);
         harness_started(g->actors.snapshot, h->now_us);

@@ -6,6 +6,7 @@
  * (src/node/table/snapshot_actor.c)
  */
 #include "../harness_runner.h"
+#include "../harness_snapshot.h"
 #include "node/node.h"
 
 #include "../../kv/fixture.h"
@@ -39,7 +40,7 @@ static void set_up(struct copies *c, int keys)
     c->actors.client_count = 1;
     c->actors.clients[0] = harness_receiver();
     c->actors.raft = harness_receiver();
-    c->snapshot = snapshot_actor_create(c->kv.directory, 0, 0, &c->actors);
+    c->snapshot = harness_snapshot_actor(c->kv.directory, &c->actors);
     harness_started(c->snapshot, 1);
 }
 
@@ -325,7 +326,7 @@ static void leftovers_are_removed(void)
     set_up(&c, 10);
     test_file_write(c.kv.directory, "group-0/snapshot-1.db", view_of_text("half a copy"));
     CU_ASSERT_TRUE(slot_exists(&c, 1));
-    struct actor *again = snapshot_actor_create(c.kv.directory, 0, 0, &c.actors);
+    struct actor *again = harness_snapshot_actor(c.kv.directory, &c.actors);
     harness_started(again, 2);
     CU_ASSERT_FALSE(slot_exists(&c, 1));
     actor_destroy(again);

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* damage.h: what a node tells operators about damaged replicas, and about the checks that look for them. */
+#ifndef HOLDFAST_DAMAGE_H
+#define HOLDFAST_DAMAGE_H
+
+#include "store.h"
+
+/* From good to bad. Nodes send each other these numbers. */
+enum condition {
+    CONDITION_SOUND,
+    CONDITION_REPAIRING, /* its kv.db is damaged, and it fetches a copy */
+    CONDITION_DISPUTED,  /* it differs from another member, and no majority says which one is right. It still serves */
+    CONDITION_STUCK,     /* its kv.db is damaged, and no member has a copy, or the limit of repairs is reached */
+};
+
+static inline bool condition_lacks_table(enum condition condition)
+{
+    return condition == CONDITION_REPAIRING || condition == CONDITION_STUCK;
+}
+
+/* The end of a sentence about a replica. */
+static inline const char *condition_text(enum condition condition)
+{
+    static const char *const texts[] = {
+        [CONDITION_SOUND] = "is sound",
+        [CONDITION_REPAIRING] = "is damaged, and is being repaired",
+        [CONDITION_DISPUTED] = "differs from another member's, and no majority decides: see the node's log",
+        [CONDITION_STUCK] = "is damaged, and cannot be repaired: see the node's log"};
+    return (size_t)condition < ARRAY_COUNT(texts) ? texts[condition] : "is not sound";
+}
+
+#define ALARMS_TEXT_MAX 1024
+
+/* The worst replica of one member. Without padding, so that memcmp compares two of them. */
+struct alarm {
+    uint64_t member;
+    uint32_t condition; /* enum condition */
+    uint32_t group;
+};
+
+/* The members with a replica that is not sound, as far as this node has heard. This node comes first. */
+struct alarms {
+    size_t count;
+    struct alarm items[MEMBERS_MAX];
+};
+
+/* The checks of one replica. Times are of the node's steady clock; 0: never since its start. */
+struct replica_check {
+    uint32_t group;
+    enum condition condition;
+    char reason[DAMAGE_TEXT_MAX]; /* why it is damaged, or was the last time */
+    uint64_t repairs;             /* since the replica exists */
+
+    bool scan_is_asked;     /* an operator waits for a scan */
+    bool scan_failed;       /* the last one could not read the file */
+    bool has_checksums;     /* all rows have one */
+    uint32_t scan_permille; /* of the scan under way; 1000: none is */
+    uint64_t scanned_us;    /* the end of the last complete one */
+
+    uint32_t members;                    /* of the group, with this one */
+    uint64_t compared_us;                /* when a majority last had the same digest */
+    bool hash_is_asked;                  /* the comparison of all keys waits for a member */
+    uint32_t hashes_equal, hashes_other; /* members that have the same keys, with this one, and those with others */
+};
+
+#endif

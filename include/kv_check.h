@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_check.h: finds damage in kv.db, and remembers it until the file is replaced (docs/decisions/0140-damage.md).
+ *
+ * These files in a group's folder belong to it:
+ *
+ *   kv-<n>.db-damaged   one line that says what is wrong with kv-<n>.db. While it exists, the node does not use that table
+ *   kv-empty.db         takes the place of the damaged table for the actors, and is never written
+ *   damaged.db          the last damaged table, after a good copy has replaced it
+ *   repairs             how many tables were replaced, when, and why the last one was
+ */
+#ifndef HOLDFAST_KV_CHECK_H
+#define HOLDFAST_KV_CHECK_H
+
+#include "base.h"
+#include "store.h"
+
+/* ---- scans ----------------------------------------------------------------------------------------- */
+
+/* A scan reads a whole table in slices. Each slice is a read transaction of its own, so the table may be in use. */
+struct kv_scan;
+
+/* SQLite checks the structure of a file in one piece, at some 100 MiB a second. So it does that only for files up to a size. */
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define KV_STRUCTURE_SLOW_BYTES (UINT64_C(4) << 20) /* for a scan in the background */
+#else                                               /* the simulator: its tables count as large */
+#define KV_STRUCTURE_SLOW_BYTES 0
+#endif
+#define KV_STRUCTURE_FAST_BYTES (UINT64_C(256) << 20) /* for one that a client or member waits for */
+#define KV_STRUCTURE_STOPPED    UINT64_MAX            /* for a node that does not run; its WAL is checked, too */
+
+/* The first step opens the file. structure_bytes_max: see above. */
+struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t generation, uint64_t structure_bytes_max);
+/* Reads one slice. *bytes: about how much that was. ERR_CORRUPT: kv_scan_damage says why. ERR_IO, ERR_BUSY_FILE. After an error
+ * or the end, only ask and close. */
+MUST_USE enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done);
+/* An estimate of what is done, below 1000. */
+uint32_t kv_scan_permille(const struct kv_scan *s);
+/* All rows had a checksum. */
+bool kv_scan_had_checksums(const struct kv_scan *s);
+/* Borrowed. */
+const char *kv_scan_damage(const struct kv_scan *s);
+/* NULL is fine. */
+void kv_scan_close(struct kv_scan **s);
+
+/* Lets scans read from the disk instead of the kernel's cache. Call it before the process has threads. */
+void kv_scan_install(void);
+
+/* ---- damaged tables -------------------------------------------------------------------------------- */
+
+/* The generation of kv-empty.db. kv_writer_open makes it again, and removes it when it opens another one. */
+#define KV_GENERATION_EMPTY UINT64_MAX
+
+/* The reason in the problem of a table that could not be opened with ERR_CORRUPT. Borrowed. */
+const char *kv_damage_reason(const struct problem *problem);
+/* Marks the table as damaged, durably. ERR_IO, ERR_DISK_FULL. */
+MUST_USE enum err kv_damage_mark(const char *data_dir, uint32_t group, uint64_t generation, const char *reason);
+
+struct kv_damage {
+    bool marked;
+    char reason[DAMAGE_TEXT_MAX]; /* of the mark, or else of the last repair. Printable, without quotes */
+    uint64_t repairs;             /* of this replica so far */
+    uint64_t wait_s;              /* until the limit allows the next one; UINT64_MAX: never */
+};
+/* repairs_per_day: the limit. A day begins with its first repair. ERR_IO. */
+MUST_USE enum err kv_damage_read(const char *data_dir, uint32_t group, uint64_t generation, uint32_t repairs_per_day,
+                                 struct kv_damage *out);
+/* The members that a table names, if that part of it is sound. Otherwise out->count is 0. It writes nothing. */
+void kv_damage_members(const char *data_dir, uint32_t group, uint64_t generation, struct configuration *out);
+
+#endif

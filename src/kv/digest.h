@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * digest.h: keeps the digest of digests.h while entries are applied. It begins at the entry that brings FEATURE_LEVEL_0_3, with the
+ * leases and system rows of that moment. From then on each entry is mixed into it.
+ *
+ * It may cover only what all replicas share at an index. That leaves out the links between rows of history, the keys of a large
+ * deletion, which are collected later, and the order of one entry's changes, which are therefore added up.
+ * All versions must compute the same digest at one feature level.
+ */
+#ifndef HOLDFAST_KV_DIGEST_H
+#define HOLDFAST_KV_DIGEST_H
+
+#include "kv.h"
+
+/* For a given number, different digests give different results. So a difference never disappears. */
+static inline uint64_t digest_mix(uint64_t digest, uint64_t number)
+{
+    digest = (digest ^ number) * UINT64_C(0x9e3779b97f4a7c15);
+    return digest ^ digest >> 29;
+}
+
+/* The entry that is being applied has made this change. */
+void digest_change(struct kv *kv, uint64_t number, struct view name, struct view value);
+void digest_row(struct kv *kv, const struct kv_history *row);
+/* The entry at kv->applied_index is applied. Returns OK or a fatal store error. */
+MUST_USE enum err digest_entry(struct kv *kv, bool refused);
+
+#endif

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * raft_checks.h: the raft actor's part in finding and repairing damage (docs/decisions/0140-damage.md).
+ *
+ *   raft_checks.c   exchanges reports with the other members, and acts on the verdict (comparison.h)
+ *   raft_repair.c   a replica without a table fetches a copy from another member; that member sends it
+ *
+ * A report goes to each member once in an election timeout if something has changed, and otherwise every tenth time. A sound replica
+ * has no timer for that: it uses the rounds that heartbeats cause. Nodes before FEATURE_LEVEL_0_3 get no reports.
+ */
+#ifndef HOLDFAST_RAFT_CHECKS_H
+#define HOLDFAST_RAFT_CHECKS_H
+
+#include "comparison.h"
+#include "kv_check.h"
+#include "node/message.h"
+
+struct raft_actor;
+
+struct raft_checks {
+    struct check_report own;
+    struct replica_check state;
+    int64_t revision; /* applied, as of own.digests */
+
+    struct check_report *others; /* the last one of each member. Its copy_ended is as that member has said it */
+    uint64_t *copies_begun;      /* by the places in `others`: the member's request that this node has taken up last */
+    size_t count;
+
+    uint64_t tick_at_us;
+    uint32_t quiet_ticks; /* since the last reports were sent */
+    bool changed;         /* since then */
+    bool judges;          /* a report has come, or `own` has changed, since the last verdict */
+    uint64_t confirmed_index;
+    uint64_t differs_index; /* a member has another digest there, and no majority has confirmed a later one; 0: none */
+    uint64_t disputed_since_us; /* 0: it is not */
+
+    struct hash_round hashing; /* the snapshot actor works on it; number 0: on none */
+    uint64_t confirmed_round;  /* the number of the last one in which a majority had the same keys */
+    uint64_t round_at_us;      /* when this replica begins a round, if it leads */
+
+    struct {
+        uint64_t since_us;
+        uint64_t allowed_at_us; /* by the limit of repairs, or after failures */
+        unsigned failures;      /* of copies, since the start */
+        uint64_t source;        /* the member that is asked; 0: none */
+        uint64_t last_source;
+        uint64_t number;     /* of that request */
+        uint64_t hopeful_us; /* when the replica last had a source, or began */
+    } repair;
+
+    enum condition condition_told; /* to group 0 */
+};
+
+/* The replica's state on the disk, for its start. */
+struct checks_boot {
+    struct kv_damage damage;
+    uint64_t digest;
+    int64_t revision;
+    bool has_checksums;
+};
+
+/* ---- raft_checks.c ------------------------------------------------------------------------------------- */
+
+void raft_checks_start(struct raft_actor *a, const struct checks_boot *boot, uint64_t applied_index, uint64_t now_us);
+void raft_checks_free(struct raft_checks *c);
+/* Call it before the core's FLUSH. */
+void raft_checks_flush(struct raft_actor *a, uint64_t now_us);
+/* UINT64_MAX: the next round is early enough. */
+uint64_t raft_checks_deadline_us(const struct raft_actor *a);
+/* Sends the reports in this round. */
+void raft_checks_hurry(struct raft_checks *c);
+void raft_checks_set_condition(struct raft_actor *a, enum condition condition);
+/* NULL: the member has sent none. */
+struct check_report *raft_checks_report_of(const struct raft_checks *c, uint64_t member);
+
+/* Messages: RAFT_CHECK of a member, RAFT_APPLIED, RAFT_SCANNED, RAFT_HASHED, and RAFT_CHECK_STATE, which is passed on. */
+void raft_checks_received(struct raft_actor *a, const struct raft_message *m);
+void raft_checks_applied(struct raft_checks *c, const struct raft_applied *m);
+void raft_checks_scanned(struct raft_actor *a, const struct raft_scanned *m);
+void raft_checks_hashed(struct raft_checks *c, const struct client_snapshot *m);
+void raft_checks_add_state(struct raft_actor *a, struct node_metrics *metrics);
+
+/* ---- raft_repair.c ------------------------------------------------------------------------------------- */
+
+void raft_repair_start(struct raft_actor *a, const struct kv_damage *damage, uint64_t now_us);
+/* Chooses the source, if the replica lacks its table. */
+void raft_repair_look(struct raft_actor *a, uint64_t now_us);
+/* Whether a chunk of this member's snapshot may be written now. */
+bool raft_repair_takes_from(const struct raft_actor *a, uint64_t member);
+/* All actors use a received snapshot now. */
+void raft_repair_installed(struct raft_actor *a);
+/* The member's report has come: begin or end its copy. *begun: as in copies_begun. */
+void raft_repair_serve(struct raft_actor *a, const struct check_report *report, uint64_t *begun);
+
+#endif

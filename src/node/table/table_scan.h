@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * table_scan.h: the part of the snapshot actor that scans kv.db for damage (kv_check.h): after the start, after a snapshot was
+ * installed, and again after each pause of store.scan_interval_s.
+ *
+ * Such a *slow* scan reads store.scan_bytes_per_second, and works for at most a twentieth of the time. A *fast* scan has no limit.
+ * An operator, a split, a merge or a backup of partitions asks for it. It also follows an error in a copy or hash, to tell whether the
+ * table is the cause. The replicas of a node
+ * take turns, so that the limits hold for the whole node.
+ *
+ * RAFT_SCANNED tells the raft actor of the progress. Damage ends the process (damaged_table.h).
+ */
+#ifndef HOLDFAST_NODE_TABLE_SCAN_H
+#define HOLDFAST_NODE_TABLE_SCAN_H
+
+#include "config.h"
+#include "kv_check.h"
+#include "node/node_actors.h"
+
+/* Zeroed except for the first three fields: a slow scan is due. */
+struct table_scan {
+    const struct node_actors *links;
+    uint64_t bytes_per_second; /* 0: there are no slow scans */
+    uint64_t interval_us;
+
+    struct kv_scan *scan; /* NULL: none is under way */
+    bool fast;            /* that one, or the next one */
+    uint64_t next_us;     /* of the next slice or scan */
+    uint64_t told_us;
+};
+
+/* Does a slice if one is due. Returns when to call it again. */
+uint64_t table_scan_work(struct table_scan *s, const char *data_dir, uint64_t generation, uint64_t now_us);
+/* A fast scan begins, unless one is under way. */
+void table_scan_hurry(struct table_scan *s);
+/* Gives up the scan under way. It begins again with the next call of table_scan_work. */
+void table_scan_drop(struct table_scan *s);
+
+#endif

@@ -1,0 +1,399 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_scan.c: see kv_check.h. A scan has these phases:
+ *
+ *   1. The file is read from the disk. Afterwards the kernel's cache has what the disk has.
+ *   2. SQLite checks the structure. The members and the numbers of leases and system rows are compared with `meta`.
+ *   3. Each row of each table is read with its checksum.
+ *
+ * A damaged page can hide a row that is sound itself. So in phase 3 each row that is visible vouches for others:
+ *
+ *   - a row of `current` for its row in `history`, and for its entry in the index of leases
+ *   - a row of `history` for its key in `current`, and for the key's revision before, unless compaction may have removed that
+ *   - an entry in the index of leases for its row in `current`
+ *
+ * This holds only for the keys that the table serves. The others arrive or go in windows.
+ */
+#include "kv_scan.h"
+
+#include "kv_damage.h"
+#include "kv_meta.h"
+#include "kv_schema.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define SCAN_DISK_BYTES (256 << 10) /* in one slice */
+#define SCAN_ROWS_BYTES (64 << 10)  /* in one slice, unless one row is larger: less than a millisecond */
+#else                               /* the simulator: many slices */
+#define SCAN_DISK_BYTES (64 << 10)
+#define SCAN_ROWS_BYTES (16 << 10)
+#endif
+#define SCAN_ROW_BYTES    24  /* that a row has in the file, besides its key and value */
+#define SCAN_SEARCH_BYTES 232 /* that a row counts for its searches */
+#define SCAN_CACHE_KIB    1024
+#define SCAN_ROWS_WEIGHT  4 /* rows take so many times as long as the disk, for the progress */
+
+enum phase { DISK, STRUCTURE, SYSTEM, LEASES, CURRENT, HISTORY, LEASE_INDEX, DONE };
+
+struct kv_scan {
+    struct db *db, own; /* db is &own, unless the caller has the connection */
+    char *data_dir;
+    uint32_t group;
+    uint64_t generation, structure_bytes_max;
+
+    enum phase phase;
+    uint64_t from_number;   /* where the next slice begins: an offset, a change or a lease ... */
+    struct buffer from_key; /* ... and a key */
+    uint64_t last_change;   /* later rows were written during the scan */
+    uint64_t file_bytes, disk_bytes, row_bytes;
+    bool had_checksums;
+
+    struct kv_state state; /* as of the slice, like the bounds */
+    struct kv_bounds bounds;
+    struct kv_cursor meta, system, rows[TABLE_META];
+    sqlite3_stmt *history_key, *current_of, *indexed, *index_from;
+};
+
+/* ---- 1. the disk ----------------------------------------------------------------------------------- */
+
+/* The node must not open a descriptor of its own for a database (trap 57). So it steps into SQLite's call. */
+static _Thread_local bool bypasses_cache;
+
+static ssize_t read_from_disk(int fd, void *out, size_t size, off64_t offset)
+{
+    if (bypasses_cache) {
+        (void)posix_fadvise(fd, offset, (off_t)size, POSIX_FADV_DONTNEED);
+    }
+    return pread64(fd, out, size, offset);
+}
+
+void kv_scan_install(void)
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
+    if (vfs != NULL) { /* SQLite's build decides which of them it calls */
+        (void)vfs->xSetSystemCall(vfs, "pread", (sqlite3_syscall_ptr)read_from_disk);
+        (void)vfs->xSetSystemCall(vfs, "pread64", (sqlite3_syscall_ptr)read_from_disk);
+    }
+}
+
+static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
+{
+    sqlite3_file *file = NULL;
+    sqlite3_int64 size = 0;
+    int rc = sqlite3_file_control(s->db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    rc = rc == SQLITE_OK ? file->pMethods->xFileSize(file, &size) : rc;
+    s->file_bytes = s->disk_bytes == 0 ? (uint64_t)size : s->file_bytes;
+    *bytes = MIN(s->file_bytes - s->disk_bytes, (uint64_t)SCAN_DISK_BYTES);
+    if (rc == SQLITE_OK && *bytes > 0) {
+        void *room = mem_alloc(*bytes);
+        bypasses_cache = true;
+        rc = file->pMethods->xRead(file, room, (int)*bytes, (sqlite3_int64)s->disk_bytes);
+        bypasses_cache = false;
+        mem_free(room);
+    }
+    if (rc == SQLITE_IOERR_CORRUPTFS) {
+        return db_damaged(s->db, "the disk cannot read the file after byte %" PRIu64, s->disk_bytes);
+    }
+    s->disk_bytes += *bytes;
+    s->phase = s->disk_bytes < s->file_bytes ? DISK : STRUCTURE;
+    return rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ ? OK : ERR_IO; /* the file may have shrunk */
+}
+
+/* ---- 2. the structure ------------------------------------------------------------------------------ */
+
+static enum err check_count(struct kv_scan *s, const char *sql, uint64_t wanted, const char *what)
+{
+    int64_t count = 0;
+    enum err error = s->state.has_checksums ? db_number(s->db, sql, &count) : OK;
+    if (error == OK && (uint64_t)count != wanted) {
+        return db_damaged(s->db, "it has %" PRId64 " of %" PRIu64 " %s", count, wanted, what);
+    }
+    return error;
+}
+
+/* The tables that phase 3 does not read. With sqlite_schema SQLite also checks the list of free pages. */
+static enum err check_small_tables(struct kv_scan *s)
+{
+    static const char *const small[] = {"sqlite_schema",    "meta", "members", "removed_members",
+                                        "declared_members", "wish"};
+    bool has_system = false;
+    enum err error = kv_has_system(s->db, &s->state, &has_system);
+    for (size_t i = 0; error == OK && i < ARRAY_COUNT(small); i++) {
+        error = db_check_structure(s->db, small[i]);
+    }
+    return error == OK && has_system ? db_check_structure(s->db, "partitions") : error;
+}
+
+static enum err check_structure(struct kv_scan *s, uint64_t *bytes)
+{
+    struct kv_meta *meta = mem_zalloc(sizeof(*meta));
+    int64_t format = 0, pages = 0;
+    enum err error = db_number(s->db, "PRAGMA user_version", &format);
+    s->db->format = (int)format; /* it may have risen since the file was opened */
+    error = error == OK ? kv_meta_read(s->db, meta, NULL) : error;
+    mem_free(meta);
+    if (error == OK && s->structure_bytes_max == KV_STRUCTURE_STOPPED) {
+        error = kv_damage_check_wal(s->db, s->state.applied_index);
+    }
+    error = error == OK ? check_count(s, "SELECT count(*) FROM leases", s->state.lease_count, "leases") : error;
+    error = error == OK ? check_count(s, "SELECT count(*) FROM system", s->state.system_count, "system rows") : error;
+    error = error == OK ? db_number(s->db, "PRAGMA page_count", &pages) : error;
+    s->file_bytes = (uint64_t)pages * DB_PAGE_BYTES;
+    if (error == OK && s->file_bytes <= s->structure_bytes_max) {
+        *bytes = s->file_bytes;
+        error = db_check_structure(s->db, NULL);
+    }
+    error = error == OK ? check_small_tables(s) : error;
+    s->had_checksums = s->state.has_checksums && !s->state.lacks_checksums;
+    s->last_change = change_id(s->state.revision, CHANGE_SUB_MAX);
+    return error == OK ? ERR_NOT_FOUND : error;
+}
+
+/* ---- 3. the rows ----------------------------------------------------------------------------------- */
+
+/* Whether a statement about a key and a number has a row. It does not check that row, which has its own turn. */
+static enum err exists(struct kv_scan *s, sqlite3_stmt **statement, const char *sql, struct view key, uint64_t number,
+                       const char *missing)
+{
+    bool row = false;
+    enum err error = db_prepare_once(s->db, sql, statement);
+    if (error == OK) {
+        db_bind_blob(*statement, 1, key);
+        db_bind_u64(*statement, 2, number);
+        error = db_step(s->db, *statement, &row);
+        db_done(*statement);
+    }
+    return error != OK || row ? error : db_damaged(s->db, "%s", missing);
+}
+
+static enum err has_history(struct kv_scan *s, struct view key, uint64_t change)
+{
+    return exists(s, &s->history_key, "SELECT 1 FROM history WHERE change = ?2 AND key = ?1", key, change,
+                  "a revision of a key is missing in history");
+}
+
+static enum err check_current(struct kv_scan *s, const struct kv_current *row)
+{
+    enum err error = kv_bounds_have(&s->bounds, row->key) ? has_history(s, row->key, row->change) : OK;
+    if (error != OK || row->lease == 0) {
+        return error;
+    }
+    return exists(s, &s->indexed,
+                  "SELECT 1 FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease = ?2 AND key = ?1",
+                  row->key, (uint64_t)row->lease, "a key is missing in the index of leases");
+}
+
+static enum err check_history(struct kv_scan *s, const struct kv_history *row)
+{
+    if (!kv_bounds_have(&s->bounds, row->key)) {
+        return OK;
+    }
+    enum err error = exists(s, &s->current_of, "SELECT 1 FROM current WHERE key = ?1 AND change >= ?2", row->key,
+                            row->change, "the newest state of a key is missing in current");
+    /* Compaction keeps the newest row at or below its revision, unless that is an earlier deletion (kv_compact.h). */
+    bool follows_put = row->deleted || row->version > 1;
+    bool previous_stays = change_revision(row->change) > s->state.compact_revision &&
+                          (follows_put || change_revision(row->previous_change) >= s->state.compact_revision);
+    return error == OK && row->previous_change != 0 && previous_stays ? has_history(s, row->key, row->previous_change)
+                                                                      : error;
+}
+
+/* Checks the cursor's row, and moves the start of the next slice behind it. *size: of the row's key and value. */
+static enum err take_row(struct kv_scan *s, const struct kv_cursor *c, uint64_t *size)
+{
+    if (c->table == TABLE_HISTORY) {
+        const struct kv_history row = kv_cursor_history(c);
+        s->from_number = row.change + 1;
+        *size = row.key.size + row.value.size;
+        return row.change > s->last_change && s->db == &s->own ? ERR_NOT_FOUND : check_history(s, &row);
+    }
+    if (c->table == TABLE_LEASES) {
+        s->from_number = c->cells[0].number + 1;
+        return c->cells[0].number == INT64_MAX ? ERR_NOT_FOUND : OK;
+    }
+    buffer_key_after(&s->from_key, c->cells[0].bytes);
+    *size = c->cells[0].bytes.size + (c->table == TABLE_SYSTEM ? c->cells[1].bytes.size : 0);
+    if (c->table == TABLE_SYSTEM) {
+        return OK;
+    }
+    const struct kv_current row = kv_cursor_current(c);
+    return check_current(s, &row);
+}
+
+/* ERR_NOT_FOUND: the table is done. */
+static enum err check_rows(struct kv_scan *s, enum kv_table table, uint64_t *bytes)
+{
+    struct kv_cursor *c = &s->rows[table];
+    const union kv_cell key = {.bytes = view_of(s->from_key.data, s->from_key.size)};
+    enum err error =
+        kv_cursor_seek(c, table == TABLE_SYSTEM || table == TABLE_CURRENT ? key : (union kv_cell){s->from_number});
+    while (error == OK && *bytes < SCAN_ROWS_BYTES && (error = kv_cursor_next(c)) == OK) {
+        uint64_t size = 0;
+        error = take_row(s, c, &size);
+        s->row_bytes += size + SCAN_ROW_BYTES;
+        *bytes += size + SCAN_ROW_BYTES + SCAN_SEARCH_BYTES;
+    }
+    kv_cursor_end(c);
+    return error;
+}
+
+/* Errors as check_rows. These two searches do not filter what they find, so they return damaged entries, too. */
+static enum err check_index(struct kv_scan *s, uint64_t *bytes)
+{
+    struct bytes from_key = bytes_copy(view_of(s->from_key.data, s->from_key.size));
+    bool row = true;
+    enum err error = db_prepare_once(
+        s->db,
+        "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease = ?1 AND key >= ?2 UNION ALL "
+        "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease > ?1",
+        &s->index_from);
+    if (error == OK) {
+        db_bind_u64(s->index_from, 1, s->from_number);
+        db_bind_blob(s->index_from, 2, bytes_view(&from_key));
+    }
+    while (error == OK && *bytes < SCAN_ROWS_BYTES && (error = db_step(s->db, s->index_from, &row)) == OK && row) {
+        struct view key = db_column_view(s->index_from, 1);
+        int64_t lease = sqlite3_column_int64(s->index_from, 0), before = (int64_t)s->from_number;
+        bool in_order =
+            lease != before ? lease > before : view_compare(key, view_of(s->from_key.data, s->from_key.size)) >= 0;
+        error = in_order ? kv_rows_check_indexed(&s->rows[TABLE_CURRENT], key, lease)
+                         : db_damaged(s->db, "the index of leases is out of order");
+        s->from_number = (uint64_t)lease;
+        buffer_key_after(&s->from_key, key);
+        s->row_bytes += key.size + SCAN_ROW_BYTES;
+        *bytes += key.size + SCAN_ROW_BYTES + SCAN_SEARCH_BYTES;
+    }
+    db_done(s->index_from);
+    bytes_free(&from_key);
+    return error == OK && !row ? ERR_NOT_FOUND : error;
+}
+
+/* ---- the whole ------------------------------------------------------------------------------------- */
+
+/* ERR_NOT_FOUND: the phase is done. */
+static enum err work(struct kv_scan *s, uint64_t *bytes)
+{
+    bool has_system = false;
+    enum err error = OK;
+    switch (s->phase) {
+    case STRUCTURE:
+        return check_structure(s, bytes);
+    case SYSTEM:
+        error = kv_has_system(s->db, &s->state, &has_system);
+        return error != OK ? error : has_system ? check_rows(s, TABLE_SYSTEM, bytes) : ERR_NOT_FOUND;
+    case LEASES:
+        return check_rows(s, TABLE_LEASES, bytes);
+    case CURRENT:
+        return check_rows(s, TABLE_CURRENT, bytes);
+    case HISTORY:
+        return check_rows(s, TABLE_HISTORY, bytes);
+    case LEASE_INDEX:
+        return check_index(s, bytes);
+    case DISK:
+    case DONE:
+        break;
+    }
+    return ERR_INVALID;
+}
+
+static enum err read_slice(struct kv_scan *s, uint64_t *bytes)
+{
+    enum err error = db_execute(s->db, "BEGIN");
+    if (error != OK) {
+        return error;
+    }
+    error = kv_state_read(&s->meta, &s->state);
+    error = error == OK ? kv_bounds_read(&s->system, &s->state, &s->bounds) : error;
+    while (error == OK && s->phase != DONE && *bytes < SCAN_ROWS_BYTES) {
+        error = work(s, bytes);
+        if (error == ERR_NOT_FOUND) {
+            error = OK;
+            s->phase++;
+            s->from_number = (uint64_t)INT64_MIN;
+            s->from_key.size = 0;
+        }
+    }
+    (void)sqlite3_exec(s->db->handle, "COMMIT", NULL, NULL, NULL); /* a read transaction has nothing to lose */
+    return error;
+}
+
+static enum err connect_own(struct kv_scan *s)
+{
+    struct problem problem = {""};
+    char *path = NULL;
+    enum err error = kv_path(s->data_dir, s->group, s->generation, &path);
+    error = error == OK ? kv_connect(s->db, path, "kv.db", SCAN_CACHE_KIB, &problem) : error;
+    mem_free(path);
+    return error;
+}
+
+enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done)
+{
+    *bytes = 0;
+    enum err error = s->db->handle == NULL ? connect_own(s) : OK;
+    if (error == OK) {
+        error = s->phase == DISK ? read_disk(s, bytes) : read_slice(s, bytes);
+    }
+    *done = error == OK && s->phase == DONE;
+    return error;
+}
+
+struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max)
+{
+    struct kv_scan *s = mem_zalloc(sizeof(*s));
+    s->db = db != NULL ? db : &s->own;
+    s->phase = db != NULL ? STRUCTURE : DISK;
+    s->structure_bytes_max = structure_bytes_max;
+    s->meta = (struct kv_cursor){.db = s->db, .table = TABLE_META};
+    s->system = (struct kv_cursor){.db = s->db, .table = TABLE_SYSTEM};
+    for (enum kv_table table = 0; table < ARRAY_COUNT(s->rows); table++) {
+        s->rows[table] = (struct kv_cursor){.db = s->db, .table = table};
+    }
+    return s;
+}
+
+struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t generation, uint64_t structure_bytes_max)
+{
+    struct kv_scan *s = kv_scan_on(NULL, structure_bytes_max);
+    s->data_dir = mem_strdup(data_dir);
+    s->group = group;
+    s->generation = generation;
+    return s;
+}
+
+uint32_t kv_scan_permille(const struct kv_scan *s)
+{
+    uint64_t done = s->disk_bytes + SCAN_ROWS_WEIGHT * s->row_bytes;
+    return (uint32_t)MIN(1000 * done / ((1 + SCAN_ROWS_WEIGHT) * s->file_bytes + 1), UINT64_C(999));
+}
+
+bool kv_scan_had_checksums(const struct kv_scan *s)
+{
+    return s->had_checksums;
+}
+
+const char *kv_scan_damage(const struct kv_scan *s)
+{
+    return s->db->damage;
+}
+
+void kv_scan_close(struct kv_scan **s)
+{
+    struct kv_scan *freed = *s;
+    *s = NULL;
+    if (freed == NULL) {
+        return;
+    }
+    db_close(&freed->own);
+    for (size_t i = 0; i < ARRAY_COUNT(freed->rows); i++) {
+        kv_cursor_free(&freed->rows[i]);
+    }
+    kv_cursor_free(&freed->system);
+    kv_bounds_free(&freed->bounds);
+    buffer_free(&freed->from_key);
+    mem_free(freed->data_dir);
+    mem_free(freed);
+}

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nodes of the released holdfast 0.2.0 have damage that they do not know of. The upgrade finds and repairs it."""
+import pathlib
+import sys
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+
+import released  # noqa: E402
+
+import cluster as e2e  # noqa: E402
+import ctl  # noqa: E402
+import damage  # noqa: E402
+
+VALUE = b"the value that was written"
+
+
+class Upgrade(unittest.TestCase):
+    def test_a_zeroed_page_and_a_flipped_bit(self):
+        cluster = e2e.Cluster(3, extra="membership = { finish_upgrade_after_s = 0; };")
+        self.addCleanup(cluster.close)
+        for node in cluster:
+            node.program = str(released.programs(released.V0_2) / "holdfastd")
+        one, two, three = cluster.start()
+        one.client.put("k", VALUE)
+        cluster.wait_equal_revision()
+
+        damage.zero(damage.stop(one), "history")
+        one.program = e2e.HOLDFASTD
+        one.start()
+        one.wait_log("no member with holdfast 0.3 or later offers a sound copy")
+        e2e.wait_until(lambda: two.client.put("meanwhile", "v"), "the old nodes work beside it")
+
+        damage.stop(two)
+        two.program = e2e.HOLDFASTD
+        two.start()
+        cluster.wait_healthy()
+        self.assertEqual(damage.metric(one, "repairs_total"), 1)
+        damage.wait_metric(one, "replicas_without_checksums", 1)
+        self.assertRegex(ctl.ctl(cluster.endpoints, "check")[1], r"n3\W+not checked .* older than 0.3")
+
+        damage.flip(damage.stop(three), VALUE)
+        three.program = e2e.HOLDFASTD
+        three.start()
+        for node in cluster:
+            node.wait_log("all rows have checksums")
+        code, out, err = ctl.ctl(cluster.endpoints, "check")
+        self.assertEqual(code, 0, out + err)
+        damage.wait_metric(three, "repairs_total", 1)
+        self.assertIn("differ from those of a majority", three.log_text())
+        for node in cluster:
+            node.drop_client()
+            self.assertEqual(node.client.range("k").kvs[0].value, VALUE)
+            damage.wait_metric(node, "replicas_without_checksums", 0)
+        cluster.check_logs()
+
+    def test_two_members_that_differ_wait_for_an_operator(self):
+        cluster = e2e.Cluster(2)
+        self.addCleanup(cluster.close)
+        for node in cluster:
+            node.program = str(released.programs(released.V0_2) / "holdfastd")
+        one, two = cluster.start()
+        one.client.put("k", VALUE)
+        cluster.wait_equal_revision()
+        damage.stop(one)
+        damage.flip(damage.stop(two), VALUE)
+        one.program = two.program = e2e.HOLDFASTD
+        cluster.start()
+        code, out, err = ctl.ctl(cluster.endpoints, "check")
+        self.assertEqual((code, out.count("no majority decides")), (1, 2), out + err)
+        self.assertIn("members differ", ctl.ctl(two.client_address, "snapshot", "save", f"{cluster.directory}/backup.db")[2])
+        self.assertEqual([damage.metric(node, "repairs_total") for node in cluster], [0, 0])
+
+        damage.stop(two)
+        self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "check", "-f", two.config_path, "--replace", "0"])[0], 0)
+        two.start()
+        cluster.wait_healthy()
+        self.assertEqual(two.client.range("k").kvs[0].value, VALUE)
+
+
+if __name__ == "__main__":
+    e2e.main()
