@@ -118,6 +118,21 @@ static enum err prepare_all(struct kv_writer *w)
 
 /* ---- opening ----------------------------------------------------------------------------------- */
 
+/*
+ * If the last process ended at a failed sync, the WAL may have frames that are only in the kernel's cache, and that no later sync
+ * writes (trap 20). The checkpoint at the start would copy them. After a power cut the frames before them would then hide a part of
+ * the new pages.
+ */
+static enum err wal_rewrite(const char *path)
+{
+    size_t size = strlen(path) + sizeof("-wal");
+    char *wal = mem_alloc(size);
+    (void)snprintf(wal, size, "%s-wal", path);
+    enum err error = vfs_file_rewrite(wal);
+    mem_free(wal);
+    return error == ERR_DISK_FULL ? OK : error; /* a node with a full disk must be able to start */
+}
+
 enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_writer **out,
                         struct kv_meta *meta, struct problem *problem)
 {
@@ -133,6 +148,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     }
     error = kv_generation_remove(data_dir, group, KV_GENERATION_EMPTY);
     error = error == OK ? kv_path(data_dir, group, generation, &path) : error;
+    error = error == OK ? wal_rewrite(path) : error;
     if (error != OK) {
         goto out;
     }

@@ -202,6 +202,28 @@ enum err vfs_file_remove(const char *path)
     return rc == SQLITE_IOERR_DELETE_NOENT ? OK : io_error(rc);
 }
 
+enum err vfs_file_rewrite(const char *path)
+{
+    struct vfs_file *file = NULL;
+    uint64_t size = 0;
+    bool there = false;
+    enum err error = vfs_file_exists(path, &there);
+    if (error != OK || !there) {
+        return error;
+    }
+    uint8_t *piece = mem_alloc(VFS_PIECE_BYTES);
+    error = vfs_file_open_write(path, &file);
+    error = error == OK ? vfs_file_size(file, &size) : error;
+    for (uint64_t at = 0; error == OK && at < size; at += VFS_PIECE_BYTES) {
+        size_t count = (size_t)MIN(size - at, (uint64_t)VFS_PIECE_BYTES);
+        error = vfs_file_read(file, at, piece, count);
+        error = error == OK ? vfs_file_write(file, at, piece, count) : error;
+    }
+    vfs_file_close(&file);
+    mem_free(piece);
+    return error;
+}
+
 uint64_t vfs_time_s(void)
 {
     const sqlite3_int64 ms_until_1970 = INT64_C(210866760000000); /* SQLite counts Julian days */

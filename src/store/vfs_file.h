@@ -38,6 +38,9 @@ MUST_USE enum err vfs_file_truncate(struct vfs_file *file, uint64_t size);
 MUST_USE enum err vfs_file_exists(const char *path, bool *out);
 /* Removes the file if it exists, durably. ERR_IO */
 MUST_USE enum err vfs_file_remove(const char *path);
+/* Writes the file's bytes again, so that the next sync takes all of them to the disk. A missing file is no error. ERR_IO,
+ * ERR_DISK_FULL. */
+MUST_USE enum err vfs_file_rewrite(const char *path);
 /* fdatasync. ERR_IO */
 MUST_USE enum err vfs_file_sync(struct vfs_file *file);
 

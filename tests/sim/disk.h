@@ -33,10 +33,11 @@
 struct disk;
 
 struct disk_faults {
-    uint32_t read_error;  /* xRead fails */
-    uint32_t write_error; /* xWrite fails, perhaps after a part */
-    uint32_t sync_error;  /* xSync fails; invariant 2 */
-    uint32_t stall;       /* xSync takes stall_us instead */
+    uint32_t read_error;       /* xRead fails */
+    uint32_t write_error;      /* xWrite fails, perhaps after a part */
+    uint32_t sync_error;       /* xSync fails; invariant 2 */
+    uint32_t table_sync_error; /* the same, only for the write-ahead log of a kv.db */
+    uint32_t stall;            /* xSync takes stall_us instead */
     uint64_t sync_us_min, sync_us_max;
     uint64_t stall_us;
     bool full; /* writes that make a file longer fail with SQLITE_FULL */

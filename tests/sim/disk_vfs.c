@@ -191,7 +191,8 @@ static int sim_sync(sqlite3_file *file, int flags)
         return SQLITE_IOERR_FSYNC; /* all of it is still pending; the power cut decides */
     }
     spend_sync(d, &h->unit->faults);
-    if (disk_chance(d, h->unit->faults.sync_error)) {
+    bool of_table = strstr(h->name, "/kv-") != NULL && strstr(h->name, "-wal") != NULL;
+    if (disk_chance(d, h->unit->faults.sync_error + (of_table ? h->unit->faults.table_sync_error : 0))) {
         d->figures.injected++;
         disk_inode_sync_failed(h->inode, &d->random);
         return SQLITE_IOERR_FSYNC;

@@ -130,6 +130,30 @@ static void hidden_key(struct cluster *c)
         .key_count = c->load.key_count, .slots = 1, .timeout_us_min = 1000000, .timeout_us_max = 1000000};
 }
 
+static bool has_ended(const struct cluster *c, size_t node)
+{
+    return c->machines[node].actors == NULL;
+}
+
+/* Trap 20: the next process finds frames in the kernel's cache that the disk lacks, and copies them into kv.db. After a power cut
+ * the older frames of the WAL would then hide a part of them. */
+static void failed_sync_then_power_cut(struct cluster *c)
+{
+    size_t node = (begin(c) + 1) % 3;
+    c->machines[node].faulty_disk = true;
+    for (size_t i = 0; i < 8 && !c->failed; i++) {
+        struct disk_faults faults = {.sync_us_min = 50, .sync_us_max = 500, .table_sync_error = DISK_PARTS};
+        stage_pass(c, 1500);
+        disk_set_faults(c->disk, node + 1, &faults);
+        stage_wait(c, has_ended, node, REPAIR_MS, "the failed sync ends the process");
+        faults.table_sync_error = 0;
+        disk_set_faults(c->disk, node + 1, &faults);
+        cluster_start_node(c, node);
+        cluster_crash_node(c, node, DISK_CUT_POWER);
+        cluster_start_node(c, node);
+    }
+}
+
 /* ---- comparisons ------------------------------------------------------------------------------------- */
 
 /* The node's own clients rest: until the difference is found, nothing can keep the wrong value from them. */
@@ -247,6 +271,7 @@ const struct scenario scenarios_damage[] = {
     SCENARIO("every_tree", 3, 0, scans_often, every_tree),
     SCENARIO("flipped_values", 3, 0, never_scans, flipped_values),
     SCENARIO("hidden_key", 3, 0, scans_often, hidden_key),
+    SCENARIO("failed_sync_then_power_cut", 3, 0, scans_often, failed_sync_then_power_cut),
     SCENARIO("wrong_apply", 3, 0, never_scans, wrong_apply),
     SCENARIO("wrong_apply_in_partition", 3, 0, with_groups, wrong_apply_in_partition),
     SCENARIO("wrong_apply_without_majority", 3, 0, never_scans, wrong_apply_without_majority),
