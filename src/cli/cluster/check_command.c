@@ -121,13 +121,18 @@ static void judge_silence(struct checked_member *m, const struct cli_question *q
 
 static void take_answer(struct check *c, struct checked_member *m, Holdfast__V1__CheckResponse *answer, uint64_t now_ms)
 {
-    m->first_repairs = m->answer == NULL ? repairs_of(answer) : m->first_repairs;
+    bool is_first = m->answer == NULL;
     cli_free(m->answer);
     m->answer = answer;
     m->answered_ms = now_ms;
     m->starts += m->wants_start;
-    m->wants_start = false;
-    judge_answer(c, m);
+    m->wants_start = is_first;
+    if (is_first) { /* no scan has begun yet: a node that finds damage may start again before its answer leaves */
+        m->first_repairs = repairs_of(answer);
+        m->outcome = UNDER_WAY;
+    } else {
+        judge_answer(c, m);
+    }
     for (size_t i = 0; i < answer->n_alarms; i++) {
         for (struct checked_member *other = c->members; other < c->members + c->count; other++) {
             if (other->member->id == answer->alarms[i]->member_id) {
@@ -238,7 +243,7 @@ int command_check(const struct cli_arguments *arguments)
     c->begun_ms = grpc_channel_clock_ms();
     for (size_t i = 0; i < list->n_members && c->count < MEMBERS_MAX; i++) {
         struct checked_member *m = &c->members[c->count];
-        *m = (struct checked_member){.member = list->members[i], .wants_start = true};
+        *m = (struct checked_member){.member = list->members[i]};
         cli_member_address(m->member, m->address, sizeof(m->address));
         c->count += m->address[0] != '\0'; /* else it was added, and has not started yet */
     }
