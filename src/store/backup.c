@@ -86,10 +86,8 @@ static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES],
 /* A plain copy of a table that was in use is incomplete without its write-ahead log. */
 static enum err check_no_wal(const struct backup *b, struct problem *problem)
 {
-    size_t size = strlen(b->path) + sizeof("-wal");
-    char *wal = mem_alloc(size);
+    char *wal = db_path_with(b->path, "-wal");
     bool there = false;
-    (void)snprintf(wal, size, "%s-wal", b->path);
     enum err error = vfs_file_exists(wal, &there);
     mem_free(wal);
     if (error == OK && there) {

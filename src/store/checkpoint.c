@@ -26,15 +26,6 @@ static uint64_t wal_bytes(const struct db *db)
     return db->wal_frames == 0 ? 0 : DB_WAL_HEADER_BYTES + db->wal_frames * DB_WAL_FRAME_BYTES;
 }
 
-/* path + suffix; free with mem_free. */
-static char *path_with(const char *path, const char *suffix)
-{
-    size_t size = strlen(path) + strlen(suffix) + 1;
-    char *joined = mem_alloc(size);
-    (void)snprintf(joined, size, "%s%s", path, suffix);
-    return joined;
-}
-
 static void count_blocked(struct db *db)
 {
     if (db->figures.checkpoint_blocked_count++ == 0) {
@@ -44,7 +35,7 @@ static void count_blocked(struct db *db)
         return;
     }
     struct host_reader reader;
-    char *shm_path = path_with(db->path, "-shm");
+    char *shm_path = db_path_with(db->path, "-shm");
     host_find_reader(shm_path, &reader);
     mem_free(shm_path);
     char who[HOST_READER_TEXT_MAX];
@@ -256,7 +247,7 @@ enum err db_checkpoint_all(struct db *db)
 
 enum err db_remember_names(struct db *db)
 {
-    char *wal_path = path_with(db->path, "-wal");
+    char *wal_path = db_path_with(db->path, "-wal");
     enum err error = host_inode(wal_path, &db->wal_inode);
     if (error == OK) {
         error = host_inode(db->path, &db->file_inode);
@@ -269,7 +260,7 @@ enum err db_check_names(struct db *db)
 {
     uint64_t wal_inode = 0;
     uint64_t file_inode = 0;
-    char *wal_path = path_with(db->path, "-wal");
+    char *wal_path = db_path_with(db->path, "-wal");
     enum err error = host_inode(wal_path, &wal_inode);
     if (error == OK) {
         error = host_inode(db->path, &file_inode);

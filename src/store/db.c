@@ -443,19 +443,25 @@ int db_open_immutable(const char *path, sqlite3 **out)
     return rc;
 }
 
+char *db_path_with(const char *path, const char *suffix)
+{
+    size_t size = strlen(path) + strlen(suffix) + 1;
+    char *joined = mem_alloc(size);
+    (void)snprintf(joined, size, "%s%s", path, suffix);
+    return joined;
+}
+
 enum err db_files_remove(const char *path)
 {
     /* Remove the -wal first. A crash then leaves a database that lacks its newest commits, which is harmless because no
      * connection uses it any more. */
     static const char *const suffixes[] = {"-wal", "-shm", "-journal", ""};
-    size_t size = strlen(path) + sizeof("-journal");
-    char *file = mem_alloc(size);
     enum err error = OK;
     for (size_t i = 0; error == OK && i < ARRAY_COUNT(suffixes); i++) {
-        (void)snprintf(file, size, "%s%s", path, suffixes[i]);
+        char *file = db_path_with(path, suffixes[i]);
         error = vfs_file_remove(file);
+        mem_free(file);
     }
-    mem_free(file);
     return error;
 }
 

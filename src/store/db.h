@@ -124,6 +124,8 @@ void db_release_idle(struct db *db);
 
 /* Opens a file without its WAL and without locks, for reading. Returns a result code of SQLite. Close *out also after an error. */
 int db_open_immutable(const char *path, sqlite3 **out);
+/* path + suffix, such as "-wal"; free with mem_free. */
+char *db_path_with(const char *path, const char *suffix);
 /* Removes a database that no process has open, with its -wal, -shm and -journal. A missing file is no error. ERR_IO. */
 MUST_USE enum err db_files_remove(const char *path);
 

@@ -125,9 +125,7 @@ static enum err prepare_all(struct kv_writer *w)
  */
 static enum err wal_rewrite(const char *path)
 {
-    size_t size = strlen(path) + sizeof("-wal");
-    char *wal = mem_alloc(size);
-    (void)snprintf(wal, size, "%s-wal", path);
+    char *wal = db_path_with(path, "-wal");
     enum err error = vfs_file_rewrite(wal);
     mem_free(wal);
     return error == ERR_DISK_FULL ? OK : error; /* a node with a full disk must be able to start */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * vfs_file.h: reads and writes plain files through the default SQLite VFS. These are raft.mark, and the write-ahead log
- * when it is scanned before SQLite opens it.
+ * when it is scanned or written again before SQLite opens it.
  *
  * Why not the functions of libc? The simulator's disk is an SQLite VFS in memory. Files that are used through this interface lose,
  * tear and fail there as they would on a real disk.
