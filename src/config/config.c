@@ -26,18 +26,19 @@
 #define CONFIG_FILE_BYTES_MAX (1024 * 1024)
 
 const struct config_key config_keys[] = {
-#define CONFIG_ROW(group_, key_, type_, owner_, field_, unit_, least_, most_, fallback_, text_) \
-    {                                                                                           \
-        .group = (group_),                                                                      \
-        .key = (key_),                                                                          \
-        .type = (type_),                                                                        \
-        .offset = offsetof(owner_, field_),                                                     \
-        .size = sizeof(((owner_ *)0)->field_),                                                  \
-        .unit = (unit_),                                                                        \
-        .least = (least_),                                                                      \
-        .most = (most_),                                                                        \
-        .fallback = (fallback_),                                                                \
-        .text = (text_),                                                                        \
+#define CONFIG_ROW(group_, key_, change_, type_, owner_, field_, unit_, least_, most_, fallback_, text_) \
+    {                                                                                                    \
+        .group = (group_),                                                                               \
+        .key = (key_),                                                                                   \
+        .change = CONFIG_##change_,                                                                      \
+        .type = (type_),                                                                                 \
+        .offset = offsetof(owner_, field_),                                                              \
+        .size = sizeof(((owner_ *)0)->field_),                                                           \
+        .unit = (unit_),                                                                                 \
+        .least = (least_),                                                                               \
+        .most = (most_),                                                                                 \
+        .fallback = (fallback_),                                                                         \
+        .text = (text_),                                                                                 \
     },
     CONFIG_TABLE(CONFIG_ROW)
 #undef CONFIG_ROW

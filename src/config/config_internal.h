@@ -24,9 +24,13 @@ enum config_type {
     CONFIG_NODES,  /* a list of names; may be missing or empty */
 };
 
+/* What it takes to change a key of a running node. */
+enum config_change { CONFIG_RESTART, CONFIG_RELOAD };
+
 struct config_key {
     const char *group;
     const char *key;
+    enum config_change change;
     enum config_type type;
     size_t offset; /* of the field in struct config, or in the struct of an element of a list */
     size_t size;   /* of the field in bytes */

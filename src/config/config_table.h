@@ -3,9 +3,10 @@
  * config_table.h: every key of the configuration file, once. The parser, the checks, --print-config and the tests of
  * the manual (etc/holdfast.conf) use this table. config.h has the fields.
  *
- * X(group, key, type, owner, field, unit, least, most, fallback, text)
+ * X(group, key, change, type, owner, field, unit, least, most, fallback, text)
  *
  *   group     "" for a key at the top of the file; "members" and "partitions" for a key of each element in that list
+ *   change    RELOAD: a running node takes a new value at a reload. RESTART: only at its next start
  *   type      an enum config_type of config_internal.h
  *   owner     the struct that contains the field
  *   least, most   of the number, or of the text's length in bytes
@@ -31,209 +32,212 @@
 #define CONFIG_REQUEST_BYTES_MAX (3 * MIB)
 
 #define CONFIG_TABLE(X)                                                                                                \
-    X("", "cluster", CONFIG_NAME, struct config, cluster, "", 1, MEMBER_NAME_MAX, 0,                                   \
+    X("", "cluster", RESTART, CONFIG_NAME, struct config, cluster, "", 1, MEMBER_NAME_MAX, 0,                          \
       "name of the cluster, the same on all nodes")                                                                    \
-    X("", "node", CONFIG_NAME, struct config, node, "", 1, MEMBER_NAME_MAX, 0,                                         \
+    X("", "node", RESTART, CONFIG_NAME, struct config, node, "", 1, MEMBER_NAME_MAX, 0,                                \
       "name of this node, one of the members")                                                                         \
-    X("", "data_dir", CONFIG_PATH, struct config, data_dir, "", 1, PATH_TEXT_MAX, 0,                                   \
+    X("", "data_dir", RESTART, CONFIG_PATH, struct config, data_dir, "", 1, PATH_TEXT_MAX, 0,                          \
       "directory of this node's databases")                                                                            \
-    X("", "listen_client", CONFIG_ADDRESS, struct config, listen_client, "host:port", 3, MEMBER_ADDRESS_MAX, 0,        \
-      "address to accept clients on")                                                                                  \
-    X("", "listen_peer", CONFIG_ADDRESS, struct config, listen_peer, "host:port", 3, MEMBER_ADDRESS_MAX, 0,            \
+    X("", "listen_client", RESTART, CONFIG_ADDRESS, struct config, listen_client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
+      0, "address to accept clients on")                                                                               \
+    X("", "listen_peer", RESTART, CONFIG_ADDRESS, struct config, listen_peer, "host:port", 3, MEMBER_ADDRESS_MAX, 0,   \
       "address to accept other nodes on")                                                                              \
-    X("", "listen_metrics", CONFIG_ADDRESS, struct config, listen_metrics, "host:port", 0, MEMBER_ADDRESS_MAX, 0,      \
-      "address for health, version and metrics in plain HTTP; empty: none")                                            \
+    X("", "listen_metrics", RESTART, CONFIG_ADDRESS, struct config, listen_metrics, "host:port", 0,                    \
+      MEMBER_ADDRESS_MAX, 0, "address for health, version and metrics in plain HTTP; empty: none")                     \
                                                                                                                        \
-    X("", "bootstrap", CONFIG_FLAG, struct config, bootstrap, "", 0, 1, 0,                                             \
+    X("", "bootstrap", RESTART, CONFIG_FLAG, struct config, bootstrap, "", 0, 1, 0,                                    \
       "true: an empty node creates the cluster alone, and others join it")                                             \
-    X("", "join", CONFIG_WORDS, struct config, join_words, "", 0, CONFIG_WORDS_MAX, 0,                                 \
+    X("", "join", RELOAD, CONFIG_WORDS, struct config, join_words, "", 0, CONFIG_WORDS_MAX, 0,                         \
       "peer addresses (host:port) of members of a cluster to join")                                                    \
-    X("", "discovery_srv", CONFIG_WORDS, struct config, discovery_srv, "", 0, CONFIG_WORDS_MAX, 0,                     \
+    X("", "discovery_srv", RELOAD, CONFIG_WORDS, struct config, discovery_srv, "", 0, CONFIG_WORDS_MAX, 0,             \
       "name of DNS SRV records that stand for members of a cluster to join")                                           \
                                                                                                                        \
-    X("members", "name", CONFIG_NAME, struct config_member, name, "", 1, MEMBER_NAME_MAX, 0, "the member's name")      \
-    X("members", "peer", CONFIG_ADDRESS, struct config_member, peer, "host:port", 3, MEMBER_ADDRESS_MAX, 0,            \
+    X("members", "name", RESTART, CONFIG_NAME, struct config_member, name, "", 1, MEMBER_NAME_MAX, 0,                  \
+      "the member's name")                                                                                             \
+    X("members", "peer", RESTART, CONFIG_ADDRESS, struct config_member, peer, "host:port", 3, MEMBER_ADDRESS_MAX, 0,   \
       "address at which other nodes reach the member")                                                                 \
-    X("members", "client", CONFIG_ADDRESS, struct config_member, client, "host:port", 3, MEMBER_ADDRESS_MAX, 0,        \
-      "address at which clients reach the member")                                                                     \
+    X("members", "client", RESTART, CONFIG_ADDRESS, struct config_member, client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
+      0, "address at which clients reach the member")                                                                  \
                                                                                                                        \
-    X("partitions", "name", CONFIG_NAME, struct config_partition, name, "", 1, PARTITION_NAME_MAX, 0,                  \
+    X("partitions", "name", RESTART, CONFIG_NAME, struct config_partition, name, "", 1, PARTITION_NAME_MAX, 0,         \
       "the partition's name")                                                                                          \
-    X("partitions", "from", CONFIG_BOUND, struct config_partition, from, "", 0, PARTITION_BOUND_MAX, 0,                \
+    X("partitions", "from", RESTART, CONFIG_BOUND, struct config_partition, from, "", 0, PARTITION_BOUND_MAX, 0,       \
       "its first key; \"\": the beginning of the keys")                                                                \
-    X("partitions", "to", CONFIG_BOUND, struct config_partition, to, "", 0, PARTITION_BOUND_MAX, 0,                    \
+    X("partitions", "to", RESTART, CONFIG_BOUND, struct config_partition, to, "", 0, PARTITION_BOUND_MAX, 0,           \
       "the first key after it; \"\": the end of the keys")                                                             \
-    X("partitions", "from_hex", CONFIG_HEX, struct config_partition, from_hex, "", 0, 2 * PARTITION_BOUND_MAX, 0,      \
-      "`from` in hexadecimal digits, for keys that are no text")                                                       \
-    X("partitions", "to_hex", CONFIG_HEX, struct config_partition, to_hex, "", 0, 2 * PARTITION_BOUND_MAX, 0,          \
+    X("partitions", "from_hex", RESTART, CONFIG_HEX, struct config_partition, from_hex, "", 0,                         \
+      2 * PARTITION_BOUND_MAX, 0, "`from` in hexadecimal digits, for keys that are no text")                           \
+    X("partitions", "to_hex", RESTART, CONFIG_HEX, struct config_partition, to_hex, "", 0, 2 * PARTITION_BOUND_MAX, 0, \
       "`to` in hexadecimal digits")                                                                                    \
-    X("partitions", "voters", CONFIG_VOTERS, struct config_partition, voters, "", 0, POLICY_VOTERS_MAX,                \
+    X("partitions", "voters", RESTART, CONFIG_VOTERS, struct config_partition, voters, "", 0, POLICY_VOTERS_MAX,       \
       CONFIG_VOTERS_LISTED, "members that should vote in its group: 1, 3, 5 or 7; \"\": as many as in the cluster")    \
-    X("partitions", "nodes", CONFIG_NODES, struct config_partition, nodes, "", 0, MEMBERS_MAX, 0,                      \
+    X("partitions", "nodes", RESTART, CONFIG_NODES, struct config_partition, nodes, "", 0, MEMBERS_MAX, 0,             \
       "names of the members that should serve it; none: any member")                                                   \
                                                                                                                        \
-    X("membership", "voters", CONFIG_VOTERS, struct config, voters, "", 0, POLICY_VOTERS_MAX, CONFIG_VOTERS_LISTED,    \
+    X("membership", "voters", RESTART, CONFIG_VOTERS, struct config, voters, "", 0, POLICY_VOTERS_MAX,                 \
+      CONFIG_VOTERS_LISTED,                                                                                            \
       "members that should vote: 1, 3, 5 or 7, or \"auto\"; of a cluster that this node creates")                      \
-    X("membership", "heal_after_s", CONFIG_U32, struct config, heal_after_s, "s", 0, 10000000, POLICY_HEAL_AFTER_S,    \
-      "silence after which a voter is replaced by a standby; 0: never")                                                \
-    X("membership", "finish_upgrade_after_s", CONFIG_U32, struct config, finish_upgrade_after_s, "s", 0, 10000000,     \
-      3600, "time for which members can go back to the version before once all are upgraded")                          \
-    X("membership", "admit", CONFIG_WORDS, struct config, admit, "", 0, CONFIG_ADMIT_MAX, 0,                           \
+    X("membership", "heal_after_s", RESTART, CONFIG_U32, struct config, heal_after_s, "s", 0, 10000000,                \
+      POLICY_HEAL_AFTER_S, "silence after which a voter is replaced by a standby; 0: never")                           \
+    X("membership", "finish_upgrade_after_s", RESTART, CONFIG_U32, struct config, finish_upgrade_after_s, "s", 0,      \
+      10000000, 3600, "time for which members can go back to the version before once all are upgraded")                \
+    X("membership", "admit", RESTART, CONFIG_WORDS, struct config, admit, "", 0, CONFIG_ADMIT_MAX, 0,                  \
       "who may become a member: any node of the cluster's name, or declared ones only")                                \
                                                                                                                        \
-    X("client_tls", "mode", CONFIG_WORDS, struct config, client_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,              \
+    X("client_tls", "mode", RESTART, CONFIG_WORDS, struct config, client_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,     \
       "TLS with clients: off, accept or require; empty: require if there is a certificate")                            \
-    X("client_tls", "cert_file", CONFIG_PATH, struct config, client_tls.cert_file, "", 0, PATH_TEXT_MAX, 0,            \
+    X("client_tls", "cert_file", RESTART, CONFIG_PATH, struct config, client_tls.cert_file, "", 0, PATH_TEXT_MAX, 0,   \
       "PEM file with the certificate that clients see")                                                                \
-    X("client_tls", "key_file", CONFIG_PATH, struct config, client_tls.key_file, "", 0, PATH_TEXT_MAX, 0,              \
+    X("client_tls", "key_file", RESTART, CONFIG_PATH, struct config, client_tls.key_file, "", 0, PATH_TEXT_MAX, 0,     \
       "PEM file with the key of that certificate")                                                                     \
-    X("client_tls", "ca_file", CONFIG_PATH, struct config, client_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,                \
+    X("client_tls", "ca_file", RESTART, CONFIG_PATH, struct config, client_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,       \
       "PEM file with the CAs that sign the certificates of clients")                                                   \
-    X("client_tls", "crl_file", CONFIG_PATH, struct config, client_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,              \
+    X("client_tls", "crl_file", RESTART, CONFIG_PATH, struct config, client_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,     \
       "file with lists of revoked certificates of clients")                                                            \
-    X("client_tls", "client_certificates", CONFIG_WORDS, struct config, client_tls.client_certificates_word, "", 0,    \
-      CONFIG_MODE_MAX, 0, "certificates of clients: off, accept or require; empty: require if there is a ca_file")     \
+    X("client_tls", "client_certificates", RESTART, CONFIG_WORDS, struct config, client_tls.client_certificates_word,  \
+      "", 0, CONFIG_MODE_MAX, 0,                                                                                       \
+      "certificates of clients: off, accept or require; empty: require if there is a ca_file")                         \
                                                                                                                        \
-    X("peer_tls", "mode", CONFIG_WORDS, struct config, peer_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,                  \
+    X("peer_tls", "mode", RESTART, CONFIG_WORDS, struct config, peer_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,         \
       "TLS with other nodes: off, accept or require; empty: require if there is a certificate")                        \
-    X("peer_tls", "cert_file", CONFIG_PATH, struct config, peer_tls.cert_file, "", 0, PATH_TEXT_MAX, 0,                \
+    X("peer_tls", "cert_file", RESTART, CONFIG_PATH, struct config, peer_tls.cert_file, "", 0, PATH_TEXT_MAX, 0,       \
       "PEM file with the certificate that other nodes see")                                                            \
-    X("peer_tls", "key_file", CONFIG_PATH, struct config, peer_tls.key_file, "", 0, PATH_TEXT_MAX, 0,                  \
+    X("peer_tls", "key_file", RESTART, CONFIG_PATH, struct config, peer_tls.key_file, "", 0, PATH_TEXT_MAX, 0,         \
       "PEM file with the key of that certificate")                                                                     \
-    X("peer_tls", "ca_file", CONFIG_PATH, struct config, peer_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,                    \
+    X("peer_tls", "ca_file", RESTART, CONFIG_PATH, struct config, peer_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,           \
       "PEM file with the CAs that sign the certificates of other nodes")                                               \
-    X("peer_tls", "crl_file", CONFIG_PATH, struct config, peer_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,                  \
+    X("peer_tls", "crl_file", RESTART, CONFIG_PATH, struct config, peer_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,         \
       "file with lists of revoked certificates of other nodes")                                                        \
                                                                                                                        \
-    X("raft", "election_timeout_ms", CONFIG_U32, struct config, raft.election_timeout_ms, "ms", 50, 60000, 1000,       \
-      "silence of the leader after which a follower starts an election")                                               \
-    X("raft", "heartbeat_ms", CONFIG_U32, struct config, raft.heartbeat_ms, "ms", 5, 10000, 100,                       \
+    X("raft", "election_timeout_ms", RESTART, CONFIG_U32, struct config, raft.election_timeout_ms, "ms", 50, 60000,    \
+      1000, "silence of the leader after which a follower starts an election")                                         \
+    X("raft", "heartbeat_ms", RESTART, CONFIG_U32, struct config, raft.heartbeat_ms, "ms", 5, 10000, 100,              \
       "interval of the leader's heartbeats")                                                                           \
-    X("raft", "idle_heartbeat_ms", CONFIG_U32, struct config, raft.idle_heartbeat_ms, "ms", 0, 12000, 0,               \
+    X("raft", "idle_heartbeat_ms", RESTART, CONFIG_U32, struct config, raft.idle_heartbeat_ms, "ms", 0, 12000, 0,      \
       "interval of heartbeats in an idle cluster; 0: twice heartbeat_ms, at most a fifth of the election timeout")     \
-    X("raft", "pace_ms", CONFIG_U32, struct config, raft.pace_ms, "ms", 0, 100, 4,                                     \
+    X("raft", "pace_ms", RESTART, CONFIG_U32, struct config, raft.pace_ms, "ms", 0, 100, 4,                            \
       "how long a busy leader may gather messages to a member; 0: it sends each at once")                              \
-    X("raft", "window_bytes", CONFIG_U64, struct config, raft.window_bytes, "bytes", 64 * KIB, GIB, 4 * MIB,           \
+    X("raft", "window_bytes", RESTART, CONFIG_U64, struct config, raft.window_bytes, "bytes", 64 * KIB, GIB, 4 * MIB,  \
       "entries in flight to one follower")                                                                             \
-    X("raft", "append_bytes_max", CONFIG_U64, struct config, raft.append_bytes_max, "bytes", 4 * KIB,                  \
+    X("raft", "append_bytes_max", RESTART, CONFIG_U64, struct config, raft.append_bytes_max, "bytes", 4 * KIB,         \
       CONFIG_APPEND_BYTES_MAX, 1 * MIB, "entries in one message to a follower")                                        \
-    X("raft", "cache_bytes_max", CONFIG_U64, struct config, raft.cache_bytes_max, "bytes", 0, 16 * GIB, 8 * MIB,       \
-      "applied entries kept in memory for followers that lag a little")                                                \
-    X("raft", "uncommitted_bytes_max", CONFIG_U64, struct config, raft.uncommitted_bytes_max, "bytes", 1 * MIB,        \
-      16 * GIB, 64 * MIB,                                                                                              \
+    X("raft", "cache_bytes_max", RESTART, CONFIG_U64, struct config, raft.cache_bytes_max, "bytes", 0, 16 * GIB,       \
+      8 * MIB, "applied entries kept in memory for followers that lag a little")                                       \
+    X("raft", "uncommitted_bytes_max", RESTART, CONFIG_U64, struct config, raft.uncommitted_bytes_max, "bytes",        \
+      1 * MIB, 16 * GIB, 64 * MIB,                                                                                     \
       "entries not yet committed; beyond it writes are "                                                               \
       "refused")                                                                                                       \
-    X("raft", "apply_bytes_max", CONFIG_U64, struct config, raft.apply_bytes_max, "bytes", 64 * KIB, 16 * GIB,         \
-      16 * MIB, "committed entries that wait to be applied")                                                           \
-    X("raft", "disk_stall_ms", CONFIG_U32, struct config, raft.disk_stall_ms, "ms", 0, 600000, 1500,                   \
+    X("raft", "apply_bytes_max", RESTART, CONFIG_U64, struct config, raft.apply_bytes_max, "bytes", 64 * KIB,          \
+      16 * GIB, 16 * MIB, "committed entries that wait to be applied")                                                 \
+    X("raft", "disk_stall_ms", RESTART, CONFIG_U32, struct config, raft.disk_stall_ms, "ms", 0, 600000, 1500,          \
       "age of an unfinished disk write at which a leader gives way; 0: never")                                         \
-    X("raft", "log_keep_bytes", CONFIG_U64, struct config, raft.log_keep_bytes, "bytes", 1 * MIB, 1024 * GIB,          \
+    X("raft", "log_keep_bytes", RESTART, CONFIG_U64, struct config, raft.log_keep_bytes, "bytes", 1 * MIB, 1024 * GIB, \
       256 * MIB, "entries kept in raft.db for members that lack them; then they get a snapshot")                       \
-    X("raft", "snapshot_bytes_per_second", CONFIG_U64, struct config, raft.snapshot_bytes_per_second, "bytes", 0,      \
-      1024 * GIB, 0, "how fast snapshots are sent to members; 0: no limit")                                            \
-    X("raft", "read_lag_max_entries", CONFIG_U64, struct config, raft.read_lag_max_entries, "entries", 1,              \
+    X("raft", "snapshot_bytes_per_second", RELOAD, CONFIG_U64, struct config, raft.snapshot_bytes_per_second, "bytes", \
+      0, 1024 * GIB, 0, "how fast snapshots are sent to members; 0: no limit")                                         \
+    X("raft", "read_lag_max_entries", RESTART, CONFIG_U64, struct config, raft.read_lag_max_entries, "entries", 1,     \
       INT64_C(1) << 40, 20000,                                                                                         \
       "how far this node may be behind to answer a linearizable read; beyond it reads are "                            \
       "refused")                                                                                                       \
-    X("raft", "leader_lease", CONFIG_FLAG, struct config, raft.leader_lease, "", 0, 1, 0,                              \
+    X("raft", "leader_lease", RESTART, CONFIG_FLAG, struct config, raft.leader_lease, "", 0, 1, 0,                     \
       "true: a leader answers reads by its lease, without asking; relies on the clocks")                               \
                                                                                                                        \
-    X("kv", "flush_changes_max", CONFIG_U32, struct config, kv.flush_changes_max, "changes", 0, 1000000, 0,            \
+    X("kv", "flush_changes_max", RESTART, CONFIG_U32, struct config, kv.flush_changes_max, "changes", 0, 1000000, 0,   \
       "changes written to kv.db in one transaction; 0: 20000, and up to 60000 while they share pages")                 \
-    X("kv", "flush_interval_ms", CONFIG_U32, struct config, kv.flush_interval_ms, "ms", 0, 60000, 0,                   \
+    X("kv", "flush_interval_ms", RESTART, CONFIG_U32, struct config, kv.flush_interval_ms, "ms", 0, 60000, 0,          \
       "age at which changes are written to kv.db at the latest; 0: 500, and up to 3000 under load")                    \
-    X("kv", "flush_bytes_max", CONFIG_U64, struct config, kv.flush_bytes_max, "bytes", 64 * KIB, 1 * GIB, 16 * MIB,    \
-      "bytes written to kv.db in one transaction")                                                                     \
-    X("kv", "overlay_bytes_max", CONFIG_U64, struct config, kv.overlay_bytes_max, "bytes", 1 * MIB, 64 * GIB,          \
+    X("kv", "flush_bytes_max", RESTART, CONFIG_U64, struct config, kv.flush_bytes_max, "bytes", 64 * KIB, 1 * GIB,     \
+      16 * MIB, "bytes written to kv.db in one transaction")                                                           \
+    X("kv", "overlay_bytes_max", RESTART, CONFIG_U64, struct config, kv.overlay_bytes_max, "bytes", 1 * MIB, 64 * GIB, \
       64 * MIB, "changes held in memory until kv.db has them")                                                         \
-    X("kv", "cache_bytes_max", CONFIG_U64, struct config, kv.cache_bytes_max, "bytes", 0, 64 * GIB, 32 * MIB,          \
+    X("kv", "cache_bytes_max", RESTART, CONFIG_U64, struct config, kv.cache_bytes_max, "bytes", 0, 64 * GIB, 32 * MIB, \
       "newest rows kept in memory for reads of single keys")                                                           \
-    X("kv", "key_cache_bytes_max", CONFIG_U64, struct config, kv.key_cache_bytes_max, "bytes", 0, 64 * GIB, 32 * MIB,  \
-      "keys kept in memory without their values, so that requests need not search kv.db")                              \
-    X("kv", "read_hold_s", CONFIG_U32, struct config, kv.read_hold_s, "s", 1, 86400, 300,                              \
+    X("kv", "key_cache_bytes_max", RESTART, CONFIG_U64, struct config, kv.key_cache_bytes_max, "bytes", 0, 64 * GIB,   \
+      32 * MIB, "keys kept in memory without their values, so that requests need not search kv.db")                    \
+    X("kv", "read_hold_s", RESTART, CONFIG_U32, struct config, kv.read_hold_s, "s", 1, 86400, 300,                     \
       "how long compaction waits for clients that are reading a large answer")                                         \
-    X("kv", "split_bytes", CONFIG_U64, struct config, kv.split_bytes, "bytes", 0, INT64_C(1) << 50, 0,                 \
+    X("kv", "split_bytes", RELOAD, CONFIG_U64, struct config, kv.split_bytes, "bytes", 0, INT64_C(1) << 50, 0,         \
       "size of a partition's kv.db above which it is split in two; 0: never")                                          \
                                                                                                                        \
-    X("store", "reserve_bytes", CONFIG_U64, struct config, store.reserve_bytes, "bytes", 0, 1024 * GIB, 32 * MIB,      \
-      "space reserved for a full disk by a file in data_dir; 0: none")                                                 \
-    X("store", "low_space_bytes", CONFIG_U64, struct config, store.low_space_bytes, "bytes", 0, 1024 * GIB, 128 * MIB, \
-      "free space below which writes that need space are refused; 0: never")                                           \
-    X("store", "scan_bytes_per_second", CONFIG_U64, struct config, store.scan_bytes_per_second, "bytes", 0,            \
+    X("store", "reserve_bytes", RESTART, CONFIG_U64, struct config, store.reserve_bytes, "bytes", 0, 1024 * GIB,       \
+      32 * MIB, "space reserved for a full disk by a file in data_dir; 0: none")                                       \
+    X("store", "low_space_bytes", RESTART, CONFIG_U64, struct config, store.low_space_bytes, "bytes", 0, 1024 * GIB,   \
+      128 * MIB, "free space below which writes that need space are refused; 0: never")                                \
+    X("store", "scan_bytes_per_second", RELOAD, CONFIG_U64, struct config, store.scan_bytes_per_second, "bytes", 0,    \
       1024 * GIB, 4 * MIB,                                                                                             \
       "rate at which the node reads its kv.db files to find damage; 0: only for holdfastctl check")                    \
-    X("store", "scan_interval_s", CONFIG_U64, struct config, store.scan_interval_s, "s", 1, 31536000, 3600,            \
+    X("store", "scan_interval_s", RELOAD, CONFIG_U64, struct config, store.scan_interval_s, "s", 1, 31536000, 3600,    \
       "pause between two scans of a file")                                                                             \
-    X("store", "repairs_per_day", CONFIG_U32, struct config, store.repairs_per_day, "repairs", 0, 100000, 3,           \
+    X("store", "repairs_per_day", RESTART, CONFIG_U32, struct config, store.repairs_per_day, "repairs", 0, 100000, 3,  \
       "how often in a day a damaged kv.db of one group is replaced by a copy; 0: never")                               \
                                                                                                                        \
-    X("compaction", "keep_s", CONFIG_U64, struct config, compaction.keep_s, "s", 0, 315360000, 3600,                   \
+    X("compaction", "keep_s", RELOAD, CONFIG_U64, struct config, compaction.keep_s, "s", 0, 315360000, 3600,           \
       "age at which history is compacted by itself; 0: never by age")                                                  \
-    X("compaction", "keep_revisions", CONFIG_U64, struct config, compaction.keep_revisions, "revisions", 0,            \
+    X("compaction", "keep_revisions", RELOAD, CONFIG_U64, struct config, compaction.keep_revisions, "revisions", 0,    \
       INT64_C(1) << 40, 0, "newest revisions that are kept, older ones are compacted; 0: never by number")             \
                                                                                                                        \
-    X("client", "threads", CONFIG_U32, struct config, client_threads, "threads", 1, CONFIG_CLIENT_THREADS_MAX, 2,      \
-      "threads that serve clients")                                                                                    \
-    X("client", "connections_max", CONFIG_U32, struct config, client_connections_max, "connections", 1, 1000000,       \
-      32768, "connections of clients at a time")                                                                       \
-    X("client", "requests_in_flight_max", CONFIG_U32, struct config, client_requests_in_flight_max, "requests", 1,     \
-      10000000, 65536, "requests of all clients under way; beyond it they are refused as too many")                    \
-    X("client", "streams_max", CONFIG_U32, struct config, client_streams_max, "streams", 1, 10000000, 65536,           \
+    X("client", "threads", RESTART, CONFIG_U32, struct config, client_threads, "threads", 1,                           \
+      CONFIG_CLIENT_THREADS_MAX, 2, "threads that serve clients")                                                      \
+    X("client", "connections_max", RESTART, CONFIG_U32, struct config, client_connections_max, "connections", 1,       \
+      1000000, 32768, "connections of clients at a time")                                                              \
+    X("client", "requests_in_flight_max", RESTART, CONFIG_U32, struct config, client_requests_in_flight_max,           \
+      "requests", 1, 10000000, 65536, "requests of all clients under way; beyond it they are refused as too many")     \
+    X("client", "streams_max", RESTART, CONFIG_U32, struct config, client_streams_max, "streams", 1, 10000000, 65536,  \
       "long-lived calls (watches, keepalives, waiting locks) of all clients at a time")                                \
-    X("client", "streams_per_connection_max", CONFIG_U32, struct config, client_streams_per_connection_max, "streams", \
-      1, 10000000, 16384, "requests of all kinds that one connection may have under way")                              \
-    X("client", "bytes_in_flight_max", CONFIG_U64, struct config, client_bytes_in_flight_max, "bytes", 1 * MIB,        \
-      64 * GIB, 256 * MIB, "bytes of all requests and answers under way")                                              \
-    X("client", "request_bytes_max", CONFIG_U32, struct config, request_bytes_max, "bytes", 1024,                      \
+    X("client", "streams_per_connection_max", RESTART, CONFIG_U32, struct config, client_streams_per_connection_max,   \
+      "streams", 1, 10000000, 16384, "requests of all kinds that one connection may have under way")                   \
+    X("client", "bytes_in_flight_max", RESTART, CONFIG_U64, struct config, client_bytes_in_flight_max, "bytes",        \
+      1 * MIB, 64 * GIB, 256 * MIB, "bytes of all requests and answers under way")                                     \
+    X("client", "request_bytes_max", RELOAD, CONFIG_U32, struct config, request_bytes_max, "bytes", 1024,              \
       CONFIG_REQUEST_BYTES_MAX, 1572864, "size of one request in the log")                                             \
-    X("client", "header_bytes_max", CONFIG_U32, struct config, client_header_bytes_max, "bytes", 1024, 1 * MIB, 32768, \
-      "header of one request over HTTP/2")                                                                             \
-    X("client", "idle_timeout_s", CONFIG_U32, struct config, client_idle_timeout_s, "s", 0, 10000000, 7200,            \
+    X("client", "header_bytes_max", RESTART, CONFIG_U32, struct config, client_header_bytes_max, "bytes", 1024,        \
+      1 * MIB, 32768, "header of one request over HTTP/2")                                                             \
+    X("client", "idle_timeout_s", RELOAD, CONFIG_U32, struct config, client_idle_timeout_s, "s", 0, 10000000, 7200,    \
       "silence after which a connection without requests is closed; 0: never")                                         \
-    X("client", "txn_ops_max", CONFIG_U32, struct config, client_txn_ops_max, "operations", 1, 10000, 128,             \
+    X("client", "txn_ops_max", RELOAD, CONFIG_U32, struct config, client_txn_ops_max, "operations", 1, 10000, 128,     \
       "comparisons, or operations of one branch, in one transaction")                                                  \
-    X("client", "watchers_max", CONFIG_U32, struct config, watchers_max, "watchers", 1, 10000000, 100000,              \
+    X("client", "watchers_max", RELOAD, CONFIG_U32, struct config, watchers_max, "watchers", 1, 10000000, 100000,      \
       "watchers of all streams; beyond it new ones are refused")                                                       \
-    X("client", "request_timeout_ms", CONFIG_U32, struct config, request_timeout_ms, "ms", 0, 600000, 0,               \
+    X("client", "request_timeout_ms", RELOAD, CONFIG_U32, struct config, request_timeout_ms, "ms", 0, 600000, 0,       \
       "time after which a request is answered as timed out; 0: 5000 and two "                                          \
       "election timeouts")                                                                                             \
                                                                                                                        \
-    X("web", "hosts", CONFIG_WORDS, struct config, web_hosts, "", 0, CONFIG_WORDS_MAX, 0,                              \
+    X("web", "hosts", RELOAD, CONFIG_WORDS, struct config, web_hosts, "", 0, CONFIG_WORDS_MAX, 0,                      \
       "names beside those of the members under which browsers reach this node")                                        \
-    X("web", "origins", CONFIG_WORDS, struct config, web_origins, "", 0, CONFIG_WORDS_MAX, 0,                          \
+    X("web", "origins", RELOAD, CONFIG_WORDS, struct config, web_origins, "", 0, CONFIG_WORDS_MAX, 0,                  \
       "web pages (their scheme and host) that may talk to this node")                                                  \
-    X("web", "console", CONFIG_FLAG, struct config, web_console, "", 0, 1, 1,                                          \
+    X("web", "console", RELOAD, CONFIG_FLAG, struct config, web_console, "", 0, 1, 1,                                  \
       "true: the node serves the web console at /ui")                                                                  \
-    X("web", "console_read_only", CONFIG_FLAG, struct config, web_console_read_only, "", 0, 1, 0,                      \
+    X("web", "console_read_only", RELOAD, CONFIG_FLAG, struct config, web_console_read_only, "", 0, 1, 0,              \
       "true: the node refuses changes that come from the web console")                                                 \
                                                                                                                        \
-    X("auth", "token", CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,                       \
+    X("auth", "token", RESTART, CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,              \
       "kind of the tokens that users get: simple, RS256, ES256 or HS256")                                              \
-    X("auth", "jwt_key", CONFIG_PATH, struct config, auth.jwt_key, "", 0, PATH_TEXT_MAX, 0,                            \
+    X("auth", "jwt_key", RESTART, CONFIG_PATH, struct config, auth.jwt_key, "", 0, PATH_TEXT_MAX, 0,                   \
       "private key or secret that signs JSON Web Tokens, the same on all nodes")                                       \
-    X("auth", "token_ttl_s", CONFIG_U32, struct config, auth.token_ttl_s, "s", 1, 31536000, 300,                       \
+    X("auth", "token_ttl_s", RELOAD, CONFIG_U32, struct config, auth.token_ttl_s, "s", 1, 31536000, 300,               \
       "life of a token; of a simple token, after its last use")                                                        \
-    X("auth", "bcrypt_cost", CONFIG_U32, struct config, auth.bcrypt_cost, "", CONFIG_BCRYPT_COST_MIN,                  \
+    X("auth", "bcrypt_cost", RESTART, CONFIG_U32, struct config, auth.bcrypt_cost, "", CONFIG_BCRYPT_COST_MIN,         \
       CONFIG_BCRYPT_COST_MAX, 10, "work to hash a new password; each step doubles it")                                 \
-    X("auth", "metrics", CONFIG_FLAG, struct config, auth.metrics, "", 0, 1, 0,                                        \
+    X("auth", "metrics", RELOAD, CONFIG_FLAG, struct config, auth.metrics, "", 0, 1, 0,                                \
       "true: /metrics needs a user while authentication is on")                                                        \
-    X("auth", "status", CONFIG_FLAG, struct config, auth.status, "", 0, 1, 0,                                          \
+    X("auth", "status", RELOAD, CONFIG_FLAG, struct config, auth.status, "", 0, 1, 0,                                  \
       "true: Status, MemberList and alarms need a user while authentication is on")                                    \
-    X("auth", "audit_log", CONFIG_PATH, struct config, auth.audit_log, "", 0, PATH_TEXT_MAX, 0,                        \
+    X("auth", "audit_log", RELOAD, CONFIG_PATH, struct config, auth.audit_log, "", 0, PATH_TEXT_MAX, 0,                \
       "file that gets a line for each change and each refused call")                                                   \
                                                                                                                        \
-    X("watch", "progress_interval_ms", CONFIG_U32, struct config, watch.progress_interval_ms, "ms", 100, 86400000,     \
-      600000, "interval of progress notifications for quiet watchers")                                                 \
-    X("watch", "ring_bytes_max", CONFIG_U64, struct config, watch.ring_bytes_max, "bytes", 64 * KIB, 16 * GIB,         \
-      16 * MIB, "newest changes kept in memory for watchers; older ones are read from kv.db")                          \
-    X("watch", "stream_bytes_max", CONFIG_U64, struct config, watch.stream_bytes_max, "bytes", 64 * KIB, 1 * GIB,      \
-      1 * MIB, "events not yet sent to one stream; beyond it the stream lags and is served from history")              \
-    X("watch", "bytes_max", CONFIG_U64, struct config, watch.bytes_max, "bytes", 1 * MIB, 64 * GIB, 128 * MIB,         \
-      "events not yet sent to all streams")                                                                            \
-    X("watch", "response_bytes_max", CONFIG_U64, struct config, watch.response_bytes_max, "bytes", 1 * MIB, 1 * GIB,   \
-      64 * MIB, "events of one revision for one watcher; a watcher of more is cancelled")                              \
+    X("watch", "progress_interval_ms", RELOAD, CONFIG_U32, struct config, watch.progress_interval_ms, "ms", 100,       \
+      86400000, 600000, "interval of progress notifications for quiet watchers")                                       \
+    X("watch", "ring_bytes_max", RESTART, CONFIG_U64, struct config, watch.ring_bytes_max, "bytes", 64 * KIB,          \
+      16 * GIB, 16 * MIB, "newest changes kept in memory for watchers; older ones are read from kv.db")                \
+    X("watch", "stream_bytes_max", RESTART, CONFIG_U64, struct config, watch.stream_bytes_max, "bytes", 64 * KIB,      \
+      1 * GIB, 1 * MIB, "events not yet sent to one stream; beyond it the stream lags and is served from history")     \
+    X("watch", "bytes_max", RESTART, CONFIG_U64, struct config, watch.bytes_max, "bytes", 1 * MIB, 64 * GIB,           \
+      128 * MIB, "events not yet sent to all streams")                                                                 \
+    X("watch", "response_bytes_max", RELOAD, CONFIG_U64, struct config, watch.response_bytes_max, "bytes", 1 * MIB,    \
+      1 * GIB, 64 * MIB, "events of one revision for one watcher; a watcher of more is cancelled")                     \
                                                                                                                        \
-    X("log", "level", CONFIG_LEVEL, struct config, log_level, "", LOG_ERROR, LOG_DEBUG, LOG_INFO,                      \
+    X("log", "level", RELOAD, CONFIG_LEVEL, struct config, log_level, "", LOG_ERROR, LOG_DEBUG, LOG_INFO,              \
       "least important lines that are logged: error, warning, notice, info or debug")
 
 #endif
