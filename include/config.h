@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * config.h: the typed configuration. It is read once, and each actor gets a copy of the parts it needs.
+ * config.h: the typed configuration. Each actor gets a copy of the parts it needs.
  *
  * src/config/config_table.h lists each key once with its name, type, unit, limits, default and text. The parser,
  * --print-config and the checks use that table. The fields below and the manual in etc/holdfast.conf are written by
@@ -18,6 +18,11 @@ struct partition_map;
 #define CONFIG_WORDS_MAX 1023
 #define CONFIG_JOIN_MAX  8
 #define CONFIG_ADMIT_MAX 15
+
+#define CONFIG_CLIENT_PORT   2379
+#define CONFIG_PEER_PORT     2380
+#define CONFIG_DATA_DIR      "/var/lib/holdfast"
+#define CONFIG_NODE_VARIABLE "HOLDFAST_NODE" /* of the environment; it counts if the file has no `node` */
 
 /* A value of config.voters besides POLICY_VOTERS_AUTO and a number: the number of members that create the cluster
  * together. It is "auto" if a single node creates the cluster. */
@@ -53,7 +58,8 @@ struct config {
     char data_dir[PATH_TEXT_MAX + 1];
     char listen_client[MEMBER_ADDRESS_MAX + 1];
     char listen_peer[MEMBER_ADDRESS_MAX + 1];
-    char listen_metrics[MEMBER_ADDRESS_MAX + 1]; /* "": none */
+    char listen_metrics[MEMBER_ADDRESS_MAX + 1];  /* "": none */
+    char listen_loopback[MEMBER_ADDRESS_MAX + 1]; /* no key: a second address for clients (config_node.c); "": none */
     size_t member_count;
     struct config_member members[MEMBERS_MAX]; /* in the file's order */
     size_t node_index;                         /* this process in `members` */
@@ -156,17 +162,33 @@ struct config {
 };
 
 /*
- * Reads a libconfig file.
+ * Reads a libconfig file for the node on this machine. If the file leaves out `node` or a listen address, this may wait for name
+ * servers.
  *
  * path     borrowed
  * out      filled completely, or untouched
  * problem  on error: "FILE:LINE: what is wrong; what is expected"
  *
- * ERR_CONFIG for any error in the file's content, ERR_IO if it cannot be read.
+ * ERR_CONFIG for any error in the file's content, ERR_IO if it cannot be read. ERR_NOT_FOUND: this machine is none of
+ * the members, or has no address for them. That may change when the network or a name server comes up.
  */
 MUST_USE enum err config_load(const char *path, struct config *out, struct problem *problem);
-/* The same for a file that declares a cluster. It may have only `partitions`; then all other members of *out are 0. */
+/*
+ * The same for a file that declares a cluster, on any machine: the keys of a single node get no defaults. The file may have only
+ * `partitions`; then all other members of *out are 0.
+ */
 MUST_USE enum err config_load_declared(const char *path, struct config *out, struct problem *problem);
+/* The same for the text of such a file. `name` stands for the file in a problem. */
+MUST_USE enum err config_parse_declared(const char *name, struct view text, struct config *out,
+                                        struct problem *problem);
+
+/* The file of a user of holdfastctl. Its keys are the options with these names. "": not given. */
+struct config_client {
+    char endpoints[8 * (CONFIG_WORDS_MAX + 1)];
+    char cacert[PATH_TEXT_MAX + 1], cert[PATH_TEXT_MAX + 1], key[PATH_TEXT_MAX + 1];
+};
+/* ERR_CONFIG or ERR_IO, with a problem as from config_load. */
+MUST_USE enum err config_load_client(const char *path, struct config_client *out, struct problem *problem);
 
 /* Frees what a loaded configuration owns. No copy of it may be used afterwards. */
 void config_free(struct config *c);

@@ -123,7 +123,7 @@ struct daemon {
     struct actor *logger;
     struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
-    int client_fd, peer_fd, metrics_fd;
+    int client_fd, peer_fd, metrics_fd, loopback_fd;
     uint64_t boot_id;
     bool accept_damaged_log;
     const char *config_path;
@@ -267,6 +267,8 @@ static void build(struct daemon *d)
         .peer_fd = d->peer_fd,
         .has_metrics_port = d->metrics_fd >= 0,
         .metrics_fd = d->metrics_fd,
+        .has_loopback_port = d->loopback_fd >= 0,
+        .loopback_fd = d->loopback_fd,
         .tls_mode = d->config.peer_tls.mode,
         .tls = d->certificates.ports[TLS_PEER_PORT],
         .hello = d->hello,
@@ -645,7 +647,7 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
             return EXIT_CODE_CONFIG;
         }
     }
-    d->client_fd = d->peer_fd = d->metrics_fd = -1;
+    d->client_fd = d->peer_fd = d->metrics_fd = d->loopback_fd = -1;
     enum exit_code code = open_stores(d, stopping, &problem);
     if (code != EXIT_CODE_OK) {
         fprintf(stderr, "holdfastd: %s\n", problem.text);
@@ -660,14 +662,15 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
         node_stores_close(&d->stores);
         return code;
     }
-    code = listen_on(d->config.listen_client, stopping, &d->client_fd);
-    bool listens = code == EXIT_CODE_OK && d->client_fd >= 0;
-    if (listens && d->config.listen_metrics[0] != '\0') {
-        code = listen_on(d->config.listen_metrics, stopping, &d->metrics_fd);
-        listens = code == EXIT_CODE_OK && d->metrics_fd >= 0;
-    }
-    if (listens) {
-        code = listen_on(d->config.listen_peer, stopping, &d->peer_fd);
+    const char *const addresses[] = {d->config.listen_client, d->config.listen_loopback, d->config.listen_metrics,
+                                     d->config.listen_peer};
+    int *const fds[] = {&d->client_fd, &d->loopback_fd, &d->metrics_fd, &d->peer_fd};
+    bool listens = true;
+    for (size_t i = 0; listens && i < ARRAY_COUNT(fds); i++) {
+        if (addresses[i][0] != '\0') {
+            code = listen_on(addresses[i], stopping, fds[i]);
+            listens = code == EXIT_CODE_OK && *fds[i] >= 0;
+        }
     }
     if (code != EXIT_CODE_OK || d->peer_fd < 0) {
         node_stores_close(&d->stores);
@@ -748,7 +751,8 @@ int main(int argc, char **argv)
     enum err error = config_load(config_path, &daemon.config, &problem);
     if (error != OK) {
         fprintf(stderr, "holdfastd: %s\n", problem.text);
-        return EXIT_CODE_CONFIG;
+        /* At boot the addresses and the name servers may come later than this node. systemd then starts it again. */
+        return error == ERR_NOT_FOUND && arguments.check_path == NULL ? EXIT_CODE_FAILURE : EXIT_CODE_CONFIG;
     }
     if (arguments.check_health) {
         bool alive = health_check(&daemon.config, &problem);

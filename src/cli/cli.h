@@ -26,6 +26,7 @@
 #define CLI_PROGRESS_MS   5000 /* long work is reported so often */
 
 #define CLI_CONFIG_DEFAULT "/etc/holdfast/holdfast.conf"
+#define CLI_USER_CONFIG    "holdfastctl.conf"     /* in ~/.config/holdfast */
 #define CLI_PERMISSIONS    "read|write|readwrite" /* in the order of authpb.Permission.Type */
 #define CLI_SORT_ORDERS    "none|ascend|descend"
 #define CLI_SORT_TARGETS   "key|version|create|modify|value"
@@ -77,7 +78,7 @@ struct cli_arguments {
 
     /* TLS and users; NULL: not given */
     const char *ca_file, *cert_file, *key_file;
-    const char *node_config;
+    const char *node_config, *user_config;
     const char *user; /* the name ends at a colon */
     const char *password_option, *password_file, *new_password_option, *new_password_file;
     char *password, *new_password; /* from cli_arguments_take_passwords */
@@ -89,6 +90,10 @@ struct cli_arguments {
     const char *certs_dir, *install_dir, *hosts;
     uint32_t days;
     int certs_mode; /* the place in "require|accept" */
+
+    /* config new */
+    const char *cluster_name, *cluster_nodes;
+    bool tls;
 
     /* partition split and move; NULL: not given */
     const char *partition_name, *partition_nodes, *partition_voters;
@@ -203,6 +208,7 @@ int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);
 int command_check_files(const struct cli_arguments *arguments);  /* offline: check with -f */
+int command_config_new(const struct cli_arguments *arguments);   /* offline */
 int command_certs_create(const struct cli_arguments *arguments); /* offline */
 int command_certs_client(const struct cli_arguments *arguments); /* offline */
 int command_certs_renew(const struct cli_arguments *arguments);  /* offline */

@@ -80,6 +80,8 @@ static const struct usage_option options[] = {
                "Use TLS, and trust these CAs instead of the system's"),
     CREDENTIAL("cert", USAGE_FILE, cert_file, "FILE", "HOLDFASTCTL_CERT", "Use TLS, and show this client certificate"),
     CREDENTIAL("key", USAGE_FILE, key_file, "FILE", "HOLDFASTCTL_KEY", "The key of --cert"),
+    CREDENTIAL("config", USAGE_FILE, user_config, "FILE", "HOLDFASTCTL_CONFIG",
+               "Take endpoints and TLS files that are not given from this file of the user"),
     CREDENTIAL("node-config", USAGE_FILE, node_config, "FILE", "HOLDFASTCTL_NODE_CONFIG",
                "Take endpoint and TLS files that are not given from this configuration of a node"),
     CREDENTIAL("user", USAGE_TEXT, user, "NAME", "HOLDFASTCTL_USER", "Log in as this user; NAME:PASSWORD works too"),
@@ -176,6 +178,11 @@ static const struct usage_option options[] = {
            "Add N to the revision and mark all before as compacted, so that watchers and caches notice"),
     FLAG("exact", exact, "With --prefix: also delete the keys that FILE does not have"),
 
+    /* config */
+    TEXT("cluster", USAGE_TEXT, cluster_name, "NAME", NULL, "Name of the cluster"),
+    TEXT("nodes", USAGE_TEXT, cluster_nodes, "HOST,...", NULL, "Host names or IPv4 addresses of the machines"),
+    FLAG("tls", tls, "Also make a private CA, and certificates for the machines and for the user root"),
+
     /* certs */
     TEXT("dir", USAGE_FILE, certs_dir, "DIR", "certs", "Directory of the CA and its certificates"),
     COUNT("days", days, "N", 1, 36500, "365", "How long new certificates are valid"),
@@ -227,7 +234,7 @@ static const struct usage_option options[] = {
 #define HOLDS   "Leases, locks, elections"
 #define CLUSTER "Cluster"
 #define STORE   "Snapshots and history"
-#define CERTS   "Certificates"
+#define CERTS   "Configuration and certificates"
 #define USERS   "Users and roles"
 #define TOOLS   "Tools"
 
@@ -568,6 +575,17 @@ static const struct usage_command commands[] = {
                 "holdfastctl check -f /etc/holdfast/holdfast.conf"},
 
     {.group = CERTS,
+     .name = "config new",
+     .arguments = "[DIR]",
+     .run = command_config_new,
+     .offline = true,
+     .text = "Write the configuration of a new cluster, and a bundle for each machine and for the operator",
+     .options = {"cluster", "nodes", "tls", "days", "hosts"},
+     .details =
+         "DIR must not exist; its default is the name of the cluster. A bundle is a shell script that has all its files in it. "
+         "node-NAME.sh installs them in /etc/holdfast and starts holdfastd. operator.sh installs them in ~/.config/holdfast.",
+     .example = "holdfastctl config new --cluster prod --nodes host1,host2,host3 --tls"},
+    {.group = CERTS,
      .name = "certs create",
      .arguments = "",
      .run = command_certs_create,
@@ -752,6 +770,7 @@ static const struct usage_term environment[] = {
     {"HOLDFASTCTL_CACERT", "Used when --cacert is not given"},
     {"HOLDFASTCTL_CERT", "Used when --cert is not given"},
     {"HOLDFASTCTL_KEY", "Used when --key is not given"},
+    {"HOLDFASTCTL_CONFIG", "Used when --config is not given"},
     {"HOLDFASTCTL_NODE_CONFIG", "Used when --node-config is not given"},
     {"HOLDFASTCTL_USER", "Used when --user is not given"},
     {"HOLDFASTCTL_PASSWORD_FILE", "Used when --password-file is not given"},
@@ -768,7 +787,10 @@ const struct usage_program cli_program = {
         "Endpoints are tried in their order. A read goes on to the next one after any failure. A write goes on only if "
         "it was certainly not carried out; otherwise its outcome is unknown, and the exit code says so. Commands that "
         "stay (watch, lease keep-alive, lock, elect) go on at another endpoint when a connection breaks.\n\n"
-        "Without endpoints, " CLI_CONFIG_DEFAULT " counts as --node-config if its node requires TLS.\n\n"
+        "Without --config and --node-config, ~/.config/holdfast/" CLI_USER_CONFIG
+        " counts as --config, unless an endpoint is "
+        "given that it does not list. Its keys are endpoints, cacert, cert and key. Without that file and without endpoints, "
+        "holdfastctl asks the node of " CLI_CONFIG_DEFAULT ".\n\n"
         "With -o json each answer or event is one JSON value in a line. Keys and values that are not UTF-8 are called "
         "key_base64 and value_base64.",
     .commands = commands,

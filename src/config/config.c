@@ -4,8 +4,8 @@
  * complete struct, or one sentence with file and line. config_table.h has everything about a single key. config_check.c
  * checks the relations between keys. config_partitions.c makes the map of partitions.
  *
- * There are no environment variables, no options that override keys, and no reloading. The one file is read once, and
- * each actor gets a copy of its values.
+ * config_node.c fills in the keys that differ from node to node. No option or environment variable overrides a key of the file.
+ * Each actor gets a copy of the values.
  *
  * Invariants
  *  1. Nothing is guessed: an unknown key, a wrong type or a number out of range is refused at every level of the file.
@@ -83,11 +83,11 @@ static bool is_text(const struct config_key *key)
            key->type == CONFIG_WORDS || key->type == CONFIG_BOUND || key->type == CONFIG_HEX;
 }
 
-/* Such a key is empty if the file does not have it. */
+/* Such a key is empty if the file does not have it, until it gets its default. */
 static bool may_be_missing(const struct config_key *key)
 {
     return key->type == CONFIG_WORDS || key->type == CONFIG_BOUND || key->type == CONFIG_HEX ||
-           key->type == CONFIG_NODES || (is_text(key) && key->least == 0);
+           key->type == CONFIG_NODES || (is_text(key) && (key->least == 0 || key->fallback != 0));
 }
 
 static void number_store(const struct config_key *key, void *owner, uint64_t value)
@@ -221,6 +221,14 @@ static enum err read_text(const struct config_key *key, const config_setting_t *
         return config_refuse(at, line, "%s has %zu bytes; expected %" PRIu64 " at most", name, strlen(text), key->most);
     }
     const char *fault = text[0] != '\0' ? text_fault(key->type, text) : NULL;
+    char with_port[MEMBER_ADDRESS_MAX + 1];
+    if (fault != NULL && key->type == CONFIG_ADDRESS && key->fallback != 0 &&
+        text[strspn(text, "0123456789")] != '\0' &&
+        snprintf(with_port, sizeof(with_port), "%s:%" PRIu64, text, key->fallback) <= MEMBER_ADDRESS_MAX &&
+        text_fault(key->type, with_port) == NULL) {
+        text = with_port;
+        fault = NULL;
+    }
     if (fault != NULL) {
         return config_refuse(at, line, "%s \"%s\" is malformed; expected %s", name, text, fault);
     }
@@ -340,14 +348,15 @@ static bool is_group(const char *name)
     return false;
 }
 
-static bool is_key(const char *group, const char *name)
+/* NULL: the table has no such key. */
+static const struct config_key *key_find(const char *group, const char *name)
 {
     for (size_t i = 0; i < config_key_count; i++) {
         if (strcmp(config_keys[i].group, group) == 0 && strcmp(config_keys[i].key, name) == 0) {
-            return true;
+            return &config_keys[i];
         }
     }
-    return false;
+    return NULL;
 }
 
 #define KEY_LIST_MAX 512
@@ -391,7 +400,7 @@ static enum err read_group(const char *group, const config_setting_t *holder, vo
     for (int i = 0; i < count; i++) {
         const config_setting_t *setting = config_setting_get_elem(holder, (unsigned)i);
         const char *name = config_setting_name(setting);
-        if (!is_key(group, name) && !(group[0] == '\0' && is_group(name))) {
+        if (key_find(group, name) == NULL && !(group[0] == '\0' && is_group(name))) {
             return config_refuse(at, config_setting_source_line(setting), "unknown key \"%s%s%s\"; expected one of %s",
                                  group, group[0] != '\0' ? "." : "", name, key_list(group, text, sizeof(text)));
         }
@@ -422,16 +431,26 @@ static enum err read_group(const char *group, const config_setting_t *holder, vo
     return OK;
 }
 
+/* An element of `members` is a group, or only the name. */
+static enum err read_member(const config_setting_t *element, struct config_member *member, unsigned *key_lines,
+                            const struct config_problem *at)
+{
+    enum err error = config_setting_is_group(element)
+                         ? read_group(CONFIG_MEMBERS, element, member, key_lines, at)
+                         : read_text(key_find(CONFIG_MEMBERS, "name"), element, member, at);
+    return error == OK ? config_member_complete(member, config_setting_source_line(element), at) : error;
+}
+
 static enum err read_members(const config_setting_t *root, struct config *c, struct config_lines *lines,
                              unsigned *key_lines, const struct config_problem *at)
 {
-    static const char expected[] = "expected members = ( { name = ...; peer = ...; client = ...; }, ... );";
+    static const char expected[] = "expected members = ( \"host1\", { name = ...; peer = ...; client = ...; }, ... );";
     const config_setting_t *list = config_setting_get_member(root, CONFIG_MEMBERS);
     if (list == NULL) {
         return config_refuse(at, 0, "members is missing; %s", expected);
     }
     lines->members = config_setting_source_line(list);
-    if (!config_setting_is_list(list)) {
+    if (!config_setting_is_list(list) && !config_setting_is_array(list)) {
         return config_refuse(at, lines->members, "members is not a list; %s", expected);
     }
     int count = config_setting_length(list);
@@ -441,10 +460,7 @@ static enum err read_members(const config_setting_t *root, struct config *c, str
     for (int i = 0; i < count; i++) {
         const config_setting_t *element = config_setting_get_elem(list, (unsigned)i);
         lines->member[i] = config_setting_source_line(element);
-        if (!config_setting_is_group(element)) {
-            return config_refuse(at, lines->member[i], "a member is not a group; %s", expected);
-        }
-        enum err error = read_group(CONFIG_MEMBERS, element, &c->members[i], key_lines, at);
+        enum err error = read_member(element, &c->members[i], key_lines, at);
         if (error != OK) {
             return error;
         }
@@ -504,7 +520,9 @@ static bool is_list(const char *group)
     return strcmp(group, CONFIG_MEMBERS) == 0 || strcmp(group, CONFIG_PARTITIONS) == 0;
 }
 
-static enum err read_root(const config_setting_t *root, struct config *c, const struct config_problem *at)
+/* for_node: this machine runs one of the members. */
+static enum err read_root(const config_setting_t *root, bool for_node, struct config *c,
+                          const struct config_problem *at)
 {
     unsigned key_lines[CONFIG_KEYS_MAX] = {0};
     struct config_lines lines = {.keys = key_lines};
@@ -534,6 +552,10 @@ static enum err read_root(const config_setting_t *root, struct config *c, const 
         }
     }
     error = config_check(c, &lines, at);
+    if (error == OK && for_node) {
+        error = config_node_complete(c, &lines, at);
+        error = error == OK ? config_check_listen(c, &lines, at) : error;
+    }
     return error == OK ? read_map(root, c, at) : error;
 }
 
@@ -572,37 +594,44 @@ out:
     return error;
 }
 
-static enum err load(const char *path, bool declared, struct config *out, struct problem *problem)
+/* Call config_init before, and config_destroy afterwards. */
+static enum err parse(struct view text, config_t *file, const struct config_problem *at)
 {
-    const struct config_problem at = {.path = path, .problem = problem};
-    struct buffer text = {0}, prepared = {0};
+    struct buffer prepared = {0};
+    enum err error = config_text_prepare(text, &prepared, at);
+    if (error == OK && config_read_string(file, (const char *)prepared.data) != CONFIG_TRUE) {
+        error = config_refuse(at, (unsigned)config_error_line(file), "%s; expected key = value; { group } or ( list )",
+                              config_error_text(file));
+    }
+    buffer_free(&prepared);
+    return error;
+}
+
+static enum err load_text(struct view text, bool declared, struct config *out, const struct config_problem *at)
+{
     struct config loaded;
     config_t file;
     config_init(&file);
     memset(&loaded, 0, sizeof(loaded)); /* padding too, so that two loads of one file give equal bytes */
-
-    enum err error = read_file(path, &text, &at);
-    if (error != OK) {
-        goto out;
+    enum err error = parse(text, &file, at);
+    if (error == OK) {
+        const config_setting_t *root = config_root_setting(&file);
+        bool only_map = declared && config_setting_length(root) == 1 && config_lookup(&file, CONFIG_PARTITIONS) != NULL;
+        error = only_map ? read_map(root, &loaded, at) : read_root(root, !declared, &loaded, at);
     }
-    error = config_text_prepare(view_of(text.data, text.size), &prepared, &at);
-    if (error != OK) {
-        goto out;
-    }
-    if (config_read_string(&file, (const char *)prepared.data) != CONFIG_TRUE) {
-        error = config_refuse(&at, (unsigned)config_error_line(&file),
-                              "%s; expected key = value; { group } or ( list )", config_error_text(&file));
-        goto out;
-    }
-    const config_setting_t *root = config_root_setting(&file);
-    bool only_map = declared && config_setting_length(root) == 1 && config_lookup(&file, CONFIG_PARTITIONS) != NULL;
-    error = only_map ? read_map(root, &loaded, &at) : read_root(root, &loaded, &at);
     if (error == OK) {
         *out = loaded;
     }
-out:
     config_destroy(&file);
-    buffer_free(&prepared);
+    return error;
+}
+
+static enum err load(const char *path, bool declared, struct config *out, struct problem *problem)
+{
+    const struct config_problem at = {.path = path, .problem = problem};
+    struct buffer text = {0};
+    enum err error = read_file(path, &text, &at);
+    error = error == OK ? load_text(view_of(text.data, text.size), declared, out, &at) : error;
     buffer_free(&text);
     return error;
 }
@@ -615,6 +644,55 @@ enum err config_load(const char *path, struct config *out, struct problem *probl
 enum err config_load_declared(const char *path, struct config *out, struct problem *problem)
 {
     return load(path, true, out, problem);
+}
+
+enum err config_parse_declared(const char *name, struct view text, struct config *out, struct problem *problem)
+{
+    return load_text(text, true, out, &(struct config_problem){.path = name, .problem = problem});
+}
+
+static enum err read_client(const config_setting_t *root, struct config_client *client, const struct config_problem *at)
+{
+#define CLIENT_KEY(field_, text_)                                                                           \
+    {                                                                                                       \
+        .group = "", .key = #field_, .type = CONFIG_PATH, .offset = offsetof(struct config_client, field_), \
+        .size = sizeof(client->field_), .most = sizeof(client->field_) - 1, .text = (text_)                 \
+    }
+    static const struct config_key keys[] = {
+        CLIENT_KEY(endpoints, "nodes to ask"),
+        CLIENT_KEY(cacert, "file of the CAs to trust"),
+        CLIENT_KEY(cert, "file of the client's certificate"),
+        CLIENT_KEY(key, "file of its key"),
+    };
+    enum err error = OK;
+    for (int i = 0; error == OK && i < config_setting_length(root); i++) {
+        const config_setting_t *setting = config_setting_get_elem(root, (unsigned)i);
+        size_t k = 0;
+        while (k < ARRAY_COUNT(keys) && strcmp(keys[k].key, config_setting_name(setting)) != 0) {
+            k++;
+        }
+        error = k < ARRAY_COUNT(keys)
+                    ? read_text(&keys[k], setting, client, at)
+                    : config_refuse(at, config_setting_source_line(setting),
+                                    "unknown key \"%s\"; expected one of endpoints, cacert, cert, key",
+                                    config_setting_name(setting));
+    }
+    return error;
+}
+
+enum err config_load_client(const char *path, struct config_client *out, struct problem *problem)
+{
+    const struct config_problem at = {.path = path, .problem = problem};
+    struct buffer text = {0};
+    config_t file;
+    config_init(&file);
+    memset(out, 0, sizeof(*out));
+    enum err error = read_file(path, &text, &at);
+    error = error == OK ? parse(view_of(text.data, text.size), &file, &at) : error;
+    error = error == OK ? read_client(config_root_setting(&file), out, &at) : error;
+    config_destroy(&file);
+    buffer_free(&text);
+    return error;
 }
 
 void config_free(struct config *c)

@@ -69,18 +69,14 @@ static enum err check_member(const struct config *c, size_t at, const struct con
 
 static enum err check_members(struct config *c, const struct config_lines *lines, const struct config_problem *problem)
 {
-    bool found = false;
     for (size_t i = 0; i < c->member_count; i++) {
         enum err error = check_member(c, i, lines, problem);
         if (error != OK) {
             return error;
         }
-        if (strcmp(c->members[i].name, c->node) == 0) {
-            c->node_index = i;
-            found = true;
-        }
     }
-    if (!found) {
+    c->node_index = c->node[0] != '\0' ? config_member_find(c, c->node) : 0;
+    if (c->node_index == SIZE_MAX) {
         return config_refuse(problem, line_of(lines, "", "node"),
                              "node \"%s\" is not among the members; expected the name of one", c->node);
     }
@@ -328,7 +324,8 @@ static enum err check_heartbeats(const struct config *c, const struct config_lin
     return OK;
 }
 
-enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *problem)
+enum err config_check_listen(const struct config *c, const struct config_lines *lines,
+                             const struct config_problem *problem)
 {
     if (strcmp(c->listen_client, c->listen_peer) == 0) {
         return config_refuse(problem, line_of(lines, "", "listen_peer"),
@@ -338,6 +335,11 @@ enum err config_check(struct config *c, const struct config_lines *lines, const 
         return config_refuse(problem, line_of(lines, "", "listen_metrics"),
                              "listen_metrics is the address of listen_client or listen_peer; expected another port");
     }
+    return OK;
+}
+
+enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *problem)
+{
     enum err error = check_members(c, lines, problem);
     if (error == OK) {
         error = check_join(c, lines, problem);

@@ -24,7 +24,7 @@ enum config_type {
     CONFIG_NODES,  /* a list of names; may be missing or empty */
 };
 
-/* What it takes to change a key of a running node. */
+/* A node takes a new value of a key at a restart, or also at a reload. */
 enum config_change { CONFIG_RESTART, CONFIG_RELOAD };
 
 struct config_key {
@@ -88,9 +88,23 @@ struct config_lines {
     const unsigned *keys; /* indexed as config_keys; 0: not given */
 };
 
-/* Checks relations between keys. Each key must be valid by itself. Sets the fields that depend on others (node_index,
- * request_timeout_ms). */
+/* Checks relations between keys. Each key must be valid by itself. Sets the fields that depend on others (request_timeout_ms,
+ * and node_index if the file has `node`). */
 MUST_USE enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *at);
+/* Checks that the listen addresses differ, when config_node_complete has set them. */
+MUST_USE enum err config_check_listen(const struct config *c, const struct config_lines *lines,
+                                      const struct config_problem *at);
+
+/* Fills in what an element of `members` leaves out: its host is its name and the reverse, and the ports are the usual ones. */
+MUST_USE enum err config_member_complete(struct config_member *member, unsigned line, const struct config_problem *at);
+/*
+ * Fills in this node's own keys, as far as the file leaves them out: node and node_index, data_dir, listen_client and
+ * listen_peer. Call it after config_check. The errors are those of config_load.
+ */
+MUST_USE enum err config_node_complete(struct config *c, const struct config_lines *lines,
+                                       const struct config_problem *at);
+/* The place of the member with this name; SIZE_MAX: there is none. */
+size_t config_member_find(const struct config *c, const char *name);
 
 /*
  * Makes the map of partitions from the elements of the file, in any order, and sets c->partitions. The members of *c must

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* config_members.c: the lists of members and of partitions in a configuration file, compared between nodes. */
-#include "config.h"
-#include "partition.h"
+#include "config_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,16 @@ static int compare_names(const void *left, const void *right)
     const char *const *a = left;
     const char *const *b = right;
     return strcmp(*a, *b);
+}
+
+size_t config_member_find(const struct config *c, const char *name)
+{
+    for (size_t i = 0; i < c->member_count; i++) {
+        if (strcmp(c->members[i].name, name) == 0) {
+            return i;
+        }
+    }
+    return SIZE_MAX;
 }
 
 void config_member_names(const struct config *c, const char **names)

@@ -10,14 +10,17 @@
  *   type      an enum config_type of config_internal.h
  *   owner     the struct that contains the field
  *   least, most   of the number, or of the text's length in bytes
- *   fallback  the value of a number that is not given. A text has no default and must be given, unless `least` is 0:
- *             then it is empty
+ *   fallback  the value of a number that is not given. A text with 0 must be given, unless `least` is 0: then it is empty.
+ *             Any other text gets its default in config_node.c. It has DERIVED here, or if it is an address, the port that
+ *             a host alone stands for
  *   text      a description, for error messages and operators
  *
  * Keep keys of one group together; the printed form has this order.
  */
 #ifndef HOLDFAST_CONFIG_TABLE_H
 #define HOLDFAST_CONFIG_TABLE_H
+
+#define DERIVED 1
 
 #define KIB UINT64_C(1024)
 #define MIB (UINT64_C(1024) * KIB)
@@ -34,14 +37,14 @@
 #define CONFIG_TABLE(X)                                                                                                \
     X("", "cluster", RESTART, CONFIG_NAME, struct config, cluster, "", 1, MEMBER_NAME_MAX, 0,                          \
       "name of the cluster, the same on all nodes")                                                                    \
-    X("", "node", RESTART, CONFIG_NAME, struct config, node, "", 1, MEMBER_NAME_MAX, 0,                                \
+    X("", "node", RESTART, CONFIG_NAME, struct config, node, "", 1, MEMBER_NAME_MAX, DERIVED,                          \
       "name of this node, one of the members")                                                                         \
-    X("", "data_dir", RESTART, CONFIG_PATH, struct config, data_dir, "", 1, PATH_TEXT_MAX, 0,                          \
+    X("", "data_dir", RESTART, CONFIG_PATH, struct config, data_dir, "", 1, PATH_TEXT_MAX, DERIVED,                    \
       "directory of this node's databases")                                                                            \
     X("", "listen_client", RESTART, CONFIG_ADDRESS, struct config, listen_client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
-      0, "address to accept clients on")                                                                               \
-    X("", "listen_peer", RESTART, CONFIG_ADDRESS, struct config, listen_peer, "host:port", 3, MEMBER_ADDRESS_MAX, 0,   \
-      "address to accept other nodes on")                                                                              \
+      CONFIG_CLIENT_PORT, "address to accept clients on")                                                              \
+    X("", "listen_peer", RESTART, CONFIG_ADDRESS, struct config, listen_peer, "host:port", 3, MEMBER_ADDRESS_MAX,      \
+      CONFIG_PEER_PORT, "address to accept other nodes on")                                                            \
     X("", "listen_metrics", RESTART, CONFIG_ADDRESS, struct config, listen_metrics, "host:port", 0,                    \
       MEMBER_ADDRESS_MAX, 0, "address for health, version and metrics in plain HTTP; empty: none")                     \
                                                                                                                        \
@@ -52,12 +55,12 @@
     X("", "discovery_srv", RELOAD, CONFIG_WORDS, struct config, discovery_srv, "", 0, CONFIG_WORDS_MAX, 0,             \
       "name of DNS SRV records that stand for members of a cluster to join")                                           \
                                                                                                                        \
-    X("members", "name", RESTART, CONFIG_NAME, struct config_member, name, "", 1, MEMBER_NAME_MAX, 0,                  \
+    X("members", "name", RESTART, CONFIG_NAME, struct config_member, name, "", 1, MEMBER_NAME_MAX, DERIVED,            \
       "the member's name")                                                                                             \
-    X("members", "peer", RESTART, CONFIG_ADDRESS, struct config_member, peer, "host:port", 3, MEMBER_ADDRESS_MAX, 0,   \
-      "address at which other nodes reach the member")                                                                 \
+    X("members", "peer", RESTART, CONFIG_ADDRESS, struct config_member, peer, "host:port", 3, MEMBER_ADDRESS_MAX,      \
+      CONFIG_PEER_PORT, "address at which other nodes reach the member")                                               \
     X("members", "client", RESTART, CONFIG_ADDRESS, struct config_member, client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
-      0, "address at which clients reach the member")                                                                  \
+      CONFIG_CLIENT_PORT, "address at which clients reach the member")                                                 \
                                                                                                                        \
     X("partitions", "name", RESTART, CONFIG_NAME, struct config_partition, name, "", 1, PARTITION_NAME_MAX, 0,         \
       "the partition's name")                                                                                          \

@@ -119,7 +119,8 @@ static void facts_of(const struct config_key *key, char *out, size_t size)
         (void)snprintf(out, size, "1, 3, 5, 7 or \"auto\"; default \"\"");
         break;
     case CONFIG_ADDRESS:
-        (void)snprintf(out, size, "host:port");
+        (void)snprintf(out, size, key->fallback != 0 ? "host:port, or a host with the port %" PRIu64 : "host:port",
+                       key->fallback);
         break;
     case CONFIG_HEX:
         (void)snprintf(out, size, "hexadecimal digits; default \"\"");

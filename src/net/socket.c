@@ -84,8 +84,8 @@ bool socket_address_equal(const struct socket_address *a, const struct socket_ad
 
 void socket_remote_text(int fd, char *out, size_t out_size)
 {
-    struct socket_address address = {.size = sizeof(struct sockaddr_in6)};
-    if (getpeername(fd, &address.any, &address.size) != 0) {
+    struct socket_address address;
+    if (!socket_remote_address(fd, &address)) {
         address.any.sa_family = AF_UNSPEC;
     }
     socket_address_text(&address, out, out_size);

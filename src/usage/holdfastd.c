@@ -51,6 +51,11 @@ static const struct usage_term files[] = {
     {0},
 };
 
+static const struct usage_term environment[] = {
+    {"HOLDFAST_NODE", "The name of this node, if the configuration has no key node"},
+    {0},
+};
+
 const struct usage_program daemon_program = {
     .name = "holdfastd",
     .section = "8",
@@ -65,6 +70,7 @@ const struct usage_program daemon_program = {
     .options = options,
     .option_count = ARRAY_COUNT(options),
     .exits = exits,
+    .environment = environment,
     .files = files,
     .example = "holdfastd --check-config /etc/holdfast/holdfast.conf\n"
                "holdfastd -c /etc/holdfast/holdfast.conf",

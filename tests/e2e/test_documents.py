@@ -51,7 +51,8 @@ class Readme(Shell):
         self.assertTrue(lines[-1].startswith("sqlite3 "))
         client, peer = e2e.free_port(), e2e.free_port()
         text = "\n".join(lines[:-1]) + f"\nuntil {lines[-1].partition('  #')[0]} | grep hello; do :; done"
-        for theirs, ours in (("2379", str(client)), ("2380", str(peer)), ("/tmp/holdfast-demo", f"{self.folder}/data")):
+        member = f'{{ peer = "127.0.0.1:{peer}"; client = "127.0.0.1:{client}"; }}'
+        for theirs, ours in (("2379", str(client)), ('"127.0.0.1"', member), ("/tmp/holdfast-demo", f"{self.folder}/data")):
             self.assertIn(theirs, text)
             text = text.replace(theirs, ours)
         out, _ = self.run_script("trap 'kill %1 && wait %1' EXIT\n" + text, f"127.0.0.1:{client}")

@@ -5,6 +5,8 @@
 #include "net/grpc.h"
 #include "password.h"
 
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,12 +14,101 @@
 static struct {
     const struct cli_arguments *arguments;
     struct config *node; /* of --node-config, or NULL */
+    char *user_paths[3]; /* of the CA, the certificate and the key from --config, or NULL */
     struct tls_context tls;
     uint64_t files_checksum;   /* of the files that `tls` was made from */
     uint64_t problem_checksum; /* of the last problem that was printed about them */
     char *user, *password, *token;
     uint64_t logins;
 } own;
+
+/* Lets *option name a file of the user's configuration, unless it is given. A relative path begins at that configuration. */
+static void take_user_path(const char **option, const char *config_path, const char *path, char **kept)
+{
+    if (*option == NULL && path[0] != '\0') {
+        const char *slash = path[0] != '/' ? strrchr(config_path, '/') : NULL;
+        int folder_size = slash != NULL ? (int)(slash + 1 - config_path) : 0;
+        size_t size = (size_t)folder_size + strlen(path) + 1;
+        *option = *kept = mem_alloc(size);
+        (void)snprintf(*kept, size, "%.*s%s", folder_size, config_path, path);
+    }
+}
+
+/* Gives the endpoints the schemes that they have in `listed`. False, and nothing is changed, if one is not in that list. */
+static bool take_schemes(struct cli_arguments *a, const struct cli_arguments *listed)
+{
+    enum endpoint_scheme schemes[ENDPOINTS_MAX];
+    for (size_t i = 0; i < a->endpoint_count; i++) {
+        size_t k = 0;
+        while (k < listed->endpoint_count && strcmp(a->endpoints[i], listed->endpoints[k]) != 0) {
+            k++;
+        }
+        if (k == listed->endpoint_count) {
+            return false;
+        }
+        schemes[i] = a->schemes[i] != SCHEME_NONE ? a->schemes[i] : listed->schemes[k];
+    }
+    memcpy(a->schemes, schemes, a->endpoint_count * sizeof(schemes[0]));
+    return true;
+}
+
+/* False: the user has no file in the usual place. */
+static bool find_user_config(char *path, size_t size)
+{
+    const char *base = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
+    bool has_base = base != NULL && base[0] != '\0';
+    return (has_base || home != NULL) &&
+           snprintf(path, size, "%s%s/holdfast/" CLI_USER_CONFIG, has_base ? base : home, has_base ? "" : "/.config") <
+               (int)size &&
+           access(path, F_OK) == 0;
+}
+
+/*
+ * The user's file says how to reach a cluster. Options take precedence. Endpoints that it does not list may belong to another
+ * cluster, so they get its certificates only if an option or a variable names the file.
+ */
+static enum cli_exit load_user_config(struct cli_arguments *a)
+{
+    char usual[PATH_MAX], why[USAGE_PROBLEM_MAX];
+    bool named = a->user_config != NULL;
+    if (!named && (a->node_config != NULL || !find_user_config(usual, sizeof(usual)))) {
+        return CLI_OK;
+    }
+    const char *path = named ? a->user_config : usual;
+    struct problem problem = {""};
+    struct config_client file;
+    struct cli_arguments listed = {0};
+    if (config_load_client(path, &file, &problem) == OK && !cli_take_endpoints(file.endpoints, &listed, why)) {
+        problem_set(&problem, "%s: endpoints %s", path, why);
+    }
+    if (problem.text[0] != '\0') {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+        return CLI_USAGE;
+    }
+    if (!a->endpoints_given) {
+        a->endpoints_given = cli_take_endpoints(file.endpoints, a, why);
+    }
+    if (take_schemes(a, &listed) || named) {
+        take_user_path(&a->ca_file, path, file.cacert, &own.user_paths[0]);
+        if (a->cert_file == NULL && a->key_file == NULL) {
+            take_user_path(&a->cert_file, path, file.cert, &own.user_paths[1]);
+            take_user_path(&a->key_file, path, file.key, &own.user_paths[2]);
+        }
+    }
+    return CLI_OK;
+}
+
+/* Where a program on the node's machine reaches it in plain text. The member's address may be that of a proxy. */
+static void dial_listener(const struct config *node, char out[MEMBER_ADDRESS_MAX + 1])
+{
+    char host[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port = 0;
+    memcpy(out, node->listen_client, sizeof(node->listen_client));
+    if (address_split(out, host, sizeof(host), &port) == OK &&
+        (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)) {
+        (void)snprintf(out, MEMBER_ADDRESS_MAX + 1, "127.0.0.1:%u", port);
+    }
+}
 
 /* On the machine of a node, its configuration says how to reach it. Options take precedence. */
 static enum cli_exit load_node(struct cli_arguments *a)
@@ -29,11 +120,16 @@ static enum cli_exit load_node(struct cli_arguments *a)
     }
     own.node = mem_zalloc(sizeof(*own.node));
     if (config_load(named ? a->node_config : CLI_CONFIG_DEFAULT, own.node, &problem) != OK) {
+        if (!named) {
+            fprintf(stderr, "holdfastctl: asking %s, because of %s\n", a->endpoints[0], problem.text);
+        }
         return named ? (enum cli_exit)cli_misuse(a, problem.text) : CLI_OK;
     }
     const struct config_tls *tls = &own.node->client_tls;
     if (!a->endpoints_given && (named || tls->mode == TLS_REQUIRE)) {
         memcpy(a->endpoints[0], own.node->members[own.node->node_index].client, sizeof(a->endpoints[0]));
+    } else if (!a->endpoints_given) {
+        dial_listener(own.node, a->endpoints[0]);
     }
     if (tls->mode != TLS_REQUIRE) {
         return CLI_OK;
@@ -130,7 +226,8 @@ static enum cli_exit load_user(const struct cli_arguments *a)
 enum cli_exit credentials_begin(struct cli_arguments *arguments)
 {
     own.arguments = arguments;
-    enum cli_exit code = load_node(arguments);
+    enum cli_exit code = load_user_config(arguments);
+    code = code == CLI_OK ? load_node(arguments) : code;
     code = code == CLI_OK ? load_tls(arguments) : code;
     return code == CLI_OK ? load_user(arguments) : code;
 }
@@ -142,6 +239,10 @@ void credentials_end(void)
     password_free(&own.token);
     mem_free(own.user);
     own.user = NULL;
+    for (size_t i = 0; i < ARRAY_COUNT(own.user_paths); i++) {
+        mem_free(own.user_paths[i]);
+        own.user_paths[i] = NULL;
+    }
     if (own.node != NULL) {
         config_free(own.node);
         mem_free(own.node);

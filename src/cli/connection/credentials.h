@@ -11,7 +11,7 @@
 #include "net/tls_context.h"
 
 /*
- * Read the files and the password. `arguments` is borrowed until credentials_end, and gets what --node-config adds. An error
+ * Read the files and the password. `arguments` is borrowed until credentials_end, and gets what --config and --node-config add. An error
  * has been printed.
  */
 enum cli_exit credentials_begin(struct cli_arguments *arguments);

@@ -3,6 +3,8 @@
  * certs_commands.c: `holdfastctl certs`: a private CA in a directory (certs_files.h). Reports go to standard
  * error. Standard output has only lines for the configuration file or the shell.
  */
+#include "certs_commands.h"
+
 #include "certificate_facts.h"
 #include "certs_files.h"
 #include "certs_revoked.h"
@@ -209,13 +211,53 @@ static bool create_node(struct authority *ca, const struct config *config, const
     return good;
 }
 
-static void print_group(const struct cli_arguments *arguments, const char *group, const char *more)
+static bool create_nodes(struct authority *ca, const struct config *config)
+{
+    bool good = true;
+    for (size_t i = 0; good && i < config->member_count; i++) {
+        good = create_node(ca, config, &config->members[i]);
+    }
+    return good;
+}
+
+void certs_print_groups(const struct cli_arguments *arguments, bool with_list, FILE *out)
 {
     const char *at = arguments->install_dir;
-    printf("\n%s = {\n    mode = \"%s\";\n", group, arguments->certs_mode == 0 ? "require" : "accept");
-    printf("    cert_file = \"%s/node.crt\";\n    key_file = \"%s/node.key\";\n    ca_file = \"%s/ca.crt\";\n", at, at,
-           at);
-    printf("%s};\n", more);
+    for (int peers = 0; peers <= 1; peers++) {
+        fprintf(out, "\n%s = {\n    mode = \"%s\";\n", peers ? "peer_tls" : "client_tls",
+                arguments->certs_mode == 0 ? "require" : "accept");
+        fprintf(out,
+                "    cert_file = \"%s/node.crt\";\n    key_file = \"%s/node.key\";\n    ca_file = \"%s/ca.crt\";\n", at,
+                at, at);
+        if (with_list) {
+            fprintf(out, "    crl_file = \"%s/ca.crl\";\n", at);
+        }
+        fprintf(out, "%s};\n",
+                peers ? "" : "    client_certificates = \"require\"; # \"accept\": clients may come without one\n");
+    }
+}
+
+bool certs_check_hosts(const char *list)
+{
+    GENERAL_NAMES *trial = GENERAL_NAMES_new();
+    bool good = add_hosts(trial, list);
+    GENERAL_NAMES_free(trial);
+    return good;
+}
+
+bool certs_create_all(const struct cli_arguments *arguments, const struct config *config, const char *user)
+{
+    struct authority ca = {.arguments = arguments};
+    struct certs_place place;
+    certs_locate(arguments->certs_dir, CERTS_CLIENT, user, &place);
+    bool good = open_ca(&ca, config->cluster, true);
+    if (good) {
+        ca.revoked = certs_revoked_create(&ca.pair);
+        certs_revoked_sign(ca.revoked, &ca.pair);
+        good = certs_write_list(ca.place.folder, ca.revoked) && create_nodes(&ca, config) &&
+               issue(&ca, &place, NULL, NULL);
+    }
+    return finish(&ca, good) == CLI_OK;
 }
 
 int command_certs_create(const struct cli_arguments *arguments)
@@ -223,31 +265,27 @@ int command_certs_create(const struct cli_arguments *arguments)
     struct problem problem = {""};
     struct config config;
     struct authority ca = {.arguments = arguments};
-    GENERAL_NAMES *trial = GENERAL_NAMES_new();
-    bool good = add_hosts(trial, arguments->hosts);
-    GENERAL_NAMES_free(trial);
-    if (!good) {
+    const char *path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
+    if (!certs_check_hosts(arguments->hosts)) {
         return CLI_USAGE;
     }
     if (strpbrk(arguments->install_dir, "\"\\\n") != NULL) {
         return cli_misuse(arguments, "--install-dir: expected a path without quotes, backslashes and line ends");
     }
-    if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, &config, &problem) != OK) {
+    if (config_load_declared(path, &config, &problem) != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
         return CLI_FAILED;
     }
-    good = open_ca(&ca, config.cluster, true);
-    for (size_t i = 0; good && i < config.member_count; i++) {
-        good = create_node(&ca, &config, &config.members[i]);
+    if (config.cluster[0] == '\0') {
+        fprintf(stderr, "holdfastctl: %s has only partitions; expected cluster and members\n", path);
     }
+    bool good = config.cluster[0] != '\0' && open_ca(&ca, config.cluster, true) && create_nodes(&ca, &config);
     if (good) {
         fprintf(stderr,
                 "Keep %s secret; no node needs it. Copy the files in %s/nodes/NAME to %s on each machine,\n"
                 "for the user of holdfastd. Every configuration file gets the same lines.\n",
                 ca.place.key, arguments->certs_dir, arguments->install_dir);
-        print_group(arguments, "client_tls",
-                    "    client_certificates = \"require\"; # \"accept\": clients may come without one\n");
-        print_group(arguments, "peer_tls", "");
+        certs_print_groups(arguments, false, stdout);
     }
     config_free(&config);
     return finish(&ca, good);

@@ -79,7 +79,7 @@ struct listener {
     struct node_actors actors; /* a copy, made in `started` */
     struct peer_hello own;
     struct configuration configuration;
-    struct port clients, peers, metrics;
+    struct port clients, loopback, peers, metrics;
     struct tls_context tls;
     size_t peer_count;
     char peer_names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1]; /* by the actor's place; "": no target */
@@ -176,7 +176,7 @@ static void forget_tls_failures(struct listener *l)
 
 static const char *port_name(const struct listener *l, const struct port *d)
 {
-    return d == &l->clients ? "client" : d == &l->peers ? "peer" : "metrics";
+    return d == &l->metrics ? "metrics" : d == &l->peers ? "peer" : "client";
 }
 
 static void port_open(struct port *d)
@@ -538,6 +538,7 @@ static void listener_started(void *self, uint64_t now_us)
     ASSERT(l->client_count > 0 || l->clients.fd < 0);
     certificates_subscribe(&l->actors, LISTENER_CERTIFICATES);
     port_open(&l->clients);
+    port_open(&l->loopback);
     port_open(&l->peers);
     port_open(&l->metrics);
 }
@@ -573,6 +574,7 @@ static void listener_handle(void *self, struct msg *m, uint64_t now_us)
     case LISTENER_STATE:
         if (((const struct client_state *)m)->port == PORT_CLOSED) {
             port_close(&l->clients);
+            port_close(&l->loopback);
             port_close(&l->metrics);
         }
         msg_free_base(&m);
@@ -586,7 +588,7 @@ static void listener_ready(void *self, int fd, void *tag, uint32_t events, uint6
     struct listener *l = self;
     UNUSED(fd);
     UNUSED(events);
-    if (tag == &l->clients || tag == &l->metrics) {
+    if (tag == &l->clients || tag == &l->loopback || tag == &l->metrics) {
         accept_clients(l, tag, now_us);
     } else if (tag == &l->peers) {
         accept_peers(l, now_us);
@@ -618,6 +620,7 @@ static void listener_expired(void *self, uint64_t now_us)
         }
     }
     port_look(l, &l->clients, now_us);
+    port_look(l, &l->loopback, now_us);
     port_look(l, &l->peers, now_us);
     port_look(l, &l->metrics, now_us);
 }
@@ -627,7 +630,7 @@ static void listener_flush(void *self, uint64_t now_us)
     struct listener *l = self;
     UNUSED(now_us);
     uint64_t at_us = UINT64_MAX;
-    const struct port *ports[] = {&l->clients, &l->peers, &l->metrics};
+    const struct port *ports[] = {&l->clients, &l->loopback, &l->peers, &l->metrics};
     for (size_t i = 0; i < ARRAY_COUNT(ports); i++) {
         if (ports[i]->fd >= 0 && ports[i]->logged && ports[i]->again_us < at_us) {
             at_us = ports[i]->again_us;
@@ -646,6 +649,7 @@ static void listener_stop(void *self, uint64_t now_us)
     struct listener *l = self;
     UNUSED(now_us);
     port_close(&l->clients);
+    port_close(&l->loopback);
     port_close(&l->peers);
     port_close(&l->metrics);
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
@@ -660,7 +664,7 @@ static void listener_stop(void *self, uint64_t now_us)
 static void listener_destroy(void *self)
 {
     struct listener *l = self;
-    const struct port *ports[] = {&l->clients, &l->peers, &l->metrics};
+    const struct port *ports[] = {&l->clients, &l->loopback, &l->peers, &l->metrics};
     for (size_t i = 0; i < ARRAY_COUNT(ports); i++) {
         if (ports[i]->fd >= 0) {
             (void)close(ports[i]->fd);
@@ -694,6 +698,7 @@ struct actor *listener_actor_create(const struct listener_actor_settings *settin
     tls_context_copy(&l->tls, &settings->tls);
     l->configuration = settings->configuration;
     l->clients.fd = settings->client_fd;
+    l->loopback.fd = settings->has_loopback_port ? settings->loopback_fd : -1;
     l->peers.fd = settings->peer_fd;
     l->metrics.fd = settings->has_metrics_port ? settings->metrics_fd : -1;
     for (size_t i = 0; i < GREETINGS_MAX; i++) {

@@ -118,6 +118,54 @@ static void least_file_gets_the_defaults(void)
     CU_ASSERT_STRING_EQUAL(c.web_origins, "");
 }
 
+static void members_may_leave_out_keys(void)
+{
+    static const struct config_member expected[] = {{"a", "a:2380", "a:2379"},
+                                                    {"b", "[::1]:2380", "[::1]:2379"},
+                                                    {"c.org", "c.org:7", "c.org:2379"},
+                                                    {"d", "h:2380", "h:2379"}};
+    struct config c;
+    CU_ASSERT_EQUAL_FATAL(load(HEAD "members = (\"a\", { name = \"b\"; peer = \"[::1]\"; }, { peer = \"c.org:7\"; },"
+                                    "{ name = \"d\"; client = \"h\"; });",
+                               &c),
+                          OK);
+    for (size_t i = 0; i < ARRAY_COUNT(expected); i++) {
+        CU_ASSERT_STRING_EQUAL(c.members[i].name, expected[i].name);
+        CU_ASSERT_STRING_EQUAL(c.members[i].peer, expected[i].peer);
+        CU_ASSERT_STRING_EQUAL(c.members[i].client, expected[i].client);
+    }
+    CU_ASSERT_EQUAL(load(HEAD "members = [\"a\", \"b\"];", &c), OK);
+    CU_ASSERT_TRUE(refused(HEAD "members = (\"b\", \"a:2380\");", 6, "members.name \"a:2380\" is malformed"));
+}
+
+/* 192.0.2.1 is reserved for documents, so no machine has it. tests/e2e/test_one_file.py tries host names. */
+static void only_ports_that_need_a_certificate_listen_everywhere(void)
+{
+#define TWO   "cluster = \"x\"; members = (\"192.0.2.1\", { name = \"own\"; peer = \"127.0.0.2:7\"; });"
+#define FILES "cert_file = \"c\"; key_file = \"k\"; ca_file = \"a\";"
+    struct config c;
+    CU_ASSERT_EQUAL_FATAL(load(TWO "node = \"own\"; client_tls = { " FILES " client_certificates = \"accept\"; };"
+                                   "peer_tls = { " FILES " mode = \"accept\"; };",
+                               &c),
+                          OK);
+    CU_ASSERT_STRING_EQUAL(c.data_dir, "/var/lib/holdfast");
+    CU_ASSERT_STRING_EQUAL(c.listen_client, "127.0.0.2:2379");
+    CU_ASSERT_STRING_EQUAL(c.listen_peer, "127.0.0.2:7");
+    CU_ASSERT_EQUAL_FATAL(load(TWO "node = \"own\"; peer_tls = { " FILES " };", &c), OK);
+    CU_ASSERT_STRING_EQUAL(c.listen_client, "127.0.0.2:2379");
+    CU_ASSERT_TRUE(strcmp(c.listen_peer, "[::]:7") == 0 || strcmp(c.listen_peer, "0.0.0.0:7") == 0);
+}
+
+static void the_environment_does_not_override_the_file(void)
+{
+    struct config c;
+    setenv(CONFIG_NODE_VARIABLE, "192.0.2.1", 1);
+    CU_ASSERT_TRUE(load(TWO, &c) == OK && c.node_index == 0);
+    CU_ASSERT_TRUE(load(TWO "node = \"own\";", &c) == OK && c.node_index == 1);
+    unsetenv(CONFIG_NODE_VARIABLE);
+    CU_ASSERT_TRUE(load(TWO, &c) == OK && c.node_index == 1);
+}
+
 static void defaults_lie_in_their_own_range(void)
 {
     for (size_t i = 0; i < config_key_count; i++) {
@@ -486,10 +534,9 @@ static void unknown_keys_are_refused_at_every_depth(void)
 static void missing_keys_are_refused(void)
 {
     CU_ASSERT_TRUE(refused("", 1, "cluster is missing"));
-    CU_ASSERT_TRUE(refused("cluster = \"x\";\n", 1, "node is missing"));
     CU_ASSERT_TRUE(refused(HEAD, 1, "members is missing"));
-    CU_ASSERT_TRUE(
-        refused(HEAD "members = (\n { name = \"b\"; peer = \"h:1\"; }\n);\n", 7, "members.client is missing"));
+    CU_ASSERT_TRUE(refused(HEAD "members = (\n { }\n);\n", 7, "members.name is missing"));
+    CU_ASSERT_TRUE(refused(HEAD "members = (\n { peer = \"[::1]:1\"; }\n);\n", 7, "members.name is missing"));
 }
 
 static void wrong_types_are_refused(void)
@@ -497,7 +544,7 @@ static void wrong_types_are_refused(void)
     CU_ASSERT_TRUE(refused("cluster = 5;\n", 1, "cluster is not a text"));
     CU_ASSERT_TRUE(refused(HEAD "members = 3;\n", 6, "members is not a list"));
     CU_ASSERT_TRUE(refused(HEAD "members = {\n};\n", 6, "members is not a list"));
-    CU_ASSERT_TRUE(refused(HEAD "members = (\n \"a\",\n \"b\" );\n", 7, "a member is not a group"));
+    CU_ASSERT_TRUE(refused(HEAD "members = (\n 1,\n \"b\" );\n", 7, "members.name is not a text"));
     CU_ASSERT_TRUE(refused(HEAD "members = ( );\n", 6, "members has 0"));
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "\nraft = 5;\n", 11, "raft is not a group"));
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "raft = { heartbeat_ms = \"100\"; };\n", 10, "not a whole number"));
@@ -554,8 +601,8 @@ static void bad_names_are_refused(void)
 
 static void bad_addresses_are_refused(void)
 {
-    static const char *const bad[] = {"",        "host",      "host:",    ":2379",      "host:0",     "host:65536",
-                                      "host:-1", "host:http", "::1:2379", "[::1]",      "[::1]:",     "[host]:2379",
+    static const char *const bad[] = {"",        "2379",      "host:",    ":2379",      "host:0",     "host:65536",
+                                      "host:-1", "host:http", "::1:2379", "::1",        "[::1]:",     "[host]:2379",
                                       "[:2379",  "a b:2379",  "h/x:2379", "host:2379 ", "host: 2379", "host:123456"};
     for (size_t i = 0; i < ARRAY_COUNT(bad); i++) {
         char text[512];
@@ -765,15 +812,17 @@ static void addresses_are_taken_apart(void)
     CU_ASSERT_EQUAL(port, 80);
 }
 
-SUITE("base config", TEST(least_file_gets_the_defaults), TEST(defaults_lie_in_their_own_range),
-      TEST(every_number_is_read_into_its_own_field), TEST(large_numbers_need_no_suffix),
-      TEST(comments_and_texts_keep_their_digits), TEST(printed_form_parses_back_equal),
-      TEST(printed_form_has_every_key), TEST(sample_parses_and_names_every_key), TEST(unreadable_file_is_an_io_error),
-      TEST(problem_is_cut_to_its_room), TEST(the_policy_is_read_and_printed), TEST(names_for_browsers_are_checked),
-      TEST(syntax_is_refused), TEST(files_of_other_editors_are_read), TEST(characters_that_only_look_right_are_named),
-      TEST(zero_byte_is_refused), TEST(unknown_keys_are_refused_at_every_depth), TEST(missing_keys_are_refused),
-      TEST(wrong_types_are_refused), TEST(numbers_out_of_range_are_refused), TEST(bad_names_are_refused),
-      TEST(bad_addresses_are_refused), TEST(relations_are_refused), TEST(sizes_that_contradict_are_refused),
-      TEST(too_many_members_are_refused), TEST(bounds_that_would_become_other_keys_are_refused),
-      TEST(addresses_are_taken_apart), TEST(words_are_read), TEST(discovery_srv_is_the_name_of_a_service),
-      TEST(partitions_are_read_in_any_order), TEST(partitions_with_mistakes_are_refused))
+SUITE("base config", TEST(least_file_gets_the_defaults), TEST(members_may_leave_out_keys),
+      TEST(only_ports_that_need_a_certificate_listen_everywhere), TEST(the_environment_does_not_override_the_file),
+      TEST(defaults_lie_in_their_own_range), TEST(every_number_is_read_into_its_own_field),
+      TEST(large_numbers_need_no_suffix), TEST(comments_and_texts_keep_their_digits),
+      TEST(printed_form_parses_back_equal), TEST(printed_form_has_every_key), TEST(sample_parses_and_names_every_key),
+      TEST(unreadable_file_is_an_io_error), TEST(problem_is_cut_to_its_room), TEST(the_policy_is_read_and_printed),
+      TEST(names_for_browsers_are_checked), TEST(syntax_is_refused), TEST(files_of_other_editors_are_read),
+      TEST(characters_that_only_look_right_are_named), TEST(zero_byte_is_refused),
+      TEST(unknown_keys_are_refused_at_every_depth), TEST(missing_keys_are_refused), TEST(wrong_types_are_refused),
+      TEST(numbers_out_of_range_are_refused), TEST(bad_names_are_refused), TEST(bad_addresses_are_refused),
+      TEST(relations_are_refused), TEST(sizes_that_contradict_are_refused), TEST(too_many_members_are_refused),
+      TEST(bounds_that_would_become_other_keys_are_refused), TEST(addresses_are_taken_apart), TEST(words_are_read),
+      TEST(discovery_srv_is_the_name_of_a_service), TEST(partitions_are_read_in_any_order),
+      TEST(partitions_with_mistakes_are_refused))

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* certs_commands.h: the parts of `holdfastctl certs create` that `config new` uses too. Functions that fail have printed why. */
+#ifndef HOLDFAST_CLI_CERTS_COMMANDS_H
+#define HOLDFAST_CLI_CERTS_COMMANDS_H
+
+#include "cli/cli.h"
+
+/* Is it a list of names and IP addresses, with commas between them? NULL is an empty list. */
+MUST_USE bool certs_check_hosts(const char *list);
+/* Fill a new directory, arguments->certs_dir: a CA, an empty list of revoked certificates, all members, and one user. */
+MUST_USE bool certs_create_all(const struct cli_arguments *arguments, const struct config *config, const char *user);
+/* Print client_tls and peer_tls, for files in arguments->install_dir. with_list: they also name ca.crl. */
+void certs_print_groups(const struct cli_arguments *arguments, bool with_list, FILE *out);
+
+#endif

@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * config_commands.c: `holdfastctl config`. `config new` fills a new directory:
+ *
+ *   holdfast.conf   the same for all machines
+ *   node-NAME.sh    the bundle of a machine: it installs that file and the node's certificate, and starts the node
+ *   operator.sh     the bundle of the operator: it installs the file of holdfastctl and the certificate of root, and waits for the cluster
+ *   certs/          the CA, as `holdfastctl certs` keeps it. Its key is in no bundle
+ *
+ * A bundle is a shell script that has its files in it. So one command both copies and runs it: ssh HOST sh <BUNDLE. Its work is
+ * in a function that the last line calls, so a bundle that was cut off on its way does nothing.
+ */
+#include "certs_commands.h"
+#include "certs_files.h"
+#include "net/tls_context.h"
+#include "text.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define OPERATOR   "root"
+#define WAIT_TRIES "20" /* of the operator's bundle, while the nodes create the cluster */
+
+struct setup {
+    struct cli_arguments arguments; /* with certs_dir below `directory` */
+    const char *directory;
+    char certs_dir[PATH_TEXT_MAX + 1];
+    char *text; /* of holdfast.conf; from malloc */
+    size_t text_size;
+    struct config config;
+};
+
+/* ---- files ----------------------------------------------------------------------------------------------- */
+
+static bool fail(const struct setup *s, const char *name)
+{
+    fprintf(stderr, "holdfastctl: %s/%s: %s\n", s->directory, name, strerror(errno));
+    return false;
+}
+
+/* NULL: the error has been printed. */
+static FILE *create(const struct setup *s, const char *name, mode_t mode)
+{
+    char path[CERTS_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/%s", s->directory, name);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
+    if (file == NULL) {
+        (void)fail(s, name);
+    }
+    return file;
+}
+
+static bool finish(const struct setup *s, const char *name, FILE *file)
+{
+    bool good = (fflush(file) == 0 && !ferror(file) && fsync(fileno(file)) == 0) || fail(s, name);
+    (void)fclose(file);
+    if (good) {
+        fprintf(stderr, "created %s/%s\n", s->directory, name);
+    }
+    return good;
+}
+
+/* ---- holdfast.conf --------------------------------------------------------------------------------------- */
+
+/* False: a word of --nodes is no name. */
+static bool print_config(const struct cli_arguments *a, FILE *out)
+{
+    fprintf(out,
+            "# The same file serves all machines. holdfast.conf(5) explains every key.\ncluster = \"%s\";\nmembers = (",
+            a->cluster_name);
+    bool good = true;
+    char *copy = mem_strdup(a->cluster_nodes), *rest = NULL;
+    const char *before = "";
+    for (const char *name = strtok_r(copy, ", ", &rest); good && name != NULL; name = strtok_r(NULL, ", ", &rest)) {
+        good = text_is_name(name) && isalnum((unsigned char)name[0]);
+        fprintf(out, "%s\"%s\"", before, name);
+        before = ", ";
+    }
+    mem_free(copy);
+    fprintf(out, ");\n");
+    if (a->tls) {
+        certs_print_groups(a, true, out);
+    }
+    return good;
+}
+
+/* Makes the text, and reads it as a node will. Returns NULL, or what is wrong with the command line. */
+static const char *plan(struct setup *s, struct problem *problem)
+{
+    const struct cli_arguments *a = &s->arguments;
+    if (a->cluster_name == NULL || a->cluster_nodes == NULL) {
+        return "expected --cluster NAME and --nodes HOST,HOST,HOST";
+    }
+    if (!text_is_name(a->cluster_name)) {
+        return "--cluster: expected letters, digits, '.', '_' and '-' only";
+    }
+    if (a->hosts != NULL && !a->tls) {
+        return "--hosts adds names to certificates; expected --tls";
+    }
+    s->directory = a->word_count > 2 ? a->words[2] : a->cluster_name;
+    if (snprintf(s->certs_dir, sizeof(s->certs_dir), "%s/certs", s->directory) > PATH_TEXT_MAX) {
+        return "DIR is too long";
+    }
+    s->arguments.certs_dir = s->certs_dir;
+    FILE *text = open_memstream(&s->text, &s->text_size);
+    ASSERT(text != NULL);
+    bool named = print_config(a, text);
+    (void)fclose(text);
+    if (!named) {
+        return "--nodes: expected host names or IPv4 addresses without ports, with commas between them";
+    }
+    return config_parse_declared("holdfast.conf", view_of(s->text, s->text_size), &s->config, problem) == OK
+               ? NULL
+               : problem->text;
+}
+
+static bool write_config(const struct setup *s)
+{
+    FILE *out = create(s, "holdfast.conf", 0644);
+    if (out != NULL) {
+        fputs(s->text, out);
+    }
+    return out != NULL && finish(s, "holdfast.conf", out);
+}
+
+/* ---- bundles --------------------------------------------------------------------------------------------- */
+
+/* `put MODE FILE` writes its input to a file. If that exists, it stays under a name that ends in ~. */
+static void begin_bundle(const struct setup *s, const char *usage, FILE *out)
+{
+    fprintf(out,
+            "#!/bin/sh\n# Made by holdfastctl config new, for the cluster %s.%s\n# Usage: %s\nset -eu\n"
+            "put() { install --backup=numbered -m \"$1\" /dev/stdin \"$2\"; }\n"
+            "refuse() { echo \"nothing was changed: $*\" >&2; exit 1; }\nmain() {\n",
+            s->config.cluster, s->arguments.tls ? " It has a private key." : "", usage);
+}
+
+/* Lets the bundle write the files of a node or a user into the folder $to. */
+static bool embed_certificates(const struct setup *s, enum certs_kind kind, const char *name, FILE *out)
+{
+    struct certs_place place;
+    char list[CERTS_PATH_SIZE];
+    certs_locate(s->certs_dir, kind, name, &place);
+    (void)snprintf(list, sizeof(list), "%s/ca.crl", place.folder);
+    struct problem problem = {""};
+    struct tls_files files = {.paths = {place.certificate, place.key, place.ca, kind == CERTS_NODE ? list : NULL}};
+    bool good = tls_files_read(&files, &problem) == OK;
+    if (!good) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+    }
+    for (size_t i = 0; good && i < ARRAY_COUNT(files.paths) && files.paths[i] != NULL; i++) {
+        fprintf(out, "put %s \"$to%s\" <<'END'\n%.*sEND\n", i == TLS_KEY_FILE ? "600" : "644",
+                strrchr(files.paths[i], '/'), (int)files.contents[i].size, (const char *)files.contents[i].data);
+    }
+    tls_files_free(&files);
+    return good;
+}
+
+static bool write_node_bundle(const struct setup *s, const char *node)
+{
+    char name[MEMBER_NAME_MAX + 16], usage[3 * sizeof(name)];
+    (void)snprintf(name, sizeof(name), "node-%s.sh", node);
+    (void)snprintf(usage, sizeof(usage), "ssh root@%s sh <%s", node, name);
+    FILE *out = create(s, name, 0600);
+    if (out == NULL) {
+        return false;
+    }
+    begin_bundle(s, usage, out);
+    fprintf(out,
+            "[ \"$(id -u)\" = 0 ] || refuse 'run this as root'\n"
+            "command -v holdfastd >/dev/null && id holdfast >/dev/null || refuse 'install holdfast first'\n"
+            "[ ! -e " CONFIG_DATA_DIR "/raft.db ] || refuse '" CONFIG_DATA_DIR " has the data of a node'\n"
+            "install -d /etc/holdfast\nput 644 " CLI_CONFIG_DEFAULT " <<'END'\n%sEND\n",
+            s->text);
+    bool good = true;
+    if (s->arguments.tls) {
+        fprintf(out, "to=%s\ninstall -d \"$to\"\n", s->arguments.install_dir);
+        good = embed_certificates(s, CERTS_NODE, node, out);
+        fprintf(out, "chown -R holdfast: \"$to\"\n");
+    }
+    fprintf(out, "holdfastd --check-config " CLI_CONFIG_DEFAULT
+                 "\nsystemctl enable holdfastd\nsystemctl restart holdfastd\n}\nmain\n");
+    return finish(s, name, out) && good;
+}
+
+static bool write_operator_bundle(const struct setup *s)
+{
+    FILE *out = create(s, "operator.sh", 0600);
+    if (out == NULL) {
+        return false;
+    }
+    begin_bundle(s, "sh operator.sh [DIR]", out);
+    fprintf(out, "to=${1:-${XDG_CONFIG_HOME:-$HOME/.config}/holdfast}\n"
+                 "[ ! -e \"$to/" CLI_USER_CONFIG "\" ] ||\n"
+                 "    refuse \"$to/" CLI_USER_CONFIG
+                 " exists; run sh operator.sh DIR, and set HOLDFASTCTL_CONFIG=DIR/" CLI_USER_CONFIG "\"\n"
+                 "mkdir -p \"$to\"\n");
+    bool good = !s->arguments.tls || embed_certificates(s, CERTS_CLIENT, OPERATOR, out);
+    fprintf(out, "put 644 \"$to/" CLI_USER_CONFIG "\" <<'END'\nendpoints = \"");
+    for (size_t i = 0; i < MIN(s->config.member_count, ENDPOINTS_MAX); i++) {
+        fprintf(out, "%s%s%s", i > 0 ? "," : "", s->arguments.tls ? "https://" : "", s->config.members[i].client);
+    }
+    fprintf(out,
+            "\";\n%sEND\necho \"wrote $to/" CLI_USER_CONFIG "; waiting for the cluster\"\n"
+            "ask() { holdfastctl --config \"$to/" CLI_USER_CONFIG
+            "\" --timeout 2s get / --prefix --count-only >/dev/null; }\n"
+            "for try in $(seq " WAIT_TRIES "); do ask 2>/dev/null && return; sleep 1; done\nask\n}\nmain \"$@\"\n",
+            s->arguments.tls ? "cacert = \"ca.crt\";\ncert = \"client.crt\";\nkey = \"client.key\";\n" : "");
+    return finish(s, "operator.sh", out) && good;
+}
+
+/* ---- commands -------------------------------------------------------------------------------------------- */
+
+static enum cli_exit write_directory(const struct setup *s)
+{
+    if (mkdir(s->directory, 0755) != 0) {
+        fprintf(stderr, "holdfastctl: %s: %s; expected the name of a new directory as DIR\n", s->directory,
+                strerror(errno));
+        return CLI_FAILED;
+    }
+    bool good = write_config(s) && (!s->arguments.tls || certs_create_all(&s->arguments, &s->config, OPERATOR));
+    for (size_t i = 0; good && i < s->config.member_count; i++) {
+        good = write_node_bundle(s, s->config.members[i].name);
+    }
+    if (!good || !write_operator_bundle(s)) {
+        fprintf(stderr, "holdfastctl: %s is incomplete; remove it before you try again\n", s->directory);
+        return CLI_FAILED;
+    }
+    if (s->arguments.tls) {
+        fprintf(stderr, "Keep %s/ca.key secret; no node needs it. Next:\n", s->certs_dir);
+    } else {
+        fprintf(stderr, "Without --tls, every program that reaches the machines can read and write all data. Next:\n");
+    }
+    for (size_t i = 0; i < s->config.member_count; i++) {
+        const char *node = s->config.members[i].name;
+        printf("ssh root@%s sh <%s/node-%s.sh\n", node, s->directory, node);
+    }
+    printf("sh %s/operator.sh\n", s->directory);
+    return CLI_OK;
+}
+
+int command_config_new(const struct cli_arguments *arguments)
+{
+    struct setup *s = mem_zalloc(sizeof(*s));
+    struct problem problem = {""};
+    s->arguments = *arguments;
+    const char *mistake = plan(s, &problem);
+    int code = mistake != NULL ? cli_misuse(arguments, mistake) : CLI_USAGE;
+    if (mistake == NULL && certs_check_hosts(arguments->hosts)) {
+        code = write_directory(s);
+    }
+    config_free(&s->config);
+    free(s->text);
+    mem_free(s);
+    return code;
+}
