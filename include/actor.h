@@ -205,6 +205,10 @@ void actor_join(struct actor *a);
  * started, and when all calls that send to the actor have returned (with wakes_late: their rounds). The other actors of its thread go on. */
 void actor_destroy(struct actor *a);
 
+/* In place of log_set_level, before the first thread starts. Afterwards actor_set_log_level may change the level at any time. */
+void actor_share_log_level(enum log_level level);
+void actor_set_log_level(enum log_level level);
+
 /* ---- credits: a counter several actors may draw from, for bounding what enters ------------------ */
 
 struct credits;

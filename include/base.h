@@ -347,6 +347,8 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
 typedef void log_sink_fn(void *context, enum log_level level, const char *line, size_t size);
 void log_set_sink(log_sink_fn *sink, void *context);
 void log_set_level(enum log_level most_verbose);
+/* Ask this function for the level from now on. Any thread calls it. */
+void log_set_level_source(enum log_level (*source)(void));
 /* Writes a line like the default sink. For a sink that only moves lines to another thread. May block. */
 void log_write_stderr(enum log_level level, const char *line, size_t size);
 /* Sets the name that log lines of this thread begin with, e.g. "n1/raft" or "log"; borrowed until changed. NULL: no

@@ -159,6 +159,9 @@ struct config {
         uint64_t bytes_max; /* over all streams */
         uint64_t response_bytes_max;
     } watch;
+
+    /* No key: the keys whose values at the last reload were not taken, with commas between them. */
+    char restart_keys[2 * (CONFIG_WORDS_MAX + 1)];
 };
 
 /*
@@ -189,6 +192,19 @@ struct config_client {
 };
 /* ERR_CONFIG or ERR_IO, with a problem as from config_load. */
 MUST_USE enum err config_load_client(const char *path, struct config_client *out, struct problem *problem);
+
+/*
+ * Makes the configuration with which a node goes on after a reload: that of `running`, with the keys of `file` that the table marks
+ * with RELOAD. Sets out->restart_keys. *out shares the map of partitions with `running`.
+ *
+ * path  of the file, for the problem
+ *
+ * ERR_CONFIG: a new value does not fit one that stays. *out must not be used then.
+ */
+MUST_USE enum err config_reload(const char *path, const struct config *running, const struct config *file,
+                                struct config *out, struct problem *problem);
+/* Logs each key that a reload has changed. Returns their number. */
+size_t config_log_changes(const struct config *before, const struct config *after);
 
 /* Frees what a loaded configuration owns. No copy of it may be used afterwards. */
 void config_free(struct config *c);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * main.c: holdfastd. It reads the configuration, locks the data directory, opens the databases and the listening
- * sockets, creates and starts the actors, and waits for a signal. Then it stops them in the order of the work: first
+ * sockets, creates and starts the actors, and waits for signals. At SIGHUP it reloads the configuration. At SIGTERM it stops them in the order of the work: first
  * the listener, then the clients, last the databases.
  *
  * Only this file of the daemon calls random_id and handles signals. A second SIGTERM or SIGINT ends the
@@ -22,6 +22,7 @@
 #include "node/exposure.h"
 #include "node/health_check.h"
 #include "node/node.h"
+#include "node/reload.h"
 #include "node/service/audit_actor.h"
 #include "node/service/password_actor.h"
 #include "node/multi/multi_actor.h"
@@ -44,7 +45,9 @@
 #include <unistd.h>
 
 #define ROOM_RETRY_S          1
-#define WALL_CLOCK_S          10 /* a step of the system's clock reaches the actors after this time */
+#define WALL_CLOCK_S          10   /* a step of the system's clock reaches the actors after this time */
+#define RELOAD_TRIES          60   /* of --reload, each for a second */
+#define RELOAD_QUESTION       (-1) /* the value of its SIGHUP; the answer has an enum reload_result */
 #define LISTEN_RETRY_S        1
 #define DATABASES_DESCRIPTORS 40 /* nine connections at most, their -wal and -shm, the mark, the lock */
 #define GROUP_DESCRIPTORS     14 /* of each data group: six connections with their -wal, and two -shm */
@@ -120,6 +123,7 @@ struct daemon {
     struct retired retired;
     struct limits limits;
     uint64_t spare_descriptors;
+    uint32_t connections_max; /* as in the file */
     struct actor *logger;
     struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
@@ -258,10 +262,8 @@ static void build(struct daemon *d)
     create_groups(d);
     d->actors.supervisor = supervisor_actor_create(watchdog_us(), &d->actors);
     d->actors.space = space_actor_create(&d->space, &d->actors);
-    if (d->config.discovery_srv[0] != '\0') {
-        struct discovery_actor_settings discovery = {.name = d->config.discovery_srv, .actors = &d->actors};
-        d->actors.discovery = discovery_actor_create(&discovery);
-    }
+    struct discovery_actor_settings discovery = {.name = d->config.discovery_srv, .actors = &d->actors};
+    d->actors.discovery = discovery_actor_create(&discovery);
     struct listener_actor_settings listener = {
         .client_fd = d->client_fd,
         .peer_fd = d->peer_fd,
@@ -318,14 +320,10 @@ static void start(struct daemon *d)
     }
     actor_start(a->supervisor);
     actor_start(a->space);
-    if (a->discovery != NULL) {
-        actor_start(a->discovery);
-    }
+    (d->config.discovery_srv[0] != '\0' ? actor_start : actor_start_on_demand)(a->discovery);
     actor_start(a->raft);
     actor_start(a->password);
-    if (a->audit != NULL) {
-        actor_start(a->audit->actor);
-    }
+    (d->config.auth.audit_log[0] != '\0' ? actor_start : actor_start_on_demand)(a->audit->actor);
     tell_wall_clock(a);
     for (size_t i = 0; i < a->checking_count; i++) {
         actor_start(a->clients[i]);
@@ -374,9 +372,7 @@ static void stop(struct daemon *d)
     }
     stop_role(d, GROUP_RAFT);
     stop_and_join(a->batcher);
-    if (a->discovery != NULL) {
-        stop_and_join(a->discovery);
-    }
+    stop_and_join(a->discovery);
     for (size_t i = 0; i < a->peer_slot_count; i++) {
         actor_stop(a->peers[i]);
     }
@@ -389,9 +385,7 @@ static void stop(struct daemon *d)
     stop_role(d, GROUP_WATCH);
     stop_role(d, GROUP_FLUSH);
     stop_and_join(a->password);
-    if (a->audit != NULL) {
-        stop_and_join(a->audit->actor);
-    }
+    stop_and_join(a->audit->actor);
     stop_and_join(a->space);
     stop_and_join(a->supervisor);
     stop_and_join(a->timer);
@@ -412,9 +406,7 @@ static void destroy(struct daemon *d)
     for (size_t i = 0; i < d->groups.count; i++) {
         actor_destroy(d->groups.items[i].raft);
     }
-    if (a->discovery != NULL) {
-        actor_destroy(a->discovery);
-    }
+    actor_destroy(a->discovery);
     for (size_t i = 0; i < a->peer_slot_count; i++) {
         actor_destroy(a->peers[i]);
     }
@@ -428,9 +420,7 @@ static void destroy(struct daemon *d)
         actor_destroy(a->groups);
     }
     actor_destroy(a->password);
-    if (a->audit != NULL) {
-        actor_destroy(a->audit->actor);
-    }
+    actor_destroy(a->audit->actor);
     actor_destroy(a->space);
     actor_destroy(a->supervisor);
     actor_destroy(a->timer);
@@ -458,8 +448,8 @@ static void leave_at_once(int number)
     _exit(EXIT_CODE_FAILURE);
 }
 
-/* Other programs send these after they have replaced a certificate or a log. The node notices both by itself. */
-static void add_ignored_signals(sigset_t *set)
+/* These do not end the node. Other programs also send them after they have replaced a certificate or a log. */
+static void add_harmless_signals(sigset_t *set)
 {
     sigaddset(set, SIGHUP);
     sigaddset(set, SIGUSR1);
@@ -475,20 +465,65 @@ static void block_signals(sigset_t *stopping)
     (void)signal(SIGPIPE, SIG_IGN);
 }
 
-static int wait_for_signal(const sigset_t *stopping, const struct node_actors *actors)
+/* systemd waits for READY=1 also after a file that was refused. */
+static void reload(struct daemon *d, const siginfo_t *signal)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    (void)sd_notifyf(0, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
+                     (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
+    enum reload_result result = reload_node(d->config_path, &d->config, d->connections_max, &d->actors);
+    (void)sd_notify(0, "READY=1");
+    if (signal->si_code == SI_QUEUE && signal->si_value.sival_int == RELOAD_QUESTION) {
+        (void)sigqueue(signal->si_pid, SIGHUP, (union sigval){.sival_int = (int)result});
+    }
+}
+
+/* --reload: unlike kill, it waits for the outcome. It asks again, because the kernel drops a SIGHUP while another one is pending. */
+static enum exit_code ask_to_reload(pid_t pid)
+{
+    static const char *const texts[] = {
+        [RELOAD_DONE] = "the configuration is reloaded",
+        [RELOAD_NEEDS_RESTART] =
+            "the configuration is reloaded, but some keys need a restart; the log and holdfastctl config show name them",
+        [RELOAD_REFUSED] = "the configuration is refused, and no key has changed; the log says why",
+    };
+    sigset_t answers;
+    sigemptyset(&answers);
+    sigaddset(&answers, SIGHUP);
+    for (int i = 0; i < RELOAD_TRIES; i++) {
+        siginfo_t answer;
+        if (sigqueue(pid, SIGHUP, (union sigval){.sival_int = RELOAD_QUESTION}) != 0) {
+            fprintf(stderr, "holdfastd: process %d: %s\n", pid, strerror(errno));
+            return EXIT_CODE_FAILURE;
+        }
+        if (sigtimedwait(&answers, &answer, &(struct timespec){.tv_sec = 1}) > 0 && answer.si_code == SI_QUEUE &&
+            (size_t)answer.si_value.sival_int < ARRAY_COUNT(texts)) {
+            fprintf(stderr, "holdfastd: %s\n", texts[answer.si_value.sival_int]);
+            return answer.si_value.sival_int == RELOAD_REFUSED ? EXIT_CODE_CONFIG : EXIT_CODE_OK;
+        }
+    }
+    fprintf(stderr, "holdfastd: process %d has not answered; see its log\n", pid);
+    return EXIT_CODE_FAILURE;
+}
+
+static int wait_for_signal(struct daemon *d, const sigset_t *stopping)
 {
     int number = 0;
+    siginfo_t info;
     const struct timespec interval = {.tv_sec = WALL_CLOCK_S};
     sigset_t awaited = *stopping;
-    add_ignored_signals(&awaited);
-    while ((number = sigtimedwait(&awaited, NULL, &interval)) < 0 || sigismember(stopping, number) != 1) {
-        if (number > 0) {
+    add_harmless_signals(&awaited);
+    while ((number = sigtimedwait(&awaited, &info, &interval)) < 0 || sigismember(stopping, number) != 1) {
+        if (number == SIGHUP) {
+            reload(d, &info);
+        } else if (number > 0) {
             log_event(LOG_NOTICE, "signal ignored",
                       "signal=SIG%s next=\"new certificates and a rotated audit log need "
-                      "no signal; a new configuration needs a restart\"",
+                      "no signal; SIGHUP reloads the configuration\"",
                       sigabbrev_np(number));
         }
-        tell_wall_clock(actors);
+        tell_wall_clock(&d->actors);
     }
     struct sigaction second = {.sa_handler = leave_at_once};
     sigemptyset(&second.sa_mask);
@@ -639,13 +674,11 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
         fprintf(stderr, "holdfastd: %s\n", problem.text);
         return taken == ERR_BUSY_FILE ? EXIT_CODE_IN_USE : EXIT_CODE_FAILURE;
     }
-    if (d->config.auth.audit_log[0] != '\0') {
-        d->actors.audit = audit_actor_create(d->config.auth.audit_log);
-        if (d->actors.audit == NULL) {
-            fprintf(stderr, "holdfastd: %s: auth.audit_log \"%s\" cannot be written: %s\n", d->config_path,
-                    d->config.auth.audit_log, strerror(errno));
-            return EXIT_CODE_CONFIG;
-        }
+    d->actors.audit = audit_actor_create();
+    if (d->config.auth.audit_log[0] != '\0' &&
+        audit_open(d->actors.audit, d->config.auth.audit_log, d->config_path, &problem) != OK) {
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
+        return EXIT_CODE_CONFIG;
     }
     d->client_fd = d->peer_fd = d->metrics_fd = d->loopback_fd = -1;
     enum exit_code code = open_stores(d, stopping, &problem);
@@ -695,12 +728,13 @@ static enum exit_code run(struct daemon *d)
               d->config.cluster, d->config.node, d->stores.identity.member_id, d->stores.identity.boot_number,
               d->config.listen_client, d->config.listen_peer);
     exposure_warn(&d->config, EXPOSURE_START);
+    d->connections_max = d->config.client_connections_max;
     d->spare_descriptors = apply_limits(&d->config, &d->limits);
     build(d);
     start(d);
     (void)sd_notify(0, "READY=1");
 
-    int number = wait_for_signal(&stopping, &d->actors);
+    int number = wait_for_signal(d, &stopping);
     (void)sd_notify(0, "STOPPING=1");
     log_event(LOG_NOTICE, "stopping", "signal=%s", strsignal(number));
     stop(d);
@@ -737,13 +771,16 @@ int main(int argc, char **argv)
 {
     struct daemon_arguments arguments = {0};
     struct usage_line line;
-    sigset_t ignored;
-    sigemptyset(&ignored);
-    add_ignored_signals(&ignored);
-    (void)sigprocmask(SIG_BLOCK, &ignored, NULL); /* until wait_for_signal takes them */
+    sigset_t harmless;
+    sigemptyset(&harmless);
+    add_harmless_signals(&harmless);
+    (void)sigprocmask(SIG_BLOCK, &harmless, NULL); /* until wait_for_signal takes them */
     int code = usage_parse(&daemon_program, argc, argv, &arguments, &line);
     if (code != USAGE_GO_ON) {
         return code;
+    }
+    if (arguments.reload_pid != 0) {
+        return (int)ask_to_reload((pid_t)arguments.reload_pid);
     }
     const char *config_path = arguments.check_path != NULL ? arguments.check_path : arguments.config_path;
     static struct daemon daemon; /* too large for the stack */
@@ -776,7 +813,7 @@ int main(int argc, char **argv)
         print_config(&daemon.config);
         return EXIT_CODE_OK;
     }
-    log_set_level(daemon.config.log_level);
+    actor_share_log_level(daemon.config.log_level);
     daemon.accept_damaged_log = arguments.accept_damaged_log;
     daemon.config_path = arguments.config_path;
     actor_set_program(argv);

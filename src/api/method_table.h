@@ -138,6 +138,8 @@
       client_change_partitions_ops, holdfast__v1__change_partitions_request, holdfast__v1__change_partitions_response) \
     X(CHECK, "/holdfast.v1.Cluster/Check", UNARY, RULE_ROOT, "cluster/check", client_check_ops,                        \
       holdfast__v1__check_request, holdfast__v1__check_response)                                                       \
+    X(GET_CONFIG, "/holdfast.v1.Cluster/GetConfig", UNARY, RULE_ROOT, "cluster/config", client_get_config_ops,         \
+      holdfast__v1__get_config_request, holdfast__v1__get_config_response)                                             \
     X(HEALTH_CHECK, "/grpc.health.v1.Health/Check", UNARY, RULE_OPEN, NULL, client_health_check_ops,                   \
       grpc__health__v1__health_check_request, grpc__health__v1__health_check_response)                                 \
     X(HEALTH_WATCH, "/grpc.health.v1.Health/Watch", SERVER_STREAM, RULE_OPEN, NULL, client_health_watch_ops,           \

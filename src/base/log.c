@@ -8,7 +8,7 @@
  * Invariants
  *  1. A line is at most LOG_LINE_MAX bytes and holds no control character. So a name from a client or a peer can
  *     neither forge a second line nor send commands to a terminal.
- *  2. Sink and level are set before the first thread starts and only read afterwards. Each thread has its own speaker.
+ *  2. Sink, level and its source are set before the first thread starts and only read afterwards. Each thread has its own speaker.
  *  3. The wall clock is read only for the text of the line. No decision uses it.
  */
 #include "base.h"
@@ -34,6 +34,7 @@ static void default_sink(void *context, enum log_level level, const char *line, 
 static log_sink_fn *log_sink = default_sink;
 static void *log_sink_context = NULL;
 static enum log_level log_level_most = LOG_INFO;
+static enum log_level (*log_level_source)(void) = NULL;
 static _Thread_local const char *log_speaker = NULL;
 
 void log_set_sink(log_sink_fn *sink, void *context)
@@ -45,6 +46,11 @@ void log_set_sink(log_sink_fn *sink, void *context)
 void log_set_level(enum log_level most_verbose)
 {
     log_level_most = most_verbose;
+}
+
+void log_set_level_source(enum log_level (*source)(void))
+{
+    log_level_source = source;
 }
 
 void log_set_speaker(const char *speaker)
@@ -63,7 +69,7 @@ static size_t written_of(int length, size_t size)
 
 void log_event(enum log_level level, const char *event, const char *format, ...)
 {
-    if (level > log_level_most) {
+    if (level > (log_level_source != NULL ? log_level_source() : log_level_most)) {
         return;
     }
     static const char cut_mark[] = "...";

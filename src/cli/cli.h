@@ -207,8 +207,9 @@ int command_snapshot_restore(const struct cli_arguments *arguments); /* offline,
 int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);
-int command_check_files(const struct cli_arguments *arguments);  /* offline: check with -f */
-int command_config_new(const struct cli_arguments *arguments);   /* offline */
+int command_check_files(const struct cli_arguments *arguments); /* offline: check with -f */
+int command_config_new(const struct cli_arguments *arguments);  /* offline */
+int command_config_show(const struct cli_arguments *arguments);
 int command_certs_create(const struct cli_arguments *arguments); /* offline */
 int command_certs_client(const struct cli_arguments *arguments); /* offline */
 int command_certs_renew(const struct cli_arguments *arguments);  /* offline */

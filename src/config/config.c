@@ -133,29 +133,26 @@ static uint64_t number_fetch(const struct config_key *key, const void *owner)
 
 /* ---- one value ---------------------------------------------------------------------------------- */
 
-/* "key" or "group.key", for messages. */
-static const char *key_name(const struct config_key *key, char *out, size_t size)
+const char *config_key_name(const struct config_key *key, char *out, size_t size)
 {
     snprintf(out, size, "%s%s%s", key->group, key->group[0] != '\0' ? "." : "", key->key);
     return out;
 }
 
-#define KEY_NAME_MAX 64
-
 static enum err read_number(const struct config_key *key, const config_setting_t *setting, void *owner,
                             const struct config_problem *at)
 {
-    char name[KEY_NAME_MAX];
+    char name[CONFIG_KEY_NAME_SIZE];
     unsigned line = config_setting_source_line(setting);
     int type = config_setting_type(setting);
     if (type != CONFIG_TYPE_INT && type != CONFIG_TYPE_INT64) {
         return config_refuse(at, line, "%s is not a whole number; expected %" PRIu64 " to %" PRIu64 " %s",
-                             key_name(key, name, sizeof(name)), key->least, key->most, key->unit);
+                             config_key_name(key, name, sizeof(name)), key->least, key->most, key->unit);
     }
     long long value = config_setting_get_int64(setting);
     if (value < 0 || (uint64_t)value < key->least || (uint64_t)value > key->most) {
         return config_refuse(at, line, "%s is %lld, out of range; expected %" PRIu64 " to %" PRIu64 " %s",
-                             key_name(key, name, sizeof(name)), value, key->least, key->most, key->unit);
+                             config_key_name(key, name, sizeof(name)), value, key->least, key->most, key->unit);
     }
     number_store(key, owner, (uint64_t)value);
     return OK;
@@ -207,10 +204,10 @@ static const char *text_fault(enum config_type type, const char *text)
 static enum err read_text(const struct config_key *key, const config_setting_t *setting, void *owner,
                           const struct config_problem *at)
 {
-    char name[KEY_NAME_MAX];
+    char name[CONFIG_KEY_NAME_SIZE];
     unsigned line = config_setting_source_line(setting);
     const char *text = config_setting_get_string(setting);
-    key_name(key, name, sizeof(name));
+    config_key_name(key, name, sizeof(name));
     if (text == NULL) {
         return config_refuse(at, line, "%s is not a text; expected \"...\", the %s", name, key->text);
     }
@@ -242,7 +239,7 @@ static enum err read_text(const struct config_key *key, const config_setting_t *
 static enum err read_level(const struct config_key *key, const config_setting_t *setting, void *owner,
                            const struct config_problem *at)
 {
-    char name[KEY_NAME_MAX];
+    char name[CONFIG_KEY_NAME_SIZE];
     const char *word = config_setting_get_string(setting);
     for (size_t i = 0; word != NULL && i < ARRAY_COUNT(levels); i++) {
         if (strcmp(levels[i].word, word) == 0) {
@@ -252,13 +249,13 @@ static enum err read_level(const struct config_key *key, const config_setting_t 
     }
     return config_refuse(at, config_setting_source_line(setting),
                          "%s is no level; expected \"error\", \"warning\", \"notice\", \"info\" or \"debug\"",
-                         key_name(key, name, sizeof(name)));
+                         config_key_name(key, name, sizeof(name)));
 }
 
 static enum err read_voters(const struct config_key *key, const config_setting_t *setting, void *owner,
                             const struct config_problem *at)
 {
-    char name[KEY_NAME_MAX];
+    char name[CONFIG_KEY_NAME_SIZE];
     const char *word = config_setting_get_string(setting);
     if (word != NULL && (word[0] == '\0' || strcmp(word, "auto") == 0)) {
         number_store(key, owner, word[0] == '\0' ? CONFIG_VOTERS_LISTED : POLICY_VOTERS_AUTO);
@@ -275,16 +272,17 @@ static enum err read_voters(const struct config_key *key, const config_setting_t
     }
     return config_refuse(at, config_setting_source_line(setting),
                          "%s is no number of voters; expected 1, 3, 5 or 7 without quotes, or \"auto\"",
-                         key_name(key, name, sizeof(name)));
+                         config_key_name(key, name, sizeof(name)));
 }
 
 static enum err read_flag(const struct config_key *key, const config_setting_t *setting, void *owner,
                           const struct config_problem *at)
 {
-    char name[KEY_NAME_MAX];
+    char name[CONFIG_KEY_NAME_SIZE];
     if (config_setting_type(setting) != CONFIG_TYPE_BOOL) {
         return config_refuse(at, config_setting_source_line(setting),
-                             "%s is neither true nor false; expected one of them", key_name(key, name, sizeof(name)));
+                             "%s is neither true nor false; expected one of them",
+                             config_key_name(key, name, sizeof(name)));
     }
     number_store(key, owner, config_setting_get_bool(setting) != 0);
     return OK;
@@ -294,9 +292,9 @@ static enum err read_nodes(const struct config_key *key, const config_setting_t 
                            const struct config_problem *at)
 {
     char(*names)[MEMBER_NAME_MAX + 1] = (void *)((uint8_t *)owner + key->offset);
-    char name[KEY_NAME_MAX];
+    char name[CONFIG_KEY_NAME_SIZE];
     unsigned line = config_setting_source_line(setting);
-    key_name(key, name, sizeof(name));
+    config_key_name(key, name, sizeof(name));
     int count = config_setting_length(setting);
     if (!config_setting_is_list(setting) && !config_setting_is_array(setting)) {
         return config_refuse(at, line, "%s is not a list; expected (\"n1\", \"n2\")", name);
@@ -416,7 +414,7 @@ static enum err read_group(const char *group, const config_setting_t *holder, vo
         }
         if (setting == NULL && is_text(key)) {
             return config_refuse(at, holder != NULL ? config_setting_source_line(holder) : 0,
-                                 "%s is missing; expected the %s", key_name(key, text, sizeof(text)), key->text);
+                                 "%s is missing; expected the %s", config_key_name(key, text, sizeof(text)), key->text);
         }
         if (setting == NULL) {
             number_store(key, owner, key->fallback);
@@ -515,7 +513,7 @@ static enum err read_map(const config_setting_t *root, struct config *c, const s
     return error;
 }
 
-static bool is_list(const char *group)
+bool config_is_list(const char *group)
 {
     return strcmp(group, CONFIG_MEMBERS) == 0 || strcmp(group, CONFIG_PARTITIONS) == 0;
 }
@@ -537,7 +535,7 @@ static enum err read_root(const config_setting_t *root, bool for_node, struct co
     const char *last_group = "";
     for (size_t i = 0; i < config_key_count; i++) {
         const char *group = config_keys[i].group;
-        if (strcmp(group, last_group) == 0 || is_list(group)) {
+        if (strcmp(group, last_group) == 0 || config_is_list(group)) {
             continue;
         }
         last_group = group;
@@ -811,20 +809,32 @@ static void print_partitions(struct buffer *out, const struct partition_map *par
     print(out, ");\n");
 }
 
+void config_print_value(const struct config_key *key, const struct config *c, struct buffer *out)
+{
+    if (strcmp(key->group, CONFIG_MEMBERS) == 0) {
+        print_members(out, c);
+    } else if (strcmp(key->group, CONFIG_PARTITIONS) == 0) {
+        print_partitions(out, c->partitions);
+    } else {
+        print_value(out, key, c);
+    }
+}
+
 void config_print(const struct config *c, struct buffer *out)
 {
     const char *open_group = "";
     const char *last_list = "";
+    if (c->restart_keys[0] != '\0') {
+        print(out, "# These keys have other values in the file, and need a restart: ");
+        buffer_append(out, c->restart_keys, strlen(c->restart_keys));
+        print(out, "\n");
+    }
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
-        if (is_list(key->group)) {
+        if (config_is_list(key->group)) {
             if (strcmp(key->group, last_list) != 0) {
                 last_list = key->group;
-                if (strcmp(key->group, CONFIG_MEMBERS) == 0) {
-                    print_members(out, c);
-                } else {
-                    print_partitions(out, c->partitions);
-                }
+                config_print_value(key, c, out);
             }
             continue;
         }

@@ -257,7 +257,7 @@ struct order {
     const char *why;
 };
 
-static enum err check_sizes(const struct config *c, const struct config_lines *lines,
+enum err config_check_sizes(const struct config *c, const struct config_lines *lines,
                             const struct config_problem *problem)
 {
     const struct order orders[] = {
@@ -363,7 +363,7 @@ enum err config_check(struct config *c, const struct config_lines *lines, const 
         error = check_web(c, lines, problem);
     }
     if (error == OK) {
-        error = check_sizes(c, lines, problem);
+        error = config_check_sizes(c, lines, problem);
     }
     if (error != OK) {
         return error;

@@ -45,6 +45,15 @@ extern const size_t config_key_count;
 #define CONFIG_MEMBERS    "members"
 #define CONFIG_PARTITIONS "partitions"
 
+#define CONFIG_KEY_NAME_SIZE 64
+
+/* "key" or "group.key", for messages. Returns `out`. */
+const char *config_key_name(const struct config_key *key, char *out, size_t size);
+/* Is this group of the table `members` or `partitions`? */
+bool config_is_list(const char *group);
+/* Appends the value as it would be in the file. For a key of a list, appends the whole list. */
+void config_print_value(const struct config_key *key, const struct config *c, struct buffer *out);
+
 /* An element of `partitions` as it is in the file. */
 struct config_partition {
     unsigned line;
@@ -91,6 +100,9 @@ struct config_lines {
 /* Checks relations between keys. Each key must be valid by itself. Sets the fields that depend on others (request_timeout_ms,
  * and node_index if the file has `node`). */
 MUST_USE enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *at);
+/* The part of that which compares sizes. */
+MUST_USE enum err config_check_sizes(const struct config *c, const struct config_lines *lines,
+                                     const struct config_problem *at);
 /* Checks that the listen addresses differ, when config_node_complete has set them. */
 MUST_USE enum err config_check_listen(const struct config *c, const struct config_lines *lines,
                                       const struct config_problem *at);

@@ -144,9 +144,10 @@ static void print_key(const struct sample *s, const struct config_key *key, FILE
     char facts[128];
     char term[256];
     char text[512];
-    (void)snprintf(name, sizeof(name), "%s%s%s", key->group, key->group[0] != '\0' ? "." : "", key->key);
+    (void)config_key_name(key, name, sizeof(name));
     facts_of(key, facts, sizeof(facts));
-    (void)snprintf(term, sizeof(term), "%s (%s)", key->key, facts);
+    (void)snprintf(term, sizeof(term), "%s (%s; %s)", key->key, facts,
+                   key->change == CONFIG_RELOAD ? "reload" : "restart");
     const char *comment = comment_of(s, name);
     roff_term(out, term);
     if (comment[0] != '\0') {

@@ -202,3 +202,18 @@ void release_groups_map(struct msg *m)
     struct groups_map *map = (struct groups_map *)m;
     partition_map_free(&map->map);
 }
+
+void reload_tell(struct actor *to, uint32_t kind, const struct config *config)
+{
+    struct reloaded *m = MSG_NEW(struct reloaded, kind, NULL);
+    m->config = *config;
+    ACTOR_SEND(to, m);
+}
+
+void reload_tell_group(const struct group_actors *group, const struct config *config)
+{
+    reload_tell(group->raft, RAFT_RELOAD, config);
+    reload_tell(group->apply, APPLY_RELOAD, config);
+    reload_tell(group->watch, WATCH_RELOAD, config);
+    reload_tell(group->snapshot, SNAPSHOT_RELOAD, config);
+}

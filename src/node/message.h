@@ -17,6 +17,7 @@
 
 #include "actor.h"
 #include "command.h"
+#include "config.h"
 #include "damage.h"
 #include "entry.h"
 #include "feature.h"
@@ -72,6 +73,17 @@ struct group_told {
 
 /* RAFT_, LOG_, APPLY_, FLUSH_, WATCH_, SNAPSHOT_, PEER_ and CLIENT_METRICS carry struct node_metrics (node_metrics.h).
  * It starts at the client actor that serves /metrics, visits all other actors, and comes back. */
+
+/* RAFT_, APPLY_, WATCH_, SNAPSHOT_, CLIENT_, GROUPS_, DISCOVERY_ and SUPERVISOR_RELOAD: the configuration from now on. reload.h has
+ * the senders. Only keys that config_table.h marks with RELOAD differ from those at the start. */
+struct reloaded {
+    struct msg base;
+    struct config config; /* does not own its partitions */
+};
+
+/* Sends a copy of the configuration to one actor, or to those actors of a group that need it. */
+void reload_tell(struct actor *to, uint32_t kind, const struct config *config);
+void reload_tell_group(const struct group_actors *group, const struct config *config);
 
 /* ---- to timer ---------------------------------------------------------------------------------- */
 
@@ -138,6 +150,7 @@ enum raft_kind {
     RAFT_CHECKSUMS,
     RAFT_CONDITION,
     RAFT_CHECK_STATE,
+    RAFT_RELOAD,
 };
 
 /* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
@@ -445,6 +458,7 @@ enum groups_kind {
     GROUPS_LOG_READY,
     GROUPS_LEFT,
     GROUPS_REPAIRED,
+    GROUPS_RELOAD,
     GROUPS_RETIRED
 };
 
@@ -528,7 +542,7 @@ struct raft_seeds {
 
 /* ---- to discovery ------------------------------------------------------------------------------- */
 
-enum discovery_kind { DISCOVERY_WANTED = 340 };
+enum discovery_kind { DISCOVERY_WANTED = 340, DISCOVERY_RELOAD };
 
 /* raft -> discovery: whether to look up the SRV records. discovery begins with it when it starts. After each message
  * with `wanted` it sends RAFT_SEEDS again, even if the records have not changed. */
@@ -568,6 +582,7 @@ enum apply_kind {
     APPLY_ENDS, /* struct msg; groups -> apply: the replica ends, so its reads must go elsewhere */
     APPLY_INSTALLED,
     APPLY_CONDEMN,
+    APPLY_RELOAD,
     APPLY_SCANNED, /* struct raft_scanned; snapshot -> apply: a fast scan is over */
 };
 
@@ -647,6 +662,7 @@ enum watch_kind {
     WATCH_METRICS,
     WATCH_INSTALL,
     WATCH_HAND_OVER,
+    WATCH_RELOAD,
 };
 
 /* Limit for the changes that apply has sent and watch has not processed. Beyond it apply stops to record changes and
@@ -761,6 +777,7 @@ enum snapshot_kind {
     SNAPSHOT_DISCARD,
     SNAPSHOT_METRICS,
     SNAPSHOT_FILL,
+    SNAPSHOT_RELOAD,
     SNAPSHOT_SCAN, /* struct msg; raft or apply -> snapshot: scan kv.db now, as fast as possible */
 };
 
@@ -862,6 +879,7 @@ enum client_kind {
     CLIENT_GROUPS,
     CLIENT_RECOVER,
     CLIENT_COMPACTED,
+    CLIENT_RELOAD,
 };
 
 /* listener -> client: an accepted connection. */
@@ -1014,12 +1032,13 @@ struct password_job {
 
 /* ---- to audit ----------------------------------------------------------------------------------- */
 
-enum audit_kind { AUDIT_LINE = 760 };
+enum audit_kind { AUDIT_LINE = 760, AUDIT_FILE };
 /* AUDIT_LINE carries struct logger_line, client -> audit. Its level is not used. */
+/* Only audit_actor.c sends and receives AUDIT_FILE. */
 
 /* ---- to supervisor ------------------------------------------------------------------------------ */
 
-enum supervisor_kind { SUPERVISOR_STATE = 800, SUPERVISOR_TICK, SUPERVISOR_PROBED };
+enum supervisor_kind { SUPERVISOR_STATE = 800, SUPERVISOR_TICK, SUPERVISOR_PROBED, SUPERVISOR_RELOAD };
 
 /* SUPERVISOR_STATE carries struct client_state, raft -> supervisor, as to the clients. */
 

@@ -30,7 +30,7 @@ struct node_actors {
     struct actor *listener;       /* NULL in the simulator */
     struct actor *supervisor;     /* NULL in the simulator */
     struct actor *space;          /* NULL in the simulator */
-    struct actor *discovery;      /* NULL without discovery_srv, and in the simulator */
+    struct actor *discovery;      /* NULL in the simulator */
     struct actor *certificates;   /* NULL without TLS, and in the simulator */
     struct credits *answer_bytes; /* limits the bytes of answers to reads; NULL in the simulator: no limit */
     struct credits
@@ -39,7 +39,7 @@ struct node_actors {
     struct actor *clients[CLIENTS_MAX];
     size_t checking_count;     /* the first of them, which check rights and get CLIENT_AUTH */
     struct actor *password;    /* NULL in the simulator */
-    const struct audit *audit; /* NULL: there is no audit log */
+    const struct audit *audit; /* used while auth.audit_log is set; NULL in the simulator */
     size_t peer_count;         /* members that the configuration file lists, without this node, in the file's order */
     /* Actors in `peers`: first those of the listed members, then spare ones, which the raft actor starts when it needs
      * them (cluster/peer_slots.h). 0: as many as peer_count. */

@@ -19,10 +19,17 @@ static const struct usage_option options[] = {
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, check_health),
      .text = "Ask the running node of the configuration whether it is alive, and exit with 0 if it is"},
+    {.name = "reload",
+     .kind = USAGE_COUNT,
+     .offset = offsetof(struct daemon_arguments, reload_pid),
+     .value = "PID",
+     .least = 1,
+     .most = INT32_MAX,
+     .text = "Send SIGHUP to the node with this process id, wait until it has reloaded its configuration, and exit"},
     {.name = "print-config",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, print_config),
-     .text = "Print the configuration in force with every default, and exit"},
+     .text = "Print the configuration file with every default, and exit"},
     {.name = "accept-damaged-log",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, accept_damaged_log),
@@ -63,9 +70,10 @@ const struct usage_program daemon_program = {
     .text = "Run a node of a holdfast cluster: a strongly consistent key-value store with etcd's v3 API.",
     .description =
         "A node keeps the cluster's replicated log and its keys in SQLite files under data_dir. Clients of etcd's v3 API "
-        "and of HTTP talk to any node. The configuration is read once, at the start.\n\n"
+        "and of HTTP talk to any node.\n\n"
+        "SIGHUP makes the node read its configuration again. It takes all keys that can change while it runs, or none if the file has a mistake. It logs each change, and the keys that need a restart.\n\n"
         "SIGTERM and SIGINT stop the node in order: a leader hands over first, and requests under way are answered. A "
-        "second signal ends it at once; acknowledged writes are on the disk by then. SIGHUP, SIGUSR1 and SIGUSR2 "
+        "second signal ends it at once; acknowledged writes are on the disk by then. SIGUSR1 and SIGUSR2 "
         "are logged and ignored.",
     .options = options,
     .option_count = ARRAY_COUNT(options),

@@ -8,6 +8,7 @@
 struct daemon_arguments {
     const char *config_path;
     const char *check_path; /* NULL: run the daemon */
+    uint32_t reload_pid;    /* 0: not given */
     bool print_config, check_health, accept_damaged_log;
 };
 

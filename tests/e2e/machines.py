@@ -69,9 +69,9 @@ class Machine(netns.HostNode):
 class Site(e2e.Cluster):
     """Machines for nodes, and `desk` for the operator."""
 
-    def __init__(self, names: Sequence[str]) -> None:
+    def __init__(self, names: Sequence[str], services: Iterable[str] = ()) -> None:
         super().__init__(0)
-        self.network = netns.Network()
+        self.network = netns.Network(services)
         self.machines = [Machine(self, name, self.network, f"10.77.1.{i + 1}") for i, name in enumerate(names)]
         self.nodes = {machine.name: machine for machine in self.machines}
         self.desk = Machine(self, "desk", self.network, "10.77.2.1")

@@ -32,7 +32,9 @@ class Machine(unittest.TestCase):
 
     def test_signals_for_reloading_are_not_fatal(self):
         self.cluster.start()
-        for number in (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2):
+        self.node.signal(signal.SIGHUP)
+        self.node.wait_log("configuration reloaded")
+        for number in (signal.SIGUSR1, signal.SIGUSR2):
             self.node.signal(number)
             self.node.wait_log(f"signal ignored signal={number.name}")
         self.assertEqual(self.node.terminate(), 0)

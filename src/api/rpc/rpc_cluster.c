@@ -337,6 +337,22 @@ uint8_t *rpc_set_wish_encode(const struct response_header *header, const struct 
     return rpc_pack(&response.base, prefix_size, size);
 }
 
+uint8_t *rpc_get_config_encode(const struct response_header *header, const struct config *config, size_t *size)
+{
+    struct buffer text = {0};
+    config_print(config, &text);
+    Holdfast__V1__Header head = rpc_holdfast_header(header);
+    Holdfast__V1__GetConfigResponse response;
+    holdfast__v1__get_config_response__init(&response);
+    response.header = &head;
+    response.text = (ProtobufCBinaryData){.len = text.size, .data = text.data};
+    response.restart_keys = mem_strdup(config->restart_keys);
+    uint8_t *out = rpc_pack(&response.base, 0, size);
+    mem_free(response.restart_keys);
+    buffer_free(&text);
+    return out;
+}
+
 uint8_t *rpc_replace_encode(const struct response_header *header, const struct cluster_facts *facts, size_t prefix_size,
                             size_t *size)
 {

@@ -12,6 +12,7 @@
  */
 #include "certs_commands.h"
 #include "certs_files.h"
+#include "holdfast.pb-c.h"
 #include "net/tls_context.h"
 #include "text.h"
 
@@ -258,5 +259,22 @@ int command_config_new(const struct cli_arguments *arguments)
     config_free(&s->config);
     free(s->text);
     mem_free(s);
+    return code;
+}
+
+int command_config_show(const struct cli_arguments *arguments)
+{
+    Holdfast__V1__GetConfigResponse *answer = NULL;
+    enum cli_exit code = cli_call_once(arguments, METHOD_GET_CONFIG, NULL, CLI_READ, &answer);
+    if (code == CLI_OK && arguments->output == OUTPUT_JSON) {
+        printf("{");
+        print_json_text(stdout, "text", cli_view(&answer->text));
+        printf(",");
+        print_json_text(stdout, "restart_keys", view_of_text(answer->restart_keys));
+        printf("}\n");
+    } else if (code == CLI_OK) {
+        print_bytes(cli_view(&answer->text));
+    }
+    cli_free(answer);
     return code;
 }

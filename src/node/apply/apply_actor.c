@@ -598,6 +598,11 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case APPLY_CONDEMN:
         condemn(a, (const struct apply_condemn *)m);
         break;
+    case APPLY_RELOAD: {
+        const struct config *config = &((const struct reloaded *)m)->config;
+        auto_compact_set(&a->auto_compact, config->compaction.keep_s, config->compaction.keep_revisions);
+        break;
+    }
     case APPLY_WATCH:
         watch_sender_take(&a->watchers, a->kv, (const struct apply_watch *)m);
         break;

@@ -8,18 +8,24 @@
 #define TICKS            10                         /* samples in that time */
 #define TICK_BY_COUNT_US (300 * UINT64_C(1000000))
 
-void auto_compact_init(struct auto_compact *k, uint64_t keep_s, uint64_t keep_revisions)
+void auto_compact_set(struct auto_compact *k, uint64_t keep_s, uint64_t keep_revisions)
 {
-    *k = (struct auto_compact){.next_us = UINT64_MAX};
     ASSERT(keep_s <= UINT64_MAX / 1000000);
     ASSERT(keep_revisions <= INT64_MAX);
+    if (k->tick_us != 0 && k->keep_us == keep_s * 1000000 && k->keep_revisions == (int64_t)keep_revisions) {
+        return;
+    }
     k->keep_us = keep_s * 1000000;
     k->keep_revisions = (int64_t)keep_revisions;
     k->again_us = MIN(k->keep_us, AGAIN_US_MAX);
     k->tick_us = keep_s > 0 ? k->again_us / TICKS : TICK_BY_COUNT_US;
-    if (keep_s > 0 || keep_revisions > 0) {
-        k->next_us = 0;
-    }
+    k->next_us = keep_s > 0 || keep_revisions > 0 ? 0 : UINT64_MAX;
+}
+
+void auto_compact_init(struct auto_compact *k, uint64_t keep_s, uint64_t keep_revisions)
+{
+    *k = (struct auto_compact){0};
+    auto_compact_set(k, keep_s, keep_revisions);
 }
 
 void auto_compact_free(struct auto_compact *k)

@@ -41,6 +41,8 @@ struct auto_compact {
 };
 
 void auto_compact_init(struct auto_compact *k, uint64_t keep_s, uint64_t keep_revisions);
+/* Change the rules, and tick at once if they differ. The samples stay, so the age of the history is still known. */
+void auto_compact_set(struct auto_compact *k, uint64_t keep_s, uint64_t keep_revisions);
 void auto_compact_free(struct auto_compact *k);
 /*
  * The revision to propose a compaction of, or 0. Call it at any time, and at next_us at the latest.

@@ -107,6 +107,17 @@ static void take_auth(struct client_actor *a, struct client_auth *m)
     }
 }
 
+static void take_config(struct client_actor *a, const struct config *config)
+{
+    a->config = *config;
+    /* etcd's: 5 s and two election timeouts */
+    uint64_t timeout_ms = config->request_timeout_ms != 0 ? config->request_timeout_ms
+                                                          : 5000 + 2 * (uint64_t)config->raft.election_timeout_ms;
+    a->request_timeout_us = timeout_ms * 1000;
+    a->message_max = (size_t)config->request_bytes_max + GRPC_RECEIVE_OVERHEAD;
+    connections_set_idle_timeout(&a->shared, config->client_idle_timeout_s);
+}
+
 static void take_password(struct client_actor *a, const struct password_job *job)
 {
     struct client_call *call = call_of_stream_number(a, job->number);
@@ -167,6 +178,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case CLIENT_PASSWORD:
         take_password(a, (const struct password_job *)m);
+        break;
+    case CLIENT_RELOAD:
+        take_config(a, &((const struct reloaded *)m)->config);
         break;
     case CLIENT_WALL_CLOCK:
         a->wall_offset_us = ((const struct client_wall_clock *)m)->offset_us;
@@ -321,7 +335,6 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
     struct client_actor *a = mem_zalloc(sizeof *a);
     a->index = settings->client_index;
     a->requester = (struct requester){.self = a, .index = a->index};
-    a->config = settings->config;
     a->state = settings->state;
     a->random = settings->seed;
     a->token_keys = settings->token_keys;
@@ -332,12 +345,6 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
     a->bytes = settings->bytes;
     a->leaderless.expired = calls_leaderless;
     a->links = settings->actors;
-    /* etcd's: 5 s and two election timeouts */
-    uint64_t timeout_ms = settings->config.request_timeout_ms != 0
-                              ? settings->config.request_timeout_ms
-                              : 5000 + 2 * (uint64_t)settings->config.raft.election_timeout_ms;
-    a->request_timeout_us = timeout_ms * 1000;
-    a->message_max = (size_t)settings->config.request_bytes_max + GRPC_RECEIVE_OVERHEAD;
     a->armed_us = UINT64_MAX;
     const struct http2_limits http2_limits = {.streams_max = settings->config.client_streams_per_connection_max,
                                               .header_bytes_max = settings->config.client_header_bytes_max};
@@ -351,13 +358,11 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
         .expired = connection_is_due,
         .bytes = a->bytes,
         .bytes_max = settings->config.client_bytes_in_flight_max,
-        .idle_timeout_us = settings->config.client_idle_timeout_s != 0
-                               ? (uint64_t)settings->config.client_idle_timeout_s * 1000000
-                               : UINT64_MAX,
         .input = mem_alloc(CONNECTION_INPUT_BYTES),
         .probes_only = settings->state.port != PORT_SERVES,
         .tls_mode = settings->config.client_tls.mode,
     };
+    take_config(a, &settings->config);
     certificates_copy(&a->shared.certificates, &settings->certificates);
     char name[32];
     (void)snprintf(name, sizeof name, "client-%zu", a->index);

@@ -140,6 +140,14 @@ static uint64_t idle_until_us(const struct client_connection *c)
     return timeout_us < UINT64_MAX - c->heard_us ? c->heard_us + timeout_us : UINT64_MAX;
 }
 
+void connections_set_idle_timeout(struct connection_shared *shared, uint32_t timeout_s)
+{
+    shared->idle_timeout_us = timeout_s != 0 ? timeout_s * UINT64_C(1000000) : UINT64_MAX;
+    for (struct client_connection *c = LIST_FIRST(&shared->all); c != NULL; c = LIST_NEXT(c, link)) {
+        look_at(c, idle_until_us(c));
+    }
+}
+
 void connection_expired(struct client_connection *c, uint64_t now_us)
 {
     if (c->linger_until_us <= now_us || c->partial_until_us <= now_us) {

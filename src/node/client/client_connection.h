@@ -165,6 +165,8 @@ void connection_drain(struct client_connection *c);
 /* Close the connection now. The engines call `closed` for its streams. */
 void connection_close(struct client_connection *c);
 
+/* It also counts for the connections that are open. 0: none. */
+void connections_set_idle_timeout(struct connection_shared *shared, uint32_t timeout_s);
 /* shared->certificates have changed: close the connections that must not go on with them. */
 void connections_close_revoked(struct connection_shared *shared, uint64_t now_us);
 void connections_add_metrics(const struct connection_shared *shared, struct metrics_tls *sum, uint64_t now_us);

@@ -122,6 +122,10 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_RECEIVED:
         take_received(a, &((const struct raft_received *)m)->message, now_us);
         break;
+    case RAFT_RELOAD:
+        duty_peers_reload(&d->peers, &a->config, &((const struct reloaded *)m)->config);
+        d->bootstrap_dirty = true;
+        break;
     case RAFT_SEEDS:
         duty_peers_seeds(&d->peers, (const struct raft_seeds *)m);
         break;

@@ -41,7 +41,7 @@ static void tell_listener(struct duty_peers *p)
 static void want_discovery(struct duty_peers *p)
 {
     bool wanted = p->own.cluster_id == 0 || !raft_peers_any(p->peers);
-    if (p->to->discovery == NULL || wanted == p->discovery_wanted) {
+    if (!p->discovers || wanted == p->discovery_wanted) {
         return;
     }
     p->discovery_wanted = wanted;
@@ -78,6 +78,7 @@ void duty_peers_init(struct duty_peers *p, struct raft_peers *peers, const struc
     p->own = *own;
     p->peers->configuration = *configuration;
     peer_slots_init(&p->slots, config, peers->count);
+    p->discovers = to->discovery != NULL && config->discovery_srv[0] != '\0';
     p->discovery_wanted = true;
     p->patience_us = SEEDS_ELECTION_TIMEOUTS * 1000 * (uint64_t)config->raft.election_timeout_ms;
     p->lost_at_us = UINT64_MAX;
@@ -199,6 +200,33 @@ void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds)
         }
     }
     tell_listener(p);
+}
+
+void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config)
+{
+    if (strcmp(before->join_words, config->join_words) == 0 &&
+        strcmp(before->discovery_srv, config->discovery_srv) == 0) {
+        return;
+    }
+    bool changed[PEER_SLOTS_MAX] = {false};
+    const struct raft_seeds none = {0};
+    peer_slots_seeds(&p->slots, &none, changed); /* the discovery actor sends them again */
+    peer_slots_join(&p->slots, config, changed);
+    for (size_t i = 0; i < p->slots.count; i++) {
+        if (changed[i]) {
+            slot_changed(p, i);
+        }
+    }
+    tell_listener(p);
+    p->has_seeds = config->join_count > 0;
+    p->lost_at_us = UINT64_MAX;
+    p->dirty = true;
+    bool discovered = p->discovers;
+    p->discovers = p->to->discovery != NULL && config->discovery_srv[0] != '\0';
+    if (discovered || p->discovers) {
+        reload_tell(p->to->discovery, DISCOVERY_RELOAD, config);
+    }
+    want_discovery(p);
 }
 
 void duty_peers_stranger(struct duty_peers *p, struct peer_socket *m)

@@ -21,8 +21,8 @@ struct duty_peers {
     struct raft_peers *peers;     /* borrowed */
     struct peer_slots slots;
     bool running[PEER_SLOTS_MAX];
-    bool discovery_wanted;
-    bool has_seeds, dirty; /* there are seeds; something has changed since the last look */
+    bool discovers, discovery_wanted; /* there is a name to look up; what the discovery actor was told last */
+    bool has_seeds, dirty;            /* there are seeds; something has changed since the last look */
     uint64_t patience_us;
     bool lost;           /* no node has been heard for patience_us */
     uint64_t lost_at_us; /* while no node is heard: when to try all seeds again; else UINT64_MAX */
@@ -41,6 +41,8 @@ size_t duty_peers_up(struct duty_peers *p, const struct raft_peer_up *up);
 void duty_peers_lost(struct duty_peers *p);
 /* The targets that the SRV records name now. */
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds);
+/* Follow a change of `join` or `discovery_srv`. */
+void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config);
 /* Decide whether seeds are needed. Returns when to look again; UINT64_MAX: when something has changed. */
 uint64_t duty_peers_look(struct duty_peers *p, uint64_t now_us);
 /* A node called that no peer actor talks to. Takes the message. It passes the socket to a free peer actor, or closes

@@ -157,6 +157,26 @@ void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool
     }
 }
 
+void peer_slots_join(struct peer_slots *s, const struct config *config, bool changed[PEER_SLOTS_MAX])
+{
+    for (size_t i = 0; i < s->count; i++) {
+        struct peer_slot *slot = &s->items[i];
+        if (slot->seed && slot->name[0] == '\0') {
+            memset(slot, 0, sizeof(*slot));
+            changed[i] = true;
+        }
+        slot->seed = false; /* if the slot has a name, the next configuration decides whether it stays */
+    }
+    for (size_t i = 0; i < config->join_count; i++) {
+        size_t at = place(s);
+        if (at != SIZE_MAX) {
+            s->items[at] = (struct peer_slot){.used = true, .seed = true, .resting = true};
+            slot_set(&s->items[at], "", config->join[i], "");
+            changed[at] = true;
+        }
+    }
+}
+
 bool peer_slots_drop_found(struct peer_slots *s, size_t at)
 {
     if (!s->items[at].used || !s->items[at].found || s->items[at].name[0] != '\0') {

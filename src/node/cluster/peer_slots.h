@@ -30,7 +30,7 @@ _Static_assert(PEER_SLOTS_MAX >= 2 * MEMBERS_MAX + CONFIG_JOIN_MAX, "listed ones
 struct peer_slot {
     bool used;
     bool listed;                    /* by the config file; the slot is never freed */
-    bool seed;                      /* by `join`; the slot is never freed, and its name may be unknown */
+    bool seed;                      /* by `join`; only a reload frees the slot, and its name may be unknown */
     bool found;                     /* by SRV records; the slot is freed when they no longer name it */
     bool stranger;                  /* called this node; the slot is freed when another node needs it */
     bool resting;                   /* a seed without a name that is not called now ... */
@@ -57,6 +57,8 @@ void peer_slots_update(struct peer_slots *s, const struct configuration *configu
  * in the table already, or is this node's own, gets no slot. There are at most CONFIG_JOIN_MAX seeds; more are ignored.
  */
 void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool changed[PEER_SLOTS_MAX]);
+/* Replace the seeds of `join`. The new ones rest until peer_slots_rest wants them. */
+void peer_slots_join(struct peer_slots *s, const struct config *config, bool changed[PEER_SLOTS_MAX]);
 /* The slot of the name; SIZE_MAX: none. */
 size_t peer_slots_find(const struct peer_slots *s, const char *name);
 /* A slot for a node that called this one; SIZE_MAX: all are in use, or the address is invalid. */

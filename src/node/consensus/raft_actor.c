@@ -260,6 +260,16 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     node_metrics_pass_on(&metrics);
 }
 
+static void take_config(struct raft_actor *a, const struct config *config)
+{
+    bool scans_differ = config->store.scan_interval_s != a->config.store.scan_interval_s ||
+                        config->store.scan_bytes_per_second != a->config.store.scan_bytes_per_second;
+    a->config = *config;
+    if (scans_differ) {
+        raft_checks_plan_round(a);
+    }
+}
+
 /* A case that gives the message away sets m to NULL. Otherwise the message is freed at the end. */
 void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
 {
@@ -373,6 +383,9 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_PROBE:
         m->kind = LOG_PROBE;
         actor_send_base(a->to.log, &m);
+        break;
+    case RAFT_RELOAD:
+        take_config(a, &((const struct reloaded *)m)->config);
         break;
     case RAFT_TICK:
         take_tick(a, ((const struct tick *)m)->generation, now_us);

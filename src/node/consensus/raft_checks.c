@@ -23,6 +23,11 @@ static uint64_t round_after_us(const struct raft_actor *a, uint64_t intervals)
     return a->config.store.scan_bytes_per_second != 0 ? a->now_us + intervals * interval_us + spread_us : UINT64_MAX;
 }
 
+void raft_checks_plan_round(struct raft_actor *a)
+{
+    a->checks.round_at_us = round_after_us(a, 1);
+}
+
 void raft_checks_start(struct raft_actor *a, const struct checks_boot *boot, uint64_t applied_index, uint64_t now_us)
 {
     struct raft_checks *c = &a->checks;
@@ -33,7 +38,7 @@ void raft_checks_start(struct raft_actor *a, const struct checks_boot *boot, uin
                                       .scan_permille = 1000};
     (void)snprintf(c->state.reason, sizeof(c->state.reason), "%s", boot->damage.reason);
     c->revision = boot->revision;
-    c->round_at_us = round_after_us(a, 1);
+    raft_checks_plan_round(a);
     c->changed = true;
     if (boot->damage.marked) {
         raft_repair_start(a, &boot->damage, now_us);
@@ -134,7 +139,7 @@ static void join_round(struct raft_actor *a, struct hash_round round)
     struct raft_checks *c = &a->checks;
     c->own.round = round;
     c->own.hashed = false;
-    c->round_at_us = round_after_us(a, 1);
+    raft_checks_plan_round(a);
     c->state.hashes_equal = c->state.hashes_other = 0;
     raft_checks_hurry(c);
 }

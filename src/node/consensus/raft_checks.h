@@ -63,6 +63,8 @@ struct checks_boot {
 
 void raft_checks_start(struct raft_actor *a, const struct checks_boot *boot, uint64_t applied_index, uint64_t now_us);
 void raft_checks_free(struct raft_checks *c);
+/* The next comparison of all rows begins one store.scan_interval_s from now. */
+void raft_checks_plan_round(struct raft_actor *a);
 /* Call it before the core's FLUSH. */
 void raft_checks_flush(struct raft_actor *a, uint64_t now_us);
 /* UINT64_MAX: the next round is early enough. */

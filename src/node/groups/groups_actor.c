@@ -417,6 +417,12 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case GROUPS_IDENTITY:
         a->own = ((const struct peer_identity *)m)->own;
         break;
+    case GROUPS_RELOAD:
+        a->config = ((const struct reloaded *)m)->config;
+        for (size_t i = 1; i < a->running->count; i++) {
+            reload_tell_group(&a->running->items[i], &a->config);
+        }
+        break;
     case GROUPS_LEFT:
         take_left(a, &((const struct group_told *)m)->actors);
         break;

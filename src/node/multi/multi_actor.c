@@ -2,6 +2,7 @@
 /* multi_actor.c: the multi actor's handlers. Read multi_state.h first. */
 #include "multi_job.h"
 #include "multi_read.h"
+#include "multi_watch.h"
 
 /* ---- groups ----------------------------------------------------------------------------------------- */
 
@@ -80,6 +81,7 @@ enum multi_kind {
     MULTI_UNKNOWN = CLIENT_UNKNOWN,
     MULTI_RECOVER = CLIENT_RECOVER,
     MULTI_COMPACTED = CLIENT_COMPACTED,
+    MULTI_RELOAD = CLIENT_RELOAD,
 };
 
 static void take_proposal(struct multi_actor *a, struct raft_propose *request)
@@ -124,6 +126,17 @@ static void take_snapshot(struct multi_actor *a, struct snapshot_request *reques
     }
     multi_backup_begin(a, request->number);
     MSG_FREE(request);
+}
+
+static void take_config(struct multi_actor *a, const struct config *config)
+{
+    bool interval_differs = config->watch.progress_interval_ms != a->config.watch.progress_interval_ms;
+    a->config = *config;
+    a->table.watchers_max = config->watchers_max;
+    auto_compact_set(&a->auto_compact, config->compaction.keep_s, config->compaction.keep_revisions);
+    if (interval_differs && a->notified_count > 0) {
+        multi_progress_later(a);
+    }
 }
 
 static void handle(void *self, struct msg *m, uint64_t now_us)
@@ -186,6 +199,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case MULTI_COMPACTED:
         multi_watch_reach(a, ((const struct client_compacted *)m)->revision);
+        break;
+    case MULTI_RELOAD:
+        take_config(a, &((const struct reloaded *)m)->config);
         break;
     case MULTI_RECOVER:
         multi_recover(a, (const struct client_recover *)m);

@@ -113,10 +113,27 @@ static void started(void *self, uint64_t now_us)
     a->ask_at_us = now_us;
 }
 
+static void take_name(struct discovery_actor *a, const char *name, uint64_t now_us)
+{
+    (void)snprintf(a->name, sizeof(a->name), "%s", name);
+    resolve_cancel(a->resolver);
+    a->asking = false;
+    a->ask_at_us = now_us;
+    a->seeds_sum = a->logged = a->logged_sum = 0;
+    if (name[0] == '\0') { /* raft may have got an answer for the old name after the reload */
+        struct raft_seeds *none = MSG_NEW(struct raft_seeds, RAFT_SEEDS, NULL);
+        ACTOR_SEND(a->raft, none);
+    }
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct discovery_actor *a = self;
     switch ((enum discovery_kind)m->kind) {
+    case DISCOVERY_RELOAD:
+        take_name(a, ((const struct reloaded *)m)->config.discovery_srv, now_us);
+        msg_free_base(&m);
+        return;
     case DISCOVERY_WANTED:
         a->wanted = ((const struct discovery_wanted *)m)->wanted;
         a->seeds_sum = 0;
@@ -137,13 +154,18 @@ static void ready(void *self, int fd, void *tag, uint32_t events, uint64_t now_u
     take_answer(a, now_us);
 }
 
+static bool has_work(const struct discovery_actor *a)
+{
+    return a->wanted && a->name[0] != '\0';
+}
+
 static void expired(void *self, uint64_t now_us)
 {
     struct discovery_actor *a = self;
     if (a->asking) {
         resolve_tick(a->resolver);
         take_answer(a, now_us);
-    } else if (a->wanted && a->ask_at_us <= now_us) {
+    } else if (has_work(a) && a->ask_at_us <= now_us) {
         ask(a, now_us);
     }
 }
@@ -151,7 +173,7 @@ static void expired(void *self, uint64_t now_us)
 static void flush(void *self, uint64_t now_us)
 {
     struct discovery_actor *a = self;
-    uint64_t at_us = a->wanted ? a->ask_at_us : UINT64_MAX;
+    uint64_t at_us = has_work(a) ? a->ask_at_us : UINT64_MAX;
     if (a->asking) {
         uint64_t wait_us = resolve_wait_us(a->resolver);
         at_us = wait_us == UINT64_MAX ? UINT64_MAX : now_us + wait_us;

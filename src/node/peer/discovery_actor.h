@@ -2,7 +2,7 @@
 /*
  * discovery_actor.h: the discovery actor looks up the SRV records of `discovery_srv` while raft needs them.
  *
- * In    from raft: DISCOVERY_WANTED
+ * In    from raft: DISCOVERY_WANTED, DISCOVERY_RELOAD
  * Out   to raft: RAFT_SEEDS, the peer addresses that the records name, when they have changed or are wanted again
  */
 #ifndef HOLDFAST_DISCOVERY_ACTOR_H

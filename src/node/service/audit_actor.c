@@ -41,6 +41,14 @@ struct audit_actor {
     bool stopping;
 };
 
+/* AUDIT_FILE, main -> audit: the file for all further lines. */
+struct audit_file {
+    struct msg base;
+    char *path;
+    int fd;
+    mode_t kind;
+};
+
 void audit_write(const struct audit *audit, struct view line)
 {
     if (!credits_take(audit->bytes, line.size)) {
@@ -54,24 +62,48 @@ void audit_write(const struct audit *audit, struct view line)
 }
 
 /* Returns 0 or errno. */
-static int open_log(struct audit_actor *a)
+static int open_file(const char *path, int *fd, mode_t *kind)
 {
     struct stat facts;
     /* O_NONBLOCK: a pipe without a reader must not keep the node from starting or stopping. */
-    a->fd = open(a->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0640);
-    int error = a->fd < 0 ? errno : 0;
-    int standard = strcmp(a->path, "/dev/stdout") == 0   ? STDOUT_FILENO
-                   : strcmp(a->path, "/dev/stderr") == 0 ? STDERR_FILENO
-                                                         : -1;
+    *fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0640);
+    int error = *fd < 0 ? errno : 0;
+    int standard = strcmp(path, "/dev/stdout") == 0   ? STDOUT_FILENO
+                   : strcmp(path, "/dev/stderr") == 0 ? STDERR_FILENO
+                                                      : -1;
     if (error != 0 && fstat(standard, &facts) == 0 &&
         S_ISSOCK(facts.st_mode)) { /* as to journald; it cannot be opened */
-        a->fd = fcntl(standard, F_DUPFD_CLOEXEC, 0);
+        *fd = fcntl(standard, F_DUPFD_CLOEXEC, 0);
     }
-    if (a->fd < 0) {
+    if (*fd < 0) {
         return error;
     }
-    a->kind = fstat(a->fd, &facts) == 0 ? facts.st_mode & S_IFMT : S_IFREG;
+    *kind = fstat(*fd, &facts) == 0 ? facts.st_mode & S_IFMT : S_IFREG;
     return 0;
+}
+
+static void release_file(struct msg *m)
+{
+    struct audit_file *file = (struct audit_file *)m;
+    if (file->fd >= 0) {
+        (void)close(file->fd);
+    }
+    mem_free(file->path);
+}
+
+enum err audit_open(const struct audit *audit, const char *path, const char *config_path, struct problem *problem)
+{
+    struct audit_file *m = MSG_NEW(struct audit_file, AUDIT_FILE, release_file);
+    int error = open_file(path, &m->fd, &m->kind);
+    if (error != 0) {
+        problem_set(problem, "%s: auth.audit_log \"%s\" cannot be written: %s", config_path, path,
+                    strerrordesc_np(error));
+        MSG_FREE(m);
+        return ERR_CONFIG;
+    }
+    m->path = mem_strdup(path);
+    ACTOR_SEND(audit->actor, m);
+    return OK;
 }
 
 static void close_log(struct audit_actor *a)
@@ -152,7 +184,7 @@ static void let_go(struct audit_actor *a)
 static void write_lines(struct audit_actor *a)
 {
     bool opens = a->fd < 0;
-    int error = opens ? open_log(a) : 0;
+    int error = opens ? open_file(a->path, &a->fd, &a->kind) : 0;
     if (error == 0 && opens && a->torn && a->kind != S_IFSOCK) {
         error = write(a->fd, "\n", 1) != 1 ? errno : 0;
         a->torn = error != 0;
@@ -218,12 +250,38 @@ static void expired(void *self, uint64_t now_us)
     }
 }
 
+/* The earlier lines go to the old file. If that is a full pipe, the new file gets those that it has not begun. */
+static void take_file(struct audit_actor *a, struct audit_file *file)
+{
+    if (!a->waits && a->lines.size > 0) {
+        write_lines(a);
+    }
+    if (a->waits) {
+        actor_unwatch(actor_self(), a->fd);
+    }
+    for (bool inside = a->torn; inside && a->written < a->lines.size; a->written++) {
+        inside = a->lines.data[a->written] != '\n';
+    }
+    close_log(a);
+    a->waits = a->torn = a->failing = false;
+    mem_free(a->path);
+    a->path = mem_strdup(file->path);
+    a->kind = file->kind;
+    if (file->kind != S_IFREG) {
+        a->fd = file->fd;
+        file->fd = -1;
+    }
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct audit_actor *a = self;
     const struct logger_line *line = (const struct logger_line *)m;
     UNUSED(now_us);
     switch ((enum audit_kind)m->kind) {
+    case AUDIT_FILE:
+        take_file(a, (struct audit_file *)m);
+        break;
     case AUDIT_LINE:
         buffer_append(&a->lines, line->text, line->size);
         a->charged += line->size;
@@ -251,22 +309,12 @@ static void destroy(void *self)
     mem_free(a);
 }
 
-const struct audit *audit_actor_create(const char *path)
+const struct audit *audit_actor_create(void)
 {
     static const struct actor_ops ops = {
         .handle = handle, .flush = flush, .ready = ready, .expired = expired, .stop = stop, .destroy = destroy};
     struct audit_actor *a = mem_zalloc(sizeof(*a));
-    a->path = mem_strdup(path);
-    int error = open_log(a);
-    if (error != 0) {
-        mem_free(a->path);
-        mem_free(a);
-        errno = error;
-        return NULL;
-    }
-    if (a->kind == S_IFREG) {
-        close_log(a);
-    }
+    a->fd = -1;
     a->shared = (struct audit){.actor = actor_create(&ops, a, "audit"),
                                .bytes = credits_create(AUDIT_BYTES_MAX),
                                .drops = credits_create(UINT64_MAX)};

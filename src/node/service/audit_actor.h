@@ -4,6 +4,7 @@
  * the file cannot be written, lines are dropped, and a later line says how many.
  *
  * In    from client: AUDIT_LINE
+ *       from main: AUDIT_FILE, which audit_open sends
  */
 #ifndef HOLDFAST_AUDIT_ACTOR_H
 #define HOLDFAST_AUDIT_ACTOR_H
@@ -20,8 +21,11 @@ struct audit {
     struct credits *drops; /* a counter: one is taken for each dropped line, and none returned */
 };
 
-/* Opens or creates the file. NULL: that has failed, and errno says why. */
-const struct audit *audit_actor_create(const char *path);
+/* It must get a file before its first line. */
+const struct audit *audit_actor_create(void);
+/* Opens or creates the file for all further lines. ERR_CONFIG: that has failed, and the file before stays in use. */
+MUST_USE enum err audit_open(const struct audit *audit, const char *path, const char *config_path,
+                             struct problem *problem);
 /* Copies the line, which ends with a newline. Never waits. */
 void audit_write(const struct audit *audit, struct view line);
 

@@ -7,6 +7,8 @@
  */
 #include "supervisor_actor.h"
 
+#include <stdio.h>
+#include <string.h>
 #include <systemd/sd-daemon.h>
 
 #define SUPERVISOR_TIMER 1
@@ -16,6 +18,8 @@ struct supervisor_actor {
     const struct node_actors *links;
     struct actor *raft, *timer;
     uint64_t probe_number, generation;
+    char role[MEMBER_NAME_MAX + 128]; /* the status is made of these two */
+    char restart_keys[sizeof(((struct config *)0)->restart_keys)];
 };
 
 static void arm(struct supervisor_actor *a, uint64_t now_us)
@@ -34,22 +38,28 @@ static void started(void *self, uint64_t now_us)
     }
 }
 
-static void report_status(const struct client_state *state)
+static void report_status(const struct supervisor_actor *a)
+{
+    (void)sd_notifyf(0, "STATUS=%s%s%s", a->role, a->restart_keys[0] != '\0' ? "; needs a restart for " : "",
+                     a->restart_keys);
+}
+
+static void take_state(struct supervisor_actor *a, const struct client_state *state)
 {
     const struct configuration *configuration = &state->configuration;
     int leader = configuration_find(configuration, state->leader_id);
     if (state->port == PORT_CLOSED) {
-        (void)sd_notify(0, "STATUS=Removed from the cluster, serves no clients");
+        (void)snprintf(a->role, sizeof(a->role), "Removed from the cluster, serves no clients");
     } else if (state->cluster_id == 0) {
-        (void)sd_notify(0, "STATUS=Waiting for the other members to create or join a cluster");
+        (void)snprintf(a->role, sizeof(a->role), "Waiting for the other members to create or join a cluster");
     } else if (state->leader_id == 0 || leader < 0) {
-        (void)sd_notifyf(0, "STATUS=Term %" PRIu64 ", no leader known", state->term);
+        (void)snprintf(a->role, sizeof(a->role), "Term %" PRIu64 ", no leader known", state->term);
     } else if (state->leader_id == state->member_id) {
-        (void)sd_notifyf(0, "STATUS=Leader of term %" PRIu64, state->term);
+        (void)snprintf(a->role, sizeof(a->role), "Leader of term %" PRIu64, state->term);
     } else {
-        (void)sd_notifyf(0, "STATUS=Follower in term %" PRIu64 ", leader %s%s", state->term,
-                         configuration->members[leader].name,
-                         state->voting_suspended ? "; repairing its log, does not vote" : "");
+        (void)snprintf(a->role, sizeof(a->role), "Follower in term %" PRIu64 ", leader %s%s", state->term,
+                       configuration->members[leader].name,
+                       state->voting_suspended ? "; repairing its log, does not vote" : "");
     }
 }
 
@@ -58,7 +68,12 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     struct supervisor_actor *a = self;
     switch ((enum supervisor_kind)m->kind) {
     case SUPERVISOR_STATE:
-        report_status((const struct client_state *)m);
+        take_state(a, (const struct client_state *)m);
+        report_status(a);
+        break;
+    case SUPERVISOR_RELOAD:
+        memcpy(a->restart_keys, ((const struct reloaded *)m)->config.restart_keys, sizeof(a->restart_keys));
+        report_status(a);
         break;
     case SUPERVISOR_TICK:
         if (((const struct tick *)m)->generation == a->generation) {

@@ -621,6 +621,12 @@ static void take_request(struct snapshot_actor *a, struct snapshot_request *requ
     MSG_FREE(request);
 }
 
+static void take_rates(struct snapshot_actor *a, const struct config *config, uint64_t now_us)
+{
+    a->bytes_per_second = config->raft.snapshot_bytes_per_second;
+    table_scan_set_pace(&a->scan, config, now_us);
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct snapshot_actor *a = self;
@@ -648,6 +654,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     }
     case SNAPSHOT_FILL:
         take_fill(a, (const struct snapshot_fill *)m);
+        break;
+    case SNAPSHOT_RELOAD:
+        take_rates(a, &((const struct reloaded *)m)->config, now_us);
         break;
     case SNAPSHOT_SCAN:
         table_scan_hurry(&a->scan);
@@ -773,10 +782,8 @@ struct actor *snapshot_actor_create(const struct config *config, const struct kv
     a->links = actors;
     a->generation = meta->generation;
     a->lacks_table = meta->damaged;
-    a->bytes_per_second = config->raft.snapshot_bytes_per_second;
-    a->scan = (struct table_scan){.links = actors,
-                                  .bytes_per_second = config->store.scan_bytes_per_second,
-                                  .interval_us = config->store.scan_interval_s * 1000000};
+    a->scan.links = actors;
+    take_rates(a, config, 0);
     for (size_t i = 0; i < SNAPSHOT_RECEIVERS_MAX; i++) {
         a->receivers[i].slot = NO_SLOT;
     }

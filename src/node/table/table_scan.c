@@ -25,6 +25,20 @@ void table_scan_drop(struct table_scan *s)
     s->next_us = 0;
 }
 
+void table_scan_set_pace(struct table_scan *s, const struct config *config, uint64_t now_us)
+{
+    bool faster = config->store.scan_bytes_per_second > s->bytes_per_second;
+    s->bytes_per_second = config->store.scan_bytes_per_second;
+    s->interval_us = config->store.scan_interval_s * 1000000;
+    if (s->bytes_per_second == 0 && !s->fast) {
+        table_scan_drop(s); /* it would keep the turn of the other replicas */
+    } else if (s->scan == NULL) {
+        s->next_us = MIN(s->next_us, now_us + s->interval_us);
+    } else if (faster) {
+        s->next_us = 0;
+    }
+}
+
 void table_scan_hurry(struct table_scan *s)
 {
     if (!s->fast) {

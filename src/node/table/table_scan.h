@@ -31,6 +31,8 @@ struct table_scan {
 
 /* Does a slice if one is due. Returns when to call it again. */
 uint64_t table_scan_work(struct table_scan *s, const char *data_dir, uint64_t generation, uint64_t now_us);
+/* Takes the rate and the pause of slow scans. They also count for the scan or pause under way. */
+void table_scan_set_pace(struct table_scan *s, const struct config *config, uint64_t now_us);
 /* A fast scan begins, unless one is under way. */
 void table_scan_hurry(struct table_scan *s);
 /* Gives up the scan under way. It begins again with the next call of table_scan_work. */

@@ -231,6 +231,7 @@ static void take_request(struct watch_actor *a, struct msg *m)
         take_ack(a, (const struct watch_ack *)m);
         break;
     case WATCH_CHANGES:
+    case WATCH_RELOAD:
     case WATCH_INSTALL:
     case WATCH_METRICS:
     case WATCH_HAND_OVER:
@@ -290,10 +291,23 @@ static void started(void *self, uint64_t now_us)
     a->progress_at_us = progress_next_us(a, now_us);
 }
 
+static void take_limits(struct watch_actor *a, const struct config *config)
+{
+    a->table.watchers_max = config->watchers_max;
+    a->progress_interval_us = (uint64_t)config->watch.progress_interval_ms * 1000;
+    a->response_bytes_max = config->watch.response_bytes_max;
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct watch_actor *a = self;
-    UNUSED(now_us);
+    if (m->kind == WATCH_RELOAD) {
+        take_limits(a, &((const struct reloaded *)m)->config);
+        uint64_t at_us = progress_next_us(a, now_us);
+        a->progress_at_us = MIN(at_us, a->progress_at_us);
+        msg_free_base(&m);
+        return;
+    }
     if (m->kind == WATCH_CHANGES) {
         take_changes(a, (struct watch_changes *)m);
         msg_free_base(&m);
@@ -398,8 +412,7 @@ struct actor *watch_actor_create(struct kv_reader **reader, const struct config 
     watch_table_init(&a->table, config);
     TAILQ_INIT(&a->waiting);
     TAILQ_INIT(&a->resumable);
-    a->progress_interval_us = (uint64_t)config->watch.progress_interval_ms * 1000;
-    a->response_bytes_max = config->watch.response_bytes_max;
+    take_limits(a, config);
     a->ring.bytes_max = config->watch.ring_bytes_max;
     a->slice_events = WATCH_SLICE_EVENTS;
     a->slice_bytes = WATCH_SLICE_BYTES;

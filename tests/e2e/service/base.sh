@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# base.sh: what systemd.sh, package.sh and image.sh share: a Debian 12 root made from the packages that this machine's
+# base.sh: what the scripts of this folder share: a Debian 12 root made from the packages that this machine's
 # own apt sources name, and a boot of it. Source it; it defines functions and changes nothing by itself.
 #
 # HOLDFAST_BASE=FILE.tar keeps the base between runs (made on first use); without it each run makes its own.
@@ -50,6 +50,20 @@ make_base() {
         tar -C "$directory" -cf "$HOLDFAST_BASE.part" .
         mv "$HOLDFAST_BASE.part" "$HOLDFAST_BASE"
     fi
+}
+
+# install_holdfast DIRECTORY PACKAGE...: systemd, the libraries of holdfast and these packages, and then `make install`.
+install_holdfast() {
+    local root=$1
+    say "installing systemd, holdfast and its libraries"
+    # shellcheck disable=SC2016  # the inner shell expands it
+    chroot "$root" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
+        apt-get update -qq && apt-get install -y -qq --no-install-recommends systemd systemd-sysv dbus libsqlite3-0 libconfig9 \
+            libnghttp2-14 libhttp-parser2.9 libprotobuf-c1 libjansson4 libc-ares2 libsystemd0 libxxhash0 libssl3 libjwt0 "$@" &&
+        apt-get clean' sh "${@:2}" >"$WORK/apt.log" 2>&1 || { tail -n 20 "$WORK/apt.log" >&2; fail "apt-get in the root"; }
+    # shellcheck disable=SC2086  # HOLDFAST_MAKE holds several words
+    make --no-print-directory -C "$(dirname "${BASH_SOURCE[0]}")/../../.." install DESTDIR="$root" ${HOLDFAST_MAKE:-} >"$WORK/install.log" 2>&1 ||
+        { tail -n 20 "$WORK/install.log" >&2; fail "make install"; }
 }
 
 # boot_and_check DIRECTORY SCRIPT: boot the root with systemd-nspawn and run the script inside as a unit. It prints a line

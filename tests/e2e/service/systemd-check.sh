@@ -60,6 +60,11 @@ check "with priorities: notices are notices" bash -c 'journalctl -u holdfastd@n1
 check "and infos are not" bash -c '! journalctl -u holdfastd@n1 -p notice -o cat | grep -q "receiving from peer"'
 check "sqlite3 opens its files beside it" sqlite3 -readonly /var/lib/holdfast/n1/raft.db 'select * from status'
 
+# ---- reload
+echo 'web = { console = false; };' >>/etc/holdfast/n1.conf
+check "holdfastd@n1 reloads its own file" systemctl reload holdfastd@n1
+check "and uses it" bash -c 'holdfastctl --endpoints 127.0.0.1:12379 config show | grep -q " console = false;"'
+
 # ---- kill -9
 pid=$(prop n1 MainPID)
 kill -9 "$pid"

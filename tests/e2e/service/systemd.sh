@@ -5,7 +5,6 @@
 # them and ends with their verdict. Needs root, debootstrap, systemd-nspawn and Debian's packages.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-source_tree=$(cd "$here/../../.." && pwd)
 # shellcheck source=tests/e2e/service/base.sh
 . "$here/base.sh"
 need debootstrap systemd-nspawn make tar
@@ -14,16 +13,7 @@ WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/holdfast-systemd-XXXXXX")
 root=$WORK/root
 trap 'rm -rf --one-file-system "$WORK"' EXIT
 make_base "$root"
-
-say "installing systemd and the libraries holdfastd needs into it"
-chroot "$root" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
-    apt-get update -qq && apt-get install -y -qq --no-install-recommends systemd systemd-sysv dbus procps sqlite3 \
-        libsqlite3-0 libconfig9 libnghttp2-14 libhttp-parser2.9 libprotobuf-c1 libjansson4 libc-ares2 libsystemd0 \
-        libxxhash0' >"$WORK/apt.log" 2>&1 || { tail -n 20 "$WORK/apt.log" >&2; fail "apt-get in the root"; }
-
-# shellcheck disable=SC2086  # HOLDFAST_MAKE holds several words
-make --no-print-directory -C "$source_tree" install DESTDIR="$root" ${HOLDFAST_MAKE:-} >"$WORK/install.log" 2>&1 ||
-    { tail -n 20 "$WORK/install.log" >&2; fail "make install"; }
+install_holdfast "$root" procps sqlite3
 
 mkdir -p "$root/etc/holdfast"
 for i in 1 2 3; do

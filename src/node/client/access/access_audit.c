@@ -62,10 +62,10 @@ static void line_send(struct client_actor *a, struct buffer *line, const char *r
     buffer_free(line);
 }
 
-/* The node's own calls, such as batches of keepalives, have no caller. */
+/* The node's own calls, such as batches of keepalives, have no caller. Nor have calls that began before a reload turned the log on. */
 static bool is_audited(const struct client_actor *a, const struct client_call *call)
 {
-    return a->links->audit != NULL && call->access != NULL;
+    return a->config.auth.audit_log[0] != '\0' && call->access != NULL && call->access->caller.method[0] != '\0';
 }
 
 void access_audit(struct client_actor *a, struct client_call *call, struct view key, const char *result)

@@ -29,7 +29,7 @@ void access_begin(struct client_actor *a, struct client_call *call, const struct
     if (request->fields != NULL) {
         access_set_credentials(call, request->fields);
     }
-    if (a->links->audit != NULL) {
+    if (a->config.auth.audit_log[0] != '\0') {
         struct caller *caller = &access_of(call)->caller;
         (void)snprintf(caller->method, sizeof(caller->method), "%s",
                        call->method != NULL ? strrchr(call->method->path, '/') + 1 : request->http_method);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_maintenance.c: Defragment and Downgrade. The answers follow from the request and the node's state.
+ * client_maintenance.c: Defragment, Downgrade and GetConfig. The answers follow from the request and the node's state.
  */
 #include "node/client/client_methods.h"
 
+#include "api/rpc/rpc_cluster.h"
 #include "api/rpc/rpc_admin.h"
 #include "api/rpc/rpc_maintenance.h"
 
@@ -45,3 +46,14 @@ static void downgrade_status(struct client_actor *a, struct client_call *call, c
 }
 
 const struct call_ops client_downgrade_ops = {.message = downgrade_message, .status = downgrade_status};
+
+static void get_config_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    UNUSED(message);
+    struct response_header header = call_header(a, 0);
+    size_t size = 0;
+    uint8_t *answer = rpc_get_config_encode(&header, &a->config, &size);
+    call_answer_encoded(a, call, &answer, size);
+}
+
+const struct call_ops client_get_config_ops = {.message = get_config_message};

@@ -71,4 +71,19 @@ static void by_number_and_never(void)
     auto_compact_free(&k);
 }
 
-SUITE("node auto compact", TEST(by_age), TEST(only_a_leader_and_again_if_lost), TEST(by_number_and_never))
+static void a_new_age_counts_for_the_history_from_before(void)
+{
+    struct auto_compact k;
+    int64_t target = 0;
+    auto_compact_init(&k, 3600, 0);
+    CU_ASSERT_EQUAL(first_at(&k, 1, 2000, 0, true, &target), 2000);
+    auto_compact_set(&k, 1000, 0);
+    CU_ASSERT_EQUAL(first_at(&k, 2000, 9000, 0, true, &target), 2000);
+    CU_ASSERT_EQUAL(target, 721); /* the newest sample that is 1000 s old */
+    auto_compact_set(&k, 0, 0);
+    CU_ASSERT_EQUAL(first_at(&k, 2001, 9000, 721, true, &target), 9000);
+    auto_compact_free(&k);
+}
+
+SUITE("node auto compact", TEST(by_age), TEST(a_new_age_counts_for_the_history_from_before),
+      TEST(only_a_leader_and_again_if_lost), TEST(by_number_and_never))

@@ -263,6 +263,23 @@ static void nothing_that_is_allowed_is_too_much(void)
     check(&s);
 }
 
-SUITE("node: peer slots", TEST(nothing_that_is_allowed_is_too_much), TEST(listed_nodes_keep_their_places),
-      TEST(seeds_get_names), TEST(seeds_rest), TEST(strangers_make_room), TEST(targets_come_and_go),
-      TEST(targets_are_bounded))
+static void a_reload_replaces_the_seeds_but_not_a_node_that_has_answered(void)
+{
+    static struct config config;
+    static struct peer_slots s;
+    bool changed[PEER_SLOTS_MAX] = {false};
+    config_make(&config, 1, 2);
+    peer_slots_init(&s, &config, PEER_SLOTS_MAX);
+    CU_ASSERT_TRUE(peer_slots_name_seed(&s, 0, "n2"));
+    config_make(&config, 1, 1);
+    (void)snprintf(config.join[0], sizeof(config.join[0]), "other:1");
+    peer_slots_join(&s, &config, changed);
+    CU_ASSERT_TRUE(peer_slots_find(&s, "n2") == 0 && !s.items[0].seed && !changed[0]);
+    CU_ASSERT_TRUE(s.items[1].seed && s.items[1].resting && changed[1] && !s.items[2].used);
+    CU_ASSERT_STRING_EQUAL(s.items[1].address, "other:1");
+    check(&s);
+}
+
+SUITE("node: peer slots", TEST(a_reload_replaces_the_seeds_but_not_a_node_that_has_answered),
+      TEST(nothing_that_is_allowed_is_too_much), TEST(listed_nodes_keep_their_places), TEST(seeds_get_names),
+      TEST(seeds_rest), TEST(strangers_make_room), TEST(targets_come_and_go), TEST(targets_are_bounded))

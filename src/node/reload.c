@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reload.c: see reload.h. */
+#include "reload.h"
+
+#include "group_links.h"
+#include "service/audit_actor.h"
+
+#include <string.h>
+
+static void tell_all(const struct node_actors *actors, const struct config *config)
+{
+    const struct group_actors first = group_actors_of(actors);
+    for (size_t i = 0; i < actors->checking_count; i++) {
+        reload_tell(actors->clients[i], CLIENT_RELOAD, config);
+    }
+    reload_tell(actors->multi, CLIENT_RELOAD, config);
+    reload_tell(actors->groups, GROUPS_RELOAD, config);
+    reload_tell(actors->supervisor, SUPERVISOR_RELOAD, config);
+    reload_tell_group(&first, config);
+}
+
+/* Makes *next, and lets the audit actor change its file. After an error nothing has changed. */
+static enum err prepare(const char *path, const struct config *running, uint32_t connections_max,
+                        const struct audit *audit, struct config *next, struct problem *problem)
+{
+    struct config file;
+    enum err error = config_load(path, &file, problem);
+    if (error != OK) {
+        return error;
+    }
+    if (file.client_connections_max == connections_max) {
+        file.client_connections_max = running->client_connections_max;
+    }
+    error = config_reload(path, running, &file, next, problem);
+    config_free(&file);
+    const char *log = next->auth.audit_log;
+    if (error == OK && log[0] != '\0' && strcmp(log, running->auth.audit_log) != 0) {
+        error = audit_open(audit, log, path, problem);
+    }
+    return error;
+}
+
+enum reload_result reload_node(const char *path, struct config *running, uint32_t connections_max,
+                               const struct node_actors *actors)
+{
+    struct problem problem = {""};
+    struct config next;
+    if (prepare(path, running, connections_max, actors->audit, &next, &problem) != OK) {
+        log_event(LOG_ERROR, "configuration not reloaded",
+                  "reason=\"%s\" next=\"correct the file and reload; no key has changed\"", problem.text);
+        return RELOAD_REFUSED;
+    }
+    actor_set_log_level(MAX(running->log_level, next.log_level)); /* the lines below show if either level has them */
+    size_t changes = config_log_changes(running, &next);
+    if (changes > 0 || strcmp(running->restart_keys, next.restart_keys) != 0) {
+        tell_all(actors, &next);
+    }
+    *running = next;
+    bool waits = next.restart_keys[0] != '\0';
+    if (waits) {
+        log_event(LOG_WARNING, "some keys need a restart", "keys=\"%s\" next=\"restart one node after the other\"",
+                  next.restart_keys);
+    }
+    log_event(LOG_NOTICE, "configuration reloaded", "file=\"%s\" changes=%zu", path, changes);
+    actor_set_log_level(next.log_level);
+    return waits ? RELOAD_NEEDS_RESTART : RELOAD_DONE;
+}
