@@ -83,6 +83,7 @@ struct cli_arguments {
     const char *password_option, *password_file, *new_password_option, *new_password_file;
     char *password, *new_password; /* from cli_arguments_take_passwords */
     bool no_password, detail;
+    bool tls;             /* config new */
     bool endpoints_given; /* by an option or a variable; else the configuration of a node may name one */
     bool user_is_name;    /* `user` has no password after a colon */
 
@@ -93,7 +94,6 @@ struct cli_arguments {
 
     /* config new */
     const char *cluster_name, *cluster_nodes;
-    bool tls;
 
     /* partition split and move; NULL: not given */
     const char *partition_name, *partition_nodes, *partition_voters;
