@@ -37,7 +37,7 @@ static void take_user_path(const char **option, const char *config_path, const c
 /* Gives the endpoints the schemes that they have in `listed`. False, and nothing is changed, if one is not in that list. */
 static bool take_schemes(struct cli_arguments *a, const struct cli_arguments *listed)
 {
-    enum endpoint_scheme schemes[ENDPOINTS_MAX];
+    enum endpoint_scheme schemes[ENDPOINTS_MAX] = {SCHEME_NONE};
     for (size_t i = 0; i < a->endpoint_count; i++) {
         size_t k = 0;
         while (k < listed->endpoint_count && strcmp(a->endpoints[i], listed->endpoints[k]) != 0) {
