@@ -4,9 +4,12 @@ disks.py: a file system of a test's own, which can hang or lose its power. Needs
 
 A frozen file system holds its writers where no signal ends them. So a guard process thaws and unmounts it when the test ends,
 however it ends.
+
+The test mounts in a namespace of its own. Otherwise a namespace that another test makes would keep the file system mounted.
 """
 from __future__ import annotations
 
+import ctypes
 import fcntl
 import os
 import shutil
@@ -26,6 +29,11 @@ fsfreeze -u "$1" 2>/dev/null
 umount -l "$1" 2>/dev/null
 rm -rf "$1" "$2"
 """
+
+CLONE_NEWNS = 0x20000
+
+if ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0:  # before any thread starts, so that all share it
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
 
 
 def problem_of(*words: str) -> str:
