@@ -19,10 +19,16 @@ struct partition_map;
 #define CONFIG_JOIN_MAX  8
 #define CONFIG_ADMIT_MAX 15
 
-#define CONFIG_CLIENT_PORT   2379
-#define CONFIG_PEER_PORT     2380
-#define CONFIG_DATA_DIR      "/var/lib/holdfast"
-#define CONFIG_NODE_VARIABLE "HOLDFAST_NODE" /* of the environment; it counts if the file has no `node` */
+#define CONFIG_CLIENT_PORT 2379
+#define CONFIG_PEER_PORT   2380
+#define CONFIG_DATA_DIR    "/var/lib/holdfast"
+
+/* Variables of the environment. Each counts if the file does not have its key. */
+#define CONFIG_NODE_VARIABLE     "HOLDFAST_NODE"
+#define CONFIG_ZONE_VARIABLE     "HOLDFAST_ZONE"
+#define CONFIG_PRIORITY_VARIABLE "HOLDFAST_LEADER_PRIORITY"
+
+#define CONFIG_EXPECT_MIN 3 /* two single machines that see only themselves would create two clusters */
 
 /* A value of config.voters besides POLICY_VOTERS_AUTO and a number: the number of members that create the cluster
  * together. It is "auto" if a single node creates the cluster. */
@@ -36,6 +42,8 @@ struct config_member {
     char name[MEMBER_NAME_MAX + 1];
     char peer[MEMBER_ADDRESS_MAX + 1];
     char client[MEMBER_ADDRESS_MAX + 1];
+    char zone[MEMBER_NAME_MAX + 1]; /* "": none */
+    uint32_t leader_priority;
 };
 
 #define CONFIG_MODE_MAX 15
@@ -48,6 +56,8 @@ struct config_tls {
     enum tls_mode mode;                                                                         /* ... and parsed */
     char cert_file[PATH_TEXT_MAX + 1], key_file[PATH_TEXT_MAX + 1], ca_file[PATH_TEXT_MAX + 1]; /* "": not given */
     char crl_file[PATH_TEXT_MAX + 1];
+    char shared_name[MEMBER_ADDRESS_MAX +
+                     1]; /* only peer_tls: a certificate with this name may be that of any node; "": none */
     char client_certificates_word[CONFIG_MODE_MAX + 1]; /* only client_tls */
     enum tls_mode client_certificates;
 };
@@ -62,7 +72,8 @@ struct config {
     char listen_loopback[MEMBER_ADDRESS_MAX + 1]; /* no key: a second address for clients (config_node.c); "": none */
     size_t member_count;
     struct config_member members[MEMBERS_MAX]; /* in the file's order */
-    size_t node_index;                         /* this process in `members` */
+    bool unlisted;     /* no key: the file has no `members`, and the only entry is made from the machine */
+    size_t node_index; /* this process in `members` */
     /*
      * The first map of a cluster that this node creates. NULL: the cluster is not partitioned. Copies of the struct share
      * the map, and it never changes. config_free frees it.
@@ -73,11 +84,15 @@ struct config {
     char join_words[CONFIG_WORDS_MAX + 1];    /* addresses of members, as in the file ... */
     size_t join_count;                        /* ... and as a count */
     char discovery_srv[CONFIG_WORDS_MAX + 1]; /* name of SRV records whose targets are used like `join`; "": none */
+    char discovery_dns[CONFIG_WORDS_MAX + 1]; /* the same for A or AAAA records */
+    uint32_t expect;                          /* so many empty nodes that DNS names create a cluster; 0: none do */
     char join[CONFIG_JOIN_MAX][MEMBER_ADDRESS_MAX + 1];
 
     /* target number of voters for a cluster that this node creates; CONFIG_VOTERS_* */
     uint32_t voters;
-    uint32_t heal_after_s; /* the same for the healing time; POLICY_HEAL_NEVER */
+    uint32_t heal_after_s;   /* the same for the healing time; POLICY_HEAL_NEVER */
+    uint32_t remove_after_s; /* the same for the time until a silent member is removed; POLICY_REMOVE_IF_FULL */
+    bool remove_after_given; /* no key: the file of config_load_declared has that one */
     /* all members must have run a new version this long before the cluster uses its features */
     uint32_t finish_upgrade_after_s;
     char admit[CONFIG_ADMIT_MAX + 1]; /* "any" or "declared" ... */
@@ -178,7 +193,7 @@ struct config {
 MUST_USE enum err config_load(const char *path, struct config *out, struct problem *problem);
 /*
  * The same for a file that declares a cluster, on any machine: the keys of a single node get no defaults. The file may have only
- * `partitions`; then all other members of *out are 0.
+ * `partitions`; then all other members of *out are 0. member_count is also 0 if the nodes find each other without a list.
  */
 MUST_USE enum err config_load_declared(const char *path, struct config *out, struct problem *problem);
 /* The same for the text of such a file. `name` stands for the file in a problem. */
@@ -189,6 +204,7 @@ MUST_USE enum err config_parse_declared(const char *name, struct view text, stru
 struct config_client {
     char endpoints[8 * (CONFIG_WORDS_MAX + 1)];
     char cacert[PATH_TEXT_MAX + 1], cert[PATH_TEXT_MAX + 1], key[PATH_TEXT_MAX + 1];
+    char server_name[MEMBER_ADDRESS_MAX + 1];
 };
 /* ERR_CONFIG or ERR_IO, with a problem as from config_load. */
 MUST_USE enum err config_load_client(const char *path, struct config_client *out, struct problem *problem);
@@ -213,9 +229,14 @@ void config_free(struct config *c);
  * configuration from it. */
 void config_print(const struct config *c, struct buffer *out);
 
+/* Whether the node asks DNS for other nodes. */
+bool config_discovers(const struct config *c);
+/* Whether it does that, or has addresses to join by. */
+bool config_finds_others(const struct config *c);
+
 /* Fills names[member_count] with the names of the members, sorted. */
 void config_member_names(const struct config *c, const char **names);
-/* Checksum of these names, in any order, and of the partitions if there are any. Nodes that create a cluster together must
+/* Checksum of these names in any order, or else of `expect`, and of the partitions if there are any. Nodes that create a cluster together must
  * have the same one. */
 uint64_t config_members_digest(const struct config *c);
 
@@ -224,5 +245,7 @@ uint32_t config_idle_heartbeat_ms(const struct config *c);
 
 /* Split "host:port" or "[v6]:port". ERR_ADDRESS. host of host_size bytes, port in host order. */
 MUST_USE enum err address_split(const char *text, char *host, size_t host_size, uint16_t *port);
+/* The reverse. False: it is too long. */
+bool address_join(char out[MEMBER_ADDRESS_MAX + 1], const char *host, uint16_t port);
 
 #endif

@@ -33,6 +33,7 @@ struct member_request {
     bool undo;  /* DRAIN */
     bool again; /* a repetition: it is no error if the change was made already */
     bool set_voters, set_heal_after_s, set_paused;
+    bool set_remove_after_s; /* from FEATURE_LEVEL_0_3 on */
     struct membership_policy policy;
 };
 

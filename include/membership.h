@@ -10,6 +10,7 @@
  * A member id is a random 64-bit number, drawn when an empty data directory is first used. A node with a wiped disk is
  * a new member, and ids are never reused (trap 42). So a configuration also lists the ids of former members, the latest
  * REMOVED_MAX of them. The cluster refuses a node with such an id, and tells it so when it asks for a vote (trap 7).
+ * A member that was removed for its silence is not among them. Its disk has kept all its promises, so it may join again.
  *
  * The configuration also contains the operator's policy (struct membership_policy): how many members should vote, and
  * after how much silence a voter is replaced. The autopilot (pilot.h) changes the configuration to match the policy. It
@@ -21,12 +22,15 @@
 #include "base.h"
 
 /* the newest known format; a configuration is written in the oldest format that can hold it */
-#define CONFIGURATION_FORMAT 3
-#define MEMBERS_MAX          16
-#define REMOVED_MAX          64
-#define DECLARED_MAX         8
-#define MEMBER_NAME_MAX      63
-#define MEMBER_ADDRESS_MAX   271 /* a host name of 253 bytes, ":65535", and a few more */
+#define CONFIGURATION_FORMAT    4
+#define MEMBERS_MAX             64
+#define MEMBERS_MAX_0_2         16 /* below FEATURE_LEVEL_0_3 */
+#define LEADER_PRIORITY_DEFAULT 1
+#define LEADER_PRIORITY_MAX     100
+#define REMOVED_MAX             64
+#define DECLARED_MAX            8
+#define MEMBER_NAME_MAX         63
+#define MEMBER_ADDRESS_MAX      271 /* a host name of 253 bytes, ":65535", and a few more */
 
 struct member {
     uint64_t id; /* never 0 */
@@ -38,17 +42,24 @@ struct member {
     bool leaving;      /* joint: an outgoing voter that is not in the new configuration */
     bool draining;     /* an operator wants it neither to vote nor to lead; from FEATURE_LEVEL_0_2 on */
     uint64_t added_as; /* the id under which it was declared before it connected with its own; 0: it was not declared */
+    /* The next two are as its node announces them, from FEATURE_LEVEL_0_3 on. */
+    char zone[MEMBER_NAME_MAX + 1]; /* "": it shares a zone with no other member */
+    int8_t preference;              /* its leader priority minus LEADER_PRIORITY_DEFAULT */
 };
 
-#define POLICY_VOTERS_AUTO  0 /* as many as there are suitable members for: 1, 3 or 5 */
-#define POLICY_VOTERS_MAX   7
-#define POLICY_HEAL_AFTER_S 60
-#define POLICY_HEAL_NEVER   0
+#define POLICY_VOTERS_AUTO    0 /* as many as there are suitable members for: 1, 3 or 5 */
+#define POLICY_VOTERS_MAX     7
+#define POLICY_HEAL_AFTER_S   60
+#define POLICY_HEAL_NEVER     0
+#define POLICY_REMOVE_AFTER_S 3600
+#define POLICY_REMOVE_IF_FULL 0
 
 struct membership_policy {
     uint32_t voters;       /* or POLICY_VOTERS_AUTO */
     uint32_t heal_after_s; /* silence after which a voter is replaced, or POLICY_HEAL_NEVER */
     bool paused;           /* the autopilot changes nothing */
+    /* Silence after which a member without a vote is removed. Below FEATURE_LEVEL_0_3 it is POLICY_REMOVE_IF_FULL. */
+    uint32_t remove_after_s;
 };
 
 /* A member that was added but has not connected yet. MemberAdd gives only its peer address. */
@@ -85,12 +96,21 @@ struct member_starts {
     struct member_start items[MEMBERS_MAX];
 };
 
+/* False for members without a zone. */
+bool member_shares_zone(const struct member *a, const struct member *b);
+
 /* Index of the id in members, or -1. */
 int configuration_find(const struct configuration *c, uint64_t id);
 /* If two members have this name, one is leaving and the other replaces it. Then the other one is found. */
 int configuration_find_name(const struct configuration *c, const char *name);
 /* Index of the id in declared, or -1. */
 int configuration_find_declared(const struct configuration *c, uint64_t id);
+/* How many members the configuration may have at its feature level. */
+size_t configuration_members_max(const struct configuration *c);
+/* Removes the member at this index. */
+void configuration_drop(struct configuration *c, size_t at);
+/* The number of other incoming voters in the zone of the member. */
+size_t configuration_zone_voters(const struct configuration *c, const struct member *m);
 /* The number of incoming voters. */
 size_t configuration_voter_count(const struct configuration *c);
 /* Whether the member votes, in either set. */

@@ -16,12 +16,13 @@
 #include "damage.h"
 #include "histogram.h"
 #include "membership.h"
+#include "outlook.h"
 #include "raft.h"
 #include "space.h"
 #include "store.h"
 
 #define METRICS_GROUPS_MAX 512                            /* GROUPS_MAX */
-#define METRICS_STOPS_MAX  (112 + 3 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
+#define METRICS_STOPS_MAX  (208 + 3 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
 #define METRICS_METHODS    64                             /* at least the number of gRPC methods */
 #define METRICS_CODES      17                             /* gRPC's */
 #define METRICS_VERSIONS   8                              /* of client libraries; further ones are counted together */
@@ -89,6 +90,7 @@ struct node_metrics {
 
     struct raft_status raft;
     struct configuration configuration;
+    struct outlook outlook;
     uint64_t leader_changes, proposals_failed;
     uint64_t late_heartbeats; /* heartbeats sent when the next one was already due */
     uint64_t reads_slow;      /* linearizable reads that timed out before the leader had confirmed an index */

@@ -4,7 +4,7 @@
  *
  * A partition is a range of keys [from, to), and one Raft group serves it. The partitions of a map are in the order of
  * their keys, and every key is in exactly one of them. Group 0 always exists, and keeps the map, so it serves the keys
- * of at most one partition beside its other work.
+ * of at most one partition beside its other work. From FEATURE_LEVEL_0_3 on it may have no partition.
  *
  * The map is data in the log of group 0. Each change makes a new version of it. A node never takes a version that is
  * older than the one it has.
@@ -24,7 +24,8 @@
 #define PARTITIONS_MAX       512
 #define PARTITION_NAME_MAX   MEMBER_NAME_MAX
 #define PARTITION_BOUND_MAX  1024 /* bytes of a bound; the keys themselves may be longer */
-#define PARTITION_MAP_FORMAT 1
+#define PARTITION_NODES_MAX  16   /* in `nodes`, and founders */
+#define PARTITION_MAP_FORMAT 2    /* the newest; a map is written in the oldest format that can hold it */
 
 enum partition_origin { PARTITION_BEGAN_SO, PARTITION_BEGAN_EMPTY, PARTITION_BEGAN_OTHERWISE };
 
@@ -34,15 +35,17 @@ struct partition {
     struct bytes to;                   /* the first key after it; empty: to the end of the keys */
     uint32_t group;                    /* never used again for another partition */
     uint32_t voters;                   /* how many members should vote in the group; 0: as many as in group 0 */
+    /* The cluster chooses `nodes`, as many as `voters` says (balance.h). For operators this is `replicas`. From FEATURE_LEVEL_0_3 on. */
+    bool automatic;
     /* The names of the members that should serve the partition; none: any member. */
     size_t node_count;
-    char nodes[MEMBERS_MAX][MEMBER_NAME_MAX + 1];
+    char nodes[PARTITION_NODES_MAX][MEMBER_NAME_MAX + 1];
     /*
      * The ids of the members that vote in the group when it begins. All nodes read them here, so that no two of them
      * begin the group with different voters. Later the group's own log says who votes. Empty for group 0.
      */
     size_t founder_count;
-    uint64_t founders[MEMBERS_MAX];
+    uint64_t founders[PARTITION_NODES_MAX];
     /* The keys with which the group began. A founder may start late, and must begin with the same state as the others. */
     enum partition_origin origin;
     struct bytes first_from, first_to; /* only with PARTITION_BEGAN_OTHERWISE */
@@ -101,10 +104,10 @@ void partition_map_span(const struct partition_map *m, struct view key, struct v
                         size_t *last);
 /* The partition that the group serves; NULL: none. */
 const struct partition *partition_map_of_group(const struct partition_map *m, uint32_t group);
-/* The groups that have to run: those of the partitions, then the spare one of a transfer. */
+/* The groups that have to run: those of the partitions, then the spare one of a transfer, then group 0 if it has no partition. */
 size_t partition_map_group_count(const struct partition_map *m);
 const struct partition *partition_map_group_at(const struct partition_map *m, size_t at);
-/* As partition_map_of_group, but it also finds the spare group. */
+/* As partition_map_of_group, but it also finds the groups that run without keys. */
 const struct partition *partition_map_running(const struct partition_map *m, uint32_t group);
 /* The group has existed, and a merge or a cancelled split has ended it. Its files are not needed any more. */
 bool partition_map_has_ended(const struct partition_map *m, uint32_t group);
@@ -112,6 +115,13 @@ bool partition_map_has_ended(const struct partition_map *m, uint32_t group);
 void partition_free(struct partition *p);
 /* *to is overwritten, not freed. */
 void partition_copy(const struct partition *from, struct partition *to);
+/* Whether the partition has the replicas and voters of group 0, so that group 0 can serve it. */
+bool partition_fits_group_0(const struct partition *p);
+bool partition_map_has_automatic(const struct partition_map *m);
+/* Gives the partition the voters and nodes of the model. */
+void partition_place_as(struct partition *p, const struct partition *model);
+/* Whether an operator has asked for the same voters and nodes for both. */
+bool partition_placed_alike(const struct partition *a, const struct partition *b);
 /* Whether all keys of a range, encoded as in etcd, are in [from, to). */
 bool partition_bounds_cover(struct view from, struct view to, struct view key, struct view range_end);
 /* Whether the partition has the key. */
@@ -160,6 +170,8 @@ const char *partition_outage_text(const struct partition_map *m, uint32_t group,
  * fits in a field of a log line. */
 bool partition_map_difference(const struct partition_map *listed, const struct partition_map *used, char *out);
 
+/* The feature level that members need to use the map (feature.h). */
+unsigned partition_map_feature_level(const struct partition_map *m);
 /* The map must pass partition_map_check. */
 void partition_map_encode(const struct partition_map *m, struct buffer *out);
 /* *out is overwritten, not freed; untouched on failure. A decoded map passes partition_map_check. ERR_NEWER_FORMAT,
@@ -180,6 +192,10 @@ void partition_map_begin(struct partition_map *m, const char *name);
  * founders and name; an empty name becomes "p" and a number. */
 MUST_USE enum err partition_map_split(struct partition_map *m, struct view at, bool lower,
                                       const struct partition *fresh, char *problem);
+/* A new group gets all keys of group 0, which has some. fresh: as for a split. */
+MUST_USE enum err partition_map_leave_group_0(struct partition_map *m, const struct partition *fresh, char *problem);
+/* Whether the transfer of the map is such a one, and has not switched yet. */
+bool partition_map_leaves_group_0(const struct partition_map *m);
 /* The group `source` gives all its keys to its neighbour `target`, and ends. Group 0 cannot end. */
 MUST_USE enum err partition_map_merge(struct partition_map *m, uint32_t source, uint32_t target, char *problem);
 /* Gives up a transfer that is still copying. */

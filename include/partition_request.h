@@ -26,7 +26,8 @@ struct partition_request {
 
 /* NULL: no partition has the name. */
 const struct partition *partition_map_named(const struct partition_map *m, const char *name);
-/* Turns the map, which has partitions, into its next version. The group of a split has no founders yet. After ERR_INVALID the map is
+/* Turns the map, which has partitions, into its next version. A move of the partition in group 0 begins a transfer, as a split does.
+ * The new group has no founders yet. After ERR_INVALID the map is
  * unchanged, and `problem` (PARTITION_PROBLEM_MAX bytes) says why. */
 MUST_USE enum err partition_request_apply(const struct partition_request *r, struct partition_map *m, char *problem);
 

@@ -23,6 +23,13 @@ struct peer_hello {
     char client[MEMBER_ADDRESS_MAX + 1]; /* host:port for clients */
     unsigned feature_level;              /* the newest it understands (feature.h) */
     char release[RELEASE_TEXT_MAX + 1];  /* its version, for display; "": 0.1, which does not send it */
+    char zone[MEMBER_NAME_MAX + 1];      /* as in struct member */
+    int8_t preference;
+    bool unlisted; /* its configuration has no `members`, so `peer` changes with the address of its machine */
+    /* The first start from DNS (node/cluster/bootstrap.h). */
+    bool expects;           /* its configuration has `expect` */
+    uint64_t answer_digest; /* of the answer from DNS that it would create a cluster with; 0: none */
+    uint32_t answer_number; /* grows when answer_digest changes */
 };
 
 #endif

@@ -16,7 +16,8 @@
  *     §4.2.1), and its disk and log are sound.
  *  5. The number of voters is odd wherever the members allow it. It changes from 3 to 5 and from 5 to 3 in one joint
  *     step (trap 40).
- *  6. The same view gives the same decision. Ties are broken by name.
+ *  6. The voters spread over the zones. A vote goes to the zone with the fewest voters, and leaves the one with the most.
+ *  7. The same view gives the same decision. Ties are broken by name.
  */
 #ifndef HOLDFAST_PILOT_H
 #define HOLDFAST_PILOT_H
@@ -88,6 +89,13 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
 
 /* The view of the member with this id; NULL: there is none. Borrowed. */
 const struct pilot_member *pilot_seen(const struct pilot_view *view, uint64_t id);
+
+/* Whether the member could vote at once: it is alive, has the log, and its disk and log are sound. seen may be NULL. */
+bool pilot_is_sound(const struct pilot_member *seen);
+/* Whether a leader with the preference `own` should hand over to this voter because of their leader priorities. */
+bool pilot_prefers(const struct pilot_view *view, const struct member *voter, int own);
+/* The voter to which the leader should hand over, because it is draining or has a lower priority. 0: it goes on leading. */
+uint64_t pilot_successor(const struct pilot_view *view);
 
 /* How many members should vote. PILOT_VOTERS_AUTO: 5 if there are at least five long-lived members, 3 if there are at
  * least three, else 1. Otherwise the greatest odd number that neither the setting nor the members exceed. */

@@ -4,7 +4,7 @@
  * functions, as those of pilot.h, which decides the same for group 0.
  *
  * The *hosts* of a partition are the members in its list `nodes`, or all members if it has no list. Each host has a replica.
- * Without `nodes` and `voters`, the voters of the cluster vote.
+ * Without `nodes` and `voters`, the voters of the cluster vote. The list of an automatic partition comes from balance.h.
  *
  * Rules
  *  1. A member joins a group as a learner, and votes only when it has caught up.
@@ -12,7 +12,9 @@
  *     these reasons. The exception is a draining one among an even number, because the others tolerate as many failures.
  *  3. After a change a strict majority of the voters is alive and caught up.
  *  4. A member that is no host first loses its vote, and its replica in a later change.
- *  5. The leader hands over before it loses its vote, so that clients do not wait for an election.
+ *  5. The leader hands over before it loses its vote, so that clients do not wait for an election. It also hands over to a
+ *     voter with a higher leader priority.
+ *  6. Votes go to the zones that have the fewest, also if that takes the vote from a sound member.
  */
 #ifndef HOLDFAST_PLACEMENT_H
 #define HOLDFAST_PLACEMENT_H
@@ -23,8 +25,13 @@
 bool placement_is_host(const struct partition *p, const char *name);
 /* How many members should vote in the partition's group. 0: no member of the cluster is a host. */
 size_t placement_voters(const struct partition *p, const struct configuration *cluster);
-/* Sets the founders of a new partition. If no member is a host, the voters of the cluster begin the group. */
-void placement_found(struct partition *p, const struct configuration *cluster);
+/*
+ * Sets the founders of a new partition. If no member is a host, the voters of the cluster begin the group. An automatic partition
+ * without nodes gets the founders as its nodes.
+ *
+ * first_map  of a new cluster, whose members are all alive: those with the fewest replicas in it are chosen. Otherwise NULL
+ */
+void placement_found(struct partition *p, const struct configuration *cluster, const struct partition_map *first_map);
 /* Whether the group has the replicas and the number of voters that the partition asks for. If not, `reason` says what is
  * missing, in at most PILOT_REASON_MAX bytes. */
 bool placement_is_reached(const struct partition *p, const struct configuration *cluster,
@@ -56,10 +63,13 @@ struct group_report {
     uint32_t count;
     uint64_t term; /* 0: there is no report yet */
     uint64_t leader;
+    uint64_t size_bytes, writes_per_second; /* 0 from holdfast 0.2 */
     uint64_t ids[MEMBERS_MAX];
     uint8_t flags[MEMBERS_MAX];
 };
 
+/* NULL: the group is not among them, or has not reported yet. */
+const struct group_report *group_reports_find(const struct group_report *reports, size_t count, uint32_t group);
 /* The member's flags; -1: it has no replica. */
 int group_report_flags(const struct group_report *report, uint64_t id);
 /* Whether the group keeps a majority of ready voters if the cluster has only these members. */

@@ -336,12 +336,13 @@ struct raft_event {
              *   ERR_CHANGED_SINCE   the configuration is not that of expected_index any more
              *   ERR_ID_REUSED       an id that was removed before (trap 42)
              *   ERR_IDENTITY        two members of one name
-             *   ERR_TOO_LARGE       old and new members together are more than MEMBERS_MAX
+             *   ERR_TOO_LARGE       old and new members together are more than configuration_members_max
              *   ERR_INVALID         no voter; an id that is 0 or occurs twice, among members or declared ones; no name
              * After an error nothing was appended.
              */
             const struct configuration *target;
             uint64_t expected_index;
+            bool may_return; /* the learners that the target lacks do not count as removed, and may be added again */
             enum err error;
             uint64_t index;
         } change;

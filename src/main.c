@@ -77,7 +77,7 @@ static uint64_t apply_limits(struct config *config, struct limits *limits)
         .logger_lines = LOGGER_LINES_MAX,
         .logger_line_bytes = LOG_LINE_MAX,
         .peer_unsent_bytes = PEER_UNSENT_BYTES_MAX + config->raft.window_bytes,
-        .peer_slots = PEER_SLOTS_MAX,
+        .peer_slots = MEMBERS_MAX, /* only those in use have descriptors */
         .peer_frame_bytes = PEER_FRAME_BYTES_MAX,
         .connection_bytes = CONNECTION_BYTES + (config->client_tls.mode != TLS_OFF ? TLS_CONNECTION_BYTES : 0),
         .waiting_output_bytes = CONNECTIONS_WAITING_BYTES,
@@ -185,7 +185,7 @@ static void create_peers(struct daemon *d)
         struct peer_actor_settings settings = {
             .peer_index = peer_index,
             .hello = d->hello,
-            .configuration = d->configuration,
+            .configuration = i < d->config.member_count ? &d->configuration : NULL,
             .starts = d->stores.starts,
             .heartbeat_ms = d->config.raft.heartbeat_ms,
             .election_timeout_ms = d->config.raft.election_timeout_ms,
@@ -194,6 +194,7 @@ static void create_peers(struct daemon *d)
             .seed = random_id(),
             .actors = &d->actors,
         };
+        memcpy(settings.shared_name, d->config.peer_tls.shared_name, sizeof(settings.shared_name));
         if (i < d->config.member_count) {
             memcpy(settings.name, d->config.members[i].name, sizeof(settings.name));
             memcpy(settings.address, d->config.members[i].peer, sizeof(settings.address));
@@ -262,7 +263,7 @@ static void build(struct daemon *d)
     create_groups(d);
     d->actors.supervisor = supervisor_actor_create(watchdog_us(), &d->actors);
     d->actors.space = space_actor_create(&d->space, &d->actors);
-    struct discovery_actor_settings discovery = {.name = d->config.discovery_srv, .actors = &d->actors};
+    struct discovery_actor_settings discovery = {.config = &d->config, .actors = &d->actors};
     d->actors.discovery = discovery_actor_create(&discovery);
     struct listener_actor_settings listener = {
         .client_fd = d->client_fd,
@@ -278,6 +279,7 @@ static void build(struct daemon *d)
         .connections = d->connections,
         .actors = &d->actors,
     };
+    memcpy(listener.shared_name, d->config.peer_tls.shared_name, sizeof(listener.shared_name));
     d->actors.listener = listener_actor_create(&listener);
     if (d->config.client_tls.mode != TLS_OFF || d->config.peer_tls.mode != TLS_OFF) {
         d->actors.certificates = certificates_actor_create(&d->config, &d->certificates);
@@ -320,7 +322,7 @@ static void start(struct daemon *d)
     }
     actor_start(a->supervisor);
     actor_start(a->space);
-    (d->config.discovery_srv[0] != '\0' ? actor_start : actor_start_on_demand)(a->discovery);
+    (config_discovers(&d->config) ? actor_start : actor_start_on_demand)(a->discovery);
     actor_start(a->raft);
     actor_start(a->password);
     (d->config.auth.audit_log[0] != '\0' ? actor_start : actor_start_on_demand)(a->audit->actor);
@@ -544,7 +546,7 @@ static bool is_alone(const struct daemon *d)
         return members->count == 1;
     }
     bool knew_others = d->stores.meta.damaged && d->stores.starts.items[0].member_id != 0;
-    return !knew_others && config->member_count == 1 && config->join_count == 0 && config->discovery_srv[0] == '\0';
+    return !knew_others && config->member_count == 1 && !config_finds_others(config);
 }
 
 /* Only another member can replace a damaged kv.db. */
@@ -763,7 +765,12 @@ static enum exit_code finish_check(const struct config *config, const char *path
         return EXIT_CODE_CONFIG;
     }
     exposure_warn(config, EXPOSURE_CHECK);
-    printf("%s: ok: node %s of %zu members of cluster %s\n", path, config->node, config->member_count, config->cluster);
+    if (config->unlisted) {
+        printf("%s: ok: node %s at %s of cluster %s\n", path, config->node, config->members[0].peer, config->cluster);
+    } else {
+        printf("%s: ok: node %s of %zu members of cluster %s\n", path, config->node, config->member_count,
+               config->cluster);
+    }
     return EXIT_CODE_OK;
 }
 

@@ -125,9 +125,7 @@ static struct actor *create(const struct actor_ops *ops, void *self, const char 
 
 struct actor *actor_create(const struct actor_ops *ops, void *self, const char *name)
 {
-    struct actor *a = create(ops, self, name);
-    a->poller = poller_create();
-    return a;
+    return create(ops, self, name);
 }
 
 struct actor *actor_create_on(struct actor_thread *thread, const struct actor_ops *ops, void *self, const char *name)
@@ -181,19 +179,28 @@ static void launch(struct actor *a)
     }
 }
 
+/* An actor that never starts needs no descriptors. No other thread uses the poller before the inbox is parked. */
+static void prepare(struct actor *a)
+{
+    ASSERT(!a->started);
+    a->started = true;
+    if (a->thread == NULL) {
+        a->poller = poller_create();
+    }
+}
+
 /* The actor counts as asleep, so the first sender wakes it. */
 void actor_start_on_demand(struct actor *a)
 {
-    ASSERT(!a->started);
-    a->started = a->on_demand = true;
+    prepare(a);
+    a->on_demand = true;
     const struct msg *early = inbox_park(&a->inbox);
     ASSERT(early == NULL);
 }
 
 void actor_start(struct actor *a)
 {
-    ASSERT(!a->started);
-    a->started = true;
+    prepare(a);
     launch(a);
     if (a->thread != NULL) {
         actor_thread_wake(a); /* until here it counted as awake, so no message has woken it */
@@ -310,7 +317,9 @@ void actor_destroy(struct actor *a)
         a->ops->destroy(a->self);
     }
     if (a->thread == NULL) {
-        poller_destroy(a->poller);
+        if (a->started) {
+            poller_destroy(a->poller);
+        }
         mem_free(a);
     } else {
         actor_thread_free(a);

@@ -27,7 +27,7 @@ struct actor {
     struct inbox inbox;
     _Atomic(bool) stop_asked;
 
-    /* These never change. */
+    /* These never change once the actor has started. */
     struct poller *poller;       /* of the thread that runs the actor */
     struct actor_thread *thread; /* which it shares with others; NULL: it has a thread of its own */
     struct msg stop_request;     /* queued by actor_stop; part of the actor, so stopping needs no memory */

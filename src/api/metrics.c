@@ -557,6 +557,19 @@ static void write_tls(const struct metrics_tls *tls, struct buffer *out)
     gauge(out, "holdfast_tls_plain_connections", "Open connections of clients without TLS.", tls->plain_connections);
 }
 
+static void write_zones(const struct outlook *outlook, struct buffer *out)
+{
+    static const char name[] = "holdfast_zone_loss_survived";
+    if (outlook->zone_count > 0) {
+        head(out, name, "gauge", "1 if every group keeps a majority of working voters without this zone.");
+    }
+    for (size_t i = 0; i < outlook->zone_count; i++) {
+        print(out, "%s", name);
+        put_label(out, "zone", outlook->zones[i].name, "{", "}");
+        print(out, " %d\n", outlook->zones[i].needed_by[0] == '\0');
+    }
+}
+
 void metrics_write(const struct node_metrics *metrics, const struct metrics_keys *keys,
                    const struct process_metrics *process, uint64_t member_id, struct buffer *out)
 {
@@ -568,6 +581,7 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_own(metrics, out);
     write_checks(metrics, out);
     write_groups(metrics, out);
+    write_zones(&metrics->outlook, out);
     if (keys->partitions > 0) {
         gauge(out, "holdfast_partitions", "Partitions of the cluster.", keys->partitions);
         gauge(out, "holdfast_partitions_without_leader",

@@ -89,6 +89,9 @@ struct cli_arguments {
 
     /* certs */
     const char *certs_dir, *install_dir, *hosts;
+    const char *server_name; /* that the certificates of nodes must have; NULL: the host that was dialled */
+    const char *cluster_dns;
+    uint32_t cluster_expect;
     uint32_t days;
     int certs_mode; /* the place in "require|accept" */
 
@@ -97,6 +100,7 @@ struct cli_arguments {
 
     /* partition split and move; NULL: not given */
     const char *partition_name, *partition_nodes, *partition_voters;
+    uint32_t partition_replicas; /* 0: not given */
     bool partition_hex, partition_lower;
 
     const char *replace_group; /* check; NULL: not given */
@@ -107,7 +111,7 @@ struct cli_arguments {
     int64_t bump_revision;
 
     /* bench */
-    uint32_t bench_connections, bench_streams, bench_keys, bench_value_bytes;
+    uint32_t bench_connections, bench_streams, bench_keys, bench_first_key, bench_value_bytes;
     uint32_t bench_rate;                          /* calls a second of an open loop; 0: a closed loop */
     uint32_t bench_duration_ms, bench_warm_up_ms; /* duration 0: the run ends after bench_requests */
     uint32_t bench_operations, bench_watchers;
@@ -187,6 +191,8 @@ int command_cluster_scale(const struct cli_arguments *arguments);
 int command_cluster_replace(const struct cli_arguments *arguments);
 int command_cluster_drain(const struct cli_arguments *arguments);
 int command_cluster_undrain(const struct cli_arguments *arguments);
+int command_cluster_leave(const struct cli_arguments *arguments);
+int command_cluster_remove_after(const struct cli_arguments *arguments);
 int command_cluster_plan(const struct cli_arguments *arguments);
 int command_cluster_apply(const struct cli_arguments *arguments);
 int command_cluster_pause(const struct cli_arguments *arguments);
@@ -209,6 +215,7 @@ int command_hash(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);
 int command_check_files(const struct cli_arguments *arguments); /* offline: check with -f */
 int command_config_new(const struct cli_arguments *arguments);  /* offline */
+int command_config_bundle(const struct cli_arguments *arguments);
 int command_config_show(const struct cli_arguments *arguments);
 int command_certs_create(const struct cli_arguments *arguments); /* offline */
 int command_certs_client(const struct cli_arguments *arguments); /* offline */

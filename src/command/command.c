@@ -11,6 +11,7 @@
  */
 #include "command.h"
 
+#include "feature.h"
 #include <endian.h>
 #include <string.h>
 
@@ -274,8 +275,14 @@ static unsigned level_of(struct view in)
 
 unsigned command_feature_level(struct view in)
 {
+    struct view innermost = command_innermost(in);
+    struct command c;
+    if (innermost.size > 1 && innermost.data[1] == COMMAND_MAP && command_decode(innermost, &c) == OK &&
+        c.map.size > 0 && c.map.data[0] > 1) {
+        return FEATURE_LEVEL_0_3; /* a map begins with its own format, and holdfast 0.2 reads only the first */
+    }
     unsigned outer = level_of(in);
-    unsigned inner = level_of(command_innermost(in));
+    unsigned inner = level_of(innermost);
     return MAX(inner, outer);
 }
 

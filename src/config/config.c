@@ -299,8 +299,8 @@ static enum err read_nodes(const struct config_key *key, const config_setting_t 
     if (!config_setting_is_list(setting) && !config_setting_is_array(setting)) {
         return config_refuse(at, line, "%s is not a list; expected (\"n1\", \"n2\")", name);
     }
-    if (count > MEMBERS_MAX) {
-        return config_refuse(at, line, "%s has %d names; expected %d at most", name, count, MEMBERS_MAX);
+    if (count > PARTITION_NODES_MAX) {
+        return config_refuse(at, line, "%s has %d names; expected %d at most", name, count, PARTITION_NODES_MAX);
     }
     for (int i = 0; i < count; i++) {
         const char *text = config_setting_get_string_elem(setting, i);
@@ -433,6 +433,7 @@ static enum err read_group(const char *group, const config_setting_t *holder, vo
 static enum err read_member(const config_setting_t *element, struct config_member *member, unsigned *key_lines,
                             const struct config_problem *at)
 {
+    member->leader_priority = LEADER_PRIORITY_DEFAULT;
     enum err error = config_setting_is_group(element)
                          ? read_group(CONFIG_MEMBERS, element, member, key_lines, at)
                          : read_text(key_find(CONFIG_MEMBERS, "name"), element, member, at);
@@ -445,7 +446,8 @@ static enum err read_members(const config_setting_t *root, struct config *c, str
     static const char expected[] = "expected members = ( \"host1\", { name = ...; peer = ...; client = ...; }, ... );";
     const config_setting_t *list = config_setting_get_member(root, CONFIG_MEMBERS);
     if (list == NULL) {
-        return config_refuse(at, 0, "members is missing; %s", expected);
+        bool needless = c->bootstrap || c->join_words[strspn(c->join_words, " ,")] != '\0' || config_discovers(c);
+        return needless ? OK : config_refuse(at, 0, "members is missing; %s or discovery_dns", expected);
     }
     lines->members = config_setting_source_line(list);
     if (!config_setting_is_list(list) && !config_setting_is_array(list)) {
@@ -549,6 +551,7 @@ static enum err read_root(const config_setting_t *root, bool for_node, struct co
             return error;
         }
     }
+    c->remove_after_given = !for_node && key_lines[key_find("membership", "remove_after_s") - config_keys] != 0;
     error = config_check(c, &lines, at);
     if (error == OK && for_node) {
         error = config_node_complete(c, &lines, at);
@@ -661,6 +664,7 @@ static enum err read_client(const config_setting_t *root, struct config_client *
         CLIENT_KEY(cacert, "file of the CAs to trust"),
         CLIENT_KEY(cert, "file of the client's certificate"),
         CLIENT_KEY(key, "file of its key"),
+        CLIENT_KEY(server_name, "name in the certificates of the nodes"),
     };
     enum err error = OK;
     for (int i = 0; error == OK && i < config_setting_length(root); i++) {
@@ -672,7 +676,7 @@ static enum err read_client(const config_setting_t *root, struct config_client *
         error = k < ARRAY_COUNT(keys)
                     ? read_text(&keys[k], setting, client, at)
                     : config_refuse(at, config_setting_source_line(setting),
-                                    "unknown key \"%s\"; expected one of endpoints, cacert, cert, key",
+                                    "unknown key \"%s\"; expected one of endpoints, cacert, cert, key, server_name",
                                     config_setting_name(setting));
     }
     return error;
@@ -760,9 +764,10 @@ static void print_value(struct buffer *out, const struct config_key *key, const 
 
 static void print_members(struct buffer *out, const struct config *c)
 {
-    print(out, "\n" CONFIG_MEMBERS " = (\n");
+    const char *comment = c->unlisted ? "# " : ""; /* an entry in the file would fix the address */
+    print(out, "\n%s" CONFIG_MEMBERS " = (\n", comment);
     for (size_t i = 0; i < c->member_count; i++) {
-        print(out, "    {");
+        print(out, "%s    {", comment);
         for (size_t k = 0; k < config_key_count; k++) {
             if (strcmp(config_keys[k].group, CONFIG_MEMBERS) == 0) {
                 print(out, " %s = ", config_keys[k].key);
@@ -772,7 +777,7 @@ static void print_members(struct buffer *out, const struct config *c)
         }
         print(out, " }%s\n", i + 1 < c->member_count ? "," : "");
     }
-    print(out, ");\n");
+    print(out, "%s);\n", comment);
 }
 
 static void print_bound(struct buffer *out, const char *key, const struct bytes *bound)
@@ -799,9 +804,9 @@ static void print_partitions(struct buffer *out, const struct partition_map *par
         print_bound(out, "from", &p->from);
         print_bound(out, "to", &p->to);
         if (p->voters != 0) {
-            print(out, " voters = %" PRIu32 ";", p->voters);
+            print(out, " %s = %" PRIu32 ";", p->automatic ? "replicas" : "voters", p->voters);
         }
-        for (size_t k = 0; k < p->node_count; k++) {
+        for (size_t k = 0; !p->automatic && k < p->node_count; k++) {
             print(out, "%s\"%s\"%s", k == 0 ? " nodes = (" : ", ", p->nodes[k], k + 1 == p->node_count ? ");" : "");
         }
         print(out, " }%s\n", i + 1 < count ? "," : "");

@@ -75,7 +75,7 @@ static enum err check_members(struct config *c, const struct config_lines *lines
             return error;
         }
     }
-    c->node_index = c->node[0] != '\0' ? config_member_find(c, c->node) : 0;
+    c->node_index = c->node[0] != '\0' && c->member_count > 0 ? config_member_find(c, c->node) : 0;
     if (c->node_index == SIZE_MAX) {
         return config_refuse(problem, line_of(lines, "", "node"),
                              "node \"%s\" is not among the members; expected the name of one", c->node);
@@ -224,12 +224,14 @@ static enum err check_web(const struct config *c, const struct config_lines *lin
     return OK;
 }
 
-/* Checks the form _service._proto.domain (RFC 2782). */
+/* The name of SRV records has the form _service._proto.domain (RFC 2782). */
 static enum err check_discovery(const struct config *c, const struct config_lines *lines,
                                 const struct config_problem *problem)
 {
-    unsigned line = line_of(lines, "", "discovery_srv");
-    const char *name = c->discovery_srv;
+    bool services = c->discovery_srv[0] != '\0';
+    const char *key = services ? "discovery_srv" : "discovery_dns",
+               *name = services ? c->discovery_srv : c->discovery_dns;
+    unsigned line = line_of(lines, "", key);
     char with_port[CONFIG_WORDS_MAX + 8];
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port;
@@ -237,13 +239,45 @@ static enum err check_discovery(const struct config *c, const struct config_line
         return OK;
     }
     (void)snprintf(with_port, sizeof(with_port), "%s:1", name);
-    if (name[0] != '_' || strstr(name, "._") == NULL || address_split(with_port, host, sizeof(host), &port) != OK) {
+    bool is_host = address_split(with_port, host, sizeof(host), &port) == OK;
+    if (services && (name[0] != '_' || strstr(name, "._") == NULL || !is_host)) {
         return config_refuse(problem, line,
                              "discovery_srv \"%s\" is no name of SRV records; expected _holdfast._tcp.DOMAIN", name);
     }
+    if (!services && (!is_host || name[0] == '_' || name[0] == '[' || name[strspn(name, "0123456789.")] == '\0')) {
+        return config_refuse(
+            problem, line, "discovery_dns \"%s\" is no host name; expected one such as kv.example.org, without a port",
+            name);
+    }
+    if (services && c->discovery_dns[0] != '\0') {
+        return config_refuse(problem, line, "discovery_dns and discovery_srv are both given; expected one of them");
+    }
     if (c->bootstrap) {
         return config_refuse(problem, line,
-                             "bootstrap and discovery_srv are both given; expected one: create a cluster, or join one");
+                             "bootstrap and %s are both given; expected one: create a cluster, or join one", key);
+    }
+    return OK;
+}
+
+static enum err check_expect(const struct config *c, const struct config_lines *lines,
+                             const struct config_problem *problem)
+{
+    unsigned line = line_of(lines, "", "expect");
+    if (c->expect == 0) {
+        return OK;
+    }
+    if (c->expect < CONFIG_EXPECT_MIN) {
+        return config_refuse(problem, line,
+                             "expect is %" PRIu32 "; expected %d at least, or a list of members for a smaller cluster",
+                             c->expect, CONFIG_EXPECT_MIN);
+    }
+    if (!config_discovers(c)) {
+        return config_refuse(problem, line,
+                             "expect counts the nodes that DNS names; expected discovery_dns or discovery_srv");
+    }
+    if (c->member_count > 1 || c->join_count > 0) {
+        return config_refuse(problem, line, "expect and %s are both given; expected one way to find the other nodes",
+                             c->join_count > 0 ? "join" : "a list of other members");
     }
     return OK;
 }
@@ -346,6 +380,9 @@ enum err config_check(struct config *c, const struct config_lines *lines, const 
     }
     if (error == OK) {
         error = check_discovery(c, lines, problem);
+    }
+    if (error == OK) {
+        error = check_expect(c, lines, problem);
     }
     if (error == OK) {
         error = check_heartbeats(c, lines, problem);

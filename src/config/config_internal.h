@@ -62,8 +62,8 @@ struct config_partition {
     char to[PARTITION_BOUND_MAX + 1];
     char from_hex[2 * PARTITION_BOUND_MAX + 1];
     char to_hex[2 * PARTITION_BOUND_MAX + 1];
-    uint32_t voters;                              /* 0, or CONFIG_VOTERS_LISTED: not given */
-    char nodes[MEMBERS_MAX][MEMBER_NAME_MAX + 1]; /* the first empty one ends the list */
+    uint32_t replicas, voters;                            /* 0, or CONFIG_VOTERS_LISTED: not given */
+    char nodes[PARTITION_NODES_MAX][MEMBER_NAME_MAX + 1]; /* the first empty one ends the list */
 };
 
 /* Receives a problem as "FILE:LINE: what is wrong; what is expected". */
@@ -110,8 +110,8 @@ MUST_USE enum err config_check_listen(const struct config *c, const struct confi
 /* Fills in what an element of `members` leaves out: its host is its name and the reverse, and the ports are the usual ones. */
 MUST_USE enum err config_member_complete(struct config_member *member, unsigned line, const struct config_problem *at);
 /*
- * Fills in this node's own keys, as far as the file leaves them out: node and node_index, data_dir, listen_client and
- * listen_peer. Call it after config_check. The errors are those of config_load.
+ * Fills in this node's own keys, as far as the file leaves them out: node and node_index, its entry in `members`, data_dir,
+ * listen_client and listen_peer. Call it after config_check. The errors are those of config_load.
  */
 MUST_USE enum err config_node_complete(struct config *c, const struct config_lines *lines,
                                        const struct config_problem *at);

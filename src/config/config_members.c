@@ -22,6 +22,16 @@ size_t config_member_find(const struct config *c, const char *name)
     return SIZE_MAX;
 }
 
+bool config_discovers(const struct config *c)
+{
+    return c->discovery_srv[0] != '\0' || c->discovery_dns[0] != '\0';
+}
+
+bool config_finds_others(const struct config *c)
+{
+    return c->join_count > 0 || config_discovers(c);
+}
+
 void config_member_names(const struct config *c, const char **names)
 {
     for (size_t i = 0; i < c->member_count; i++) {
@@ -35,8 +45,11 @@ uint64_t config_members_digest(const struct config *c)
     const char *names[MEMBERS_MAX] = {NULL};
     config_member_names(c, names);
     struct buffer text = {0};
-    for (size_t i = 0; i < c->member_count; i++) {
+    for (size_t i = 0; c->expect == 0 && i < c->member_count; i++) {
         buffer_view(&text, view_of_text(names[i]));
+    }
+    if (c->expect != 0) {
+        buffer_u32(&text, c->expect);
     }
     if (c->partitions != NULL) {
         partition_map_encode(c->partitions, &text);

@@ -16,6 +16,7 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,12 +45,11 @@ static uint16_t host_of(const char *address, char host[HOST_SIZE])
     return port;
 }
 
-/* False: it is too long. */
-static bool address_join(char out[MEMBER_ADDRESS_MAX + 1], const char *host, uint16_t port)
+bool address_join(char out[MEMBER_ADDRESS_MAX + 1], const char *host, uint16_t port)
 {
     bool v6 = strchr(host, ':') != NULL;
-    return snprintf(out, MEMBER_ADDRESS_MAX + 1, "%s%s%s:%u", v6 ? "[" : "", host, v6 ? "]" : "", port) <=
-           MEMBER_ADDRESS_MAX;
+    int size = snprintf(out, MEMBER_ADDRESS_MAX + 1, v6 ? "[%s]:%u" : "%s:%u", host, port);
+    return size <= MEMBER_ADDRESS_MAX;
 }
 
 static bool is_ip_address(const char *host)
@@ -248,8 +248,8 @@ static enum route route_to(const char *address, char host[HOST_SIZE])
 /* The same for the first other node that has a route. ROUTE_LOOPBACK: the whole cluster is on this machine. */
 static enum route route_to_others(const struct config *c, char host[HOST_SIZE])
 {
-    bool unlisted = c->member_count == 1 && (c->bootstrap || c->discovery_srv[0] != '\0');
-    enum route best = unlisted ? ROUTE_UNKNOWN : ROUTE_LOOPBACK;
+    bool others_unknown = c->member_count == 1 && (c->bootstrap || config_discovers(c));
+    enum route best = others_unknown ? ROUTE_UNKNOWN : ROUTE_LOOPBACK;
     for (size_t i = 0; best != ROUTE_FOUND && i < c->member_count + c->join_count; i++) {
         if (i != c->node_index) {
             enum route route = route_to(i < c->member_count ? c->members[i].peer : c->join[i - c->member_count], host);
@@ -291,6 +291,108 @@ static enum err choose_listen(struct config *c, bool peers, unsigned line, const
     return OK;
 }
 
+/* ---- a node that no list names ------------------------------------------------------------------------------ */
+
+/* The first address of the family that other machines may reach. Returns how many there are. */
+static size_t find_addresses(int family, char host[HOST_SIZE])
+{
+    struct ifaddrs *interfaces = NULL;
+    size_t count = 0;
+    if (getifaddrs(&interfaces) != 0) {
+        return 0;
+    }
+    for (const struct ifaddrs *at = interfaces; at != NULL; at = at->ifa_next) {
+        struct view ip = ip_of(at->ifa_addr);
+        if (ip.size == 0 || at->ifa_addr->sa_family != family || (at->ifa_flags & IFF_UP) == 0 ||
+            is_loopback(at->ifa_addr)) {
+            continue;
+        }
+        bool link_local = family == AF_INET ? ip.data[0] == 169 && ip.data[1] == 254 : ip.data[0] == 0xfe;
+        if (!link_local && count++ == 0) {
+            (void)inet_ntop(family, ip.data, host, HOST_SIZE);
+        }
+    }
+    freeifaddrs(interfaces);
+    return count;
+}
+
+/* Of several addresses it takes the one on the way to the other nodes, if that is known. False: the machine has none. */
+static bool find_own_host(const struct config *c, char host[HOST_SIZE])
+{
+    char other[MEMBER_ADDRESS_MAX + 1], routed[HOST_SIZE];
+    size_t count = find_addresses(AF_INET, host);
+    count = count > 0 ? count : find_addresses(AF_INET6, host);
+    bool named = c->discovery_dns[0] != '\0' && address_join(other, c->discovery_dns, CONFIG_PEER_PORT);
+    if (count > 1 && (named || c->join_count > 0) && route_to(named ? other : c->join[0], routed) == ROUTE_FOUND) {
+        memcpy(host, routed, HOST_SIZE);
+    }
+    return count > 0;
+}
+
+/* Sets the address that others dial, from the one on which the node listens. False: the machine has none yet. */
+static bool advertise(const struct config *c, const char *listen, uint16_t port, char out[MEMBER_ADDRESS_MAX + 1])
+{
+    char host[HOST_SIZE] = "::";
+    port = listen[0] != '\0' ? host_of(listen, host) : port;
+    if (c->listen_peer[0] != '\0' && (strcmp(host, "::") == 0 || strcmp(host, "0.0.0.0") == 0)) {
+        (void)host_of(c->listen_peer, host);
+    }
+    bool any = strcmp(host, "::") == 0 || strcmp(host, "0.0.0.0") == 0;
+    return (!any || find_own_host(c, host)) && address_join(out, host, port);
+}
+
+/* Makes this machine the only entry of `members`. */
+static enum err make_member(struct config *c, const struct config_problem *at)
+{
+    struct config_member *own = &c->members[0];
+    char host_name[HOST_SIZE] = "";
+    const char *name = c->node[0] != '\0' ? c->node : getenv(CONFIG_NODE_VARIABLE);
+    if (name == NULL || name[0] == '\0') {
+        (void)gethostname(host_name, sizeof(host_name) - 1);
+        host_name[strcspn(host_name, ".")] = '\0';
+        name = host_name;
+    }
+    bool unnamed = name == host_name && strcasecmp(name, "localhost") == 0;
+    if (name[0] == '\0' || strlen(name) > MEMBER_NAME_MAX || !text_is_name(name) || unnamed) {
+        enum err error = config_refuse(at, 0, "\"%s\" cannot be the name of this node; " DECIDE, name);
+        return unnamed ? refuse_for_now(error) : error;
+    }
+    text_copy(own->name, sizeof(own->name), name);
+    memcpy(c->node, own->name, sizeof(c->node));
+    own->leader_priority = LEADER_PRIORITY_DEFAULT;
+    if (!advertise(c, c->listen_peer, CONFIG_PEER_PORT, own->peer) ||
+        !advertise(c, c->listen_client, CONFIG_CLIENT_PORT, own->client)) {
+        return refuse_for_now(
+            config_refuse(at, 0, "this machine has no address that others can reach; expected one, or listen_peer"));
+    }
+    c->member_count = 1;
+    c->unlisted = true;
+    return OK;
+}
+
+/* Sets the zone and the leader priority from the environment, unless the file has them. */
+static enum err read_environment(struct config_member *own, const struct config_problem *at)
+{
+    const char *zone = getenv(CONFIG_ZONE_VARIABLE), *priority = getenv(CONFIG_PRIORITY_VARIABLE);
+    if (zone != NULL && own->zone[0] == '\0') {
+        if (strlen(zone) > MEMBER_NAME_MAX || !text_is_name(zone)) {
+            return config_refuse(
+                at, 0, CONFIG_ZONE_VARIABLE " \"%s\" is malformed; expected up to %d letters, digits, '.', '_' and '-'",
+                zone, MEMBER_NAME_MAX);
+        }
+        text_copy(own->zone, sizeof(own->zone), zone);
+    }
+    if (priority != NULL && priority[0] != '\0' && own->leader_priority == LEADER_PRIORITY_DEFAULT) {
+        unsigned long value = strtoul(priority, NULL, 10);
+        if (priority[strspn(priority, "0123456789")] != '\0' || value > LEADER_PRIORITY_MAX) {
+            return config_refuse(at, 0, CONFIG_PRIORITY_VARIABLE " \"%s\" is malformed; expected 0 to %d", priority,
+                                 LEADER_PRIORITY_MAX);
+        }
+        own->leader_priority = (uint32_t)value;
+    }
+    return OK;
+}
+
 /* ---- entrances ---------------------------------------------------------------------------------------------- */
 
 enum err config_member_complete(struct config_member *member, unsigned line, const struct config_problem *at)
@@ -319,7 +421,13 @@ enum err config_member_complete(struct config_member *member, unsigned line, con
 
 enum err config_node_complete(struct config *c, const struct config_lines *lines, const struct config_problem *at)
 {
-    enum err error = c->node[0] == '\0' ? find_member(c, lines->members, at) : OK;
+    enum err error = OK;
+    if (c->member_count == 0) {
+        error = make_member(c, at);
+    } else if (c->node[0] == '\0') {
+        error = find_member(c, lines->members, at);
+    }
+    error = error == OK ? read_environment(&c->members[c->node_index], at) : error;
     if (c->data_dir[0] == '\0') {
         text_copy(c->data_dir, sizeof(c->data_dir), CONFIG_DATA_DIR);
     }

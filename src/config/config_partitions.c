@@ -27,16 +27,6 @@ static struct bytes bound_of(const char *text, const char *hex)
     return bound;
 }
 
-static bool is_member(const struct config *c, const char *name)
-{
-    for (size_t i = 0; i < c->member_count; i++) {
-        if (strcmp(c->members[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static enum err check_listed(const struct config *c, const struct config_partition *p, const struct config_problem *at)
 {
     const struct {
@@ -48,8 +38,16 @@ static enum err check_listed(const struct config *c, const struct config_partiti
                                  bounds[i].key, bounds[i].key);
         }
     }
-    for (size_t i = 0; i < MEMBERS_MAX && p->nodes[i][0] != '\0'; i++) {
-        if (c->member_count > 0 && !is_member(c, p->nodes[i])) {
+    if (p->replicas == POLICY_VOTERS_AUTO) {
+        return config_refuse(at, p->line, "partition \"%s\" has replicas = \"auto\"; expected 1, 3, 5 or 7", p->name);
+    }
+    if (p->replicas != CONFIG_VOTERS_LISTED && (p->voters != CONFIG_VOTERS_LISTED || p->nodes[0][0] != '\0')) {
+        return config_refuse(at, p->line, "partition \"%s\" has both replicas and %s; expected one of them", p->name,
+                             p->voters != CONFIG_VOTERS_LISTED ? "voters" : "nodes");
+    }
+    bool lists_all = c->member_count > (config_finds_others(c) ? 1 : 0);
+    for (size_t i = 0; i < PARTITION_NODES_MAX && p->nodes[i][0] != '\0'; i++) {
+        if (lists_all && config_member_find(c, p->nodes[i]) == SIZE_MAX) {
             return config_refuse(at, p->line,
                                  "node \"%s\" of partition \"%s\" is unknown; expected the name of a member",
                                  p->nodes[i], p->name);
@@ -71,9 +69,10 @@ static struct placed place(const struct config_partition *listed)
     memcpy(p->name, listed->name, sizeof(p->name));
     p->from = bound_of(listed->from, listed->from_hex);
     p->to = bound_of(listed->to, listed->to_hex);
-    p->voters = listed->voters == CONFIG_VOTERS_LISTED ? 0 : listed->voters;
+    p->automatic = listed->replicas != CONFIG_VOTERS_LISTED;
+    p->voters = p->automatic ? listed->replicas : listed->voters == CONFIG_VOTERS_LISTED ? 0 : listed->voters;
     memcpy(p->nodes, listed->nodes, sizeof(p->nodes));
-    while (p->node_count < MEMBERS_MAX && p->nodes[p->node_count][0] != '\0') {
+    while (p->node_count < PARTITION_NODES_MAX && p->nodes[p->node_count][0] != '\0') {
         p->node_count++;
     }
     return out;
@@ -88,26 +87,25 @@ static int compare_placed(const void *left, const void *right)
 
 /*
  * Group 0 has the voters of the cluster, so it gets the first partition that asks for no others. The other groups follow
- * in the order of the keys. False: each partition asks for others.
+ * in the order of the keys. Returns the next free number.
  */
-static bool number_groups(struct placed *items, size_t count)
+static uint32_t number_groups(struct placed *items, size_t count)
 {
     bool found = false;
     uint32_t next = 1;
     for (size_t i = 0; i < count; i++) {
         struct partition *p = &items[i].partition;
-        bool takes = !found && p->voters == 0 && p->node_count == 0;
+        bool takes = !found && partition_fits_group_0(p);
         p->group = takes ? 0 : next++;
         found = found || takes;
     }
-    return found;
+    return next;
 }
 
 static enum err make(struct placed *items, size_t count, struct partition_map *out, const struct config_problem *at)
 {
     qsort(items, count, sizeof(items[0]), compare_placed);
-    bool numbered = number_groups(items, count);
-    *out = (struct partition_map){.next_group = (uint32_t)count + 1};
+    *out = (struct partition_map){.next_group = number_groups(items, count)};
     for (size_t i = 0; i < count; i++) {
         partition_map_add(out, &items[i].partition);
     }
@@ -116,12 +114,6 @@ static enum err make(struct placed *items, size_t count, struct partition_map *o
     if (partition_map_check(out, &wrong, problem) != OK) {
         return config_refuse(at, items[wrong].line, "%s", problem);
     }
-    if (!numbered) {
-        return config_refuse(at, items[0].line,
-                             "every partition has voters or nodes; expected one without, which all voters of the "
-                             "cluster serve");
-    }
-    out->next_group = (uint32_t)count;
     return OK;
 }
 

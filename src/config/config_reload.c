@@ -26,7 +26,9 @@ static void note_restart(struct config *c, const struct config_key *key)
 
 static bool says_where_to_join(const struct config_key *key)
 {
-    return key->offset == offsetof(struct config, join_words) || key->offset == offsetof(struct config, discovery_srv);
+    return key->offset == offsetof(struct config, join_words) ||
+           key->offset == offsetof(struct config, discovery_srv) ||
+           key->offset == offsetof(struct config, discovery_dns);
 }
 
 enum err config_reload(const char *path, const struct config *running, const struct config *file, struct config *out,
@@ -45,7 +47,7 @@ enum err config_reload(const char *path, const struct config *running, const str
      * An empty node that lists only itself and has `join` waits for a cluster. Its new file may list all members in place of `join`.
      * With the old list and without `join`, it would create a cluster alone. So the last address to join by waits for the restart, too.
      */
-    bool keeps_joining = out->restart_keys[0] != '\0' && file->join_count == 0 && file->discovery_srv[0] == '\0';
+    bool keeps_joining = out->restart_keys[0] != '\0' && !config_finds_others(file);
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
         if (key->change != CONFIG_RELOAD || !differs(key, running, file)) {

@@ -54,6 +54,10 @@
       "peer addresses (host:port) of members of a cluster to join")                                                    \
     X("", "discovery_srv", RELOAD, CONFIG_WORDS, struct config, discovery_srv, "", 0, CONFIG_WORDS_MAX, 0,             \
       "name of DNS SRV records that stand for members of a cluster to join")                                           \
+    X("", "discovery_dns", RELOAD, CONFIG_WORDS, struct config, discovery_dns, "", 0, CONFIG_WORDS_MAX, 0,             \
+      "DNS name whose addresses are those of members of a cluster to join")                                            \
+    X("", "expect", RESTART, CONFIG_U32, struct config, expect, "nodes", 0, MEMBERS_MAX, 0,                            \
+      "empty nodes that DNS must name before they create the cluster; 0: they only join")                              \
                                                                                                                        \
     X("members", "name", RESTART, CONFIG_NAME, struct config_member, name, "", 1, MEMBER_NAME_MAX, DERIVED,            \
       "the member's name")                                                                                             \
@@ -61,6 +65,11 @@
       CONFIG_PEER_PORT, "address at which other nodes reach the member")                                               \
     X("members", "client", RESTART, CONFIG_ADDRESS, struct config_member, client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
       CONFIG_CLIENT_PORT, "address at which clients reach the member")                                                 \
+    X("members", "zone", RESTART, CONFIG_NAME, struct config_member, zone, "", 0, MEMBER_NAME_MAX, 0,                  \
+      "name that the member shares with those that may fail together with it")                                         \
+    X("members", "leader_priority", RESTART, CONFIG_U32, struct config_member, leader_priority, "", 0,                 \
+      LEADER_PRIORITY_MAX, LEADER_PRIORITY_DEFAULT,                                                                    \
+      "voters with a higher one lead; 0: the member leads only if no other can")                                       \
                                                                                                                        \
     X("partitions", "name", RESTART, CONFIG_NAME, struct config_partition, name, "", 1, PARTITION_NAME_MAX, 0,         \
       "the partition's name")                                                                                          \
@@ -72,9 +81,12 @@
       2 * PARTITION_BOUND_MAX, 0, "`from` in hexadecimal digits, for keys that are no text")                           \
     X("partitions", "to_hex", RESTART, CONFIG_HEX, struct config_partition, to_hex, "", 0, 2 * PARTITION_BOUND_MAX, 0, \
       "`to` in hexadecimal digits")                                                                                    \
+    X("partitions", "replicas", RESTART, CONFIG_VOTERS, struct config_partition, replicas, "", 0, POLICY_VOTERS_MAX,   \
+      CONFIG_VOTERS_LISTED,                                                                                            \
+      "members that have its keys, chosen by the cluster: 1, 3, 5 or 7; instead of voters and nodes")                  \
     X("partitions", "voters", RESTART, CONFIG_VOTERS, struct config_partition, voters, "", 0, POLICY_VOTERS_MAX,       \
       CONFIG_VOTERS_LISTED, "members that should vote in its group: 1, 3, 5 or 7; \"\": as many as in the cluster")    \
-    X("partitions", "nodes", RESTART, CONFIG_NODES, struct config_partition, nodes, "", 0, MEMBERS_MAX, 0,             \
+    X("partitions", "nodes", RESTART, CONFIG_NODES, struct config_partition, nodes, "", 0, PARTITION_NODES_MAX, 0,     \
       "names of the members that should serve it; none: any member")                                                   \
                                                                                                                        \
     X("membership", "voters", RESTART, CONFIG_VOTERS, struct config, voters, "", 0, POLICY_VOTERS_MAX,                 \
@@ -82,6 +94,9 @@
       "members that should vote: 1, 3, 5 or 7, or \"auto\"; of a cluster that this node creates")                      \
     X("membership", "heal_after_s", RESTART, CONFIG_U32, struct config, heal_after_s, "s", 0, 10000000,                \
       POLICY_HEAL_AFTER_S, "silence after which a voter is replaced by a standby; 0: never")                           \
+    X("membership", "remove_after_s", RESTART, CONFIG_U32, struct config, remove_after_s, "s", 0, 10000000,            \
+      POLICY_REMOVE_AFTER_S,                                                                                           \
+      "silence after which a member that votes nowhere is removed; 0: only if the list is full")                       \
     X("membership", "finish_upgrade_after_s", RESTART, CONFIG_U32, struct config, finish_upgrade_after_s, "s", 0,      \
       10000000, 3600, "time for which members can go back to the version before once all are upgraded")                \
     X("membership", "admit", RESTART, CONFIG_WORDS, struct config, admit, "", 0, CONFIG_ADMIT_MAX, 0,                  \
@@ -111,6 +126,8 @@
       "PEM file with the CAs that sign the certificates of other nodes")                                               \
     X("peer_tls", "crl_file", RESTART, CONFIG_PATH, struct config, peer_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,         \
       "file with lists of revoked certificates of other nodes")                                                        \
+    X("peer_tls", "shared_name", RESTART, CONFIG_NAME, struct config, peer_tls.shared_name, "", 0, MEMBER_ADDRESS_MAX, \
+      0, "name in a certificate that any node may use; empty: a certificate must name its node")                       \
                                                                                                                        \
     X("raft", "election_timeout_ms", RESTART, CONFIG_U32, struct config, raft.election_timeout_ms, "ms", 50, 60000,    \
       1000, "silence of the leader after which a follower starts an election")                                         \

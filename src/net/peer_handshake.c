@@ -70,10 +70,13 @@ static bool name_listed(const struct handshake_facts *facts, const char *name)
     return false;
 }
 
-/* One node belongs to a cluster, and the other to the same cluster or to none. */
+/* One node belongs to a cluster, and the other to the same cluster or to none. Or both wait to create one from DNS. */
 static bool may_join(const struct peer_hello *own, const struct peer_hello *other)
 {
-    return own->cluster_id != other->cluster_id ? own->cluster_id == 0 || other->cluster_id == 0 : own->cluster_id != 0;
+    if (own->cluster_id != other->cluster_id) {
+        return own->cluster_id == 0 || other->cluster_id == 0;
+    }
+    return own->cluster_id != 0 || (own->expects && other->expects);
 }
 
 /* How a node with older files can return. Holdfast 0.1 does not choose a new id by itself. */
@@ -129,10 +132,11 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
                       other->name, greeting->target, own->name, greeting->target, other->name);
     }
     if (strcmp(other->name, own->name) == 0) {
-        return refuse(why, ERR_UNKNOWN_MEMBER,
-                      "two nodes call themselves '%s'; give each its own name in 'node', or "
-                      "correct the addresses in 'members'",
-                      own->name);
+        return refuse(
+            why, ERR_UNKNOWN_MEMBER,
+            "two nodes call themselves '%s'; give each its own name in 'node' and empty the renamed one's data directory, or "
+            "correct the addresses in 'members'",
+            own->name);
     }
     if (facts->expected != NULL && facts->expected[0] != '\0' && strcmp(facts->expected, other->name) != 0) {
         return refuse(why, ERR_ADDRESS,
@@ -230,12 +234,17 @@ enum err peer_handshake_note(struct peer_hello *known, const struct peer_hello *
             /* The two directions may overtake each other: keep what is already known. */
             merged.empty = known->empty && hello->empty;
             merged.cluster_id = hello->cluster_id != 0 ? hello->cluster_id : known->cluster_id;
+            if (known->answer_number > hello->answer_number) {
+                merged.answer_number = known->answer_number;
+                merged.answer_digest = known->answer_digest;
+            }
         }
     }
     *changed = known->member_id != merged.member_id || known->boot_id != merged.boot_id ||
                known->boot_number != merged.boot_number || known->cluster_id != merged.cluster_id ||
                known->list_digest != merged.list_digest || known->empty != merged.empty ||
-               strcmp(known->peer, merged.peer) != 0 || strcmp(known->client, merged.client) != 0;
+               known->answer_number != merged.answer_number || strcmp(known->peer, merged.peer) != 0 ||
+               strcmp(known->client, merged.client) != 0;
     *known = merged;
     return OK;
 }

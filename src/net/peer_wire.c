@@ -5,6 +5,8 @@
  */
 #include "peer_wire.h"
 
+#include "text.h"
+
 #include <endian.h>
 #include <string.h>
 
@@ -92,6 +94,8 @@ enum err peer_frame_end(struct buffer *out, size_t begin)
     return OK;
 }
 
+enum { HELLO_EXPECTS = 1, HELLO_UNLISTED = 2 };
+
 void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting *greeting, struct buffer *out)
 {
     const struct peer_hello *hello = &greeting->hello;
@@ -113,6 +117,12 @@ void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting 
     /* Holdfast 0.1 sends no more than this, and ignores what follows. */
     buffer_u16(out, (uint16_t)hello->feature_level);
     buffer_view(out, view_of_text(hello->release));
+    /* The same for holdfast 0.2. */
+    buffer_view(out, view_of_text(hello->zone));
+    buffer_u8(out, (uint8_t)(hello->preference + LEADER_PRIORITY_DEFAULT));
+    buffer_u8(out, (uint8_t)((hello->expects ? HELLO_EXPECTS : 0) | (hello->unlisted ? HELLO_UNLISTED : 0)));
+    buffer_u64(out, hello->answer_digest);
+    buffer_u32(out, hello->answer_number);
     enum err error = peer_frame_end(out, begin);
     ASSERT(error == OK);
 }
@@ -183,6 +193,16 @@ enum err peer_greeting_decode(struct view body, struct peer_greeting *out)
     if (names && in.size > 0) { /* otherwise the sender is holdfast 0.1 */
         read.hello.feature_level = reader_u16(&in);
         names = read_text(&in, 0, RELEASE_TEXT_MAX, read.hello.release);
+    }
+    if (names && in.size > 0) { /* otherwise it is holdfast 0.2 at most */
+        names = read_text(&in, 0, MEMBER_NAME_MAX, read.hello.zone) && text_is_name(read.hello.zone);
+        uint8_t priority = reader_u8(&in);
+        read.hello.preference = (int8_t)(MIN(priority, LEADER_PRIORITY_MAX) - LEADER_PRIORITY_DEFAULT);
+        uint8_t traits = reader_u8(&in);
+        read.hello.expects = (traits & HELLO_EXPECTS) != 0;
+        read.hello.unlisted = (traits & HELLO_UNLISTED) != 0;
+        read.hello.answer_digest = reader_u64(&in);
+        read.hello.answer_number = reader_u32(&in);
     }
     if (in.failed) {
         return ERR_TRUNCATED;

@@ -25,7 +25,7 @@ struct resolver {
     bool answered;
     bool services_wanted; /* the lookup is for SRV records, not for addresses */
     struct resolve_answer answer;
-    struct resolve_services services;
+    struct resolve_services *services; /* NULL before the first such lookup */
     /* Descriptors that the hook watches. They are all taken back at the end, even those that c-ares does not report. */
     size_t socket_count;
     int sockets[RESOLVE_SOCKETS_MAX];
@@ -37,9 +37,11 @@ static void fail(struct resolver *r, int status)
     r->answer.error = ERR_ADDRESS;
     r->answer.reason = ares_strerror(status);
     r->answer.count = 0;
-    r->services.error = ERR_ADDRESS;
-    r->services.reason = r->answer.reason;
-    r->services.count = 0;
+    if (r->services != NULL) {
+        r->services->error = ERR_ADDRESS;
+        r->services->reason = r->answer.reason;
+        r->services->count = 0;
+    }
 }
 
 static void on_socket(void *context, ares_socket_t fd, int readable, int writable)
@@ -149,10 +151,8 @@ static void ask_alone(struct resolver *r)
     }
 }
 
-static int compare_services(const void *left, const void *right)
+static int compare_services(const struct resolve_service *a, const struct resolve_service *b)
 {
-    const struct resolve_service *a = left;
-    const struct resolve_service *b = right;
     if (a->priority != b->priority) {
         return a->priority < b->priority ? -1 : 1;
     }
@@ -163,26 +163,31 @@ static int compare_services(const void *left, const void *right)
     return names != 0 ? names : (int)a->port - (int)b->port;
 }
 
+/* Keeps the first targets in their order, each once. So the order in the answer makes no difference. */
 static void add_service(struct resolve_services *services, const char *host, uint16_t port, uint16_t priority,
                         uint16_t weight)
 {
     /* The root, ".", means that the service does not exist. Port 0 cannot be dialled. */
-    size_t host_size = strlen(host);
-    if (host_size == 0 || strcmp(host, ".") == 0 || host_size > RESOLVE_HOST_MAX || port == 0 ||
-        services->count == RESOLVE_SERVICES_MAX) {
+    size_t host_size = strlen(host), at = 0;
+    if (host_size == 0 || strcmp(host, ".") == 0 || host_size > RESOLVE_HOST_MAX || port == 0) {
         return;
     }
-    struct resolve_service *service = &services->items[services->count++];
-    memset(service, 0, sizeof(*service));
-    memcpy(service->host, host, host_size);
-    service->port = port;
-    service->priority = priority;
-    service->weight = weight;
+    struct resolve_service service = {.port = port, .priority = priority, .weight = weight};
+    memcpy(service.host, host, host_size);
+    while (at < services->count && compare_services(&services->items[at], &service) < 0) {
+        at++;
+    }
+    if (at == RESOLVE_SERVICES_MAX || (at < services->count && compare_services(&services->items[at], &service) == 0)) {
+        return;
+    }
+    services->count = MIN(services->count + 1, RESOLVE_SERVICES_MAX);
+    memmove(&services->items[at + 1], &services->items[at], (services->count - at - 1) * sizeof(service));
+    services->items[at] = service;
 }
 
 static void finish_services(struct resolver *r, int status)
 {
-    struct resolve_services *services = &r->services;
+    struct resolve_services *services = r->services;
     if (status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
         return;
     }
@@ -190,10 +195,26 @@ static void finish_services(struct resolver *r, int status)
         fail(r, status != ARES_SUCCESS ? status : ARES_ENODATA);
         return;
     }
-    qsort(services->items, services->count, sizeof(services->items[0]), compare_services);
     r->answered = true;
     services->error = OK;
     services->reason = NULL;
+}
+
+static void on_hosts(void *context, int status, int timeouts, struct ares_addrinfo *found)
+{
+    struct resolver *r = context;
+    UNUSED(timeouts);
+    for (const struct ares_addrinfo_node *node = found != NULL ? found->nodes : NULL; node != NULL;
+         node = node->ai_next) {
+        char host[NI_MAXHOST];
+        if (getnameinfo(node->ai_addr, node->ai_addrlen, host, sizeof(host), NULL, 0, NI_NUMERICHOST) == 0) {
+            add_service(r->services, host, r->port, 0, 0);
+        }
+    }
+    if (found != NULL) {
+        ares_freeaddrinfo(found);
+    }
+    finish_services(r, status);
 }
 
 /* c-ares 1.28 has a new interface for records, and deprecates the old one. Debian 12 has only the old one. */
@@ -207,7 +228,7 @@ static void on_services(void *context, ares_status_t status, size_t timeouts, co
     for (size_t i = 0; i < count; i++) {
         const ares_dns_rr_t *item = ares_dns_record_rr_get_const(answer, ARES_SECTION_ANSWER, i);
         if (ares_dns_rr_get_type(item) == ARES_REC_TYPE_SRV) {
-            add_service(&r->services, ares_dns_rr_get_str(item, ARES_RR_SRV_TARGET),
+            add_service(r->services, ares_dns_rr_get_str(item, ARES_RR_SRV_TARGET),
                         ares_dns_rr_get_u16(item, ARES_RR_SRV_PORT), ares_dns_rr_get_u16(item, ARES_RR_SRV_PRIORITY),
                         ares_dns_rr_get_u16(item, ARES_RR_SRV_WEIGHT));
         }
@@ -232,7 +253,7 @@ static void on_services(void *context, int status, int timeouts, unsigned char *
         status = ares_parse_srv_reply(bytes, size, &found);
     }
     for (const struct ares_srv_reply *item = found; item != NULL; item = item->next) {
-        add_service(&r->services, item->host, item->port, item->priority, item->weight);
+        add_service(r->services, item->host, item->port, item->priority, item->weight);
     }
     if (found != NULL) {
         ares_free_data(found);
@@ -295,6 +316,7 @@ void resolve_destroy(struct resolver **r)
 {
     if (*r != NULL) {
         resolve_cancel(*r);
+        mem_free((*r)->services);
         mem_free(*r);
         *r = NULL;
     }
@@ -350,14 +372,31 @@ void resolve_start(struct resolver *r, const char *host, uint16_t port)
     settle(r);
 }
 
-void resolve_start_services(struct resolver *r, const char *name)
+static bool begin_services(struct resolver *r)
 {
     ASSERT(r->channel == NULL);
     r->answered = false;
     r->services_wanted = true;
-    r->services.count = 0;
-    if (open_channel(r)) {
+    r->services = r->services != NULL ? r->services : mem_alloc(sizeof(*r->services));
+    r->services->count = 0;
+    return open_channel(r);
+}
+
+void resolve_start_services(struct resolver *r, const char *name)
+{
+    if (begin_services(r)) {
         ask_services(r, name);
+        settle(r);
+    }
+}
+
+void resolve_start_hosts(struct resolver *r, const char *name, int family, uint16_t port)
+{
+    const struct ares_addrinfo_hints hints = {
+        .ai_flags = ARES_AI_NOSORT, .ai_family = family, .ai_socktype = SOCK_STREAM};
+    r->port = port;
+    if (begin_services(r)) {
+        ares_getaddrinfo(r->channel, name, NULL, &hints, on_hosts, r);
         settle(r);
     }
 }
@@ -416,7 +455,7 @@ bool resolve_take_services(struct resolver *r, struct resolve_services *out)
     if (!r->answered || !r->services_wanted) {
         return false;
     }
-    *out = r->services;
+    *out = *r->services;
     r->answered = false;
     return true;
 }

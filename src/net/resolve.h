@@ -44,7 +44,7 @@ struct resolve_answer {
     struct socket_address addresses[RESOLVE_ADDRESSES_MAX]; /* best first (RFC 6724) */
 };
 
-#define RESOLVE_SERVICES_MAX 16
+#define RESOLVE_SERVICES_MAX 64
 #define RESOLVE_HOST_MAX     253
 
 /* A target of an SRV record. Its name is resolved when it is dialled. */
@@ -71,6 +71,8 @@ void resolve_destroy(struct resolver **r); /* cancels a lookup; NULL is allowed 
 void resolve_start(struct resolver *r, const char *host, uint16_t port);
 /* The same for the SRV records of "_service._proto.domain". resolve_take_services returns the answer. */
 void resolve_start_services(struct resolver *r, const char *name);
+/* The same for all addresses of a name, as targets with this port. Only those of one family, so that each machine counts once. */
+void resolve_start_hosts(struct resolver *r, const char *name, int family, uint16_t port);
 /* End a lookup without an answer. Does nothing if none is running. */
 void resolve_cancel(struct resolver *r);
 

@@ -319,8 +319,10 @@ static bool verifies_alone(const struct tls_context *context, char why[TLS_REASO
 }
 
 enum err tls_context_check(const struct tls_context *context, const struct tls_files *files,
-                           const struct config_member *node, struct problem *problem)
+                           const struct config *config, struct problem *problem)
 {
+    const struct config_member *node = &config->members[config->node_index];
+    const char *shared = config->peer_tls.shared_name;
     char why[TLS_REASON_MAX];
     const char *path = files->paths[TLS_CERT_FILE];
     X509 *own = SSL_CTX_get0_certificate(context->ssl);
@@ -331,11 +333,12 @@ enum err tls_context_check(const struct tls_context *context, const struct tls_f
                       : verifies_alone(context, why);
     if (!good) {
         problem_set(problem, "%s: %s", path, why);
-    } else if (peers && !x509_names_node(own, node->name) && !x509_fits_node(own, node->name, node->peer)) {
+    } else if (peers && !x509_names_node(own, node->name) && !x509_fits_node(own, node->name, node->peer) &&
+               (shared[0] == '\0' || !x509_names_node(own, shared))) {
         x509_subject(own, why, sizeof(why));
         problem_set(problem,
                     "%s: certificate '%s' does not name this node; expected '%s' as its common name or as a DNS name",
-                    path, why, node->name);
+                    path, why, shared[0] != '\0' ? shared : node->name);
     } else if (context->expires_s <= x509_seconds(NULL)) {
         problem_set(problem, "%s: an intermediate CA expired on %s", path, x509_date(context->expires_s, why));
     } else if (context->ca_expires_s != 0 && context->ca_expires_s < x509_seconds(NULL)) {

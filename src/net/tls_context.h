@@ -56,7 +56,7 @@ MUST_USE enum err tls_context_create(const struct tls_files *files, enum tls_use
  * also be made for a client, come from a CA of the context, and name `node`. ERR_CONFIG.
  */
 MUST_USE enum err tls_context_check(const struct tls_context *context, const struct tls_files *files,
-                                    const struct config_member *node, struct problem *problem);
+                                    const struct config *config, struct problem *problem);
 /* Is the certificate valid for this host name or IP address? */
 bool tls_context_has_host(const struct tls_context *context, const char *host);
 

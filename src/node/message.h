@@ -27,7 +27,7 @@
 #include "membership.h"
 #include "peer_hello.h"
 #include "pilot.h"
-#include "placement.h"
+#include "outlook.h"
 #include "raft.h"
 #include "kv_snapshot.h"
 #include "kv_table.h"
@@ -51,7 +51,7 @@ struct group_actors {
     uint64_t link;            /* not 0: the relay stands in. It changes when the relay has lost the watchers */
 };
 
-/* groups -> the actors that all groups share (LOG_GROUP, PEER_GROUP, SPACE_GROUP): this node runs a replica of the group,
+/* groups -> the actors that all groups share (LOG_GROUP, SPACE_GROUP, RAFT_GROUP and from there PEER_GROUP): this node runs a replica of the group,
  * by these actors. They keep it in a table, node/group_links.h. Without actors: the replica has ended. */
 struct group_told {
     struct msg base;
@@ -218,6 +218,8 @@ struct node_status {
     struct configuration configuration;
     struct cluster_report report;
     struct upgrade_report upgrade;
+    struct outlook outlook;
+    struct balance_plan plan; /* from the leader */
     int64_t revision;
     uint64_t applied_index;
     uint64_t db_file_bytes, db_used_bytes;
@@ -298,7 +300,8 @@ struct raft_applied {
     uint64_t index;
     uint64_t cluster_time_us; /* the greatest time stamp in the applied entries; 0: none */
     uint64_t lease_count;
-    int64_t revision; /* of the store */
+    uint64_t used_bytes; /* of kv.db, up to a second old; 0 in group 0 */
+    int64_t revision;    /* of the store */
     struct digests digests;
 };
 
@@ -532,8 +535,8 @@ struct peer_target {
     char alternate[MEMBER_ADDRESS_MAX + 1]; /* dialled in turn with `address`; "": none */
 };
 
-/* discovery -> raft: the peer addresses in the SRV records. They replace those of the message before. */
-#define SEEDS_MAX 8
+/* discovery -> raft: the peer addresses that DNS names. They replace those of the message before. */
+#define SEEDS_MAX MEMBERS_MAX
 struct raft_seeds {
     struct msg base;
     size_t count;
@@ -544,7 +547,7 @@ struct raft_seeds {
 
 enum discovery_kind { DISCOVERY_WANTED = 340, DISCOVERY_RELOAD };
 
-/* raft -> discovery: whether to look up the SRV records. discovery begins with it when it starts. After each message
+/* raft -> discovery: whether to ask DNS. discovery begins with it when it starts. After each message
  * with `wanted` it sends RAFT_SEEDS again, even if the records have not changed. */
 struct discovery_wanted {
     struct msg base;

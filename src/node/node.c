@@ -101,7 +101,7 @@ enum err node_table_open(const struct config *config, uint32_t group, uint64_t n
 /* The configuration file names other nodes, or a way to find them. */
 static bool names_others(const struct config *config)
 {
-    return config->member_count > 1 || config->join_count > 0 || config->discovery_srv[0] != '\0';
+    return config->member_count > 1 || config_finds_others(config);
 }
 
 enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out,
@@ -201,6 +201,10 @@ void node_hello(const struct config *config, const struct node_stores *stores, u
     const struct config_member *own = &config->members[config->node_index];
     memcpy(out->peer, own->peer, sizeof(out->peer));
     memcpy(out->client, own->client, sizeof(out->client));
+    memcpy(out->zone, own->zone, sizeof(out->zone));
+    out->preference = (int8_t)((int)own->leader_priority - LEADER_PRIORITY_DEFAULT);
+    out->unlisted = config->unlisted;
+    out->expects = config->expect != 0;
     out->feature_level = FEATURE_LEVEL_NEWEST;
     (void)snprintf(out->release, sizeof(out->release), "%s", HOLDFAST_VERSION);
 }

@@ -44,12 +44,24 @@ static void set_bound(struct partition *p, struct bytes *bound, const struct byt
     *bound = bytes_copy(bytes_view(key));
 }
 
+bool partition_map_leaves_group_0(const struct partition_map *m)
+{
+    const struct partition_transfer *t = &m->transfer;
+    const struct partition *p =
+        t->has_spare && t->source == GROUP_DEFAULT ? partition_map_of_group(m, t->source) : NULL;
+    return p != NULL && view_equal(bytes_view(&p->from), bytes_view(&t->from)) &&
+           view_equal(bytes_view(&p->to), bytes_view(&t->to));
+}
+
 static void switch_split(struct partition_map *m)
 {
     struct partition_transfer *t = &m->transfer;
     size_t at = place_of(m, t->source);
     struct partition *source = &m->items[at];
-    if (view_equal(bytes_view(&source->from), bytes_view(&t->from))) {
+    if (partition_map_leaves_group_0(m)) {
+        partition_free(source);
+        memmove(source, source + 1, (--m->count - at) * sizeof(m->items[0]));
+    } else if (view_equal(bytes_view(&source->from), bytes_view(&t->from))) {
         set_bound(source, &source->from, &t->to);
     } else {
         set_bound(source, &source->to, &t->from);
@@ -154,6 +166,42 @@ static bool has_name(const struct partition_map *m, const char *name)
     return false;
 }
 
+/* The keys [from, to) of the group `source` go to a new group. */
+static enum err begin_with_new_group(struct partition_map *m, uint32_t source, struct bytes from, struct bytes to,
+                                     const struct partition *fresh, char *problem)
+{
+    struct partition_transfer t = {
+        .source = source, .target = m->next_group, .from = from, .to = to, .has_spare = true, .spare = *fresh};
+    t.spare.group = t.target;
+    t.spare.origin = PARTITION_BEGAN_EMPTY;
+    t.spare.from = t.spare.to = t.spare.first_from = t.spare.first_to = (struct bytes){0};
+    for (uint32_t number = t.target; fresh->name[0] == '\0' && (number == t.target || has_name(m, t.spare.name));
+         number++) {
+        (void)snprintf(t.spare.name, sizeof(t.spare.name), "p%" PRIu32, number);
+    }
+    return begin(m, &t, problem);
+}
+
+/* A node runs at most PARTITIONS_MAX groups beside that of a transfer, and group 0 is one of them. */
+static bool is_full(const struct partition_map *m, char *problem)
+{
+    if (partition_map_group_count(m) < PARTITIONS_MAX) {
+        return false;
+    }
+    (void)snprintf(problem, PARTITION_PROBLEM_MAX,
+                   "the cluster has %zu partitions, which is the limit; merge two of them first", m->count);
+    return true;
+}
+
+enum err partition_map_leave_group_0(struct partition_map *m, const struct partition *fresh, char *problem)
+{
+    const struct partition *p = partition_map_of_group(m, GROUP_DEFAULT);
+    if (is_busy(m, problem) || is_full(m, problem)) {
+        return ERR_INVALID;
+    }
+    return begin_with_new_group(m, GROUP_DEFAULT, p->from, p->to, fresh, problem);
+}
+
 enum err partition_map_split(struct partition_map *m, struct view at, bool lower, const struct partition *fresh,
                              char *problem)
 {
@@ -172,26 +220,11 @@ enum err partition_map_split(struct partition_map *m, struct view at, bool lower
         (void)snprintf(problem, PARTITION_PROBLEM_MAX, "no key comes before 0x00; expected a key inside a partition");
         return ERR_INVALID;
     }
-    if (m->count == PARTITIONS_MAX) {
-        (void)snprintf(problem, PARTITION_PROBLEM_MAX,
-                       "the cluster has %d partitions, which is the limit; merge two of them first", PARTITIONS_MAX);
+    if (is_full(m, problem)) {
         return ERR_INVALID;
     }
     struct bytes bound = bytes_copy(at);
-    struct partition_transfer t = {.source = p->group,
-                                   .target = m->next_group,
-                                   .from = lower ? p->from : bound,
-                                   .to = lower ? bound : p->to,
-                                   .has_spare = true,
-                                   .spare = *fresh};
-    t.spare.group = t.target;
-    t.spare.origin = PARTITION_BEGAN_EMPTY;
-    t.spare.from = t.spare.to = t.spare.first_from = t.spare.first_to = (struct bytes){0};
-    for (uint32_t number = t.target; fresh->name[0] == '\0' && (number == t.target || has_name(m, t.spare.name));
-         number++) {
-        (void)snprintf(t.spare.name, sizeof(t.spare.name), "p%" PRIu32, number);
-    }
-    enum err error = begin(m, &t, problem);
+    enum err error = begin_with_new_group(m, p->group, lower ? p->from : bound, lower ? bound : p->to, fresh, problem);
     bytes_free(&bound);
     return error;
 }

@@ -6,9 +6,10 @@
  * u32, nodes (u16 and names), founders (u16 and u64 each). `from` is not stored, because it is the end of the partition
  * before. So a decoded map cannot have gaps or overlaps. Each partition ends with its origin u8 and its first bounds.
  * The transfer follows: phase u8, and unless that is 0: id u64, source u32, target u32, from, to, rows u64, bytes u64,
- * u8 whether there is a spare partition, and that partition.
+ * u8 whether there is a spare partition, and that partition. In format 2 each partition ends with u8 whether it is automatic.
  */
 #include "partition.h"
+#include "feature.h"
 #include "text.h"
 
 #include <stdarg.h>
@@ -111,21 +112,29 @@ const struct partition *partition_map_of_group(const struct partition_map *m, ui
     return NULL;
 }
 
+/* Stands for group 0 while it has no partition. No partition can have this name. */
+static const struct partition keyless = {.name = "group 0", .origin = PARTITION_BEGAN_EMPTY};
+
 size_t partition_map_group_count(const struct partition_map *m)
 {
-    return m->count + (m->transfer.has_spare ? 1 : 0);
+    bool has_keyless = m->count > 0 && partition_map_of_group(m, GROUP_DEFAULT) == NULL;
+    return m->count + (m->transfer.has_spare ? 1 : 0) + (has_keyless ? 1 : 0);
 }
 
 const struct partition *partition_map_group_at(const struct partition_map *m, size_t at)
 {
+    if (at < m->count) {
+        return &m->items[at];
+    }
     ASSERT(at < partition_map_group_count(m));
-    return at < m->count ? &m->items[at] : &m->transfer.spare;
+    return at == m->count && m->transfer.has_spare ? &m->transfer.spare : &keyless;
 }
 
 const struct partition *partition_map_running(const struct partition_map *m, uint32_t group)
 {
     bool spare = m->transfer.has_spare && m->transfer.spare.group == group;
-    return spare ? &m->transfer.spare : partition_map_of_group(m, group);
+    const struct partition *p = spare ? &m->transfer.spare : partition_map_of_group(m, group);
+    return p == NULL && group == GROUP_DEFAULT && m->count > 0 ? &keyless : p;
 }
 
 bool partition_map_has_ended(const struct partition_map *m, uint32_t group)
@@ -144,6 +153,42 @@ bool partition_has(const struct partition *p, struct view key)
 {
     return view_compare(bytes_view(&p->from), key) <= 0 &&
            (p->to.size == 0 || view_compare(key, bytes_view(&p->to)) < 0);
+}
+
+/* ---- voters and nodes --------------------------------------------------------------------------- */
+
+bool partition_fits_group_0(const struct partition *p)
+{
+    return p->voters == 0 && p->node_count == 0;
+}
+
+bool partition_map_has_automatic(const struct partition_map *m)
+{
+    bool any = m->transfer.has_spare && m->transfer.spare.automatic;
+    for (size_t i = 0; i < m->count; i++) {
+        any = any || m->items[i].automatic;
+    }
+    return any;
+}
+
+void partition_place_as(struct partition *p, const struct partition *model)
+{
+    p->voters = model->voters;
+    p->automatic = model->automatic;
+    p->node_count = model->node_count;
+    memcpy(p->nodes, model->nodes, sizeof(p->nodes));
+}
+
+bool partition_placed_alike(const struct partition *a, const struct partition *b)
+{
+    bool alike = a->voters == b->voters && a->automatic == b->automatic;
+    for (size_t i = 0; alike && !a->automatic && i < a->node_count; i++) {
+        alike = false;
+        for (size_t k = 0; k < b->node_count; k++) {
+            alike = alike || strcmp(a->nodes[i], b->nodes[k]) == 0;
+        }
+    }
+    return alike && (a->automatic || a->node_count == b->node_count);
 }
 
 /* ---- checks ------------------------------------------------------------------------------------- */
@@ -169,10 +214,11 @@ static enum err check_nodes(const struct partition *p, char *problem)
             }
         }
     }
-    if (p->voters != 0 && (p->voters % 2 == 0 || p->voters > POLICY_VOTERS_MAX)) {
-        return refuse(problem, "partition \"%s\" has %" PRIu32 " voters; expected 1, 3, 5 or 7", p->name, p->voters);
+    if ((p->voters != 0 || p->automatic) && (p->voters % 2 == 0 || p->voters > POLICY_VOTERS_MAX)) {
+        return refuse(problem, "partition \"%s\" has %" PRIu32 " %s; expected 1, 3, 5 or 7", p->name, p->voters,
+                      p->automatic ? "replicas" : "voters");
     }
-    if (p->node_count > 0 && p->voters > p->node_count) {
+    if (!p->automatic && p->node_count > 0 && p->voters > p->node_count) {
         return refuse(problem, "partition \"%s\" has %" PRIu32 " voters on %zu nodes; expected as many nodes at least",
                       p->name, p->voters, p->node_count);
     }
@@ -247,7 +293,8 @@ static enum err check_transfer(const struct partition_map *m, char *problem)
                       t->source, t->target);
     }
     for (size_t i = 0; t->has_spare && t->spare.group == t->target && i < m->count; i++) {
-        if (strcmp(m->items[i].name, t->spare.name) == 0) {
+        bool succeeds = m->items[i].group == GROUP_DEFAULT && partition_map_leaves_group_0(m);
+        if (!succeeds && strcmp(m->items[i].name, t->spare.name) == 0) {
             return refuse(problem, "partition name \"%s\" is there twice; expected each name once", t->spare.name);
         }
     }
@@ -258,8 +305,10 @@ enum err partition_map_check(const struct partition_map *m, size_t *at, char *pr
 {
     char bound[PARTITION_BOUND_TEXT_MAX];
     *at = 0;
-    if (m->count == 0 || m->count > PARTITIONS_MAX) {
-        return refuse(problem, "the map has %zu partitions; expected 1 to %d", m->count, PARTITIONS_MAX);
+    size_t most =
+        m->count > 0 && partition_map_of_group(m, GROUP_DEFAULT) == NULL ? PARTITIONS_MAX - 1 : PARTITIONS_MAX;
+    if (m->count == 0 || m->count > most) {
+        return refuse(problem, "the map has %zu partitions; expected 1 to %zu", m->count, most);
     }
     for (size_t i = 0; i < m->count; i++) {
         *at = i;
@@ -291,7 +340,16 @@ enum err partition_map_check(const struct partition_map *m, size_t *at, char *pr
 
 /* ---- encoding ----------------------------------------------------------------------------------- */
 
-static void write_partition(const struct partition *p, struct buffer *out)
+enum { FORMAT_0_2 = 1 };
+
+unsigned partition_map_feature_level(const struct partition_map *m)
+{
+    bool newer = partition_map_of_group(m, GROUP_DEFAULT) == NULL || partition_map_leaves_group_0(m) ||
+                 partition_map_has_automatic(m);
+    return newer ? FEATURE_LEVEL_0_3 : FEATURE_LEVEL_PARTITIONS;
+}
+
+static void write_partition(const struct partition *p, uint8_t format, struct buffer *out)
 {
     buffer_view(out, view_of_text(p->name));
     buffer_view(out, bytes_view(&p->to));
@@ -308,9 +366,12 @@ static void write_partition(const struct partition *p, struct buffer *out)
     buffer_u8(out, (uint8_t)p->origin);
     buffer_view(out, bytes_view(&p->first_from));
     buffer_view(out, bytes_view(&p->first_to));
+    if (format > FORMAT_0_2) {
+        buffer_u8(out, p->automatic ? 1 : 0);
+    }
 }
 
-static void write_transfer(const struct partition_transfer *t, struct buffer *out)
+static void write_transfer(const struct partition_transfer *t, uint8_t format, struct buffer *out)
 {
     buffer_u8(out, (uint8_t)t->phase);
     if (t->phase == TRANSFER_NONE) {
@@ -325,7 +386,7 @@ static void write_transfer(const struct partition_transfer *t, struct buffer *ou
     buffer_u64(out, t->copied_bytes);
     buffer_u8(out, t->has_spare ? 1 : 0);
     if (t->has_spare) {
-        write_partition(&t->spare, out);
+        write_partition(&t->spare, format, out);
     }
 }
 
@@ -334,14 +395,15 @@ void partition_map_encode(const struct partition_map *m, struct buffer *out)
     size_t at;
     char problem[PARTITION_PROBLEM_MAX];
     ASSERT(partition_map_check(m, &at, problem) == OK);
-    buffer_u8(out, PARTITION_MAP_FORMAT);
+    uint8_t format = partition_map_feature_level(m) >= FEATURE_LEVEL_0_3 ? PARTITION_MAP_FORMAT : FORMAT_0_2;
+    buffer_u8(out, format);
     buffer_u64(out, m->version);
     buffer_u32(out, m->next_group);
     buffer_u16(out, (uint16_t)m->count);
     for (size_t i = 0; i < m->count; i++) {
-        write_partition(&m->items[i], out);
+        write_partition(&m->items[i], format, out);
     }
-    write_transfer(&m->transfer, out);
+    write_transfer(&m->transfer, format, out);
 }
 
 static uint8_t read_choice(struct reader *in, uint8_t last)
@@ -362,28 +424,29 @@ static void read_name(struct reader *in, char *out, size_t size)
 }
 
 /* Everything but `from`. *out begins as zeros; the caller frees its bounds, also after a failure. */
-static void read_partition(struct reader *in, struct partition *out)
+static void read_partition(struct reader *in, uint8_t format, struct partition *out)
 {
     read_name(in, out->name, PARTITION_NAME_MAX);
     out->to = bytes_copy(reader_view(in));
     out->group = reader_u32(in);
     out->voters = reader_u32(in);
     out->node_count = reader_u16(in);
-    in->failed = in->failed || out->node_count > MEMBERS_MAX;
+    in->failed = in->failed || out->node_count > PARTITION_NODES_MAX;
     for (size_t k = 0; k < out->node_count && !in->failed; k++) {
         read_name(in, out->nodes[k], MEMBER_NAME_MAX);
     }
     out->founder_count = reader_u16(in);
-    in->failed = in->failed || out->founder_count > MEMBERS_MAX;
+    in->failed = in->failed || out->founder_count > PARTITION_NODES_MAX;
     for (size_t k = 0; k < out->founder_count && !in->failed; k++) {
         out->founders[k] = reader_u64(in);
     }
     out->origin = (enum partition_origin)read_choice(in, PARTITION_BEGAN_OTHERWISE);
     out->first_from = bytes_copy(reader_view(in));
     out->first_to = bytes_copy(reader_view(in));
+    out->automatic = format > FORMAT_0_2 && read_choice(in, 1) == 1;
 }
 
-static void read_transfer(struct reader *in, struct partition_transfer *out)
+static void read_transfer(struct reader *in, uint8_t format, struct partition_transfer *out)
 {
     out->phase = (enum transfer_phase)read_choice(in, TRANSFER_CANCELLING);
     if (out->phase == TRANSFER_NONE) {
@@ -398,7 +461,7 @@ static void read_transfer(struct reader *in, struct partition_transfer *out)
     out->copied_bytes = reader_u64(in);
     out->has_spare = read_choice(in, 1) == 1;
     if (out->has_spare) {
-        read_partition(in, &out->spare);
+        read_partition(in, format, &out->spare);
     }
 }
 
@@ -406,7 +469,7 @@ enum err partition_map_decode(struct view encoded, struct partition_map *out)
 {
     struct reader in = {.data = encoded.data, .size = encoded.size};
     uint8_t format = reader_u8(&in);
-    if (!in.failed && format != PARTITION_MAP_FORMAT) {
+    if (!in.failed && (format == 0 || format > PARTITION_MAP_FORMAT)) {
         return format > PARTITION_MAP_FORMAT ? ERR_NEWER_FORMAT : ERR_MALFORMED;
     }
     struct partition_map m = {.count = 0};
@@ -415,14 +478,14 @@ enum err partition_map_decode(struct view encoded, struct partition_map *out)
     size_t count = reader_u16(&in), at;
     for (size_t i = 0; i < count && i < PARTITIONS_MAX && !in.failed; i++) {
         struct partition p = {.group = 0};
-        read_partition(&in, &p);
+        read_partition(&in, format, &p);
         if (i > 0) {
             p.from = bytes_copy(bytes_view(&m.items[i - 1].to));
         }
         partition_map_add(&m, &p);
         partition_free(&p);
     }
-    read_transfer(&in, &m.transfer);
+    read_transfer(&in, format, &m.transfer);
     char problem[PARTITION_PROBLEM_MAX];
     enum err error = in.failed ? ERR_TRUNCATED : OK;
     if (error == OK && (in.size > 0 || m.count != count || partition_map_check(&m, &at, problem) != OK)) {

@@ -21,19 +21,12 @@ static enum err refuse(char *problem, const char *name, const char *text)
     return ERR_INVALID;
 }
 
-static void place_as(struct partition *p, const struct partition *model)
-{
-    p->voters = model->voters;
-    p->node_count = model->node_count;
-    memcpy(p->nodes, model->nodes, sizeof(p->nodes));
-}
-
 static enum err split(const struct partition_request *r, struct partition_map *m, char *problem)
 {
     struct view at = view_of(r->at, r->at_size);
     struct partition fresh = r->partition;
     if (!r->place) {
-        place_as(&fresh, &m->items[partition_map_find(m, at)]);
+        partition_place_as(&fresh, &m->items[partition_map_find(m, at)]);
     }
     return partition_map_split(m, at, r->lower, &fresh, problem);
 }
@@ -48,10 +41,13 @@ static enum err move_or_rename(const struct partition_request *r, struct partiti
     }
     if (r->action == PARTITION_RENAME) {
         memcpy(p->name, r->other, sizeof(p->name));
-    } else if (p->group == 0 && (r->partition.voters != 0 || r->partition.node_count != 0)) {
-        return refuse(problem, p->name, "is in group 0, which every member has; split it and move the new partition");
+    } else if (p->group == GROUP_DEFAULT && !partition_fits_group_0(&r->partition)) {
+        return partition_map_leave_group_0(m, &r->partition, problem);
+    } else if (r->partition.automatic) { /* it stays on its nodes until the cluster chooses others */
+        p->automatic = true;
+        p->voters = r->partition.voters;
     } else {
-        place_as(p, &r->partition);
+        partition_place_as(p, &r->partition);
     }
     if (partition_map_check(m, &at, problem) != OK) {
         *p = before;

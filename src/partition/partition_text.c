@@ -55,10 +55,12 @@ const char *partition_outage_text(const struct partition_map *m, uint32_t group,
 {
     const struct partition *p = partition_map_running(m, group), *other = partition_map_running(m, cause);
     bool spare = p == &m->transfer.spare;
+    bool keyless = !spare && partition_map_of_group(m, group) == NULL;
     char range[PARTITION_RANGE_TEXT_MAX];
-    (void)snprintf(out, PARTITION_OUTAGE_TEXT_MAX, "partition %s (%s) %s%s", p->name,
-                   partition_range_text(bytes_view(spare ? &m->transfer.from : &p->from),
-                                        bytes_view(spare ? &m->transfer.to : &p->to), range),
+    (void)snprintf(out, PARTITION_OUTAGE_TEXT_MAX, "%s%s (%s) %s%s", keyless ? "" : "partition ", p->name,
+                   keyless ? "which all partitions need"
+                           : partition_range_text(bytes_view(spare ? &m->transfer.from : &p->from),
+                                                  bytes_view(spare ? &m->transfer.to : &p->to), range),
                    cause == group ? "has no leader" : "is held, waits for ",
                    cause == group  ? ""
                    : other != NULL ? other->name
@@ -66,27 +68,13 @@ const char *partition_outage_text(const struct partition_map *m, uint32_t group,
     return out;
 }
 
-static const char *voters_text(uint32_t voters, char *out, size_t size)
+static const char *voters_text(const struct partition *p, char *out, size_t size)
 {
-    if (voters == 0) {
+    if (p->voters == 0) {
         return "no number of voters";
     }
-    (void)snprintf(out, size, "%" PRIu32 " voters", voters);
+    (void)snprintf(out, size, "%" PRIu32 " %s", p->voters, p->automatic ? "replicas" : "voters");
     return out;
-}
-
-static bool same_nodes(const struct partition *a, const struct partition *b)
-{
-    for (size_t i = 0; i < a->node_count; i++) {
-        bool found = false;
-        for (size_t k = 0; k < b->node_count; k++) {
-            found = found || strcmp(a->nodes[i], b->nodes[k]) == 0;
-        }
-        if (!found) {
-            return false;
-        }
-    }
-    return a->node_count == b->node_count;
 }
 
 /* Describes the first difference of two partitions that begin with the same key. */
@@ -99,13 +87,13 @@ static bool differ(const struct partition *listed, const struct partition *used,
                        partition_range_text(bytes_view(&used->from), bytes_view(&used->to), in_cluster), used->name);
         return true;
     }
-    if (listed->voters != used->voters) {
+    if (listed->voters != used->voters || listed->automatic != used->automatic) {
         (void)snprintf(out, PARTITION_DIFFERENCE_MAX, "partition %s has %s in the file, and %s in the cluster",
-                       listed->name, voters_text(listed->voters, in_file, sizeof(in_file)),
-                       voters_text(used->voters, in_cluster, sizeof(in_cluster)));
+                       listed->name, voters_text(listed, in_file, sizeof(in_file)),
+                       voters_text(used, in_cluster, sizeof(in_cluster)));
         return true;
     }
-    if (!same_nodes(listed, used)) {
+    if (!partition_placed_alike(listed, used)) {
         (void)snprintf(out, PARTITION_DIFFERENCE_MAX, "partition %s has other nodes in the file than in the cluster",
                        listed->name);
         return true;

@@ -2,6 +2,16 @@
 /* group_report.c: decisions that need the reports of all groups; see placement.h. */
 #include "placement.h"
 
+const struct group_report *group_reports_find(const struct group_report *reports, size_t count, uint32_t group)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (reports[i].group == group) {
+            return reports[i].term != 0 ? &reports[i] : NULL;
+        }
+    }
+    return NULL;
+}
+
 int group_report_flags(const struct group_report *report, uint64_t id)
 {
     for (size_t i = 0; i < report->count; i++) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pilot.c: see pilot.h. The checks run in this order, and the first that applies is the decision: whether a change is
- * possible at all, whether there are too many voters, whether a voter must be replaced, whether there are too few. */
+ * possible at all, whether there are too many voters, whether a voter must be replaced, whether there are too few,
+ * whether a zone has too many. */
 #include "pilot.h"
 
 #include <stdio.h>
@@ -48,10 +49,14 @@ static bool is_voter(const struct candidate *c)
     return c->member->voter_incoming;
 }
 
-/* The member could vote at once: it is alive, sound, and has the log. */
+bool pilot_is_sound(const struct pilot_member *seen)
+{
+    return seen != NULL && seen->alive && seen->caught_up && !seen->unfit;
+}
+
 static bool is_sound(const struct candidate *c)
 {
-    return c->seen->alive && c->seen->caught_up && !c->seen->unfit;
+    return pilot_is_sound(c->seen);
 }
 
 static bool is_ready(const struct candidate *c, const struct pilot_view *view)
@@ -96,14 +101,20 @@ static bool target_is_sound(const struct table *t, const struct configuration *t
 
 /* ---- choosing ---------------------------------------------------------------------------------------- */
 
-static const struct candidate *ready_standby(const struct table *t, const struct pilot_view *view, size_t skip)
+/* The standby that should be the next voter of the target; NULL: none is ready. */
+static const struct candidate *ready_standby(const struct table *t, const struct pilot_view *view,
+                                             const struct configuration *target)
 {
-    for (size_t i = 0; i < t->count; i++) {
-        if (is_ready(&t->items[i], view) && skip-- == 0) {
-            return &t->items[i];
+    const struct candidate *best = NULL;
+    for (const struct candidate *c = t->items; c < t->items + t->count; c++) {
+        bool chosen = target->members[configuration_find(target, c->member->id)].voter_incoming;
+        if (is_ready(c, view) && !chosen &&
+            (best == NULL ||
+             configuration_zone_voters(target, c->member) < configuration_zone_voters(target, best->member))) {
+            best = c;
         }
     }
-    return NULL;
+    return best;
 }
 
 /* The voter that most needs to be replaced; NULL: none does. */
@@ -121,25 +132,20 @@ static const struct candidate *failed_voter(const struct table *t, const struct 
     return worst;
 }
 
-/* The voter to remove first: one that is silent, unfit or draining; else the last by name; the leader only if no other
- * is left. */
+/* The voter to remove first: one that is silent, unfit or draining; else one of the zone with the most voters; else the
+ * last by name; the leader only if no other is left. crowded: only among voters that share their zone with so many others. */
 static const struct candidate *spare_voter(const struct table *t, const struct pilot_view *view,
-                                           const struct configuration *target)
+                                           const struct configuration *target, size_t crowded)
 {
     const struct candidate *best = NULL;
-    int best_rank = 0;
-    for (size_t i = 0; i < t->count; i++) {
-        const struct candidate *c = &t->items[i];
-        int at = configuration_find(target, c->member->id);
-        if (!target->members[at].voter_incoming) {
+    size_t best_rank = 0;
+    for (const struct candidate *c = t->items; c < t->items + t->count; c++) {
+        size_t others = configuration_zone_voters(target, c->member);
+        if (!target->members[configuration_find(target, c->member->id)].voter_incoming || others < crowded) {
             continue;
         }
-        int rank = 1;
-        if (!is_sound(c) || c->seen->draining) {
-            rank = 2;
-        } else if (c->member->id == view->leader_id) {
-            rank = 0;
-        }
+        size_t rank = 2 * others + (c->member->id != view->leader_id);
+        rank = !is_sound(c) || c->seen->draining ? SIZE_MAX : rank;
         if (best == NULL || rank >= best_rank) {
             best = c;
             best_rank = rank;
@@ -210,14 +216,15 @@ static void say_replace(struct pilot_decision *out, const struct candidate *fail
 static void heal(const struct table *t, const struct pilot_view *view, const struct candidate *failed,
                  struct pilot_decision *out)
 {
-    const struct candidate *standby = ready_standby(t, view, 0);
+    set_voter(&out->target, failed, false);
+    const struct candidate *standby = ready_standby(t, view, &out->target);
     if (standby == NULL) {
+        set_voter(&out->target, failed, true);
         out->action = PILOT_WAIT;
         (void)snprintf(out->reason, sizeof(out->reason),
                        "%s should be replaced, but no standby is alive, caught up and sound", failed->member->name);
         return;
     }
-    set_voter(&out->target, failed, false);
     set_voter(&out->target, standby, true);
     say_replace(out, failed, standby);
     change_to(t, out);
@@ -227,7 +234,7 @@ static void grow(const struct table *t, const struct pilot_view *view, size_t vo
                  struct pilot_decision *out)
 {
     for (size_t i = 0; i < wanted - voters; i++) {
-        const struct candidate *standby = ready_standby(t, view, i);
+        const struct candidate *standby = ready_standby(t, view, &out->target);
         ASSERT(standby != NULL); /* wanted <= voters + ready standbys */
         set_voter(&out->target, standby, true);
     }
@@ -239,9 +246,19 @@ static void shrink(const struct table *t, const struct pilot_view *view, size_t 
                    struct pilot_decision *out)
 {
     for (size_t i = 0; i < voters - wanted; i++) {
-        set_voter(&out->target, spare_voter(t, view, &out->target), false);
+        set_voter(&out->target, spare_voter(t, view, &out->target, 0), false);
     }
     (void)snprintf(out->reason, sizeof(out->reason), "shrink from %zu voters to %" PRIu32, voters, wanted);
+    change_to(t, out);
+}
+
+static void spread(const struct table *t, const struct candidate *crowded, const struct candidate *standby,
+                   struct pilot_decision *out)
+{
+    set_voter(&out->target, crowded, false);
+    set_voter(&out->target, standby, true);
+    (void)snprintf(out->reason, sizeof(out->reason), "replace %s by %s, to spread the voters over the zones",
+                   crowded->member->name, standby->member->name);
     change_to(t, out);
 }
 
@@ -258,7 +275,12 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
      * follow every silence of a standby. */
     bool too_many = voters > wanted && policy->voters != PILOT_VOTERS_AUTO && voters > policy->voters;
     bool too_few = voters < wanted;
-    if (failed == NULL && !too_many && !too_few) {
+    const struct candidate *standby = ready_standby(&t, view, view->configuration), *crowded = NULL;
+    if (standby != NULL) {
+        size_t there = configuration_zone_voters(view->configuration, standby->member);
+        crowded = spare_voter(&t, view, view->configuration, there + 1);
+    }
+    if (failed == NULL && !too_many && !too_few && crowded == NULL) {
         return;
     }
     if (policy->paused) {
@@ -273,7 +295,35 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
         shrink(&t, view, voters, policy->voters, out); /* removes silent voters first */
     } else if (failed != NULL) {
         heal(&t, view, failed, out);
-    } else {
+    } else if (too_few) {
         grow(&t, view, voters, wanted, out);
+    } else {
+        spread(&t, crowded, standby, out);
     }
+}
+
+/* ---- who leads ---------------------------------------------------------------------------------------- */
+
+bool pilot_prefers(const struct pilot_view *view, const struct member *voter, int own)
+{
+    const struct pilot_member *seen = pilot_seen(view, voter->id);
+    return voter->preference > own && pilot_is_sound(seen) && seen->steady_us >= view->settle_us;
+}
+
+uint64_t pilot_successor(const struct pilot_view *view)
+{
+    const struct configuration *c = view->configuration;
+    const struct member *best = NULL;
+    int at = configuration_find(c, view->leader_id);
+    if (at < 0 || !view->settled) {
+        return 0;
+    }
+    const struct member *own = &c->members[at];
+    for (const struct member *m = c->members; m < c->members + c->count; m++) {
+        bool better = own->draining ? pilot_is_sound(pilot_seen(view, m->id)) : pilot_prefers(view, m, own->preference);
+        if (better && m->voter_incoming && !m->draining && (best == NULL || m->preference > best->preference)) {
+            best = m;
+        }
+    }
+    return best != NULL ? best->id : 0;
 }

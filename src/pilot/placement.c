@@ -56,16 +56,70 @@ static size_t turn(const struct partition *p, const struct configuration *cluste
     return (p->group + step) % cluster->count;
 }
 
-void placement_found(struct partition *p, const struct configuration *cluster)
+/* The number of members with votes[i] that share the zone of m. */
+static size_t zone_votes(const struct configuration *cluster, const bool *votes, const struct member *m)
 {
-    size_t wanted = placement_voters(p, cluster);
+    size_t count = 0;
+    for (size_t i = 0; i < cluster->count; i++) {
+        count += votes[i] && member_shares_zone(&cluster->members[i], m);
+    }
+    return count;
+}
+
+/* Sets votes[i] for up to `wanted` members, one after the other. Each time the member with the least `rank[i] + zone_weight *
+ * votes in its zone` is next. SIZE_MAX: that member is never chosen. */
+static void pick(const struct partition *p, const struct configuration *cluster, const size_t *rank, size_t zone_weight,
+                 size_t wanted, bool *votes)
+{
+    for (; wanted > 0; wanted--) {
+        size_t best = SIZE_MAX, least = SIZE_MAX;
+        for (size_t step = 0; step < cluster->count; step++) {
+            size_t i = turn(p, cluster, step);
+            if (!votes[i] && rank[i] != SIZE_MAX) {
+                size_t sum = rank[i] + zone_weight * zone_votes(cluster, votes, &cluster->members[i]);
+                best = sum < least ? i : best;
+                least = MIN(sum, least);
+            }
+        }
+        if (best != SIZE_MAX) {
+            votes[best] = true;
+        }
+    }
+}
+
+static size_t replicas_named(const struct partition_map *map, const char *name)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < map->count; i++) {
+        count += map->items[i].node_count > 0 && placement_is_host(&map->items[i], name);
+    }
+    return count;
+}
+
+void placement_found(struct partition *p, const struct configuration *cluster, const struct partition_map *first_map)
+{
+    size_t wanted = placement_voters(p, cluster), rank[MEMBERS_MAX];
+    bool names = p->automatic && p->node_count == 0, votes[MEMBERS_MAX] = {false};
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct member *m = &cluster->members[i];
+        if (wanted == 0 ? !m->voter_incoming : !may_vote(p, m)) {
+            rank[i] = SIZE_MAX;
+        } else if (names && first_map != NULL) {
+            rank[i] = replicas_named(first_map, m->name);
+        } else { /* voters of the cluster first: a standby may have been dead for long */
+            rank[i] = m->voter_incoming ? 0 : (size_t)PARTITIONS_MAX * MEMBERS_MAX;
+        }
+    }
+    pick(p, cluster, rank, PARTITIONS_MAX, wanted == 0 || wanted > PARTITION_NODES_MAX ? PARTITION_NODES_MAX : wanted,
+         votes);
     p->founder_count = 0;
-    /* Voters of the cluster first: a standby may have been dead for long. */
-    for (size_t step = 0; step < 2 * cluster->count; step++) {
-        const struct member *m = &cluster->members[turn(p, cluster, step)];
-        bool fits = wanted == 0 ? m->voter_incoming : may_vote(p, m) && p->founder_count < wanted;
-        if (fits && m->voter_incoming == (step < cluster->count)) {
-            p->founders[p->founder_count++] = m->id;
+    for (size_t step = 0; step < cluster->count; step++) {
+        size_t i = turn(p, cluster, step);
+        if (votes[i] && names) {
+            memcpy(p->nodes[p->node_count++], cluster->members[i].name, sizeof(p->nodes[0]));
+        }
+        if (votes[i]) {
+            p->founders[p->founder_count++] = cluster->members[i].id;
         }
     }
 }
@@ -82,6 +136,10 @@ bool placement_is_reached(const struct partition *p, const struct configuration 
     const char *learner = NULL, *foreign = NULL;
     size_t voters = 0, wanted = placement_voters(p, cluster);
     reason[0] = '\0';
+    if (p->automatic && p->node_count != MIN(p->voters, cluster->count)) {
+        return not_reached(reason, cluster->policy.paused ? "the paused autopilot" : "the autopilot",
+                           "has yet to choose its nodes");
+    }
     for (size_t i = 0; i < p->node_count; i++) {
         if (configuration_find_name(cluster, p->nodes[i]) < 0) {
             return not_reached(reason, p->nodes[i], "is not a member of the cluster");
@@ -110,8 +168,7 @@ bool placement_is_reached(const struct partition *p, const struct configuration 
 
 static bool is_sound(const struct pilot_view *view, uint64_t id)
 {
-    const struct pilot_member *seen = pilot_seen(view, id);
-    return seen != NULL && seen->alive && seen->caught_up && !seen->unfit;
+    return pilot_is_sound(pilot_seen(view, id));
 }
 
 static enum claim claim_of(const struct pilot_view *view, const struct partition *p,
@@ -143,15 +200,14 @@ static void choose(const struct pilot_view *view, const struct partition *p, con
     if (wanted == 0 || able < wanted) { /* the number stays until enough hosts are ready */
         wanted = counts[CLAIM_KEEPS] + counts[CLAIM_FAILED] + counts[CLAIM_FOREIGN];
     }
-    for (enum claim claim = CLAIM_KEEPS; claim < CLAIM_NONE; claim++) {
-        for (size_t step = 0; step < 2 * cluster->count && wanted > 0; step++) { /* sound members first */
-            size_t i = turn(p, cluster, step);
-            if (claims[i] == claim && is_sound(view, cluster->members[i].id) == (step < cluster->count)) {
-                votes[i] = true;
-                wanted--;
-            }
-        }
+    /* A zone counts more than the first two claims, and less than the others. Among equals, sound members come first. */
+    enum { ZONE_WEIGHT = 2 * (CLAIM_READY + 1) };
+    size_t rank[MEMBERS_MAX];
+    for (size_t i = 0; i < cluster->count; i++) {
+        size_t step = claims[i] > CLAIM_READY ? ZONE_WEIGHT * MEMBERS_MAX : 2;
+        rank[i] = claims[i] == CLAIM_NONE ? SIZE_MAX : claims[i] * step + !is_sound(view, cluster->members[i].id);
     }
+    pick(p, cluster, rank, cluster->policy.paused ? 0 : ZONE_WEIGHT, wanted, votes);
 }
 
 static bool has_sound_majority(const struct pilot_view *view, const struct configuration *cluster, const bool *votes)
@@ -164,19 +220,20 @@ static bool has_sound_majority(const struct pilot_view *view, const struct confi
     return 2 * sound > voters;
 }
 
-/* A present voter that stays one and may lead; 0: there is none. */
-static uint64_t find_successor(const struct pilot_view *view, const struct partition *p,
-                               const struct configuration *cluster, const bool *votes)
+/* Of the present voters that stay and may lead, the first with the highest leader priority; NULL: there is none. */
+static const struct member *find_successor(const struct pilot_view *view, const struct partition *p,
+                                           const struct configuration *cluster, const bool *votes)
 {
+    const struct member *best = NULL;
     for (size_t step = 0; step < cluster->count; step++) {
         size_t i = turn(p, cluster, step);
-        uint64_t id = cluster->members[i].id;
-        if (votes[i] && configuration_is_voter(view->configuration, id) && is_sound(view, id) &&
-            placement_may_lead(p, cluster, id)) {
-            return id;
+        const struct member *m = &cluster->members[i];
+        if (votes[i] && configuration_is_voter(view->configuration, m->id) && is_sound(view, m->id) &&
+            placement_may_lead(p, cluster, m->id) && (best == NULL || m->preference > best->preference)) {
+            best = m;
         }
     }
-    return 0;
+    return best;
 }
 
 void placement_decide(const struct pilot_view *view, const struct partition *p, const struct configuration *cluster,
@@ -190,10 +247,12 @@ void placement_decide(const struct pilot_view *view, const struct partition *p, 
         return; /* this node's list of members is out of date */
     }
     choose(view, p, cluster, votes);
-    if (!votes[own] || !placement_may_lead(p, cluster, view->leader_id)) {
-        out->successor = find_successor(view, p, cluster, votes);
-        votes[own] = true;
+    const struct member *next = find_successor(view, p, cluster, votes);
+    bool goes = !votes[own] || !placement_may_lead(p, cluster, view->leader_id);
+    if (next != NULL && (goes || pilot_prefers(view, next, cluster->members[own].preference))) {
+        out->successor = next->id;
     }
+    votes[own] = true;
     if (out->successor != 0 || !has_sound_majority(view, cluster, votes)) {
         return;
     }

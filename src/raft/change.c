@@ -33,7 +33,7 @@ static enum err check_member(const struct configuration *current, const struct c
 {
     const struct member *m = &target->members[at];
     if (m->id == 0 || m->name[0] == 0 || !text_ends(m->name, sizeof(m->name)) || !text_ends(m->peer, sizeof(m->peer)) ||
-        !text_ends(m->client, sizeof(m->client))) {
+        !text_ends(m->client, sizeof(m->client)) || !text_ends(m->zone, sizeof(m->zone))) {
         return ERR_INVALID;
     }
     if (configuration_was_removed(current, m->id)) {
@@ -127,7 +127,7 @@ enum err change_first(const struct configuration *current, const struct configur
         }
         if (!m->voter_incoming) {
             configuration_add_removed(next, m->id);
-        } else if (next->count == MEMBERS_MAX) {
+        } else if (next->count >= configuration_members_max(next)) {
             error = ERR_TOO_LARGE;
         } else {
             struct member *leaving = &next->members[next->count++];
@@ -207,6 +207,10 @@ void change_request(struct raft *r, struct raft_event *event)
     struct configuration *next = mem_alloc(sizeof(*next));
     if (error == OK) {
         error = change_first(membership_current(r), event->change.target, next);
+    }
+    if (error == OK && event->change.may_return) {
+        memcpy(next->removed, membership_current(r)->removed, sizeof(next->removed));
+        next->removed_count = membership_current(r)->removed_count;
     }
     if (error == OK && !are_equal(membership_current(r), next)) {
         propose(r, next);

@@ -50,6 +50,33 @@ int configuration_find_declared(const struct configuration *c, uint64_t id)
     return -1;
 }
 
+size_t configuration_members_max(const struct configuration *c)
+{
+    return c->feature_level >= FEATURE_LEVEL_0_3 ? MEMBERS_MAX : MEMBERS_MAX_0_2;
+}
+
+void configuration_drop(struct configuration *c, size_t at)
+{
+    memmove(&c->members[at], &c->members[at + 1], (c->count - at - 1) * sizeof(c->members[0]));
+    c->count--;
+    memset(&c->members[c->count], 0, sizeof(c->members[0]));
+}
+
+bool member_shares_zone(const struct member *a, const struct member *b)
+{
+    return a->zone[0] != '\0' && strcmp(a->zone, b->zone) == 0;
+}
+
+size_t configuration_zone_voters(const struct configuration *c, const struct member *m)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct member *other = &c->members[i];
+        count += other->voter_incoming && other->id != m->id && member_shares_zone(other, m) ? 1 : 0;
+    }
+    return count;
+}
+
 size_t configuration_voter_count(const struct configuration *c)
 {
     size_t count = 0;
@@ -168,6 +195,7 @@ uint64_t configuration_quorum_value(const struct configuration *c, uint64_t (*va
  * and the declared members: their number, and for each its id, flags and a text.
  * Format 3 adds a flag for members that are being drained, and the feature level. Members that announce no level cannot
  * read it, so it is written only from level 1 on.
+ * Format 4, from level 3 on, ends with remove_after_s, and with the zone and the leader priority of each member.
  */
 
 enum {
@@ -180,12 +208,30 @@ enum {
     DECLARED_FLAG_LEARNER = 1,
     FORMAT_OF_POLICY = 2,
     FORMAT_OF_FEATURES = 3,
+    FORMAT_OF_ZONES = 4,
 };
+
+static uint8_t format_of(unsigned feature_level)
+{
+    if (feature_level >= FEATURE_LEVEL_0_3) {
+        return FORMAT_OF_ZONES;
+    }
+    return feature_level > 0 ? FORMAT_OF_FEATURES : FORMAT_OF_POLICY;
+}
+
+static void encode_zones(const struct configuration *c, struct buffer *out)
+{
+    buffer_u32(out, c->policy.remove_after_s);
+    for (size_t i = 0; i < c->count; i++) {
+        buffer_view(out, view_of_text(c->members[i].zone));
+        buffer_u8(out, (uint8_t)(c->members[i].preference + LEADER_PRIORITY_DEFAULT));
+    }
+}
 
 void configuration_encode(const struct configuration *c, struct buffer *out)
 {
     ASSERT(c->count <= MEMBERS_MAX);
-    buffer_u8(out, c->feature_level > 0 ? FORMAT_OF_FEATURES : FORMAT_OF_POLICY);
+    buffer_u8(out, format_of(c->feature_level));
     buffer_u64(out, c->cluster_id);
     buffer_u8(out, (uint8_t)c->count);
     for (size_t i = 0; i < c->count; i++) {
@@ -219,6 +265,9 @@ void configuration_encode(const struct configuration *c, struct buffer *out)
     }
     if (c->feature_level > 0) {
         buffer_u16(out, (uint16_t)c->feature_level);
+    }
+    if (format_of(c->feature_level) >= FORMAT_OF_ZONES) {
+        encode_zones(c, out);
     }
 }
 
@@ -335,6 +384,22 @@ static enum err decode_feature_level(struct reader *in, struct configuration *c)
     return c->feature_level > 0 ? OK : ERR_MALFORMED;
 }
 
+static enum err decode_zones(struct reader *in, struct configuration *c)
+{
+    bool good = true;
+    c->policy.remove_after_s = reader_u32(in);
+    for (size_t i = 0; i < c->count && good; i++) {
+        good = read_text(in, c->members[i].zone, MEMBER_NAME_MAX);
+        uint8_t priority = reader_u8(in);
+        good = good && priority <= LEADER_PRIORITY_MAX;
+        c->members[i].preference = (int8_t)(good ? priority - LEADER_PRIORITY_DEFAULT : 0);
+    }
+    if (in->failed) {
+        return ERR_TRUNCATED;
+    }
+    return good && c->feature_level >= FEATURE_LEVEL_0_3 ? OK : ERR_MALFORMED;
+}
+
 /* Format 1 had no settings: keep the number of voters, and replace a silent voter only after the default time. */
 static void default_policy(struct configuration *c)
 {
@@ -378,10 +443,13 @@ enum err configuration_decode(struct view in, struct configuration *out)
     if (error == OK && format >= FORMAT_OF_FEATURES) {
         error = decode_feature_level(&reader, c);
     }
+    if (error == OK && format >= FORMAT_OF_ZONES) {
+        error = decode_zones(&reader, c);
+    }
     if (error != OK) {
         goto out;
     }
-    if (reader.size != 0) {
+    if (reader.size != 0 || c->count > configuration_members_max(c)) {
         error = ERR_MALFORMED;
         goto out;
     }

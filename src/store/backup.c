@@ -214,8 +214,7 @@ static enum err read_partitions(struct backup *b)
         -1, &s, NULL);
     rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
     enum err error = error_of(rc);
-    if (rc == SQLITE_ROW && (partition_map_decode(db_column_view(s, 0), &b->facts.partitions) != OK ||
-                             partition_map_of_group(&b->facts.partitions, 0) == NULL)) {
+    if (rc == SQLITE_ROW && partition_map_decode(db_column_view(s, 0), &b->facts.partitions) != OK) {
         error = ERR_CORRUPT;
     }
     (void)sqlite3_finalize(s);

@@ -127,6 +127,30 @@ static enum err read_declared(struct db *db, struct configuration *out)
     return error;
 }
 
+/* The columns of format 5. */
+static enum err read_zones(struct db *db, struct configuration *out)
+{
+    sqlite3_stmt *s = NULL;
+    bool row = false;
+    enum err error =
+        db_prepare(db, "SELECT zone, leader_priority, remove_after_s FROM members, wish ORDER BY position", &s);
+    if (error != OK) {
+        return error;
+    }
+    for (struct member *m = out->members; error == OK && m < out->members + out->count; m++) {
+        error = db_step(db, s, &row);
+        if (error == OK &&
+            (!row || !copy_text(s, 0, m->zone, sizeof(m->zone)) || db_column_u64(s, 1) > LEADER_PRIORITY_MAX)) {
+            error = ERR_CORRUPT;
+        } else if (error == OK) {
+            m->preference = (int8_t)(sqlite3_column_int(s, 1) - LEADER_PRIORITY_DEFAULT);
+            out->policy.remove_after_s = (uint32_t)db_column_u64(s, 2);
+        }
+    }
+    db_done(s);
+    return error;
+}
+
 static enum err read_configuration(struct db *db, struct configuration *out)
 {
     enum err error = read_members(db, out);
@@ -137,6 +161,9 @@ static enum err read_configuration(struct db *db, struct configuration *out)
         error = read_policy(db, out);
     }
     out->feature_level = db->format > DB_FORMAT_0_1 ? (unsigned)(db->format - DB_FORMAT_0_1) : 0;
+    if (error == OK && db->format >= DB_FORMAT_0_1 + FEATURE_LEVEL_0_3) {
+        error = read_zones(db, out);
+    }
     return error == OK ? read_declared(db, out) : error;
 }
 
@@ -151,6 +178,8 @@ uint32_t kv_members_checksum(const struct configuration *c)
         buffer_view(&all, view_of_text(m->client));
         buffer_u8(&all, (uint8_t)(m->voter_incoming | m->voter_outgoing << 1 | m->leaving << 2 | m->draining << 3));
         buffer_u64(&all, m->added_as);
+        buffer_view(&all, view_of_text(m->zone));
+        buffer_u8(&all, (uint8_t)m->preference);
     }
     buffer_u64(&all, c->removed_count);
     for (size_t i = 0; i < c->removed_count; i++) {
@@ -159,6 +188,7 @@ uint32_t kv_members_checksum(const struct configuration *c)
     buffer_u32(&all, c->policy.voters);
     buffer_u32(&all, c->policy.heal_after_s);
     buffer_u8(&all, c->policy.paused);
+    buffer_u32(&all, c->policy.remove_after_s);
     for (const struct declared_member *d = c->declared; d < c->declared + c->declared_count; d++) {
         buffer_u64(&all, d->id);
         buffer_view(&all, view_of_text(d->peer));

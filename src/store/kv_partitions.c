@@ -22,6 +22,9 @@ static enum err write_row(struct db *db, sqlite3_stmt *row, size_t position, con
     db_bind_u64(row, 6, p->voters);
     db_bind_text(row, 7, (const char *)nodes.data);
     enum err error = db_run(db, row);
+    if (error == OK && p->automatic) { /* only format 5 has the column, and only that format has such partitions */
+        error = db_execute(db, "UPDATE partitions SET replicas = voters WHERE position = last_insert_rowid()");
+    }
     buffer_free(&nodes);
     return error;
 }
@@ -34,7 +37,10 @@ enum err kv_partitions_write(struct db *db, sqlite3_stmt **row, struct view map)
     }
     enum err error = db_execute(db, "DELETE FROM partitions");
     if (error == OK && *row == NULL) {
-        error = db_prepare(db, "INSERT INTO partitions VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)", row);
+        error = db_prepare(db,
+                           "INSERT INTO partitions(position, name, group_id, first_key, end_key, voters, nodes) "
+                           "VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+                           row);
     }
     for (size_t i = 0; error == OK && i < m.count; i++) {
         error = write_row(db, *row, i, &m.items[i]);

@@ -190,9 +190,13 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
     "UPDATE meta SET checksum = checksum(one, applied_index, applied_term, revision, compact_revision, cluster_id," \
     " cluster_time_us, compact_progress, digest, lease_count, system_count, lacks_checksums, members_checksum);"
 
-/* From format 4 to 5, with feature level 3: rows have checksums, and a permission of a large role has a row of its own
- * (auth_rows.c). */
+/* From format 4 to 5, with feature level 3: rows have checksums, members have zones, and a permission of a large role has
+ * a row of its own (auth_rows.c). */
 #define KV_UPGRADE_4 \
+    "ALTER TABLE members ADD COLUMN zone TEXT NOT NULL DEFAULT '';" \
+    "ALTER TABLE members ADD COLUMN leader_priority INTEGER NOT NULL DEFAULT 1;" \
+    "ALTER TABLE wish ADD COLUMN remove_after_s INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE partitions ADD COLUMN replicas INTEGER NOT NULL DEFAULT 0;" \
     "ALTER TABLE history ADD COLUMN checksum INTEGER;" \
     "ALTER TABLE current ADD COLUMN checksum INTEGER;" \
     "ALTER TABLE leases ADD COLUMN checksum INTEGER;" \

@@ -47,6 +47,7 @@ struct kv_writer {
     sqlite3_stmt *members_clear, *member_insert;
     sqlite3_stmt *member_drain; /* prepared when it is needed: the column exists since format 3 */
     sqlite3_stmt *removed_clear, *removed_insert;
+    sqlite3_stmt *removal_write, *zone_write; /* prepared at their first use */
     sqlite3_stmt *policy_write, *declared_clear, *declared_insert;
     sqlite3_stmt *lease_delete;
     /* prepared when they are needed: the tables exist since format 4 */
@@ -275,6 +276,27 @@ static enum err write_draining(struct kv_writer *w, size_t position)
     return error;
 }
 
+/* The columns of format 5. */
+static enum err write_zones(struct kv_writer *w, const struct configuration *c)
+{
+    enum err error = db_prepare_once(&w->db, "UPDATE wish SET remove_after_s = ?1", &w->removal_write);
+    if (error == OK) {
+        db_bind_u64(w->removal_write, 1, c->policy.remove_after_s);
+        error = db_run(&w->db, w->removal_write);
+    }
+    if (error == OK) {
+        error = db_prepare_once(&w->db, "UPDATE members SET zone = ?2, leader_priority = ?3 WHERE position = ?1",
+                                &w->zone_write);
+    }
+    for (size_t i = 0; error == OK && i < c->count; i++) {
+        db_bind_u64(w->zone_write, 1, i + 1);
+        db_bind_text(w->zone_write, 2, c->members[i].zone);
+        db_bind_u64(w->zone_write, 3, (uint8_t)(c->members[i].preference + LEADER_PRIORITY_DEFAULT));
+        error = db_run(&w->db, w->zone_write);
+    }
+    return error;
+}
+
 static enum err write_members(struct kv_writer *w, const struct configuration *c)
 {
     w->meta.state.cluster_id = c->cluster_id;
@@ -321,7 +343,7 @@ static enum err write_members(struct kv_writer *w, const struct configuration *c
         db_bind_u64(w->declared_insert, 4, c->declared[i].learner ? 1 : 0);
         error = db_run(&w->db, w->declared_insert);
     }
-    return error;
+    return error == OK && c->feature_level >= FEATURE_LEVEL_0_3 ? write_zones(w, c) : error;
 }
 
 /* Runs a deletion of one row, and then writes the new row unless `cells` is NULL. *count follows. */

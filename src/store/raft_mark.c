@@ -8,15 +8,16 @@
 
 #define MARK_MAGIC UINT64_C(0x6b72616d74666c68) /* "hlftmark" */
 /* magic, member, group, the five fields of the slot, checksum */
-#define MARK_SLOT_WORDS    9
-#define MARK_FIRST_GROUP   2 /* sector of the first group's first slot */
-#define MARK_HEAD_WORDS    3 /* magic, format, checksum */
-#define MARK_NOTE_WORDS    3 /* magic, note, checksum */
-#define MARK_START_AT      8 /* the word of sector 0 where the newest start begins */
-#define MARK_START_WORDS   4 /* magic, member, boot number, checksum */
-#define MARK_MEMBERS_AT    12
-#define MARK_MEMBER_WORDS  3                                     /* member, boot number, boot id */
-#define MARK_MEMBERS_WORDS (2 + MEMBERS_MAX * MARK_MEMBER_WORDS) /* magic, members, checksum */
+#define MARK_SLOT_WORDS     9
+#define MARK_FIRST_GROUP    2 /* sector of the first group's first slot */
+#define MARK_HEAD_WORDS     3 /* magic, format, checksum */
+#define MARK_NOTE_WORDS     3 /* magic, note, checksum */
+#define MARK_START_AT       8 /* the word of sector 0 where the newest start begins */
+#define MARK_START_WORDS    4 /* magic, member, boot number, checksum */
+#define MARK_MEMBERS_AT     12
+#define MARK_MEMBER_WORDS   3 /* member, boot number, boot id */
+#define MARK_SECTOR_MEMBERS 16
+#define MARK_MEMBERS_WORDS  (2 + MARK_SECTOR_MEMBERS * MARK_MEMBER_WORDS) /* magic, members, checksum */
 
 struct raft_mark {
     struct vfs_file *file;
@@ -28,6 +29,7 @@ _Static_assert(MARK_SLOT_WORDS * 8 <= RAFT_MARK_SECTOR_BYTES, "a slot is one sec
 _Static_assert(MARK_HEAD_WORDS <= MARK_START_AT, "head and start lie side by side");
 _Static_assert(MARK_START_AT + MARK_START_WORDS <= MARK_MEMBERS_AT, "so do start and members");
 _Static_assert((MARK_MEMBERS_AT + MARK_MEMBERS_WORDS) * 8 <= RAFT_MARK_SECTOR_BYTES, "all of it is one sector");
+_Static_assert(MEMBERS_MAX % MARK_SECTOR_MEMBERS == 0, "the members fill whole sectors");
 
 static void word_put(uint8_t *sector, size_t at, uint64_t value)
 {
@@ -281,39 +283,57 @@ enum err raft_mark_write_start(struct raft_mark *mark, const struct raft_mark_st
     return sector_write(mark, 0, sector);
 }
 
+/* The sector that has the starts from this place on. */
+static uint64_t members_sector(size_t first)
+{
+    return first == 0 ? 0 : MARK_FIRST_GROUP + 2 * (uint64_t)RAFT_MARK_GROUPS_MAX + first / MARK_SECTOR_MEMBERS - 1;
+}
+
 enum err raft_mark_read_members(struct raft_mark *mark, struct member_starts *out)
 {
     uint8_t sector[RAFT_MARK_SECTOR_BYTES];
-    *out = (struct member_starts){0};
-    enum err error = sector_read(mark, 0, sector);
     const uint8_t *members = sector + MARK_MEMBERS_AT * 8;
-    if (error != OK || !sector_valid(members, MARK_MEMBERS_WORDS)) {
+    enum err error = OK;
+    *out = (struct member_starts){0};
+    for (size_t first = 0; error == OK && first < MEMBERS_MAX; first += MARK_SECTOR_MEMBERS) {
+        error = sector_read(mark, members_sector(first), sector);
+        bool valid = error == OK && sector_valid(members, MARK_MEMBERS_WORDS);
+        for (size_t i = 0; valid && i < MARK_SECTOR_MEMBERS; i++) {
+            size_t at = 1 + i * MARK_MEMBER_WORDS;
+            out->items[first + i] = (struct member_start){.member_id = word_get(members, at),
+                                                          .boot_number = word_get(members, at + 1),
+                                                          .boot_id = word_get(members, at + 2)};
+        }
+    }
+    return error;
+}
+
+static enum err write_members(struct raft_mark *mark, uint64_t number, const struct member_start *starts)
+{
+    uint8_t sector[RAFT_MARK_SECTOR_BYTES];
+    uint8_t *members = sector + MARK_MEMBERS_AT * 8;
+    bool any = number == 0;
+    enum err error = sector_read(mark, number, sector);
+    if (error != OK) {
         return error;
     }
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+    word_put(members, 0, MARK_MAGIC);
+    for (size_t i = 0; i < MARK_SECTOR_MEMBERS; i++) {
         size_t at = 1 + i * MARK_MEMBER_WORDS;
-        out->items[i] = (struct member_start){.member_id = word_get(members, at),
-                                              .boot_number = word_get(members, at + 1),
-                                              .boot_id = word_get(members, at + 2)};
+        word_put(members, at, starts[i].member_id);
+        word_put(members, at + 1, starts[i].boot_number);
+        word_put(members, at + 2, starts[i].boot_id);
+        any = any || starts[i].member_id != 0;
     }
-    return OK;
+    sector_seal(members, MARK_MEMBERS_WORDS);
+    return any ? sector_write(mark, number, sector) : OK;
 }
 
 enum err raft_mark_write_members(struct raft_mark *mark, const struct member_starts *starts)
 {
-    uint8_t sector[RAFT_MARK_SECTOR_BYTES];
-    enum err error = sector_read(mark, 0, sector);
-    if (error != OK) {
-        return error;
+    enum err error = OK;
+    for (size_t first = 0; error == OK && first < MEMBERS_MAX; first += MARK_SECTOR_MEMBERS) {
+        error = write_members(mark, members_sector(first), &starts->items[first]);
     }
-    uint8_t *members = sector + MARK_MEMBERS_AT * 8;
-    word_put(members, 0, MARK_MAGIC);
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        size_t at = 1 + i * MARK_MEMBER_WORDS;
-        word_put(members, at, starts->items[i].member_id);
-        word_put(members, at + 1, starts->items[i].boot_number);
-        word_put(members, at + 2, starts->items[i].boot_id);
-    }
-    sector_seal(members, MARK_MEMBERS_WORDS);
-    return sector_write(mark, 0, sector);
+    return error;
 }

@@ -14,6 +14,7 @@
  *   sector 1          a note that tells the next start to treat the log as damaged
  *   sector 2 + 2g     first slot of group g
  *   sector 3 + 2g     second slot. The two slots are written in turn, so one of them is always intact
+ *   after all groups  the starts of members beyond the first 16. Only a node that has met so many writes them
  * Each used sector has a checksum. The slots also carry the member id: a mark of another member id is ignored.
  *
  * log_recover.c decides what a difference between mark and file means.

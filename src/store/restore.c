@@ -15,6 +15,7 @@
  */
 #include "restore.h"
 
+#include "feature.h"
 #include "backup.h"
 #include "host_files.h"
 #include "kv_schema.h"
@@ -99,6 +100,9 @@ static void describe_cluster(const struct restore_settings *s, uint64_t member_i
     out->members[0].voter_incoming = out->members[0].voter_outgoing = true;
     out->members[0].leaving = false;
     out->members[0].added_as = 0;
+    if (feature_level < FEATURE_LEVEL_0_3) {
+        out->policy.remove_after_s = POLICY_REMOVE_IF_FULL;
+    }
 }
 
 /* Writes the new membership and the revision. The membership counts as one more log entry, of a later term. */

@@ -12,7 +12,7 @@
 #include <string.h>
 
 /* The first map of the new cluster. Its groups are numbered as those of a configuration file. */
-static void first_map(const struct partition_map *saved, uint64_t founder, struct partition_map *out)
+static void first_map(const struct partition_map *saved, const struct member *founder, struct partition_map *out)
 {
     *out = (struct partition_map){.version = 1, .next_group = 1};
     for (size_t i = 0; i < saved->count; i++) {
@@ -21,7 +21,11 @@ static void first_map(const struct partition_map *saved, uint64_t founder, struc
         p.origin = PARTITION_BEGAN_SO;
         p.first_from = p.first_to = (struct bytes){0};
         p.founder_count = p.group == 0 ? 0 : 1;
-        p.founders[0] = founder;
+        p.founders[0] = founder->id;
+        if (p.automatic) {
+            p.node_count = 1;
+            memcpy(p.nodes[0], founder->name, sizeof(p.nodes[0]));
+        }
         partition_map_add(out, &p);
     }
 }
@@ -31,7 +35,6 @@ static void add_range(struct kv_batch *batch, const struct partition *p)
     struct buffer name = {0};
     buffer_append(&name, "range/", strlen("range/"));
     buffer_append(&name, p->from.data, p->from.size);
-    kv_batch_add_system(batch, view_of_text("ranges"), view_of_text("1"), false);
     kv_batch_add_system(batch, view_of(name.data, name.size), bytes_view(&p->to), false);
     buffer_free(&name);
 }
@@ -50,6 +53,7 @@ static enum err begin_table(const char *data_dir, const struct partition *p, con
     batch->members->cluster_id = cluster->cluster_id;
     batch->members->feature_level = cluster->feature_level; /* the rows move between tables of one format */
     batch->members->members[batch->members->count++] = cluster->members[0];
+    kv_batch_add_system(batch, view_of_text("ranges"), view_of_text("1"), false);
     add_range(batch, p);
     enum err error = kv_writer_open(data_dir, p->group, 0, &writer, meta, problem);
     error = error == OK ? kv_writer_write(writer, batch) : error;
@@ -145,7 +149,8 @@ enum err restore_groups(const char *data_dir, const struct partition_map *saved,
     struct partition_map map;
     struct buffer encoded = {0};
     enum err error = OK;
-    first_map(saved, cluster->members[0].id, &map);
+    first_map(saved, &cluster->members[0], &map);
+    kv_batch_add_system(first, view_of_text("ranges"), view_of_text("1"), false);
     for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
         if (p->group == 0) {
             add_range(first, p);
@@ -154,8 +159,9 @@ enum err restore_groups(const char *data_dir, const struct partition_map *saved,
             error = error == OK ? move_keys(data_dir, p) : error;
         }
     }
-    for (size_t i = 0; error == OK && cluster->feature_level >= FEATURE_LEVEL_0_3 && i < map.count; i++) {
-        error = renew_checksums(data_dir, map.items[i].group);
+    for (size_t i = 0;
+         error == OK && cluster->feature_level >= FEATURE_LEVEL_0_3 && i < partition_map_group_count(&map); i++) {
+        error = renew_checksums(data_dir, partition_map_group_at(&map, i)->group);
     }
     partition_map_encode(&map, &encoded);
     kv_batch_add_system(first, view_of_text("map"), view_of(encoded.data, encoded.size), false);

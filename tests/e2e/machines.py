@@ -72,11 +72,17 @@ class Site(e2e.Cluster):
     def __init__(self, names: Sequence[str], services: Iterable[str] = ()) -> None:
         super().__init__(0)
         self.network = netns.Network(services)
-        self.machines = [Machine(self, name, self.network, f"10.77.1.{i + 1}") for i, name in enumerate(names)]
-        self.nodes = {machine.name: machine for machine in self.machines}
+        self.machines: list[Machine] = []
+        for name in names:
+            self.add(name)
         self.desk = Machine(self, "desk", self.network, "10.77.2.1")
         self.network.names_start()
         e2e.wait_until(lambda: self.desk.must("getent", "hosts", "desk"), "the name server answers")
+
+    def add(self, name: str) -> Machine:
+        self.machines.append(Machine(self, name, self.network, f"10.77.1.{len(self.machines) + 1}"))
+        self.nodes[name] = self.machines[-1]
+        return self.machines[-1]
 
     def close(self) -> None:
         if not self.closed:

@@ -26,6 +26,7 @@ from typing import IO, Any
 import cluster as e2e
 
 DOMAIN = "hf.test"
+POOL = "kv." + DOMAIN
 SERVER = "10.77.0.1"
 CLIENT_PORT, PEER_PORT = 2379, 2380
 CLONE_NEWNET = 0x40000000
@@ -61,6 +62,12 @@ def _enter(path: str) -> None:
             raise OSError(ctypes.get_errno(), f"setns {path}")
 
 
+def name_server(hosts_file: str, address: str) -> list[str]:
+    return ["dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
+            f"--addn-hosts={hosts_file}", "--bind-interfaces", f"--listen-address={address}",
+            "--pid-file=", "--cache-size=0", f"--local=/{DOMAIN}/", "--domain-needed", "--user=root", "--log-facility=-"]
+
+
 class Network:
     """The hub; hosts are added to it by name."""
 
@@ -69,6 +76,7 @@ class Network:
         self.hub = self.prefix + "hub"
         self.hosts: dict[str, str] = {}  # name -> address
         self.services = list(services)  # host names that SRV records name
+        self.pool: list[str] = []  # hosts whose addresses the name POOL has
         self.server: subprocess.Popen[Any] | None = None
         self.made: list[str] = []
         self.files: str | None = None
@@ -103,6 +111,15 @@ class Network:
         _ip("-n", name, "addr", "add", address + "/16", "dev", "eth0")
         self.hosts[host] = address
 
+    def remove_host(self, host: str) -> None:
+        _ip("-n", self.hub, "link", "del", "v" + host)
+        _ip("netns", "del", self.namespace(host))
+        del self.hosts[host]
+
+    def plug(self, host: str, plugged: bool) -> None:
+        """Without its cable the host hears nothing, and no connection is closed."""
+        _ip("-n", self.hub, "link", "set", "v" + host, *(("master", "br0") if plugged else ("nomaster",)))
+
     def move(self, host: str, address: str) -> None:
         """The machine has another address; the name server still says the one before."""
         name = self.namespace(host)
@@ -117,6 +134,7 @@ class Network:
         with open(path + ".new", "w", encoding="ascii") as file:
             for host, address in self.hosts.items():
                 file.write(f"{address} {host}.{DOMAIN} {host}\n")
+            file.writelines(f"{self.hosts[host]} {POOL}\n" for host in self.pool)
         os.replace(path + ".new", path)
         return path
 
@@ -127,9 +145,7 @@ class Network:
             self.server.send_signal(signal.SIGHUP)
 
     def names_start(self) -> Network:
-        words = ["dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
-                 f"--addn-hosts={self._write_names()}", "--bind-interfaces", f"--listen-address={SERVER}",
-                 "--pid-file=", "--cache-size=0", f"--local=/{DOMAIN}/", "--domain-needed", "--user=root", "--log-facility=-"]
+        words = name_server(self._write_names(), SERVER)
         words += [f"--srv-host=_holdfast._tcp.{DOMAIN},{h}.{DOMAIN},{PEER_PORT},{i}"
                   for i, h in enumerate(self.services)]
         self.server = e2e.start_process(words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,

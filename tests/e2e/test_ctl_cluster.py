@@ -87,7 +87,7 @@ class CtlCluster(unittest.TestCase):
         self.assertEqual(code, 0)
         for words in ("MEMBER", "voter, leader", "voters: 3", "autopilot "):
             self.assertIn(words, out)
-        for words in (("cluster",), ("cluster", "scale", "4"), ("cluster", "scale", "x"), ("cluster", "plan"),
+        for words in (("cluster",), ("cluster", "scale", "4"), ("cluster", "scale", "x"), ("cluster", "apply"),
                       ("cluster", "replace")):
             self.assertEqual(self.ctl(*words)[0], e2e.EXIT_USAGE, words)
         code, _, err = self.ctl("cluster", "plan", "-f", "/nowhere/x")

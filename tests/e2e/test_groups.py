@@ -108,7 +108,6 @@ class WithoutReplica(GroupsTest):
         self.refused("a partition would lose its majority", "cluster", "replace", "n1")
         self.refused('node "n9" is unknown', "partition", "move", "far", "--to", "n9")
         self.refused("has 3 voters on 2 nodes", "partition", "move", "far", "--to", "n1,n2", "--voters", "3")
-        self.refused("which every member has", "partition", "move", "near", "--to", "n1")
         self.refused('"none" does not exist', "partition", "merge", "far", "none")
         self.refused("cannot end", "partition", "merge", "near", "far")
         self.refused("already", "partition", "split", "6d", "--hex")

@@ -372,6 +372,7 @@ class OfTheNode(Base):
         self.assertNotIn("creating the cluster", two.log_text())
 
     @shows("discovery_srv")
+    @shows("discovery_dns")
     @unittest.skipIf(netns.why_not(), netns.why_not())
     def test_discovery_begins_or_takes_another_name(self):
         site = machines.Site(["a", "b", "c"], services=["a"])
@@ -382,9 +383,9 @@ class OfTheNode(Base):
         for machine, text in zip(site, ("", 'join = "a:1";', 'discovery_srv = "_none._tcp.hf.test";')):
             write(machine, text)
             machine.start()
-        for machine in site.machines[1:]:
+        for machine, text in zip(site.machines[1:], ('discovery_srv = "_holdfast._tcp.hf.test";', 'discovery_dns = "a.hf.test";')):
             machine.wait_log("waiting for a member of the cluster")
-            write(machine, 'discovery_srv = "_holdfast._tcp.hf.test";')
+            write(machine, text)
             self.assertEqual(reload(machine)[0], 0)
         site.wait_healthy()
         self.assertEqual(len(site["a"].client.members().members), 3)

@@ -17,7 +17,7 @@ ENVIRONMENT = dict(os.environ, PATH=BUILT + ":" + os.environ["PATH"])
 
 CASES = (
     ("holdfastctl stat", {"status"}),
-    ("holdfastctl cluster re", {"replace", "resume"}),
+    ("holdfastctl cluster re", {"remove-after", "replace", "resume"}),
     ("holdfastctl get key --ord", {"--order="}),
     ("holdfastctl -o js", {"json"}),
     ("holdfastctl get key --order=", {"--order=none", "--order=ascend", "--order=descend"}),

@@ -120,6 +120,7 @@ struct checks {
     struct map hashes;  /* (applied_index, 0) -> kv_hash */
     uint64_t greatest_term;
     uint64_t voter_changes;       /* committed and complete */
+    uint64_t silent_removals;     /* of members that may return */
     uint64_t snapshots_installed; /* logs that a snapshot has replaced, durably */
     struct checks_grave graves[CHECKS_GRAVES_MAX];
     size_t grave_count;

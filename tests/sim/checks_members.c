@@ -243,7 +243,10 @@ void checks_members_committed(struct checks *c, size_t node, const struct entry 
     }
     for (size_t i = 0; i < c->settled.count; i++) {
         uint64_t id = c->settled.members[i].id;
-        if (configuration_find(next, id) < 0 && map_get(&c->removed, id, 0) == NULL) {
+        bool gone = configuration_find(next, id) < 0;
+        if (gone && !c->members_return && !configuration_was_removed(next, id)) { /* for its silence */
+            c->silent_removals++;
+        } else if (gone && map_get(&c->removed, id, 0) == NULL) {
             map_put(&c->removed, id, 0, e->index);
         }
     }

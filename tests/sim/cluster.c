@@ -238,6 +238,7 @@ static void draw_config(struct cluster *c, struct config *shared)
         (void)snprintf(m->name, sizeof(m->name), "n%zu", i + 1);
         (void)snprintf(m->peer, sizeof(m->peer), "n%zu:2380", i + 1);
         (void)snprintf(m->client, sizeof(m->client), "n%zu:2379", i + 1);
+        m->leader_priority = LEADER_PRIORITY_DEFAULT;
     }
     shared->log_level = LOG_DEBUG;
     shared->client_threads = CLUSTER_CLIENTS;
@@ -442,7 +443,7 @@ static void create_peers(struct cluster *c, size_t node, const struct peer_hello
         struct peer_actor_settings settings = {
             .peer_index = a->peer_slot_count,
             .hello = *hello,
-            .configuration = *configuration,
+            .configuration = configuration,
             .starts = *starts,
             .tls_mode = config->peer_tls.mode,
             .heartbeat_ms = config->raft.heartbeat_ms,

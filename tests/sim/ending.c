@@ -141,15 +141,16 @@ static void final_states(struct cluster *c)
     }
 }
 
-/* A removed node that still runs must not disturb the others: without faults no new term begins (trap 7). */
+/* A removed node that still runs must not disturb the others: without faults no new term begins (trap 7). But a leader
+ * with priority 0 hands over as soon as it can. */
 static void run_quiet(struct cluster *c)
 {
-    uint64_t term = c->checks.greatest_term;
+    uint64_t term = c->checks.greatest_term, handed_over = c->figures.timeouts_now;
     if (!c->plan.on || c->failed) {
         return;
     }
     runner_run(c->runner, runner_now_us(c->runner) + QUIET_US);
-    if (c->checks.greatest_term != term) {
+    if (c->checks.greatest_term > term + (c->plan.modest != 0 && c->figures.timeouts_now > handed_over)) {
         cluster_fail(
             c, "rule 5 of members.h: new terms begin after all faults ended: now term %" PRIu64 ", before %" PRIu64,
             c->checks.greatest_term, term);

@@ -38,6 +38,10 @@ void members_draw(struct members_plan *plan, uint64_t seed, size_t *node_count)
     plan->heal_after_s = draw(plan, 0, 7) == 0 ? POLICY_HEAL_NEVER : (uint32_t)draw(plan, 1, 8);
     size_t least = plan->founders + 1 > 4 ? plan->founders + 1 : 4;
     *node_count = (size_t)draw(plan, least, CLUSTER_NODES_MAX);
+    uint64_t random = seed ^ UINT64_C(0x7a6f6e6573); /* its own state, so that the other draws do not depend on these */
+    plan->remove_after_s = (uint32_t)(random_below(&random, 2) * (1 + random_below(&random, 6)));
+    plan->zones = (size_t)(random_below(&random, 2) * (2 + random_below(&random, 2)));
+    plan->modest = (size_t)(random_below(&random, 2) * random_below(&random, *node_count));
 }
 
 static void list_member(struct config *config, size_t machine)
@@ -79,6 +83,12 @@ void members_config(const struct members_plan *plan, size_t node, struct config 
     }
     config->voters = plan->voters;
     config->heal_after_s = plan->heal_after_s;
+    config->remove_after_s = plan->remove_after_s;
+    struct config_member *own = &config->members[config->node_index];
+    if (plan->zones > 0) { /* neighbours share a zone, so the founders begin unevenly */
+        (void)snprintf(own->zone, sizeof(own->zone), "z%zu", node / 2 % plan->zones);
+    }
+    own->leader_priority = node > 0 && node == plan->modest ? 0 : LEADER_PRIORITY_DEFAULT;
     config->admit_declared = plan->declared;
     config->request_timeout_ms = REQUEST_US / 1000;
     if (config->raft.log_keep_bytes == 0) {
@@ -240,8 +250,9 @@ static void check_removals(struct cluster *c)
 {
     for (size_t i = 0; i < ARRAY_COUNT(c->plan.removals); i++) {
         const struct members_asked *a = &c->plan.removals[i];
-        if (a->done && a->id != 0 && configuration_find(&c->checks.settled, a->id) >= 0) {
-            cluster_fail(c, "n%zu answered that member %016" PRIx64 " is removed, but it is still a member",
+        if (a->done && a->id != 0 && map_get(&c->checks.removed, a->id, 0) == NULL) {
+            cluster_fail(c,
+                         "n%zu answered that member %016" PRIx64 " is removed, but it is still a member, or may return",
                          a->node + 1, a->id);
         }
     }

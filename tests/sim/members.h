@@ -12,7 +12,7 @@
  *  1. The autopilot demotes a voter only if it promotes another node, or if there are more voters than the configured
  *     number. Trap 43
  *  2. A majority of the voters that a leader chooses is alive. Trap 43
- *  3. If an operator was told that a member is removed, it is removed.
+ *  3. If an operator was told that a member is removed, it is removed for good.
  *  4. At the end every running node is a member or was removed. As many nodes vote as are configured and able to. No
  *     voter is dead that a standby could replace.
  *  5. After that no new term begins, although removed nodes may still run. Trap 7
@@ -33,7 +33,9 @@ struct members_plan {
     uint64_t random;
     size_t founders; /* machines that list each other; 1: the first one bootstraps alone */
     bool declared;   /* only declared nodes may join */
-    uint32_t voters, heal_after_s;
+    uint32_t voters, heal_after_s, remove_after_s;
+    size_t zones;           /* 0: the members have none */
+    size_t modest;          /* this machine has leader priority 0; 0: none has */
     bool healed;            /* the run is over, and operators repair what is left */
     uint64_t risk_until_us; /* until then an operator may be removing voters */
     uint64_t counter;       /* of requests */

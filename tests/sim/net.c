@@ -567,7 +567,7 @@ struct actor *net_peer_create(struct net *n, size_t node, uint64_t boot, const s
     p->settings = *settings;
     n->tls_modes[node] = settings->tls_mode;
     p->own = settings->hello;
-    p->configuration = settings->configuration;
+    p->configuration = *settings->configuration;
     char name[MEMBER_NAME_MAX + 8];
     if (settings->name[0] != '\0') {
         (void)snprintf(name, sizeof(name), "peer-%s", settings->name);

@@ -5,6 +5,8 @@
 #include "ending.h"
 #include "whole.h"
 
+#include "node/cluster/duties_state.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -166,13 +168,14 @@ void placements_move(struct cluster *c, uint32_t group, uint32_t voters, unsigne
     log_event(LOG_INFO, "a partition is to move", "group=%" PRIu32 " voters=%" PRIu32 " nodes=%x", group, voters,
               nodes);
     struct partition *p = &map.items[partition_map_of_group(&map, group) - map.items];
-    p->node_count = 0;
+    p->automatic = c->groups->placements.automatic && voters != 0 && nodes == 0;
+    p->node_count = p->automatic ? p->node_count : 0;
     for (size_t i = 0; i < c->node_count; i++) {
         if ((nodes >> i & 1) != 0) {
             (void)snprintf(p->nodes[p->node_count++], sizeof(p->nodes[0]), "n%zu", i + 1);
         }
     }
-    p->voters = p->node_count > 0 && voters > p->node_count ? 0 : voters;
+    p->voters = !p->automatic && p->node_count > 0 && voters > p->node_count ? 0 : voters;
     c->groups->placements.moved_version = ++map.version;
     placements_propose(c, &map);
     partition_map_free(&map);
@@ -187,7 +190,8 @@ static bool is_doubtful(const struct machine *m)
 static void call_move(void *context, uint64_t argument)
 {
     struct cluster *c = context;
-    unsigned nodes = c->plan.on ? 0 : (unsigned)draw(c, 1U << c->node_count);
+    bool unnamed = c->plan.on || (c->groups->placements.automatic && draw(c, 2) == 0);
+    unsigned nodes = unnamed ? 0 : (unsigned)draw(c, 1U << c->node_count);
     if (c->load.finishing) {
         return;
     }
@@ -205,8 +209,22 @@ static void call_move(void *context, uint64_t argument)
     runner_at(c->runner, runner_now_us(c->runner) + draw(c, MOVE_US_MAX), call_move, c, argument);
 }
 
+void placements_use_automatic(struct cluster *c, bool keyless)
+{
+    struct partition_map *map = &c->groups->map;
+    c->groups->placements.automatic = true;
+    for (struct partition *p = map->items; p < map->items + map->count; p++) {
+        p->group = p->group == GROUP_DEFAULT && keyless ? map->next_group++ : p->group;
+        p->automatic = p->group != GROUP_DEFAULT;
+        p->voters = p->automatic ? 3 : 0;
+    }
+}
+
 void placements_begin(struct cluster *c)
 {
+    if (!c->versions.on && c->seed % 2 == 0) {
+        placements_use_automatic(c, c->whole != NULL);
+    }
     c->groups->placements.random = c->seed ^ UINT64_C(0x706c616365);
     if (c->whole == NULL) { /* whose clients use the relays themselves */
         placements_probe(c, 200000);
@@ -267,13 +285,25 @@ static bool is_reached(const struct cluster *c, const struct partition *p)
            (!all_work && c->load.finishing);
 }
 
+size_t placements_planned(const struct cluster *c)
+{
+    size_t leader = cluster_leader(c);
+    if (leader == SIZE_MAX || c->machines[leader].state != MACHINE_RUNNING) {
+        return SIZE_MAX;
+    }
+    const struct raft_actor *a = runner_private_of(c->machines[leader].actors->raft);
+    uint64_t watched_us = a->now_us - a->pilot.led_since_us; /* no member is a target before it has been steady */
+    return a->pilot.leads && watched_us > (uint64_t)a->config.raft.election_timeout_ms * 8000 ? a->duties->plan.count
+                                                                                              : SIZE_MAX;
+}
+
 bool placements_reached(const struct cluster *c)
 {
     struct partition_map map;
     if (c->groups == NULL || !read_map(c, &map)) {
         return c->groups == NULL || c->machines[0].config.partitions == NULL;
     }
-    bool reached = true;
+    bool reached = !c->groups->placements.automatic || !c->load.finishing || placements_planned(c) == 0;
     for (size_t i = 0; i < map.count && reached; i++) {
         reached = map.items[i].group == GROUP_DEFAULT || is_reached(c, &map.items[i]);
     }

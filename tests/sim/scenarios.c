@@ -24,6 +24,7 @@ static const struct {
     {scenarios_wide, &scenarios_wide_count},
     {scenarios_revisions, &scenarios_revisions_count},
     {scenarios_damage, &scenarios_damage_count},
+    {scenarios_fleet, &scenarios_fleet_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

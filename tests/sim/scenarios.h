@@ -6,6 +6,7 @@
  *
  *     scenarios_tls.c      clusters that are half plain and half TLS
  *     scenarios_members.c  membership, traps 37 to 45
+ *     scenarios_fleet.c    machines that come and go: first start from DNS, removal, zones, automatic replicas
  *     scenarios_lead.c     leases, transfers, disks, snapshots, traps 34, 35, 44 to 50
  *     scenarios_groups.c   several Raft groups in each node
  *     scenarios_promises.c what clients of whole nodes are promised: events, rights, healthy partitions
@@ -55,6 +56,8 @@ extern const struct scenario scenarios_time[];
 extern const size_t scenarios_time_count;
 extern const struct scenario scenarios_members[];
 extern const size_t scenarios_members_count;
+extern const struct scenario scenarios_fleet[];
+extern const size_t scenarios_fleet_count;
 extern const struct scenario scenarios_lead[];
 extern const size_t scenarios_lead_count;
 extern const struct scenario scenarios_losses[];

@@ -245,7 +245,7 @@ static void reshape(struct cluster *c, struct scenario_state *s, bool splits)
     struct partition fresh = {.group = 0};
     struct buffer encoded = {0};
     place(&fresh, TARGET_NODES);
-    placement_found(&fresh, &c->checks.settled);
+    placement_found(&fresh, &c->checks.settled, NULL);
     partition_map_copy(&c->whole->map, &map);
     struct view at = view_of(key, model_key_text(SPLIT_KEY, key, sizeof(key)));
     enum err error = splits ? partition_map_split(&map, at, false, &fresh, problem)

@@ -297,7 +297,7 @@ static void split_off_to(struct cluster *c, size_t host)
     char problem[PARTITION_PROBLEM_MAX];
     (void)snprintf(fresh.nodes[0], sizeof(fresh.nodes[0]), "n%zu", host + 1);
     partition_map_copy(&c->whole->map, &map);
-    placement_found(&fresh, &c->checks.settled);
+    placement_found(&fresh, &c->checks.settled, NULL);
     stage_expect(c, partition_map_split(&map, view_of_text("k10"), false, &fresh, problem) == OK,
                  "a split is possible");
     placements_propose(c, &map);

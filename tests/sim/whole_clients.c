@@ -103,7 +103,9 @@ static bool draw_map(struct cluster *c, struct partition_map *map)
         size_t side = whole_draw_below(w, 2);
         return partition_map_merge(map, map->items[at + side].group, map->items[at + 1 - side].group, problem) == OK;
     }
-    placement_found(&fresh, &c->checks.settled);
+    fresh.automatic = c->groups->placements.automatic;
+    fresh.voters = fresh.automatic ? 3 : 0;
+    placement_found(&fresh, &c->checks.settled, NULL);
     bool lower = whole_draw_below(w, 2) == 0;
     struct view at = view_of(name, model_key_text(whole_draw_below(w, WHOLE_KEYS), name, sizeof(name)));
     return map->next_group <= WHOLE_GROUPS && partition_map_split(map, at, lower, &fresh, problem) == OK;

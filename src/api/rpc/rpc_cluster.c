@@ -34,12 +34,21 @@ enum err rpc_get_cluster_decode(struct view in, bool *linearizable)
 
 enum err rpc_set_wish_decode(struct view in, struct member_request *out)
 {
-    enum { SET_VOTERS = 1, VOTERS, SET_HEAL_AFTER_S, HEAL_AFTER_S, SET_PAUSED, PAUSED };
+    enum {
+        SET_VOTERS = 1,
+        VOTERS,
+        SET_HEAL_AFTER_S,
+        HEAL_AFTER_S,
+        SET_PAUSED,
+        PAUSED,
+        SET_REMOVE_AFTER_S,
+        REMOVE_AFTER_S
+    };
     struct member_request request = {.action = MEMBER_POLICY};
     uint64_t voters = 0;
     struct proto_reader r = proto_reader_of(in);
     while (proto_next(&r)) {
-        uint64_t number = r.field >= SET_VOTERS && r.field <= PAUSED ? proto_number(&r) : 0;
+        uint64_t number = r.field >= SET_VOTERS && r.field <= REMOVE_AFTER_S ? proto_number(&r) : 0;
         switch (r.field) {
         case SET_VOTERS:
             request.set_voters = number != 0;
@@ -58,6 +67,12 @@ enum err rpc_set_wish_decode(struct view in, struct member_request *out)
             break;
         case PAUSED:
             request.policy.paused = number != 0;
+            break;
+        case SET_REMOVE_AFTER_S:
+            request.set_remove_after_s = number != 0;
+            break;
+        case REMOVE_AFTER_S:
+            request.policy.remove_after_s = (uint32_t)MIN(number, UINT32_MAX);
             break;
         default: /* a field number, not an enum of holdfast */
             break;
@@ -130,7 +145,7 @@ enum { LIST_MAX = MEMBERS_MAX + DECLARED_MAX };
 struct member_list {
     size_t count;
     struct {
-        char name[MEMBER_NAME_MAX + 1];
+        char name[MEMBER_NAME_MAX + 1], zone[MEMBER_NAME_MAX + 1];
         char peer[MEMBER_ADDRESS_MAX + 1], client[MEMBER_ADDRESS_MAX + 1];
         char version[RELEASE_TEXT_MAX + 1];
     } texts[LIST_MAX];
@@ -206,6 +221,8 @@ static struct member_list *list_of(const struct cluster_facts *facts)
         m->leader = from->id == facts->leader_id;
         m->added_as = from->added_as;
         m->draining = from->draining;
+        m->zone = memcpy(list->texts[i].zone, from->zone, sizeof(from->zone));
+        m->leader_priority = (uint32_t)(from->preference + LEADER_PRIORITY_DEFAULT);
         add_version(list, m, facts->upgrade);
         if (facts->report->leads) {
             add_seen(m, facts);
@@ -224,6 +241,7 @@ static Holdfast__V1__Wish wish_of(const struct membership_policy *policy)
     out.voters = policy->voters;
     out.heal_after_s = policy->heal_after_s;
     out.paused = policy->paused;
+    out.remove_after_s = policy->remove_after_s;
     return out;
 }
 
@@ -257,6 +275,32 @@ static void add_certificates(struct certificate_list *list, Holdfast__V1__GetClu
     response->n_certificates = list->facts.count;
     response->certificates = list->pointers;
     response->certificate_files_invalid = list->facts.files_invalid;
+}
+
+struct outlook_lists {
+    struct outlook outlook;
+    struct balance_plan plan;
+    Holdfast__V1__Zone zones[MEMBERS_MAX], *pointers[MEMBERS_MAX];
+    char *moves[BALANCE_MOVES_MAX];
+};
+
+static void add_outlook(struct outlook_lists *lists, Holdfast__V1__GetClusterResponse *response,
+                        Holdfast__V1__Autopilot *autopilot)
+{
+    for (size_t i = 0; i < lists->outlook.zone_count; i++) {
+        Holdfast__V1__Zone *zone = lists->pointers[i] = &lists->zones[i];
+        holdfast__v1__zone__init(zone);
+        zone->name = lists->outlook.zones[i].name;
+        zone->needed_by = lists->outlook.zones[i].needed_by;
+    }
+    response->n_zones = lists->outlook.zone_count;
+    response->zones = lists->pointers;
+    for (size_t i = 0; i < lists->plan.count; i++) {
+        lists->moves[i] = lists->plan.moves[i];
+    }
+    autopilot->n_moves = lists->plan.count;
+    autopilot->moves = lists->moves;
+    autopilot->more_moves = lists->plan.more;
 }
 
 uint8_t *rpc_get_cluster_encode(const struct response_header *header, const struct cluster_facts *facts,
@@ -297,6 +341,8 @@ uint8_t *rpc_get_cluster_encode(const struct response_header *header, const stru
     response.upgrade = &upgrade;
     struct certificate_list certificates = {.facts = facts->certificates};
     add_certificates(&certificates, &response);
+    struct outlook_lists lists = {.outlook = facts->outlook, .plan = facts->plan};
+    add_outlook(&lists, &response, &autopilot);
     response.n_members = list->count;
     response.members = list->sorted;
     response.wish = &wish;

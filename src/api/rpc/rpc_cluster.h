@@ -11,8 +11,7 @@
 #include "damage.h"
 #include "feature.h"
 #include "member_request.h"
-#include "partition.h"
-#include "pilot.h"
+#include "outlook.h"
 #include "rpc_kv.h"
 
 /* Decode requests. ERR_MALFORMED. ERR_INVALID: the request names no member, or the membership policy is invalid. */
@@ -34,6 +33,8 @@ struct cluster_facts {
     const struct cluster_report *report;
     const struct upgrade_report *upgrade;
     struct certificate_facts certificates;
+    struct outlook outlook;
+    struct balance_plan plan;
 };
 
 /* Encode responses, as in rpc_members.h. */

@@ -19,7 +19,7 @@ enum err rpc_get_partitions_decode(struct view in)
 /* The message of a partition, with the arrays and texts that it points to. */
 struct partition_message {
     Holdfast__V1__Partition message;
-    char *nodes[MEMBERS_MAX], *voting[MEMBERS_MAX], *replicas[MEMBERS_MAX];
+    char *nodes[PARTITION_NODES_MAX], *voting[MEMBERS_MAX], *replicas[MEMBERS_MAX];
     struct partition_facts facts;
 };
 
@@ -33,6 +33,7 @@ static void describe(struct partition *p, const struct partition_facts *facts, s
     m->to = (ProtobufCBinaryData){.data = p->to.data, .len = p->to.size};
     m->group = p->group;
     m->voters = p->voters;
+    m->automatic = p->automatic;
     for (size_t i = 0; i < p->node_count; i++) {
         out->nodes[i] = p->nodes[i];
     }
@@ -100,10 +101,12 @@ enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response,
     bool good = response->n_partitions <= PARTITIONS_MAX;
     for (size_t i = 0; good && i < response->n_partitions; i++) {
         const Holdfast__V1__Partition *m = response->partitions[i];
-        struct partition p = {.group = m->group, .voters = m->voters, .node_count = m->n_nodes};
+        struct partition p = {
+            .group = m->group, .voters = m->voters, .automatic = m->automatic, .node_count = m->n_nodes};
         p.from = (struct bytes){.data = m->from.data, .size = m->from.len};
         p.to = (struct bytes){.data = m->to.data, .size = m->to.len};
-        good = take_name(p.name, response->version == 0 ? PARTITION_FIRST_NAME : m->name) && m->n_nodes <= MEMBERS_MAX;
+        good = take_name(p.name, response->version == 0 ? PARTITION_FIRST_NAME : m->name) &&
+               m->n_nodes <= PARTITION_NODES_MAX;
         for (size_t k = 0; good && k < m->n_nodes; k++) {
             good = take_name(p.nodes[k], m->nodes[k]);
         }
@@ -114,7 +117,7 @@ enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response,
     }
     size_t at = 0;
     char problem[PARTITION_PROBLEM_MAX];
-    if (!good || partition_map_check(&map, &at, problem) != OK || partition_map_of_group(&map, 0) == NULL) {
+    if (!good || partition_map_check(&map, &at, problem) != OK) {
         partition_map_free(&map);
         return ERR_MALFORMED;
     }
@@ -128,17 +131,17 @@ void rpc_change_partitions_request(const struct partition_request *r, struct buf
 {
     Holdfast__V1__ChangePartitionsRequest m;
     struct partition_request copy = *r;
-    char *nodes[MEMBERS_MAX];
+    char *nodes[PARTITION_NODES_MAX];
     holdfast__v1__change_partitions_request__init(&m);
     m.action = (Holdfast__V1__ChangePartitionsRequest__Action)r->action;
     m.name = copy.partition.name;
     m.at = (ProtobufCBinaryData){.data = copy.at, .len = copy.at_size};
     m.other = copy.other;
     m.nodes = nodes;
-    for (; m.n_nodes < r->partition.node_count; m.n_nodes++) {
+    for (; !r->partition.automatic && m.n_nodes < r->partition.node_count; m.n_nodes++) {
         nodes[m.n_nodes] = copy.partition.nodes[m.n_nodes];
     }
-    m.voters = r->partition.voters;
+    *(r->partition.automatic ? &m.replicas : &m.voters) = r->partition.voters;
     m.lower = r->lower;
     m.place = r->place;
     (void)protobuf_c_message_pack(&m.base, buffer_extend(out, protobuf_c_message_get_packed_size(&m.base)));
@@ -147,8 +150,10 @@ void rpc_change_partitions_request(const struct partition_request *r, struct buf
 static const char *read_request(const Holdfast__V1__ChangePartitionsRequest *m, struct partition_request *out)
 {
     *out = (struct partition_request){.action = (enum partition_action)m->action,
-                                      .partition = {.voters = m->voters, .node_count = m->n_nodes},
-                                      .place = m->place || m->voters != 0 || m->n_nodes != 0,
+                                      .partition = {.voters = m->replicas != 0 ? m->replicas : m->voters,
+                                                    .automatic = m->replicas != 0,
+                                                    .node_count = m->n_nodes},
+                                      .place = m->place || m->voters != 0 || m->n_nodes != 0 || m->replicas != 0,
                                       .lower = m->lower,
                                       .at_size = m->at.len};
     if (out->action < PARTITION_SPLIT || out->action > PARTITION_CANCEL) {
@@ -157,8 +162,11 @@ static const char *read_request(const Holdfast__V1__ChangePartitionsRequest *m, 
     if (m->at.len > PARTITION_BOUND_MAX || (m->at.len == 0) == (out->action == PARTITION_SPLIT)) {
         return "at: expected a key of 1 to 1024 bytes for a split, and none otherwise";
     }
-    if (m->n_nodes > MEMBERS_MAX) {
+    if (m->n_nodes > PARTITION_NODES_MAX) {
         return "nodes: expected 16 at most";
+    }
+    if (m->replicas != 0 && (m->voters != 0 || m->n_nodes != 0)) {
+        return "replicas lets the cluster choose the nodes; expected it without nodes and voters";
     }
     if (m->at.len > 0) {
         memcpy(out->at, m->at.data, m->at.len);

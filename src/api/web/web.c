@@ -59,6 +59,7 @@ static const char *const check_names[WEB_CHECK_COUNT] = {
     [WEB_CHECK_SERIALIZABLE_READ] = "serializable_read",
     [WEB_CHECK_LINEARIZABLE_READ] = "linearizable_read",
     [WEB_CHECK_NON_LEARNER] = "non_learner",
+    [WEB_CHECK_SETTLED] = "settled",
 };
 
 bool web_checks_parse(struct view path, struct view query, struct web_checks *out)
@@ -75,9 +76,10 @@ bool web_checks_parse(struct view path, struct view query, struct web_checks *ou
     bool found = !one;
     for (size_t i = 0; i < WEB_CHECK_COUNT; i++) {
         bool of_path = ready || i == WEB_CHECK_SERIALIZABLE_READ;
-        checks.wanted[i] = of_path && (!one || view_equal(path, view_of_text(check_names[i])));
+        checks.wanted[i] = of_path && (one ? view_equal(path, view_of_text(check_names[i])) : i != WEB_CHECK_SETTLED);
         found = found || checks.wanted[i];
     }
+    checks.wanted[WEB_CHECK_LINEARIZABLE_READ] |= checks.wanted[WEB_CHECK_SETTLED];
     struct view name;
     struct view value;
     bool has_value;

@@ -47,6 +47,7 @@ enum web_check {
     WEB_CHECK_SERIALIZABLE_READ,
     WEB_CHECK_LINEARIZABLE_READ,
     WEB_CHECK_NON_LEARNER,
+    WEB_CHECK_SETTLED, /* only on its own path, and then after WEB_CHECK_LINEARIZABLE_READ */
     WEB_CHECK_COUNT
 };
 

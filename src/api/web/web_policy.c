@@ -91,7 +91,8 @@ static bool is_known_host(const struct config *config, struct view host, bool st
         return false;
     }
     if (same_text(name, "localhost") || is_address(name) || is_host_of(name, config->listen_client) ||
-        is_host_of(name, config->listen_peer)) {
+        is_host_of(name, config->listen_peer) || same_text(name, config->discovery_dns) ||
+        same_text(name, config->peer_tls.shared_name)) {
         return true;
     }
     for (size_t i = 0; i < config->member_count; i++) {

@@ -19,9 +19,10 @@
 /* The number of voters in a cluster that is created from these files. */
 static struct membership_policy policy_of(const struct config *config)
 {
-    struct membership_policy policy = {.voters = config->voters, .heal_after_s = config->heal_after_s};
+    struct membership_policy policy = {
+        .voters = config->voters, .heal_after_s = config->heal_after_s, .remove_after_s = config->remove_after_s};
     if (config->voters == CONFIG_VOTERS_LISTED) {
-        bool others_join = config->bootstrap || config->join_count > 0 || config->discovery_srv[0] != '\0';
+        bool others_join = config->bootstrap || config_finds_others(config);
         policy.voters = others_join || config->member_count == 1 ? POLICY_VOTERS_AUTO : (uint32_t)config->member_count;
     }
     return policy;
@@ -78,7 +79,7 @@ static void print_partitions(const struct partition_map *map, const struct confi
             map->count);
     }
     for (const struct partition *p = map->items; map->count > 0 && p < map->items + map->count; p++) {
-        if (p->node_count > 0 && !lists_a_node(config, p)) {
+        if (p->node_count > 0 && !p->automatic && !lists_a_node(config, p)) {
             printf("               %s has only this node until %s joins; 'holdfastctl partition move' names others\n",
                    p->name, p->nodes[0]);
         }
@@ -89,6 +90,10 @@ static void print_partitions(const struct partition_map *map, const struct confi
 static void print_next(const struct config *config)
 {
     const struct config_member *own = &config->members[config->node_index];
+    if (config_discovers(config)) {
+        printf("next           start holdfastd; when DNS names it, other nodes join with empty data directories\n");
+        return;
+    }
     if (config->member_count == 1) {
         printf("next           start holdfastd; other nodes join with empty data directories and join = \"%s\"\n",
                own->peer);

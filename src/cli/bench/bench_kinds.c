@@ -21,7 +21,7 @@ static void begin_put(struct bench *bench, struct bench_call *call)
 {
     char key[BENCH_KEY_SIZE_MAX];
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    call->key = random_below(&bench->random_state, bench->arguments->bench_keys);
+    call->key = bench->arguments->bench_first_key + random_below(&bench->random_state, bench->arguments->bench_keys);
     request.key = key_data(call->key, key);
     request.value = value_data(bench);
     bench_unary(call, METHOD_PUT, &request.base);
@@ -33,7 +33,7 @@ static void begin_get(struct bench *bench, struct bench_call *call)
 {
     char key[BENCH_KEY_SIZE_MAX];
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    call->key = random_below(&bench->random_state, bench->arguments->bench_keys);
+    call->key = bench->arguments->bench_first_key + random_below(&bench->random_state, bench->arguments->bench_keys);
     request.key = key_data(call->key, key);
     request.serializable = bench->arguments->serializable;
     bench_unary(call, METHOD_RANGE, &request.base);
@@ -55,7 +55,7 @@ static void begin_txn(struct bench *bench, struct bench_call *call)
     uint64_t step = a->bench_keys / a->bench_operations;
     for (uint32_t i = 0; i < a->bench_operations; i++) {
         etcdserverpb__put_request__init(&puts[i]);
-        puts[i].key = key_data((start + i * step) % a->bench_keys, keys[i]);
+        puts[i].key = key_data(a->bench_first_key + (start + i * step) % a->bench_keys, keys[i]);
         puts[i].value = value_data(bench);
         etcdserverpb__request_op__init(&operations[i]);
         operations[i].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;

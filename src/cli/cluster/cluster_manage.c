@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster_manage.c: the `cluster` commands: status, scale, pause, resume, replace, drain, plan and apply. They use holdfast's own
+ * cluster_manage.c: the `cluster` commands: status, scale, remove-after, pause, resume, replace, drain, plan and apply. They use holdfast's own
  * service (holdfast.proto) and etcd's Cluster service. Any node answers, and forwards changes to the leader.
  *
  * apply pauses the autopilot. It then makes a plan and takes its first step, until a new plan is empty. At the end it resumes
  * the autopilot, which promotes as many members to voters as the cluster should have. A signal also resumes the autopilot
  * and ends the command. The same command then continues with the remaining steps.
  */
+#include "cluster_manage.h"
+
 #include "cli/connection/ask.h"
 #include "cluster_plan.h"
 #include "cli/output/listing.h"
@@ -31,7 +33,7 @@ static void on_signal(int number)
     stopping = 1;
 }
 
-static void pause_a_little(void)
+void cluster_pause_a_little(void)
 {
     const struct timespec pause = {.tv_nsec = LOOK_EVERY_MS * 1000000L};
     (void)nanosleep(&pause, NULL);
@@ -72,8 +74,7 @@ static Holdfast__V1__GetClusterResponse *ask_leader(const char *address, uint32_
     return response;
 }
 
-/* The leader's answer, or the endpoint's if the leader does not answer. Free it with cli_free. */
-static enum cli_exit fetch(struct cli_session *session, Holdfast__V1__GetClusterResponse **out)
+enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetClusterResponse **out)
 {
     Holdfast__V1__GetClusterResponse *got = NULL;
     enum cli_exit code = cli_call(session, METHOD_GET_CLUSTER, NULL, CLI_READ, &got);
@@ -126,6 +127,22 @@ static enum cli_exit set_paused(struct cli_session *session, bool paused)
     return cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, NULL);
 }
 
+static enum cli_exit set_remove_after(struct cli_session *session, uint32_t after_s)
+{
+    Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
+    Holdfast__V1__SetWishResponse *response = NULL;
+    policy.set_remove_after_s = true;
+    policy.remove_after_s = after_s;
+    cli_warn_of_upgrade(session->arguments, FEATURE_LEVEL_0_3);
+    enum cli_exit code = cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, &response);
+    if (code == CLI_OK && (response->wish == NULL || response->wish->remove_after_s != after_s)) {
+        fprintf(stderr, "holdfastctl: the node has ignored the time; it needs holdfast 0.3 or later on all members\n");
+        code = CLI_FAILED;
+    }
+    cli_free(response);
+    return code;
+}
+
 /* ---- status ------------------------------------------------------------------------------------- */
 
 static void print_policy(const Holdfast__V1__GetClusterResponse *c)
@@ -146,10 +163,17 @@ static void print_policy(const Holdfast__V1__GetClusterResponse *c)
         printf("a voter is replaced after %u s of silence", policy->heal_after_s);
     }
     printf("\n");
+    if (policy->remove_after_s != 0) {
+        printf("a member without a vote is removed after %u s of silence\n", policy->remove_after_s);
+    } else if (c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_0_3) {
+        printf("a silent member is removed only when a new node finds no free place\n");
+    }
     if (c->autopilot != NULL && c->from_leader) {
         static const char *const actions[] = {"has nothing to change", "waits", "changes voters"};
         unsigned action = (unsigned)c->autopilot->action;
-        printf("autopilot %s%s%s%s\n", action < ARRAY_COUNT(actions) ? actions[action] : "is busy",
+        const char *doing = action < ARRAY_COUNT(actions) ? actions[action] : "is busy";
+        printf("autopilot %s%s%s%s\n",
+               action == 0 && c->autopilot->n_moves > 0 ? "has replicas to move; see cluster plan" : doing,
                policy->paused ? " (paused)" : "", c->autopilot->reason[0] != '\0' ? ": " : "", c->autopilot->reason);
         if (c->autopilot->last_change[0] != '\0') {
             printf("last change %" PRIu64 " s ago: %s\n", c->autopilot->last_change_ago_ms / 1000,
@@ -179,6 +203,34 @@ static void print_upgrade(const Holdfast__V1__GetClusterResponse *c)
     printf("\n");
 }
 
+static void print_zones(const Holdfast__V1__GetClusterResponse *c)
+{
+    for (size_t i = 0; i < c->n_zones; i++) {
+        const Holdfast__V1__Zone *zone = c->zones[i];
+        if (zone->needed_by[0] == '\0') {
+            printf("the loss of zone %s is survived\n", zone->name);
+        } else {
+            printf("the loss of zone %s is NOT survived: %s would have no majority\n", zone->name, zone->needed_by);
+        }
+    }
+    if (c->n_zones > 0 && c->n_zones < 3) {
+        printf("to survive the loss of any zone, a cluster needs members in three\n");
+    }
+}
+
+static void list_zones(struct listing *l, const Holdfast__V1__GetClusterResponse *c)
+{
+    listing_array(l, "zones");
+    for (size_t i = 0; i < c->n_zones; i++) {
+        listing_row(l);
+        listing_text(l, "name", NULL, c->zones[i]->name);
+        listing_flag(l, "loss_survived", NULL, c->zones[i]->needed_by[0] == '\0');
+        listing_text(l, "needed_by", NULL, c->zones[i]->needed_by);
+        listing_close(l);
+    }
+    listing_close(l);
+}
+
 /* The members, as a table or as a JSON array. */
 static void list_members(struct listing *l, const Holdfast__V1__GetClusterResponse *c)
 {
@@ -186,9 +238,14 @@ static void list_members(struct listing *l, const Holdfast__V1__GetClusterRespon
     for (size_t i = 0; i < c->n_members; i++) {
         const Holdfast__V1__Member *m = c->members[i];
         bool has_connected = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED;
+        bool has_priority = has_connected && c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_0_3;
+        uint32_t priority = has_priority ? m->leader_priority : LEADER_PRIORITY_DEFAULT;
         char role[ROLE_TEXT_MAX];
-        (void)snprintf(role, sizeof(role), "%s%s%s", cluster_role_text(m->role), m->leader ? ", leader" : "",
-                       m->draining ? ", draining" : "");
+        int size = snprintf(role, sizeof(role), "%s%s%s", cluster_role_text(m->role), m->leader ? ", leader" : "",
+                            m->draining ? ", draining" : "");
+        if (priority != LEADER_PRIORITY_DEFAULT) {
+            (void)snprintf(role + size, sizeof(role) - (size_t)size, ", priority %" PRIu32, priority);
+        }
         listing_row(l);
         listing_text(l, "name", "MEMBER", m->name);
         listing_id(l, "id", "ID", m->id);
@@ -196,6 +253,8 @@ static void list_members(struct listing *l, const Holdfast__V1__GetClusterRespon
         listing_text(l, "role", NULL, cluster_role_text(m->role));
         listing_flag(l, "leader", NULL, m->leader);
         listing_flag(l, "draining", NULL, m->draining);
+        listing_text(l, "zone", c->n_zones > 0 ? "ZONE" : NULL, m->zone);
+        listing_value(l, "leader_priority", NULL, "%" PRIu32, priority);
         /* only the leader knows the progress of members */
         listing_known(l, c->from_leader, c->from_leader && has_connected);
         listing_flag(l, "alive", "ALIVE", m->alive);
@@ -224,6 +283,7 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
     struct listing l = {.json = true};
     listing_object(&l, NULL);
     list_members(&l, c);
+    list_zones(&l, c);
     listing_flag(&l, "from_leader", NULL, c->from_leader);
     listing_flag(&l, "change_pending", NULL, c->change_pending);
     listing_value(&l, "voters_wanted", NULL, "%" PRIu32, c->voters_wanted);
@@ -231,6 +291,7 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
         listing_object(&l, "wish");
         listing_value(&l, "voters", NULL, "%" PRIu32, c->wish->voters);
         listing_value(&l, "heal_after_s", NULL, "%" PRIu32, c->wish->heal_after_s);
+        listing_value(&l, "remove_after_s", NULL, "%" PRIu32, c->wish->remove_after_s);
         listing_flag(&l, "paused", NULL, c->wish->paused);
         listing_close(&l);
     }
@@ -262,7 +323,7 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
 static enum cli_exit print_cluster(struct cli_session *session, bool fails_on_outage)
 {
     Holdfast__V1__GetClusterResponse *cluster = NULL;
-    enum cli_exit code = fetch(session, &cluster);
+    enum cli_exit code = cluster_fetch(session, &cluster);
     if (code != CLI_OK) {
         return code;
     }
@@ -273,6 +334,7 @@ static enum cli_exit print_cluster(struct cli_session *session, bool fails_on_ou
         list_members(&members, cluster);
         listing_end(&members);
         print_policy(cluster);
+        print_zones(cluster);
         print_upgrade(cluster);
         code = has_partitions(cluster) ? partitions_list_groups(session, &groups) : CLI_OK;
         listing_end(&groups);
@@ -320,6 +382,20 @@ int command_cluster_scale(const struct cli_arguments *arguments)
     return change(arguments, METHOD_SET_WISH, &policy.base);
 }
 
+int command_cluster_remove_after(const struct cli_arguments *arguments)
+{
+    uint64_t time_ms = 0;
+    if (strcmp(arguments->words[2], "never") != 0 &&
+        (!usage_time(arguments->words[2], &time_ms) || time_ms < 1000 || time_ms / 1000 > UINT32_MAX)) {
+        return cli_misuse(arguments, "TIME: expected a second or more in s, m or h, such as 30m or 48h, or never");
+    }
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = set_remove_after(&session, (uint32_t)(time_ms / 1000));
+    code = code == CLI_OK ? print_cluster(&session, false) : code;
+    cli_session_close(&session);
+    return code;
+}
+
 int command_cluster_replace(const struct cli_arguments *arguments)
 {
     Holdfast__V1__ReplaceRequest request;
@@ -357,10 +433,10 @@ int command_cluster_undrain(const struct cli_arguments *arguments)
 static enum cli_exit make_plan(struct cli_session *session, const struct config *declared, struct cluster_plan *out)
 {
     Holdfast__V1__GetClusterResponse *cluster = NULL;
-    if (declared->member_count == 0) { /* the file has only partitions */
+    if (declared->cluster[0] == '\0') { /* the file has only partitions */
         return CLI_OK;
     }
-    enum cli_exit code = fetch(session, &cluster);
+    enum cli_exit code = cluster_fetch(session, &cluster);
     if (code != CLI_OK) {
         return code;
     }
@@ -416,7 +492,7 @@ static enum cli_exit wait_joined(struct cli_session *session, const struct clust
 {
     for (;;) { /* until it is done or the user stops the command */
         Holdfast__V1__GetClusterResponse *cluster = NULL;
-        enum cli_exit code = fetch(session, &cluster);
+        enum cli_exit code = cluster_fetch(session, &cluster);
         if (code != CLI_OK) {
             return code;
         }
@@ -426,7 +502,7 @@ static enum cli_exit wait_joined(struct cli_session *session, const struct clust
         if (done || stopping) {
             return CLI_OK;
         }
-        pause_a_little();
+        cluster_pause_a_little();
     }
 }
 
@@ -472,10 +548,32 @@ static enum cli_exit take_step(struct cli_session *session, const struct config 
         policy.voters = policy.set_voters ? cluster_plan_voters_declared(declared) : 0;
         return cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, NULL);
     }
+    case STEP_REMOVAL:
+        return set_remove_after(session, declared->remove_after_s);
     case STEP_RESUME:
         return set_paused(session, false);
     }
     return CLI_FAILED;
+}
+
+/* Before a member with automatic replicas is removed, the autopilot runs until others have them. */
+static enum cli_exit move_replicas_away(struct cli_session *session, const struct cluster_step *step)
+{
+    if ((step->kind != STEP_REPLACE && step->kind != STEP_REMOVE) || !cluster_has_automatic(session, step->name)) {
+        return CLI_OK;
+    }
+    enum cli_exit code = set_paused(session, false);
+    code = code == CLI_OK ? cluster_hand_over(session, step->name, &stopping) : code;
+    return code == CLI_OK ? set_paused(session, true) : code;
+}
+
+/* The autopilot chooses the nodes of automatic partitions, so it runs while they change. */
+static enum cli_exit change_partitions(struct cli_session *session, const struct config *declared)
+{
+    bool automatic = partition_map_has_automatic(declared->partitions);
+    enum cli_exit code = automatic ? set_paused(session, false) : CLI_OK;
+    code = code == CLI_OK ? partitions_apply(session->arguments, declared, &stopping) : code;
+    return code == CLI_OK && automatic ? set_paused(session, true) : code;
 }
 
 /* Wait until the autopilot has made the wanted number of voters. */
@@ -484,7 +582,7 @@ static enum cli_exit wait_voters(struct cli_session *session)
     bool told = false;
     for (;;) { /* until it is done or the user stops the command */
         Holdfast__V1__GetClusterResponse *cluster = NULL;
-        enum cli_exit code = fetch(session, &cluster);
+        enum cli_exit code = cluster_fetch(session, &cluster);
         if (code != CLI_OK) {
             return code;
         }
@@ -505,7 +603,7 @@ static enum cli_exit wait_voters(struct cli_session *session)
             fprintf(stderr, "holdfastctl: stopped; the autopilot continues\n");
             return CLI_FAILED;
         }
-        pause_a_little();
+        cluster_pause_a_little();
     }
 }
 
@@ -538,12 +636,13 @@ static enum cli_exit apply(struct cli_session *session, const struct config *dec
         }
         if (partitions && follows_partitions(&plan->steps[0])) {
             partitions = false;
-            code = partitions_apply(session->arguments, declared, &stopping);
+            code = change_partitions(session, declared);
             continue;
         }
         printf("-> %s\n", plan->steps[0].text);
         (void)fflush(stdout);
-        code = take_step(session, declared, &plan->steps[0]);
+        code = move_replicas_away(session, &plan->steps[0]);
+        code = code == CLI_OK ? take_step(session, declared, &plan->steps[0]) : code;
         if (stopping && plan->steps[0].kind != STEP_RESUME) {
             break;
         }
@@ -578,9 +677,47 @@ static int run_declared(const struct cli_arguments *arguments, bool applies)
     return code;
 }
 
+static void print_moves(const Holdfast__V1__GetClusterResponse *c, bool json)
+{
+    const Holdfast__V1__Autopilot *pilot = c->autopilot;
+    struct listing l = {.json = true};
+    if (json) {
+        listing_object(&l, NULL);
+        listing_array(&l, "moves");
+        for (size_t i = 0; i < pilot->n_moves; i++) {
+            listing_element(&l, pilot->moves[i]); /* names need no escapes */
+        }
+        listing_close(&l);
+        listing_flag(&l, "more", NULL, pilot->more_moves);
+        listing_flag(&l, "paused", NULL, c->wish->paused);
+        listing_end(&l);
+        return;
+    }
+    for (size_t i = 0; i < pilot->n_moves; i++) {
+        printf("%zu. %s\n", i + 1, pilot->moves[i]);
+    }
+    printf("%s%s%s", pilot->more_moves ? "more moves follow\n" : "",
+           pilot->n_moves == 0 ? "no replica has to move\n" : "",
+           c->wish->paused ? "the autopilot is paused: holdfastctl cluster resume\n" : "");
+}
+
 int command_cluster_plan(const struct cli_arguments *arguments)
 {
-    return run_declared(arguments, false);
+    if (arguments->file != NULL) {
+        return run_declared(arguments, false);
+    }
+    struct cli_session session = {.arguments = arguments};
+    Holdfast__V1__GetClusterResponse *cluster = NULL;
+    enum cli_exit code = cluster_fetch(&session, &cluster);
+    if (code == CLI_OK && (cluster->autopilot == NULL || cluster->wish == NULL)) {
+        fprintf(stderr, "holdfastctl: only the leader knows the moves, and it does not answer\n");
+        code = CLI_FAILED;
+    } else if (code == CLI_OK) {
+        print_moves(cluster, arguments->output == OUTPUT_JSON);
+    }
+    cli_free(cluster);
+    cli_session_close(&session);
+    return code;
 }
 
 int command_cluster_apply(const struct cli_arguments *arguments)

@@ -148,7 +148,7 @@ static void plan_arrivals(const struct config *c, const Holdfast__V1__GetCluster
 static void plan_departures(const struct config *c, const Holdfast__V1__GetClusterResponse *actual,
                             struct cluster_plan *out)
 {
-    for (size_t i = 0; i < actual->n_members; i++) {
+    for (size_t i = 0; c->member_count > 0 && i < actual->n_members; i++) { /* without a list any member may stay */
         const Holdfast__V1__Member *m = actual->members[i];
         bool come = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED;
         bool wanted = come && declared_name(c, m->name) != NULL;
@@ -203,6 +203,11 @@ void cluster_plan_make(const struct config *declared, const Holdfast__V1__GetClu
     plan_departures(declared, actual, out);
     if (!grows) {
         plan_policy(declared, actual, out);
+    }
+    if (actual->wish != NULL && declared->remove_after_given &&
+        actual->wish->remove_after_s != declared->remove_after_s) {
+        add(out, STEP_REMOVAL, 0, "", "", "remove members after a silence of %u s (now %u s; 0: only to free a place)",
+            declared->remove_after_s, actual->wish->remove_after_s);
     }
     if (actual->wish != NULL && actual->wish->paused) {
         add(out, STEP_RESUME, 0, "", "", "let the autopilot go on");

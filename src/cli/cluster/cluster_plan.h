@@ -14,7 +14,7 @@
 #include "config.h"
 #include "holdfast.pb-c.h"
 
-#define PLAN_STEPS_MAX     (4 * MEMBERS_MAX + 2)
+#define PLAN_STEPS_MAX     (4 * MEMBERS_MAX + 3)
 #define PLAN_STEP_TEXT_MAX 1023
 
 enum cluster_step_kind {
@@ -24,6 +24,7 @@ enum cluster_step_kind {
     STEP_REPLACE, /* remove a voter; a standby gets its vote */
     STEP_REMOVE,  /* remove a standby */
     STEP_POLICY,  /* SetWish: voters and heal_after_s */
+    STEP_REMOVAL, /* SetWish: remove_after_s */
     STEP_RESUME,  /* resume the autopilot */
 };
 

@@ -135,10 +135,18 @@ static enum cli_exit send_request(struct change *c, const struct partition_reque
     return code;
 }
 
+static bool leaves_group_0(const struct partition_request *r, const struct partition_map *map)
+{
+    const struct partition *p = partition_map_named(map, r->partition.name);
+    return r->action == PARTITION_MOVE && p != NULL && p->group == GROUP_DEFAULT &&
+           !partition_fits_group_0(&r->partition);
+}
+
 static bool was_cancelled(const struct partition_request *r, const struct partition_map *map)
 {
     struct view at = view_of(r->at, r->at_size);
-    return (r->action == PARTITION_SPLIT &&
+    return leaves_group_0(r, map) ||
+           (r->action == PARTITION_SPLIT &&
             !view_equal(at, bytes_view(&map->items[partition_map_find(map, at)].from))) ||
            (r->action == PARTITION_MERGE && partition_map_named(map, r->partition.name) != NULL);
 }
@@ -146,7 +154,9 @@ static bool was_cancelled(const struct partition_request *r, const struct partit
 static enum cli_exit carry_out(struct change *c, const struct partition_request *r)
 {
     char text[PARTITION_STEP_TEXT_MAX];
-    if (c->version == 0 && r->action != PARTITION_CANCEL) {
+    if (r->partition.automatic || leaves_group_0(r, &c->map)) {
+        cli_warn_of_upgrade(c->session.arguments, FEATURE_LEVEL_0_3);
+    } else if (c->version == 0 && r->action != PARTITION_CANCEL) {
         cli_warn_of_upgrade(c->session.arguments, FEATURE_LEVEL_PARTITIONS);
     }
     enum cli_exit code = send_request(c, r);
@@ -172,11 +182,18 @@ static enum cli_exit carry_out(struct change *c, const struct partition_request 
 static void complete_move(const struct cli_arguments *arguments, const struct partition_map *map, struct partition *p)
 {
     const struct partition *old = partition_map_named(map, p->name);
-    if (old != NULL && arguments->partition_nodes == NULL) {
+    if (old == NULL || p->automatic) {
+        return;
+    }
+    if (old->automatic) { /* --voters alone changes the number of replicas */
+        p->automatic = arguments->partition_nodes == NULL && p->voters != 0;
+        return;
+    }
+    if (arguments->partition_nodes == NULL) {
         p->node_count = old->node_count;
         memcpy(p->nodes, old->nodes, sizeof(p->nodes));
     }
-    if (old != NULL && arguments->partition_voters == NULL) {
+    if (arguments->partition_voters == NULL) {
         p->voters = old->voters;
     }
 }
@@ -208,6 +225,12 @@ static const char *read_place(const struct cli_arguments *arguments, struct part
     const char *nodes = arguments->partition_nodes, *voters = arguments->partition_voters;
     struct partition *p = &r->partition;
     r->place = nodes != NULL || voters != NULL;
+    if (arguments->partition_replicas != 0) {
+        bool alone = !r->place;
+        r->place = p->automatic = true;
+        p->voters = arguments->partition_replicas;
+        return alone && p->voters % 2 == 1 ? NULL : "--replicas: expected 1, 3, 5 or 7, without --to and --voters";
+    }
     if (voters != NULL && strcmp(voters, "cluster") != 0) {
         if (strlen(voters) != 1 || strchr("1357", voters[0]) == NULL) {
             return "--voters: expected 1, 3, 5, 7 or cluster";
@@ -216,7 +239,7 @@ static const char *read_place(const struct cli_arguments *arguments, struct part
     }
     for (const char *at = nodes; at != NULL && strcmp(nodes, "any") != 0;) {
         size_t size = strcspn(at, ",");
-        if (p->node_count == MEMBERS_MAX || read_name(at, size, p->nodes[p->node_count++]) != NULL) {
+        if (p->node_count == PARTITION_NODES_MAX || read_name(at, size, p->nodes[p->node_count++]) != NULL) {
             return "--to: expected up to 16 names of members with commas between them, or any";
         }
         at = at[size] == ',' ? at + size + 1 : NULL;
@@ -268,7 +291,7 @@ int command_partition_move(const struct cli_arguments *arguments)
     struct partition_request r = {.action = PARTITION_MOVE};
     const char *problem = read_word(arguments->words[2], r.partition.name);
     problem = problem != NULL ? problem : read_place(arguments, &r);
-    problem = problem != NULL || r.place ? problem : "expected --to or --voters";
+    problem = problem != NULL || r.place ? problem : "expected --replicas, --to or --voters";
     return problem != NULL ? cli_misuse(arguments, problem) : run(arguments, &r);
 }
 
@@ -306,18 +329,39 @@ static enum cli_exit check_nodes(const struct cli_arguments *arguments, const st
     return code;
 }
 
+/* The map that the file asks for. With automatic splits it does not ask to undo them. */
+static void wanted_map(const struct change *c, const struct config *declared, struct partition_map *out)
+{
+    if (declared->kv.split_bytes != 0) {
+        partition_plan_keep_splits(declared->partitions, &c->map, out);
+    } else {
+        partition_map_copy(declared->partitions, out);
+    }
+}
+
+static bool next_step(const struct change *c, const struct config *declared, struct partition_request *step)
+{
+    struct partition_map wanted;
+    wanted_map(c, declared, &wanted);
+    bool found = partition_plan_next(&wanted, &c->map, step);
+    partition_map_free(&wanted);
+    return found;
+}
+
 /* Finds out whether the cluster would take every step. */
 static enum cli_exit check_plan(const struct change *c, const struct config *declared, struct buffer *lines)
 {
-    struct partition_map copy;
+    struct partition_map copy, wanted;
     char problem[PARTITION_PROBLEM_MAX];
     enum cli_exit code = declared->member_count == 0 ? check_nodes(c->session.arguments, declared->partitions) : CLI_OK;
     partition_map_copy(&c->map, &copy);
-    if (code == CLI_OK && partition_plan_make(declared->partitions, &copy, lines, problem) != OK) {
+    wanted_map(c, declared, &wanted);
+    if (code == CLI_OK && partition_plan_make(&wanted, &copy, lines, problem) != OK) {
         fprintf(stderr, "holdfastctl: a step of the plan is not possible: %s\n", problem);
         code = CLI_FAILED;
     }
     partition_map_free(&copy);
+    partition_map_free(&wanted);
     return code;
 }
 
@@ -360,7 +404,7 @@ static enum cli_exit take_steps(struct change *c, const struct config *declared)
     enum cli_exit code = wait_for_rest(c, "");
     code = code == CLI_OK ? check_plan(c, declared, &lines) : code;
     buffer_free(&lines);
-    for (size_t steps = 0; code == CLI_OK && partition_plan_next(declared->partitions, &c->map, &step); steps++) {
+    for (size_t steps = 0; code == CLI_OK && next_step(c, declared, &step); steps++) {
         if (steps == APPLY_STEPS_MAX) {
             fprintf(stderr,
                     "holdfastctl: automatic splits or another operator undo the steps; stop them and apply again\n");

@@ -49,7 +49,11 @@ static void print_list(const Holdfast__V1__GetPartitionsResponse *response)
         table_cell(&t, "%u", p->group);
         table_cell(&t, "%s", leader_text(p));
         names_cell(&t, p->voting, p->n_voting, "?");
-        names_cell(&t, p->nodes, p->n_nodes, "any");
+        if (p->automatic) {
+            table_cell(&t, "%" PRIu32 " automatic", p->voters);
+        } else {
+            names_cell(&t, p->nodes, p->n_nodes, "any");
+        }
         table_cell(&t, "%.1f", (double)p->size_bytes / (1 << 20));
         table_cell(&t, "%" PRIu64, p->writes_per_second);
     }
@@ -83,6 +87,7 @@ static void print_json_list(const Holdfast__V1__GetPartitionsResponse *response)
         listing_bytes(&l, "to", cli_view(&p->to));
         listing_value(&l, "group", NULL, "%" PRIu32, p->group);
         listing_value(&l, "voters", NULL, "%" PRIu32, p->voters);
+        listing_flag(&l, "automatic", NULL, p->automatic);
         listing_text(&l, "progress", NULL, p->progress);
         listing_text(&l, "outage", NULL, p->outage);
         list_names(&l, "nodes", p->nodes, p->n_nodes);
@@ -130,7 +135,8 @@ enum cli_exit partitions_list_groups(struct cli_session *session, struct listing
         listing_value(l, "groups", NULL, "null");
         return code;
     }
-    if (!l->json && response->n_partitions < 2) { /* the table of members already shows the only group */
+    /* The table of members already shows group 0. */
+    if (!l->json && response->n_partitions == 1 && response->partitions[0]->group == GROUP_DEFAULT) {
         cli_free(response);
         return CLI_OK;
     }

@@ -31,14 +31,15 @@ static const struct partition *last_of(const struct partition_map *declared, con
     return last;
 }
 
-/* The declared partition that will keep the Raft group of p. NULL: p is in group 0, and no declared partition with keys
- * of p may be in that group. */
+/* The declared partition that will keep the Raft group of p. NULL: p is in group 0, and only a declared partition without keys of p
+ * may be in that group. If none may, the heir leaves group 0 by a move. */
 static const struct partition *heir_of(const struct partition_map *declared, const struct partition *p)
 {
     const struct partition *heir = NULL;
+    bool stays_in_0 = p->group == GROUP_DEFAULT && partition_map_of_group(declared, GROUP_DEFAULT) != NULL;
     for (size_t i = 0; i < declared->count; i++) {
         const struct partition *d = &declared->items[i];
-        bool fits = overlap(d, p) && (p->group != 0 || (d->voters == 0 && d->node_count == 0));
+        bool fits = overlap(d, p) && (!stays_in_0 || partition_fits_group_0(d));
         heir = fits && (heir == NULL || strcmp(d->name, p->name) == 0) ? d : heir;
     }
     return heir;
@@ -52,9 +53,7 @@ static bool request(struct partition_request *out, enum partition_action action,
     (void)snprintf(out->partition.name, sizeof(out->partition.name), "%s", name);
     (void)snprintf(out->other, sizeof(out->other), "%s", other);
     if (model != NULL) {
-        out->partition.voters = model->voters;
-        out->partition.node_count = model->node_count;
-        memcpy(out->partition.nodes, model->nodes, sizeof(model->nodes));
+        partition_place_as(&out->partition, model);
     }
     return true;
 }
@@ -72,8 +71,8 @@ static bool next_merge(const struct partition_map *declared, const struct partit
                        struct partition_request *out)
 {
     const struct partition *zero = partition_map_of_group(actual, 0);
-    if (heir_of(declared, zero) ==
-        NULL) { /* merge neighbours into group 0 until it has keys of its declared partition */
+    /* Merge neighbours into group 0 until it has keys of its declared partition. */
+    if (zero != NULL && heir_of(declared, zero) == NULL) {
         const struct partition *neighbour = is_before(zero, partition_map_of_group(declared, 0)) ? zero + 1 : zero - 1;
         return request(out, PARTITION_MERGE, neighbour->name, zero->name, NULL);
     }
@@ -110,17 +109,45 @@ static bool next_split(const struct partition_map *declared, const struct partit
     return false;
 }
 
-static bool is_placed_equal(const struct partition *a, const struct partition *b)
+/* Whether the cluster has split the partition into its partitions `first` to `last`. One of them has kept the name. */
+static bool find_parts(const struct partition_map *declared, const struct partition *p,
+                       const struct partition_map *actual, size_t *first, size_t *last)
 {
-    bool equal = a->voters == b->voters && a->node_count == b->node_count;
-    for (size_t i = 0; equal && i < a->node_count; i++) {
-        bool found = false;
-        for (size_t k = 0; k < b->node_count; k++) {
-            found = found || strcmp(a->nodes[i], b->nodes[k]) == 0;
-        }
-        equal = found;
+    *first = 0;
+    while (*first < actual->count && !view_equal(bytes_view(&actual->items[*first].from), bytes_view(&p->from))) {
+        ++*first;
     }
-    return equal;
+    bool named = false;
+    for (*last = *first; p->automatic && *last < actual->count; ++*last) {
+        const struct partition *part = &actual->items[*last], *namesake = partition_map_named(declared, part->name);
+        if (namesake != NULL && namesake != p) {
+            return false;
+        }
+        named = named || namesake == p;
+        if (view_equal(bytes_view(&part->to), bytes_view(&p->to))) {
+            return named;
+        }
+    }
+    return false;
+}
+
+void partition_plan_keep_splits(const struct partition_map *declared, const struct partition_map *actual,
+                                struct partition_map *out)
+{
+    *out = (struct partition_map){.next_group = declared->next_group};
+    for (const struct partition *p = declared->items; p < declared->items + declared->count; p++) {
+        size_t first = 0, last = 0;
+        if (!find_parts(declared, p, actual, &first, &last)) {
+            partition_map_add(out, p);
+            continue;
+        }
+        for (size_t i = first; i <= last; i++) {
+            struct partition part = actual->items[i];
+            part.group = p->group;
+            partition_place_as(&part, p);
+            partition_map_add(out, &part);
+        }
+    }
 }
 
 bool partition_plan_next(const struct partition_map *declared, const struct partition_map *actual,
@@ -141,7 +168,7 @@ bool partition_plan_next(const struct partition_map *declared, const struct part
             free_name(declared, actual, interim);
             return request(out, PARTITION_RENAME, holder->name, interim, NULL);
         }
-        if (!is_placed_equal(p, d)) {
+        if (!partition_placed_alike(p, d)) {
             return request(out, PARTITION_MOVE, p->name, "", d);
         }
     }
@@ -153,10 +180,10 @@ static void append_place(const struct partition *p, char *out)
 {
     size_t used = strlen(out);
     if (p->voters != 0) {
-        used += (size_t)snprintf(out + used, PARTITION_STEP_TEXT_MAX - used, " with %" PRIu32 " voter%s", p->voters,
-                                 p->voters == 1 ? "" : "s");
+        used += (size_t)snprintf(out + used, PARTITION_STEP_TEXT_MAX - used, " with %" PRIu32 " %s%s", p->voters,
+                                 p->automatic ? "replica" : "voter", p->voters == 1 ? "" : "s");
     }
-    for (size_t i = 0; i < p->node_count && used < PARTITION_STEP_TEXT_MAX; i++) {
+    for (size_t i = 0; !p->automatic && i < p->node_count && used < PARTITION_STEP_TEXT_MAX; i++) {
         used +=
             (size_t)snprintf(out + used, PARTITION_STEP_TEXT_MAX - used, "%s%s", i == 0 ? " on " : ", ", p->nodes[i]);
     }
@@ -179,7 +206,7 @@ const char *partition_plan_step_text(const struct partition_request *r, const st
         break;
     case PARTITION_MOVE:
         (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "serve %s%s", p->name,
-                       p->voters == 0 && p->node_count == 0 ? " with the voters of the cluster" : "");
+                       partition_fits_group_0(p) ? " with the voters of the cluster" : "");
         break;
     case PARTITION_RENAME:
         (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "rename %s to %s", p->name, r->other);

@@ -4,7 +4,8 @@
  * step follows from the cluster's present map alone, so an interrupted `partition apply` continues when it is run again.
  *
  * A partition that keeps its name keeps its Raft group, and the keys that stay in it are not copied. Group 0 cannot end. It
- * becomes the group of a declared partition that names neither voters nor nodes.
+ * becomes the group of a declared partition that names neither voters nor nodes nor replicas. Without such a partition it gives
+ * all its keys away.
  */
 #ifndef HOLDFAST_CLI_PARTITION_PLAN_H
 #define HOLDFAST_CLI_PARTITION_PLAN_H
@@ -13,7 +14,10 @@
 
 #define PARTITION_STEP_TEXT_MAX 1536
 
-/* False: the cluster is as declared. Both maps have partitions, one of them in group 0. */
+/* *out becomes the declared map, in which each automatic partition is replaced by the parts that the cluster has split it into. */
+void partition_plan_keep_splits(const struct partition_map *declared, const struct partition_map *actual,
+                                struct partition_map *out);
+/* False: the cluster is as declared. Both maps have partitions. */
 bool partition_plan_next(const struct partition_map *declared, const struct partition_map *actual,
                          struct partition_request *out);
 /* The request as a sentence. `out` has PARTITION_STEP_TEXT_MAX bytes; returns out. */

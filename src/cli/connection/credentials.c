@@ -14,7 +14,7 @@
 static struct {
     const struct cli_arguments *arguments;
     struct config *node; /* of --node-config, or NULL */
-    char *user_paths[3]; /* of the CA, the certificate and the key from --config, or NULL */
+    char *user_paths[4]; /* of the CA, the certificate and the key from --config, and the server name; or NULL */
     struct tls_context tls;
     uint64_t files_checksum;   /* of the files that `tls` was made from */
     uint64_t problem_checksum; /* of the last problem that was printed about them */
@@ -90,6 +90,7 @@ static enum cli_exit load_user_config(struct cli_arguments *a)
     }
     if (take_schemes(a, &listed) || named) {
         take_user_path(&a->ca_file, path, file.cacert, &own.user_paths[0]);
+        take_user_path(&a->server_name, "", file.server_name, &own.user_paths[3]);
         if (a->cert_file == NULL && a->key_file == NULL) {
             take_user_path(&a->cert_file, path, file.cert, &own.user_paths[1]);
             take_user_path(&a->key_file, path, file.key, &own.user_paths[2]);
@@ -140,6 +141,10 @@ static enum cli_exit load_node(struct cli_arguments *a)
     const char *ca_file = tls->ca_file[0] != '\0' ? tls->ca_file : own.node->peer_tls.ca_file;
     if (a->ca_file == NULL && ca_file[0] != '\0') {
         a->ca_file = ca_file;
+    }
+    if (a->server_name == NULL && own.node->peer_tls.shared_name[0] != '\0' &&
+        strcmp(tls->cert_file, own.node->peer_tls.cert_file) == 0) {
+        a->server_name = own.node->peer_tls.shared_name;
     }
     bool shows = tls->client_certificates == TLS_REQUIRE || (tls->client_certificates == TLS_ACCEPT && a->user == NULL);
     if (a->cert_file == NULL && a->key_file == NULL && shows && access(tls->key_file, R_OK) == 0) {
@@ -261,6 +266,16 @@ const struct tls_context *credentials_tls(const char *address)
         }
     }
     return &own.tls;
+}
+
+const char *credentials_node_name(void)
+{
+    return own.node != NULL && own.node->node[0] != '\0' ? own.node->node : NULL;
+}
+
+const char *credentials_server_name(void)
+{
+    return own.arguments != NULL ? own.arguments->server_name : NULL;
 }
 
 const char *credentials_token(void)

@@ -22,6 +22,11 @@ void credentials_refresh(void);
 /* The context for "host:port"; NULL: plain text. */
 const struct tls_context *credentials_tls(const char *address);
 
+/* The name of this machine's node, if its configuration was read; else NULL. */
+const char *credentials_node_name(void);
+/* The name that the certificates of all nodes are valid for; NULL: each must be valid for the host of its address. */
+const char *credentials_server_name(void);
+
 /* The token for calls. "": they need none. NULL: log in first. */
 const char *credentials_token(void);
 bool credentials_have_user(void);

@@ -345,7 +345,7 @@ static void start_tls(struct grpc_channel *channel)
     if (context != NULL) {
         enum err error = address_split(channel->address, host, sizeof(host), &port);
         ASSERT(error == OK); /* it has been resolved */
-        channel->tls = tls_connect(context, host);
+        channel->tls = tls_connect(context, credentials_server_name() != NULL ? credentials_server_name() : host);
     }
 }
 

@@ -213,14 +213,21 @@ static bool create_node(struct authority *ca, const struct config *config, const
 
 static bool create_nodes(struct authority *ca, const struct config *config)
 {
-    bool good = true;
+    struct config_member any = {.name = CERTS_SHARED};
+    const char *shared_name = config->peer_tls.shared_name;
+    if (shared_name[0] == '\0' && config->member_count == 0) {
+        fprintf(stderr, "holdfastctl: the configuration names no node; expected members, or peer_tls.shared_name\n");
+        return false;
+    }
+    bool good = shared_name[0] == '\0' || (certs_check_hosts(shared_name) && address_join(any.peer, shared_name, 1) &&
+                                           address_join(any.client, shared_name, 1) && create_node(ca, config, &any));
     for (size_t i = 0; good && i < config->member_count; i++) {
         good = create_node(ca, config, &config->members[i]);
     }
     return good;
 }
 
-void certs_print_groups(const struct cli_arguments *arguments, bool with_list, FILE *out)
+void certs_print_groups(const struct cli_arguments *arguments, bool with_list, const char *shared_name, FILE *out)
 {
     const char *at = arguments->install_dir;
     for (int peers = 0; peers <= 1; peers++) {
@@ -231,6 +238,9 @@ void certs_print_groups(const struct cli_arguments *arguments, bool with_list, F
                 at, at);
         if (with_list) {
             fprintf(out, "    crl_file = \"%s/ca.crl\";\n", at);
+        }
+        if (peers && shared_name[0] != '\0') {
+            fprintf(out, "    shared_name = \"%s\";\n", shared_name);
         }
         fprintf(out, "%s};\n",
                 peers ? "" : "    client_certificates = \"require\"; # \"accept\": clients may come without one\n");
@@ -285,7 +295,7 @@ int command_certs_create(const struct cli_arguments *arguments)
                 "Keep %s secret; no node needs it. Copy the files in %s/nodes/NAME to %s on each machine,\n"
                 "for the user of holdfastd. Every configuration file gets the same lines.\n",
                 ca.place.key, arguments->certs_dir, arguments->install_dir);
-        certs_print_groups(arguments, false, stdout);
+        certs_print_groups(arguments, false, config.peer_tls.shared_name, stdout);
     }
     config_free(&config);
     return finish(&ca, good);

@@ -4,8 +4,11 @@
  *
  *   holdfast.conf   the same for all machines
  *   node-NAME.sh    the bundle of a machine: it installs that file and the node's certificate, and starts the node
+ *   node.sh         instead, if DNS names the machines: one bundle and one certificate for all of them
  *   operator.sh     the bundle of the operator: it installs the file of holdfastctl and the certificate of root, and waits for the cluster
  *   certs/          the CA, as `holdfastctl certs` keeps it. Its key is in no bundle
+ *
+ * `config bundle` writes the bundles again. They follow from the other files alone.
  *
  * A bundle is a shell script that has its files in it. So one command both copies and runs it: ssh HOST sh <BUNDLE. Its work is
  * in a function that the last line calls, so a bundle that was cut off on its way does nothing.
@@ -24,8 +27,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define OPERATOR   "root"
-#define WAIT_TRIES "20" /* of the operator's bundle, while the nodes create the cluster */
+#define OPERATOR    "root"
+#define ENVIRONMENT "/etc/holdfast/environment" /* holdfastd.service reads it */
+#define TLS_FOLDER  "/etc/holdfast/tls"
+#define WAIT_TRIES  "20" /* of the operator's bundle, while the nodes create the cluster */
 
 struct setup {
     struct cli_arguments arguments; /* with certs_dir below `directory` */
@@ -35,6 +40,11 @@ struct setup {
     size_t text_size;
     struct config config;
 };
+
+static bool has_tls(const struct setup *s)
+{
+    return s->config.peer_tls.mode != TLS_OFF;
+}
 
 /* ---- files ----------------------------------------------------------------------------------------------- */
 
@@ -49,6 +59,7 @@ static FILE *create(const struct setup *s, const char *name, mode_t mode)
 {
     char path[CERTS_PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/%s", s->directory, name);
+    (void)unlink(path);
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
     if (file == NULL) {
@@ -70,14 +81,12 @@ static bool finish(const struct setup *s, const char *name, FILE *file)
 /* ---- holdfast.conf --------------------------------------------------------------------------------------- */
 
 /* False: a word of --nodes is no name. */
-static bool print_config(const struct cli_arguments *a, FILE *out)
+static bool print_members(const char *nodes, FILE *out)
 {
-    fprintf(out,
-            "# The same file serves all machines. holdfast.conf(5) explains every key.\ncluster = \"%s\";\nmembers = (",
-            a->cluster_name);
     bool good = true;
-    char *copy = mem_strdup(a->cluster_nodes), *rest = NULL;
+    char *copy = mem_strdup(nodes), *rest = NULL;
     const char *before = "";
+    fprintf(out, "members = (");
     for (const char *name = strtok_r(copy, ", ", &rest); good && name != NULL; name = strtok_r(NULL, ", ", &rest)) {
         good = text_is_name(name) && isalnum((unsigned char)name[0]);
         fprintf(out, "%s\"%s\"", before, name);
@@ -85,18 +94,42 @@ static bool print_config(const struct cli_arguments *a, FILE *out)
     }
     mem_free(copy);
     fprintf(out, ");\n");
-    if (a->tls) {
-        certs_print_groups(a, true, out);
-    }
     return good;
+}
+
+/* The same. */
+static bool print_config(const struct cli_arguments *a, FILE *out)
+{
+    fprintf(out, "# The same file serves all machines. holdfast.conf(5) explains every key.\ncluster = \"%s\";\n",
+            a->cluster_name);
+    if (a->cluster_dns != NULL) {
+        fprintf(out, "discovery_dns = \"%s\";\nexpect = %" PRIu32 ";\n", a->cluster_dns, a->cluster_expect);
+    } else if (!print_members(a->cluster_nodes, out)) {
+        return false;
+    }
+    fprintf(
+        out,
+        "\n# Three machines have each key. More machines help when the keys are divided: at 1 GiB, or by holdfastctl partition split.\n"
+        "kv = { split_bytes = 1073741824; };\n"
+        "partitions = ({ name = \"main\"; replicas = 3; });\n");
+    if (a->tls) {
+        certs_print_groups(a, true, a->cluster_dns != NULL ? a->cluster_dns : "", out);
+    }
+    return true;
 }
 
 /* Makes the text, and reads it as a node will. Returns NULL, or what is wrong with the command line. */
 static const char *plan(struct setup *s, struct problem *problem)
 {
     const struct cli_arguments *a = &s->arguments;
-    if (a->cluster_name == NULL || a->cluster_nodes == NULL) {
-        return "expected --cluster NAME and --nodes HOST,HOST,HOST";
+    if (a->cluster_name == NULL || (a->cluster_nodes == NULL) == (a->cluster_dns == NULL)) {
+        return "expected --cluster NAME, and either --nodes HOST,HOST,HOST or --dns NAME";
+    }
+    if (a->cluster_dns != NULL && (!text_is_name(a->cluster_dns) || !isalnum((unsigned char)a->cluster_dns[0]))) {
+        return "--dns: expected a host name without a port";
+    }
+    if (a->cluster_dns == NULL && a->cluster_expect != CONFIG_EXPECT_MIN) {
+        return "--expect counts the machines that DNS names; expected --dns";
     }
     if (!text_is_name(a->cluster_name)) {
         return "--cluster: expected letters, digits, '.', '_' and '-' only";
@@ -139,7 +172,7 @@ static void begin_bundle(const struct setup *s, const char *usage, FILE *out)
             "#!/bin/sh\n# Made by holdfastctl config new, for the cluster %s.%s\n# Usage: %s\nset -eu\n"
             "put() { install --backup=numbered -m \"$1\" /dev/stdin \"$2\"; }\n"
             "refuse() { echo \"nothing was changed: $*\" >&2; exit 1; }\nmain() {\n",
-            s->config.cluster, s->arguments.tls ? " It has a private key." : "", usage);
+            s->config.cluster, has_tls(s) ? " It has a private key." : "", usage);
 }
 
 /* Lets the bundle write the files of a node or a user into the folder $to. */
@@ -163,11 +196,13 @@ static bool embed_certificates(const struct setup *s, enum certs_kind kind, cons
     return good;
 }
 
+/* node: NULL for any machine. */
 static bool write_node_bundle(const struct setup *s, const char *node)
 {
     char name[MEMBER_NAME_MAX + 16], usage[3 * sizeof(name)];
-    (void)snprintf(name, sizeof(name), "node-%s.sh", node);
-    (void)snprintf(usage, sizeof(usage), "ssh root@%s sh <%s", node, name);
+    (void)snprintf(name, sizeof(name), "node%s%s.sh", node != NULL ? "-" : "", node != NULL ? node : "");
+    (void)snprintf(usage, sizeof(usage), "ssh root@%s sh <%s%s", node != NULL ? node : "HOST", name,
+                   node != NULL ? "" : ", or as user data of cloud-init");
     FILE *out = create(s, name, 0600);
     if (out == NULL) {
         return false;
@@ -180,11 +215,15 @@ static bool write_node_bundle(const struct setup *s, const char *node)
             "install -d /etc/holdfast\nput 644 " CLI_CONFIG_DEFAULT " <<'END'\n%sEND\n",
             s->text);
     bool good = true;
-    if (s->arguments.tls) {
-        fprintf(out, "to=%s\ninstall -d \"$to\"\n", s->arguments.install_dir);
-        good = embed_certificates(s, CERTS_NODE, node, out);
+    if (has_tls(s)) {
+        fprintf(out, "to=" TLS_FOLDER "\ninstall -d \"$to\"\n");
+        good = embed_certificates(s, CERTS_NODE, node != NULL ? node : CERTS_SHARED, out);
         fprintf(out, "chown -R holdfast: \"$to\"\n");
     }
+    fprintf(
+        out,
+        "zone=$(cloud-init query --format '{{ v1.availability_zone or \"\" }}' 2>/dev/null | tr -cd 'A-Za-z0-9._-') || true\n"
+        "[ -z \"$zone\" ] || echo \"" CONFIG_ZONE_VARIABLE "=$zone\" | put 644 " ENVIRONMENT "\n");
     fprintf(out, "holdfastd --check-config " CLI_CONFIG_DEFAULT
                  "\nsystemctl enable holdfastd\nsystemctl restart holdfastd\n}\nmain\n");
     return finish(s, name, out) && good;
@@ -202,21 +241,38 @@ static bool write_operator_bundle(const struct setup *s)
                  "    refuse \"$to/" CLI_USER_CONFIG
                  " exists; run sh operator.sh DIR, and set HOLDFASTCTL_CONFIG=DIR/" CLI_USER_CONFIG "\"\n"
                  "mkdir -p \"$to\"\n");
-    bool good = !s->arguments.tls || embed_certificates(s, CERTS_CLIENT, OPERATOR, out);
+    bool good = !has_tls(s) || embed_certificates(s, CERTS_CLIENT, OPERATOR, out);
     fprintf(out, "put 644 \"$to/" CLI_USER_CONFIG "\" <<'END'\nendpoints = \"");
+    const char *name = s->config.discovery_dns[0] != '\0' ? s->config.discovery_dns : s->config.peer_tls.shared_name;
+    const char *dns = s->config.member_count == 0 && name[0] != '\0' ? name : NULL;
+    if (dns != NULL) {
+        fprintf(out, "%s%s:%d", has_tls(s) ? "https://" : "", dns, CONFIG_CLIENT_PORT);
+    }
+    if (dns != NULL && has_tls(s)) {
+        fprintf(out, "\";\nserver_name = \"%s", s->config.peer_tls.shared_name);
+    }
     for (size_t i = 0; i < MIN(s->config.member_count, ENDPOINTS_MAX); i++) {
-        fprintf(out, "%s%s%s", i > 0 ? "," : "", s->arguments.tls ? "https://" : "", s->config.members[i].client);
+        fprintf(out, "%s%s%s", i > 0 ? "," : "", has_tls(s) ? "https://" : "", s->config.members[i].client);
     }
     fprintf(out,
             "\";\n%sEND\necho \"wrote $to/" CLI_USER_CONFIG "; waiting for the cluster\"\n"
             "ask() { holdfastctl --config \"$to/" CLI_USER_CONFIG
             "\" --timeout 2s get / --prefix --count-only >/dev/null; }\n"
             "for try in $(seq " WAIT_TRIES "); do ask 2>/dev/null && return; sleep 1; done\nask\n}\nmain \"$@\"\n",
-            s->arguments.tls ? "cacert = \"ca.crt\";\ncert = \"client.crt\";\nkey = \"client.key\";\n" : "");
+            has_tls(s) ? "cacert = \"ca.crt\";\ncert = \"client.crt\";\nkey = \"client.key\";\n" : "");
     return finish(s, "operator.sh", out) && good;
 }
 
 /* ---- commands -------------------------------------------------------------------------------------------- */
+
+static bool write_bundles(const struct setup *s)
+{
+    bool good = s->config.member_count > 0 || write_node_bundle(s, NULL);
+    for (size_t i = 0; good && i < s->config.member_count; i++) {
+        good = write_node_bundle(s, s->config.members[i].name);
+    }
+    return good && write_operator_bundle(s);
+}
 
 static enum cli_exit write_directory(const struct setup *s)
 {
@@ -225,15 +281,12 @@ static enum cli_exit write_directory(const struct setup *s)
                 strerror(errno));
         return CLI_FAILED;
     }
-    bool good = write_config(s) && (!s->arguments.tls || certs_create_all(&s->arguments, &s->config, OPERATOR));
-    for (size_t i = 0; good && i < s->config.member_count; i++) {
-        good = write_node_bundle(s, s->config.members[i].name);
-    }
-    if (!good || !write_operator_bundle(s)) {
+    bool good = write_config(s) && (!has_tls(s) || certs_create_all(&s->arguments, &s->config, OPERATOR));
+    if (!good || !write_bundles(s)) {
         fprintf(stderr, "holdfastctl: %s is incomplete; remove it before you try again\n", s->directory);
         return CLI_FAILED;
     }
-    if (s->arguments.tls) {
+    if (has_tls(s)) {
         fprintf(stderr, "Keep %s/ca.key secret; no node needs it. Next:\n", s->certs_dir);
     } else {
         fprintf(stderr, "Without --tls, every program that reaches the machines can read and write all data. Next:\n");
@@ -241,6 +294,9 @@ static enum cli_exit write_directory(const struct setup *s)
     for (size_t i = 0; i < s->config.member_count; i++) {
         const char *node = s->config.members[i].name;
         printf("ssh root@%s sh <%s/node-%s.sh\n", node, s->directory, node);
+    }
+    if (s->config.member_count == 0) {
+        printf("ssh root@HOST sh <%s/node.sh   # on each machine, or as its user data\n", s->directory);
     }
     printf("sh %s/operator.sh\n", s->directory);
     return CLI_OK;
@@ -260,6 +316,49 @@ int command_config_new(const struct cli_arguments *arguments)
     free(s->text);
     mem_free(s);
     return code;
+}
+
+/* Reads holdfast.conf. The bundles get it as a here-document, so it has to end with a line end, and must not end that document. */
+static bool read_directory(struct setup *s, struct problem *problem)
+{
+    char path[CERTS_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/holdfast.conf", s->directory);
+    if (config_load_declared(path, &s->config, problem) != OK) {
+        return false;
+    }
+    FILE *file = fopen(path, "re");
+    ssize_t size = file != NULL ? getdelim(&s->text, &s->text_size, '\0', file) : -1;
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    if (size <= 0 || s->text[size - 1] != '\n' || strstr(s->text, "\nEND\n") != NULL) {
+        problem_set(problem, "%s: expected a line end after its last line, and no line that is only END", path);
+    } else if (s->config.cluster[0] == '\0' || s->config.node[0] != '\0') {
+        problem_set(problem, "%s is no file for all machines; expected cluster, and no node", path);
+    } else if (has_tls(s) && strcmp(s->config.peer_tls.cert_file, TLS_FOLDER "/node.crt") != 0) {
+        problem_set(problem, "%s: peer_tls.cert_file is not where a bundle puts it; expected " TLS_FOLDER "/node.crt",
+                    path);
+    }
+    return problem->text[0] == '\0';
+}
+
+int command_config_bundle(const struct cli_arguments *arguments)
+{
+    struct setup *s = mem_zalloc(sizeof(*s));
+    struct problem problem = {""};
+    s->directory = arguments->words[2];
+    if (snprintf(s->certs_dir, sizeof(s->certs_dir), "%s/certs", s->directory) > PATH_TEXT_MAX) {
+        problem_set(&problem, "DIR is too long");
+    }
+    bool good = problem.text[0] == '\0' && read_directory(s, &problem);
+    if (!good) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+    }
+    good = good && write_bundles(s);
+    config_free(&s->config);
+    free(s->text);
+    mem_free(s);
+    return good ? CLI_OK : CLI_FAILED;
 }
 
 int command_config_show(const struct cli_arguments *arguments)

@@ -27,9 +27,10 @@
 #include <string.h>
 
 #define APPLY_SLOW_US          UINT64_C(100000) /* as etcd: entries that take longer are counted */
-#define APPLY_TIDY_PAUSE_US    UINT64_C(1000)   /* between slices of kv_tidy, unless messages come */
-#define APPLY_DELETE_KEYS_MAX  1000             /* keys of a large deletion in one slice */
-#define APPLY_REPLIES_HELD_MAX 256              /* answers that wait for the changes of their block */
+#define APPLY_MEASURE_US       UINT64_C(1000000)
+#define APPLY_TIDY_PAUSE_US    UINT64_C(1000) /* between slices of kv_tidy, unless messages come */
+#define APPLY_DELETE_KEYS_MAX  1000           /* keys of a large deletion in one slice */
+#define APPLY_REPLIES_HELD_MAX 256            /* answers that wait for the changes of their block */
 
 /* A request for a hash or a copy of kv.db. It waits until kv.db holds what was applied when it came. */
 struct waiting_snapshot {
@@ -80,12 +81,13 @@ struct apply_actor {
     uint64_t puts, delete_ranges, txns; /* applied by this process */
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed;
     uint64_t slow_applies;
-    bool installing;                 /* a received snapshot is being opened: entries and reads wait */
-    uint64_t installed_index;        /* of the last received snapshot */
-    uint64_t applied_reported;       /* index of the last RAFT_APPLIED */
-    bool sequencer_told;             /* RAFT_SEQUENCER_STATE was sent ... */
-    uint64_t sequencer_changes;      /* ... after so many changes of the system rows */
-    bool adapts_age, adapts_changes; /* batch_size.h */
+    bool installing;                    /* a received snapshot is being opened: entries and reads wait */
+    uint64_t installed_index;           /* of the last received snapshot */
+    uint64_t applied_reported;          /* index of the last RAFT_APPLIED */
+    uint64_t used_bytes, measure_at_us; /* for it */
+    bool sequencer_told;                /* RAFT_SEQUENCER_STATE was sent ... */
+    uint64_t sequencer_changes;         /* ... after so many changes of the system rows */
+    bool adapts_age, adapts_changes;    /* batch_size.h */
     bool overlay_full_logged;
 };
 
@@ -650,6 +652,16 @@ static void tell_compaction(struct apply_actor *a)
     }
 }
 
+static uint64_t used_bytes_lately(struct apply_actor *a, uint64_t now_us)
+{
+    uint64_t file_bytes = 0, overlay_bytes = 0;
+    if (a->links->group != GROUP_DEFAULT && now_us >= a->measure_at_us) {
+        a->measure_at_us = now_us + APPLY_MEASURE_US;
+        kv_sizes(a->kv, &file_bytes, &a->used_bytes, &overlay_bytes);
+    }
+    return a->used_bytes;
+}
+
 static void flush(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
@@ -666,6 +678,7 @@ static void flush(void *self, uint64_t now_us)
         report->index = applied;
         report->cluster_time_us = kv_cluster_time_us(a->kv);
         report->lease_count = kv_lease_count(a->kv);
+        report->used_bytes = used_bytes_lately(a, now_us);
         report->revision = kv_revision(a->kv);
         report->digests = *kv_digests(a->kv);
         struct kv_commit change;
@@ -760,6 +773,7 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     a->origin = origin;
     a->links = actors;
     a->applied_reported = kv_applied_index(kv);
+    a->map.splits = config != NULL && config->kv.split_bytes != 0;
     a->map.listed = config != NULL && actors->group == GROUP_DEFAULT ? config->partitions : NULL;
     a->adapts_age = config != NULL && config->kv.flush_interval_ms == 0;
     a->adapts_changes = config != NULL && config->kv.flush_changes_max == 0;

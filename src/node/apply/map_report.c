@@ -29,7 +29,7 @@ static void tell_map(struct map_report *m, const struct kv *kv, const struct nod
     struct partition_map map;
     enum err error = partition_map_decode(kv_map(kv), &map);
     ASSERT(error == OK); /* the state machine has decoded it before */
-    if (m->version == 0 && m->listed != NULL) {
+    if (m->version == 0 && m->listed != NULL && !m->splits) {
         compare(m->listed, &map);
     }
     m->version = map.version;

@@ -14,6 +14,7 @@
 /* Zero-initialised has told nothing. */
 struct map_report {
     const struct partition_map *listed; /* in the configuration; NULL: none, or this is not group 0 */
+    bool splits;                        /* the configuration has kv.split_bytes, so the map need not be as listed */
     bool told_keys;                     /* raft knows that the store was written before it had a map */
     uint64_t version;                   /* of the map that was told last */
 };

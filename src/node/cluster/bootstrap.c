@@ -8,7 +8,12 @@
  */
 #include "bootstrap.h"
 
+#include "peer_slots.h"
+
+#include <stdlib.h>
 #include <string.h>
+
+#define VOTERS_OF_MANY 5 /* if the configuration does not say it, and not all founders can vote */
 
 struct bootstrap_decision bootstrap_decide(const struct config *config, const struct peer_hello *own,
                                            const struct heard_peer *peers, size_t peer_count, bool quiet)
@@ -31,7 +36,7 @@ struct bootstrap_decision bootstrap_decide(const struct config *config, const st
         decision.cluster_id = hello->cluster_id;
         decision.peer_index = i;
     }
-    if (decision.action == BOOTSTRAP_JOIN || config->join_count > 0 || config->discovery_srv[0] != '\0') {
+    if (decision.action == BOOTSTRAP_JOIN || config_finds_others(config)) {
         return decision;
     }
 
@@ -76,40 +81,107 @@ struct bootstrap_decision bootstrap_decide(const struct config *config, const st
     return decision;
 }
 
-/* The level that all members of a new cluster understand. There is no older version that they could go back to. */
-static unsigned founders_level(const struct config *config, const struct peer_hello *own,
-                               const struct heard_peer *peers)
+/* ---- from DNS ---------------------------------------------------------------------------------------- */
+
+struct bootstrap_answer bootstrap_answer_of(const struct config *config, const struct raft_seeds *seeds)
 {
-    unsigned level = own->feature_level;
-    for (size_t i = 0; !config->bootstrap && i < config->member_count - 1; i++) {
-        level = MIN(peers[i].hello.feature_level, level);
+    struct bootstrap_answer answer = {.count = seeds->count};
+    for (size_t i = 0; i < seeds->count; i++) {
+        answer.digest += checksum64(view_of_text(seeds->addresses[i]));
+        answer.names_own = answer.names_own || peer_slots_names_node(seeds->addresses[i], config->node,
+                                                                     config->members[config->node_index].peer);
     }
-    return level;
+    answer.digest |= 1;
+    return answer;
+}
+
+static bool agrees(const struct peer_hello *own, const struct heard_peer *peer)
+{
+    return peer->heard && peer->hello.empty && peer->hello.answer_digest == own->answer_digest;
+}
+
+struct bootstrap_decision bootstrap_decide_by_dns(const struct peer_hello *own, const struct heard_peer *peers,
+                                                  size_t peer_count, const struct bootstrap_answer *answer)
+{
+    struct bootstrap_decision decision = {.action = BOOTSTRAP_WAIT, .peer_index = SIZE_MAX};
+    bool first = true;
+    for (size_t i = 0; own->answer_digest != 0 && i < peer_count; i++) {
+        if (agrees(own, &peers[i]) && peers[i].hello.list_digest != own->list_digest) {
+            return (struct bootstrap_decision){.action = BOOTSTRAP_LISTS_DIFFER, .peer_index = i};
+        }
+        if (agrees(own, &peers[i])) {
+            decision.heard_count++;
+            first = first && strcmp(own->name, peers[i].hello.name) < 0;
+        }
+    }
+    if (own->answer_digest != 0 && first && decision.heard_count + 1 == answer->count) {
+        decision.action = BOOTSTRAP_FOUND;
+    }
+    return decision;
+}
+
+/* ---- the first configuration ------------------------------------------------------------------------- */
+
+/* listed: its entry in the configuration file, whose addresses count; NULL: it has none. The cluster begins at the level that
+ * all its founders understand, because there is no older version that they could go back to. */
+static void add_founder(struct configuration *c, const struct peer_hello *hello, const struct config_member *listed)
+{
+    struct member *m = &c->members[c->count++];
+    *m = (struct member){.id = hello->member_id, .preference = hello->preference};
+    memcpy(m->name, listed != NULL ? listed->name : hello->name, sizeof(m->name));
+    memcpy(m->peer, listed != NULL ? listed->peer : hello->peer, sizeof(m->peer));
+    memcpy(m->client, listed != NULL ? listed->client : hello->client, sizeof(m->client));
+    memcpy(m->zone, hello->zone, sizeof(m->zone));
+    c->feature_level = MIN(hello->feature_level, c->feature_level);
+}
+
+static int compare_members(const void *left, const void *right)
+{
+    return strcmp(((const struct member *)left)->name, ((const struct member *)right)->name);
+}
+
+/* All members of a short list vote. Otherwise the first ones by name do, and so the node that creates the cluster. */
+static void choose_voters(const struct config *config, struct configuration *c)
+{
+    bool all = config->expect == 0 && c->count <= MEMBERS_MAX_0_2;
+    c->policy.voters = config->voters;
+    if (config->voters == CONFIG_VOTERS_LISTED && all) {
+        c->policy.voters = c->count == 1 ? POLICY_VOTERS_AUTO : (uint32_t)c->count;
+    } else if (config->voters == CONFIG_VOTERS_LISTED) {
+        c->policy.voters = config->expect != 0 && config->expect < VOTERS_OF_MANY ? 3 : VOTERS_OF_MANY;
+    }
+    const struct pilot_policy policy = {.voters = c->policy.voters};
+    size_t voters = all ? c->count : pilot_voters_wanted(&policy, c->count);
+    if (!all) {
+        qsort(c->members, c->count, sizeof(c->members[0]), compare_members);
+    }
+    for (size_t i = 0; i < voters; i++) {
+        c->members[i].voter_incoming = c->members[i].voter_outgoing = true;
+    }
 }
 
 void bootstrap_configuration(const struct config *config, const struct peer_hello *own, const struct heard_peer *peers,
-                             uint64_t cluster_id, struct configuration *out)
+                             size_t peer_count, uint64_t cluster_id, struct configuration *out)
 {
     memset(out, 0, sizeof(*out));
     out->cluster_id = cluster_id;
-    out->policy.voters = config->voters;
-    out->policy.heal_after_s = config->heal_after_s;
-    size_t peer_index = 0;
-    for (size_t i = 0; i < config->member_count; i++) {
-        if (config->bootstrap && i != config->node_index) {
-            continue;
+    out->feature_level = own->feature_level;
+    for (size_t i = 0, peer = 0; i < config->member_count; i++) {
+        if (i == config->node_index || !config->bootstrap) {
+            add_founder(out, i == config->node_index ? own : &peers[peer++].hello, &config->members[i]);
         }
-        struct member *member = &out->members[out->count++];
-        const struct config_member *listed = &config->members[i];
-        member->id = i == config->node_index ? own->member_id : peers[peer_index++].hello.member_id;
-        memcpy(member->name, listed->name, sizeof(member->name));
-        memcpy(member->peer, listed->peer, sizeof(member->peer));
-        memcpy(member->client, listed->client, sizeof(member->client));
-        member->voter_incoming = true;
-        member->voter_outgoing = true;
     }
-    out->feature_level = founders_level(config, own, peers);
-    if (config->voters == CONFIG_VOTERS_LISTED) {
-        out->policy.voters = out->count == 1 ? POLICY_VOTERS_AUTO : (uint32_t)out->count;
+    for (size_t i = 0; config->expect != 0 && i < peer_count; i++) {
+        if (agrees(own, &peers[i])) {
+            add_founder(out, &peers[i].hello, NULL);
+        }
+    }
+    choose_voters(config, out);
+    out->policy.heal_after_s = config->heal_after_s;
+    out->policy.remove_after_s =
+        out->feature_level >= FEATURE_LEVEL_0_3 ? config->remove_after_s : POLICY_REMOVE_IF_FULL;
+    for (size_t i = 0; out->feature_level < FEATURE_LEVEL_0_3 && i < out->count; i++) {
+        out->members[i].zone[0] = '\0';
+        out->members[i].preference = 0;
     }
 }

@@ -10,7 +10,17 @@
  *                 whose name is first in the list creates the cluster, with all listed members
  *   alone         with `bootstrap = true`, when all listed members answer that they know of no cluster. If none is
  *                 listed, after a time in which any member of a cluster of this name would have called
- *   never         with `join` or `discovery_srv`
+ *   from DNS      with `expect`, see below
+ *   never         with `join`, `discovery_dns` or `discovery_srv` otherwise
+ *
+ * From DNS:
+ *  1. A node announces the digest of its answer from DNS if that names the node itself and at least `expect` nodes. It does so
+ *     only when the answer has stayed the same for the time in which any member of a cluster would have called.
+ *  2. When as many empty nodes announce its digest as the answer names, these are the named nodes. The first of them by name
+ *     creates the cluster with all of them.
+ *
+ * So a named node that is silent, belongs to a cluster or has another answer prevents a new cluster. Two clusters need two
+ * answers that have no node in common.
  *
  * A node that can do neither waits, and logs each reason once.
  */
@@ -36,6 +46,15 @@ struct bootstrap_decision {
     size_t heard_count;
 };
 
+/* An answer from DNS. Zero-initialised: there is none yet. */
+struct bootstrap_answer {
+    size_t count;
+    uint64_t digest; /* of its addresses, in any order */
+    bool names_own;
+};
+
+struct bootstrap_answer bootstrap_answer_of(const struct config *config, const struct raft_seeds *seeds);
+
 /*
  * Decide for an empty node.
  *
@@ -45,9 +64,13 @@ struct bootstrap_decision {
 struct bootstrap_decision bootstrap_decide(const struct config *config, const struct peer_hello *own,
                                            const struct heard_peer *peers, size_t peer_count, bool quiet);
 
-/* The first configuration: all listed members vote, with the ids that they announced. With `bootstrap = true`: this
+/* With `expect`, after bootstrap_decide has said BOOTSTRAP_WAIT. heard_count: the other nodes that announce the same answer. */
+struct bootstrap_decision bootstrap_decide_by_dns(const struct peer_hello *own, const struct heard_peer *peers,
+                                                  size_t peer_count, const struct bootstrap_answer *answer);
+
+/* The first configuration: the listed members or those from DNS, with the ids that they announced. With `bootstrap = true`: this
  * node alone. Call it only after BOOTSTRAP_FOUND. */
 void bootstrap_configuration(const struct config *config, const struct peer_hello *own, const struct heard_peer *peers,
-                             uint64_t cluster_id, struct configuration *out);
+                             size_t peer_count, uint64_t cluster_id, struct configuration *out);
 
 #endif

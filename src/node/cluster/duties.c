@@ -9,12 +9,12 @@ void duties_start(struct raft_actor *a, uint64_t now_us)
     duty_rights_init(a, now_us);
     raft_actor_start(a, now_us);
     d->bootstrap_dirty = true;
-    d->bootstrap_logged_peer = SIZE_MAX - 1;
+    d->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
     d->quiet_at_us = now_us + duty_bootstrap_quiet_us(a);
     d->map_waits = a->config.partitions != NULL;
     d->port = PORT_PROBES;
     d->port_confirm_by_us = now_us + (uint64_t)a->config.raft.election_timeout_ms * 1000;
-    duty_peers_init(&d->peers, &a->peers, &a->config, &a->own, raft_configuration(a->core));
+    duty_peers_init(&d->peers, &a->peers, &d->groups, &a->config, &a->own, raft_configuration(a->core));
     group_links_init(&d->groups, &a->to);
 }
 
@@ -85,8 +85,17 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     metrics->space = a->duties->space;
     metrics->leader_changes = a->leader_changes;
     metrics->late_heartbeats = a->late_heartbeats;
+    duty_reports_outlook(a, &metrics->outlook);
     duty_peers_metrics(&a->duties->peers, metrics);
     duty_alarms_visit(a, metrics);
+}
+
+void duties_add_status(const struct raft_actor *a, struct node_status *status)
+{
+    duty_reports_outlook(a, &status->outlook);
+    if (a->pilot.leads) {
+        status->plan = a->duties->plan;
+    }
 }
 
 /* A `break` passes the message on to the replica, which also frees those that it does not use. */
@@ -128,6 +137,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         break;
     case RAFT_SEEDS:
         duty_peers_seeds(&d->peers, (const struct raft_seeds *)m);
+        duty_bootstrap_seeds(a, (const struct raft_seeds *)m, now_us);
         break;
     case RAFT_GROUP:
         duty_groups_add(a, &((const struct group_told *)m)->actors);

@@ -24,6 +24,8 @@ enum round_point { ROUND_BEGINS, ROUND_AFTER_PROPOSALS, ROUND_AFTER_MEMBERS, ROU
 void duties_at(struct raft_actor *a, enum round_point point, const struct raft_status *status, uint64_t now_us);
 /* In place of raft_status_changed, which it calls. */
 void duty_status_changed(struct raft_actor *a, const struct raft_status *status);
+/* Fills the parts of a status that only group 0 has. */
+void duties_add_status(const struct raft_actor *a, struct node_status *status);
 /* The next three also work without duties. UINT64_MAX: they wait for no time. */
 uint64_t duties_deadline_us(const struct raft_actor *a);
 /* The sequencer has answers. They may append entries, for which the core needs another FLUSH. */

@@ -8,6 +8,7 @@
  *   duty_identity.c   announces this node and the members; remembers the starts of other members
  *   duty_members.c    requests that change the members, and nodes that ask to become members
  *   duty_pilot.c      runs the autopilot, which decides which members vote
+ *   duty_removal.c    removes silent members
  *   duty_port.c       whether clients may use this node
  *   duty_rights.c     whether the log has users and roles that the client actors do not know
  *   duty_majority.c   logs when the cluster has no leader for long
@@ -17,6 +18,7 @@
  * With partitions:
  *
  *   duty_map.c        proposes the first map
+ *   duty_balance.c    moves the replicas of automatic partitions
  *   duty_groups.c     tells the data groups of this node the members and the connections
  *   duty_reports.c    keeps the reports of all groups
  *   duty_sequencer.c  gives out the revisions
@@ -30,6 +32,8 @@
 #include "duties.h"
 #include "duty_peers.h"
 #include "node/consensus/raft_state.h"
+
+#define BOOTSTRAP_NOT_LOGGED (SIZE_MAX - 1)
 
 /* duty_majority.c */
 struct duty_majority {
@@ -47,12 +51,21 @@ struct duty_rights {
     bool in_doubt;
 };
 
+/* duty_removal.c: the members that are not connected to this node */
+struct duty_removal {
+    size_t count;
+    struct {
+        uint64_t id, since_us;
+    } absent[MEMBERS_MAX];
+};
+
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per node, so fields are ordered by topic */
 struct cluster_duties {
     struct duty_peers peers;
     uint64_t look_for_peers_us; /* when duty_peers_look is due */
     struct duty_majority majority;
     struct duty_rights rights;
+    struct duty_removal removal;
     struct member_starts starts; /* the newest starts of other members that this node knows of */
 
     /* duty_bootstrap.c */
@@ -60,8 +73,9 @@ struct cluster_duties {
     uint64_t quiet_at_us; /* by this time a member of an existing cluster of this name would have called */
     enum bootstrap_action bootstrap_logged;
     size_t bootstrap_logged_peer;
-    bool bootstrap_pending;      /* the first configuration is not durable yet: no other node may hear of it */
-    uint64_t bootstrap_sequence; /* the persist that holds the first configuration; 0: not handed out yet */
+    struct bootstrap_answer answer; /* with `expect`; it may be announced from quiet_at_us on */
+    bool bootstrap_pending;         /* the first configuration is not durable yet: no other node may hear of it */
+    uint64_t bootstrap_sequence;    /* the persist that holds the first configuration; 0: not handed out yet */
 
     unsigned announced_feature_level; /* the level in force, as the peer actors last heard */
     struct group_links groups;        /* of this node */
@@ -76,6 +90,10 @@ struct cluster_duties {
     bool map_delay_logged;
     uint64_t map_missed_us;   /* since then this follower has had a leader and no map */
     uint64_t map_proposed_us; /* when this node last tried to propose the first map; 0: it has not */
+
+    /* duty_balance.c, on the leader */
+    struct balance_plan plan;
+    uint64_t moved_us; /* when this node last began a move */
 
     struct disk_usage space; /* of this node, as last reported */
 
@@ -124,6 +142,8 @@ void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *d
 /* Propose the first map of partitions if this node leads and there is none. Call it before
  * raft_proposals_flush_leader_only. */
 void duty_map_flush(struct raft_actor *a, uint64_t now_us);
+/* Proposes a version of the map, which is freed. It is dropped unless this node leads. */
+void duty_map_propose(struct raft_actor *a, struct partition_map *next);
 /* The map is moved. */
 void duty_map_take(struct raft_actor *a, struct partition_map *map);
 
@@ -150,6 +170,8 @@ bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uin
 
 /* How long a node that starts first waits for a call from an existing cluster. */
 uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a);
+/* DNS has named these nodes. */
+void duty_bootstrap_seeds(struct raft_actor *a, const struct raft_seeds *seeds, uint64_t now_us);
 /* If this node belongs to no cluster, create one or join one when the answers of the other nodes allow it. */
 void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
 
@@ -163,6 +185,9 @@ void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
 
 /* RAFT_REPORTS; the message moves. */
 void duty_reports_take(struct raft_actor *a, struct group_reports *reports);
+/* It is valid until the next message. */
+struct groups_view duty_reports_view(const struct raft_actor *a);
+void duty_reports_outlook(const struct raft_actor *a, struct outlook *out);
 /* The disk usage of this node is new. */
 void duty_reports_take_space(struct raft_actor *a);
 /* Whether the data groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED;
@@ -172,6 +197,9 @@ MUST_USE enum err duty_reports_allow(const struct raft_actor *a, const struct pi
 
 /* ---- duty_members.c ------------------------------------------------------------------------------------ */
 
+/* Gives the core of the leader the next members. may_return and the errors are those of raft.h, CHANGE_CONFIGURATION. */
+MUST_USE enum err duty_members_propose(struct raft_actor *a, const struct configuration *target, bool may_return,
+                                       uint64_t now_us);
 /* RAFT_MEMBERS and its reply; borrowed. */
 void duty_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us);
 void duty_members_replied(struct raft_actor *a, const struct raft_message *message);
@@ -182,7 +210,21 @@ void duty_members_look(struct raft_actor *a, const struct raft_status *before, u
 
 /* Ask the autopilot and carry out its decision. Does nothing unless this node leads. */
 void duty_pilot_look(struct raft_actor *a, uint64_t now_us);
+/* Notes the leader's last change, for operators. */
+void duty_pilot_changed(struct raft_actor *a, const char *reason, uint64_t now_us);
 
-/* ---- duty_status.c ------------------------------------------------------------------------------------- */
+/* ---- duty_balance.c ------------------------------------------------------------------------------------ */
+
+/* On the leader: makes the plan, and begins its first move if that is due. */
+void duty_balance_look(struct raft_actor *a, uint64_t now_us);
+
+/* ---- duty_removal.c ------------------------------------------------------------------------------------ */
+
+/* On every node, about once a second. */
+void duty_removal_observe(struct raft_actor *a, uint64_t now_us);
+/* The others are for the leader. True: the removal of a member has begun. */
+void duty_removal_look(struct raft_actor *a, uint64_t now_us);
+bool duty_removal_free_place(struct raft_actor *a, uint64_t now_us);
+bool duty_removal_free_address(struct raft_actor *a, const char *address, uint64_t now_us);
 
 #endif

@@ -6,12 +6,30 @@
 
 #include <string.h>
 
+static void log_dns_waiting(const struct raft_actor *a, const struct bootstrap_decision *decision)
+{
+    const struct bootstrap_answer *answer = &a->duties->answer;
+    const char *reason = "all nodes that DNS names must be empty, be connected, and have the same answer";
+    if (answer->count < a->config.expect) {
+        reason = "DNS names fewer nodes than expect says, and none has answered for a cluster";
+    } else if (!answer->names_own) {
+        reason = "DNS does not name this node yet, and no named node has answered for a cluster";
+    } else if (a->own.answer_digest == 0) {
+        reason = "the answer from DNS is new, and a member of a cluster may still call";
+    }
+    log_event(LOG_NOTICE, "waiting for nodes from DNS",
+              "address=%s named=%zu expect=%" PRIu32 " agreeing=%zu reason=\"%s\"", a->own.peer, answer->count,
+              a->config.expect, decision->heard_count + (a->own.answer_digest != 0), reason);
+}
+
 static void log_missing_members(const struct raft_actor *a, const struct bootstrap_decision *decision,
                                 const char *missing)
 {
-    if (a->config.join_count > 0 || a->config.discovery_srv[0] != '\0') {
+    if (a->config.expect != 0) {
+        log_dns_waiting(a, decision);
+    } else if (config_finds_others(&a->config)) {
         log_event(LOG_NOTICE, "waiting for a member of the cluster",
-                  "reason=\"join or discovery_srv names members, and none has answered yet\"");
+                  "reason=\"join or DNS names members, and none has answered yet\"");
     } else if (a->config.member_count == 1) {
         log_event(
             LOG_NOTICE, "listening for a cluster of this name",
@@ -26,11 +44,14 @@ static void log_missing_members(const struct raft_actor *a, const struct bootstr
 
 static void log_waiting(struct raft_actor *a, const struct bootstrap_decision *decision)
 {
-    if (decision->action == a->duties->bootstrap_logged && decision->peer_index == a->duties->bootstrap_logged_peer) {
+    /* With `expect`, the line names no peer but the number of those that agree. */
+    size_t subject =
+        a->config.expect != 0 && decision->action == BOOTSTRAP_WAIT ? decision->heard_count : decision->peer_index;
+    if (decision->action == a->duties->bootstrap_logged && subject == a->duties->bootstrap_logged_peer) {
         return;
     }
     a->duties->bootstrap_logged = decision->action;
-    a->duties->bootstrap_logged_peer = decision->peer_index;
+    a->duties->bootstrap_logged_peer = subject;
     const char *peer = duty_peers_name(&a->duties->peers, decision->peer_index);
     switch (decision->action) {
     case BOOTSTRAP_LISTS_DIFFER:
@@ -67,7 +88,7 @@ static void found_cluster(struct raft_actor *a, uint64_t now_us)
         cluster_id = random_next(&a->random_state);
     }
     struct configuration configuration;
-    bootstrap_configuration(&a->config, &a->own, a->peers.heard, cluster_id, &configuration);
+    bootstrap_configuration(&a->config, &a->own, a->peers.heard, a->peers.count, cluster_id, &configuration);
 
     struct log_cluster_id *id = MSG_NEW(struct log_cluster_id, LOG_CLUSTER_ID, NULL);
     id->cluster_id = cluster_id;
@@ -100,6 +121,29 @@ uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a)
     return peer_stall_us(timeout_ms) + QUIET_DIAL_TIMEOUTS * 1000 * timeout_ms;
 }
 
+/* Tells the other nodes with which answer from DNS this node would create a cluster. */
+static void announce_answer(struct raft_actor *a, uint64_t digest)
+{
+    if (digest != a->own.answer_digest) {
+        a->own.answer_digest = digest;
+        a->own.answer_number++;
+        a->duties->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
+        duty_identity_announce(a);
+    }
+}
+
+void duty_bootstrap_seeds(struct raft_actor *a, const struct raft_seeds *seeds, uint64_t now_us)
+{
+    struct cluster_duties *d = a->duties;
+    const struct bootstrap_answer answer = bootstrap_answer_of(&a->config, seeds);
+    if (a->config.expect != 0 && raft_actor_is_blank(a) && answer.digest != d->answer.digest) {
+        d->answer = answer;
+        d->quiet_at_us = now_us + duty_bootstrap_quiet_us(a);
+        d->bootstrap_dirty = true;
+        d->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
+    }
+}
+
 void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
 {
     bool quiet = now_us >= a->duties->quiet_at_us;
@@ -109,6 +153,13 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
     a->duties->bootstrap_dirty = false;
     a->duties->quiet_seen = quiet;
     struct bootstrap_decision decision = bootstrap_decide(&a->config, &a->own, a->peers.heard, a->peers.count, quiet);
+    if (a->config.expect != 0) {
+        const struct bootstrap_answer *answer = &a->duties->answer;
+        bool waits = decision.action == BOOTSTRAP_WAIT;
+        announce_answer(a,
+                        waits && quiet && answer->names_own && answer->count >= a->config.expect ? answer->digest : 0);
+        decision = waits ? bootstrap_decide_by_dns(&a->own, a->peers.heard, a->peers.count, answer) : decision;
+    }
     switch (decision.action) {
     case BOOTSTRAP_FOUND:
         found_cluster(a, now_us);

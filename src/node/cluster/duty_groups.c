@@ -26,6 +26,7 @@ static void tell_members(const struct raft_actor *a, struct actor *to, uint32_t 
 void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
 {
     (void)group_links_add(&a->duties->groups, actors);
+    duty_peers_group(&a->duties->peers, actors);
     a->checks.judges = true; /* for the alarms */
     if (actors->raft == NULL) {
         return;

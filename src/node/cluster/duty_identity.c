@@ -15,6 +15,12 @@ void duty_identity_log(const struct raft_actor *a, const struct configuration *m
                   a->own.member_id);
         return;
     }
+    if (!configuration_was_removed(members, a->own.member_id) && !a->seen.removed) {
+        log_event(
+            LOG_NOTICE, "not a member yet",
+            "reason=\"this node is new, or was removed while it was silent\" next=\"the leader admits it, or logs why not\"");
+        return;
+    }
     log_event(LOG_ERROR, "not a member",
               "reason=\"this node's id is not in the cluster's list of members\" member_id=%016" PRIx64,
               a->own.member_id);

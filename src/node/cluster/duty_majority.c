@@ -19,7 +19,7 @@
 static bool is_there(const struct raft_actor *a, const struct member *m)
 {
     size_t at = peer_slots_find(&a->duties->peers.slots, m->name);
-    return strcmp(m->name, a->own.name) == 0 || (at != SIZE_MAX && a->peers.heard[at].heard);
+    return strcmp(m->name, a->own.name) == 0 || (at < a->peers.count && a->peers.heard[at].heard);
 }
 
 static bool is_there_by_id(void *context, uint64_t id)

@@ -16,22 +16,28 @@
 
 #define PROPOSE_AGAIN_US UINT64_C(1000000) /* the proposal may have been refused or lost */
 
+void duty_map_propose(struct raft_actor *a, struct partition_map *next)
+{
+    struct buffer encoded = {0};
+    partition_map_encode(next, &encoded);
+    const struct command command = {
+        .op = COMMAND_MAP, .version = (int64_t)next->version - 1, .map = view_of(encoded.data, encoded.size)};
+    raft_proposals_hold(a, leader_proposal(GROUP_DEFAULT, &command));
+    buffer_free(&encoded);
+    partition_map_free(next);
+}
+
 static void propose(struct raft_actor *a)
 {
     struct partition_map map;
-    struct buffer encoded = {0};
     partition_map_copy(a->config.partitions, &map);
     map.version = 1;
     for (size_t i = 0; i < map.count; i++) {
         if (map.items[i].group != GROUP_DEFAULT) {
-            placement_found(&map.items[i], raft_configuration(a->core));
+            placement_found(&map.items[i], raft_configuration(a->core), &map);
         }
     }
-    partition_map_encode(&map, &encoded);
-    const struct command command = {.op = COMMAND_MAP, .map = view_of(encoded.data, encoded.size)};
-    raft_proposals_hold(a, leader_proposal(GROUP_DEFAULT, &command));
-    buffer_free(&encoded);
-    partition_map_free(&map);
+    duty_map_propose(a, &map);
 }
 
 /* Logs that the map has to wait, because a member of an older version cannot read it (feature.h). */
@@ -79,7 +85,7 @@ void duty_map_flush(struct raft_actor *a, uint64_t now_us)
     if (status.role != RAFT_LEADER || !raft_pilot_settled(a, &status)) {
         return;
     }
-    if (raft_features_possible(a, FEATURE_LEVEL_PARTITIONS)) {
+    if (raft_features_possible(a, partition_map_feature_level(a->config.partitions))) {
         propose(a);
     } else if (a->duties->map_proposed_us != 0) { /* at first, members may not be connected yet */
         log_delay(a);

@@ -8,7 +8,7 @@
  * already, it answers that it is done. When the index of a change is committed and holds another entry, the change was
  * not carried out. If a snapshot has replaced the entry, the outcome is unknown.
  *
- * The leader also updates the client addresses in the list of members, from what each member announces.
+ * The leader also updates the client addresses, zones and leader priorities in the list of members, from what each member announces.
  *
  * member_change.c decides which members a request leads to, and duty_pilot.c decides which of them vote.
  *
@@ -84,11 +84,23 @@ static void log_not_admitted(struct raft_actor *a, const struct member_request *
         next = " next=\"declare it: in this node's list of members, or by 'member add'\"";
     } else if (error == ERR_IDENTITY) {
         next = " next=\"'cluster replace' it, or wait until another member votes in its place\"";
+    } else if (error == ERR_TOO_MANY_MEMBERS || error == ERR_TOO_LARGE) {
+        next = " next=\"remove a member; none is silent and without a vote, or the autopilot is paused\"";
     } else if (error == ERR_UNHEALTHY || error == ERR_NOT_ENOUGH_STARTED) {
         next = " next=\"start the other voters; if a majority of them is gone for good: 'holdfastctl recover'\"";
     }
     log_event(LOG_WARNING, "node not admitted", "peer=%s member_id=%016" PRIx64 " reason=\"%s\"%s", request->name,
               request->id, err_text(error), next);
+}
+
+enum err duty_members_propose(struct raft_actor *a, const struct configuration *target, bool may_return,
+                              uint64_t now_us)
+{
+    struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
+    event.change.target = target;
+    event.change.may_return = may_return;
+    raft_actor_step(a, &event);
+    return event.change.error;
 }
 
 /* ERR_CHANGE_PENDING: not possible yet. */
@@ -105,6 +117,12 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     if (!raft_features_possible(a, level)) {
         return ERR_NOT_AGREED;
     }
+    const struct configuration *present = raft_configuration(a->core);
+    bool is_new = request->action == MEMBER_ADMIT && configuration_find(present, request->id) < 0;
+    if (is_new && configuration_find_name(present, request->name) < 0 &&
+        duty_removal_free_address(a, request->peer, now_us)) {
+        return ERR_CHANGE_PENDING;
+    }
     struct pilot_view *view = mem_alloc(sizeof(*view));
     struct configuration *target = mem_alloc(sizeof(*target));
     raft_pilot_view(a, now_us, view);
@@ -112,7 +130,6 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     if (error == OK && target->count < view->configuration->count) {
         error = duty_reports_allow(a, view, target);
     }
-    bool is_new = configuration_find(view->configuration, request->id) < 0;
     if (error == OK) {
         struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
         event.change.target = target;
@@ -123,7 +140,10 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     }
     mem_free(view);
     mem_free(target);
-    if (request->action == MEMBER_ADMIT && error == OK && is_new) {
+    if (is_new && (error == ERR_TOO_MANY_MEMBERS || error == ERR_TOO_LARGE) && duty_removal_free_place(a, now_us)) {
+        return ERR_CHANGE_PENDING;
+    }
+    if (is_new && error == OK) {
         log_event(LOG_NOTICE, "node admitted", "peer=%s member_id=%016" PRIx64 " address=%s as=standby", request->name,
                   request->id, request->peer);
     }
@@ -252,34 +272,55 @@ static void look_for_nodes(struct raft_actor *a, const struct raft_status *statu
     }
 }
 
-/* ---- client addresses --------------------------------------------------------------------------------------------- */
+/* ---- what members announce ---------------------------------------------------------------------------------------- */
 
-/* Each node's config file names the address for clients, and may name another one after a restart. The leader puts the
- * address that a node announces into the list of members, from which clients take their endpoints. */
-static void publish_client_addresses(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+static bool has_other_address(const struct member *m, const struct peer_hello *hello)
+{
+    return hello->client[0] != '\0' && strcmp(hello->client, m->client) != 0;
+}
+
+/* If a file has the peer address, only an operator changes it in the cluster. */
+static bool has_moved(const struct member *m, const struct peer_hello *hello)
+{
+    return hello->unlisted && hello->peer[0] != '\0' && strcmp(hello->peer, m->peer) != 0;
+}
+
+static bool has_other_zone(const struct configuration *c, const struct member *m, const struct peer_hello *hello)
+{
+    return c->feature_level >= FEATURE_LEVEL_0_3 &&
+           (strcmp(hello->zone, m->zone) != 0 || hello->preference != m->preference);
+}
+
+/* Each node's config file names its address for clients, its zone and its leader priority, and may name others after a restart.
+ * The leader puts what a node announces into the list of members. */
+static void publish_announced(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     if (status->role != RAFT_LEADER || !raft_pilot_settled(a, status)) {
         return;
     }
-    struct configuration *target = mem_dup(raft_configuration(a->core), sizeof(*target));
-    const struct member *changed = NULL;
-    for (size_t i = 0; i < target->count; i++) {
-        struct member *m = &target->members[i];
-        const struct peer_hello *hello = raft_actor_hello(a, m->id);
-        if (hello != NULL && hello->client[0] != '\0' && strcmp(hello->client, m->client) != 0) {
-            memcpy(m->client, hello->client, sizeof(m->client));
-            changed = m;
+    const struct configuration *c = raft_configuration(a->core);
+    struct configuration *target = NULL;
+    const struct member *moved = NULL;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct peer_hello *hello = raft_actor_hello(a, c->members[i].id);
+        bool address = hello != NULL && has_other_address(&c->members[i], hello);
+        bool zone = hello != NULL && has_other_zone(c, &c->members[i], hello);
+        bool peer = hello != NULL && has_moved(&c->members[i], hello);
+        target = target == NULL && (address || zone || peer) ? mem_dup(c, sizeof(*c)) : target;
+        if (address) {
+            memcpy(target->members[i].client, hello->client, sizeof(hello->client));
+            moved = &target->members[i];
+        }
+        if (peer) {
+            memcpy(target->members[i].peer, hello->peer, sizeof(hello->peer));
+        }
+        if (zone) {
+            memcpy(target->members[i].zone, hello->zone, sizeof(hello->zone));
+            target->members[i].preference = hello->preference;
         }
     }
-    if (changed != NULL) {
-        struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
-        event.change.target = target;
-        event.change.expected_index = status->configuration_index;
-        raft_actor_step(a, &event);
-        if (event.change.error == OK) {
-            log_event(LOG_NOTICE, "client address of a member changed", "peer=%s client=%s", changed->name,
-                      changed->client);
-        }
+    if (target != NULL && duty_members_propose(a, target, false, now_us) == OK && moved != NULL) {
+        log_event(LOG_NOTICE, "client address of a member changed", "peer=%s client=%s", moved->name, moved->client);
     }
     mem_free(target);
 }
@@ -361,5 +402,5 @@ void duty_members_look(struct raft_actor *a, const struct raft_status *before, u
     look_for_nodes(a, &status, now_us);
     raft_features_look(a, now_us);
     raft_status(a->core, &status);
-    publish_client_addresses(a, &status, now_us);
+    publish_announced(a, &status, now_us);
 }

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+static const struct raft_seeds no_seeds;
+
 static void tell_target(struct duty_peers *p, size_t at)
 {
     const struct peer_slot *slot = &p->slots.items[at];
@@ -24,6 +26,22 @@ static void tell_identity(struct duty_peers *p, struct actor *to, uint32_t kind)
     ACTOR_SEND(to, identity);
 }
 
+static void tell_group(struct actor *to, const struct group_actors *group)
+{
+    struct group_told *m = MSG_NEW(struct group_told, PEER_GROUP, NULL);
+    m->actors = *group;
+    ACTOR_SEND(to, m);
+}
+
+void duty_peers_group(const struct duty_peers *p, const struct group_actors *group)
+{
+    for (size_t i = 0; i < p->slots.count; i++) {
+        if (p->running[i]) {
+            tell_group(p->to->peers[i], group);
+        }
+    }
+}
+
 static void tell_listener(struct duty_peers *p)
 {
     if (p->to->listener == NULL) {
@@ -37,10 +55,14 @@ static void tell_listener(struct duty_peers *p)
     ACTOR_SEND(p->to->listener, names);
 }
 
-/* The discovery actor looks up SRV records while this node belongs to no cluster, and while no node is connected. */
+/* The discovery actor asks DNS while this node belongs to no cluster, and while a member is not connected: it may have moved. */
 static void want_discovery(struct duty_peers *p)
 {
+    const struct configuration *c = &p->peers->configuration;
     bool wanted = p->own.cluster_id == 0 || !raft_peers_any(p->peers);
+    for (size_t i = 0; p->discovers && !wanted && i < c->count; i++) {
+        wanted = c->members[i].id != p->own.member_id && raft_peers_hello(p->peers, c->members[i].id) == NULL;
+    }
     if (!p->discovers || wanted == p->discovery_wanted) {
         return;
     }
@@ -54,8 +76,9 @@ static void want_discovery(struct duty_peers *p)
 static void slot_changed(struct duty_peers *p, size_t at)
 {
     const struct peer_slot *slot = &p->slots.items[at];
-    if (strcmp(p->peers->heard[at].hello.name, slot->name) != 0) {
-        memset(&p->peers->heard[at], 0, sizeof(p->peers->heard[at]));
+    struct heard_peer *known = raft_peers_at(p->peers, at);
+    if (strcmp(known->hello.name, slot->name) != 0) {
+        *known = (struct heard_peer){.heard = false};
     }
     if (!p->running[at]) {
         if (!slot->used || slot->resting) {
@@ -63,28 +86,33 @@ static void slot_changed(struct duty_peers *p, size_t at)
         }
         p->running[at] = true;
         tell_identity(p, p->to->peers[at], PEER_IDENTITY);
+        for (size_t i = 1; i < p->groups->count; i++) {
+            tell_group(p->to->peers[at], &p->groups->items[i]);
+        }
         actor_start(p->to->peers[at]);
     }
     tell_target(p, at);
 }
 
-void duty_peers_init(struct duty_peers *p, struct raft_peers *peers, const struct config *config,
-                     const struct peer_hello *own, const struct configuration *configuration)
+void duty_peers_init(struct duty_peers *p, struct raft_peers *peers, const struct group_links *groups,
+                     const struct config *config, const struct peer_hello *own,
+                     const struct configuration *configuration)
 {
     const struct node_actors *to = peers->to;
     memset(p, 0, sizeof(*p));
     p->peers = peers;
     p->to = to;
+    p->groups = groups;
     p->own = *own;
     p->peers->configuration = *configuration;
-    peer_slots_init(&p->slots, config, peers->count);
-    p->discovers = to->discovery != NULL && config->discovery_srv[0] != '\0';
+    peer_slots_init(&p->slots, config, MAX(to->peer_slot_count, to->peer_count));
+    p->discovers = to->discovery != NULL && config_discovers(config);
     p->discovery_wanted = true;
     p->patience_us = SEEDS_ELECTION_TIMEOUTS * 1000 * (uint64_t)config->raft.election_timeout_ms;
     p->lost_at_us = UINT64_MAX;
     p->has_seeds = config->join_count > 0;
     p->dirty = true;
-    for (size_t i = 0; i < peers->count; i++) {
+    for (size_t i = 0; i < p->slots.count; i++) {
         p->running[i] = i < to->peer_count;
         p->slots.items[i].resting = p->slots.items[i].seed; /* until duty_peers_look is called */
     }
@@ -136,6 +164,10 @@ void duty_peers_identity(struct duty_peers *p, const struct peer_hello *own, con
         return; /* no members are known, or there are no spare actors */
     }
     bool any = false;
+    if (!p->discovery_wanted && configuration_find(configuration, own->member_id) >= 0) {
+        /* Otherwise this node would call machines that are gone for ever. */
+        peer_slots_seeds(&p->slots, &no_seeds, changed);
+    }
     peer_slots_update(&p->slots, configuration, changed);
     for (size_t i = 0; i < p->slots.count; i++) {
         if (changed[i]) {
@@ -163,11 +195,8 @@ size_t duty_peers_up(struct duty_peers *p, const struct raft_peer_up *up)
         if (peer_slots_name_seed(&p->slots, at, up->hello.name)) {
             slot_changed(p, at);
             tell_listener(p);
-        } else if (peer_slots_drop_found(&p->slots, at)) {
-            slot_changed(p, at);
-            return SIZE_MAX;
         } else {
-            size_t other = peer_slots_rest_twin(&p->slots, at, up->hello.name);
+            size_t other = (slot->found ? peer_slots_drop_found : peer_slots_rest_twin)(&p->slots, at, up->hello.name);
             slot_changed(p, at);
             if (other != SIZE_MAX) {
                 tell_target(p, other); /* it may have got a second address */
@@ -175,8 +204,7 @@ size_t duty_peers_up(struct duty_peers *p, const struct raft_peer_up *up)
             return SIZE_MAX;
         }
     }
-    p->peers->heard[at].heard = true;
-    p->peers->heard[at].hello = up->hello;
+    *raft_peers_at(p->peers, at) = (struct heard_peer){.heard = true, .hello = up->hello};
     want_discovery(p);
     return at;
 }
@@ -205,12 +233,12 @@ void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds)
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config)
 {
     if (strcmp(before->join_words, config->join_words) == 0 &&
-        strcmp(before->discovery_srv, config->discovery_srv) == 0) {
+        strcmp(before->discovery_srv, config->discovery_srv) == 0 &&
+        strcmp(before->discovery_dns, config->discovery_dns) == 0) {
         return;
     }
     bool changed[PEER_SLOTS_MAX] = {false};
-    const struct raft_seeds none = {0};
-    peer_slots_seeds(&p->slots, &none, changed); /* the discovery actor sends them again */
+    peer_slots_seeds(&p->slots, &no_seeds, changed); /* the discovery actor sends them again */
     peer_slots_join(&p->slots, config, changed);
     for (size_t i = 0; i < p->slots.count; i++) {
         if (changed[i]) {
@@ -222,7 +250,7 @@ void duty_peers_reload(struct duty_peers *p, const struct config *before, const 
     p->lost_at_us = UINT64_MAX;
     p->dirty = true;
     bool discovered = p->discovers;
-    p->discovers = p->to->discovery != NULL && config->discovery_srv[0] != '\0';
+    p->discovers = p->to->discovery != NULL && config_discovers(config);
     if (discovered || p->discovers) {
         reload_tell(p->to->discovery, DISCOVERY_RELOAD, config);
     }
@@ -248,8 +276,7 @@ void duty_peers_stranger(struct duty_peers *p, struct peer_socket *m)
     }
     /* This node must know of the caller before the caller accepts it: a member of a cluster may refuse this node, which
      * must then not create another cluster. */
-    p->peers->heard[at].hello = m->hello;
-    p->peers->heard[at].heard = true;
+    *raft_peers_at(p->peers, at) = (struct heard_peer){.heard = true, .hello = m->hello};
     m->base.kind = PEER_SOCKET;
     ACTOR_SEND(p->to->peers[at], m);
 }

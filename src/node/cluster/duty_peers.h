@@ -4,7 +4,7 @@
  * changes. It writes the handshakes into the table of the replica (raft_peers.h).
  *
  * Invariants
- *  1. A spare peer actor is started when it gets its first target. It receives this node's identity before that.
+ *  1. A spare peer actor is started when it gets its first target. It receives this node's identity and groups before that.
  *  2. Seeds (`join`) are called while no member is known, and when no node has been heard for SEEDS_ELECTION_TIMEOUTS.
  *  3. heard[i] belongs to the node of slot i. When the slot gets another node, it is cleared.
  */
@@ -12,13 +12,15 @@
 #define HOLDFAST_DUTY_PEERS_H
 
 #include "node/consensus/raft_peers.h"
+#include "node/group_links.h"
 #include "peer_slots.h"
 
 #define SEEDS_ELECTION_TIMEOUTS 2
 
 struct duty_peers {
-    const struct node_actors *to; /* borrowed */
-    struct raft_peers *peers;     /* borrowed */
+    const struct node_actors *to;     /* borrowed */
+    struct raft_peers *peers;         /* borrowed */
+    const struct group_links *groups; /* of this node; borrowed */
     struct peer_slots slots;
     bool running[PEER_SLOTS_MAX];
     bool discovers, discovery_wanted; /* there is a name to look up; what the discovery actor was told last */
@@ -29,19 +31,22 @@ struct duty_peers {
     struct peer_hello own;
 };
 
-/* `peers` is borrowed. */
-void duty_peers_init(struct duty_peers *p, struct raft_peers *peers, const struct config *config,
-                     const struct peer_hello *own, const struct configuration *configuration);
+/* `peers` and `groups` are borrowed. */
+void duty_peers_init(struct duty_peers *p, struct raft_peers *peers, const struct group_links *groups,
+                     const struct config *config, const struct peer_hello *own,
+                     const struct configuration *configuration);
 /* This node's identity or the committed members changed. The peer actors and the listener announce them to other nodes.
  * New members get peer actors. */
 void duty_peers_identity(struct duty_peers *p, const struct peer_hello *own, const struct configuration *configuration);
+/* A replica of this node has begun or ended. */
+void duty_peers_group(const struct duty_peers *p, const struct group_actors *group);
 /* A connection was made. Returns its slot; SIZE_MAX: the slot belongs to another node by now. */
 size_t duty_peers_up(struct duty_peers *p, const struct raft_peer_up *up);
 /* Call it after raft_peers_down. */
 void duty_peers_lost(struct duty_peers *p);
-/* The targets that the SRV records name now. */
+/* The addresses that DNS names now. */
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds);
-/* Follow a change of `join` or `discovery_srv`. */
+/* Follow a change of `join`, `discovery_dns` or `discovery_srv`. */
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config);
 /* Decide whether seeds are needed. Returns when to look again; UINT64_MAX: when something has changed. */
 uint64_t duty_peers_look(struct duty_peers *p, uint64_t now_us);

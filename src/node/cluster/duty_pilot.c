@@ -3,6 +3,8 @@
  * the members (raft_pilot.c), logs each new decision with its reason, and gives a change to the core. */
 #include "duties_state.h"
 
+#include "text.h"
+
 #include <string.h>
 
 static void log_decision(const struct raft_pilot *before, const struct pilot_decision *now)
@@ -25,41 +27,32 @@ static void log_decision(const struct raft_pilot *before, const struct pilot_dec
 
 static void change(struct raft_actor *a, struct pilot_decision *decision, uint64_t now_us)
 {
-    struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
-    struct raft_status status;
-    raft_status(a->core, &status);
-    event.change.target = &decision->target;
-    event.change.expected_index = status.configuration_index;
-    raft_actor_step(a, &event);
-    if (event.change.error != OK) {
-        log_event(LOG_WARNING, "autopilot cannot change the voters", "reason=\"%s\"", err_text(event.change.error));
+    enum err error = duty_members_propose(a, &decision->target, false, now_us);
+    if (error != OK) {
+        log_event(LOG_WARNING, "autopilot cannot change the voters", "reason=\"%s\"", err_text(error));
         return;
     }
-    memcpy(a->pilot.last_change, decision->reason, sizeof(a->pilot.last_change));
+    duty_pilot_changed(a, decision->reason, now_us);
+}
+
+void duty_pilot_changed(struct raft_actor *a, const char *reason, uint64_t now_us)
+{
+    text_copy(a->pilot.last_change, sizeof(a->pilot.last_change), reason);
     a->pilot.last_change_us = now_us;
 }
 
-/* A leader that is being drained hands over to a voter that can lead and is not being drained itself. */
 static void leave_the_lead(struct raft_actor *a, const struct pilot_view *view, uint64_t now_us)
 {
-    const struct configuration *c = view->configuration;
-    int own = configuration_find(c, a->own.member_id);
-    if (own < 0 || !c->members[own].draining || !view->settled) {
-        return;
-    }
-    for (size_t i = 0; i < view->member_count; i++) {
-        const struct pilot_member *m = &view->members[i];
-        if (configuration_is_voter(c, m->id) && m->alive && m->caught_up && !m->unfit && !m->draining) {
-            struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .now_us = now_us};
-            event.transfer.target = m->id;
-            raft_actor_step(a, &event);
-            return;
-        }
+    struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .now_us = now_us};
+    event.transfer.target = pilot_successor(view);
+    if (event.transfer.target != 0) {
+        raft_actor_step(a, &event);
     }
 }
 
 void duty_pilot_look(struct raft_actor *a, uint64_t now_us)
 {
+    duty_removal_observe(a, now_us);
     if (!a->pilot.leads) {
         return;
     }
@@ -81,6 +74,8 @@ void duty_pilot_look(struct raft_actor *a, uint64_t now_us)
         } else {
             leave_the_lead(a, view, now_us);
         }
+        duty_balance_look(a, now_us);
+        duty_removal_look(a, now_us);
         a->pilot.action = decision->action;
         memcpy(a->pilot.reason, decision->reason, sizeof(a->pilot.reason));
     }

@@ -26,6 +26,28 @@ void duty_reports_take(struct raft_actor *a, struct group_reports *reports)
     }
 }
 
+struct groups_view duty_reports_view(const struct raft_actor *a)
+{
+    struct groups_view view = {.map = &a->duties->map, .rooms = &a->duties->rooms};
+    if (a->duties->reports != NULL) {
+        view.reports = a->duties->reports->reports;
+        view.report_count = a->duties->reports->count;
+        view.outages = &a->duties->reports->outages;
+    }
+    return view;
+}
+
+void duty_reports_outlook(const struct raft_actor *a, struct outlook *out)
+{
+    const struct configuration *c = raft_configuration(a->core);
+    const struct groups_view groups = duty_reports_view(a);
+    bool connected[MEMBERS_MAX];
+    for (size_t i = 0; i < c->count; i++) {
+        connected[i] = raft_actor_hello(a, c->members[i].id) != NULL;
+    }
+    outlook_make(c, connected, a->own.member_id, &groups, out);
+}
+
 void duty_reports_take_space(struct raft_actor *a)
 {
     if (rooms_note(&a->duties->rooms, a->own.member_id, a->duties->space.room_bytes)) {

@@ -31,8 +31,7 @@ static bool is_alive(const struct pilot_view *view, uint64_t id)
 /* Whether the member could vote at once. */
 static bool is_sound(const struct pilot_view *view, uint64_t id)
 {
-    const struct pilot_member *seen = pilot_seen(view, id);
-    return seen != NULL && seen->alive && seen->caught_up && !seen->unfit;
+    return pilot_is_sound(pilot_seen(view, id));
 }
 
 static bool peer_in_use(const struct configuration *c, const char *peer, uint64_t but_id)
@@ -76,13 +75,6 @@ static enum err may_vote_so(const struct pilot_view *view, const struct configur
 
 /* ---- steps -------------------------------------------------------------------------------------------------- */
 
-static void drop_member(struct configuration *c, size_t at)
-{
-    memmove(&c->members[at], &c->members[at + 1], (c->count - at - 1) * sizeof(c->members[0]));
-    c->count--;
-    memset(&c->members[c->count], 0, sizeof(c->members[0]));
-}
-
 static void drop_declared(struct configuration *c, size_t at)
 {
     memmove(&c->declared[at], &c->declared[at + 1], (c->declared_count - at - 1) * sizeof(c->declared[0]));
@@ -98,18 +90,21 @@ static void raise_voters(struct configuration *c, size_t voters)
     }
 }
 
-/* If there are fewer voters than the operator set, a standby takes the place of a removed voter: the first by name. */
+/* If there are fewer voters than the operator set, a standby takes the place of a removed voter: the first by name in
+ * the zones with the fewest voters. */
 static void fill_place(const struct pilot_view *view, struct configuration *c)
 {
     struct pilot_policy policy = {.voters = c->policy.voters};
     struct member *best = NULL;
-    size_t long_lived = configuration_voter_count(c);
+    size_t long_lived = configuration_voter_count(c), fewest = 0;
     for (size_t i = 0; i < c->count; i++) {
         struct member *m = &c->members[i];
         if (!m->voter_incoming && !m->draining && is_sound(view, m->id)) {
             long_lived++;
-            if (best == NULL || strcmp(m->name, best->name) < 0) {
+            size_t others = configuration_zone_voters(c, m);
+            if (best == NULL || others < fewest || (others == fewest && strcmp(m->name, best->name) < 0)) {
                 best = m;
+                fewest = others;
             }
         }
     }
@@ -135,7 +130,7 @@ static enum err succeed(const struct pilot_view *view, const struct member_reque
     if (seen->alive || seen->silent_us < silence_us) {
         return same_place ? ERR_CHANGE_PENDING : ERR_IDENTITY;
     }
-    drop_member(c, at);
+    configuration_drop(c, at);
     fill_place(view, c);
     return may_vote_so(view, c);
 }
@@ -164,10 +159,10 @@ static enum err admit(const struct pilot_view *view, const struct member_request
                 return error;
             }
         } else {
-            drop_member(c, (size_t)namesake);
+            configuration_drop(c, (size_t)namesake);
         }
     }
-    if (c->count == MEMBERS_MAX) {
+    if (c->count >= configuration_members_max(c)) {
         return ERR_TOO_MANY_MEMBERS;
     }
     struct member *m = &c->members[c->count++];
@@ -201,7 +196,7 @@ static enum err add(const struct member_request *request, struct configuration *
         configuration_was_removed(c, request->id)) {
         return ERR_ID_REUSED;
     }
-    if (c->declared_count == DECLARED_MAX || c->count + c->declared_count >= MEMBERS_MAX) {
+    if (c->declared_count == DECLARED_MAX || c->count + c->declared_count >= configuration_members_max(c)) {
         return ERR_TOO_MANY_MEMBERS;
     }
     struct declared_member *d = &c->declared[c->declared_count++];
@@ -229,7 +224,7 @@ static enum err drop(const struct pilot_view *view, const struct member_request 
         return request->again && configuration_was_removed(c, request->id) ? OK : ERR_MEMBER_NOT_FOUND;
     }
     bool voted = c->members[at].voter_incoming;
-    drop_member(c, (size_t)at);
+    configuration_drop(c, (size_t)at);
     if (!voted) {
         return OK;
     }
@@ -281,6 +276,7 @@ static enum err set_policy(const struct member_request *request, struct configur
     }
     c->policy.voters = request->set_voters ? voters : c->policy.voters;
     c->policy.heal_after_s = request->set_heal_after_s ? request->policy.heal_after_s : c->policy.heal_after_s;
+    c->policy.remove_after_s = request->set_remove_after_s ? request->policy.remove_after_s : c->policy.remove_after_s;
     c->policy.paused = request->set_paused ? request->policy.paused : c->policy.paused;
     return OK;
 }
@@ -341,7 +337,7 @@ enum {
     REQUEST_SET_PAUSED = 16,
     REQUEST_PAUSED = 32,
     REQUEST_UNDO = 64,
-    REQUEST_FLAGS_ALL = 127,
+    REQUEST_SET_REMOVE = 128, /* the request ends with remove_after_s */
 };
 
 unsigned member_request_feature_level(const struct member_request *request)
@@ -353,9 +349,10 @@ unsigned member_request_feature_level(const struct member_request *request)
     case MEMBER_UPDATE:
     case MEMBER_PROMOTE:
     case MEMBER_REPLACE:
-    case MEMBER_POLICY:
     case MEMBER_TRANSFER:
         break;
+    case MEMBER_POLICY:
+        return request->set_remove_after_s ? FEATURE_LEVEL_0_3 : FEATURE_LEVEL_0_1;
     case MEMBER_DRAIN:
         return FEATURE_LEVEL_0_2;
     }
@@ -368,7 +365,7 @@ void member_request_encode(const struct member_request *request, struct buffer *
                      (request->set_voters ? REQUEST_SET_VOTERS : 0U) |
                      (request->set_heal_after_s ? REQUEST_SET_HEAL : 0U) |
                      (request->set_paused ? REQUEST_SET_PAUSED : 0U) | (request->policy.paused ? REQUEST_PAUSED : 0U) |
-                     (request->undo ? REQUEST_UNDO : 0U);
+                     (request->undo ? REQUEST_UNDO : 0U) | (request->set_remove_after_s ? REQUEST_SET_REMOVE : 0U);
     buffer_u8(out, MEMBER_REQUEST_FORMAT);
     buffer_u8(out, (uint8_t)request->action);
     buffer_u8(out, (uint8_t)flags);
@@ -378,6 +375,9 @@ void member_request_encode(const struct member_request *request, struct buffer *
     buffer_view(out, view_of_text(request->name));
     buffer_view(out, view_of_text(request->peer));
     buffer_view(out, view_of_text(request->client));
+    if (request->set_remove_after_s) {
+        buffer_u32(out, request->policy.remove_after_s);
+    }
 }
 
 /* Reads a text without a zero byte into a zeroed array of size bytes. */
@@ -409,11 +409,13 @@ enum err member_request_decode(struct view in, struct member_request *out)
     bool texts = read_text(&reader, request.name, sizeof(request.name)) &&
                  read_text(&reader, request.peer, sizeof(request.peer)) &&
                  read_text(&reader, request.client, sizeof(request.client));
+    request.set_remove_after_s = (flags & REQUEST_SET_REMOVE) != 0;
+    request.policy.remove_after_s = texts && request.set_remove_after_s ? reader_u32(&reader) : 0;
     if (reader.failed) {
         return ERR_TRUNCATED;
     }
     if (!texts || format == 0 || action < MEMBER_ADMIT || action > MEMBER_DRAIN || action == MEMBER_TRANSFER ||
-        (flags & ~(unsigned)REQUEST_FLAGS_ALL) != 0 || reader.size != 0) {
+        reader.size != 0) {
         return ERR_MALFORMED;
     }
     request.action = (enum member_action)action;

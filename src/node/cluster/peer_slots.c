@@ -5,6 +5,7 @@
 #include "text.h"
 
 #include <string.h>
+#include <strings.h>
 
 static void slot_set(struct peer_slot *slot, const char *name, const char *address, const char *second)
 {
@@ -47,19 +48,20 @@ size_t peer_slots_find(const struct peer_slots *s, const char *name)
     return SIZE_MAX;
 }
 
-/* A free slot, or else that of a stranger. SIZE_MAX: there is none. */
-static size_t place(struct peer_slots *s)
+/* A free slot, or else that of a stranger or of an address from DNS that is not wanted. wanted NULL: only a free one.
+ * SIZE_MAX: there is none. */
+static size_t place(struct peer_slots *s, const bool *wanted)
 {
-    size_t stranger = SIZE_MAX;
+    size_t other = SIZE_MAX;
     for (size_t i = 0; i < s->count; i++) {
         if (!s->items[i].used) {
             return i;
         }
-        if (s->items[i].stranger) {
-            stranger = i;
+        if (wanted != NULL && !wanted[i] && (s->items[i].stranger || s->items[i].found)) {
+            other = i;
         }
     }
-    return stranger;
+    return other;
 }
 
 /* The addresses of members were checked when they were added. Returns whether the slot has changed. */
@@ -69,8 +71,8 @@ static bool slot_take(struct peer_slot *slot, const char *name, const char *addr
     slot->used = true;
     slot->stranger = false;
     const char *second = slot->listed || slot->seed || slot->found ? before.address : "";
-    if (slot->listed && before.second[0] != '\0') {
-        second = before.second; /* the config file's address is the second one already */
+    if (before.second[0] != '\0' && (slot->listed || strcmp(before.address, address) == 0)) {
+        second = before.second; /* from the config file, or where the node was found */
     }
     slot_set(slot, name, address, second);
     return memcmp(&before, slot, sizeof(before)) != 0;
@@ -99,8 +101,9 @@ void peer_slots_update(struct peer_slots *s, const struct configuration *configu
         }
         size_t at = peer_slots_find(s, m->name);
         if (at == SIZE_MAX) {
-            at = place(s);
-            ASSERT(at != SIZE_MAX); /* PEER_SLOTS_MAX has room for all kinds together */
+            at = place(s, wanted);
+            ASSERT(at != SIZE_MAX); /* PEER_SLOTS_MAX has room for all other kinds together */
+            wanted[at] = true;
             memset(&s->items[at], 0, sizeof(s->items[at]));
         }
         changed[at] = slot_take(&s->items[at], m->name, m->peer) || changed[at];
@@ -117,6 +120,14 @@ static bool seeds_have(const struct raft_seeds *seeds, const char *address)
     return false;
 }
 
+bool peer_slots_names_node(const char *address, const char *name, const char *peer)
+{
+    const char *port = strrchr(address, ':'), *own_port = strrchr(peer, ':');
+    size_t size = strlen(name);
+    bool named = strncasecmp(address, name, size) == 0 && (address[size] == '.' || address[size] == ':');
+    return strcasecmp(address, peer) == 0 || (named && port != NULL && own_port != NULL && strcmp(port, own_port) == 0);
+}
+
 static bool address_known(const struct peer_slots *s, const char *address)
 {
     for (size_t i = 0; i < s->count; i++) {
@@ -125,12 +136,11 @@ static bool address_known(const struct peer_slots *s, const char *address)
             return true;
         }
     }
-    return strcmp(s->own_address, address) == 0;
+    return peer_slots_names_node(address, s->own_name, s->own_address);
 }
 
 void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool changed[PEER_SLOTS_MAX])
 {
-    size_t count = 0;
     for (size_t i = 0; i < s->count; i++) {
         struct peer_slot *slot = &s->items[i];
         if (slot->used && slot->found && !seeds_have(seeds, slot->address) && !seeds_have(seeds, slot->second)) {
@@ -140,20 +150,18 @@ void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool
                 changed[i] = true;
             }
         }
-        count += slot->used && (slot->seed || slot->found);
     }
-    for (size_t i = 0; i < seeds->count && count < CONFIG_JOIN_MAX; i++) {
+    for (size_t i = 0; i < seeds->count; i++) {
         if (address_known(s, seeds->addresses[i])) {
             continue;
         }
-        size_t at = place(s);
+        size_t at = place(s, NULL);
         if (at == SIZE_MAX) {
             return;
         }
         s->items[at] = (struct peer_slot){.used = true, .found = true};
         slot_set(&s->items[at], "", seeds->addresses[i], "");
         changed[at] = true;
-        count++;
     }
 }
 
@@ -168,7 +176,7 @@ void peer_slots_join(struct peer_slots *s, const struct config *config, bool cha
         slot->seed = false; /* if the slot has a name, the next configuration decides whether it stays */
     }
     for (size_t i = 0; i < config->join_count; i++) {
-        size_t at = place(s);
+        size_t at = place(s, NULL);
         if (at != SIZE_MAX) {
             s->items[at] = (struct peer_slot){.used = true, .seed = true, .resting = true};
             slot_set(&s->items[at], "", config->join[i], "");
@@ -177,13 +185,15 @@ void peer_slots_join(struct peer_slots *s, const struct config *config, bool cha
     }
 }
 
-bool peer_slots_drop_found(struct peer_slots *s, size_t at)
+size_t peer_slots_drop_found(struct peer_slots *s, size_t at, const char *name)
 {
-    if (!s->items[at].used || !s->items[at].found || s->items[at].name[0] != '\0') {
-        return false;
+    ASSERT(s->items[at].found);
+    size_t own = peer_slots_find(s, name);
+    if (own != SIZE_MAX && strcmp(s->items[own].address, s->items[at].address) != 0) {
+        memcpy(s->items[own].second, s->items[at].address, sizeof(s->items[own].second));
     }
     memset(&s->items[at], 0, sizeof(s->items[at]));
-    return true;
+    return own;
 }
 
 size_t peer_slots_add_stranger(struct peer_slots *s, const char *name, const char *address)
@@ -191,14 +201,12 @@ size_t peer_slots_add_stranger(struct peer_slots *s, const char *name, const cha
     if (address[0] == '\0' || strcmp(name, s->own_name) == 0) {
         return SIZE_MAX;
     }
-    for (size_t i = 0; i < s->count; i++) {
-        if (!s->items[i].used) {
-            s->items[i] = (struct peer_slot){.used = true, .stranger = true};
-            slot_set(&s->items[i], name, address, "");
-            return i;
-        }
+    size_t at = place(s, NULL);
+    if (at != SIZE_MAX) {
+        s->items[at] = (struct peer_slot){.used = true, .stranger = true};
+        slot_set(&s->items[at], name, address, "");
     }
-    return SIZE_MAX;
+    return at;
 }
 
 bool peer_slots_name_seed(struct peer_slots *s, size_t at, const char *name)

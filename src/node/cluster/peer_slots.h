@@ -7,7 +7,7 @@
  * The table has these nodes, in order of precedence:
  *   members      of the configuration, at the address that it names; the address of the config file is a second try
  *   listed ones  by the config file, until the log names them, and afterwards too
- *   seeds        addresses to join by (`join`, and the targets of `discovery_srv`); their names are not known yet
+ *   seeds        addresses to join by (`join`, and what DNS names); their names are not known yet
  *   strangers    nodes that called this one and may become members
  *
  * Invariants
@@ -24,14 +24,13 @@
 #include "config.h"
 #include "node/message.h"
 
-_Static_assert(SEEDS_MAX <= CONFIG_JOIN_MAX, "all seeds have a place");
 _Static_assert(PEER_SLOTS_MAX >= 2 * MEMBERS_MAX + CONFIG_JOIN_MAX, "listed ones, members, seeds");
 
 struct peer_slot {
     bool used;
     bool listed;                    /* by the config file; the slot is never freed */
     bool seed;                      /* by `join`; only a reload frees the slot, and its name may be unknown */
-    bool found;                     /* by SRV records; the slot is freed when they no longer name it */
+    bool found;                     /* by DNS; the slot is freed when DNS no longer names it */
     bool stranger;                  /* called this node; the slot is freed when another node needs it */
     bool resting;                   /* a seed without a name that is not called now ... */
     bool twin;                      /* ... because it led to a node that has a slot of its own */
@@ -53,9 +52,11 @@ void peer_slots_init(struct peer_slots *s, const struct config *config, size_t c
 /* Give the members of the configuration their slots, and free those of former members. Sets changed[i] for each slot
  * that has changed. */
 void peer_slots_update(struct peer_slots *s, const struct configuration *configuration, bool changed[PEER_SLOTS_MAX]);
-/* Fill slots for the targets that the SRV records name now, and free those that they no longer name. An address that is
- * in the table already, or is this node's own, gets no slot. There are at most CONFIG_JOIN_MAX seeds; more are ignored.
- */
+/* Whether an address from DNS is that of the node with this name and peer address. The host of a SRV record may be the name, with
+ * or without a domain. */
+bool peer_slots_names_node(const char *address, const char *name, const char *peer);
+/* Fill free slots for the addresses that DNS names now, and free those that it no longer names. An address that is in the table
+ * already, or is this node's own, gets no slot. */
 void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool changed[PEER_SLOTS_MAX]);
 /* Replace the seeds of `join`. The new ones rest until peer_slots_rest wants them. */
 void peer_slots_join(struct peer_slots *s, const struct config *config, bool changed[PEER_SLOTS_MAX]);
@@ -72,7 +73,8 @@ size_t peer_slots_rest_twin(struct peer_slots *s, size_t at, const char *name);
 /* Choose whether seeds without a name are called. `afresh`: call also those that led to a node with a slot of its own,
  * once. */
 void peer_slots_rest(struct peer_slots *s, bool wanted, bool afresh, bool changed[PEER_SLOTS_MAX]);
-/* If the slot is a target of SRV records, free it: its node has a slot of its own. True if it was one. */
-bool peer_slots_drop_found(struct peer_slots *s, size_t at);
+/* An address from DNS has led to a node that has a slot of its own. Frees the slot `at`. The node may have moved, so its own slot
+ * gets the address as its second one. Returns that slot; SIZE_MAX: it is this node. */
+size_t peer_slots_drop_found(struct peer_slots *s, size_t at, const char *name);
 
 #endif

@@ -145,12 +145,10 @@ void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_u
 /* A data group hears of connections from group 0, which has chosen the slots. */
 static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, uint64_t now_us)
 {
-    if (up->peer_index < a->peers.count) {
-        a->peers.heard[up->peer_index] = (struct heard_peer){.heard = true, .hello = up->hello};
-        a->placement.eager_until_us = now_us + raft_members_look_us(a);
-        a->members.look_at_us = 0; /* now */
-        raft_actor_peer_up(a, up->hello.member_id, now_us);
-    }
+    *raft_peers_at(&a->peers, up->peer_index) = (struct heard_peer){.heard = true, .hello = up->hello};
+    a->placement.eager_until_us = now_us + raft_members_look_us(a);
+    a->members.look_at_us = 0; /* now */
+    raft_actor_peer_up(a, up->hello.member_id, now_us);
 }
 
 /* The node may have been the coordinator of a transaction for which this data group is prepared. */
@@ -219,6 +217,7 @@ static void take_applied(struct raft_actor *a, const struct raft_applied *m, uin
     event.has_leases = m->lease_count > 0;
     a->lease_count = m->lease_count;
     a->revisions.applied_revision = m->revision;
+    a->placement.size_bytes = m->used_bytes;
     a->placement.decider = m->decider;
     a->placement.prepared = m->decider != a->to.group;
     raft_checks_applied(&a->checks, m);
@@ -529,6 +528,7 @@ static void destroy(void *self)
     raft_revisions_free(a);
     raft_checks_free(&a->checks);
     duties_free(&a->duties);
+    raft_peers_free(&a->peers);
     mem_free(a->members.waiting);
     raft_effects_release(&a->effects);
     if (a->core != NULL) {

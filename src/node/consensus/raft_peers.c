@@ -8,7 +8,22 @@ void raft_peers_init(struct raft_peers *p, const struct node_actors *to)
 {
     memset(p, 0, sizeof(*p));
     p->to = to;
-    p->count = MAX(to->peer_slot_count, to->peer_count);
+    (void)raft_peers_at(p, to->peer_count > 0 ? to->peer_count - 1 : 0);
+}
+
+void raft_peers_free(struct raft_peers *p)
+{
+    mem_free(p->heard);
+}
+
+struct heard_peer *raft_peers_at(struct raft_peers *p, size_t slot)
+{
+    ASSERT(slot < PEER_SLOTS_MAX);
+    ARRAY_RESERVE(p->heard, p->capacity, slot + 1);
+    while (p->count <= slot) {
+        p->heard[p->count++] = (struct heard_peer){.heard = false};
+    }
+    return &p->heard[slot];
 }
 
 bool raft_peers_down(struct raft_peers *p, const struct raft_peer_down *down)

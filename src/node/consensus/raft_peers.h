@@ -17,13 +17,16 @@ struct heard_peer {
 struct raft_peers {
     const struct node_actors *to; /* borrowed */
     struct actor *batcher;        /* gets the messages without entries; NULL: they go to the peer actors too */
-    size_t count;
-    struct heard_peer heard[PEER_SLOTS_MAX]; /* in the order of the peer actors */
-    struct configuration configuration;      /* the members of the cluster, as group 0 last announced them */
+    size_t count, capacity;
+    struct heard_peer *heard;           /* in the order of the peer actors, up to the last one that was ever used */
+    struct configuration configuration; /* the members of the cluster, as group 0 last announced them */
 };
 
 /* `to` is borrowed, and complete. */
 void raft_peers_init(struct raft_peers *p, const struct node_actors *to);
+void raft_peers_free(struct raft_peers *p);
+/* The entry of a slot. It is valid until the next call. */
+struct heard_peer *raft_peers_at(struct raft_peers *p, size_t slot);
 /* A connection broke. False: its slot belongs to another node by now. */
 bool raft_peers_down(struct raft_peers *p, const struct raft_peer_down *down);
 /* Another node is connected. */

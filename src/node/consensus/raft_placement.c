@@ -29,7 +29,9 @@ static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *vie
     /* A new leader has not heard its followers yet. Nodes that relay through one of them should not leave it for that. */
     bool unheard = m->voter_incoming && a->now_us - a->pilot.led_since_us < raft_members_look_us(a) / 2;
     bool ready = (seen->alive && seen->caught_up && !seen->unfit) || unheard;
-    bool may_lead = ready && m->voter_incoming && view->settled && seen->steady_us >= view->settle_us &&
+    int own = configuration_find(view->configuration, view->leader_id);
+    bool lesser = own >= 0 && m->preference < view->configuration->members[own].preference;
+    bool may_lead = ready && m->voter_incoming && !lesser && view->settled && seen->steady_us >= view->settle_us &&
                     !a->peers.configuration.policy.paused &&
                     placement_may_lead(&a->placement.partition, &a->peers.configuration, m->id);
     return (uint8_t)((m->voter_incoming ? REPLICA_VOTES : 0) | (m->voter_outgoing ? REPLICA_VOTED : 0) |
@@ -48,8 +50,12 @@ void raft_placement_report(const struct raft_actor *a)
     struct group_reported *m = MSG_NEW(struct group_reported, BATCHER_REPORT, NULL);
     m->settled_index = view.settled ? status.commit_index : 0;
     m->decider = a->placement.prepared ? a->placement.decider : a->to.group;
-    m->report = (struct group_report){
-        .group = a->to.group, .count = (uint32_t)view.member_count, .term = status.current_term, .leader = status.id};
+    m->report = (struct group_report){.group = a->to.group,
+                                      .count = (uint32_t)view.member_count,
+                                      .term = status.current_term,
+                                      .leader = status.id,
+                                      .size_bytes = a->placement.size_bytes,
+                                      .writes_per_second = a->rate.per_second};
     for (size_t i = 0; i < view.member_count; i++) {
         m->report.ids[i] = view.members[i].id;
         m->report.flags[i] = flags_of(a, &view, i);

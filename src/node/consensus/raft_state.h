@@ -105,6 +105,7 @@ struct raft_actor {
         bool left;               /* the group goes on without this replica */
         bool prepared;           /* for a distributed transaction, which ... */
         uint32_t decider;        /* ... this group decides */
+        uint64_t size_bytes;     /* used in kv.db */
         uint64_t eager_until_us; /* reports go with each heartbeat: a node that has connected needs one to relay */
     } placement;
     struct {

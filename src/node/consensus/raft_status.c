@@ -2,6 +2,7 @@
 /* raft_status.c: answers requests for the status of a group, and logs changes of its leader. */
 #include "raft_state.h"
 #include "node/answers.h"
+#include "node/cluster/duties.h"
 
 void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id)
 {
@@ -19,6 +20,9 @@ void raft_actor_status(struct raft_actor *a, struct node_status *status)
     raft_pilot_report(a, a->now_us, &status->report);
     raft_features_report(a, &status->upgrade);
     status->entries_per_second = a->rate.per_second;
+    if (a->duties != NULL) {
+        duties_add_status(a, status);
+    }
 }
 
 void raft_status_note_rate(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)

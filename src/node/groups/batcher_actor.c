@@ -19,6 +19,10 @@
  * often than TICK_MIN_US. Ticks are counted instead of time, so that a pause of this node does not count against the groups. */
 #define SILENT_TICKS 4
 #define TICK_MIN_US  UINT64_C(1000000)
+/* The rate of writes of a group is averaged over about so many ticks, so that a burst moves no replicas (balance.h). Other actors
+ * hear of a new rate or size only if it differs by more than this part. */
+#define LOAD_TICKS       300
+#define LOAD_CHANGE_PART 8
 
 enum item_kind { ITEM_MESSAGE = 1, ITEM_REPORT = 2, ITEM_ROOM = 3 };
 
@@ -30,19 +34,23 @@ struct destination {
 /* The values of a report that change too often to be sent to other actors. */
 struct pulse {
     uint32_t silent_ticks; /* since the group's last report */
-    uint32_t decider;      /* in that report */
+    uint32_t decider;      /* in that report, like the next two */
+    uint64_t size_bytes, writes_per_second;
+    uint32_t load_ticks; /* in the average */
+    double average_writes;
 };
 
 struct batcher {
     const struct node_actors *links;
     uint64_t member_id, timeout_us;
     struct destination destinations[PEER_SLOTS_MAX]; /* by the place of their peer actors */
+    size_t destination_count;                        /* those after it were never used */
     struct buffer body;                              /* of the item that is being made */
     struct client_groups *groups;                    /* NULL: there is no map yet */
     struct group_report *reports;                    /* one for each group of the map */
     struct pulse *pulses;                            /* in the order of the reports */
     size_t reports_count;
-    bool reports_changed;
+    bool reports_changed, loads_changed;
     struct outages outages;
     struct rooms rooms;
     uint64_t spread_at_us, tick_at_us;
@@ -76,7 +84,7 @@ static void add_item(struct batcher *a, size_t at, enum item_kind kind, uint32_t
 
 static void add_item_for_all(struct batcher *a, enum item_kind kind, uint32_t group)
 {
-    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+    for (size_t i = 0; i < a->destination_count; i++) {
         if (a->destinations[i].member_id != 0) {
             add_item(a, i, kind, group);
         }
@@ -85,7 +93,7 @@ static void add_item_for_all(struct batcher *a, enum item_kind kind, uint32_t gr
 
 static void take_send(struct batcher *a, const struct peer_send *m)
 {
-    for (size_t i = 0; i < PEER_SLOTS_MAX && m->message.to != 0; i++) {
+    for (size_t i = 0; i < a->destination_count && m->message.to != 0; i++) {
         if (a->destinations[i].member_id == m->message.to) {
             a->body.size = 0;
             raft_message_encode(&m->message, &a->body);
@@ -97,6 +105,7 @@ static void take_send(struct batcher *a, const struct peer_send *m)
 
 static void set_destination(struct batcher *a, size_t at, uint64_t member_id)
 {
+    a->destination_count = MAX(a->destination_count, at + 1);
     if (a->destinations[at].member_id != member_id) {
         buffer_free(&a->destinations[at].batch);
         a->destinations[at].member_id = member_id;
@@ -121,11 +130,38 @@ static void reports_note(struct batcher *a, const struct group_report *report, u
     if (known == NULL || report->term < known->term) {
         return;
     }
-    a->pulses[known - a->reports] = (struct pulse){.decider = decider};
-    if (memcmp(known, report, sizeof(*known)) != 0) {
-        *known = *report;
+    struct pulse *pulse = &a->pulses[known - a->reports];
+    struct group_report next = *report;
+    pulse->silent_ticks = 0;
+    pulse->decider = decider;
+    pulse->size_bytes = report->size_bytes;
+    pulse->writes_per_second = report->writes_per_second;
+    next.size_bytes = known->size_bytes;
+    next.writes_per_second = known->writes_per_second;
+    if (memcmp(known, &next, sizeof(*known)) != 0) {
+        *known = next;
         a->reports_changed = true;
     }
+}
+
+static void load_tell(struct batcher *a, uint64_t *told, uint64_t value)
+{
+    if (MAX(*told, value) - MIN(*told, value) > *told / LOAD_CHANGE_PART) {
+        *told = value;
+        a->loads_changed = true;
+    }
+}
+
+static void load_tick(struct batcher *a, struct pulse *pulse, struct group_report *report)
+{
+    if (report->group == GROUP_DEFAULT || report->term == 0) {
+        return;
+    }
+    pulse->load_ticks += pulse->load_ticks < LOAD_TICKS ? 1 : 0;
+    pulse->average_writes +=
+        ((double)MIN(pulse->writes_per_second, UINT32_MAX) - pulse->average_writes) / pulse->load_ticks;
+    load_tell(a, &report->size_bytes, pulse->size_bytes);
+    load_tell(a, &report->writes_per_second, (uint64_t)pulse->average_writes);
 }
 
 static bool is_silent(struct batcher *a, uint32_t group)
@@ -226,6 +262,8 @@ static void take_own_report(struct batcher *a, const struct group_reported *m)
         buffer_u8(&a->body, r->flags[i]);
     }
     buffer_u32(&a->body, m->decider);
+    buffer_u64(&a->body, r->size_bytes);
+    buffer_u64(&a->body, r->writes_per_second);
     add_item_for_all(a, ITEM_REPORT, r->group);
 }
 
@@ -264,7 +302,12 @@ static void read_report(struct batcher *a, uint64_t from, uint32_t group, struct
         r.ids[i] = reader_u64(&in);
         r.flags[i] = reader_u8(&in);
     }
-    uint32_t decider = in.size > 0 ? reader_u32(&in) : group; /* holdfast 0.2 does not send it */
+    uint32_t decider = group;
+    if (in.size > 0) { /* holdfast 0.2 sends no more */
+        decider = reader_u32(&in);
+        r.size_bytes = reader_u64(&in);
+        r.writes_per_second = reader_u64(&in);
+    }
     if (in.failed || r.count > MEMBERS_MAX) {
         return;
     }
@@ -380,14 +423,19 @@ static void expired(void *self, uint64_t now_us)
     a->tick_at_us = 0;
     for (size_t i = 0; a->reports_count > 1 && i < a->reports_count; i++) {
         a->pulses[i].silent_ticks += a->pulses[i].silent_ticks < SILENT_TICKS ? 1 : 0;
+        load_tick(a, &a->pulses[i], &a->reports[i]);
     }
     find_outages(a);
+    if (a->loads_changed) {
+        a->loads_changed = false;
+        tell_reports(a, a->links->raft);
+    }
 }
 
 static void flush(void *self, uint64_t now_us)
 {
     struct batcher *a = self;
-    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+    for (size_t i = 0; i < a->destination_count; i++) {
         if (a->destinations[i].batch.size > 0) {
             send_batch(a, i);
         }
@@ -420,7 +468,7 @@ static void stop(void *self, uint64_t now_us)
 static void destroy(void *self)
 {
     struct batcher *a = self;
-    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+    for (size_t i = 0; i < a->destination_count; i++) {
         buffer_free(&a->destinations[i].batch);
     }
     buffer_free(&a->body);

@@ -108,15 +108,6 @@ static void tell(struct actor *to, uint32_t kind, const struct group_actors *gro
     }
 }
 
-static void tell_senders(const struct groups_actor *a, const struct group_actors *group)
-{
-    size_t peers = MAX(a->links->peer_slot_count, a->links->peer_count);
-    for (size_t i = 0; i < peers; i++) {
-        tell(a->links->peers[i], PEER_GROUP, group);
-    }
-    tell(a->links->raft, RAFT_GROUP, group);
-}
-
 /* The relay does not hear of a replica that lacks its table, so it lets other nodes serve that group. */
 static void tell_replicas(struct groups_actor *a)
 {
@@ -137,7 +128,7 @@ static void tell_replicas(struct groups_actor *a)
 /* Tells the shared actors that the replica has begun or ended. */
 static void tell_all(struct groups_actor *a, const struct group_actors *group)
 {
-    tell_senders(a, group);
+    tell(a->links->raft, RAFT_GROUP, group); /* which tells the peer actors */
     tell(a->links->space, SPACE_GROUP, group);
     if (group->raft == NULL || ++a->untold_count > a->running->count / UNTOLD_SHARE) {
         tell_replicas(a);
@@ -149,8 +140,8 @@ static void follow_map(struct groups_actor *a, size_t at, uint64_t now_us)
     const struct partition *p = partition_map_running(&a->map, a->running->items[at].group);
     if (p != NULL) {
         struct raft_placement *m = MSG_NEW(struct raft_placement, RAFT_PLACEMENT, NULL);
-        m->partition = (struct partition){.group = p->group, .voters = p->voters, .node_count = p->node_count};
-        memcpy(m->partition.nodes, p->nodes, sizeof(p->nodes));
+        m->partition.group = p->group;
+        partition_place_as(&m->partition, p);
         ACTOR_SEND(a->running->items[at].raft, m);
     } else if (a->replicas[at].ends_at_us == UINT64_MAX) {
         a->replicas[at].ends_at_us = now_us + LINGER_TIMEOUTS * 1000 * (uint64_t)a->config.raft.election_timeout_ms;
@@ -396,7 +387,7 @@ static void take_map(struct groups_actor *a, struct partition_map *map, uint64_t
     }
     if (a->map.version == 0) {
         const struct group_actors batcher = {.group = GROUP_BATCHER, .raft = a->links->batcher};
-        tell_senders(a, &batcher);
+        tell(a->links->raft, RAFT_GROUP, &batcher);
     }
     partition_map_move(map, &a->map);
     add_numbers(a);

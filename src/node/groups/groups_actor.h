@@ -8,7 +8,7 @@
  *       from log: GROUPS_FOUND, GROUPS_OPENED, GROUPS_LOG_READY
  *       from the actors of a replica: GROUPS_LEFT, GROUPS_REPAIRED, GROUPS_RETIRED
  * Out   to log: LOG_FIND_GROUP, LOG_OPEN_GROUP, LOG_GROUP, LOG_DROP_GROUP
- *       to raft of group 0, the peers and space: a replica runs here, or has ended
+ *       to raft of group 0 and space: a replica runs here, or has ended
  *       to the other raft actors: RAFT_PLACEMENT
  *       to relay and batcher: CLIENT_GROUPS
  *

@@ -355,7 +355,7 @@ static bool coordinate_leases(struct multi_commit *c, const struct partition_map
     for (size_t i = 0; i <= d.participant_count; i++) {
         parts[i] =
             (struct coordinator_part){.group = i == 0 ? GROUP_DEFAULT : d.participants[i - 1].group, .part = d.part};
-        if (partition_map_of_group(map, parts[i].group) == NULL) {
+        if (i > 0 && partition_map_of_group(map, parts[i].group) == NULL) {
             return false;
         }
     }

@@ -66,7 +66,7 @@ static bool split(struct multi_actor *a, struct upkeep *u, const struct partitio
     }
     fresh.name[0] = '\0';
     fresh.founder_count = 0;
-    placement_found(&fresh, &a->state->configuration);
+    placement_found(&fresh, &a->state->configuration, NULL);
     partition_map_copy(a->routes.map, &map);
     if (fresh.founder_count == 0 || !partition_has(old, at) ||
         partition_map_split(&map, at, false, &fresh, problem) != OK) {
@@ -126,8 +126,8 @@ static void measure(struct multi_actor *a, struct upkeep *u)
     struct buffer body = {0};
     u->measured = multi_group_after(a, u->measured);
     u->measured_us = a->now_us;
-    if (a->config.kv.split_bytes == 0 || map->transfer.phase != TRANSFER_NONE || map->count == PARTITIONS_MAX ||
-        map->next_group >= GROUP_NUMBERS || a->state->low_space ||
+    if (a->config.kv.split_bytes == 0 || map->transfer.phase != TRANSFER_NONE ||
+        partition_map_group_count(map) >= PARTITIONS_MAX || map->next_group >= GROUP_NUMBERS || a->state->low_space ||
         a->now_us < u->skip_until_us[u->measured % PARTITIONS_MAX] ||
         outages_find(&a->state->outages, u->measured) != NULL) {
         rest(a, u, OK);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * discovery_actor.c: looks up SRV records. discovery_actor.h has the messages. Each peer actor resolves the names in
- * the records itself, and raft decides which of them are dialled (peer_slots.h).
+ * discovery_actor.c: looks up other nodes in DNS. discovery_actor.h has the messages. Each peer actor resolves the names in
+ * SRV records itself, and raft decides which of them are dialled (peer_slots.h).
  *
  * Invariants
  *  1. It looks up only while raft wants it, one lookup at a time, with a pause between two of them.
@@ -25,6 +25,9 @@
 
 struct discovery_actor {
     char name[DISCOVERY_NAME_SIZE];
+    bool services; /* it has SRV records. Otherwise it has addresses, and the nodes there ... */
+    int family;    /* ... use this kind of address ... */
+    uint16_t port; /* ... and this port, as this node does */
     const struct node_actors *links;
     struct actor *raft;
     struct resolver *resolver;
@@ -47,12 +50,17 @@ static void watch(void *context, int fd, bool fresh, bool readable, bool writabl
     }
 }
 
+static const char *key_of(const struct discovery_actor *a)
+{
+    return a->services ? "discovery_srv" : "discovery_dns";
+}
+
 static void failed(struct discovery_actor *a, const char *reason)
 {
     uint64_t hash = checksum64(view_of_text(reason)) | 1;
     if (a->logged != hash) {
         a->logged = hash;
-        log_event(LOG_WARNING, "discovery failed", "discovery_srv=%s reason=\"%s\" next=\"asking again\"", a->name,
+        log_event(LOG_WARNING, "discovery failed", "%s=%s reason=\"%s\" next=\"asking again\"", key_of(a), a->name,
                   reason);
     }
 }
@@ -63,7 +71,7 @@ static void found(struct discovery_actor *a, const struct resolve_services *serv
     struct buffer text = {0};
     for (size_t i = 0; i < services->count && seeds->count < SEEDS_MAX; i++) {
         char *address = seeds->addresses[seeds->count++];
-        (void)snprintf(address, sizeof(seeds->addresses[0]), "%s:%u", services->items[i].host, services->items[i].port);
+        (void)address_join(address, services->items[i].host, services->items[i].port);
         buffer_view(&text, view_of_text(address));
     }
     uint64_t sum = checksum64(view_of(text.data, text.size)) | 1;
@@ -71,7 +79,7 @@ static void found(struct discovery_actor *a, const struct resolve_services *serv
     if (sum != a->logged_sum || a->logged != 0) {
         a->logged_sum = sum;
         a->logged = 0;
-        log_event(LOG_NOTICE, "discovered", "discovery_srv=%s count=%zu first=%s", a->name, seeds->count,
+        log_event(LOG_NOTICE, "discovered", "%s=%s count=%zu first=%s", key_of(a), a->name, seeds->count,
                   seeds->addresses[0]);
     }
     if (sum == a->seeds_sum) {
@@ -101,7 +109,11 @@ static void take_answer(struct discovery_actor *a, uint64_t now_us)
 static void ask(struct discovery_actor *a, uint64_t now_us)
 {
     a->asking = true;
-    resolve_start_services(a->resolver, a->name);
+    if (a->services) {
+        resolve_start_services(a->resolver, a->name);
+    } else {
+        resolve_start_hosts(a->resolver, a->name, a->family, a->port);
+    }
     take_answer(a, now_us); /* an invalid name fails at once */
 }
 
@@ -113,14 +125,23 @@ static void started(void *self, uint64_t now_us)
     a->ask_at_us = now_us;
 }
 
-static void take_name(struct discovery_actor *a, const char *name, uint64_t now_us)
+static void take_name(struct discovery_actor *a, const struct config *config)
 {
-    (void)snprintf(a->name, sizeof(a->name), "%s", name);
+    char host[MEMBER_ADDRESS_MAX + 1];
+    a->services = config->discovery_dns[0] == '\0';
+    (void)snprintf(a->name, sizeof(a->name), "%s", a->services ? config->discovery_srv : config->discovery_dns);
+    bool known = address_split(config->members[config->node_index].peer, host, sizeof(host), &a->port) == OK;
+    a->family = known && strchr(host, ':') != NULL ? AF_INET6 : AF_INET;
+}
+
+static void reload(struct discovery_actor *a, const struct config *config, uint64_t now_us)
+{
+    take_name(a, config);
     resolve_cancel(a->resolver);
     a->asking = false;
     a->ask_at_us = now_us;
     a->seeds_sum = a->logged = a->logged_sum = 0;
-    if (name[0] == '\0') { /* raft may have got an answer for the old name after the reload */
+    if (a->name[0] == '\0') { /* raft may have got an answer for the old name after the reload */
         struct raft_seeds *none = MSG_NEW(struct raft_seeds, RAFT_SEEDS, NULL);
         ACTOR_SEND(a->raft, none);
     }
@@ -131,7 +152,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     struct discovery_actor *a = self;
     switch ((enum discovery_kind)m->kind) {
     case DISCOVERY_RELOAD:
-        take_name(a, ((const struct reloaded *)m)->config.discovery_srv, now_us);
+        reload(a, &((const struct reloaded *)m)->config, now_us);
         msg_free_base(&m);
         return;
     case DISCOVERY_WANTED:
@@ -209,7 +230,7 @@ struct actor *discovery_actor_create(const struct discovery_actor_settings *sett
         .destroy = destroy,
     };
     struct discovery_actor *a = mem_zalloc(sizeof(*a));
-    (void)snprintf(a->name, sizeof(a->name), "%s", settings->name);
+    take_name(a, settings->config);
     a->links = settings->actors;
     a->wanted = true;
     const struct resolve_settings resolve = {.watch = watch,

@@ -414,8 +414,8 @@ static void greeting_judge(struct listener *l, struct greeting *g, const struct 
     uint16_t version = 0;
     struct peer_refusal why;
     if (peer_handshake_check_mode(l->settings.tls_mode, g->tls != NULL, l->own.name, &why) != OK ||
-        !peer_certificate_names(g->tls, &l->configuration, l->own.name, greeting->hello.name, greeting->hello.peer,
-                                &why) ||
+        !peer_certificate_names(g->tls, l->settings.shared_name, &l->configuration, l->own.name, greeting->hello.name,
+                                greeting->hello.peer, &why) ||
         peer_handshake_check(&facts, greeting, &version, &why) != OK) {
         log_refusal(l, g, greeting, &why, now_us);
         if (why.error == ERR_CLUSTER_MISMATCH && strcmp(l->own.cluster, greeting->hello.cluster) != 0) {

@@ -18,9 +18,10 @@
 struct listener_actor_settings {
     int client_fd, peer_fd; /* listening sockets, moved in */
     bool has_metrics_port, has_loopback_port;
-    int metrics_fd, loopback_fd; /* the same, for listen_metrics and listen_loopback */
-    enum tls_mode tls_mode;      /* of the peer port */
-    struct tls_context tls;      /* copied */
+    int metrics_fd, loopback_fd;              /* the same, for listen_metrics and listen_loopback */
+    enum tls_mode tls_mode;                   /* of the peer port */
+    char shared_name[MEMBER_ADDRESS_MAX + 1]; /* of peer_tls */
+    struct tls_context tls;                   /* copied */
     struct peer_hello hello;
     struct configuration configuration;
     struct credits *connections; /* limits client connections; the client actor gives a credit back when one ends */

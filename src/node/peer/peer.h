@@ -117,8 +117,8 @@ struct peer {
     struct actor *raft; /* of group 0, which hears of the connections */
     struct group_links groups;
     struct peer_hello own;
-    struct configuration configuration;
-    struct tls_context tls; /* for new outbound connections */
+    struct configuration *configuration; /* NULL until the actor has started */
+    struct tls_context tls;              /* for new outbound connections */
     uint64_t random;
     uint64_t backoff_max_us, dial_timeout_us, stall_us;
     struct outbound out;

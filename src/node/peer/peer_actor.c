@@ -32,7 +32,7 @@ static uint64_t connected_besides(const struct peer *p, uint64_t member_id)
 bool peer_judge(const struct peer *p, const struct peer_greeting *greeting, struct peer_refusal *why)
 {
     struct handshake_facts facts = {.own = &p->own,
-                                    .configuration = &p->configuration,
+                                    .configuration = p->configuration,
                                     .version_min = PEER_VERSION_MIN,
                                     .version_max = PEER_VERSION_MAX,
                                     .expected = p->settings.name,
@@ -115,6 +115,7 @@ static void peer_started(void *self, uint64_t now_us)
 {
     struct peer *p = self;
     p->raft = p->settings.actors->raft;
+    p->configuration = p->configuration != NULL ? p->configuration : mem_zalloc(sizeof(*p->configuration));
     group_links_init(&p->groups, p->settings.actors);
     certificates_subscribe(p->settings.actors, PEER_CERTIFICATES);
     p->settings.actors = NULL;
@@ -172,7 +173,7 @@ static void peer_handle(void *self, struct msg *m, uint64_t now_us)
         return;
     case PEER_IDENTITY:
         p->own = ((const struct peer_identity *)m)->own;
-        p->configuration = ((const struct peer_identity *)m)->configuration;
+        *p->configuration = ((const struct peer_identity *)m)->configuration;
         msg_free_base(&m);
         peer_outbound_identity(p, now_us);
         peer_inbound_identity(p);
@@ -247,6 +248,7 @@ static void peer_destroy(void *self)
     resolve_destroy(&p->out.resolver);
     tls_context_free(&p->tls);
     group_links_free(&p->groups);
+    mem_free(p->configuration);
     mem_free(p);
 }
 
@@ -266,7 +268,10 @@ struct actor *peer_actor_create(const struct peer_actor_settings *settings)
     struct peer *p = mem_zalloc(sizeof(*p));
     p->settings = *settings;
     p->own = settings->hello;
-    p->configuration = settings->configuration;
+    if (settings->configuration != NULL) {
+        p->configuration = mem_dup(settings->configuration, sizeof(*p->configuration));
+    }
+    p->settings.configuration = NULL;
     p->random = settings->seed;
     uint64_t election_ms = settings->election_timeout_ms;
     p->backoff_max_us = MAX(election_ms * PEER_US_PER_MS, PEER_BACKOFF_MIN_US);

@@ -28,14 +28,15 @@ static inline uint64_t peer_stall_us(uint64_t election_timeout_ms)
 #define PEER_UNSENT_BYTES_MAX ((uint64_t)32 << 20)
 
 struct peer_actor_settings {
-    size_t peer_index;                      /* own place in actors->peers */
-    char name[MEMBER_NAME_MAX + 1];         /* the member this actor talks to; "": see struct peer_target */
-    char address[MEMBER_ADDRESS_MAX + 1];   /* host:port, resolved at every dial; "": no target yet */
-    char alternate[MEMBER_ADDRESS_MAX + 1]; /* dialled in turn with `address`; "": none */
-    struct peer_hello hello;                /* this node's; PEER_IDENTITY updates it */
-    struct configuration configuration;
-    struct member_starts starts; /* of other members, as stored in raft.db */
+    size_t peer_index;                         /* own place in actors->peers */
+    char name[MEMBER_NAME_MAX + 1];            /* the member this actor talks to; "": see struct peer_target */
+    char address[MEMBER_ADDRESS_MAX + 1];      /* host:port, resolved at every dial; "": no target yet */
+    char alternate[MEMBER_ADDRESS_MAX + 1];    /* dialled in turn with `address`; "": none */
+    struct peer_hello hello;                   /* this node's; PEER_IDENTITY updates it */
+    const struct configuration *configuration; /* copied; NULL: no members are known before PEER_IDENTITY */
+    struct member_starts starts;               /* of other members, as stored in raft.db */
     enum tls_mode tls_mode;
+    char shared_name[MEMBER_ADDRESS_MAX + 1]; /* of peer_tls */
     uint32_t heartbeat_ms, election_timeout_ms;
     uint64_t window_bytes;    /* what the core keeps in flight to one peer; limits the output buffer */
     uint64_t seed;            /* for the random part of pauses between dials */

@@ -27,14 +27,17 @@ static inline bool peer_certificate_fits(const struct tls *tls, const struct con
 /*
  * May the other side of the connection be node `other`? Always true without TLS.
  *
+ * shared   peer_tls.shared_name
  * own      this node's name
  * address  the peer address of `other`, in case that it is not among the members
  */
-static inline bool peer_certificate_names(const struct tls *tls, const struct configuration *members, const char *own,
-                                          const char *other, const char *address, struct peer_refusal *why)
+static inline bool peer_certificate_names(const struct tls *tls, const char *shared,
+                                          const struct configuration *members, const char *own, const char *other,
+                                          const char *address, struct peer_refusal *why)
 {
     char subject[2 * MEMBER_NAME_MAX];
-    if (tls == NULL || tls_names_node(tls, other) || peer_certificate_fits(tls, members, own, other, address)) {
+    if (tls == NULL || tls_names_node(tls, other) || (shared[0] != '\0' && tls_names_node(tls, shared)) ||
+        peer_certificate_fits(tls, members, own, other, address)) {
         return true;
     }
     tls_subject(tls, subject, sizeof(subject));

@@ -200,8 +200,8 @@ static bool hello_equal(const struct peer_hello *a, const struct peer_hello *b)
 {
     return a->member_id == b->member_id && a->cluster_id == b->cluster_id && a->boot_id == b->boot_id &&
            a->boot_number == b->boot_number && a->list_digest == b->list_digest && a->empty == b->empty &&
-           a->bootstrap == b->bootstrap && strcmp(a->peer, b->peer) == 0 && strcmp(a->client, b->client) == 0 &&
-           strcmp(a->cluster, b->cluster) == 0 && strcmp(a->name, b->name) == 0;
+           a->bootstrap == b->bootstrap && a->answer_number == b->answer_number && strcmp(a->peer, b->peer) == 0 &&
+           strcmp(a->client, b->client) == 0 && strcmp(a->cluster, b->cluster) == 0 && strcmp(a->name, b->name) == 0;
 }
 
 static void outbound_announce_news(struct peer *p)
@@ -392,8 +392,8 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
 {
     struct outbound *out = &p->out;
     struct peer_refusal why;
-    if (!peer_certificate_names(out->tls, &p->configuration, p->own.name, greeting->hello.name, greeting->hello.peer,
-                                &why) ||
+    if (!peer_certificate_names(out->tls, p->settings.shared_name, p->configuration, p->own.name, greeting->hello.name,
+                                greeting->hello.peer, &why) ||
         !peer_judge(p, greeting, &why) || peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
         outbound_refuse(p, now_us, &why);
         return;
@@ -441,8 +441,9 @@ static void outbound_frame(struct peer *p, const struct peer_frame *frame, uint6
 static void outbound_secured(struct peer *p, uint64_t now_us)
 {
     struct peer_refusal why;
-    if (p->settings.name[0] != '\0' && !peer_certificate_names(p->out.tls, &p->configuration, p->own.name,
-                                                               p->settings.name, p->settings.address, &why)) {
+    if (p->settings.name[0] != '\0' &&
+        !peer_certificate_names(p->out.tls, p->settings.shared_name, p->configuration, p->own.name, p->settings.name,
+                                p->settings.address, &why)) {
         outbound_refuse(p, now_us, &why);
         return;
     }

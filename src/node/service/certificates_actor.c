@@ -46,6 +46,7 @@ static void warn_of_flaws(const struct config *config, const struct tls_files *f
 {
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t number = 0;
+    const char *shared = config->peer_tls.shared_name;
     if (files->key_is_public) {
         log_event(LOG_WARNING, "all users of this machine have access to a key", "file=%s next=\"chmod o-rw\"",
                   files->paths[TLS_KEY_FILE]);
@@ -66,7 +67,7 @@ static void warn_of_flaws(const struct config *config, const struct tls_files *f
     }
     if (context->use == TLS_FOR_CLIENT_PORT &&
         address_split(config->members[config->node_index].client, host, sizeof(host), &number) == OK &&
-        !tls_context_has_host(context, host)) {
+        !tls_context_has_host(context, host) && (shared[0] == '\0' || !tls_context_has_host(context, shared))) {
         log_event(LOG_WARNING, "certificate does not name the node's client address",
                   "file=%s host=%s next=\"add the host, or clients that dial it refuse the node\"",
                   files->paths[TLS_CERT_FILE], host);
@@ -80,7 +81,7 @@ static enum err load_first(const struct config *config, enum tls_port port, cons
     if (error != OK) {
         return error;
     }
-    if (tls_context_check(out, files, &config->members[config->node_index], problem) != OK) {
+    if (tls_context_check(out, files, config, problem) != OK) {
         if (strict) {
             return ERR_CONFIG;
         }
@@ -206,7 +207,7 @@ static enum err replace(struct certificates_actor *a, enum tls_port port, const 
     struct tls_context context = {0};
     enum err error = create_context(&a->config, port, files, &context, problem);
     if (error == OK) {
-        error = tls_context_check(&context, files, &a->config.members[a->config.node_index], problem);
+        error = tls_context_check(&context, files, &a->config, problem);
     }
     if (error == OK) {
         warn_of_flaws(&a->config, files, &context);

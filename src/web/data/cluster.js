@@ -10,7 +10,8 @@ import {firstOrigins, originOf} from "./reach.js";
  * @typedef {{id: string, name?: string, peer: string, client?: string, role: string, leader?: boolean, alive?: boolean,
  *     silent_ms?: string, lag_entries?: string, caught_up?: boolean, version?: string, draining?: boolean}} Member
  * @typedef {{header: {cluster_id?: string, member_id: string, raft_term?: string}, cluster: string, members?: Member[],
- *     wish?: {voters?: number, heal_after_s?: number, paused?: boolean}, leader_id?: string, from_leader?: boolean,
+ *     wish?: {voters?: number, heal_after_s?: number, remove_after_s?: number, paused?: boolean},
+ *     leader_id?: string, from_leader?: boolean, zones?: {name: string, needed_by?: string}[],
  *     autopilot?: {action?: "WAIT" | "CHANGE", reason?: string, last_change?: string, last_change_ago_ms?: string},
  *     change_pending?: boolean, voters_wanted?: number, version: string, outage?: string, damage?: string,
  *     alarms?: {member_id: string, condition: "CONDITION_REPAIRING" | "CONDITION_DISPUTED" | "CONDITION_STUCK"}[],

@@ -34,16 +34,30 @@ function expect(holds, problem) {
 }
 
 /**
+ * Fill in name and peer address as a node does.
+ * @param {string | {name?: string, peer?: string, client?: string}} entry  of `members`
+ * @returns {Listed}
+ */
+function complete(entry) {
+    const {name, peer, client} = typeof entry === "string" ? {name: entry, peer: undefined, client: undefined} : entry;
+    const host = String(peer ?? client ?? name ?? "").replace(/:\d+$/, "");
+    return {name: name ?? host, peer: /:\d+$/.test(peer ?? "") ? String(peer) : `${host}:2380`};
+}
+
+/**
  * @param {string} text
  * @param {string} name  of the cluster
- * @returns {{listed: Listed[], voters?: number, heal: number}}
+ * @returns {{listed: Listed[], voters?: number, heal: number, removeAfter?: number}}
  */
 function readDeclaration(text, name) {
-    const {cluster, members, membership: {voters = "", heal_after_s: heal = HEAL_AFTER_S} = {}} = parseConfig(text);
+    const file = parseConfig(text);
+    const {cluster, members, membership = {}} = file;
+    const {voters = "", heal_after_s: heal = HEAL_AFTER_S, remove_after_s: removeAfter} = membership;
     expect(cluster === name, `The file declares cluster "${cluster ?? ""}"; this is "${name}".`);
-    expect(Array.isArray(members) && members.length, "members must be a list with at least one member.");
+    const findsOthers = members === undefined && (file.discovery_dns || file.discovery_srv || file.join || file.bootstrap);
+    expect(findsOthers || Array.isArray(members) && members.length, "members must be a list with at least one member.");
     /** @type {Listed[]} */
-    const listed = members;
+    const listed = (members ?? []).map(complete);
     listed.forEach((member, i) => {
         expect(typeof member.name === "string" && member.name, `Member ${i + 1} has no name.`);
         expect(/^[^\s/]+:\d+$/.test(member.peer), `Member ${member.name} needs peer = "host:port".`);
@@ -52,7 +66,9 @@ function readDeclaration(text, name) {
     });
     expect(["", "auto", 1, 3, 5, 7].includes(voters), `membership.voters is ${voters}; expected 1, 3, 5, 7 or "auto".`);
     expect(Number.isInteger(heal) && heal >= 0, `membership.heal_after_s is ${heal}; expected a number of seconds.`);
-    return {listed, voters: voters === "" ? undefined : voters === "auto" ? 0 : voters, heal};
+    expect(removeAfter === undefined || Number.isInteger(removeAfter) && removeAfter >= 0,
+        `membership.remove_after_s is ${removeAfter}; expected a number of seconds.`);
+    return {listed, voters: voters === "" ? undefined : voters === "auto" ? 0 : voters, heal, removeAfter};
 }
 
 /**
@@ -105,9 +121,9 @@ export function removal(member) {
  * @throws {Error} if the text is wrong
  */
 export function makePlan(text, cluster) {
-    const {voters: votersNow = 0, heal_after_s: healNow = 0, paused} = cluster.wish ?? {};
-    const {listed, voters = votersNow, heal} = readDeclaration(text, cluster.cluster);
-    const departures = (cluster.members ?? [])
+    const {voters: votersNow = 0, heal_after_s: healNow = 0, remove_after_s: removeNow = 0, paused} = cluster.wish ?? {};
+    const {listed, voters = votersNow, heal, removeAfter = removeNow} = readDeclaration(text, cluster.cluster);
+    const departures = (listed.length ? cluster.members ?? [] : [])
         .filter(m => !listed.some(({name, peer}) => m.role === "ROLE_DECLARED" ? peer === m.peer : name === m.name)).map(removal);
     /** @type {Step[]} */
     const policy = voters === votersNow && heal === healNow ? [] : [{
@@ -116,8 +132,13 @@ export function makePlan(text, cluster) {
         call: ["cluster/wish", {set_voters: true, voters, set_heal_after_s: true, heal_after_s: heal}],
     }];
     /** @type {Step[]} */
+    const expiry = removeAfter === removeNow ? [] : [{
+        text: `remove members after a silence of ${removeAfter} s (now ${removeNow} s; 0: only to free a place)`,
+        call: ["cluster/wish", {set_remove_after_s: true, remove_after_s: removeAfter}],
+    }];
+    /** @type {Step[]} */
     const resume = paused ? [{text: "let the autopilot go on", call: ["cluster/wish", {set_paused: true}]}] : [];
-    return arrivals(listed, cluster).concat(...voters > votersNow ? [policy, departures] : [departures, policy], resume);
+    return arrivals(listed, cluster).concat(...voters > votersNow ? [policy, departures] : [departures, policy], expiry, resume);
 }
 
 /**

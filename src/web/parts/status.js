@@ -58,6 +58,8 @@ export function autopilotCard(...controls) {
     return card("autopilot", "Autopilot", state, facts("facts", {
         "Voters": `${members().filter(votes).length} now, target ${policy.voters ?? `auto (${cluster?.voters_wanted})`}`,
         "Replaces a silent voter": policy.heal_after_s ? `after ${duration(policy.heal_after_s)}` : "never",
+        "Removes a silent standby": policy.remove_after_s ? `after ${duration(policy.remove_after_s)}` : "only to free a place",
+        ...cluster?.zones && {"Survives the loss of": cluster.zones.map(z => `${z.name}: ${z.needed_by ? "no" : "yes"}`).join(", ")},
         "Last decision": known ? autopilot.reason || "nothing to change" : "only the leader knows it",
         "Last change": autopilot.last_change ? `${autopilot.last_change}, ${ago} ago` : known ? "none by this leader" : "–",
     }), upgrade.waits_for && h("p.quiet", {}, `The cluster uses version ${upgrade.release}: ${upgrade.waits_for}`), ...controls);

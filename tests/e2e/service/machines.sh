@@ -5,6 +5,7 @@
 #
 # A mode is a function mode_NAME. It finds a root with holdfast installed in $template, and uses the functions above it.
 #   manual   the first commands of docs/security.md make a cluster with TLS and users; then a reload and a reboot
+#   cloud-init   the bundle of docs/autoscaling.md is the user data of four machines; then one of them leaves
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 source_tree=$(cd "$here/../../.." && pwd)
@@ -185,13 +186,48 @@ mode_manual() {
     eventually "it starts at boot, and finds itself by its address" inside desk holdfastctl -e host3:2379 get greeting
 }
 
+# launch NAME ZONE: a machine of the group. Its user data is node.sh, as a cloud without a metadata service passes it.
+launch() {
+    local seed=$WORK/$1/var/lib/cloud/seed/nocloud
+    add_machine "$1"
+    add_name "${address[$1]}" kv.hf.test
+    install -D -m 600 "$WORK/desk/root/prod/node.sh" "$seed/user-data"
+    printf 'instance-id: %s\nlocal-hostname: %s\navailability-zone: %s\n' "$1" "$1" "$2" >"$seed/meta-data"
+    printf 'datasource_list: [NoCloud]\nnetwork: {config: disabled}\n' >"$WORK/$1/etc/cloud/cloud.cfg.d/99-test.cfg"
+    boot "$1"
+}
+
+mode_cloud_init() {
+    add_machine desk
+    touch "$WORK/desk/etc/cloud/cloud-init.disabled"
+    boot desk
+    check "config new" inside desk sh -c "$(grep -m1 '^holdfastctl config new' "$source_tree/docs/autoscaling.md" | sed s/example.org/hf.test/)"
+    launch vm1 east
+    launch vm2 west
+    launch vm3 north
+    check "the operator's bundle finds the cluster" inside desk sh prod/operator.sh
+    check "the operator writes" inside desk holdfastctl put greeting hello
+    # shellcheck disable=SC2016  # the inner shell expands it
+    check "users are on" inside desk sh -c 'for u in root shared; do holdfastctl user add $u --no-password; done &&
+        holdfastctl auth enable && holdfastctl user grant-role shared root'
+    eventually "the zones come from cloud-init" prints 'loss of zone east is survived' inside desk holdfastctl cluster status
+    launch vm4 east
+    eventually "a later machine has joined" inside vm4 holdfastctl get greeting
+    check "the termination hook" inside vm1 holdfastctl cluster leave
+    power_off vm1
+    eventually "three vote" prints '; 3 vote;' inside desk holdfastctl cluster status
+    check "vm1 is no member" not prints vm1 inside desk holdfastctl member list
+    check "the data is there" prints hello inside vm4 holdfastctl get greeting
+}
+
 mode=${1:-manual}
 declare -F "mode_${mode//-/_}" >/dev/null || fail "there is no mode $mode"
 WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/holdfast-machines-XXXXXX")
 template=$WORK/template
 trap finish EXIT
 make_base "$template"
-install_holdfast "$template" openssh-server openssh-client
+if [ "$mode" = cloud-init ]; then packages=(cloud-init); else packages=(openssh-server openssh-client); fi
+install_holdfast "$template" "${packages[@]}"
 chroot "$template" systemd-sysusers
 start_network
 "mode_${mode//-/_}"

@@ -599,6 +599,7 @@ static void deadlines_run_on_the_clock_that_counts_suspend(void)
 {
     bool destroyed;
     struct probe *p = probe_create(&destroyed, "probe");
+    actor_start(p->actor);
     size_t timers = 0, on_boottime = 0;
     for (int fd = 0; fd < 256; fd++) {
         char path[64], text[1024];
@@ -625,6 +626,7 @@ static void deadlines_run_on_the_clock_that_counts_suspend(void)
     uint64_t after_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
     CU_ASSERT_TRUE(before_us <= stopwatch_us);
     CU_ASSERT_TRUE(stopwatch_us <= after_us);
+    stop_and_join(p);
     probe_end(p, &destroyed);
     int status = status_of_child(child_after_a_suspend, STDERR_FILENO);
     CU_ASSERT_TRUE(WIFEXITED(status));

@@ -325,7 +325,7 @@ static void what_may_need_room(void)
 /* ---- operations of format 4: partitions ---------------------------------------------------------- */
 
 static const struct command of_partitions[] = {
-    {.op = COMMAND_MAP, .version = 3, .map = {.data = (const uint8_t *)"map", .size = 3}},
+    {.op = COMMAND_MAP, .version = 3, .map = {.data = (const uint8_t *)"\1ap", .size = 3}},
     {.op = COMMAND_BOUND, .revision = 5000},
     {.op = COMMAND_LEADER, .group = 2, .term = 9},
     {.op = COMMAND_PREPARE, .second = {.data = (const uint8_t *)"take", .size = 4}},

@@ -120,10 +120,10 @@ static void least_file_gets_the_defaults(void)
 
 static void members_may_leave_out_keys(void)
 {
-    static const struct config_member expected[] = {{"a", "a:2380", "a:2379"},
-                                                    {"b", "[::1]:2380", "[::1]:2379"},
-                                                    {"c.org", "c.org:7", "c.org:2379"},
-                                                    {"d", "h:2380", "h:2379"}};
+    static const struct config_member expected[] = {{"a", "a:2380", "a:2379", "", 1},
+                                                    {"b", "[::1]:2380", "[::1]:2379", "", 1},
+                                                    {"c.org", "c.org:7", "c.org:2379", "", 1},
+                                                    {"d", "h:2380", "h:2379", "", 1}};
     struct config c;
     CU_ASSERT_EQUAL_FATAL(load(HEAD "members = (\"a\", { name = \"b\"; peer = \"[::1]\"; }, { peer = \"c.org:7\"; },"
                                     "{ name = \"d\"; client = \"h\"; });",
@@ -334,10 +334,85 @@ static void printed_form_parses_back_equal(void)
     check_prints_back(&c);
 }
 
+#define UNLISTED "cluster = \"demo\";\nnode = \"b\";\nlisten_peer = \"10.0.0.2:7\";\n"
+
+static void a_node_without_a_list_is_its_only_entry(void)
+{
+    struct config c, other;
+    CU_ASSERT_EQUAL_FATAL(
+        load(UNLISTED "discovery_dns = \"kv.example.org\"; expect = 3; listen_client = \"0.0.0.0:8\";", &c), OK);
+    CU_ASSERT_EQUAL(c.member_count, 1);
+    CU_ASSERT_STRING_EQUAL(c.members[0].name, "b");
+    CU_ASSERT_STRING_EQUAL(c.members[0].peer, "10.0.0.2:7");
+    CU_ASSERT_STRING_EQUAL(c.members[0].client, "10.0.0.2:8");
+    check_prints_back(&c);
+    other = c;
+    strcpy(other.members[0].name, "c");
+    CU_ASSERT_EQUAL(config_members_digest(&c), config_members_digest(&other));
+    other.expect = 5;
+    CU_ASSERT_NOT_EQUAL(config_members_digest(&c), config_members_digest(&other));
+}
+
+static void ways_to_find_others_must_fit_together(void)
+{
+    static const char *const cases[][2] = {
+        {"expect = 3; bootstrap = true;", "expected discovery_dns or discovery_srv"},
+        {"expect = 2; discovery_dns = \"kv\";", "expected 3 at least"},
+        {"expect = 65; discovery_dns = \"kv\";", "out of range"},
+        {"expect = 3; discovery_dns = \"kv\"; join = \"a:1\";", "expect and join"},
+        {"expect = 3; discovery_dns = \"kv\"; members = (\"a\", \"b\");", "expect and a list"},
+        {"discovery_dns = \"kv:2380\";", "is no host name"},
+        {"discovery_dns = \"10.0.0.1\";", "is no host name"},
+        {"discovery_dns = \"a, b\";", "is no host name"},
+        {"discovery_dns = \"_holdfast._tcp.kv\";", "is no host name"},
+        {"discovery_dns = \"kv\"; discovery_srv = \"_a._b.c\";", "are both given"},
+        {"discovery_dns = \"kv\"; bootstrap = true;", "bootstrap and discovery_dns"},
+        {"members = ({ name = \"b\"; leader_priority = 101; });", "out of range"},
+        {"members = ({ name = \"b\"; zone = \"a b\"; });", "members.zone \"a b\" is malformed"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        char text[256];
+        snprintf(text, sizeof(text), UNLISTED "%s", cases[i][0]);
+        CU_ASSERT_TRUE(refused(text, 4, cases[i][1]));
+    }
+}
+
+static void the_environment_counts_where_the_file_is_silent(void)
+{
+    struct config c;
+    setenv(CONFIG_ZONE_VARIABLE, "west", 1);
+    setenv(CONFIG_PRIORITY_VARIABLE, "0", 1);
+    CU_ASSERT_EQUAL_FATAL(load(HEAD "members = (\"a\", \"b\");", &c), OK);
+    CU_ASSERT_STRING_EQUAL(c.members[0].zone, "");
+    CU_ASSERT_EQUAL(c.members[0].leader_priority, 1);
+    CU_ASSERT_STRING_EQUAL(c.members[1].zone, "west");
+    CU_ASSERT_EQUAL(c.members[1].leader_priority, 0);
+    CU_ASSERT_EQUAL_FATAL(load(HEAD "members = ({ name = \"b\"; zone = \"east\"; leader_priority = 5; });", &c), OK);
+    CU_ASSERT_STRING_EQUAL(c.members[0].zone, "east");
+    CU_ASSERT_EQUAL(c.members[0].leader_priority, 5);
+    setenv(CONFIG_PRIORITY_VARIABLE, "-1", 1);
+    CU_ASSERT_TRUE(refused(HEAD MEMBERS, 1, CONFIG_PRIORITY_VARIABLE " \"-1\" is malformed"));
+    setenv(CONFIG_ZONE_VARIABLE, "a\"b", 1);
+    CU_ASSERT_TRUE(refused(HEAD MEMBERS, 1, CONFIG_ZONE_VARIABLE));
+    unsetenv(CONFIG_ZONE_VARIABLE);
+    unsetenv(CONFIG_PRIORITY_VARIABLE);
+}
+
+static void with_replicas_group_0_has_no_keys(void)
+{
+    struct config c;
+    CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS "partitions = ({ name = \"x\"; replicas = 3; });", &c), OK);
+    CU_ASSERT_TRUE(c.partitions->items[0].automatic);
+    CU_ASSERT_EQUAL(c.partitions->items[0].voters, 3);
+    CU_ASSERT_EQUAL(c.partitions->items[0].group, 1);
+    CU_ASSERT_EQUAL(c.partitions->next_group, 2);
+    config_free(&c);
+}
+
 static void printed_form_has_every_key(void)
 {
     struct config c;
-    CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS "partitions = ({ name = \"x\"; to_hex = \"00\"; },\n"
+    CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS "partitions = ({ name = \"x\"; to_hex = \"00\"; replicas = 3; },\n"
                                             "{ name = \"y\"; from_hex = \"00\"; to = \"m\"; },\n"
                                             "{ name = \"z\"; from = \"m\"; voters = 1; nodes = (\"b\"); });",
                                &c),
@@ -563,7 +638,8 @@ static void numbers_out_of_range_are_refused(void)
 {
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
-        if (key->type != CONFIG_U32 && key->type != CONFIG_U64) {
+        if ((key->type != CONFIG_U32 && key->type != CONFIG_U64) || key->group[0] == '\0' ||
+            config_is_list(key->group)) {
             continue;
         }
         char text[2048], words[128];
@@ -677,8 +753,9 @@ static void too_many_members_are_refused(void)
         buffer_append(&text, "members = (\n", 12);
         for (int i = 0; i < count; i++) {
             char member[128];
-            int length = snprintf(member, sizeof(member), "%s{ name = \"%c\"; peer = \"h:%d\"; client = \"h:%d\"; }\n",
-                                  i > 0 ? "," : "", 'a' + i, 1000 + i, 2000 + i);
+            int length =
+                snprintf(member, sizeof(member), "%s{ name = \"%c%.0d\"; peer = \"h:%d\"; client = \"h:%d\"; }\n",
+                         i > 0 ? "," : "", 'a' + i % 2, i / 2, 1000 + i, 2000 + i);
             buffer_append(&text, member, (size_t)length);
         }
         buffer_append(&text, ");\n", 4);
@@ -686,7 +763,7 @@ static void too_many_members_are_refused(void)
             CU_ASSERT_EQUAL(load((const char *)text.data, &c), OK);
             CU_ASSERT_EQUAL(c.member_count, MEMBERS_MAX);
         } else {
-            CU_ASSERT_TRUE(refused((const char *)text.data, 6, "members has 17"));
+            CU_ASSERT_TRUE(refused((const char *)text.data, 6, "members has 65"));
         }
     }
     buffer_free(&text);
@@ -768,7 +845,11 @@ static void partitions_with_mistakes_are_refused(void)
          "partition \"y\" has node \"a\" twice"},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; voters = 3; nodes = (\"a\", \"b\"); }"), 12,
          "partition \"y\" has 3 voters on 2 nodes"},
-        {HEAD MEMBERS "partitions = (\n{ name = \"x\"; voters = 1; });", 11, "every partition has voters or nodes"},
+        {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = 2; }"), 12, "partitions.replicas is no number of voters"},
+        {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = \"auto\"; }"), 12, "has replicas = \"auto\""},
+        {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = 3; voters = 3; }"), 12, "has both replicas and voters"},
+        {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = 1; nodes = (\"a\"); }"), 12,
+         "has both replicas and nodes"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         CU_ASSERT_TRUE(refused(cases[i].text, cases[i].line, cases[i].words));
@@ -824,5 +905,7 @@ SUITE("base config", TEST(least_file_gets_the_defaults), TEST(members_may_leave_
       TEST(numbers_out_of_range_are_refused), TEST(bad_names_are_refused), TEST(bad_addresses_are_refused),
       TEST(relations_are_refused), TEST(sizes_that_contradict_are_refused), TEST(too_many_members_are_refused),
       TEST(bounds_that_would_become_other_keys_are_refused), TEST(addresses_are_taken_apart), TEST(words_are_read),
-      TEST(discovery_srv_is_the_name_of_a_service), TEST(partitions_are_read_in_any_order),
+      TEST(discovery_srv_is_the_name_of_a_service), TEST(a_node_without_a_list_is_its_only_entry),
+      TEST(ways_to_find_others_must_fit_together), TEST(the_environment_counts_where_the_file_is_silent),
+      TEST(with_replicas_group_0_has_no_keys), TEST(partitions_are_read_in_any_order),
       TEST(partitions_with_mistakes_are_refused))

@@ -22,6 +22,9 @@ static struct peer_greeting some_greeting(void)
     g.hello.empty = true;
     g.hello.feature_level = 258;
     strcpy(g.hello.release, "0.2.0");
+    strcpy(g.hello.zone, "west");
+    g.hello.preference = -1;
+    g.hello.answer_digest = 5;
     return g;
 }
 
@@ -34,6 +37,9 @@ static void assert_greeting_equal(const struct peer_greeting *a, const struct pe
     CU_ASSERT_STRING_EQUAL(a->target, b->target);
     CU_ASSERT_EQUAL(a->hello.feature_level, b->hello.feature_level);
     CU_ASSERT_STRING_EQUAL(a->hello.release, b->hello.release);
+    CU_ASSERT_STRING_EQUAL(a->hello.zone, b->hello.zone);
+    CU_ASSERT_EQUAL(a->hello.preference, b->hello.preference);
+    CU_ASSERT_EQUAL(a->hello.answer_digest, b->hello.answer_digest);
     CU_ASSERT_EQUAL(a->hello.member_id, b->hello.member_id);
     CU_ASSERT_EQUAL(a->hello.cluster_id, b->hello.cluster_id);
     CU_ASSERT_EQUAL(a->hello.boot_id, b->hello.boot_id);
@@ -408,10 +414,16 @@ static enum err greeting_error(const struct peer_greeting *g)
     return error;
 }
 
-/* The fields that holdfast 0.1 does not send: the feature level, and the version with its length. */
+/* The fields that holdfast 0.2 does not send: zone, priority, and what a node needs to create a cluster from DNS. */
+static size_t bytes_since_0_2(const struct peer_greeting *g)
+{
+    return 4 + strlen(g->hello.zone) + 1 + 1 + 8 + 4;
+}
+
+/* Holdfast 0.1 also lacks the feature level, and the version with its length. */
 static size_t bytes_since_0_1(const struct peer_greeting *g)
 {
-    return 2 + 4 + strlen(g->hello.release);
+    return 2 + 4 + strlen(g->hello.release) + bytes_since_0_2(g);
 }
 
 static void greeting_cut_short(void)
@@ -419,18 +431,24 @@ static void greeting_cut_short(void)
     struct peer_greeting g = some_greeting(), got;
     struct buffer body = greeting_body(&g);
     for (size_t size = 0; size < body.size; size++) {
-        if (size != body.size - bytes_since_0_1(&g)) {
+        if (size != body.size - bytes_since_0_1(&g) && size != body.size - bytes_since_0_2(&g)) {
             CU_ASSERT_EQUAL(peer_greeting_decode(view_of(body.data, size), &got), ERR_TRUNCATED);
         }
     }
     buffer_free(&body);
 }
 
-static void greeting_of_0_1_announces_nothing(void)
+static void greetings_of_older_versions_have_defaults(void)
 {
     struct peer_greeting g = some_greeting(), got;
     struct buffer body = greeting_body(&g);
-    CU_ASSERT_EQUAL_FATAL(peer_greeting_decode(view_of(body.data, body.size - bytes_since_0_1(&g)), &got), OK);
+    size_t size_0_1 = body.size - bytes_since_0_1(&g);
+    CU_ASSERT_EQUAL_FATAL(peer_greeting_decode(view_of(body.data, body.size - bytes_since_0_2(&g)), &got), OK);
+    g.hello.zone[0] = '\0';
+    g.hello.preference = 0;
+    g.hello.answer_digest = 0;
+    assert_greeting_equal(&g, &got);
+    CU_ASSERT_EQUAL_FATAL(peer_greeting_decode(view_of(body.data, size_0_1), &got), OK);
     g.hello.feature_level = 0;
     g.hello.release[0] = '\0';
     assert_greeting_equal(&g, &got);
@@ -522,5 +540,5 @@ SUITE("peer wire", TEST(greeting_round_trip), TEST(longest_greeting_fits), TEST(
       TEST(messages_round_trip), TEST(any_pieces), TEST(truncated_frame_waits), TEST(flipped_bits), TEST(oversize),
       TEST(frame_limit_when_writing), TEST(reserved_fields), TEST(other_protocols), TEST(garbage),
       TEST(promises_cost_nothing), TEST(memory_is_given_back), TEST(greeting_cut_short),
-      TEST(greeting_of_0_1_announces_nothing), TEST(greeting_of_the_future), TEST(greeting_malformed),
+      TEST(greetings_of_older_versions_have_defaults), TEST(greeting_of_the_future), TEST(greeting_malformed),
       TEST(greeting_wrong_bytes), TEST(refusal_is_disarmed))

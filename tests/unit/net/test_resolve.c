@@ -299,17 +299,19 @@ static void services_in_order(void)
     tear_down(&rig);
 }
 
-static void too_many_services(void)
+/* Nodes compare their answers, so neither the order nor a repeated record may count. */
+static void equal_services_are_sorted_and_there_once(void)
 {
     struct rig rig;
     set_up(&rig, 5000, 2);
-    rig.server.service_count = RESOLVE_SERVICES_MAX + 2; /* still a single UDP answer */
+    rig.server.service_count = 12;
     for (size_t i = 0; i < rig.server.service_count; i++) {
-        rig.server.services[i].byte = (uint8_t)('a' + i), rig.server.services[i].port = 1;
+        rig.server.services[i].byte = (uint8_t)('f' - i % 6), rig.server.services[i].port = 1;
     }
     struct resolve_services services = look_up_services(&rig);
     CU_ASSERT_EQUAL(services.error, OK);
-    CU_ASSERT_EQUAL(services.count, RESOLVE_SERVICES_MAX);
+    CU_ASSERT_EQUAL(services.count, 6);
+    CU_ASSERT_STRING_EQUAL(services.items[0].host, "na.t");
     tear_down(&rig);
 }
 
@@ -338,5 +340,5 @@ static void destroy_of_nothing(void)
 
 SUITE("resolve", TEST(answered_at_once), TEST(name_to_both_families), TEST(one_family_is_enough),
       TEST(every_lookup_asks_anew), TEST(too_many_addresses), TEST(no_such_name), TEST(useless_servers),
-      TEST(cancel_and_destroy), TEST(bad_server_list), TEST(services_in_order), TEST(too_many_services),
-      TEST(services_that_are_not_there), TEST(destroy_of_nothing))
+      TEST(cancel_and_destroy), TEST(bad_server_list), TEST(services_in_order),
+      TEST(equal_services_are_sorted_and_there_once), TEST(services_that_are_not_there), TEST(destroy_of_nothing))

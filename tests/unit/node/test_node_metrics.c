@@ -55,7 +55,8 @@ static void peers_that_joined_are_asked(void)
     memcpy(config->node, "n1", 3);
     static struct raft_peers heard;
     raft_peers_init(&heard, &actors);
-    duty_peers_init(peers, &heard, config, &own, configuration);
+    static const struct group_links no_groups;
+    duty_peers_init(peers, &heard, &no_groups, config, &own, configuration);
     duty_peers_identity(peers, &own, configuration);
     CU_ASSERT_TRUE_FATAL(peers->running[1]);
 

@@ -244,7 +244,7 @@ static void damaged_encodings_are_refused(void)
     }
     encoded.data[0] = PARTITION_MAP_FORMAT + 1;
     CU_ASSERT_EQUAL(partition_map_decode(view_of(encoded.data, encoded.size), &decoded), ERR_NEWER_FORMAT);
-    encoded.data[0] = PARTITION_MAP_FORMAT;
+    encoded.data[0] = 1;
     buffer_u8(&encoded, 0);
     CU_ASSERT_EQUAL(partition_map_decode(view_of(encoded.data, encoded.size), &decoded), ERR_MALFORMED);
     CU_ASSERT_EQUAL(decoded.count, 0);

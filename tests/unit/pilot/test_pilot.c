@@ -266,5 +266,59 @@ static void random_views(void)
     CU_ASSERT(changes > 2000);
 }
 
-SUITE("pilot: decisions", TEST(rests), TEST(replaces_a_silent_voter), TEST(waits), TEST(never_without_a_majority),
-      TEST(scales_in_one_step), TEST(retires_on_request), TEST(random_views))
+/* One letter for each member. */
+static void in_zones(struct world *w, const char *zones)
+{
+    for (size_t i = 0; zones[i] != '\0'; i++) {
+        w->configuration.members[i].zone[0] = zones[i];
+    }
+}
+
+static void voters_spread_over_the_zones(void)
+{
+    struct world w;
+    struct pilot_decision d;
+    char text[64];
+    world_make(&w, 3, 3);
+    in_zones(&w, "aababc");
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 6"); /* the leader keeps its vote */
+    silence(&w, 6, 1);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST); /* two zones cannot do better */
+
+    world_make(&w, 3, 3);
+    in_zones(&w, "abcabc");
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
+    silence(&w, 3, 40);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 2 6");
+
+    world_make(&w, 1, 5);
+    in_zones(&w, "aaabbc");
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 4 6");
+
+    world_make(&w, 5, 0);
+    in_zones(&w, "aabbc");
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 5");
+}
+
+static void a_leader_hands_over_to_a_higher_priority(void)
+{
+    struct world w;
+    world_make(&w, 3, 1);
+    w.configuration.members[3].preference = 5; /* a standby cannot lead */
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 0);
+    w.configuration.members[0].preference = -1;
+    w.configuration.members[2].preference = 1;
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 102);
+    w.view.members[2].steady_us = SECOND;
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 101);
+    w.configuration.members[1].draining = true;
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 0); /* no other can lead yet */
+}
+
+SUITE("pilot: decisions", TEST(voters_spread_over_the_zones), TEST(a_leader_hands_over_to_a_higher_priority),
+      TEST(rests), TEST(replaces_a_silent_voter), TEST(waits), TEST(never_without_a_majority), TEST(scales_in_one_step),
+      TEST(retires_on_request), TEST(random_views))

@@ -162,6 +162,41 @@ static void leaders_spread_and_then_stay(void)
     }
 }
 
-SUITE("placement", TEST(a_move_adds_then_exchanges_then_removes), TEST(the_leader_hands_over_before_it_loses_its_vote),
+static void votes_go_to_other_zones(void)
+{
+    place("vvvvv", 3, "");
+    for (size_t i = 0; i < 5; i++) {
+        cluster.members[i].zone[0] = "aabbc"[i];
+    }
+    CU_ASSERT_STRING_EQUAL(next("vvvll"), "vlvlv");
+    CU_ASSERT_STRING_EQUAL(next("vvvlL"), "vvvll");
+    CU_ASSERT_STRING_EQUAL(next("vlVlv"), "vllvv");
+    cluster.policy.paused = true;
+    CU_ASSERT_STRING_EQUAL(next("vvvll"), "vvvll");
+}
+
+static void a_first_map_is_even(void)
+{
+    struct partition_map map = {0};
+    size_t replicas[5] = {0};
+    place("vvvll", 0, "");
+    for (uint32_t number = 1; number <= 5; number++) {
+        partition_map_add(&map, &(struct partition){.group = number, .voters = 3, .automatic = true});
+    }
+    for (struct partition *p = map.items; p < map.items + map.count; p++) {
+        placement_found(p, &cluster, &map);
+        CU_ASSERT_EQUAL_FATAL(p->node_count, 3);
+        for (size_t i = 0; i < p->founder_count; i++) {
+            replicas[p->founders[i] - 1]++;
+        }
+    }
+    for (size_t i = 0; i < 5; i++) {
+        CU_ASSERT_EQUAL(replicas[i], 3);
+    }
+    partition_map_free(&map);
+}
+
+SUITE("placement", TEST(votes_go_to_other_zones), TEST(a_first_map_is_even),
+      TEST(a_move_adds_then_exchanges_then_removes), TEST(the_leader_hands_over_before_it_loses_its_vote),
       TEST(silence_never_shrinks_the_quorum), TEST(a_change_needs_a_sound_majority), TEST(a_group_follows_the_cluster),
       TEST(the_next_one_or_two_voters_are_needed), TEST(leaders_spread_and_then_stay))

@@ -16,8 +16,8 @@ static struct configuration make(size_t count, unsigned incoming, unsigned outgo
         (void)snprintf(m->name, sizeof(m->name), "n%zu", i + 1);
         (void)snprintf(m->peer, sizeof(m->peer), "h%zu:1", i + 1);
         (void)snprintf(m->client, sizeof(m->client), "h%zu:2", i + 1);
-        m->voter_incoming = (incoming >> i & 1) != 0;
-        m->voter_outgoing = (outgoing >> i & 1) != 0;
+        m->voter_incoming = i < 32 && (incoming >> i & 1) != 0;
+        m->voter_outgoing = i < 32 && (outgoing >> i & 1) != 0;
     }
     return c;
 }
@@ -128,8 +128,15 @@ static void a_configuration_travels_whole(void)
     c.removed[1] = UINT64_MAX;
     c.removed_count = 2;
     struct buffer wire = {0};
-    configuration_encode(&c, &wire);
     struct configuration got;
+    configuration_encode(&c, &wire);
+    CU_ASSERT_EQUAL(configuration_decode(view_of(wire.data, wire.size), &got), ERR_MALFORMED); /* too many for 0.2 */
+    buffer_free(&wire);
+    c.feature_level = FEATURE_LEVEL_0_3;
+    c.policy.remove_after_s = 77;
+    strcpy(c.members[2].zone, "west");
+    c.members[3].preference = -1;
+    configuration_encode(&c, &wire);
     CU_ASSERT_EQUAL_FATAL(configuration_decode(view_of(wire.data, wire.size), &got), OK);
     CU_ASSERT_EQUAL(got.cluster_id, 9);
     CU_ASSERT_EQUAL_FATAL(got.count, MEMBERS_MAX);
@@ -141,7 +148,10 @@ static void a_configuration_travels_whole(void)
         CU_ASSERT_EQUAL(got.members[i].voter_incoming, c.members[i].voter_incoming);
         CU_ASSERT_EQUAL(got.members[i].voter_outgoing, c.members[i].voter_outgoing);
         CU_ASSERT_EQUAL(got.members[i].leaving, c.members[i].leaving);
+        CU_ASSERT_STRING_EQUAL(got.members[i].zone, c.members[i].zone);
+        CU_ASSERT_EQUAL(got.members[i].preference, c.members[i].preference);
     }
+    CU_ASSERT_EQUAL(got.policy.remove_after_s, 77);
     CU_ASSERT_EQUAL(got.removed_count, 2);
     CU_ASSERT_TRUE(configuration_was_removed(&got, 100));
     CU_ASSERT_TRUE(configuration_was_removed(&got, UINT64_MAX));
@@ -166,15 +176,15 @@ static void a_level_is_written_only_when_there_is_one(void)
     configuration_encode(&c, &wire);
     CU_ASSERT_EQUAL(wire.data[0], 2);
     buffer_free(&wire);
-    c.feature_level = FEATURE_LEVEL_NEWEST;
+    c.feature_level = FEATURE_LEVEL_PARTITIONS;
     c.members[1].draining = true;
     configuration_encode(&c, &wire);
     CU_ASSERT_EQUAL(wire.data[0], 3);
     CU_ASSERT_EQUAL_FATAL(configuration_decode(view_of(wire.data, wire.size), &got), OK);
-    CU_ASSERT_EQUAL(got.feature_level, FEATURE_LEVEL_NEWEST);
+    CU_ASSERT_EQUAL(got.feature_level, FEATURE_LEVEL_PARTITIONS);
     CU_ASSERT_FALSE(got.members[0].draining);
     CU_ASSERT_TRUE(got.members[1].draining);
-    wire.data[wire.size - 2]++; /* a level of a later version */
+    wire.data[wire.size - 2] = FEATURE_LEVEL_NEWEST + 1; /* a level of a later version */
     CU_ASSERT_EQUAL(configuration_decode(view_of(wire.data, wire.size), &got), ERR_NEWER_FORMAT);
     buffer_free(&wire);
 }

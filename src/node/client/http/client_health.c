@@ -10,6 +10,7 @@
 #include "process_metrics.h"
 
 #include "api/web/web_routes.h"
+#include "text.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -237,6 +238,9 @@ static void checks_go_on(struct client_actor *a, struct client_call *call)
         }
         if (check == WEB_CHECK_LINEARIZABLE_READ && a->state.port == PORT_PROBES) {
             (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], NOT_SERVING);
+        } else if (check == WEB_CHECK_SETTLED) {
+            call_status(a, call);
+            return;
         } else if (check_reads(check)) {
             ask(a, call, check == WEB_CHECK_SERIALIZABLE_READ);
             return;
@@ -252,6 +256,14 @@ static void checks_reply(struct client_actor *a, struct client_call *call, const
     struct checks_carrier *carrier = call->carrier;
     carrier->at++;
     checks_go_on(a, call);
+}
+
+static void checks_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
+{
+    struct checks_carrier *carrier = call->carrier;
+    text_copy(carrier->checks.failure[WEB_CHECK_SETTLED], sizeof carrier->checks.failure[0],
+              a->state.alarms.count > 0 ? "a replica of a member is damaged" : status->outlook.unsettled);
+    checks_reply(a, call, NULL);
 }
 
 static void checks_refused(struct client_actor *a, struct client_call *call, enum err error)
@@ -271,7 +283,7 @@ static void checks_fail(struct client_actor *a, struct client_call *call, struct
     struct buffer room = {0};
     for (; carrier->at < WEB_CHECK_COUNT; carrier->at++) {
         enum web_check check = (enum web_check)carrier->at;
-        if (check_reads(check)) {
+        if (check_reads(check) || (check == WEB_CHECK_SETTLED && carrier->checks.wanted[check])) {
             (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "%s", error.text);
         } else {
             check_here(a, carrier, check);
@@ -287,7 +299,8 @@ static void checks_release(struct client_call *call)
     mem_free(call->carrier);
 }
 
-static const struct call_ops checks_ops = {.open = true, .reply = checks_reply, .refused = checks_refused};
+static const struct call_ops checks_ops = {
+    .open = true, .reply = checks_reply, .status = checks_status, .refused = checks_refused};
 static const struct call_transport checks_transport = {.fail = checks_fail, .release = checks_release};
 
 static void start_checks(struct client_actor *a, const struct web_request *request, const struct web_checks *checks)

@@ -182,6 +182,8 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         .report = &status->report,
         .upgrade = &status->upgrade,
         .alarms = a->state.alarms,
+        .outlook = status->outlook,
+        .plan = status->plan,
     };
     client_outages_text(a, out->outage);
     client_damage_text(a, out->damage);

@@ -36,7 +36,8 @@ void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGE
         const struct partition_map *map = a->routes.map;
         const struct outage *outage = outage_of(a, partition_map_group_at(map, i)->group);
         char text[PARTITION_OUTAGE_TEXT_MAX];
-        if (outage == NULL || (i == map->count && map->transfer.phase != TRANSFER_SWITCHING)) {
+        if (outage == NULL ||
+            (i == map->count && map->transfer.has_spare && map->transfer.phase != TRANSFER_SWITCHING)) {
             continue; /* requests wait for the spare group only while the keys switch to it */
         }
         if (used + sizeof(text) + sizeof("; and 512 more") >= PARTITION_OUTAGES_TEXT_MAX) {
@@ -268,16 +269,21 @@ static void propose_change(struct client_actor *a, struct client_call *call);
 
 /* ---- checks before a split, merge or move --------------------------------------------------------- */
 
+/* Only the replicas of a group change. Otherwise keys go to another group, also in a move out of group 0. */
+static bool only_moves(const struct change *c)
+{
+    return c->next.transfer.id != c->next.version;
+}
+
 static const struct partition *source_of(const struct change *c)
 {
-    return c->request.action == PARTITION_MOVE ? partition_map_named(&c->next, c->request.partition.name)
-                                               : partition_map_of_group(&c->next, c->next.transfer.source);
+    return only_moves(c) ? partition_map_named(&c->next, c->request.partition.name)
+                         : partition_map_of_group(&c->next, c->next.transfer.source);
 }
 
 static const struct partition *target_of(const struct change *c)
 {
-    return c->request.action == PARTITION_MOVE ? source_of(c)
-                                               : partition_map_running(&c->next, c->next.transfer.target);
+    return only_moves(c) ? source_of(c) : partition_map_running(&c->next, c->next.transfer.target);
 }
 
 static void checks_end(struct client_actor *a, struct client_call *call)
@@ -378,7 +384,7 @@ static const struct member *move_lacks_room(const struct client_actor *a, const 
 static void change_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
 {
     const struct change *c = call->state;
-    bool moves = c->request.action == PARTITION_MOVE;
+    bool moves = only_moves(c);
     uint64_t bytes =
         moves ? status->db_used_bytes : placement_transfer_bytes(status->db_used_bytes, a->config.raft.log_keep_bytes);
     const struct member *full =
@@ -411,7 +417,7 @@ static void checks_begin(struct client_actor *a, struct client_call *call)
         return;
     }
     call_set_timer(a, call, a->now_us + (until_us - a->now_us) / 3 * 2);
-    if (c->request.action == PARTITION_MOVE || !a->routes.partitioned) {
+    if (only_moves(c) || !a->routes.partitioned) {
         measure(a, call);
         return;
     }
@@ -445,18 +451,19 @@ static enum err next_map(const struct configuration *cluster, const struct parti
             return ERR_INVALID;
         }
     }
-    if (r->action == PARTITION_SPLIT && map->next_group >= GROUP_NUMBERS) {
+    enum err error = partition_request_apply(r, map, problem);
+    if (error != OK || map->transfer.id != map->version || !map->transfer.has_spare) {
+        return error;
+    }
+    if (map->transfer.spare.group >= GROUP_NUMBERS) {
         (void)snprintf(
             problem, PARTITION_PROBLEM_MAX,
             "the cluster has used all %d group numbers; a cluster that is restored from a backup has them again",
             GROUP_NUMBERS);
         return ERR_INVALID;
     }
-    enum err error = partition_request_apply(r, map, problem);
-    if (error == OK && r->action == PARTITION_SPLIT) {
-        placement_found(&map->transfer.spare, cluster);
-    }
-    return error;
+    placement_found(&map->transfer.spare, cluster, NULL);
+    return OK;
 }
 
 /* A cluster without partitions gets a first map before, but only for a request that is sound. */

@@ -50,7 +50,7 @@ static void the_map_arrives(void)
 static void answers_without_limits_are_refused(void)
 {
     char name[] = "0123456789012345678901234567890123456789012345678901234567890123"; /* 64 bytes */
-    char *nodes[MEMBERS_MAX + 1];
+    char *nodes[PARTITION_NODES_MAX + 1];
     Holdfast__V1__Partition p;
     Holdfast__V1__Partition *list[PARTITIONS_MAX + 1];
     Holdfast__V1__GetPartitionsResponse response = HOLDFAST__V1__GET_PARTITIONS_RESPONSE__INIT;
@@ -67,7 +67,7 @@ static void answers_without_limits_are_refused(void)
     CU_ASSERT_EQUAL(rpc_partitions_map(&response, &got), ERR_MALFORMED);
     response.n_partitions = response.version = 1;
     p.nodes = nodes;
-    p.n_nodes = MEMBERS_MAX + 1;
+    p.n_nodes = PARTITION_NODES_MAX + 1;
     CU_ASSERT_EQUAL(rpc_partitions_map(&response, &got), ERR_MALFORMED);
     p.n_nodes = 1;
     p.name = name;

@@ -144,7 +144,7 @@ static void the_configuration_binds_names_to_identities(void)
 {
     struct fixture f = all_empty(1);
     struct configuration c;
-    bootstrap_configuration(&f.config, &f.own, f.peers, 9, &c);
+    bootstrap_configuration(&f.config, &f.own, f.peers, ARRAY_COUNT(f.peers), 9, &c);
     CU_ASSERT_EQUAL(c.cluster_id, 9);
     CU_ASSERT_EQUAL(c.count, 3);
     for (size_t i = 0; i < 3; i++) {
@@ -171,7 +171,7 @@ static void one_founds_alone(void)
     f.peers[0].hello.list_digest = 77; /* the others need not have the same list */
     CU_ASSERT_EQUAL(decide(&f).action, BOOTSTRAP_FOUND);
     struct configuration c;
-    bootstrap_configuration(&f.config, &f.own, f.peers, 9, &c);
+    bootstrap_configuration(&f.config, &f.own, f.peers, ARRAY_COUNT(f.peers), 9, &c);
     CU_ASSERT_EQUAL(c.count, 1);
     CU_ASSERT_EQUAL(c.members[0].id, 101);
     CU_ASSERT_STRING_EQUAL(c.members[0].name, f.config.members[1].name);
@@ -228,9 +228,28 @@ static void a_joiner_never_founds(void)
     CU_ASSERT_EQUAL(decide(&f).action, BOOTSTRAP_WAIT);
 }
 
-SUITE("bootstrap", TEST(only_the_first_by_name_founds), TEST(nobody_founds_before_all_have_answered),
-      TEST(a_wiped_founder_joins_what_is_there), TEST(different_lists_found_nothing),
-      TEST(two_clusters_are_not_chosen_between), TEST(a_node_that_is_not_empty_holds_founding_back),
-      TEST(digest_ignores_the_order_of_the_list), TEST(digest_has_the_partitions),
-      TEST(the_configuration_binds_names_to_identities), TEST(a_single_member_founds_alone), TEST(one_founds_alone),
-      TEST(nobody_founds_beside_a_founder), TEST(a_lone_founder_listens_first), TEST(a_joiner_never_founds))
+static void from_dns_all_that_it_names_must_have_the_same_answer(void)
+{
+    struct fixture f = all_empty(0);
+    struct bootstrap_answer answer = {.count = 3};
+    f.own.answer_digest = f.peers[0].hello.answer_digest = 7;
+    f.peers[1].hello.answer_digest = 9;
+    CU_ASSERT_EQUAL(bootstrap_decide_by_dns(&f.own, f.peers, 2, &answer).action, BOOTSTRAP_WAIT);
+    f.peers[1].hello.answer_digest = 7;
+    CU_ASSERT_EQUAL(bootstrap_decide_by_dns(&f.own, f.peers, 2, &answer).action, BOOTSTRAP_FOUND);
+    answer.count = 4; /* one more machine, which may belong to a cluster */
+    CU_ASSERT_EQUAL(bootstrap_decide_by_dns(&f.own, f.peers, 2, &answer).action, BOOTSTRAP_WAIT);
+    answer.count = 3;
+    strcpy(f.own.name, "n4");
+    CU_ASSERT_EQUAL(bootstrap_decide_by_dns(&f.own, f.peers, 2, &answer).action, BOOTSTRAP_WAIT);
+    f.peers[1].hello.list_digest++;
+    CU_ASSERT_EQUAL(bootstrap_decide_by_dns(&f.own, f.peers, 2, &answer).action, BOOTSTRAP_LISTS_DIFFER);
+}
+
+SUITE("bootstrap", TEST(from_dns_all_that_it_names_must_have_the_same_answer), TEST(only_the_first_by_name_founds),
+      TEST(nobody_founds_before_all_have_answered), TEST(a_wiped_founder_joins_what_is_there),
+      TEST(different_lists_found_nothing), TEST(two_clusters_are_not_chosen_between),
+      TEST(a_node_that_is_not_empty_holds_founding_back), TEST(digest_ignores_the_order_of_the_list),
+      TEST(digest_has_the_partitions), TEST(the_configuration_binds_names_to_identities),
+      TEST(a_single_member_founds_alone), TEST(one_founds_alone), TEST(nobody_founds_beside_a_founder),
+      TEST(a_lone_founder_listens_first), TEST(a_joiner_never_founds))

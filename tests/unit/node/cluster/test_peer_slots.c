@@ -202,9 +202,9 @@ static void targets_come_and_go(void)
         CU_ASSERT_FALSE(changed[i]);
     }
     CU_ASSERT_TRUE(peer_slots_name_seed(&s, 0, "n2"));
-    CU_ASSERT_FALSE(peer_slots_drop_found(&s, 0)); /* the slot has a name, so it belongs to that node */
     CU_ASSERT_FALSE(peer_slots_name_seed(&s, 1, "n2"));
-    CU_ASSERT_TRUE(peer_slots_drop_found(&s, 1)); /* host3 turned out to be n2, too */
+    CU_ASSERT_EQUAL(peer_slots_drop_found(&s, 1, "n2"), 0); /* host3 turned out to be n2, too */
+    CU_ASSERT_PTR_NOT_NULL(strstr(s.items[0].second, "host3"));
     seeds_make(&seeds, 5, 5);
     peer_slots_seeds(&s, &seeds, changed);
     CU_ASSERT_EQUAL(slots_used(&s), 2); /* n2, which has a name, and host5; host4 is gone */
@@ -231,7 +231,7 @@ static void targets_are_bounded(void)
     peer_slots_init(&s, &config, PEER_SLOTS_MAX);
     seeds_make(&seeds, 101, 100 + SEEDS_MAX);
     peer_slots_seeds(&s, &seeds, changed);
-    CU_ASSERT_EQUAL(slots_used(&s), CONFIG_JOIN_MAX);
+    CU_ASSERT_EQUAL(slots_used(&s), 3 + SEEDS_MAX);
     members_make(&c, 1, MEMBERS_MAX);
     peer_slots_update(&s, &c, changed);
     for (size_t i = 2; i <= MEMBERS_MAX; i++) {

@@ -27,8 +27,9 @@ static void set_up(struct rig *rig, enum name_server_mood mood)
     rig->server.services[0].byte = 'a', rig->server.services[0].port = 2380;
     rig->server.services[1].byte = 'b', rig->server.services[1].port = 2381;
     rig->actors.raft = rig->raft.actor;
+    static const struct config config = {.discovery_srv = "_holdfast._tcp.cluster.example"};
     const struct discovery_actor_settings settings = {
-        .name = "_holdfast._tcp.cluster.example", .name_servers = rig->server.text, .actors = &rig->actors};
+        .config = &config, .name_servers = rig->server.text, .actors = &rig->actors};
     rig->discovery = discovery_actor_create(&settings);
     actor_start(rig->discovery);
 }

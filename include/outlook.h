@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * outlook.h: which losses the cluster would survive now, as any node sees it. A pure function. A voter counts if it is connected
+ * to this node, and in a data group if its leader also reports that it has caught up.
+ */
+#ifndef HOLDFAST_OUTLOOK_H
+#define HOLDFAST_OUTLOOK_H
+
+#include "balance.h"
+
+struct outlook {
+    /* Why the next machine should not be replaced yet. "": every group has all its voters, and this node could take a vote in
+     * each group of which it is a host. */
+    char unsettled[PILOT_REASON_MAX];
+    size_t zone_count;
+    struct outlook_zone {
+        char name[MEMBER_NAME_MAX + 1];
+        char needed_by[PARTITION_NAME_MAX + 1]; /* a partition or "group 0" that has no majority without it; "": none */
+    } zones[MEMBERS_MAX];                       /* in the order of their names */
+};
+
+/* connected: for each member of the cluster, in its order. It is true for the member `own_id`. */
+void outlook_make(const struct configuration *cluster, const bool *connected, uint64_t own_id,
+                  const struct groups_view *groups, struct outlook *out);
+
+#endif

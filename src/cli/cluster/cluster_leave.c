@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * cluster_leave.c: `cluster leave`, for a machine that ends for good. It drains the member, waits for the autopilot, and removes the
+ * member. It does not wait for a vote that no other member can take. The leader still refuses a removal that would cost a group its
+ * majority.
+ */
+#include "cluster_manage.h"
+
+#include "cli/connection/credentials.h"
+#include "cluster_plan.h"
+#include "feature.h"
+#include "text.h"
+
+#include <string.h>
+
+#define WAIT_TEXT_MAX 256
+#define REMOVAL_TRIES 2
+
+static bool lists(char *const *names, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(names[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* NULL: the node is too old to have partitions, or does not answer. */
+static Holdfast__V1__GetPartitionsResponse *fetch_partitions(const struct cli_session *session)
+{
+    const struct cli_arguments *a = session->arguments;
+    struct cli_answer answer = cli_call_quietly(a->endpoints[session->at], METHOD_GET_PARTITIONS, NULL, a->timeout_ms);
+    void *response = answer.status == 0 ? cli_unpack(METHOD_GET_PARTITIONS, bytes_view(&answer.body)) : NULL;
+    bytes_free(&answer.body);
+    return response;
+}
+
+bool cluster_has_automatic(const struct cli_session *session, const char *name)
+{
+    Holdfast__V1__GetPartitionsResponse *map = fetch_partitions(session);
+    bool has = false;
+    for (size_t i = 0; map != NULL && i < map->n_partitions; i++) {
+        const Holdfast__V1__Partition *p = map->partitions[i];
+        has = has || (p->automatic && lists(p->nodes, p->n_nodes, name));
+    }
+    cli_free(map);
+    return has;
+}
+
+/* Whether a member is there that could take a vote in the partition; NULL: in group 0. */
+static bool has_heir(const Holdfast__V1__GetClusterResponse *c, const Holdfast__V1__Partition *p)
+{
+    bool found = false;
+    for (size_t i = 0; i < c->n_members; i++) {
+        const Holdfast__V1__Member *m = c->members[i];
+        bool standby = m->role == HOLDFAST__V1__ROLE__ROLE_STANDBY, may = standby;
+        if (p != NULL && p->n_nodes > 0 && !p->automatic) {
+            may = lists(p->nodes, p->n_nodes, m->name);
+        } else if (p != NULL) {
+            may = p->voters != 0 || !standby;
+        }
+        bool there = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED && m->alive && !m->draining;
+        found = found || (there && may && (p == NULL || !lists(p->voting, p->n_voting, m->name)));
+    }
+    return found;
+}
+
+/* Fills `text` with what the member still has to hand over; "": nothing. */
+static void find_wait(struct cli_session *session, const Holdfast__V1__GetClusterResponse *c,
+                      const Holdfast__V1__Member *m, char text[WAIT_TEXT_MAX])
+{
+    text[0] = '\0';
+    if (!c->from_leader || c->change_pending) {
+        text_copy(text, WAIT_TEXT_MAX, c->from_leader ? "the voters are changing" : "the leader does not answer");
+        return;
+    }
+    if (m->role != HOLDFAST__V1__ROLE__ROLE_STANDBY && has_heir(c, NULL)) {
+        (void)snprintf(text, WAIT_TEXT_MAX, "%s still votes in group 0", m->name);
+        return;
+    }
+    Holdfast__V1__GetPartitionsResponse *map = fetch_partitions(session);
+    if (map == NULL && c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS) {
+        text_copy(text, WAIT_TEXT_MAX, "the partitions are not known");
+    }
+    for (size_t i = 0; map != NULL && i < map->n_partitions && text[0] == '\0'; i++) {
+        const Holdfast__V1__Partition *p = map->partitions[i];
+        bool votes = p->n_voting == 0 || lists(p->voting, p->n_voting, m->name);
+        bool joint = p->automatic && p->n_voting > p->voters;
+        if (p->group != 0 && votes && (joint || has_heir(c, p))) {
+            (void)snprintf(text, WAIT_TEXT_MAX,
+                           p->n_voting > 0 ? "%s still votes in partition %s" : "%s may vote in partition %s", m->name,
+                           p->name);
+        }
+    }
+    cli_free(map);
+}
+
+/* A paused autopilot hands nothing over, so the caller would wait for ever. */
+static enum cli_exit look(struct cli_session *session, const char *name, char text[WAIT_TEXT_MAX])
+{
+    Holdfast__V1__GetClusterResponse *c = NULL;
+    enum cli_exit code = cluster_fetch(session, &c);
+    const Holdfast__V1__Member *m = code == CLI_OK ? cluster_plan_member(c, name) : NULL;
+    text[0] = '\0';
+    if (m != NULL) {
+        find_wait(session, c, m, text);
+    }
+    if (m != NULL && text[0] != '\0' && c->wish != NULL && c->wish->paused) {
+        fprintf(
+            stderr,
+            "holdfastctl: %s, and the autopilot is paused; run 'holdfastctl cluster resume', and this command again\n",
+            text);
+        code = CLI_FAILED;
+    }
+    cli_free(c);
+    return code;
+}
+
+enum cli_exit cluster_hand_over(struct cli_session *session, const char *name, const volatile sig_atomic_t *stop)
+{
+    char text[WAIT_TEXT_MAX] = "", said[WAIT_TEXT_MAX] = "", copy[MEMBER_NAME_MAX + 1];
+    uint64_t began_us = stopwatch_us(), limit_us = (uint64_t)session->arguments->wait_ms * 1000;
+    Holdfast__V1__DrainRequest request;
+    holdfast__v1__drain_request__init(&request);
+    text_copy(copy, sizeof(copy), name);
+    request.name = copy;
+    cli_warn_of_upgrade(session->arguments, FEATURE_LEVEL_0_2);
+    enum cli_exit code = cli_call(session, METHOD_DRAIN, &request.base, CLI_READ, NULL); /* it may be repeated */
+    code = code == CLI_OK ? look(session, name, text) : code;
+    while (code == CLI_OK && text[0] != '\0') {
+        if ((stop != NULL && *stop) || (limit_us != 0 && stopwatch_us() - began_us >= limit_us)) {
+            fprintf(stderr, "holdfastctl: %s; it stays a member, and drained until 'holdfastctl cluster undrain %s'\n",
+                    text, name);
+            return CLI_UNKNOWN;
+        }
+        if (strcmp(text, said) != 0 && session->arguments->output != OUTPUT_JSON) {
+            memcpy(said, text, sizeof(said));
+            printf("  %s\n", text);
+            (void)fflush(stdout);
+        }
+        cluster_pause_a_little();
+        code = look(session, name, text);
+    }
+    return code;
+}
+
+/* A removed node closes its client port, perhaps before it has answered. So other members are asked first. */
+static void ask_others(const Holdfast__V1__GetClusterResponse *c, const char *name, struct cli_arguments *a)
+{
+    for (size_t i = 0; i < c->n_members; i++) {
+        const Holdfast__V1__Member *m = c->members[i];
+        if (m->client[0] == '\0' || strcmp(m->name, name) == 0 || (c->from_leader && !m->alive)) {
+            continue;
+        }
+        struct cli_answer answer = cli_call_quietly(m->client, METHOD_GET_CLUSTER, NULL, a->timeout_ms);
+        bytes_free(&answer.body);
+        if (answer.status == 0) {
+            a->endpoint_count = MIN(a->endpoint_count + 1, ENDPOINTS_MAX);
+            memmove(&a->endpoints[1], &a->endpoints[0], (a->endpoint_count - 1) * sizeof(a->endpoints[0]));
+            memmove(&a->schemes[1], &a->schemes[0], (a->endpoint_count - 1) * sizeof(a->schemes[0]));
+            text_copy(a->endpoints[0], sizeof(a->endpoints[0]), m->client);
+        }
+        return;
+    }
+}
+
+/* A change of the leader may come between, so it looks at the outcome of a call that has failed. */
+static enum cli_exit remove_member(struct cli_session *session, const Holdfast__V1__Member *m)
+{
+    Holdfast__V1__ReplaceRequest request;
+    holdfast__v1__replace_request__init(&request);
+    request.id = m->id;
+    for (size_t tries = 0; tries < REMOVAL_TRIES; tries++) {
+        Holdfast__V1__GetClusterResponse *c = NULL;
+        bool gone = cli_call(session, METHOD_REPLACE, &request.base, CLI_WRITE, NULL) == CLI_OK;
+        if (!gone) {
+            cluster_pause_a_little();
+            gone = cluster_fetch(session, &c) == CLI_OK && cluster_plan_member(c, m->name) == NULL;
+        }
+        cli_free(c);
+        if (gone) {
+            return CLI_OK;
+        }
+    }
+    fprintf(stderr, "holdfastctl: %s stays a member, and drained until 'holdfastctl cluster undrain %s'\n", m->name,
+            m->name);
+    return CLI_FAILED;
+}
+
+static enum cli_exit leave(const struct cli_arguments *arguments, const Holdfast__V1__GetClusterResponse *c,
+                           const Holdfast__V1__Member *m)
+{
+    struct cli_arguments others = *arguments;
+    struct cli_session session = {.arguments = &others};
+    ask_others(c, m->name, &others);
+    enum cli_exit code = cluster_hand_over(&session, m->name, NULL);
+    code = code == CLI_OK ? remove_member(&session, m) : code;
+    cli_session_close(&session);
+    if (code == CLI_OK) {
+        printf(arguments->output == OUTPUT_JSON ? "{\"removed\":\"%s\"}\n" : "%s has left the cluster\n", m->name);
+    }
+    return code;
+}
+
+int command_cluster_leave(const struct cli_arguments *arguments)
+{
+    /* An endpoint may stand for any member, so it does not say which one is meant. */
+    const char *name = arguments->word_count > 2 ? arguments->words[2] : credentials_node_name();
+    if (name == NULL) {
+        return cli_misuse(arguments,
+                          "expected the NAME of a member, or --node-config with the file of this machine's node");
+    }
+    struct cli_session session = {.arguments = arguments};
+    Holdfast__V1__GetClusterResponse *c = NULL;
+    enum cli_exit code = cluster_fetch(&session, &c);
+    cli_session_close(&session);
+    const Holdfast__V1__Member *m = code == CLI_OK ? cluster_plan_member(c, name) : NULL;
+    if (code == CLI_OK && m == NULL) {
+        fprintf(stderr, "holdfastctl: \"%s\" is not a member; expected a name from 'holdfastctl cluster status'\n",
+                name);
+        code = CLI_FAILED;
+    } else if (code == CLI_OK && c->n_members == 1) {
+        fprintf(stderr, "holdfastctl: %s is the only member, and has the only copy of the data\n", name);
+        code = CLI_FAILED;
+    } else if (code == CLI_OK) {
+        code = leave(arguments, c, m);
+    }
+    cli_free(c);
+    return code;
+}

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * duty_removal.c: the leader removes silent members. It does so after the policy's remove_after_s, and at once for a node that
+ * needs the place or the address of one.
+ *
+ * Rules
+ *  1. The member votes in no group, and no operator has named it in the `nodes` of a partition. So no majority changes.
+ *  2. Its id does not count as removed. If its node returns, it is admitted like any other, with the data that it has.
+ *  3. Every node notes since when a member has not been connected. So the time does not begin again with each leader.
+ *  4. Nothing is removed while the autopilot is paused.
+ */
+#include "duties_state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static uint64_t absent_since_us(const struct duty_removal *r, uint64_t id, uint64_t now_us)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        if (r->absent[i].id == id) {
+            return r->absent[i].since_us;
+        }
+    }
+    return now_us;
+}
+
+void duty_removal_observe(struct raft_actor *a, uint64_t now_us)
+{
+    const struct configuration *c = raft_configuration(a->core);
+    struct duty_removal next = {0};
+    for (const struct member *m = c->members; m < c->members + c->count; m++) {
+        if (raft_actor_hello(a, m->id) == NULL) {
+            next.absent[next.count].id = m->id;
+            next.absent[next.count++].since_us = absent_since_us(&a->duties->removal, m->id, now_us);
+        }
+    }
+    a->duties->removal = next;
+}
+
+/* 0 until this leader has had the time to hear the member. */
+static uint64_t silence_of(const struct raft_actor *a, const struct pilot_view *view, uint64_t id, uint64_t now_us)
+{
+    uint64_t silent_us = pilot_seen(view, id)->silent_us;
+    uint64_t absent_us = now_us - absent_since_us(&a->duties->removal, id, now_us);
+    return silent_us < view->settle_us ? 0 : MAX(silent_us, absent_us);
+}
+
+/* Rule 1. A group that has not reported may have any voter. */
+static bool is_needed(const struct raft_actor *a, const struct member *m)
+{
+    const struct groups_view groups = duty_reports_view(a);
+    bool needed = m->voter_incoming || m->voter_outgoing || a->duties->map_waits;
+    for (size_t i = 0, count = partition_map_group_count(groups.map); i < count && !needed; i++) {
+        const struct partition *p = partition_map_group_at(groups.map, i);
+        const struct group_report *report = group_reports_find(groups.reports, groups.report_count, p->group);
+        int flags = report != NULL ? group_report_flags(report, m->id) : REPLICA_VOTES;
+        bool named = !p->automatic && p->node_count > 0 && placement_is_host(p, m->name);
+        needed = p->group != GROUP_DEFAULT && (named || (flags > 0 && (flags & (REPLICA_VOTES | REPLICA_VOTED)) != 0));
+    }
+    return needed;
+}
+
+/*
+ * Removes the member that has been silent for the longest time, and at least for least_us. False: none may go.
+ *
+ * address  only a member with this peer address; NULL: any
+ */
+static bool remove_one(struct raft_actor *a, uint64_t least_us, const char *address, const char *why, uint64_t now_us)
+{
+    struct pilot_view *view = mem_alloc(sizeof(*view));
+    raft_pilot_view(a, now_us, view);
+    const struct configuration *c = view->configuration;
+    size_t found = SIZE_MAX;
+    for (size_t i = 0; view->settled && !c->policy.paused && i < c->count; i++) {
+        const struct member *m = &c->members[i];
+        uint64_t silence_us = silence_of(a, view, m->id, now_us);
+        if (silence_us > 0 && silence_us >= least_us && (address == NULL || strcmp(m->peer, address) == 0) &&
+            !is_needed(a, m)) {
+            found = i;
+            least_us = silence_us;
+        }
+    }
+    bool removed = false;
+    if (found != SIZE_MAX) {
+        char reason[PILOT_REASON_MAX];
+        struct configuration *target = mem_dup(c, sizeof(*target));
+        (void)snprintf(reason, sizeof(reason), "remove %s (silent for %" PRIu64 " s)%s", c->members[found].name,
+                       least_us / 1000000, why);
+        configuration_drop(target, found);
+        removed = duty_reports_allow(a, view, target) == OK && duty_members_propose(a, target, true, now_us) == OK;
+        if (removed) {
+            log_event(LOG_NOTICE, "autopilot removes a member", "reason=\"%s\"", reason);
+            duty_pilot_changed(a, reason, now_us);
+        }
+        mem_free(target);
+    }
+    mem_free(view);
+    return removed;
+}
+
+void duty_removal_look(struct raft_actor *a, uint64_t now_us)
+{
+    uint32_t after_s = raft_configuration(a->core)->policy.remove_after_s;
+    if (after_s != POLICY_REMOVE_IF_FULL) {
+        (void)remove_one(a, (uint64_t)after_s * 1000000, NULL, "", now_us);
+    }
+}
+
+bool duty_removal_free_place(struct raft_actor *a, uint64_t now_us)
+{
+    return remove_one(a, 0, NULL, ", because a new node needs its place", now_us);
+}
+
+bool duty_removal_free_address(struct raft_actor *a, const char *address, uint64_t now_us)
+{
+    return raft_configuration(a->core)->policy.remove_after_s != POLICY_REMOVE_IF_FULL &&
+           remove_one(a, 0, address, ", because a new node has its address", now_us);
+}

@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* balance.c: see balance.h. A set of members is a word with one bit for each place in the configuration. */
+#include "balance.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Smaller sizes and rates count as these, so that nearly empty or idle partitions weigh the same. */
+#define SIZE_FLOOR_BYTES (UINT64_C(64) << 20)
+#define RATE_FLOOR       100
+/* The margin of rule 3 is half a weight, and at least this part of the average load. */
+#define MARGIN_PART 16
+
+_Static_assert(MEMBERS_MAX <= 64, "a set of members is one word");
+_Static_assert(POLICY_VOTERS_MAX <= PARTITION_NODES_MAX, "a partition can name all its replicas");
+
+struct item {
+    const struct partition *p;
+    const struct group_report *report; /* NULL: it cannot move, because it is not automatic or has no leader */
+    uint64_t hosts, voters;
+    bool has_stray; /* one of its nodes is no member, or it has no list */
+    double weight;
+};
+
+struct model {
+    const struct pilot_view *view;
+    const struct configuration *cluster;
+    const struct rooms *rooms;
+    uint64_t alive, failed, ready; /* ready: may be a target */
+    double loads[MEMBERS_MAX];
+    double margin, lightest;
+    size_t count;
+    struct item items[PARTITIONS_MAX];
+};
+
+enum reason { REASON_NONE, REASON_REPAIR, REASON_ZONES, REASON_LOAD };
+
+struct move {
+    enum reason reason;
+    struct item *item;
+    uint64_t hosts;
+    double gain;
+};
+
+static uint64_t only(size_t at)
+{
+    return UINT64_C(1) << at;
+}
+
+static bool has(uint64_t set, size_t at)
+{
+    return (set & only(at)) != 0;
+}
+
+static size_t count_of(uint64_t set)
+{
+    return (size_t)__builtin_popcountll(set);
+}
+
+/* ---- the model --------------------------------------------------------------------------------------- */
+
+static void add_members(struct model *m)
+{
+    uint32_t heal_after_s = m->cluster->policy.heal_after_s;
+    for (size_t i = 0; i < m->cluster->count; i++) {
+        const struct member *member = &m->cluster->members[i];
+        const struct pilot_member *seen = pilot_seen(m->view, member->id);
+        bool silent = heal_after_s != POLICY_HEAL_NEVER && seen->silent_us >= (uint64_t)heal_after_s * 1000000;
+        bool failed = silent || member->draining;
+        m->alive |= seen->alive ? only(i) : 0;
+        m->failed |= failed ? only(i) : 0;
+        m->ready |= !failed && pilot_is_sound(seen) && seen->steady_us >= m->view->stable_us ? only(i) : 0;
+    }
+}
+
+static void add_load(struct model *m, uint64_t hosts, double weight)
+{
+    for (size_t i = 0; i < m->cluster->count; i++) {
+        m->loads[i] += has(hosts, i) ? weight : 0;
+    }
+}
+
+static double bytes_of(const struct group_report *report)
+{
+    return (double)(report != NULL ? MAX(report->size_bytes, SIZE_FLOOR_BYTES) : SIZE_FLOOR_BYTES);
+}
+
+static double writes_of(const struct group_report *report)
+{
+    return (double)(report != NULL ? MAX(report->writes_per_second, RATE_FLOOR) : RATE_FLOOR);
+}
+
+static void add_partitions(struct model *m, const struct groups_view *groups)
+{
+    double bytes = 0, writes = 0, load = 0;
+    m->count = groups->map->count;
+    for (size_t at = 0; at < m->count; at++) {
+        struct item *item = &m->items[at];
+        item->p = &groups->map->items[at];
+        item->report = group_reports_find(groups->reports, groups->report_count, item->p->group);
+        bytes += bytes_of(item->report);
+        writes += writes_of(item->report);
+        for (size_t i = 0; i < m->cluster->count; i++) {
+            const struct member *member = &m->cluster->members[i];
+            int flags = item->report != NULL ? group_report_flags(item->report, member->id) : -1;
+            item->hosts |= placement_is_host(item->p, member->name) ? only(i) : 0;
+            item->voters |= flags > 0 && (flags & REPLICA_VOTES) != 0 ? only(i) : 0;
+        }
+        item->has_stray = count_of(item->hosts) != item->p->node_count;
+    }
+    for (struct item *item = m->items; item < m->items + m->count; item++) {
+        item->weight = bytes_of(item->report) / bytes + writes_of(item->report) / writes;
+        m->lightest = item == m->items ? item->weight : MIN(item->weight, m->lightest);
+        add_load(m, item->hosts, item->weight);
+        load += item->weight * (double)count_of(item->hosts);
+        if (!item->p->automatic || (item->report != NULL && outages_find(groups->outages, item->p->group) != NULL)) {
+            item->report = NULL;
+        }
+    }
+    double half_weight = 1.0 / (double)m->count; /* the weights add up to 2 */
+    m->margin = MAX(half_weight, load / (double)m->cluster->count / MARGIN_PART);
+}
+
+/* The number of members of the set, without this one, that share its zone. */
+static size_t in_zone(const struct model *m, uint64_t set, size_t at)
+{
+    size_t count = 0;
+    for (set &= ~only(at); set != 0; set &= set - 1) {
+        count += member_shares_zone(&m->cluster->members[__builtin_ctzll(set)], &m->cluster->members[at]);
+    }
+    return count;
+}
+
+/* copies: how many times the replica must fit on its disk. */
+static bool may_take(const struct model *m, const struct item *item, size_t at, uint64_t copies)
+{
+    if (!has(m->ready & ~item->hosts, at)) {
+        return false;
+    }
+    const struct room *room = rooms_find(m->rooms, m->cluster->members[at].id);
+    return room == NULL || room->bytes / copies > item->report->size_bytes;
+}
+
+/* ---- repairs ----------------------------------------------------------------------------------------- */
+
+/* The lower, the sooner the member is chosen. A failed host stays only if no other member can take its place. */
+static size_t rank_of(const struct model *m, const struct item *item, uint64_t chosen, size_t at)
+{
+    enum { KEEPS, KEEPS_SILENT, TAKES, FAILED };
+    size_t claim = has(m->alive, at) ? KEEPS : KEEPS_SILENT;
+    if (!has(item->hosts, at)) {
+        claim = TAKES;
+    } else if (has(m->failed, at)) {
+        claim = FAILED;
+    }
+    return (claim * MEMBERS_MAX + in_zone(m, chosen, at)) * 2 + !has(item->voters, at);
+}
+
+static uint64_t repaired(const struct model *m, const struct item *item)
+{
+    uint64_t chosen = 0;
+    for (size_t step = 0; step < item->p->voters; step++) {
+        size_t best = SIZE_MAX, least = SIZE_MAX;
+        for (size_t i = 0; i < m->cluster->count; i++) {
+            if (has(chosen, i) || !(has(item->hosts, i) || may_take(m, item, i, 1))) {
+                continue;
+            }
+            size_t rank = rank_of(m, item, chosen, i);
+            if (rank < least || (rank == least && m->loads[i] < m->loads[best])) {
+                best = i;
+                least = rank;
+            }
+        }
+        chosen |= best != SIZE_MAX ? only(best) : 0;
+    }
+    return chosen;
+}
+
+static bool find_repair(struct model *m, struct move *out)
+{
+    for (struct item *item = m->items; item < m->items + m->count; item++) {
+        bool whole = !item->has_stray && (item->hosts & m->failed) == 0 && count_of(item->hosts) == item->p->voters;
+        uint64_t hosts = item->report == NULL || whole ? 0 : repaired(m, item);
+        if (hosts != 0 && (hosts != item->hosts || item->has_stray)) {
+            *out = (struct move){.reason = REASON_REPAIR, .item = item, .hosts = hosts};
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- zones and load ---------------------------------------------------------------------------------- */
+
+static bool is_movable(const struct model *m, const struct item *item)
+{
+    return item->report != NULL && (item->hosts & ~m->alive) == 0;
+}
+
+/* difference: of the loads of source and target. */
+static bool evens_out(const struct model *m, double difference, double weight)
+{
+    return difference - weight >= MAX(m->margin, weight / 2);
+}
+
+/* Whether a replica could move like this, if the loads had this difference. */
+static bool has_move(const struct model *m, size_t from, size_t to, double difference)
+{
+    for (const struct item *item = m->items; evens_out(m, difference, m->lightest) && item < m->items + m->count;
+         item++) {
+        uint64_t others = item->hosts & ~only(from);
+        if (has(item->hosts, from) && is_movable(m, item) && evens_out(m, difference, item->weight) &&
+            in_zone(m, others, to) <= in_zone(m, others, from) && may_take(m, item, to, 2)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Replaces *best if this move of a replica is allowed and better. */
+static void consider(const struct model *m, struct item *item, size_t from, size_t to, struct move *best)
+{
+    uint64_t others = item->hosts & ~only(from);
+    size_t before = in_zone(m, others, from), after = in_zone(m, others, to);
+    double surplus = m->loads[from] - m->loads[to] - item->weight;
+    const struct move move = {.reason = after < before ? REASON_ZONES : REASON_LOAD,
+                              .item = item,
+                              .hosts = others | only(to),
+                              .gain = surplus * item->weight};
+    bool better = best->reason == REASON_NONE || move.reason < best->reason ||
+                  (move.reason == best->reason && move.gain > best->gain);
+    if (!better || after > before || !may_take(m, item, to, 2)) {
+        return;
+    }
+    if (after < before || evens_out(m, surplus + item->weight, item->weight) ||
+        (surplus > 0 && has_move(m, to, from, item->weight - surplus))) {
+        *best = move;
+    }
+}
+
+static bool find_move(struct model *m, struct move *out)
+{
+    *out = (struct move){.reason = REASON_NONE};
+    if (find_repair(m, out)) {
+        return true;
+    }
+    for (struct item *item = m->items; item < m->items + m->count; item++) {
+        bool movable = is_movable(m, item);
+        for (size_t from = 0; movable && from < m->cluster->count; from++) {
+            for (size_t to = 0; has(item->hosts, from) && to < m->cluster->count; to++) {
+                consider(m, item, from, to, out);
+            }
+        }
+    }
+    return out->reason != REASON_NONE;
+}
+
+/* ---- rule 1 ------------------------------------------------------------------------------------------ */
+
+/* Whether the group is on its way to its nodes, and can get there. */
+static bool is_moving(const struct model *m, const struct item *item)
+{
+    return item->report != NULL && !item->has_stray && (item->hosts & ~m->alive) == 0 &&
+           (item->voters != item->hosts || item->report->count != count_of(item->hosts));
+}
+
+static bool is_being_repaired(const struct model *m, const struct item *item)
+{
+    return is_moving(m, item) && count_of(item->voters & ~m->failed) < count_of(item->hosts);
+}
+
+static bool must_wait(const struct model *m, const struct move *move)
+{
+    for (const struct item *item = m->items; item < m->items + m->count; item++) {
+        if (move->reason == REASON_REPAIR ? item != move->item && is_being_repaired(m, item) : is_moving(m, item)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the plan ---------------------------------------------------------------------------------------- */
+
+static const char *names_of(const struct model *m, uint64_t set, char out[PILOT_REASON_MAX])
+{
+    size_t used = 0;
+    out[0] = '\0';
+    for (size_t i = 0; i < m->cluster->count && used < PILOT_REASON_MAX; i++) {
+        if (has(set, i)) {
+            used += (size_t)snprintf(out + used, PILOT_REASON_MAX - used, "%s%s", used > 0 ? ", " : "",
+                                     m->cluster->members[i].name);
+        }
+    }
+    return out;
+}
+
+static const char *reason_text(const struct model *m, const struct move *move, uint64_t gone)
+{
+    if (move->reason != REASON_REPAIR) {
+        return move->reason == REASON_ZONES ? "to spread it over the zones" : "to even out the load";
+    }
+    if ((gone & m->failed) == 0) {
+        return "for its number of replicas, as far as there are members";
+    }
+    return (gone & m->failed & m->alive) != 0 ? "because a node is draining" : "because a node is silent";
+}
+
+static void describe(const struct model *m, const struct move *move, char out[PILOT_REASON_MAX])
+{
+    char from[PILOT_REASON_MAX], to[PILOT_REASON_MAX];
+    uint64_t gone = move->item->hosts & ~move->hosts, come = move->hosts & ~move->item->hosts;
+    const char *name = move->item->p->name, *why = reason_text(m, move, gone);
+    int size = 0;
+    if (gone != 0 && come != 0) {
+        size = snprintf(out, PILOT_REASON_MAX, "move %s from %s to %s, %s", name, names_of(m, gone, from),
+                        names_of(m, come, to), why);
+    } else {
+        size = snprintf(out, PILOT_REASON_MAX, "keep %s on %s, %s", name, names_of(m, move->hosts, to), why);
+    }
+    ASSERT(size > 0); /* long names are cut */
+}
+
+static void decide_first(const struct model *m, const struct groups_view *groups, const struct move *move, bool patient,
+                         struct balance_decision *out)
+{
+    bool held = move->reason != REASON_REPAIR && groups->map->transfer.phase != TRANSFER_NONE;
+    out->due = m->view->settled && !m->cluster->policy.paused && !held && !(patient && must_wait(m, move));
+    out->at = (size_t)(move->item - m->items);
+    out->place = (struct partition){.voters = move->item->p->voters, .automatic = true};
+    for (size_t i = 0; i < m->cluster->count; i++) {
+        if (has(move->hosts, i)) {
+            memcpy(out->place.nodes[out->place.node_count++], m->cluster->members[i].name, sizeof(out->place.nodes[0]));
+        }
+    }
+}
+
+void balance_decide(const struct pilot_view *cluster, const struct groups_view *groups, bool patient,
+                    struct balance_decision *out)
+{
+    struct model *m = mem_alloc(sizeof(*m));
+    struct balance_plan *plan = &out->plan;
+    struct move move;
+    *m = (struct model){.view = cluster, .cluster = cluster->configuration, .rooms = groups->rooms};
+    add_members(m);
+    add_partitions(m, groups);
+    out->due = false;
+    plan->count = 0;
+    while ((plan->more = find_move(m, &move)) && plan->count < BALANCE_MOVES_MAX) {
+        if (plan->count == 0) {
+            decide_first(m, groups, &move, patient, out);
+        }
+        describe(m, &move, plan->moves[plan->count++]);
+        add_load(m, move.item->hosts, -move.item->weight);
+        add_load(m, move.hosts, move.item->weight);
+        move.item->hosts = move.hosts;
+        move.item->has_stray = false;
+    }
+    mem_free(m);
+}

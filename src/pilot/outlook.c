@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* outlook.c: see outlook.h. */
+#include "outlook.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct seen {
+    const struct configuration *cluster;
+    const bool *connected;
+    uint64_t own_id;
+};
+
+/* The member at this place of the report if it works; NULL otherwise. */
+static const struct member *working(const struct seen *seen, const struct group_report *report, size_t place)
+{
+    int at = configuration_find(seen->cluster, report->ids[place]);
+    bool works = at >= 0 && seen->connected[at] && (report->flags[place] & REPLICA_READY) != 0;
+    return works ? &seen->cluster->members[at] : NULL;
+}
+
+static void report_group_0(const struct configuration *cluster, struct group_report *out)
+{
+    *out = (struct group_report){.count = (uint32_t)cluster->count};
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct member *m = &cluster->members[i];
+        out->ids[i] = m->id;
+        out->flags[i] = (uint8_t)(REPLICA_READY | (m->voter_incoming ? REPLICA_VOTES : 0) |
+                                  (m->voter_outgoing ? REPLICA_VOTED : 0));
+    }
+}
+
+/* ---- zones ------------------------------------------------------------------------------------------- */
+
+static int compare_zones(const void *left, const void *right)
+{
+    return strcmp(((const struct outlook_zone *)left)->name, ((const struct outlook_zone *)right)->name);
+}
+
+static void list_zones(const struct configuration *cluster, struct outlook *out)
+{
+    out->zone_count = 0;
+    for (const struct member *m = cluster->members; m < cluster->members + cluster->count; m++) {
+        bool known = m->zone[0] == '\0';
+        for (size_t i = 0; i < out->zone_count; i++) {
+            known = known || strcmp(out->zones[i].name, m->zone) == 0;
+        }
+        if (!known) {
+            struct outlook_zone *zone = &out->zones[out->zone_count++];
+            memcpy(zone->name, m->zone, sizeof(zone->name));
+            zone->needed_by[0] = '\0';
+        }
+    }
+    qsort(out->zones, out->zone_count, sizeof(out->zones[0]), compare_zones);
+}
+
+static bool has_majority_without(const struct seen *seen, const struct group_report *report, unsigned set,
+                                 const char *zone)
+{
+    size_t voters = 0, left = 0;
+    for (size_t i = 0; report != NULL && i < report->count; i++) {
+        if ((report->flags[i] & set) != 0) {
+            const struct member *m = working(seen, report, i);
+            voters++;
+            left += m != NULL && strcmp(m->zone, zone) != 0;
+        }
+    }
+    return 2 * left > voters;
+}
+
+static void judge_zones(const struct seen *seen, const struct partition *p, const struct group_report *report,
+                        struct outlook *out)
+{
+    for (struct outlook_zone *zone = out->zones; zone < out->zones + out->zone_count; zone++) {
+        if (zone->needed_by[0] == '\0' && !(has_majority_without(seen, report, REPLICA_VOTES, zone->name) &&
+                                            has_majority_without(seen, report, REPLICA_VOTED, zone->name))) {
+            memcpy(zone->needed_by, p->name, sizeof(zone->needed_by));
+        }
+    }
+}
+
+/* ---- the next machine -------------------------------------------------------------------------------- */
+
+/* How many voters the group can have with the members that are there. */
+static size_t voters_wanted(const struct seen *seen, const struct partition *p)
+{
+    const struct pilot_policy policy = {.voters = seen->cluster->policy.voters};
+    size_t there = 0;
+    for (size_t i = 0; i < seen->cluster->count; i++) {
+        there += seen->connected[i] && !seen->cluster->members[i].draining;
+    }
+    if (p->group == GROUP_DEFAULT) {
+        return pilot_voters_wanted(&policy, there);
+    }
+    return p->automatic ? MIN(p->voters, there) : placement_voters(p, seen->cluster);
+}
+
+/* Returns what the group lacks; NULL: nothing. *who: the member that the text is about, or "". */
+static const char *lack_of(const struct seen *seen, const struct partition *p, const struct group_report *report,
+                           const char **who)
+{
+    size_t voters = 0;
+    if (report == NULL) {
+        return "it has no leader";
+    }
+    for (size_t i = 0; i < report->count; i++) {
+        int at = configuration_find(seen->cluster, report->ids[i]);
+        if ((report->flags[i] & (REPLICA_VOTES | REPLICA_VOTED)) == 0) {
+            continue;
+        }
+        voters++;
+        if (at < 0) {
+            return "a former member still votes";
+        }
+        if (working(seen, report, i) == NULL) {
+            *who = seen->cluster->members[at].name;
+            return " votes, but is silent or behind";
+        }
+    }
+    if (voters < voters_wanted(seen, p)) {
+        return "it has too few voters";
+    }
+    int own = configuration_find(seen->cluster, seen->own_id), flags = group_report_flags(report, seen->own_id);
+    bool hosts = own < 0 || placement_is_host(p, seen->cluster->members[own].name);
+    return hosts && (flags < 0 || (flags & REPLICA_READY) == 0) ? "this node has not caught up" : NULL;
+}
+
+static void judge(const struct seen *seen, const struct partition *p, const struct group_report *report,
+                  struct outlook *out)
+{
+    const char *who = "", *lack = out->unsettled[0] == '\0' ? lack_of(seen, p, report, &who) : NULL;
+    if (lack != NULL) {
+        (void)snprintf(out->unsettled, sizeof(out->unsettled), "%s: %s%s", p->name, who, lack);
+    }
+    judge_zones(seen, p, report, out);
+}
+
+void outlook_make(const struct configuration *cluster, const bool *connected, uint64_t own_id,
+                  const struct groups_view *groups, struct outlook *out)
+{
+    static const struct partition group_0 = {.name = "group 0"};
+    const struct seen seen = {.cluster = cluster, .connected = connected, .own_id = own_id};
+    struct group_report first;
+    out->unsettled[0] = '\0';
+    list_zones(cluster, out);
+    report_group_0(cluster, &first);
+    judge(&seen, &group_0, &first, out);
+    for (size_t i = 0; i < groups->map->count; i++) {
+        const struct partition *p = &groups->map->items[i];
+        const struct group_report *report = group_reports_find(groups->reports, groups->report_count, p->group);
+        if (p->group != GROUP_DEFAULT) {
+            judge(&seen, p, report != NULL && outages_find(groups->outages, p->group) == NULL ? report : NULL, out);
+        }
+    }
+}

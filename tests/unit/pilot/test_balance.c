@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rules of balance.h and outlook.h. The members are a, b, c and so on, and their ids are 1, 2, 3. */
+#include "suite.h"
+
+#include "outlook.h"
+
+#define SECOND UINT64_C(1000000)
+#define GIB    (UINT64_C(1) << 30)
+
+static struct configuration cluster;
+static struct pilot_view view;
+static struct partition partitions[40];
+static struct partition_map map;
+static struct group_report reports[ARRAY_COUNT(partitions)];
+static struct outages outages;
+static struct rooms rooms;
+static struct balance_decision decision;
+
+/* One character for each member: its zone, or '-'. The first three vote. */
+static void members(const char *zones)
+{
+    cluster = (struct configuration){.policy = {.voters = 3, .heal_after_s = 30}};
+    view = (struct pilot_view){.configuration = &cluster, .settled = true, .leader_id = 1, .stable_us = 5 * SECOND};
+    map = (struct partition_map){.items = partitions};
+    outages.count = rooms.count = 0;
+    for (size_t i = 0; zones[i] != '\0'; i++) {
+        cluster.members[cluster.count++] = (struct member){.id = i + 1,
+                                                           .name = {(char)('a' + i)},
+                                                           .zone = {(char)(zones[i] == '-' ? '\0' : zones[i])},
+                                                           .voter_incoming = i < 3,
+                                                           .voter_outgoing = i < 3};
+        view.members[view.member_count++] =
+            (struct pilot_member){.id = i + 1, .alive = true, .caught_up = true, .steady_us = 60 * SECOND};
+    }
+}
+
+/* The group has reached the nodes of its partition. */
+static void arrive(size_t at)
+{
+    reports[at].count = (uint32_t)partitions[at].node_count;
+    for (size_t i = 0; i < partitions[at].node_count; i++) {
+        reports[at].ids[i] = (uint64_t)(partitions[at].nodes[i][0] - 'a') + 1;
+        reports[at].flags[i] = REPLICA_VOTES | REPLICA_VOTED | REPLICA_READY;
+    }
+}
+
+static struct group_report *partition_on(const char *nodes)
+{
+    size_t at = map.count++;
+    struct partition *p = &partitions[at];
+    *p = (struct partition){.group = (uint32_t)at + 1, .voters = 3, .automatic = true};
+    (void)snprintf(p->name, sizeof(p->name), "p%zu", at);
+    for (; nodes[p->node_count] != '\0'; p->node_count++) {
+        p->nodes[p->node_count][0] = nodes[p->node_count];
+    }
+    reports[at] = (struct group_report){.group = p->group, .term = 1};
+    arrive(at);
+    return &reports[at];
+}
+
+static void silence(char name, uint64_t seconds)
+{
+    struct pilot_member *seen = &view.members[name - 'a'];
+    *seen = (struct pilot_member){.id = seen->id, .silent_us = seconds * SECOND};
+}
+
+static struct groups_view groups(void)
+{
+    return (struct groups_view){&map, reports, map.count, &outages, &rooms};
+}
+
+/* The first move; "": none. */
+static const char *decide(bool patient)
+{
+    const struct groups_view all = groups();
+    balance_decide(&view, &all, patient, &decision);
+    return decision.plan.count > 0 ? decision.plan.moves[0] : "";
+}
+
+static void begin(void)
+{
+    CU_ASSERT_FATAL(decision.due);
+    partition_place_as(&partitions[decision.at], &decision.place);
+}
+
+/* Returns the number of moves. */
+static size_t settle(void)
+{
+    size_t moves = 0;
+    for (; decide(true)[0] != '\0'; moves++) {
+        CU_ASSERT_FATAL(moves < 1000);
+        begin();
+        arrive(decision.at);
+    }
+    return moves;
+}
+
+static size_t replicas_on(size_t member)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < map.count; i++) {
+        count += placement_is_host(&partitions[i], cluster.members[member].name);
+    }
+    return count;
+}
+
+static void new_members_get_their_share_by_the_fewest_moves(void)
+{
+    members("---------");
+    for (size_t i = 0; i < 3; i++) {
+        partition_on("abc");
+    }
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to d, to even out the load");
+    CU_ASSERT_EQUAL(decision.plan.count, 6);
+    CU_ASSERT_EQUAL(settle(), 6);
+    for (size_t i = 0; i < 9; i++) {
+        CU_ASSERT_EQUAL(replicas_on(i), 1);
+    }
+}
+
+static void large_and_busy_partitions_weigh_more(void)
+{
+    for (int busy = 0; busy <= 1; busy++) {
+        members("------");
+        struct group_report *heavy[] = {partition_on("abc"), partition_on("abc")};
+        partition_on("def");
+        partition_on("def");
+        CU_ASSERT_STRING_EQUAL(decide(true), "");
+        for (size_t i = 0; i < 2; i++) {
+            *(busy ? &heavy[i]->writes_per_second : &heavy[i]->size_bytes) = busy ? 5000 : 4 * GIB;
+        }
+        CU_ASSERT(settle() > 0);
+        for (size_t i = 0; i < 6; i++) {
+            const char *name = cluster.members[i].name;
+            CU_ASSERT(placement_is_host(&partitions[0], name) != placement_is_host(&partitions[1], name));
+        }
+    }
+}
+
+static void noise_moves_nothing(void)
+{
+    uint64_t random = 1;
+    members("-------");
+    for (size_t i = 0; i < 5; i++) {
+        partition_on("abc")->writes_per_second = 1000;
+    }
+    CU_ASSERT(settle() > 0);
+    for (size_t round = 0; round < 200; round++) {
+        for (size_t i = 0; i < map.count; i++) {
+            reports[i].writes_per_second = 850 + random_below(&random, 300);
+        }
+        CU_ASSERT_EQUAL_FATAL(settle(), 0);
+    }
+}
+
+static void a_move_waits_for_the_one_before_but_not_for_ever(void)
+{
+    members("-----");
+    partition_on("abc");
+    partition_on("abc");
+    (void)decide(true);
+    begin();
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from b to e, to even out the load");
+    CU_ASSERT_FALSE(decision.due);
+    (void)decide(false);
+    CU_ASSERT(decision.due);
+    silence('d', 1); /* the target */
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p1 from b to e, to even out the load");
+    CU_ASSERT(decision.due);
+    cluster.policy.paused = true;
+    (void)decide(false);
+    CU_ASSERT_FALSE(decision.due);
+}
+
+static void repairs_come_first_and_wait_only_for_repairs(void)
+{
+    members("------");
+    partition_on("abc");
+    partition_on("abe");
+    partition_on("bde");
+    partitions[0].nodes[0][0] = 'f'; /* on its way */
+    silence('e', 29);
+    CU_ASSERT(strstr(decide(true), "silent") == NULL);
+    silence('e', 30);
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p1 from e to c, because a node is silent");
+    map.transfer.phase = TRANSFER_COPYING;
+    begin();
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p2 from e to a, because a node is silent");
+    CU_ASSERT_FALSE(decision.due);
+    arrive(1);
+    (void)decide(true);
+    CU_ASSERT(decision.due);
+    outages.items[outages.count++] = (struct outage){.group = 3, .cause = 3};
+    CU_ASSERT(strstr(decide(true), "p2") == NULL);
+}
+
+static void a_partition_gets_its_number_of_replicas(void)
+{
+    members("---");
+    partition_on("a");
+    CU_ASSERT_STRING_EQUAL(decide(true), "keep p0 on a, b, c, for its number of replicas, as far as there are members");
+    members("-----");
+    partition_on("bde");
+    partitions[0].node_count = 0; /* it was on all members */
+    CU_ASSERT_STRING_EQUAL(decide(true), "keep p0 on b, d, e, for its number of replicas, as far as there are members");
+    members("---");
+    partition_on("abc");
+    silence('c', 99);
+    CU_ASSERT_STRING_EQUAL(decide(true), ""); /* no other member could have it */
+    partitions[0].nodes[2][0] = 'x';
+    CU_ASSERT_STRING_EQUAL(decide(true), "keep p0 on a, b, for its number of replicas, as far as there are members");
+    partitions[0].automatic = false;
+    CU_ASSERT_STRING_EQUAL(decide(true), "");
+}
+
+static void a_target_is_steady_and_has_room(void)
+{
+    members("-----");
+    partition_on("abc")->size_bytes = GIB;
+    cluster.members[0].draining = true;
+    view.members[3].steady_us = SECOND;
+    (void)rooms_note(&rooms, 5, GIB / 2);
+    CU_ASSERT_STRING_EQUAL(decide(true), "");
+    (void)rooms_note(&rooms, 5, 2 * GIB);
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node is draining");
+}
+
+static void zones_count_more_than_load(void)
+{
+    members("xxyyz");
+    for (size_t i = 0; i < 6; i++) {
+        partition_on("abc");
+    }
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, to spread it over the zones");
+    CU_ASSERT(settle() > 0);
+    for (size_t i = 0; i < 5; i++) {
+        CU_ASSERT_EQUAL(replicas_on(i), i == 4 ? 6 : 3);
+    }
+}
+
+static void a_long_plan_is_cut(void)
+{
+    members("--------------------");
+    for (size_t i = 0; i < ARRAY_COUNT(partitions); i++) {
+        partition_on("abc");
+    }
+    (void)decide(true);
+    CU_ASSERT(decision.plan.count == BALANCE_MOVES_MAX && decision.plan.more);
+    CU_ASSERT_EQUAL(settle(), 102);
+}
+
+/* ---- outlook.h ------------------------------------------------------------------------------------------ */
+
+static struct outlook outlook;
+
+/* As the member d sees it. absent: the members that are not connected. */
+static const char *unsettled(const char *absent)
+{
+    bool connected[MEMBERS_MAX];
+    const struct groups_view all = groups();
+    for (size_t i = 0; i < cluster.count; i++) {
+        connected[i] = strchr(absent, cluster.members[i].name[0]) == NULL;
+    }
+    outlook_make(&cluster, connected, 4, &all, &outlook);
+    return outlook.unsettled;
+}
+
+static void the_loss_of_each_zone_is_judged(void)
+{
+    members("zyxx");
+    partition_on("bcd");
+    (void)unsettled("");
+    CU_ASSERT_EQUAL_FATAL(outlook.zone_count, 3);
+    CU_ASSERT_STRING_EQUAL(outlook.zones[0].name, "x");
+    CU_ASSERT_STRING_EQUAL(outlook.zones[0].needed_by, "p0");
+    CU_ASSERT_STRING_EQUAL(outlook.zones[1].needed_by, "");
+    CU_ASSERT_STRING_EQUAL(outlook.zones[2].needed_by, "");
+    (void)unsettled("a");
+    CU_ASSERT_STRING_EQUAL(outlook.zones[1].needed_by, "group 0");
+    CU_ASSERT_STRING_EQUAL(outlook.zones[2].needed_by, "");
+}
+
+static void the_next_machine_waits_for_all_voters(void)
+{
+    members("-----");
+    struct group_report *report = partition_on("bce");
+    CU_ASSERT_STRING_EQUAL(unsettled(""), "");
+    CU_ASSERT_STRING_EQUAL(unsettled("a"), "group 0: a votes, but is silent or behind");
+    CU_ASSERT_STRING_EQUAL(unsettled("e"), "p0: e votes, but is silent or behind");
+    partitions[0].nodes[2][0] = 'd';
+    CU_ASSERT_STRING_EQUAL(unsettled(""), "p0: this node has not caught up");
+    report->count = 2;
+    CU_ASSERT_STRING_EQUAL(unsettled(""), "p0: it has too few voters");
+    report->ids[0] = 99;
+    CU_ASSERT_STRING_EQUAL(unsettled(""), "p0: a former member still votes");
+    report->term = 0;
+    CU_ASSERT_STRING_EQUAL(unsettled(""), "p0: it has no leader");
+}
+
+SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(large_and_busy_partitions_weigh_more),
+      TEST(noise_moves_nothing), TEST(a_move_waits_for_the_one_before_but_not_for_ever),
+      TEST(repairs_come_first_and_wait_only_for_repairs), TEST(a_partition_gets_its_number_of_replicas),
+      TEST(a_target_is_steady_and_has_room), TEST(zones_count_more_than_load), TEST(a_long_plan_is_cut),
+      TEST(the_loss_of_each_zone_is_judged), TEST(the_next_machine_waits_for_all_voters))
