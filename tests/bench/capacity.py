@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+"""
+capacity.py [--write | --quick]: what more machines gain, if each has a tenth of a processor. Needs root, for the control groups.
+docs/benchmarks.md has the method.
+"""
+from __future__ import annotations
+
+import datetime
+import json
+import os
+import pathlib
+import statistics
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+import bench
+from bench import e2e
+
+import groups
+import growing
+
+KEYS = 18000
+STREAMS = 400  # puts at a time for each node; with 100 the nodes do not use up their processor time
+PERIOD_US, QUOTA_US = 20000, 2000
+TURNS, TURN_S = (1, 1) if "--quick" in sys.argv else (3, 8)
+CLUSTERS = ((3, 0), (3, 1), (3, 3), (6, 2), (9, 3))  # machines and partitions; the second one is the base of the ratios
+
+
+class Fleet(e2e.Cluster):
+    """Nodes with the default timeouts. The first three create the cluster, and the others join."""
+
+    def __init__(self, count: int, partitions: int, extra: str = "") -> None:
+        bounds = [f"bench/{KEYS * i // partitions:010d}" for i in range(1, partitions)]
+        super().__init__(count, "bench", 1000, 100, growing.automatic(bounds) + extra if partitions else "")
+        self.count = max(partitions, 1)
+        self.folders: list[pathlib.Path] = []
+        self.first, self.later = list(self)[:3], list(self)[3:]
+        for node in self:
+            node.write_config(self.first if node in self.first else [node], join=() if node in self.first else self.first)
+
+    def launch(self, nodes: Sequence[e2e.Node]) -> None:
+        unified = os.path.exists("/sys/fs/cgroup/cgroup.controllers")
+        limits = {"cpu.max": f"{QUOTA_US} {PERIOD_US}"} if unified else {
+            "cpu.cfs_period_us": str(PERIOD_US), "cpu.cfs_quota_us": str(QUOTA_US)}
+        for node in nodes:
+            node.start()
+            folder = pathlib.Path("/sys/fs/cgroup", "" if unified else "cpu", f"holdfast-bench-{node.pid}")
+            folder.mkdir()
+            self.folders.append(folder)
+            for name, value in {**limits, "cgroup.procs": str(node.pid)}.items():
+                (folder / name).write_text(value, encoding="ascii")
+
+    def ctl(self, *words: str) -> str:
+        code, out, err = e2e.run([e2e.HOLDFASTCTL, "-e", ",".join(node.client_address for node in self.first), *words], timeout_s=600)
+        assert code == 0, err
+        return out
+
+    def wait_even(self) -> None:
+        self.wait_healthy()
+
+        def even() -> bool:
+            held = [name for p in groups.ask(self.first[0]).partitions for name in p.replicas]
+            return len(held) == 3 * self.count and len(set(held)) == len(self.running()) and "no replica" in self.ctl("cluster", "plan")
+        e2e.wait_until(lambda: not self.extra or even(), "the replicas are even", 600, 1)
+
+    def rate(self, at_replicas: bool, nodes: Sequence[e2e.Node] = ()) -> tuple[float, int]:
+        """Puts a second, and failed ones. There is one load for each partition."""
+        replicas = [p.replicas for p in groups.ask(self.first[0]).partitions] if at_replicas and self.later else []
+        loads = []
+        for i in range(self.count):
+            called = [self[name] for name in replicas[i]] if replicas else nodes or self.running()
+            streams = STREAMS if replicas else STREAMS // self.count
+            loads.append(e2e.start_process(
+                [e2e.HOLDFASTCTL, "-e", ",".join(node.client_address for node in called), "-o", "json", "bench", "put",
+                 "--connections", str(len(called)), "--streams", str(streams), "--warm-up", "500ms", "--duration", f"{TURN_S}s",
+                 "--first-key", str(KEYS * i // self.count), "--key-count", str(KEYS // self.count)], stdout=subprocess.PIPE))
+        results = [json.loads(load.communicate()[0]) for load in loads]
+        return sum(result["per_second"] for result in results), sum(result["failed"] for result in results)
+
+    def close(self) -> None:
+        super().close()
+        while self.folders:
+            self.folders.pop().rmdir()
+
+
+def curve() -> list[str]:
+    rates = []
+    for machines, partitions in CLUSTERS:
+        fleet = Fleet(machines, partitions)
+        try:
+            fleet.launch(list(fleet))
+            fleet.wait_even()
+            turns = [[fleet.rate(at_replicas) for at_replicas in (True, False)[:2 if fleet.later else 1]] for _ in range(TURNS)]
+        finally:
+            fleet.close()
+        assert not any(failed for turn in turns for _, failed in turn), turns
+        rates.append([statistics.median(turn[kind][0] for turn in turns) for kind in (0, -1)])
+        e2e.say(f"{machines} machines, {partitions} partitions: {turns}")
+    return ["| machines | partitions | puts/s at replicas | ratio | puts/s at any node | ratio |", "|---|--:|--:|--:|--:|--:|",
+            *(f"| {machines} | {partitions or 'none'} | {near:,.0f} | {near / rates[1][0]:.2f} | {far:,.0f} | {far / rates[1][1]:.2f} |"
+              for (machines, partitions), (near, far) in zip(CLUSTERS, rates))]
+
+
+def growth() -> list[str]:
+    fleet = Fleet(9, 3, "compaction = { keep_revisions = 20000; };")
+    serving = list(fleet.first)
+    lines = ["| phase | takes s | puts/s | in its slowest turn | failed puts |", "|---|--:|--:|--:|--:|"]
+
+    def grow() -> None:
+        fleet.wait_healthy()
+        serving.extend(fleet.later)
+        fleet.wait_even()
+
+    def shrink() -> None:
+        for node in fleet.later:
+            serving.remove(node)
+            turned.clear()
+            turned.wait()  # no load calls it any more
+            fleet.ctl("cluster", "leave", node.name)
+            node.terminate()
+        fleet.wait_even()
+
+    turned = threading.Event()
+    try:
+        fleet.launch(fleet.first)
+        fleet.wait_even()
+        with ThreadPoolExecutor(1) as pool:
+            for name, change in (("3 machines", None), ("growing", grow), ("9 machines", None), ("shrinking", shrink), ("3 again", None)):
+                fleet.launch(fleet.later if change is grow else ())
+                began, work = time.monotonic(), pool.submit(change or (lambda: None))
+                turns: list[tuple[float, int]] = []
+                while not work.done() or len(turns) < (1 if change else TURNS):
+                    turns.append(fleet.rate(False, list(serving)))
+                    turned.set()
+                work.result()
+                rates = [rate for rate, _ in turns]
+                lines.append(f"| {name} | {f'{time.monotonic() - began:.0f}' if change else ''} | {statistics.median(rates):,.0f} | "
+                             f"{min(rates):,.0f} | {sum(failed for _, failed in turns)} |")
+                e2e.say(lines[-1])
+    finally:
+        fleet.close()
+    return lines
+
+
+def main() -> None:
+    if not set(sys.argv[1:]) < {"--write", "--quick"} or os.geteuid() != 0:
+        sys.exit(__doc__)
+    work = bench.ForeignWork()
+    changes = growth()
+    tables = [*curve(), "", *changes]
+    share = work.share()
+    text = "\n".join([f"holdfast {bench.our_version()}, {datetime.date.today()}. Nodes and load share {os.cpu_count()} processors. "
+                      f"Other work took {share * 100:.0f} % of them.", "", *tables])
+    e2e.say("\n" + text)
+    if "--write" in sys.argv:
+        bench.write("capacity", text, share)
+
+
+if __name__ == "__main__":
+    main()
