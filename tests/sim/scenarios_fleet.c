@@ -236,6 +236,17 @@ static void each_zone_fails_and_returns(struct cluster *c)
     wait_spread(c);
 }
 
+static void move_leader(struct cluster *c, size_t group, size_t to)
+{
+    const struct group_links *running = &c->machines[stage_leader_of(c, group) % 3].running;
+    struct raft_change_members *m = MSG_NEW(struct raft_change_members, RAFT_CHANGE_MEMBERS, NULL);
+    m->group = (uint32_t)group;
+    m->deadline_us = UINT64_MAX;
+    m->request = (struct member_request){.action = MEMBER_TRANSFER, .id = stage_id(c, to)};
+    ACTOR_SEND(running->items[group_links_find(running, m->group)].raft, m);
+    stage_pass(c, TIMEOUT_MS);
+}
+
 static bool modest_leads_nothing(const struct cluster *c, size_t unused)
 {
     UNUSED(unused);
@@ -256,13 +267,7 @@ static void priority_0_hands_over(struct cluster *c)
     stage_wait(c, are_placed, 0, WAIT_MS, "the groups run");
     for (size_t group = 0; group < 3 && !c->failed; group++) {
         stage_wait(c, modest_leads_nothing, 0, 10000, "the member with priority 0 leads no group");
-        const struct group_links *running = &c->machines[stage_leader_of(c, group) % 3].running;
-        struct raft_change_members *m = MSG_NEW(struct raft_change_members, RAFT_CHANGE_MEMBERS, NULL);
-        m->group = (uint32_t)group;
-        m->deadline_us = UINT64_MAX;
-        m->request = (struct member_request){.action = MEMBER_TRANSFER, .id = stage_id(c, 2)};
-        ACTOR_SEND(running->items[group_links_find(running, m->group)].raft, m);
-        stage_pass(c, TIMEOUT_MS);
+        move_leader(c, group, 2);
         stage_expect(c, stage_leader_of(c, group) == 2, "an operator can make it the leader for a moment");
     }
     stage_wait(c, modest_leads_nothing, 0, 10000, "the member with priority 0 leads no group");
@@ -363,6 +368,30 @@ static void the_target_of_a_move_dies(struct cluster *c)
     stage_wait(c, is_even, 0x1f, WAIT_MS, "the replicas become even");
 }
 
+static bool has_four_replicas(const struct cluster *c, size_t group)
+{
+    return members_of(c, group)->count == 4;
+}
+
+/* The new replica of group 1 takes long, and the leader of that group leads all others, too. */
+static void a_slow_copy_keeps_its_leader(struct cluster *c)
+{
+    stage_start(c, 0, 3);
+    stage_wait(c, is_even, 0x07, WAIT_MS, "three machines have all replicas");
+    stage_start(c, 3, 1);
+    stage_wait(c, has_moved, map_version(c), WAIT_MS, "a move to n4 begins");
+    stage_hold_up(c, APPLY_INSTALL, 1, 20000);
+    stage_wait(c, has_four_replicas, 1, WAIT_MS, "n4 has a replica");
+    stage_pass(c, 2000);
+    size_t leader = stage_leader_of(c, 1);
+    for (size_t group = 2; group <= PARTITIONS && !c->failed; group++) {
+        move_leader(c, group, leader);
+    }
+    stage_pass(c, 10000);
+    stage_expect(c, stage_leader_of(c, 1) == leader, "the group keeps its leader until the copy is complete");
+    stage_wait(c, is_even, 0x0f, WAIT_MS, "the replicas become even");
+}
+
 /* Whole nodes without keys in group 0, while machines join and one of them dies. */
 static void whole_automatic(struct cluster *c)
 {
@@ -438,6 +467,7 @@ const struct scenario scenarios_fleet[] = {
     NAMED(priority_0_hands_over, 3, 3, 3, modest_third),
     NAMED(replicas_follow_the_machines, 7, 3, 3, four_automatic),
     NAMED(the_target_of_a_move_dies, 5, 3, POLICY_HEAL_NEVER, four_automatic),
+    NAMED(a_slow_copy_keeps_its_leader, 4, 3, POLICY_HEAL_NEVER, four_automatic),
     NAMED(group_0_has_no_keys, 5, 3, 3, whole_automatic),
     NAMED(the_keys_leave_group_0, 3, 3, POLICY_HEAL_NEVER, whole_fixed),
 };

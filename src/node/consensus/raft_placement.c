@@ -22,6 +22,16 @@ void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m)
 
 /* ---- reports ------------------------------------------------------------------------------------------- */
 
+/* Another leader would make the copy for a new replica again. Spreading the leaders can wait for it. */
+static bool fills_replica(const struct pilot_view *view)
+{
+    bool fills = false;
+    for (const struct pilot_member *seen = view->members; seen < view->members + view->member_count; seen++) {
+        fills = fills || (seen->alive && !seen->caught_up && !configuration_is_voter(view->configuration, seen->id));
+    }
+    return fills;
+}
+
 static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *view, size_t at)
 {
     const struct member *m = &view->configuration->members[at];
@@ -32,7 +42,7 @@ static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *vie
     int own = configuration_find(view->configuration, view->leader_id);
     bool lesser = own >= 0 && m->preference < view->configuration->members[own].preference;
     bool may_lead = ready && m->voter_incoming && !lesser && view->settled && seen->steady_us >= view->settle_us &&
-                    !a->peers.configuration.policy.paused &&
+                    !a->peers.configuration.policy.paused && !fills_replica(view) &&
                     placement_may_lead(&a->placement.partition, &a->peers.configuration, m->id);
     return (uint8_t)((m->voter_incoming ? REPLICA_VOTES : 0) | (m->voter_outgoing ? REPLICA_VOTED : 0) |
                      (ready ? REPLICA_READY : 0) | (may_lead ? REPLICA_MAY_LEAD : 0));
