@@ -106,7 +106,7 @@ def curve() -> list[str]:
 
 
 def growth() -> list[str]:
-    fleet = Fleet(9, 3, "compaction = { keep_revisions = 20000; };")
+    fleet = Fleet(9, 3, "compaction = { keep_s = 10; };")
     serving = list(fleet.first)
     lines = ["| phase | takes s | puts/s | in its slowest turn | failed puts |", "|---|--:|--:|--:|--:|"]
 
