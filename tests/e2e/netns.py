@@ -82,7 +82,7 @@ class Network:
         self.files: str | None = None
         atexit.register(self.close)
         self._add_namespace(self.hub)
-        _ip("-n", self.hub, "link", "add", "br0", "type", "bridge")
+        _ip("-n", self.hub, "link", "add", "br0", "address", "02:00:00:00:00:01", "type", "bridge")  # or it changes with the ports
         _ip("-n", self.hub, "link", "set", "br0", "up")
         _ip("-n", self.hub, "link", "set", "lo", "up")
         _ip("-n", self.hub, "addr", "add", SERVER + "/16", "dev", "br0")

@@ -21,7 +21,7 @@ declare -A address=() nspawn=()
 
 start_network() {
     ip netns add "$net"
-    ip -n "$net" link add br0 type bridge
+    ip -n "$net" link add br0 address 02:00:00:00:00:01 type bridge # or it would change with the ports
     ip -n "$net" addr add "$name_server/16" dev br0
     ip -n "$net" link set br0 up
     ip -n "$net" link set lo up
