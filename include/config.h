@@ -72,15 +72,15 @@ struct config {
     char listen_loopback[MEMBER_ADDRESS_MAX + 1]; /* no key: a second address for clients (config_node.c); "": none */
     size_t member_count;
     struct config_member members[MEMBERS_MAX]; /* in the file's order */
-    bool unlisted;     /* no key: the file has no `members`, and the only entry is made from the machine */
-    size_t node_index; /* this process in `members` */
+    size_t node_index;                         /* this process in `members` */
     /*
      * The first map of a cluster that this node creates. NULL: the cluster is not partitioned. Copies of the struct share
      * the map, and it never changes. config_free frees it.
      */
     const struct partition_map *partitions;
 
-    bool bootstrap;                           /* an empty node creates a cluster alone */
+    bool bootstrap; /* an empty node creates a cluster alone */
+    bool unlisted;  /* no key: the file has no `members`, and the only entry is made from the machine */
     char join_words[CONFIG_WORDS_MAX + 1];    /* addresses of members, as in the file ... */
     size_t join_count;                        /* ... and as a count */
     char discovery_srv[CONFIG_WORDS_MAX + 1]; /* name of SRV records whose targets are used like `join`; "": none */
@@ -92,11 +92,11 @@ struct config {
     uint32_t voters;
     uint32_t heal_after_s;   /* the same for the healing time; POLICY_HEAL_NEVER */
     uint32_t remove_after_s; /* the same for the time until a silent member is removed; POLICY_REMOVE_IF_FULL */
-    bool remove_after_given; /* no key: the file of config_load_declared has that one */
     /* all members must have run a new version this long before the cluster uses its features */
     uint32_t finish_upgrade_after_s;
     char admit[CONFIG_ADMIT_MAX + 1]; /* "any" or "declared" ... */
     bool admit_declared;              /* ... parsed: only members that are listed or were added may join */
+    bool remove_after_given;          /* no key: the file of config_load_declared has remove_after_s */
 
     struct config_tls client_tls, peer_tls;
 
