@@ -349,6 +349,12 @@ unsigned partition_map_feature_level(const struct partition_map *m)
     return newer ? FEATURE_LEVEL_0_3 : FEATURE_LEVEL_PARTITIONS;
 }
 
+/* A map has only one encoding, so its first byte says which members can read it. */
+static uint8_t format_of(const struct partition_map *m)
+{
+    return partition_map_feature_level(m) >= FEATURE_LEVEL_0_3 ? PARTITION_MAP_FORMAT : FORMAT_0_2;
+}
+
 static void write_partition(const struct partition *p, uint8_t format, struct buffer *out)
 {
     buffer_view(out, view_of_text(p->name));
@@ -395,7 +401,7 @@ void partition_map_encode(const struct partition_map *m, struct buffer *out)
     size_t at;
     char problem[PARTITION_PROBLEM_MAX];
     ASSERT(partition_map_check(m, &at, problem) == OK);
-    uint8_t format = partition_map_feature_level(m) >= FEATURE_LEVEL_0_3 ? PARTITION_MAP_FORMAT : FORMAT_0_2;
+    uint8_t format = format_of(m);
     buffer_u8(out, format);
     buffer_u64(out, m->version);
     buffer_u32(out, m->next_group);
@@ -488,7 +494,8 @@ enum err partition_map_decode(struct view encoded, struct partition_map *out)
     read_transfer(&in, format, &m.transfer);
     char problem[PARTITION_PROBLEM_MAX];
     enum err error = in.failed ? ERR_TRUNCATED : OK;
-    if (error == OK && (in.size > 0 || m.count != count || partition_map_check(&m, &at, problem) != OK)) {
+    if (error == OK &&
+        (in.size > 0 || m.count != count || partition_map_check(&m, &at, problem) != OK || format != format_of(&m))) {
         error = ERR_MALFORMED;
     }
     if (error != OK) {
