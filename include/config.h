@@ -234,6 +234,8 @@ bool config_discovers(const struct config *c);
 /* Whether it does that, or has addresses to join by. */
 bool config_finds_others(const struct config *c);
 
+/* The place of the member with this name; SIZE_MAX: there is none. */
+size_t config_member_find(const struct config *c, const char *name);
 /* Fills names[member_count] with the names of the members, sorted. */
 void config_member_names(const struct config *c, const char **names);
 /* Checksum of these names in any order, or else of `expect`, and of the partitions if there are any. Nodes that create a cluster together must
@@ -247,5 +249,7 @@ uint32_t config_idle_heartbeat_ms(const struct config *c);
 MUST_USE enum err address_split(const char *text, char *host, size_t host_size, uint16_t *port);
 /* The reverse. False: it is too long. */
 bool address_join(char out[MEMBER_ADDRESS_MAX + 1], const char *host, uint16_t port);
+/* Whether the address stands for all interfaces. Only a listener can use it. */
+bool address_is_unspecified(const char *address);
 
 #endif

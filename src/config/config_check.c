@@ -26,8 +26,7 @@ static unsigned line_of(const struct config_lines *lines, const char *group, con
     assert_failed("ASSERT", "the key is in the table", __FILE__, __LINE__);
 }
 
-/* An address that only a listener can use. */
-static bool is_unspecified(const char *address)
+bool address_is_unspecified(const char *address)
 {
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port;
@@ -40,7 +39,7 @@ static enum err check_member(const struct config *c, size_t at, const struct con
 {
     const struct config_member *m = &c->members[at];
     unsigned line = lines->member[at];
-    if (is_unspecified(m->peer) || is_unspecified(m->client)) {
+    if (address_is_unspecified(m->peer) || address_is_unspecified(m->client)) {
         return config_refuse(problem, line,
                              "member \"%s\" has an address for all interfaces; expected one that others can dial",
                              m->name);
@@ -106,7 +105,7 @@ static enum err check_join(struct config *c, const struct config_lines *lines, c
             address[size] = '\0';
         }
         if (size > MEMBER_ADDRESS_MAX || address_split(address, host, sizeof(host), &port) != OK ||
-            is_unspecified(address)) {
+            address_is_unspecified(address)) {
             return config_refuse(problem, line,
                                  "join address \"%.*s\" cannot be dialled; expected host:port or [IPv6]:port",
                                  (int)size, at);

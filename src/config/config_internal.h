@@ -115,8 +115,6 @@ MUST_USE enum err config_member_complete(struct config_member *member, unsigned 
  */
 MUST_USE enum err config_node_complete(struct config *c, const struct config_lines *lines,
                                        const struct config_problem *at);
-/* The place of the member with this name; SIZE_MAX: there is none. */
-size_t config_member_find(const struct config *c, const char *name);
 
 /*
  * Makes the map of partitions from the elements of the file, in any order, and sets c->partitions. The members of *c must

@@ -332,12 +332,13 @@ static bool find_own_host(const struct config *c, char host[HOST_SIZE])
 /* Sets the address that others dial, from the one on which the node listens. False: the machine has none yet. */
 static bool advertise(const struct config *c, const char *listen, uint16_t port, char out[MEMBER_ADDRESS_MAX + 1])
 {
-    char host[HOST_SIZE] = "::";
+    char host[HOST_SIZE];
     port = listen[0] != '\0' ? host_of(listen, host) : port;
-    if (c->listen_peer[0] != '\0' && (strcmp(host, "::") == 0 || strcmp(host, "0.0.0.0") == 0)) {
-        (void)host_of(c->listen_peer, host);
+    const char *bound = listen[0] != '\0' && !address_is_unspecified(listen) ? listen : c->listen_peer;
+    bool any = bound[0] == '\0' || address_is_unspecified(bound);
+    if (!any) {
+        (void)host_of(bound, host);
     }
-    bool any = strcmp(host, "::") == 0 || strcmp(host, "0.0.0.0") == 0;
     return (!any || find_own_host(c, host)) && address_join(out, host, port);
 }
 

@@ -73,16 +73,6 @@ static void add(struct cluster_plan *plan, enum cluster_step_kind kind, uint64_t
     va_end(arguments);
 }
 
-static const struct config_member *declared_name(const struct config *c, const char *name)
-{
-    for (size_t i = 0; i < c->member_count; i++) {
-        if (strcmp(c->members[i].name, name) == 0) {
-            return &c->members[i];
-        }
-    }
-    return NULL;
-}
-
 /* Whether the member was added by its address and its node has not joined yet. */
 static const Holdfast__V1__Member *waited_for(const Holdfast__V1__GetClusterResponse *actual, const char *peer)
 {
@@ -102,7 +92,7 @@ static bool a_voter_goes(const struct config *c, const Holdfast__V1__GetClusterR
     for (size_t i = 0; i < actual->n_members; i++) {
         const Holdfast__V1__Member *m = actual->members[i];
         goes = goes || ((m->role == HOLDFAST__V1__ROLE__ROLE_VOTER || m->role == HOLDFAST__V1__ROLE__ROLE_JOINING) &&
-                        declared_name(c, m->name) == NULL);
+                        config_member_find(c, m->name) == SIZE_MAX);
     }
     return goes;
 }
@@ -151,7 +141,7 @@ static void plan_departures(const struct config *c, const Holdfast__V1__GetClust
     for (size_t i = 0; c->member_count > 0 && i < actual->n_members; i++) { /* without a list any member may stay */
         const Holdfast__V1__Member *m = actual->members[i];
         bool come = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED;
-        bool wanted = come && declared_name(c, m->name) != NULL;
+        bool wanted = come && config_member_find(c, m->name) != SIZE_MAX;
         for (size_t k = 0; k < c->member_count && !come; k++) {
             wanted = wanted || strcmp(c->members[k].peer, m->peer) == 0;
         }

@@ -105,8 +105,7 @@ static void dial_listener(const struct config *node, char out[MEMBER_ADDRESS_MAX
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port = 0;
     memcpy(out, node->listen_client, sizeof(node->listen_client));
-    if (address_split(out, host, sizeof(host), &port) == OK &&
-        (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)) {
+    if (address_is_unspecified(out) && address_split(out, host, sizeof(host), &port) == OK) {
         (void)snprintf(out, MEMBER_ADDRESS_MAX + 1, "127.0.0.1:%u", port);
     }
 }

@@ -292,7 +292,7 @@ static bool has_other_zone(const struct configuration *c, const struct member *m
 }
 
 /* Each node's config file names its address for clients, its zone and its leader priority, and may name others after a restart.
- * The leader puts what a node announces into the list of members. */
+ * So may its peer address change, if the file has no `members`. The leader puts what a node announces into the list of members. */
 static void publish_announced(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     if (status->role != RAFT_LEADER || !raft_pilot_settled(a, status)) {
