@@ -42,8 +42,9 @@ class Document(unittest.TestCase):
         for node in site:
             node.wait_log("new certificate files are in use port=peer")
             self.assertNotIn("tls=no", node.log_text())
-            self.assertEqual(node.must("holdfastctl", "get", "shop/greeting", "--value-only"), "hello\n")
             e2e.wait_until(lambda: "revoked" in node.run("holdfastctl", *web.options, "get", "shop/greeting")[2], "web is refused")
+            # A node that takes a new list of revoked certificates ends the handshakes under way, also those of other clients.
+            e2e.wait_until(lambda: node.run("holdfastctl", "get", "shop/greeting", "--value-only")[1] == "hello\n", "the node may read")
         site.check_logs()
 
 
