@@ -132,7 +132,7 @@ enum err db_maintain(struct db *db, bool idle)
 {
     ASSERT(!db->in_transaction);
     if (db->failed) {
-        return ERR_IO;
+        return db_failure(db);
     }
     if (!db->wal_copied) {
         uint64_t bytes = wal_bytes(db);
@@ -206,7 +206,7 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
     *more = false;
     ASSERT(!db->in_transaction);
     if (db->failed) {
-        return ERR_IO;
+        return db_failure(db);
     }
     enum err error = count_of(db, db->free_count, &free_pages);
     if (error == OK) {

@@ -87,12 +87,19 @@ enum err db_error(struct db *db, int rc, const char *what)
     }
     db->failed = true;
     if (error == ERR_CORRUPT && db->settings.application_id == DB_APPLICATION_KV) {
+        db->damage_failed = true;
         return db_damaged(db, "SQLite says: %s", sqlite3_errmsg(db->handle));
     }
     log_event(LOG_ERROR, "database error", "file=%s while=\"%s\" code=%d error=\"%s\" text=\"%s\"", db->settings.name,
               what, rc, err_text(error), db->handle != NULL ? sqlite3_errmsg(db->handle) : "");
     db->write_failed = db->write_failed || is_write_error(rc);
     return error;
+}
+
+enum err db_failure(const struct db *db)
+{
+    ASSERT(db->failed);
+    return db->damage_failed ? ERR_CORRUPT : ERR_IO;
 }
 
 /* ---- statements -------------------------------------------------------------------------------- */
@@ -504,7 +511,7 @@ enum err db_begin(struct db *db)
 {
     ASSERT(!db->in_transaction);
     if (db->failed) {
-        return ERR_IO;
+        return db_failure(db);
     }
     enum err error = db_run(db, db->begin);
     if (error != OK) {
@@ -535,7 +542,7 @@ enum err db_commit(struct db *db)
     ASSERT(db->in_transaction);
     if (db->failed) {
         db_rollback(db);
-        return ERR_IO;
+        return db_failure(db);
     }
     uint64_t start_us = stopwatch_us();
     write_gather_commit_begin(&db->gather, db->handle);
@@ -559,7 +566,7 @@ enum err db_set_sync(struct db *db, bool synced)
 {
     ASSERT(!db->in_transaction);
     if (db->failed) {
-        return ERR_IO;
+        return db_failure(db);
     }
     if (db->unsynced == !synced) {
         return OK;

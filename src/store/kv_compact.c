@@ -278,7 +278,7 @@ static enum err delete_slice(struct kv_compact *c)
 enum err kv_compact_slice(struct kv_compact *c)
 {
     if (c->rows.db->failed) {
-        return ERR_IO;
+        return db_failure(c->rows.db);
     }
     switch (c->phase) {
     case COMPACT_IDLE:

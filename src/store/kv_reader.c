@@ -81,7 +81,7 @@ void kv_reader_close(struct kv_reader **r)
 static enum err hold(struct kv_reader *r)
 {
     if (r->db.failed) {
-        return ERR_IO;
+        return db_failure(&r->db);
     }
     if (r->held) {
         return OK;

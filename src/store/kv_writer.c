@@ -457,7 +457,7 @@ static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batc
 
 enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
 {
-    enum err error = w->db.failed ? ERR_IO : db_set_cache(&w->db, KV_WRITER_BATCH_CACHE_KIB);
+    enum err error = w->db.failed ? db_failure(&w->db) : db_set_cache(&w->db, KV_WRITER_BATCH_CACHE_KIB);
     if (error == OK) {
         w->batch = batch;
         error = kv_meta_transaction(&w->meta, true, write_batch, w);

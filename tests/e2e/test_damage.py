@@ -127,7 +127,6 @@ class Repairs(Case):
         damage.wait_metric(node, "repairs_total", 1)
         self.assertEqual(node.log_text().count(damage.FOUND), 1)
         node.wait_healthy()
-        node.client.put("first", "v")  # the node has now read the new file; before that, an empty one is an I/O error to it
         os.truncate(damage.table_of(node), 0)
         e2e.wait_until(lambda: cluster["n1"].client.put("later", "v") and damage.metric(node, "repairs_total") == 2, "a second repair")
 

@@ -672,6 +672,32 @@ static void reader_errors_are_told(void)
     test_folder_remove(folder);
 }
 
+/* A node repairs damage, but ends after an I/O error. So damage stays damage if a question for the sizes meets it first. */
+static void damage_met_by_figures_stays_damage(void)
+{
+    char folder[TEST_PATH_MAX];
+    char path[2 * TEST_PATH_MAX];
+    struct kv_meta meta;
+    struct kv_current current;
+    struct db_figures figures;
+    test_folder_make(folder);
+    struct kv_writer *w = writer_open(folder, &meta);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(w);
+    CU_ASSERT_EQUAL(write_puts(w, 1, 2000, 2, 500), OK);
+    kv_writer_close(&w);
+    w = writer_open(folder, &meta);
+    struct kv_reader *r = reader_open(folder);
+    CU_ASSERT_TRUE_FATAL(w != NULL && r != NULL);
+    CU_ASSERT_EQUAL(write_puts(w, 1, 0, 3, 1), OK); /* makes the reader drop its cache */
+    kv_file_path(folder, path);
+    CU_ASSERT_EQUAL(truncate(path, 0), 0);
+    kv_reader_sizes(r, &figures.file_bytes, &figures.used_bytes);
+    CU_ASSERT_EQUAL(kv_reader_current(r, view_of_text("k00000700"), &current), ERR_CORRUPT);
+    kv_reader_close(&r);
+    kv_writer_close(&w);
+    test_folder_remove(folder);
+}
+
 /*
  * Trap 59: when kv_writer_write has returned, the batch is on the disk: the WAL was synced after the last write to it.
  */
@@ -752,4 +778,4 @@ SUITE("store: kv.db", TEST(leases_and_their_keys), TEST(round_trip), TEST(tombst
       TEST(scan_in_order), TEST(members_kept), TEST(views_for_people), TEST(foreign_write_stops),
       TEST(busy_writer_is_a_stall), TEST(other_formats_refused), TEST(link_for_people),
       TEST(killed_between_any_two_writes), TEST(each_error_is_told), TEST(reader_errors_are_told),
-      TEST(committed_is_synced))
+      TEST(damage_met_by_figures_stays_damage), TEST(committed_is_synced))
