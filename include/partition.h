@@ -104,7 +104,8 @@ void partition_map_span(const struct partition_map *m, struct view key, struct v
                         size_t *last);
 /* The partition that the group serves; NULL: none. */
 const struct partition *partition_map_of_group(const struct partition_map *m, uint32_t group);
-/* The groups that have to run: those of the partitions, then the spare one of a transfer, then group 0 if it has no partition. */
+/* The groups that have to run: those of the partitions, then the spare one of a transfer, then group 0 if it has no partition.
+ * The count searches the partitions, so take it once before a loop. */
 size_t partition_map_group_count(const struct partition_map *m);
 const struct partition *partition_map_group_at(const struct partition_map *m, size_t at);
 /* As partition_map_of_group, but it also finds the groups that run without keys. */

@@ -439,7 +439,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
 /* The next group that may have to be opened or removed; GROUP_DEFAULT: none. Those of the map come first. */
 static uint32_t next_to_find(struct groups_actor *a)
 {
-    for (size_t i = 0; i < partition_map_group_count(&a->map) && a->running->count < GROUPS_MAX; i++) {
+    size_t count = partition_map_group_count(&a->map);
+    for (size_t i = 0; i < count && a->running->count < GROUPS_MAX; i++) {
         const struct partition *p = partition_map_group_at(&a->map, i);
         if (p->group < a->number_count && group_links_find(a->running, p->group) == SIZE_MAX &&
             (!a->absent[p->group] || placement_is_host(p, a->own.name))) {

@@ -316,7 +316,7 @@ static void follow_map(struct relay_actor *a)
             at = &(*at)->next;
         }
     }
-    for (size_t i = 0; i < partition_map_group_count(map); i++) {
+    for (size_t i = 0, count = partition_map_group_count(map); i < count; i++) {
         uint32_t group = partition_map_group_at(map, i)->group;
         if (relay_routes_find(a, group) == NULL) {
             *at = mem_zalloc(sizeof(**at));

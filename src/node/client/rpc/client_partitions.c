@@ -30,10 +30,10 @@ static const struct outage *outage_of(const struct client_actor *a, uint32_t gro
 
 void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGES_TEXT_MAX])
 {
-    size_t used = 0, unnamed = 0;
+    const struct partition_map *map = a->routes.map;
+    size_t used = 0, unnamed = 0, count = routes_have_map(&a->routes) ? partition_map_group_count(map) : 0;
     out[0] = '\0';
-    for (size_t i = 0; routes_have_map(&a->routes) && i < partition_map_group_count(a->routes.map); i++) {
-        const struct partition_map *map = a->routes.map;
+    for (size_t i = 0; i < count; i++) {
         const struct outage *outage = outage_of(a, partition_map_group_at(map, i)->group);
         char text[PARTITION_OUTAGE_TEXT_MAX];
         if (outage == NULL ||
