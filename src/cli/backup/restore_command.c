@@ -61,11 +61,9 @@ static void print_revisions(const struct backup_facts *f, int64_t bump)
 
 static bool lists_a_node(const struct config *config, const struct partition *p)
 {
-    for (size_t i = 0; i < config->member_count; i++) {
-        for (size_t k = 0; k < p->node_count; k++) {
-            if (strcmp(config->members[i].name, p->nodes[k]) == 0) {
-                return true;
-            }
+    for (size_t k = 0; k < p->node_count; k++) {
+        if (config_member_find(config, p->nodes[k]) != SIZE_MAX) {
+            return true;
         }
     }
     return false;

@@ -222,8 +222,9 @@ void duty_balance_look(struct raft_actor *a, uint64_t now_us);
 
 /* On every node, about once a second. */
 void duty_removal_observe(struct raft_actor *a, uint64_t now_us);
-/* The others are for the leader. True: the removal of a member has begun. */
+/* The others are for the leader. */
 void duty_removal_look(struct raft_actor *a, uint64_t now_us);
+/* True: the removal of a member has begun. */
 bool duty_removal_free_place(struct raft_actor *a, uint64_t now_us);
 bool duty_removal_free_address(struct raft_actor *a, const char *address, uint64_t now_us);
 

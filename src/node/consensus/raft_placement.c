@@ -38,7 +38,7 @@ static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *vie
     const struct pilot_member *seen = &view->members[at];
     /* A new leader has not heard its followers yet. Nodes that relay through one of them should not leave it for that. */
     bool unheard = m->voter_incoming && a->now_us - a->pilot.led_since_us < raft_members_look_us(a) / 2;
-    bool ready = (seen->alive && seen->caught_up && !seen->unfit) || unheard;
+    bool ready = pilot_is_sound(seen) || unheard;
     int own = configuration_find(view->configuration, view->leader_id);
     bool lesser = own >= 0 && m->preference < view->configuration->members[own].preference;
     bool may_lead = ready && m->voter_incoming && !lesser && view->settled && seen->steady_us >= view->settle_us &&
