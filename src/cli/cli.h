@@ -62,6 +62,7 @@ struct cli_arguments {
     bool value_only;
     uint32_t max_staleness_ms; /* 0: linearizable */
     int64_t revision, limit, lease;
+    const char *at; /* for wall_time_parse; NULL: not given */
     int sort_order, sort_target;
     int64_t min_mod_revision, max_mod_revision, min_create_revision, max_create_revision;
     bool physical;                        /* compact */

@@ -100,6 +100,8 @@ static const struct usage_option options[] = {
      .text = "All keys that begin with KEY"},
     FLAG("from-key", from_key, "All keys from KEY on"),
     NUMBER("rev", revision, "REVISION", "As of this revision of the store"),
+    TEXT("at", USAGE_TEXT, at, "TIME", NULL,
+         "As of this time: 14:05, 'yesterday 14:05:30', '2026-12-28 14:05 UTC', '10 minutes ago'"),
     NUMBER("limit", limit, "N", "At most N keys"),
     FLAG("keys-only", keys_only, "Without values"),
     FLAG("count-only", count_only, "Only how many keys there are"),
