@@ -15,6 +15,10 @@ PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd l
 PKG_CONFIG ?= pkg-config
 PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
+# Only holdfastctl has these. It loads libcurl when it needs it (src/cli/archive/s3_http.c), so the build takes only its headers.
+CTL_PKGS     := libzstd expat
+PKG_CFLAGS   += $(shell $(PKG_CONFIG) --cflags $(CTL_PKGS) libcurl 2>/dev/null)
+CTL_PKG_LIBS := $(shell $(PKG_CONFIG) --libs $(CTL_PKGS) 2>/dev/null)
 ifeq ($(shell $(PKG_CONFIG) --atleast-version=2 libjwt 2>/dev/null && echo newer),newer)
 $(error holdfast needs libjwt 1.x: with libjwt $(shell $(PKG_CONFIG) --modversion libjwt) it would refuse every JSON Web Token)
 endif
@@ -99,7 +103,7 @@ $(OUT)/holdfastd: $(OUT)/src/main.o $(LIBRARY_FILES)
 CTL_LIBS := $(filter-out $(patsubst %,$(OUT)/lib%.a,node pilot kv actor),$(LIBRARY_FILES))
 $(OUT)/holdfastctl: $(call folder_objects,cli) $(CTL_LIBS) $(call folders_of,src/cli)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(call folder_objects,cli) $(CTL_LIBS) $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(call folder_objects,cli) $(CTL_LIBS) $(PKG_LIBS) $(CTL_PKG_LIBS)
 
 # Manual pages and completions, from the tables of the command lines and of the configuration.
 MAN_PAGES   := holdfastctl.1 holdfastd.8 holdfast.conf.5
@@ -110,7 +114,7 @@ texts: $(addprefix $(OUT)/man/,$(MAN_PAGES)) $(addprefix $(OUT)/completions/,$(C
 MANUAL_O := $(call folder_objects,manual) $(filter-out %/main.o,$(call folder_objects,cli))
 $(OUT)/manual: $(MANUAL_O) $(CTL_LIBS)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(MANUAL_O) $(CTL_LIBS) $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(MANUAL_O) $(CTL_LIBS) $(PKG_LIBS) $(CTL_PKG_LIBS)
 
 $(OUT)/man/%: $(OUT)/manual etc/holdfast.conf
 	@mkdir -p $(@D)

@@ -62,6 +62,27 @@ struct config_tls {
     enum tls_mode client_certificates;
 };
 
+#define CONFIG_S3_SCHEME     "s3://"
+#define CONFIG_S3_BUCKET_MAX 63
+#define CONFIG_USER_MAX      255
+
+/* The archive, for `holdfastctl backup`. A text that is "" is not set. */
+struct config_backup {
+    char to[PATH_TEXT_MAX + 1];               /* an absolute directory, or s3://BUCKET with an optional /PATH */
+    char s3_endpoint[MEMBER_ADDRESS_MAX + 1]; /* http:// or https://, a host, an optional port */
+    bool s3_bucket_in_host;
+    char s3_region[MEMBER_NAME_MAX + 1];
+    char s3_credentials_file[PATH_TEXT_MAX + 1], s3_ca_file[PATH_TEXT_MAX + 1];
+    char encrypt_to[CONFIG_WORDS_MAX + 1];
+    char identity_file[PATH_TEXT_MAX + 1];
+    char user[CONFIG_USER_MAX + 1], password_file[PATH_TEXT_MAX + 1];
+    char cert_file[PATH_TEXT_MAX + 1], key_file[PATH_TEXT_MAX + 1];
+    uint32_t full_every_s;
+    uint32_t verify_every_s; /* 0: never */
+    uint32_t keep_hourly, keep_daily, keep_weekly;
+    uint64_t bytes_per_second; /* 0: no limit */
+};
+
 struct config {
     char cluster[MEMBER_NAME_MAX + 1];
     char node[MEMBER_NAME_MAX + 1];
@@ -175,6 +196,8 @@ struct config {
         uint64_t response_bytes_max;
     } watch;
 
+    struct config_backup backup;
+
     /* No key: the keys whose values at the last reload were not taken, with commas between them. */
     char restart_keys[2 * (CONFIG_WORDS_MAX + 1)];
 };
@@ -211,7 +234,7 @@ MUST_USE enum err config_load_client(const char *path, struct config_client *out
 
 /*
  * Makes the configuration with which a node goes on after a reload: that of `running`, with the keys of `file` that the table marks
- * with RELOAD. Sets out->restart_keys. *out shares the map of partitions with `running`.
+ * with RELOAD or SERVICE. Sets out->restart_keys. *out shares the map of partitions with `running`.
  *
  * path  of the file, for the problem
  *

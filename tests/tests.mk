@@ -18,7 +18,8 @@ ACTOR_TEST_PARTS := $(OUT)/tests/lib/suite.o $(patsubst %,$(OUT)/lib%.a,config p
 CLI_TEST_O := $(filter-out %/main.o,$(call folder_objects,cli))
 # gold links the programs with sanitizers three times as fast as ld.
 TEST_LINKER := $(if $(filter asan tsan,$(MODE)),$(if $(shell command -v ld.gold),-fuse-ld=gold))
-link_test = $(Q)$(CC) $(LDFLAGS_ALL) $(TEST_LINKER) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(PKG_LIBS) -lcunit
+link_test = $(Q)$(CC) $(LDFLAGS_ALL) $(TEST_LINKER) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(PKG_LIBS) \
+    $(if $(filter $(CLI_TEST_O),$^),$(CTL_PKG_LIBS)) -lcunit
 
 $(OUT)/tests/unit/actor/%: $(OUT)/tests/unit/actor/%.o $(ACTOR_TEST_PARTS)
 	$(call say,LD,$@)

@@ -281,6 +281,70 @@ static enum err check_expect(const struct config *c, const struct config_lines *
     return OK;
 }
 
+#define LOWER_CASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
+#define NAME_CHARACTERS       LOWER_CASE_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
+
+/* S3 servers differ in how they sign other characters, and clients remove "." and ".." from a path. */
+static bool is_bucket_and_path(const char *text)
+{
+    size_t bucket = strcspn(text, "/");
+    return bucket > 0 && bucket <= CONFIG_S3_BUCKET_MAX && text[strspn(text, NAME_CHARACTERS "/")] == '\0' &&
+           text[0] != '.' && strstr(text, "/.") == NULL && strstr(text, "//") == NULL;
+}
+
+static bool is_endpoint(const char *text)
+{
+    size_t scheme = strncmp(text, "https://", 8) == 0 ? 8 : strncmp(text, "http://", 7) == 0 ? 7 : 0;
+    size_t host = strspn(text + scheme, NAME_CHARACTERS ":[]");
+    const char *rest = text + scheme + host;
+    return scheme > 0 && host > 0 && (rest[0] == '\0' || strcmp(rest, "/") == 0);
+}
+
+/* Checks only the form. src/cli/archive/age.c checks the checksum. */
+static bool are_age_recipients(const char *at)
+{
+    const size_t recipient_size = 62;
+    while (*(at += strspn(at, " ,")) != '\0') {
+        if (strncmp(at, "age1", 4) != 0 || strspn(at, LOWER_CASE_AND_DIGITS) != recipient_size) {
+            return false;
+        }
+        at += recipient_size;
+    }
+    return true;
+}
+
+/* The messages do not repeat the values, because a wrong one may be a secret. */
+static enum err check_backup(const struct config_backup *b, const struct config_lines *lines,
+                             const struct config_problem *problem)
+{
+    bool s3 = strncmp(b->to, CONFIG_S3_SCHEME, strlen(CONFIG_S3_SCHEME)) == 0;
+    const struct {
+        bool wrong;
+        const char *key, *text;
+    } checks[] = {
+        {b->to[0] != '\0' && b->to[0] != '/' && !s3, "to",
+         "is no place for an archive; expected a directory that begins with /, or s3://BUCKET/PATH"},
+        {s3 && !is_bucket_and_path(b->to + strlen(CONFIG_S3_SCHEME)), "to",
+         "is malformed; expected s3://BUCKET/PATH with names of letters, digits, '.', '_' and '-' that do not begin with '.'"},
+        {b->s3_endpoint[0] != '\0' && !is_endpoint(b->s3_endpoint), "s3_endpoint",
+         "is malformed; expected https://HOST or http://HOST with an optional port, and without user or path"},
+        {!are_age_recipients(b->encrypt_to), "encrypt_to",
+         "is malformed; expected public keys (age1...), as age-keygen -y prints them"},
+        {b->user[0] != '\0' && b->password_file[0] == '\0', "user", "has no password; expected backup.password_file"},
+        {b->user[0] == '\0' && b->password_file[0] != '\0', "password_file", "has no user; expected backup.user"},
+        {b->cert_file[0] != '\0' && b->key_file[0] == '\0', "cert_file", "has no key; expected backup.key_file"},
+        {b->cert_file[0] == '\0' && b->key_file[0] != '\0', "key_file",
+         "has no certificate; expected backup.cert_file"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(checks); i++) {
+        if (checks[i].wrong) {
+            return config_refuse(problem, line_of(lines, "backup", checks[i].key), "backup.%s %s", checks[i].key,
+                                 checks[i].text);
+        }
+    }
+    return OK;
+}
+
 /* One number must not be below another. */
 struct order {
     const char *group, *key;
@@ -397,6 +461,9 @@ enum err config_check(struct config *c, const struct config_lines *lines, const 
     }
     if (error == OK) {
         error = check_web(c, lines, problem);
+    }
+    if (error == OK) {
+        error = check_backup(&c->backup, lines, problem);
     }
     if (error == OK) {
         error = config_check_sizes(c, lines, problem);

@@ -35,6 +35,7 @@ enum err config_reload(const char *path, const struct config *running, const str
                        struct problem *problem)
 {
     *out = *running;
+    out->backup = file->backup;
     out->restart_keys[0] = '\0';
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];

@@ -6,7 +6,8 @@
  * X(group, key, change, type, owner, field, unit, least, most, fallback, text)
  *
  *   group     "" for a key at the top of the file; "members" and "partitions" for a key of each element in that list
- *   change    RELOAD: a running node takes a new value at a reload. RESTART: only at its next start
+ *   change    RELOAD: a running node takes a new value at a reload. RESTART: only at its next start.
+ *             SERVICE: the backup service takes it at its next start, and the node needs no restart
  *   type      an enum config_type of config_internal.h
  *   owner     the struct that contains the field
  *   least, most   of the number, or of the text's length in bytes
@@ -256,6 +257,43 @@
       128 * MIB, "events not yet sent to all streams")                                                                 \
     X("watch", "response_bytes_max", RELOAD, CONFIG_U64, struct config, watch.response_bytes_max, "bytes", 1 * MIB,    \
       1 * GIB, 64 * MIB, "events of one revision for one watcher; a watcher of more is cancelled")                     \
+                                                                                                                       \
+    X("backup", "to", SERVICE, CONFIG_PATH, struct config, backup.to, "", 0, PATH_TEXT_MAX, 0,                         \
+      "place of the archive: a directory, or s3://BUCKET/PATH")                                                        \
+    X("backup", "s3_endpoint", SERVICE, CONFIG_WORDS, struct config, backup.s3_endpoint, "", 0, MEMBER_ADDRESS_MAX, 0, \
+      "URL of the S3 server; empty: Amazon")                                                                           \
+    X("backup", "s3_bucket_in_host", SERVICE, CONFIG_FLAG, struct config, backup.s3_bucket_in_host, "", 0, 1, 0,       \
+      "true: the bucket's name goes before the host of s3_endpoint")                                                   \
+    X("backup", "s3_region", SERVICE, CONFIG_NAME, struct config, backup.s3_region, "", 0, MEMBER_NAME_MAX, 0,         \
+      "region of the bucket; empty: us-east-1")                                                                        \
+    X("backup", "s3_credentials_file", SERVICE, CONFIG_PATH, struct config, backup.s3_credentials_file, "", 0,         \
+      PATH_TEXT_MAX, 0, "file with the keys for S3, in the format of AWS")                                             \
+    X("backup", "s3_ca_file", SERVICE, CONFIG_PATH, struct config, backup.s3_ca_file, "", 0, PATH_TEXT_MAX, 0,         \
+      "CAs that sign the certificate of the S3 server")                                                                \
+    X("backup", "encrypt_to", SERVICE, CONFIG_WORDS, struct config, backup.encrypt_to, "", 0, CONFIG_WORDS_MAX, 0,     \
+      "public keys of age that can open the archive")                                                                  \
+    X("backup", "identity_file", SERVICE, CONFIG_PATH, struct config, backup.identity_file, "", 0, PATH_TEXT_MAX, 0,   \
+      "file with a private key of age, to restore and to verify")                                                      \
+    X("backup", "user", SERVICE, CONFIG_PATH, struct config, backup.user, "", 0, CONFIG_USER_MAX, 0,                   \
+      "user as which the backup service logs in")                                                                      \
+    X("backup", "password_file", SERVICE, CONFIG_PATH, struct config, backup.password_file, "", 0, PATH_TEXT_MAX, 0,   \
+      "file with the password of that user")                                                                           \
+    X("backup", "cert_file", SERVICE, CONFIG_PATH, struct config, backup.cert_file, "", 0, PATH_TEXT_MAX, 0,           \
+      "client certificate of the backup service")                                                                      \
+    X("backup", "key_file", SERVICE, CONFIG_PATH, struct config, backup.key_file, "", 0, PATH_TEXT_MAX, 0,             \
+      "private key of that certificate")                                                                               \
+    X("backup", "full_every_s", SERVICE, CONFIG_U32, struct config, backup.full_every_s, "s", 1, 31536000, 3600,       \
+      "time between two full copies")                                                                                  \
+    X("backup", "verify_every_s", SERVICE, CONFIG_U32, struct config, backup.verify_every_s, "s", 0, 31536000, 86400,  \
+      "time between two trial restores; 0: never")                                                                     \
+    X("backup", "keep_hourly", SERVICE, CONFIG_U32, struct config, backup.keep_hourly, "copies", 0, 100000, 24,        \
+      "hours of which a full copy is kept")                                                                            \
+    X("backup", "keep_daily", SERVICE, CONFIG_U32, struct config, backup.keep_daily, "copies", 0, 100000, 7,           \
+      "days of which a full copy is kept")                                                                             \
+    X("backup", "keep_weekly", SERVICE, CONFIG_U32, struct config, backup.keep_weekly, "copies", 0, 100000, 4,         \
+      "weeks of which a full copy is kept")                                                                            \
+    X("backup", "bytes_per_second", SERVICE, CONFIG_U64, struct config, backup.bytes_per_second, "bytes", 0, 64 * GIB, \
+      32 * MIB, "pace of full copies and trial restores; 0: no limit")                                                 \
                                                                                                                        \
     X("log", "level", RELOAD, CONFIG_LEVEL, struct config, log_level, "", LOG_ERROR, LOG_DEBUG, LOG_INFO,              \
       "least important lines that are logged: error, warning, notice, info or debug")

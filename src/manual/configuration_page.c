@@ -140,14 +140,15 @@ static void facts_of(const struct config_key *key, char *out, size_t size)
 
 static void print_key(const struct sample *s, const struct config_key *key, FILE *out)
 {
+    static const char *const changes[] = {
+        [CONFIG_RESTART] = "restart", [CONFIG_RELOAD] = "reload", [CONFIG_SERVICE] = "restart of holdfast-backup"};
     char name[96];
     char facts[128];
     char term[256];
     char text[512];
     (void)config_key_name(key, name, sizeof(name));
     facts_of(key, facts, sizeof(facts));
-    (void)snprintf(term, sizeof(term), "%s (%s; %s)", key->key, facts,
-                   key->change == CONFIG_RELOAD ? "reload" : "restart");
+    (void)snprintf(term, sizeof(term), "%s (%s; %s)", key->key, facts, changes[key->change]);
     const char *comment = comment_of(s, name);
     roff_term(out, term);
     if (comment[0] != '\0') {

@@ -530,6 +530,43 @@ static void names_for_browsers_are_checked(void)
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "web = { hosts = \"http://lb.example\"; };", 10, "web.hosts has"));
 }
 
+static void the_archive_is_checked(void)
+{
+    static const char *const cases[][2] = {
+        {"to = \"backup\";", "backup.to is no place"},
+        {"to = \"https://bucket\";", "backup.to is no place"},
+        {"to = \"s3://\";", "backup.to is malformed"},
+        {"to = \"s3://bucket/a:b\";", "backup.to is malformed"},
+        {"to = \"s3://bucket/../b\";", "backup.to is malformed"},
+        {"s3_endpoint = \"s3.example\";", "backup.s3_endpoint is malformed"},
+        {"s3_endpoint = \"https://a:b@s3.example\";", "backup.s3_endpoint is malformed"},
+        {"s3_endpoint = \"https://s3.example/bucket\";", "backup.s3_endpoint is malformed"},
+        {"encrypt_to = \"AGE-SECRET-KEY-1QQQ\";", "backup.encrypt_to is malformed"},
+        {"user = \"backup\";", "expected backup.password_file"},
+        {"password_file = \"/p\";", "expected backup.user"},
+        {"cert_file = \"/c\";", "expected backup.key_file"},
+        {"key_file = \"/k\";", "expected backup.cert_file"},
+        {"full_every_s = 0;", "backup.full_every_s is 0"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        char text[1024];
+        snprintf(text, sizeof(text), HEAD MEMBERS "backup = { %s };", cases[i][0]);
+        CU_ASSERT_TRUE(refused(text, 10, cases[i][1]));
+        CU_ASSERT_PTR_NULL(strstr(problem.text, "SECRET"));
+    }
+}
+
+static void keys_of_the_backup_service_need_no_restart_of_the_node(void)
+{
+    struct config running, file, after;
+    CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS, &running), OK);
+    CU_ASSERT_EQUAL_FATAL(
+        load(HEAD MEMBERS "backup = { to = \"s3://b/p/\"; s3_endpoint = \"http://[::1]:9000/\"; };", &file), OK);
+    CU_ASSERT_EQUAL(config_reload(path, &running, &file, &after, &problem), OK);
+    CU_ASSERT_STRING_EQUAL(after.restart_keys, "");
+    CU_ASSERT_STRING_EQUAL(after.backup.to, "s3://b/p/");
+}
+
 static void syntax_is_refused(void)
 {
     CU_ASSERT_TRUE(refused("a = 1;\nb = = 2;\n", 2, "syntax error"));
@@ -908,4 +945,5 @@ SUITE("base config", TEST(least_file_gets_the_defaults), TEST(members_may_leave_
       TEST(discovery_srv_is_the_name_of_a_service), TEST(a_node_without_a_list_is_its_only_entry),
       TEST(ways_to_find_others_must_fit_together), TEST(the_environment_counts_where_the_file_is_silent),
       TEST(with_replicas_group_0_has_no_keys), TEST(partitions_are_read_in_any_order),
-      TEST(partitions_with_mistakes_are_refused))
+      TEST(partitions_with_mistakes_are_refused), TEST(the_archive_is_checked),
+      TEST(keys_of_the_backup_service_need_no_restart_of_the_node))
