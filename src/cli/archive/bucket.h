@@ -2,7 +2,8 @@
 /*
  * bucket.h: the place of an archive: a directory, or a path in a bucket of S3. It holds named files that are written once.
  *
- * A name is relative to the place. It has only letters, digits and "-_./". All calls block. Calls to S3 are repeated after
+ * A name is relative to the place. It has only letters, digits and "-_./", and no part of it begins with a dot. Lists leave
+ * out files with other names. All calls block. Calls to S3 are repeated after
  * errors that may pass, for a limited time. On error, `problem` names the file and the place, and contains no secret.
  */
 #ifndef HOLDFAST_CLI_BUCKET_H
