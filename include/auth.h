@@ -14,7 +14,8 @@
 #define AUTH_HASH_SIZE       60  /* characters of a bcrypt hash */
 #define PASSWORD_MAX         72  /* bcrypt ignores further bytes */
 #define SESSION_DIGEST_BYTES 32
-#define AUTH_ROOT            "root" /* a user, and the role that may do everything */
+#define AUTH_ROOT            "root"            /* a user, and the role that may do everything */
+#define AUTH_BACKUP          "holdfast-backup" /* the role that may read all keys, and make backups */
 #define AUTH_FIRST_REVISION  1
 #define AUTH_SIGNER_BYTES    32  /* a public key of Ed25519 */
 #define AUTH_SIGNERS_MAX     128 /* then a new one replaces the oldest */
@@ -158,6 +159,9 @@ MUST_USE enum err auth_rows_load(struct auth *auth, struct view name, struct vie
 /* Whether the user's roles together allow this access to every key of the range. */
 bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
                  struct view range_end);
+
+/* Whether the user has the role root or AUTH_BACKUP. */
+bool auth_allows_backup(const struct auth_user *user);
 
 /* Appends the keys to which the user has this access, which is AUTH_READ or AUTH_WRITE (key_spans.h). */
 void auth_spans(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct buffer *out);

@@ -38,6 +38,8 @@
  *   LEASE_JOIN            4       lease id  empty          group u32 (3)
  *   LEASE_COUNT           4       lease id  empty          revision of JOIN u64 (3)
  *   DONE                  4       commit id empty          empty (3)
+ *   TIME                  5       revision  empty          time_ms i64
+ *   BACKUP                5       service   empty          stamp u64, a backup_call (backup_report.h)
  *   AUTH                  4       0         empty          a change of users or roles, auth.h (4)
  *   CHECKED               4       revision  empty          an encoded command (2)
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
@@ -91,6 +93,8 @@ enum command_op {
     COMMAND_LEASE_JOIN = 19,
     COMMAND_LEASE_COUNT = 20,
     COMMAND_DONE = 21,
+    COMMAND_TIME = 22,   /* the cluster had this revision at this time of day */
+    COMMAND_BACKUP = 23, /* a backup service becomes or stays the active one */
     /* users and roles: auth.h */
     COMMAND_AUTH = 40,
     COMMAND_CHECKED = 41, /* carries out another command that this revision of the users and roles allowed */
@@ -116,6 +120,7 @@ enum command_flag {
     COMMAND_GROWS = 16,       /* prepare, decide: the transaction may make the store larger (command_grows) */
     COMMAND_WIDE = 32,     /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
     COMMAND_FORM_0_3 = 64, /* revoke, auth: the second field has the form of holdfast 0.3, and the format is 5 */
+    COMMAND_RESIGN = 128,  /* backup: another service may take over at once */
 };
 
 /* A wide command has so many revisions, which end with that of its AT. No other write or read gets one of them. */
@@ -127,11 +132,12 @@ struct command {
     uint16_t flags;
     union { /* one place in the encoding, with a name for each operation */
         int64_t number;
-        int64_t lease;    /* put: 0 = none */
-        int64_t revision; /* compact, at (0: not given yet), bound */
-        int64_t lease_id; /* grant (never 0: the node that took the request has drawn it), revoke, expire */
-        int64_t version;  /* map: of the one that it replaces; 0: there is none */
-        int64_t group;    /* leader */
+        int64_t lease;       /* put: 0 = none */
+        int64_t revision;    /* compact, at (0: not given yet), bound, time */
+        int64_t lease_id;    /* grant (never 0: the node that took the request has drawn it), revoke, expire */
+        int64_t version;     /* map: of the one that it replaces; 0: there is none */
+        int64_t group;       /* leader */
+        uint64_t service_id; /* backup */
     };
     struct view key; /* put, delete range, txn */
     union {          /* the second field, if it consists of bytes */
@@ -143,12 +149,14 @@ struct command {
         struct view inner;     /* at: an encoded command */
         struct view map;       /* map */
         struct view within;    /* revoke with COMMAND_FORM_0_3 */
+        struct view call;      /* backup */
     };
-    uint64_t cluster_time_us; /* grant, keepalive, expire, clock: the stamp; 0: not stamped yet */
+    uint64_t cluster_time_us; /* grant, keepalive, expire, clock, backup: the stamp; 0: not stamped yet */
     int64_t ttl_s;            /* grant */
     /* expire: the deadline that the proposer saw; a renewal changes it, and the expiry has no effect */
     uint64_t deadline_us;
-    uint64_t term; /* leader */
+    uint64_t term;   /* leader */
+    int64_t time_ms; /* time: since 1970 */
 };
 
 /* Size of the encoding in bytes. */
@@ -236,21 +244,25 @@ struct lease_info {
  */
 struct result {
     enum err error;
-    int64_t revision;          /* of the store when it answered */
-    int64_t compact_revision;  /* for ERR_COMPACTED; 0 otherwise */
-    uint64_t map_version;      /* the partition map with which the group's keys have changed last; 0: no partitions */
-    int64_t physical_revision; /* compact: answer once kv.db has no rows below this revision; 0: at once */
-    uint64_t applied_index;    /* QUERY_REVISION of a replica on this node */
+    int64_t revision;         /* of the store when it answered */
+    int64_t compact_revision; /* for ERR_COMPACTED; 0 otherwise */
+    uint64_t map_version;     /* the partition map with which the group's keys have changed last; 0: no partitions */
+    union {
+        int64_t physical_revision; /* compact: answer once kv.db has no rows below this revision; 0: at once */
+        int64_t hold_revision;     /* QUERY_REVISION: as in the report of the backup service */
+    };
+    uint64_t applied_index; /* QUERY_REVISION of a replica on this node */
     union {
         int64_t count;        /* range: keys in the range; delete: keys deleted */
         int64_t own_revision; /* QUERY_REVISION: of the group's last change; `revision` may be a later watermark */
+        uint64_t digest;      /* QUERY_BACKUP_STATE */
     };
     bool more;
     bool partial;          /* range in parts (kv.h): another part follows */
     uint64_t whole_bytes;  /* range in parts: the size of all pairs, as the reader measures them */
     uint64_t pair_bytes;   /* ... and of the largest one */
     uint64_t whole_pairs;  /* ... and how many there are; only if there is another part */
-    bool succeeded;        /* txn: all compares held */
+    bool succeeded;        /* txn: all compares held. backup: the service is the active one */
     size_t response_count; /* txn: one for each operation of the branch that ran */
     struct result_response *responses;
     size_t lease_count, lease_capacity; /* in the order of the request */

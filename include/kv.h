@@ -19,6 +19,7 @@
 #define HOLDFAST_KV_H
 
 #include "auth.h"
+#include "backup_report.h"
 #include "base.h"
 #include "command.h"
 #include "digests.h"
@@ -207,6 +208,10 @@ struct kv_leader {
     uint64_t term;
 };
 const struct kv_leader *kv_leaders(const struct kv *kv, size_t *count);
+/* The newest revision that has a time (src/kv/times.h); 0: none has. */
+int64_t kv_marked_revision(const struct kv *kv);
+/* Borrowed until the next entry is applied. */
+const struct backup_status *kv_backup_status(const struct kv *kv);
 
 /* The keys that this group serves. Views are borrowed until the next entry is applied. */
 struct kv_served {

@@ -59,6 +59,9 @@ struct kv_lease {
 /* System rows of the backup of a cluster with partitions, which has no history. */
 #define KV_EVENTS_FROM_ROW "events_from" /* the first revision whose events are complete: the one after the backup's */
 #define KV_SAVED_MAP_ROW   "saved_map"   /* the map of partitions, for the restore */
+/* System rows that are true only of the cluster that wrote them, so a restore removes them. */
+#define KV_TIME_ROW_PREFIX "time/" /* and a revision */
+#define KV_BACKUP_ROW      "backup"
 
 /* ---- batches --------------------------------------------------------------------------------------- */
 

@@ -17,6 +17,7 @@
 #include "histogram.h"
 #include "membership.h"
 #include "outlook.h"
+#include "backup_report.h"
 #include "raft.h"
 #include "space.h"
 #include "store.h"
@@ -91,6 +92,8 @@ struct node_metrics {
     struct raft_status raft;
     struct configuration configuration;
     struct outlook outlook;
+    struct backup_status backup;
+    uint64_t now_us; /* from the asker: the steady clock */
     uint64_t leader_changes, proposals_failed;
     uint64_t late_heartbeats; /* heartbeats sent when the next one was already due */
     uint64_t reads_slow;      /* linearizable reads that timed out before the leader had confirmed an index */

@@ -38,6 +38,11 @@ enum query_kind {
     QUERY_LEASES,    /* all leases, ordered by deadline */
     QUERY_REVISION,  /* reads nothing. The answer's revision is at_revision, its count the store's own revision */
     QUERY_TRANSFER,  /* for a split or merge: `body` (transfer.h) */
+    /* Only for group 0. These two are refused with ERR_NOT_AGREED below FEATURE_LEVEL_0_3. */
+    /* `limit` marks after `revision`, or the newest one at or before at_ms. The answer's message has the oldest mark that is kept,
+     * and then these. Each is a revision i64 and a time_ms i64. */
+    QUERY_TIMES,
+    QUERY_BACKUP_STATE, /* a digest; unless that is known_digest, also system rows as pairs, and all leases */
 };
 
 /* One allocation (query_create), moved from client to raft to apply. A new field needs a line in relay_wire.c. */
@@ -59,7 +64,11 @@ struct query {
         bool ignores_prepared; /* revision: do not wait for a two-phase commit; the answer is then no watermark */
     };
     bool want_keys; /* lease ttl */
-    int64_t lease;
+    union {
+        int64_t lease;
+        int64_t at_ms;         /* times; 0: none */
+        uint64_t known_digest; /* backup state */
+    };
     /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key outside of
      * the spans, and the lease 0 stands for all leases. Holdfast 0.2 ignores the spans. */
     struct view body;

@@ -16,6 +16,7 @@ enum method_rule {
     RULE_CLUSTER, /* the role root, for a change of the cluster */
     RULE_LEADER,  /* the same, but only the leader carries it out */
     RULE_ROOT,    /* the role root */
+    RULE_BACKUP,  /* the role root or holdfast-backup */
     RULE_USER,    /* any user */
     RULE_STATUS,  /* any user if auth.status is set, else nothing */
     RULE_STEPS,   /* only the rights for the reads and writes that the call makes */

@@ -60,11 +60,11 @@
       etcdserverpb__alarm_request, etcdserverpb__alarm_response)                                                       \
     X(DEFRAGMENT, "/etcdserverpb.Maintenance/Defragment", UNARY, RULE_ROOT, "maintenance/defragment",                  \
       client_defragment_ops, etcdserverpb__defragment_request, etcdserverpb__defragment_response)                      \
-    X(HASH, "/etcdserverpb.Maintenance/Hash", UNARY, RULE_ROOT, "maintenance/hash", client_hash_ops,                   \
+    X(HASH, "/etcdserverpb.Maintenance/Hash", UNARY, RULE_BACKUP, "maintenance/hash", client_hash_ops,                 \
       etcdserverpb__hash_request, etcdserverpb__hash_response)                                                         \
-    X(HASH_KV, "/etcdserverpb.Maintenance/HashKV", UNARY, RULE_ROOT, "maintenance/hashkv", client_hash_kv_ops,         \
+    X(HASH_KV, "/etcdserverpb.Maintenance/HashKV", UNARY, RULE_BACKUP, "maintenance/hashkv", client_hash_kv_ops,       \
       etcdserverpb__hash_kvrequest, etcdserverpb__hash_kvresponse)                                                     \
-    X(SNAPSHOT, "/etcdserverpb.Maintenance/Snapshot", SERVER_STREAM, RULE_ROOT, "maintenance/snapshot",                \
+    X(SNAPSHOT, "/etcdserverpb.Maintenance/Snapshot", SERVER_STREAM, RULE_BACKUP, "maintenance/snapshot",              \
       client_snapshot_ops, etcdserverpb__snapshot_request, etcdserverpb__snapshot_response)                            \
     X(MOVE_LEADER, "/etcdserverpb.Maintenance/MoveLeader", UNARY, RULE_LEADER, "maintenance/transfer-leadership",      \
       client_move_leader_ops, etcdserverpb__move_leader_request, etcdserverpb__move_leader_response)                   \
@@ -140,6 +140,12 @@
       holdfast__v1__check_request, holdfast__v1__check_response)                                                       \
     X(GET_CONFIG, "/holdfast.v1.Cluster/GetConfig", UNARY, RULE_ROOT, "cluster/config", client_get_config_ops,         \
       holdfast__v1__get_config_request, holdfast__v1__get_config_response)                                             \
+    X(GET_TIMES, "/holdfast.v1.Cluster/GetTimes", UNARY, RULE_USER, "cluster/times", client_get_times_ops,             \
+      holdfast__v1__get_times_request, holdfast__v1__get_times_response)                                               \
+    X(GET_BACKUP_STATE, "/holdfast.v1.Cluster/GetBackupState", UNARY, RULE_BACKUP, "backup/state",                     \
+      client_get_backup_state_ops, holdfast__v1__get_backup_state_request, holdfast__v1__get_backup_state_response)    \
+    X(REPORT_BACKUP, "/holdfast.v1.Cluster/ReportBackup", UNARY, RULE_BACKUP, "backup/report",                         \
+      client_report_backup_ops, holdfast__v1__report_backup_request, holdfast__v1__report_backup_response)             \
     X(HEALTH_CHECK, "/grpc.health.v1.Health/Check", UNARY, RULE_OPEN, NULL, client_health_check_ops,                   \
       grpc__health__v1__health_check_request, grpc__health__v1__health_check_response)                                 \
     X(HEALTH_WATCH, "/grpc.health.v1.Health/Watch", SERVER_STREAM, RULE_OPEN, NULL, client_health_watch_ops,           \

@@ -421,6 +421,29 @@ static void write_checks(const struct node_metrics *f, struct buffer *out)
     }
 }
 
+/* Only if a backup service has reported. */
+static void write_backup(const struct node_metrics *f, struct buffer *out)
+{
+    static const char verified[] = "holdfast_backup_verified_age_seconds";
+    const struct backup_ages ages =
+        backup_ages_of(&f->backup, f->raft.cluster_time_us, (int64_t)((f->now_us + f->wall_offset_us) / 1000));
+    if (!f->backup.last.has_report) {
+        return;
+    }
+    gauge(out, "holdfast_backup_unarchived_seconds", "Age of the oldest change that is not archived; 0: there is none.",
+          ages.unarchived_ms / 1000);
+    head(out, verified, "gauge", "Time since a restore of the archive last had the cluster's hash; +Inf: never.");
+    if (ages.verified_ago_ms == 0) {
+        print(out, "%s +Inf\n", verified);
+    } else {
+        print(out, "%s %" PRIu64 "\n", verified, ages.verified_ago_ms / 1000);
+    }
+    gauge(out, "holdfast_backup_silent_seconds", "Time since the last call of the active backup service.",
+          ages.silent_ms / 1000);
+    gauge(out, "holdfast_backup_has_problem", "Whether the last report of the backup service names a problem.",
+          f->backup.last.report.problem[0] != '\0');
+}
+
 /* Only if the node runs several groups. */
 static void write_groups(const struct node_metrics *f, struct buffer *out)
 {
@@ -580,6 +603,7 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_actors(metrics, out);
     write_own(metrics, out);
     write_checks(metrics, out);
+    write_backup(metrics, out);
     write_groups(metrics, out);
     write_zones(&metrics->outlook, out);
     if (keys->partitions > 0) {

@@ -77,11 +77,17 @@ static bool covers(const struct auth *auth, const struct auth_user *user, enum a
     return moved;
 }
 
+bool auth_allows_backup(const struct auth_user *user)
+{
+    return auth_has_role(user, AUTH_ROOT) || auth_has_role(user, AUTH_BACKUP);
+}
+
 bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
                  struct view range_end)
 {
     return auth_has_role(user, AUTH_ROOT) ||
-           (((access & AUTH_READ) == 0 || covers(auth, user, AUTH_READ, key, range_end)) &&
+           (((access & AUTH_READ) == 0 || covers(auth, user, AUTH_READ, key, range_end) ||
+             auth_has_role(user, AUTH_BACKUP)) &&
             ((access & AUTH_WRITE) == 0 || covers(auth, user, AUTH_WRITE, key, range_end)));
 }
 
@@ -226,6 +232,8 @@ bool auth_allows_command(const struct auth *auth, const struct auth_user *user, 
         return true;
     case COMMAND_LEASE_GRANT:
         return true;
+    case COMMAND_BACKUP:
+        return auth_allows_backup(user);
     default: /* all other operations, and each new one, need the role root */
         return false;
     }
@@ -245,7 +253,10 @@ bool auth_allows_query(const struct auth *auth, const struct auth_user *user, co
     case QUERY_LEASE_TTL:
     case QUERY_LEASES:
     case QUERY_REVISION:
+    case QUERY_TIMES:
         return true;
+    case QUERY_BACKUP_STATE:
+        return auth_allows_backup(user);
     default: /* all other queries, and each new one, need the role root */
         return false;
     }

@@ -26,7 +26,8 @@ struct shape {
     bool bytes;        /* the second field contains bytes from the caller */
     bool stamp;        /* the second field begins with a stamp ... */
     uint8_t extra;     /* ... and this many more bytes of numbers */
-    bool ids;          /* ... and then at least one lease id */
+    bool tail;         /* ... and then bytes from the caller, at least one ... */
+    bool ids;          /* ... which are lease ids */
 };
 
 /* A change of keys for a client. */
@@ -56,7 +57,7 @@ static const struct shape shapes[] = {
                               .format = 2,
                               .flags = COMMAND_WIDE,
                               .number = true},
-    [COMMAND_LEASE_KEEPALIVE] = {.rules = OP_RULE_NO_AT, .format = 2, .stamp = true, .ids = true},
+    [COMMAND_LEASE_KEEPALIVE] = {.rules = OP_RULE_NO_AT, .format = 2, .stamp = true, .tail = true, .ids = true},
     [COMMAND_LEASE_EXPIRE] = {.rules = OP_RULE_REVISION | OP_RULE_REFUSED,
                               .format = 2,
                               .flags = COMMAND_WIDE,
@@ -76,6 +77,14 @@ static const struct shape shapes[] = {
     [COMMAND_LEASE_JOIN] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_LEASE_COUNT] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_DONE] = {.format = 4, .number = true, .number_not_0 = true},
+    [COMMAND_TIME] = {.format = 5, .number = true, .number_not_0 = true, .extra = 8},
+    [COMMAND_BACKUP] = {.rules = OP_RULE_NO_AT,
+                        .format = 5,
+                        .flags = COMMAND_RESIGN,
+                        .number = true,
+                        .number_not_0 = true,
+                        .stamp = true,
+                        .tail = true},
     [COMMAND_AUTH] = {.rules = OP_RULE_RIGHTS, .format = 4, .bytes = true},
     [COMMAND_CHECKED] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
 };
@@ -104,7 +113,7 @@ static size_t second_size(const struct command *c, const struct shape *shape)
     if (shape->bytes) {
         return c->second.size;
     }
-    return numbers_size(shape) + (shape->ids ? c->ids.size : 0);
+    return numbers_size(shape) + (shape->tail ? c->second.size : 0);
 }
 
 static size_t key_size_of(const struct command *c, const struct shape *shape)
@@ -163,8 +172,10 @@ void command_encode(const struct command *c, uint8_t *out)
         (void)append_u64(out, (uint64_t)c->ttl_s);
     } else if (c->op == COMMAND_LEASE_EXPIRE) {
         (void)append_u64(out, c->deadline_us);
-    } else if (shape->ids) {
-        (void)append(out, c->ids.data, c->ids.size);
+    } else if (c->op == COMMAND_TIME) {
+        (void)append_u64(out, (uint64_t)c->time_ms);
+    } else if (shape->tail) {
+        (void)append(out, c->second.data, c->second.size);
     }
 }
 
@@ -172,11 +183,11 @@ void command_encode(const struct command *c, uint8_t *out)
 static enum err decode_numbers(struct view second, const struct shape *shape, struct command *out)
 {
     size_t fixed = numbers_size(shape);
-    if (second.size < fixed || (!shape->ids && second.size > fixed)) {
+    if (second.size < fixed || shape->tail != (second.size > fixed)) {
         return ERR_MALFORMED;
     }
     struct view rest = view_of(second.data + fixed, second.size - fixed);
-    if (shape->ids && (rest.size == 0 || rest.size % sizeof(uint64_t) != 0)) {
+    if (shape->ids && rest.size % sizeof(uint64_t) != 0) {
         return ERR_MALFORMED;
     }
     struct reader r = {.data = second.data, .size = fixed, .failed = false};
@@ -189,9 +200,11 @@ static enum err decode_numbers(struct view second, const struct shape *shape, st
         out->ttl_s = (int64_t)reader_u64(&r);
     } else if (out->op == COMMAND_LEASE_EXPIRE) {
         out->deadline_us = reader_u64(&r);
+    } else if (out->op == COMMAND_TIME) {
+        out->time_ms = (int64_t)reader_u64(&r);
     }
-    if (shape->ids) {
-        out->ids = rest;
+    if (shape->tail) {
+        out->second = rest;
     }
     return OK;
 }
@@ -418,6 +431,8 @@ bool command_grows(const struct command *c)
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
+    case COMMAND_TIME: /* the number of marks is limited */
+    case COMMAND_BACKUP:
     case COMMAND_AUTH: /* an operator must be able to take a right away when the disk is full */
         return false;
     }

@@ -69,6 +69,12 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
         kv->load_error = group_transfer_load(kv);
     }
     if (kv->load_error == OK) {
+        kv->load_error = times_load(kv);
+    }
+    if (kv->load_error == OK) {
+        kv->load_error = backups_load(kv);
+    }
+    if (kv->load_error == OK) {
         kv->load_error = lease_load(kv);
     }
     kv_reader_release(kv->reader);
@@ -94,6 +100,7 @@ void kv_destroy(struct kv **kv)
     key_counts_free(&freed->counts);
     lease_table_free(&freed->leases);
     cluster_free(freed);
+    times_free(freed);
     ranges_free(freed);
     two_phase_free(&freed->two_phase);
     auth_free(&freed->auth);
@@ -197,6 +204,7 @@ static void compact(struct kv *kv, const struct command *c, struct result *resul
     } else if (!group_transfer_defers(kv, c->revision)) {
         kv->compact_revision = c->revision;
         kv->revision = MAX(c->revision, kv->revision);
+        times_trim(kv);
         if (result != NULL && (c->flags & COMMAND_PHYSICAL) != 0) {
             result->physical_revision = c->revision;
         }
@@ -288,6 +296,13 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
         return OK;
     case COMMAND_TRANSFER:
         return group_transfer_apply(kv, c.second, result, refusal);
+    case COMMAND_TIME:
+        *refusal = times_apply(kv, &c);
+        backups_note_mark(kv);
+        return OK;
+    case COMMAND_BACKUP:
+        *refusal = backups_apply(kv, &c, result);
+        return OK;
     case COMMAND_AUTH:
         *refusal = users_apply(kv, c.second);
         return OK;

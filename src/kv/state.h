@@ -10,6 +10,8 @@
  *   memory/    what is kept in front of kv.db
  *   history.c  a key's chain of revisions, jump pointers
  *   system.c   rows beside the keys; users.c has users and roles in them
+ *   times.c    the times of revisions
+ *   backups.c  the report of the backup service, and its question for users and leases
  *   seal.c     batches for the flush actor
  *   digest.c   a running checksum of all changes, which members compare
  *   hash.c     checksum of the logical state
@@ -35,12 +37,14 @@
 #define HOLDFAST_KV_STATE_H
 
 #include "kv.h"
+#include "backups.h"
 #include "kv/group/cluster.h"
 #include "kv/memory/key_counts.h"
 #include "kv/lease/lease_table.h"
 #include "kv/memory/overlay.h"
 #include "kv/group/ranges.h"
 #include "system.h"
+#include "times.h"
 #include "transfer.h"
 
 /* A result that does not fit into one gRPC message is refused, as by etcd. */
@@ -80,6 +84,7 @@ struct kv {
 
     struct system_rows system;
     struct auth *auth;
+    struct times times;
     struct cluster cluster;
     struct ranges ranges;
     struct two_phase *two_phase;    /* NULL after an error of load */
@@ -111,6 +116,8 @@ struct kv {
     struct buffer scan_key;             /* for stored_rows.c: the keys of the rows that were read ahead */
     struct history_step *history_steps; /* a cache of history.c; NULL: empty */
     uint64_t history_disk_reads;        /* history rows read from disk, for metrics and tests */
+
+    struct backups backups;
 };
 
 /* Records the change for watchers, if there are any. Call it while the row's views are valid; they may belong to the

@@ -12,6 +12,8 @@
  *   transfer         the newest split or merge of this group (transfer.h)
  *   auth, auth/...   users and roles (auth/auth_rows.c), also without partitions
  *   change/...       two-phase commits (partition/two_phase_state.c)
+ *   time/REVISION    when the cluster had this revision, in milliseconds since 1970 (times.h), also without partitions
+ *   backup           the active backup service and its report (backups.h), likewise
  *
  * Numbers are decimal text, so that operators can read them.
  */

@@ -151,6 +151,8 @@ enum raft_kind {
     RAFT_CONDITION,
     RAFT_CHECK_STATE,
     RAFT_RELOAD,
+    RAFT_TIMES,
+    RAFT_WALL_CLOCK, /* struct client_wall_clock; the first client actor -> raft of group 0 */
 };
 
 /* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
@@ -220,10 +222,18 @@ struct node_status {
     struct upgrade_report upgrade;
     struct outlook outlook;
     struct balance_plan plan; /* from the leader */
+    struct backup_status backup;
     int64_t revision;
     uint64_t applied_index;
     uint64_t db_file_bytes, db_used_bytes;
     uint64_t entries_per_second; /* committed in this group, lately */
+};
+
+/* apply of group 0 -> raft: the newest revision that has a time, and the state of backups. It comes before RAFT_APPLIED. */
+struct raft_times {
+    struct msg base;
+    int64_t marked_revision;
+    struct backup_status backup;
 };
 
 /* peer -> raft: a Raft message of another node. */
@@ -1009,7 +1019,7 @@ struct client_session {
     struct auth_login login;
 };
 
-/* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens and the audit log need it. */
+/* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens, the audit log and the times of revisions need it. */
 struct client_wall_clock {
     struct msg base;
     uint64_t offset_us;

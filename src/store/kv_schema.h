@@ -122,18 +122,21 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
 /* From format 2 to 3, once the cluster has agreed on feature level 1. */
 #define KV_UPGRADE_2 "ALTER TABLE members ADD COLUMN draining INTEGER NOT NULL DEFAULT 0;"
 
+#define KV_SYSTEM_READABLE(condition)                                \
+    "CREATE VIEW system_readable AS"                                 \
+    " SELECT " SQL_PRINTABLE("name") " AS name,"                     \
+    " " SQL_PRINTABLE("value") " AS value"                           \
+    " FROM system"                                                   \
+    " WHERE substr(name, 1, 10) <> CAST('auth/user/' AS BLOB)" condition \
+    " ORDER BY 1;"
+
 /* From format 3 to 4, with feature level 2. */
 #define KV_UPGRADE_3                                                       \
     "CREATE TABLE system("                                                 \
     " name BLOB PRIMARY KEY,"                                              \
     " value BLOB NOT NULL) WITHOUT ROWID;"                                 \
                                                                            \
-    "CREATE VIEW system_readable AS"                                       \
-    " SELECT " SQL_PRINTABLE("name") " AS name,"                           \
-    " " SQL_PRINTABLE("value") " AS value"                                 \
-    " FROM system"                                                         \
-    " WHERE substr(name, 1, 10) <> CAST('auth/user/' AS BLOB)"             \
-    " ORDER BY 1;"                                                         \
+    KV_SYSTEM_READABLE("")                                                 \
                                                                            \
     "CREATE VIEW users_readable AS"                                        \
     " SELECT " SQL_PRINTABLE("substr(name, 11)") " AS name,"               \
@@ -190,8 +193,28 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
     "UPDATE meta SET checksum = checksum(one, applied_index, applied_term, revision, compact_revision, cluster_id," \
     " cluster_time_us, compact_progress, digest, lease_count, system_count, lacks_checksums, members_checksum);"
 
-/* From format 4 to 5, with feature level 3: rows have checksums, members have zones, and a permission of a large role has
- * a row of its own (auth_rows.c). */
+/* The marks of src/kv/times.h. They are many, so system_readable leaves them out. */
+#define KV_IS_MARK "name > CAST('time/' AS BLOB) AND name < CAST('time0' AS BLOB)"
+#define KV_TIME_TEXT "strftime('%Y-%m-%d %H:%M:%S', CAST(value AS INTEGER) / 1000, 'unixepoch')"
+#define KV_TIMES \
+    "CREATE VIEW times_readable AS" \
+    " SELECT CAST(substr(name, 6) AS INTEGER) AS revision," \
+    " " KV_TIME_TEXT " AS time_utc," \
+    " CAST(value AS INTEGER) AS time_ms" \
+    " FROM system WHERE " KV_IS_MARK " ORDER BY name;" \
+    \
+    "CREATE VIEW history_times AS" \
+    " SELECT (SELECT " KV_TIME_TEXT " FROM system" \
+    "  WHERE name >= CAST(printf('time/%013d', h.revision) AS BLOB) AND name < CAST('time0' AS BLOB)" \
+    "  AND h.revision > (SELECT revision FROM times_readable LIMIT 1)" \
+    "  ORDER BY name LIMIT 1) AS time_utc, h.*" \
+    " FROM history_readable h;" \
+    \
+    "DROP VIEW IF EXISTS system_readable;" \
+    KV_SYSTEM_READABLE(" AND NOT (" KV_IS_MARK ")")
+
+/* From format 4 to 5, with feature level 3: rows have checksums, members have zones, revisions have times, and a permission
+ * of a large role has a row of its own (auth_rows.c). */
 #define KV_UPGRADE_4 \
     "ALTER TABLE members ADD COLUMN zone TEXT NOT NULL DEFAULT '';" \
     "ALTER TABLE members ADD COLUMN leader_priority INTEGER NOT NULL DEFAULT 1;" \
@@ -209,6 +232,7 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
     "ALTER TABLE meta ADD COLUMN checksum INTEGER;" \
     "UPDATE meta SET lacks_checksums = EXISTS(SELECT 1 FROM history) OR EXISTS(SELECT 1 FROM current);" \
     KV_RENEW_CHECKSUMS \
+    KV_TIMES \
     "DROP VIEW IF EXISTS roles_readable;" \
     "CREATE VIEW roles_readable AS" \
     " SELECT " SQL_PRINTABLE("s.role") " AS name," \

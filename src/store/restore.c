@@ -66,14 +66,35 @@ static enum err copy_table(const struct backup *b, const char *data_dir)
     return error;
 }
 
-/* Starts each lease again at the cluster time of the backup. */
-static enum err renew_leases(const char *data_dir, const struct kv_meta *kv, struct kv_batch *batch,
-                             struct problem *problem)
+/* Marks would say that the new cluster had the backup's revision until the restore, and no service archives that cluster yet. */
+static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch)
+{
+    const struct view times = view_of_text(KV_TIME_ROW_PREFIX);
+    struct buffer rows = {0};
+    enum err error = kv_reader_system(reader, &rows);
+    struct reader in = {.data = rows.data, .size = rows.size};
+    while (error == OK && in.size > 0 && !in.failed) {
+        struct view name = reader_view(&in);
+        (void)reader_view(&in);
+        if (view_shared(name, times) == times.size || view_equal(name, view_of_text(KV_BACKUP_ROW))) {
+            kv_batch_add_system(batch, name, view_of(NULL, 0), true);
+        }
+    }
+    buffer_free(&rows);
+    return error;
+}
+
+/* Starts each lease again at the cluster time of the backup, and removes the rows about the old cluster. */
+static enum err renew_rows(const char *data_dir, const struct kv_meta *kv, struct kv_batch *batch,
+                           struct problem *problem)
 {
     struct kv_reader *reader = NULL;
     struct kv_lease *leases = NULL;
     size_t count = 0;
     enum err error = kv_reader_open(data_dir, RESTORE_GROUP, 0, &reader, problem);
+    if (error == OK) {
+        error = remove_old_rows(reader, batch);
+    }
     if (error == OK) {
         error = kv_reader_leases(reader, &leases, &count);
     }
@@ -113,7 +134,7 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
     enum err error = kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, kv, problem);
     if (error == OK) {
-        error = renew_leases(s->data_dir, kv, batch, problem);
+        error = renew_rows(s->data_dir, kv, batch, problem);
     }
     if (error == OK) {
         describe_cluster(s, member_id, &kv->configuration);

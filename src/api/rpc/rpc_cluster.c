@@ -8,6 +8,7 @@
 #include "holdfast.pb-c.h"
 #include "proto.h"
 #include "rpc_answer.h"
+#include "rpc_backup.h"
 #include "rpc_damage.h"
 
 #include <stdio.h>
@@ -354,6 +355,8 @@ uint8_t *rpc_get_cluster_encode(const struct response_header *header, const stru
     response.damage = memcpy(damage, facts->damage, sizeof(damage));
     response.alarms = rpc_alarms_of(&facts->alarms, &alarms);
     response.n_alarms = facts->alarms.count;
+    struct rpc_backup backup;
+    response.backup = rpc_backup_of(&facts->backup, &facts->backup_ages, &backup);
     response.from_leader = facts->report->leads;
     response.configuration_index = facts->configuration_index;
     response.change_pending = facts->change_pending;

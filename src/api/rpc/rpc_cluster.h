@@ -6,6 +6,7 @@
 #ifndef HOLDFAST_API_RPC_CLUSTER_H
 #define HOLDFAST_API_RPC_CLUSTER_H
 
+#include "backup_report.h"
 #include "config.h"
 #include "certificate_facts.h"
 #include "damage.h"
@@ -35,6 +36,8 @@ struct cluster_facts {
     struct certificate_facts certificates;
     struct outlook outlook;
     struct balance_plan plan;
+    struct backup_call backup;
+    struct backup_ages backup_ages;
 };
 
 /* Encode responses, as in rpc_members.h. */

@@ -236,6 +236,8 @@ enum err lease_apply(struct kv *kv, const struct command *c, struct result *resu
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
+    case COMMAND_TIME:
+    case COMMAND_BACKUP:
     case COMMAND_AUTH:
     case COMMAND_CHECKED:
         break;

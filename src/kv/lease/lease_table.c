@@ -107,6 +107,11 @@ struct lease *lease_table_find(const struct lease_table *t, int64_t id)
     return (struct lease *)link;
 }
 
+static uint64_t digest_of_grant(const struct lease *lease)
+{
+    return digest_mix(digest_mix(1, (uint64_t)lease->id), (uint64_t)lease->ttl_s);
+}
+
 struct lease *lease_table_add(struct lease_table *t, int64_t id, int64_t ttl_s, uint64_t deadline_us,
                               uint64_t granted_us)
 {
@@ -117,6 +122,7 @@ struct lease *lease_table_add(struct lease_table *t, int64_t id, int64_t ttl_s, 
     lease->ttl_s = ttl_s;
     lease->deadline_us = deadline_us;
     lease->granted_us = granted_us;
+    t->grants_digest += digest_of_grant(lease);
     hash_table_add(&t->leases, &lease->link, hash_of_lease);
     deadlines_set(&t->queue, &lease->due, deadline_us);
     return lease;
@@ -216,6 +222,7 @@ void lease_table_remove(struct lease_table *t, struct lease **lease)
         key_remove(t, removed->keys);
     }
     lease_table_mark(t, removed);
+    t->grants_digest -= digest_of_grant(removed);
     unqueue(t, removed);
     hash_table_remove(&t->leases, &removed->link, hash_of_lease);
     mem_free(removed);

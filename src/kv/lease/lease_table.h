@@ -55,6 +55,7 @@ struct lease_table {
     int64_t *changed;       /* ids; some may be gone, some may appear twice */
     size_t changed_count, changed_capacity;
     uint64_t changes_digest; /* of the leases that the present entry has marked (kv/digest.h) */
+    uint64_t grants_digest;  /* of the ids and TTLs of all leases, in any order */
 };
 
 #define LEASES_MAX ((size_t)1 << 24) /* the state machine refuses more (lease.c) */

@@ -133,6 +133,8 @@ static void run_free(struct kv_read *read)
         break;
     case QUERY_REVISION:
     case QUERY_TRANSFER:
+    case QUERY_TIMES:
+    case QUERY_BACKUP_STATE:
         break;
     }
 }
@@ -201,6 +203,17 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         result->own_revision = kv->revision;
         result->applied_index = kv->applied_index;
         result->compact_revision = group_transfer_compacted(kv);
+        result->hold_revision = kv->backups.status.last.report.hold_revision;
+        return false;
+    case QUERY_TIMES:
+    case QUERY_BACKUP_STATE:
+        if (kv->feature_level < FEATURE_LEVEL_0_3) {
+            result->error = ERR_NOT_AGREED;
+        } else if (q->kind == QUERY_TIMES) {
+            times_read(kv, q, result);
+        } else {
+            backups_read(kv, q, result);
+        }
         return false;
     case QUERY_TRANSFER: /* kv_read_step answers it */
         break;
@@ -266,6 +279,8 @@ static enum err run_step(struct kv *kv, struct kv_read *read, uint64_t *budget, 
         return OK;
     case QUERY_REVISION:
     case QUERY_TRANSFER:
+    case QUERY_TIMES:
+    case QUERY_BACKUP_STATE:
         break;
     }
     *going = false;

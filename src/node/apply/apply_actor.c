@@ -87,6 +87,7 @@ struct apply_actor {
     uint64_t used_bytes, measure_at_us; /* for it */
     bool sequencer_told;                /* RAFT_SEQUENCER_STATE was sent ... */
     uint64_t sequencer_changes;         /* ... after so many changes of the system rows */
+    uint64_t times_changes;             /* the same for RAFT_TIMES; UINT64_MAX: not sent */
     bool adapts_age, adapts_changes;    /* batch_size.h */
     bool overlay_full_logged;
 };
@@ -406,6 +407,7 @@ static void take_installed(struct apply_actor *a, struct install *m)
     auth_report_all(a->kv, a->links);
     a->installing = false;
     a->sequencer_told = false;
+    a->times_changes = UINT64_MAX;
     reads_go_on(&a->reads);
     a->installed_index = a->flushed_index = a->sealed_index = kv_applied_index(a->kv);
     a->compacted_revision = m->compacted_revision;
@@ -444,6 +446,20 @@ static void tell_sequencer_state(struct apply_actor *a)
     a->sequencer_changes = changes;
 }
 
+static void tell_times(struct apply_actor *a)
+{
+    if (kv_system_changes(a->kv) == a->times_changes) {
+        return;
+    }
+    a->times_changes = kv_system_changes(a->kv);
+    if (kv_marked_revision(a->kv) != 0 || kv_backup_status(a->kv)->last.has_report) {
+        struct raft_times *m = MSG_NEW(struct raft_times, RAFT_TIMES, NULL);
+        m->marked_revision = kv_marked_revision(a->kv);
+        m->backup = *kv_backup_status(a->kv);
+        ACTOR_SEND(a->raft, m);
+    }
+}
+
 /* ---- handlers ----------------------------------------------------------------------------------- */
 
 static void started(void *self, uint64_t now_us)
@@ -462,6 +478,7 @@ static void started(void *self, uint64_t now_us)
     }
     map_report_look(&a->map, a->kv, a->links);
     tell_sequencer_state(a);
+    tell_times(a);
 }
 
 static void take_status(struct apply_actor *a, struct node_status *status)
@@ -631,6 +648,7 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
 /* Propose a compaction if history is old enough and this node leads. */
 static void propose_compaction(struct apply_actor *a, uint64_t now_us)
 {
+    a->auto_compact.hold_revision = kv_backup_status(a->kv)->last.report.hold_revision;
     int64_t revision =
         auto_compact_step(&a->auto_compact, now_us, kv_revision(a->kv), kv_compact_revision(a->kv), a->leases.leads);
     if (revision == 0 || kv_served(a->kv).map_version != 0) { /* the multi actor compacts all groups alike */
@@ -671,6 +689,7 @@ static void flush(void *self, uint64_t now_us)
     propose_compaction(a, now_us);
     kv_release(a->kv);
     tell_sequencer_state(a);
+    tell_times(a);
     uint64_t applied = kv_applied_index(a->kv);
     if (applied != a->applied_reported && !a->installing) {
         struct raft_applied *report = MSG_NEW(struct raft_applied, RAFT_APPLIED, NULL);
@@ -779,6 +798,7 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     a->adapts_changes = config != NULL && config->kv.flush_changes_max == 0;
     adapt_batches(a, 0, 0, 0);
     a->held_revision = INT64_MAX;
+    a->times_changes = UINT64_MAX;
     uint64_t timeout_us = config != NULL ? UINT64_C(1000) * config->raft.election_timeout_ms : 0;
     watch_sender_init(&a->watchers, kv, actors, COMPACTION_GRACE_TIMEOUTS * timeout_us);
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;

@@ -47,28 +47,45 @@ static int64_t by_age(struct auto_compact *k, uint64_t now_us, int64_t revision)
     return now_us - oldest->at_us >= k->keep_us ? oldest->revision : 0;
 }
 
+/* The newest revision that may be compacted now, if the rules want `wanted`. */
+static int64_t allowed(struct auto_compact *k, uint64_t now_us, int64_t wanted, int64_t compact_revision)
+{
+    bool holds = k->hold_revision != 0 && k->hold_revision >= compact_revision; /* otherwise it is too late */
+    if (!holds || wanted <= k->hold_revision) {
+        k->held.revision = 0;
+        return wanted;
+    }
+    if (k->held.revision <= k->hold_revision) {
+        k->held = (struct auto_compact_sample){.at_us = now_us, .revision = wanted};
+    }
+    return now_us + k->tick_us - k->held.at_us > AUTO_COMPACT_HOLD_US ? wanted : k->hold_revision;
+}
+
 int64_t auto_compact_step(struct auto_compact *k, uint64_t now_us, int64_t revision, int64_t compact_revision,
                           bool leads)
 {
     int64_t target = 0;
+    int64_t wanted = 0;
     if (now_us < k->next_us) {
         return 0;
     }
     k->next_us = now_us + k->tick_us;
     if (k->keep_us > 0) {
-        int64_t old = by_age(k, now_us, revision);
+        wanted = by_age(k, now_us, revision);
         bool lost = compact_revision < k->proposed;
         bool due = k->done_us == 0 || now_us - k->done_us >= k->again_us || lost;
-        target = due ? old : 0;
+        target = due ? wanted : 0;
     }
     int64_t most = revision - k->keep_revisions;
     if (k->keep_revisions > 0 && most > target) {
         target = most;
     }
-    if (!leads || target <= compact_revision) {
+    int64_t limit = allowed(k, now_us, MAX(wanted, target), compact_revision);
+    if (!leads || MIN(limit, target) <= compact_revision) {
         return 0;
     }
-    k->done_us = now_us;
+    k->done_us = limit < target ? 0 : now_us; /* the rest is due at the next tick */
+    target = MIN(limit, target);
     k->proposed = target;
     return target;
 }

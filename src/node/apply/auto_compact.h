@@ -13,6 +13,9 @@
  * A compaction that was lost in a change of leader is proposed again at the next tick. A restart loses the samples, so
  * history stays longer then.
  *
+ * The backup service can hold compaction at a revision that it has not archived yet. No compaction waits longer than
+ * AUTO_COMPACT_HOLD_US for that, so a service that has died does not fill the disk.
+ *
  * Invariants
  *  1. Nothing is proposed while this node does not lead.
  *  2. Samples are in the order of time, and all but the first are younger than keep_us.
@@ -21,6 +24,8 @@
 #define HOLDFAST_NODE_AUTO_COMPACT_H
 
 #include "base.h"
+
+#define AUTO_COMPACT_HOLD_US (3600 * UINT64_C(1000000))
 
 struct auto_compact_sample {
     uint64_t at_us;
@@ -32,10 +37,12 @@ struct auto_compact {
     uint64_t keep_us;       /* 0: not by age */
     int64_t keep_revisions; /* 0: not by number */
     uint64_t tick_us;
-    uint64_t again_us; /* between two compactions by age */
-    uint64_t next_us;  /* the next tick; UINT64_MAX: none */
-    uint64_t done_us;  /* time of the last compaction by age; 0: none yet */
-    int64_t proposed;  /* newest revision that was proposed */
+    uint64_t again_us;               /* between two compactions by age */
+    uint64_t next_us;                /* the next tick; UINT64_MAX: none */
+    uint64_t done_us;                /* time of the last compaction by age; 0: none yet */
+    int64_t proposed;                /* newest revision that was proposed */
+    int64_t hold_revision;           /* the owner sets it before each step; 0: none */
+    struct auto_compact_sample held; /* the oldest compaction that waits for it; revision 0: none */
     struct auto_compact_sample *samples;
     size_t first, count, capacity; /* a queue: items first .. first + count - 1 */
 };

@@ -184,6 +184,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case CLIENT_WALL_CLOCK:
         a->wall_offset_us = ((const struct client_wall_clock *)m)->offset_us;
+        if (a->index == 0) {
+            m->kind = RAFT_WALL_CLOCK;
+            actor_send_base(a->routes.first.raft, &m);
+        }
         break;
     case CLIENT_UNKNOWN:
     case CLIENT_BARRIER:

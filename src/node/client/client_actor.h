@@ -227,6 +227,12 @@ struct client_actor {
     uint64_t wall_offset_us; /* as in CLIENT_WALL_CLOCK */
 };
 
+/* The time since 1970. */
+static inline int64_t client_wall_ms(const struct client_actor *a)
+{
+    return (int64_t)((a->now_us + a->wall_offset_us) / 1000);
+}
+
 /* ---- for ops: answers ------------------------------------------------------------------------------ */
 
 /* The header of every response. revision 0: unset. */

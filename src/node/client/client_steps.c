@@ -355,6 +355,7 @@ void call_checks(struct client_actor *a, struct client_call *call, bool start)
     struct node_metrics *m = node_metrics_create(a->links, a->actor, CLIENT_METRICS, step_number(a, call));
     m->checks_now = start;
     m->wall_offset_us = a->wall_offset_us;
+    m->now_us = a->now_us;
     for (size_t i = 0; routes_have_map(&a->routes) && i < a->links->client_count; i++) {
         if (node_client_is_for_partitions(a->links, i)) {
             node_metrics_visit(m, a->links->clients[i], CLIENT_METRICS);

@@ -83,6 +83,7 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     raft_status(a->core, &metrics->raft);
     metrics->configuration = *raft_settled_configuration(a->core);
     metrics->space = a->duties->space;
+    metrics->backup = a->duties->backup;
     metrics->leader_changes = a->leader_changes;
     metrics->late_heartbeats = a->late_heartbeats;
     duty_reports_outlook(a, &metrics->outlook);
@@ -93,6 +94,7 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
 void duties_add_status(const struct raft_actor *a, struct node_status *status)
 {
     duty_reports_outlook(a, &status->outlook);
+    status->backup = a->duties->backup;
     if (a->pilot.leads) {
         status->plan = a->duties->plan;
     }
@@ -147,6 +149,13 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         break;
     case RAFT_SEQUENCER_STATE:
         duty_sequencer_take_state(a, (const struct raft_sequencer_state *)m);
+        break;
+    case RAFT_TIMES:
+        d->times.applied_mark = ((const struct raft_times *)m)->marked_revision;
+        d->backup = ((const struct raft_times *)m)->backup;
+        break;
+    case RAFT_WALL_CLOCK:
+        d->times.wall_offset_us = ((const struct client_wall_clock *)m)->offset_us;
         break;
     case RAFT_METRICS:
         add_metrics(a, (struct node_metrics *)m);
@@ -219,6 +228,9 @@ uint64_t duties_deadline_us(const struct raft_actor *a)
     if (d->rights.in_doubt) {
         at_us = MIN(at_us, d->rights.leader_due_us);
     }
+    if (d->times.waits) {
+        at_us = MIN(at_us, d->times.next_us);
+    }
     return d->port_confirmed ? at_us : MIN(at_us, d->port_confirm_by_us);
 }
 
@@ -241,6 +253,7 @@ void duties_at(struct raft_actor *a, enum round_point point, const struct raft_s
         if (a->revisions.on) {
             duty_sequencer_flush(a, now_us);
         }
+        duty_times_flush(a, now_us);
         break;
     case ROUND_BEFORE_SENDING:
         before_sending(a, status, now_us);

@@ -13,6 +13,7 @@
  *   duty_rights.c     whether the log has users and roles that the client actors do not know
  *   duty_majority.c   logs when the cluster has no leader for long
  *   duty_alarms.c     which members have a damaged replica
+ *   duty_times.c      gives revisions a time of day
  *   duty_status.c     tells the rest of the node, and the log, what has changed
  *
  * With partitions:
@@ -60,12 +61,24 @@ struct duty_removal {
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per node, so fields are ordered by topic */
+/* duty_times.c */
+struct duty_times {
+    uint64_t wall_offset_us;    /* as in CLIENT_WALL_CLOCK; 0: not known */
+    int64_t applied_mark;       /* the revision of the newest mark that is applied ... */
+    int64_t appended_mark;      /* ... and of the newest one that this node has appended in `term` */
+    uint64_t term, start_index; /* in which this node has led last, and an index of that term */
+    uint64_t next_us;           /* no mark is appended before */
+    bool waits;                 /* a revision has no mark, and next_us has not come */
+};
+
 struct cluster_duties {
     struct duty_peers peers;
     uint64_t look_for_peers_us; /* when duty_peers_look is due */
     struct duty_majority majority;
     struct duty_rights rights;
     struct duty_removal removal;
+    struct duty_times times;
+    struct backup_status backup; /* as applied */
     struct member_starts starts; /* the newest starts of other members that this node knows of */
 
     /* duty_bootstrap.c */
@@ -180,6 +193,11 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
 void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m);
 void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *state);
 void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
+
+/* ---- duty_times.c -------------------------------------------------------------------------------------- */
+
+/* On the leader: appends a mark if one is due. */
+void duty_times_flush(struct raft_actor *a, uint64_t now_us);
 
 /* ---- duty_reports.c ------------------------------------------------------------------------------------ */
 

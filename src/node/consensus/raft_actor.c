@@ -396,6 +396,8 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_SEQUENCER_STATE:
     case RAFT_MAP:
     case RAFT_CONDITION:
+    case RAFT_TIMES:
+    case RAFT_WALL_CLOCK:
         break; /* meant for the duties */
     }
     msg_free_base(&m);

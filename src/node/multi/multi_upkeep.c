@@ -168,6 +168,7 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
         return;
     }
     u->compacted = MAX(result->compact_revision, u->compacted);
+    a->auto_compact.hold_revision = result->hold_revision;
     int64_t old =
         u->present ? auto_compact_step(&a->auto_compact, a->now_us, result->revision, u->compacted, multi_leads(a)) : 0;
     const struct command compact = {.op = COMMAND_COMPACT, .revision = MAX(old, u->compacted)};

@@ -104,6 +104,8 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
     case COMMAND_MAP:
     case COMMAND_BOUND:
     case COMMAND_LEADER:
+    case COMMAND_TIME:
+    case COMMAND_BACKUP:
     case COMMAND_AUTH:
     case COMMAND_CHECKED:
     case COMMAND_PREPARE: /* no client sends the following; the multi actor knows their group */
@@ -132,6 +134,8 @@ static uint32_t route_of_query(const struct partition_map *map, const struct que
         return route_of_range(map, query->key, view_of(NULL, 0));
     case QUERY_LEASES:
     case QUERY_REVISION:
+    case QUERY_TIMES:
+    case QUERY_BACKUP_STATE:
         break;
     }
     return GROUP_DEFAULT;

@@ -464,6 +464,7 @@ static int rules_expected(enum command_op op)
     case COMMAND_LEASE_REVOKE:
         return OP_RULE_REVISION | OP_RULE_RIGHTS | OP_RULE_REFUSED;
     case COMMAND_LEASE_KEEPALIVE:
+    case COMMAND_BACKUP:
         return OP_RULE_NO_AT;
     case COMMAND_LEASE_EXPIRE:
         return OP_RULE_REVISION | OP_RULE_REFUSED;
@@ -483,6 +484,7 @@ static int rules_expected(enum command_op op)
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
+    case COMMAND_TIME:
     case COMMAND_CHECKED:
         return 0;
     }

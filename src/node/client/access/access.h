@@ -35,6 +35,7 @@ enum need_kind {
     NEED_USER,    /* any user */
     NEED_ROOT,    /* the role root */
     NEED_CLUSTER, /* the same, for a change that the state machine does not check */
+    NEED_BACKUP,  /* the role root or holdfast-backup */
     NEED_KEYS,    /* the right to read key and range_end */
     NEED_LEASE,   /* the right to write the keys of `lease`, to renew it */
     NEED_COMMAND, /* the rights for call->command */
@@ -47,7 +48,7 @@ struct need {
     struct view key, range_end;
     const struct query *query;
     int64_t lease;
-    /* NEED_USER, NEED_ROOT, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for one. */
+    /* NEED_USER, NEED_ROOT, NEED_BACKUP, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for one. */
     bool with_leader;
 };
 

@@ -108,7 +108,8 @@ static void add_subjects(struct buffer *line, const struct command *command)
 void access_audit_write(struct client_actor *a, struct client_call *call, enum err error)
 {
     bool logs_in = call->method != NULL && call->method->kind == METHOD_AUTHENTICATE; /* it announces the node's key */
-    if (is_audited(a, call) && !call->access->changes_cluster && !logs_in) {
+    bool reports = call->method != NULL && call->method->kind == METHOD_REPORT_BACKUP && !access_is_refusal(error);
+    if (is_audited(a, call) && !call->access->changes_cluster && !logs_in && !reports) {
         struct command command = access_command(call);
         struct buffer line = line_begin(a, &call->access->caller, call->access->caller.login.user);
         add_subjects(&line, &command);

@@ -176,6 +176,9 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
     case NEED_CLUSTER:
         allowed = auth_has_role(user, AUTH_ROOT);
         break;
+    case NEED_BACKUP:
+        allowed = auth_allows_backup(user);
+        break;
     case NEED_KEYS:
         allowed = auth_allows(a->auth, user, AUTH_READ, need->key, need->range_end);
         break;
@@ -223,7 +226,8 @@ static bool needs_newest_rights(const struct client_actor *a, const struct clien
         return a->state.rights_in_doubt || (a->checked_index == 0 && need->kind != NEED_USER) || first_watcher;
     }
     bool is_step = need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
-    return need->kind == NEED_CLUSTER || (is_step && a->routes.partitioned && access_checked_index(a, call) == 0);
+    return need->kind == NEED_CLUSTER || need->kind == NEED_BACKUP ||
+           (is_step && a->routes.partitioned && access_checked_index(a, call) == 0);
 }
 
 /* Whether the request lists all leases, and its user may not read all keys. */

@@ -54,6 +54,9 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
     case RULE_ROOT:
         *out = (struct need){.kind = NEED_ROOT, .with_leader = with_leader};
         return true;
+    case RULE_BACKUP: /* the state machine does not check a report, so this node must have the newest rights */
+        *out = (struct need){.kind = NEED_BACKUP, .with_leader = call->ops == &client_report_backup_ops};
+        return true;
     case RULE_USER:
     case RULE_STATUS:
         *out = (struct need){.kind = NEED_USER, .with_leader = with_leader};
@@ -174,6 +177,8 @@ static void check_open_call(struct client_actor *a, struct client_call *call)
         call->ops->rights_changed(a, call);
     } else if (rule_of(a, call) == RULE_ROOT && call->dispatched && !holds(call)) {
         access_require_still(a, call, &(struct need){.kind = NEED_ROOT});
+    } else if (rule_of(a, call) == RULE_BACKUP && call->dispatched && !holds(call)) {
+        access_require_still(a, call, &(struct need){.kind = NEED_BACKUP});
     }
 }
 

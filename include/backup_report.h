@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * backup_report.h: what a cluster knows about its backup service. The service is a client, and runs on several machines. Each one
+ * proposes COMMAND_BACKUP again and again. Group 0 accepts the command from one service at a time, and keeps its last report.
+ */
+#ifndef HOLDFAST_BACKUP_REPORT_H
+#define HOLDFAST_BACKUP_REPORT_H
+
+#include "base.h"
+
+#define BACKUP_NODE_MAX    255
+#define BACKUP_PROBLEM_MAX 2047
+#define BACKUP_SILENCE_US  UINT64_C(10000000) /* in cluster time; then another service may become the active one */
+
+/* holdfast.proto explains the fields. */
+struct backup_report {
+    char node[BACKUP_NODE_MAX + 1];
+    int64_t archived_revision, archived_ms;
+    uint64_t archived_digest;
+    int64_t hold_revision, full_copy_ms, verified_ms;
+    char problem[BACKUP_PROBLEM_MAX + 1];
+};
+
+/* A call of a service. */
+struct backup_call {
+    int64_t time_ms; /* since 1970, by the clock of the node that took the call */
+    bool has_report;
+    struct backup_report report;
+};
+
+/* Zero-initialised: no service has ever called. */
+struct backup_status {
+    uint64_t service_id;         /* of the active service; 0: it has resigned */
+    uint64_t called_us;          /* cluster time of its last call */
+    int64_t unarchived_since_ms; /* the time of the first revision after report.archived_revision; 0: there is none */
+    struct backup_call last;     /* its report may be from an earlier call */
+};
+
+/* These append. */
+void backup_call_encode(const struct backup_call *call, struct buffer *out);
+void backup_status_encode(const struct backup_status *status, struct buffer *out);
+/* ERR_MALFORMED; then *out has no meaning. */
+MUST_USE enum err backup_call_decode(struct view in, struct backup_call *out);
+MUST_USE enum err backup_status_decode(struct view in, struct backup_status *out);
+
+/* No service is active at this cluster time. */
+bool backup_is_vacant(const struct backup_status *status, uint64_t cluster_time_us);
+
+/* The message Backup of holdfast.proto explains the fields. */
+struct backup_ages {
+    bool vacant;
+    uint64_t silent_ms, unarchived_ms, verified_ago_ms;
+};
+/* now_ms: since 1970. */
+struct backup_ages backup_ages_of(const struct backup_status *status, uint64_t cluster_time_us, int64_t now_ms);
+
+#endif

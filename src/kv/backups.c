@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* backups.c: see backups.h. */
+#include "backups.h"
+
+#include "digest.h"
+#include "kv/lease/lease.h"
+#include "state.h"
+
+/* ---- the report ----------------------------------------------------------------------------------- */
+
+static void write_row(struct kv *kv)
+{
+    struct buffer row = {0};
+    backup_status_encode(&kv->backups.status, &row);
+    system_put(kv, view_of_text(KV_BACKUP_ROW), view_of(row.data, row.size));
+    buffer_free(&row);
+}
+
+/* The row keeps the time, because a compaction may remove its mark while the service is away. */
+static void take_report(struct kv *kv, const struct backup_report *report)
+{
+    struct backup_status *s = &kv->backups.status;
+    if (s->unarchived_since_ms == 0 || !times_may_lack(kv, report->archived_revision)) {
+        s->unarchived_since_ms = times_after(kv, report->archived_revision);
+    }
+    s->last.has_report = true;
+    s->last.report = *report;
+}
+
+void backups_note_mark(struct kv *kv)
+{
+    struct backup_status *s = &kv->backups.status;
+    if (s->last.has_report && s->unarchived_since_ms == 0 &&
+        kv_marked_revision(kv) > s->last.report.archived_revision) {
+        s->unarchived_since_ms = times_after(kv, s->last.report.archived_revision);
+        write_row(kv);
+    }
+}
+
+enum err backups_apply(struct kv *kv, const struct command *c, struct result *result)
+{
+    struct backup_status *s = &kv->backups.status;
+    struct backup_call call;
+    struct view row = {0};
+    enum err refusal = c->cluster_time_us > LEASE_TIME_MAX ? ERR_INVALID : backup_call_decode(c->call, &call);
+    if (refusal != OK) {
+        return refusal;
+    }
+    kv->cluster_time_us = MAX(c->cluster_time_us, kv->cluster_time_us);
+    bool active = c->service_id == s->service_id || backup_is_vacant(s, kv->cluster_time_us);
+    if (active) {
+        s->service_id = (c->flags & COMMAND_RESIGN) != 0 ? 0 : c->service_id;
+        s->called_us = kv->cluster_time_us;
+        s->last.time_ms = call.time_ms;
+        if (call.has_report) {
+            take_report(kv, &call.report);
+        }
+        write_row(kv);
+    }
+    if (result != NULL && kv_system_get(kv, view_of_text(KV_BACKUP_ROW), &row)) {
+        result->succeeded = active;
+        result_set_message(result, row);
+    }
+    return OK;
+}
+
+const struct backup_status *kv_backup_status(const struct kv *kv)
+{
+    return &kv->backups.status;
+}
+
+enum err backups_load(struct kv *kv)
+{
+    struct view row;
+    bool there = kv_system_get(kv, view_of_text(KV_BACKUP_ROW), &row);
+    return there && backup_status_decode(row, &kv->backups.status) != OK ? ERR_CORRUPT : OK;
+}
+
+/* ---- the state beside the keys -------------------------------------------------------------------- */
+
+/* The rows that kv_snapshot_fill leaves in a snapshot. */
+static void add_rows(const struct kv *kv, struct result *result)
+{
+    struct key_value row = {0};
+    while (kv_system_next(kv, view_of_text(AUTH_ROW_PREFIX), &row.key, &row.value)) {
+        result_add(result, &row, false);
+    }
+    if (kv_map_version(kv) != 0) {
+        result_add(result, &(struct key_value){.key = view_of_text(KV_SAVED_MAP_ROW), .value = kv_map(kv)}, false);
+    }
+}
+
+static uint64_t rows_digest(struct kv *kv)
+{
+    struct backups *b = &kv->backups;
+    if (b->rows_digest == 0 || b->auth_changes != kv->auth->changes || b->map_version != kv_map_version(kv)) {
+        struct result *rows = result_create();
+        add_rows(kv, rows);
+        b->rows_digest = 1;
+        for (size_t i = 0; i < rows->kv_count; i++) {
+            b->rows_digest =
+                digest_mix(digest_mix(b->rows_digest, checksum64(rows->kvs[i].key)), checksum64(rows->kvs[i].value));
+        }
+        result_free(&rows);
+        b->auth_changes = kv->auth->changes;
+        b->map_version = kv_map_version(kv);
+    }
+    return b->rows_digest;
+}
+
+void backups_read(struct kv *kv, const struct query *q, struct result *result)
+{
+    struct hash_cursor cursor = {0};
+    const struct lease *lease = NULL;
+    result->digest = digest_mix(rows_digest(kv), kv->leases.grants_digest) | 1;
+    if (result->digest == q->known_digest) {
+        return;
+    }
+    add_rows(kv, result);
+    while ((lease = hash_table_next(&kv->leases.leases, &cursor)) != NULL) {
+        result_add_lease(result, &(struct lease_info){.id = lease->id, .granted_ttl_s = lease->ttl_s});
+        result->bytes += sizeof(struct lease_info);
+    }
+}

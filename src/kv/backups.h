@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * backups.h: what group 0 does for the backup service. It elects the active service and keeps its report in a system row
+ * (backup_report.h). It also answers the question for users, roles, leases and the map, which a watch does not show.
+ */
+#ifndef HOLDFAST_KV_BACKUPS_H
+#define HOLDFAST_KV_BACKUPS_H
+
+#include "kv.h"
+
+/* Zero-initialised: no service has called. */
+struct backups {
+    struct backup_status status; /* as in the row */
+    /* A cache for backups_read: the digest of the system rows, and the state that it is from. 0: none. */
+    uint64_t rows_digest, auth_changes, map_version;
+};
+
+/* Applies BACKUP. The result, which may be NULL, gets the encoded status as its message. Returns the refusal: ERR_MALFORMED,
+ * ERR_INVALID. */
+enum err backups_apply(struct kv *kv, const struct command *c, struct result *result);
+/* TIME was applied, so there may be a revision that is not archived. */
+void backups_note_mark(struct kv *kv);
+/* Answers QUERY_BACKUP_STATE. */
+void backups_read(struct kv *kv, const struct query *q, struct result *result);
+/* Reads the struct from the system rows, which are loaded. ERR_CORRUPT. */
+MUST_USE enum err backups_load(struct kv *kv);
+
+#endif

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * times.h: the times of revisions (docs/decisions/0160). A *mark* says that the cluster had a revision at a time of day. The leader
+ * of group 0 appends one about once a second while revisions are made. So a revision has the time of the first mark that is not
+ * below it. The time of the revisions up to the oldest mark is unknown.
+ *
+ * Each mark is a system row. This struct has the same in a form that is quick to search.
+ *
+ * Invariants
+ *  1. Revisions and times both grow from mark to mark.
+ *  2. There are at most TIME_MARKS_MAX marks. Only the oldest ones are removed, so no revision ever gets another time.
+ */
+#ifndef HOLDFAST_KV_TIMES_H
+#define HOLDFAST_KV_TIMES_H
+
+#include "kv.h"
+
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define TIME_MARKS_MAX 200000 /* two days of writes without a pause */
+#else
+#define TIME_MARKS_MAX 8
+#endif
+
+struct time_mark {
+    int64_t revision, time_ms;
+};
+
+/* Zero-initialised is empty. */
+struct times {
+    struct time_mark *marks;
+    size_t first, count, capacity; /* a queue: items first .. first + count - 1 */
+};
+
+/* Applies TIME. A mark has no effect if its revision is not after that of the newest one. Returns the refusal: ERR_INVALID. */
+enum err times_apply(struct kv *kv, const struct command *c);
+/* Removes marks that no revision from compact_revision on needs. The work is limited; later marks remove the rest. */
+void times_trim(struct kv *kv);
+/* The time of the first mark whose revision is greater than this one; 0: there is none. */
+int64_t times_after(const struct kv *kv, int64_t revision);
+/* Marks after this revision may have been removed. */
+bool times_may_lack(const struct kv *kv, int64_t revision);
+/* Answers QUERY_TIMES. */
+void times_read(const struct kv *kv, const struct query *q, struct result *result);
+/* Reads the struct from the system rows, which are loaded. ERR_CORRUPT. */
+MUST_USE enum err times_load(struct kv *kv);
+void times_free(struct kv *kv);
+
+#endif

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* client_backup.c: GetTimes, GetBackupState and ReportBackup of holdfast.v1.Cluster. Each is one step in group 0. */
+#include "node/client/client_methods.h"
+
+#include "api/rpc/rpc_backup.h"
+
+static const struct rpc_error level_too_low = {
+    GRPC_FAILED_PRECONDITION,
+    "holdfast: the cluster does not use the features of holdfast 0.3 yet ('holdfastctl cluster status' says why)"};
+static const struct rpc_error bad_report = {
+    GRPC_INVALID_ARGUMENT,
+    "holdfast: a report needs a service_id, no negative numbers, and UTF-8 of at most 255 bytes in node and 2047 in problem"};
+_Static_assert(BACKUP_NODE_MAX == 255 && BACKUP_PROBLEM_MAX == 2047, "bad_report has these numbers");
+
+static void ask(struct client_actor *a, struct client_call *call, struct view message,
+                enum err (*decode)(struct view in, struct query *out))
+{
+    struct query query;
+    enum err error = decode(message, &query);
+    if (error != OK) {
+        call_fail_with(a, call, error);
+        return;
+    }
+    call->uncounted = true;
+    call_query(a, call, &query);
+}
+
+static void query_refused(struct client_actor *a, struct client_call *call, enum err error)
+{
+    if (error == ERR_NOT_AGREED) {
+        call_fail(a, call, level_too_low);
+    } else {
+        call_fail_with(a, call, error);
+    }
+}
+
+/* ---- GetTimes ------------------------------------------------------------------------------------- */
+
+static void times_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    ask(a, call, message, rpc_get_times_decode);
+}
+
+static void times_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct response_header header = call_header(a, result->revision);
+    size_t size = 0;
+    uint8_t *message = rpc_get_times_encode(&header, result, client_wall_ms(a), &size);
+    call_answer_encoded(a, call, &message, size);
+}
+
+const struct call_ops client_get_times_ops = {.message = times_message, .reply = times_reply, .refused = query_refused};
+
+/* ---- GetBackupState ------------------------------------------------------------------------------- */
+
+static void state_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    ask(a, call, message, rpc_get_backup_state_decode);
+}
+
+static void state_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct response_header header = call_header(a, result->revision);
+    size_t size = 0;
+    uint8_t *message = rpc_get_backup_state_encode(&header, result, client_wall_ms(a), &size);
+    call_answer_encoded(a, call, &message, size);
+}
+
+const struct call_ops client_get_backup_state_ops = {
+    .message = state_message, .reply = state_reply, .refused = query_refused};
+
+/* ---- ReportBackup --------------------------------------------------------------------------------- */
+
+static void report_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    struct report_request request;
+    struct buffer encoded = {0};
+    enum err error = rpc_report_backup_decode(message, &request);
+    if (error == ERR_INVALID) {
+        call_fail(a, call, bad_report);
+        return;
+    }
+    if (error != OK) {
+        call_fail_with(a, call, error);
+        return;
+    }
+    request.call.time_ms = client_wall_ms(a);
+    backup_call_encode(&request.call, &encoded);
+    const struct command command = {.op = COMMAND_BACKUP,
+                                    .flags = request.resign ? COMMAND_RESIGN : 0,
+                                    .service_id = request.service_id,
+                                    .call = view_of(encoded.data, encoded.size)};
+    call_propose(a, call, &command);
+    buffer_free(&encoded);
+}
+
+static void report_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct response_header header = call_header(a, 0);
+    size_t size = 0;
+    uint8_t *message = rpc_report_backup_encode(&header, result, &size);
+    call_answer_encoded(a, call, &message, size);
+}
+
+const struct call_ops client_report_backup_ops = {.message = report_message, .reply = report_reply};
