@@ -571,6 +571,11 @@ void cluster_start_node(struct cluster *c, size_t node)
         actor_start(a->groups);
     }
     actor_start(a->raft);
+    if (c->seed % 4 == 0) { /* the leader appends the times of revisions, by clocks that disagree */
+        struct client_wall_clock *clock = MSG_NEW(struct client_wall_clock, RAFT_WALL_CLOCK, NULL);
+        clock->offset_us = 1 + m->boot_id % UINT64_C(60000000);
+        ACTOR_SEND(a->raft, clock);
+    }
     for (size_t i = 0; i < a->client_count; i++) {
         actor_start(a->clients[i]);
     }

@@ -289,7 +289,7 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
 {
     bool stamped = c.op == COMMAND_LEASE_GRANT || c.op == COMMAND_LEASE_KEEPALIVE || c.op == COMMAND_LEASE_EXPIRE ||
                    c.op == COMMAND_CLOCK;
-    bool leaders = c.op == COMMAND_LEASE_EXPIRE || c.op == COMMAND_CLOCK;
+    bool leaders = c.op == COMMAND_LEASE_EXPIRE || c.op == COMMAND_CLOCK || c.op == COMMAND_TIME;
     bool anybodys = (at && c.op == COMMAND_LEASE_EXPIRE) || c.op == COMMAND_COMPACT || c.op == COMMAND_MAP ||
                     c.op == COMMAND_BOUND || c.op == COMMAND_LEADER;
     if ((e->request_id == 0) != leaders && !anybodys) {
@@ -332,6 +332,7 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
         expire(m, &c, e);
         return true;
     case COMMAND_CLOCK:
+    case COMMAND_TIME:
         return true;
     case COMMAND_MAP:
         replace_map(m, &c, answer);
@@ -349,7 +350,6 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
-    case COMMAND_TIME:
     case COMMAND_BACKUP:
     case COMMAND_AUTH:
     case COMMAND_CHECKED:

@@ -135,18 +135,23 @@ static inline enum err fixture_entry(struct fixture *f, enum entry_type type, st
     return error;
 }
 
-/* The cluster agrees on the feature level of partitions, so kv.db may have system rows. */
-static inline void fixture_agree_on_partitions(struct fixture *f)
+static inline void fixture_agree_on(struct fixture *f, unsigned feature_level)
 {
     struct configuration *c = mem_zalloc(sizeof(*c));
     struct buffer bytes = {0};
-    *c = (struct configuration){.cluster_id = 5, .count = 1, .feature_level = FEATURE_LEVEL_PARTITIONS};
+    *c = (struct configuration){.cluster_id = 5, .count = 1, .feature_level = feature_level};
     c->members[0] = (struct member){.id = 1, .voter_incoming = true, .voter_outgoing = true};
     (void)snprintf(c->members[0].name, sizeof(c->members[0].name), "n1");
     configuration_encode(c, &bytes);
     CU_ASSERT_EQUAL_FATAL(fixture_entry(f, ENTRY_CONFIG, view_of(bytes.data, bytes.size), NULL), OK);
     buffer_free(&bytes);
     mem_free(c);
+}
+
+/* The cluster agrees on the feature level of partitions, so kv.db may have system rows. */
+static inline void fixture_agree_on_partitions(struct fixture *f)
+{
+    fixture_agree_on(f, FEATURE_LEVEL_PARTITIONS);
 }
 
 /* Applies the command and returns its result; the caller frees it. */

@@ -8,7 +8,7 @@
 #include "command.h"
 #include "partition.h"
 
-#define COMMANDS_EXPECTED 16
+#define COMMANDS_EXPECTED 19
 
 static struct log_db *make_log(const char *folder)
 {
@@ -42,7 +42,7 @@ static struct kv_writer *make_table(const char *folder)
     b->members = mem_zalloc(sizeof(*b->members));
     b->members->cluster_id = 5;
     b->members->count = 1;
-    b->members->feature_level = FEATURE_LEVEL_PARTITIONS;
+    b->members->feature_level = FEATURE_LEVEL_0_3;
     b->members->members[0].id = 4711;
     b->members->members[0].voter_incoming = true;
     b->members->members[0].voter_outgoing = true;
@@ -60,6 +60,7 @@ static struct kv_writer *make_table(const char *folder)
     kv_batch_add_current(b, &now);
     kv_batch_add_lease(b, &lease, false);
     kv_batch_add_system(b, view_of_text("range/a"), view_of_text("m"), false);
+    kv_batch_add_system(b, view_of_text("time/0000000000002"), view_of_text("1772357400000"), false);
     struct partition_map map = {.version = 1, .next_group = 1};
     const struct partition all = {.name = "all"};
     struct buffer encoded = {0};

@@ -85,5 +85,36 @@ static void a_new_age_counts_for_the_history_from_before(void)
     auto_compact_free(&k);
 }
 
+static void a_dead_backup_service_holds_compaction_for_an_hour(void)
+{
+    struct auto_compact k;
+    int64_t target = 0;
+    auto_compact_init(&k, 100, 0);
+    k.hold_revision = 50;
+    CU_ASSERT_EQUAL(first_at(&k, 1, 9000, 1, true, &target), 111);
+    CU_ASSERT_EQUAL(first_at(&k, 112, 9000, 11, true, &target), 211);
+    CU_ASSERT_EQUAL(target, 50);
+    CU_ASSERT_EQUAL(first_at(&k, 212, 9000, 50, true, &target), 151 + 3600); /* at 151 it first wanted more than 50 */
+    CU_ASSERT_EQUAL(target, 51 + 3600);
+    CU_ASSERT_EQUAL(first_at(&k, 3752, 9000, target, true, &target), 3851);
+    auto_compact_free(&k);
+}
+
+static void a_backup_service_that_advances_is_never_overtaken(void)
+{
+    struct auto_compact k;
+    int64_t compacted = 0;
+    auto_compact_init(&k, 0, 1);
+    for (int64_t s = 20; s < 20000; s++) {
+        k.hold_revision = s - 10;
+        int64_t target = auto_compact_step(&k, (uint64_t)s * S, s, compacted, true);
+        CU_ASSERT_TRUE_FATAL(target <= k.hold_revision);
+        compacted = MAX(target, compacted);
+    }
+    CU_ASSERT_TRUE(compacted > 19000);
+    auto_compact_free(&k);
+}
+
 SUITE("node auto compact", TEST(by_age), TEST(a_new_age_counts_for_the_history_from_before),
-      TEST(only_a_leader_and_again_if_lost), TEST(by_number_and_never))
+      TEST(only_a_leader_and_again_if_lost), TEST(by_number_and_never),
+      TEST(a_dead_backup_service_holds_compaction_for_an_hour), TEST(a_backup_service_that_advances_is_never_overtaken))

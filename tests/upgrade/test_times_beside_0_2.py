@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Times of revisions never end the way back to 0.2. The first report of a backup service does, once all members are upgraded."""
+import pathlib
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+
+import cluster as e2e  # noqa: E402
+import growing  # noqa: E402
+import released  # noqa: E402
+import test_backup_calls  # noqa: E402
+import test_times  # noqa: E402
+import users  # noqa: E402
+
+
+class Upgrade(growing.GrowingTest):
+    def run_with(self, program, node):
+        self.assertEqual(node.terminate(), 0)
+        node.program = program
+        node.start()
+        self.cluster.wait_healthy()
+
+    def test_times_begin_with_the_first_report(self):
+        old = str(released.programs(released.V0_2) / "holdfastd")
+        self.begin("", old)
+        n1, _, n3 = self.cluster
+        for node in self.cluster:
+            self.run_with(e2e.HOLDFASTD, node)
+        self.ctl("put", "a", "v")
+        time.sleep(1.5)  # a mark would come in this time
+        self.assertIn("0.3", users.refusal(test_times.times, n1.client))
+        self.run_with(old, n3)
+        self.wait("the report is refused", lambda: "older version" in users.refusal(test_backup_calls.report, n1.client))
+        self.run_with(e2e.HOLDFASTD, n3)
+        self.wait("the report is accepted", lambda: test_backup_calls.report(n1.client).active)
+        revision, _ = test_times.marked_put(n3.client, "b")
+        self.wait("the view has the mark", lambda: (revision,) in test_times.rows(n3, "SELECT revision FROM times_readable"))
+
+
+if __name__ == "__main__":
+    e2e.main()
