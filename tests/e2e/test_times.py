@@ -13,6 +13,7 @@ import rpc
 import web
 
 ALL = (b"\0", b"\0")
+COMMAND_TIME = 22
 CLOCKS_APART_MS = 1000  # a node adds an offset to its steady clock, so its time is not exactly that of this test
 
 
@@ -34,8 +35,8 @@ def marked_put(client, key, value="v"):
     return mark_of(client, e2e.wait_until(lambda: client.put(key, value), "a put").header.revision)
 
 
-def rows(node, sql):
-    with contextlib.closing(sqlite3.connect(f"file:{node.group_dir}/kv.db?mode=ro", uri=True)) as db:
+def rows(node, sql, file="group-0/kv.db"):
+    with contextlib.closing(sqlite3.connect(f"file:{node.data_dir}/{file}?mode=ro", uri=True)) as db:
         return db.execute(sql).fetchall()
 
 
@@ -80,8 +81,8 @@ class Times(e2e.ClusterTest):
         marked_put(self.client, "a")
         before = self.client.status()
         time.sleep(2.5)
-        after = self.client.status()
-        self.assertTrue(after.raftIndex == before.raftIndex or after.raftTerm != before.raftTerm)
+        self.assertEqual(rows(self.node, f"SELECT idx FROM log WHERE group_id = 0 AND op = {COMMAND_TIME} "
+                              f"AND term = {before.raftTerm} AND idx > {before.raftIndex}", "raft.db"), [])
 
     def test_marks_outlast_the_leader_and_a_restart(self):
         marked_put(self.client, "a")
