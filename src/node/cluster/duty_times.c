@@ -17,32 +17,36 @@ static int64_t present_revision(const struct raft_actor *a)
     return !a->revisions.on ? a->revisions.applied_revision : s->counts ? s->revision : 0;
 }
 
+/* Whether this node may append marks. A new leader first applies those that its log has already. */
+static bool may_mark(const struct raft_actor *a, struct duty_times *t)
+{
+    struct raft_status status;
+    raft_status(a->core, &status);
+    if (status.role != RAFT_LEADER || status.feature_level < FEATURE_LEVEL_0_3) {
+        return false;
+    }
+    if (t->term != status.current_term) {
+        t->term = status.current_term;
+        t->appended_mark = 0;
+        t->start_index = status.last_log_index;
+    }
+    return status.last_applied >= t->start_index;
+}
+
 void duty_times_flush(struct raft_actor *a, uint64_t now_us)
 {
     struct duty_times *t = &a->duties->times;
-    const struct raft_status *status = &a->seen;
-    t->waits = false;
-    if (status->role != RAFT_LEADER || status->feature_level < FEATURE_LEVEL_0_3 || t->wall_offset_us == 0) {
-        return;
-    }
-    if (t->term != status->current_term) { /* the marks of an earlier term may be lost */
-        t->term = status->current_term;
-        t->appended_mark = 0;
-        t->start_index = status->last_log_index;
-    }
     int64_t revision = present_revision(a);
-    if (revision <= MAX(t->applied_mark, t->appended_mark) || a->duties->rights.applied_index < t->start_index) {
-        return;
-    }
-    t->waits = true;
-    if (now_us < t->next_us) {
+    /* a->seen is from the round before, so it serves only to save work. A mark of an earlier term may be lost. */
+    int64_t marked = t->term == a->seen.current_term ? MAX(t->applied_mark, t->appended_mark) : t->applied_mark;
+    bool wanted = a->seen.role == RAFT_LEADER && t->wall_offset_us != 0 && revision > marked;
+    t->waits = wanted && now_us < t->next_us;
+    if (!wanted || t->waits || !may_mark(a, t)) {
         return;
     }
     const struct command mark = {
         .op = COMMAND_TIME, .revision = revision, .time_ms = (int64_t)((now_us + t->wall_offset_us) / 1000)};
     t->next_us = now_us + MARK_INTERVAL_US;
-    if (raft_proposals_append_own(a, &mark, now_us) == OK) {
-        t->appended_mark = revision;
-        t->waits = false;
-    }
+    t->waits = raft_proposals_append_own(a, &mark, now_us) != OK;
+    t->appended_mark = t->waits ? 0 : revision;
 }
