@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bucket.c: see bucket.h. It checks names and words the problems. bucket_directory.c and bucket_s3.c do the work. */
 #include "bucket_kind.h"
+#include "s3_http.h"
 
 #include <string.h>
 
@@ -15,17 +16,20 @@ bool bucket_is_name(const char *name)
 
 enum err bucket_open(const struct config_backup *settings, struct bucket **out, struct problem *problem)
 {
-    if (settings->to[0] != '/') {
+    if (settings->to[0] == '\0') {
         problem_set(problem, "the configuration names no archive; expected backup = { to = \"/srv/backup\"; };");
         return ERR_CONFIG;
     }
     *out = mem_alloc(sizeof(**out));
-    **out = (struct bucket){.kind = &bucket_directory, .settings = settings};
+    **out = (struct bucket){.kind = settings->to[0] == '/' ? &bucket_directory : &bucket_s3, .settings = settings};
     return OK;
 }
 
 void bucket_close(struct bucket **b)
 {
+    if (*b != NULL) {
+        s3_http_close((*b)->connection);
+    }
     mem_free(*b);
     *b = NULL;
 }

@@ -16,9 +16,10 @@ struct bucket_kind {
 struct bucket {
     const struct bucket_kind *kind;
     const struct config_backup *settings;
+    void *connection; /* of s3_http.h */
 };
 
-extern const struct bucket_kind bucket_directory;
+extern const struct bucket_kind bucket_directory, bucket_s3;
 
 /* Whether a file can have this name. No part of a name is empty or begins with a dot. */
 bool bucket_is_name(const char *name);

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shows that the places of an archive keep the contract of bucket.h. */
-#include "suite.h"
+#include "long_run.h"
+#include "scratch.h"
 
 #include "cli/archive/bucket.h"
 
-#include <stdarg.h>
-#include <stdlib.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-static char root[256];
+static pid_t server;
 static struct config_backup settings;
 static struct bucket *bucket;
 static struct problem problem;
@@ -19,24 +21,42 @@ static struct {
     char last[BUCKET_NAME_MAX + 1];
 } listed;
 
-/* Runs a command of the shell in the directory of the test. */
-static PRINTF_LIKE(1, 2) bool shell(const char *format, ...)
-{
-    char command[2048];
-    int used = snprintf(command, sizeof(command), "cd %s && ", root);
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(command + used, sizeof(command) - (size_t)used, format, arguments);
-    va_end(arguments);
-    return system(command) == 0;
-}
-
 static void begin(void)
 {
-    snprintf(root, sizeof(root), "%s/holdfast-bucket-XXXXXX", getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
-    CU_ASSERT_FATAL(mkdtemp(root) != NULL && shell("mkdir place"));
+    scratch_make();
+    CU_ASSERT_FATAL(shell("mkdir place"));
     settings = (struct config_backup){0};
-    snprintf(settings.to, sizeof(settings.to), "%s/place", root);
+    snprintf(settings.to, sizeof(settings.to), "%s/place", scratch);
+    CU_ASSERT_EQUAL_FATAL(bucket_open(&settings, &bucket, &problem), OK);
+}
+
+/* Starts tests/e2e/s3_server.py with the bucket "place". origin: scheme and host. */
+static void begin_s3(const char *origin, const char *to)
+{
+    int port = 0, ends[2];
+    scratch_make();
+    CU_ASSERT_FATAL(
+        shell("mkdir place && printf '[other]\\naws_session_token = no\\n[default]\\naws_access_key_id=KEY\\r\\n"
+              "# a comment\\n aws_secret_access_key = se/cr+et\\n' | tee .credentials >credentials"));
+    CU_ASSERT_FATAL(strncmp(origin, "https", 5) != 0 ||
+                    shell("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost "
+                          "-keyout .key -out .certificate 2>/dev/null"));
+    CU_ASSERT_FATAL(pipe(ends) == 0 && setenv("no_proxy", "*", 1) == 0);
+    server = fork();
+    if (server == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        dup2(ends[1], STDOUT_FILENO);
+        execl("/usr/bin/python3", "/usr/bin/python3", "tests/e2e/s3_server.py", scratch, "0", (char *)NULL);
+        _exit(1);
+    }
+    close(ends[1]);
+    FILE *output = fdopen(ends[0], "r");
+    CU_ASSERT_FATAL(server > 0 && fscanf(output, "%d", &port) == 1);
+    fclose(output);
+    settings = (struct config_backup){0};
+    snprintf(settings.to, sizeof(settings.to), "%s", to);
+    snprintf(settings.s3_endpoint, sizeof(settings.s3_endpoint), "%s:%d/", origin, port);
+    snprintf(settings.s3_credentials_file, sizeof(settings.s3_credentials_file), "%s/credentials", scratch);
     CU_ASSERT_EQUAL_FATAL(bucket_open(&settings, &bucket, &problem), OK);
 }
 
@@ -44,7 +64,12 @@ static void end(void)
 {
     bucket_close(&bucket);
     buffer_free(&content);
-    CU_ASSERT_TRUE(shell("rm -r %s", root));
+    if (server != 0) {
+        kill(server, SIGKILL);
+        waitpid(server, NULL, 0);
+        server = 0;
+    }
+    scratch_remove();
 }
 
 static void note_file(void *context, const char *name, uint64_t bytes)
@@ -139,5 +164,86 @@ static void a_configuration_without_a_place_is_refused(void)
     CU_ASSERT_TRUE(bucket_open(&settings, &bucket, &problem) == ERR_CONFIG && says("names no archive"));
 }
 
-SUITE("bucket", TEST(a_directory_keeps_the_contract), TEST(unfinished_files_are_not_listed_and_old_ones_go),
+static void s3_keeps_the_contract(void)
+{
+    begin_s3("http://127.0.0.1", "s3://place/some/path");
+    CU_ASSERT_TRUE(shell("mkdir -p place/some/path && touch place/some/path2 'place/some/path/a&b'"));
+    check_the_contract();
+    CU_ASSERT_TRUE(shell("test -e place/some/path/empty && rm -r place"));
+    check_that_the_place_is_missing("NoSuchBucket");
+    end();
+}
+
+static void the_bucket_can_be_in_the_host_name(void)
+{
+    begin_s3("http://localhost", "s3://place");
+    settings.s3_bucket_in_host = true;
+    check_the_contract();
+    CU_ASSERT_TRUE(shell("test -e place/empty && grep -q 'PUT /empty' .requests"));
+    end();
+}
+
+static void the_certificate_of_the_server_is_checked(void)
+{
+    begin_s3("https://localhost", "s3://place/path/");
+    CU_ASSERT_TRUE(put("a", "1") == ERR_IO && says("backup.s3_ca_file"));
+    snprintf(settings.s3_ca_file, sizeof(settings.s3_ca_file), "%s/.certificate", scratch);
+    CU_ASSERT_TRUE(put("a", "1") == OK && has("a", view_of_text("1")));
+    end();
+}
+
+static void requests_are_repeated_after_errors_that_pass(void)
+{
+    begin_s3("http://127.0.0.1", "s3://place");
+    check_the_contract();
+    CU_ASSERT_TRUE(shell("echo 500 close cut > .faults") && put("a", "1234") == OK);
+    CU_ASSERT_TRUE(shell("echo 503 cut 429 > .faults") && has("a", view_of_text("1234")));
+    CU_ASSERT_TRUE(shell("echo none cut none 500 > .faults") && list("ab/") == OK && listed.count == 25);
+    CU_ASSERT_TRUE(shell("echo cut > .faults") && bucket_remove(bucket, "a", &problem) == OK);
+    if (is_long_run()) {
+        CU_ASSERT_TRUE(shell("echo stall > .faults") && put("a", "1") == OK);
+        CU_ASSERT_TRUE(shell("yes 500 | head -100 > .faults") && put("a", "1") == ERR_IO && says("500") &&
+                       says("tried"));
+    }
+    end();
+}
+
+static void other_answers_are_neither_a_missing_file_nor_an_empty_list(void)
+{
+    begin_s3("http://127.0.0.1", "s3://place");
+    CU_ASSERT_TRUE(shell("echo 200 > .faults") && list("") == ERR_IO && says("not answer with a list"));
+    CU_ASSERT_TRUE(shell("echo 404 > .faults") && bucket_get(bucket, "a", &content, &problem) == ERR_IO);
+    CU_ASSERT_TRUE(shell("echo 307 > .faults") && put("a", "1") == ERR_IO && says("redirects are not followed"));
+    CU_ASSERT_TRUE(shell("echo 507 > .faults") && put("a", "1") == ERR_DISK_FULL);
+    CU_ASSERT_TRUE(shell("test $(wc -l < .requests) = 4"));
+    end();
+}
+
+static void credentials_are_read_for_each_request(void)
+{
+    begin_s3("http://127.0.0.1", "s3://place");
+    CU_ASSERT_EQUAL(put("a", "1"), OK);
+    CU_ASSERT_TRUE(shell("echo 'aws_session_token = to/ken==' >> .credentials") && put("a", "1") == ERR_IO &&
+                   says("InvalidToken"));
+    CU_ASSERT_TRUE(shell("cp .credentials credentials") && put("a", "1") == OK);
+    CU_ASSERT_TRUE(shell("sed -i s/cr+et/wrong/ credentials") && put("a", "1") == ERR_IO &&
+                   says("SignatureDoesNotMatch"));
+    CU_ASSERT_FALSE(says("wrong") || says("to/ken"));
+    CU_ASSERT_TRUE(shell(": > credentials") && put("a", "1") == ERR_IO && says("has no credentials"));
+    CU_ASSERT_TRUE(shell("rm credentials") && put("a", "1") == ERR_IO && says("cannot be read"));
+
+    settings.s3_credentials_file[0] = '\0';
+    setenv("AWS_SECRET_ACCESS_KEY", "se/cr+et", 1);
+    setenv("AWS_SESSION_TOKEN", "to/ken==", 1);
+    CU_ASSERT_TRUE(unsetenv("AWS_ACCESS_KEY_ID") == 0 && put("a", "1") == ERR_IO && says("there are no credentials"));
+    CU_ASSERT_TRUE(setenv("AWS_ACCESS_KEY_ID", "KEY", 1) == 0 && put("a", "1") == OK);
+    strcpy(settings.s3_region, "eu-west-1");
+    CU_ASSERT_TRUE(put("a", "1") == ERR_IO && says("region"));
+    end();
+}
+
+SUITE("bucket", TEST(s3_keeps_the_contract), TEST(the_bucket_can_be_in_the_host_name),
+      TEST(the_certificate_of_the_server_is_checked), TEST(requests_are_repeated_after_errors_that_pass),
+      TEST(other_answers_are_neither_a_missing_file_nor_an_empty_list), TEST(credentials_are_read_for_each_request),
+      TEST(a_directory_keeps_the_contract), TEST(unfinished_files_are_not_listed_and_old_ones_go),
       TEST(a_configuration_without_a_place_is_refused))

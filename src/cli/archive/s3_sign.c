@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* s3_sign.c: see s3_sign.h. libcurl can sign too, but its versions differ in how they do it. */
+#include "s3_sign.h"
+
+#include "base/sha256.h"
+
+#include <errno.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define CREDENTIAL_SIZE 8192
+#define HEX_SIZE        (2 * SHA256_BYTES + 1)
+#define BLANKS          " \t\r\n"
+
+enum credential { KEY_ID, SECRET, TOKEN, CREDENTIAL_COUNT };
+
+/* The variables of the environment. The keys of the file are the same in lower case. */
+static const char *const credential_names[CREDENTIAL_COUNT] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
+                                                               "AWS_SESSION_TOKEN"};
+
+struct credentials {
+    char values[CREDENTIAL_COUNT][CREDENTIAL_SIZE];
+};
+
+/* A value ends at a blank, so it cannot end a header. */
+static void take_value(struct credentials *c, size_t which, const char *text)
+{
+    (void)snprintf(c->values[which], CREDENTIAL_SIZE, "%.*s", (int)strcspn(text, BLANKS), text);
+}
+
+/* Takes the section [default], and the lines before the first section. */
+static void parse_credentials(FILE *file, struct credentials *out)
+{
+    char line[CREDENTIAL_SIZE];
+    bool counts = true;
+    while (fgets(line, sizeof(line), file) != NULL) {
+        const char *key = line + strspn(line, BLANKS), *equals = strchr(key, '=');
+        size_t size = strcspn(key, BLANKS "=");
+        if (key[0] == '[') {
+            counts = strncmp(key, "[default]", strlen("[default]")) == 0;
+        }
+        for (size_t i = 0; counts && equals != NULL && i < CREDENTIAL_COUNT; i++) {
+            if (size == strlen(credential_names[i]) && strncasecmp(key, credential_names[i], size) == 0) {
+                take_value(out, i, equals + 1 + strspn(equals + 1, BLANKS));
+            }
+        }
+    }
+}
+
+static enum err read_credentials(const char *path, struct credentials *out, struct problem *why)
+{
+    if (path[0] != '\0') {
+        FILE *file = fopen(path, "re");
+        if (file == NULL) {
+            problem_set(why, "backup.s3_credentials_file %s cannot be read: %s", path, strerror(errno));
+            return ERR_CONFIG;
+        }
+        parse_credentials(file, out);
+        (void)fclose(file);
+    }
+    for (size_t i = 0; path[0] == '\0' && i < CREDENTIAL_COUNT; i++) {
+        const char *value = getenv(credential_names[i]);
+        take_value(out, i, value != NULL ? value : "");
+    }
+    if (out->values[KEY_ID][0] != '\0' && out->values[SECRET][0] != '\0') {
+        return OK;
+    }
+    if (path[0] != '\0') {
+        problem_set(why, "%s has no credentials; expected aws_access_key_id and aws_secret_access_key in [default]",
+                    path);
+    } else {
+        problem_set(
+            why,
+            "there are no credentials; set backup.s3_credentials_file, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    }
+    return ERR_CONFIG;
+}
+
+static PRINTF_LIKE(2, 3) void print(struct buffer *out, const char *format, ...)
+{
+    char text[2 * CREDENTIAL_SIZE];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    buffer_append(out, text, strlen(text));
+}
+
+static void to_hex(const uint8_t *digest, char out[HEX_SIZE])
+{
+    for (size_t i = 0; i < SHA256_BYTES; i++) {
+        (void)snprintf(out + 2 * i, 3, "%02x", digest[i]);
+    }
+}
+
+static void hash_to_hex(struct view bytes, char out[HEX_SIZE])
+{
+    struct sha256 hash;
+    uint8_t digest[SHA256_BYTES];
+    sha256_start(&hash);
+    sha256_add(&hash, bytes);
+    sha256_finish(&hash, digest);
+    to_hex(digest, out);
+}
+
+/* Each text is signed with the result for the text before it. */
+static void sign_chain(const char *secret, const char *const *texts, size_t count, char out[HEX_SIZE])
+{
+    char key[CREDENTIAL_SIZE + 4];
+    int size = snprintf(key, sizeof(key), "AWS4%s", secret);
+    for (size_t i = 0; i < count; i++) {
+        uint8_t next[SHA256_BYTES];
+        const uint8_t *done = HMAC(EVP_sha256(), key, size, (const uint8_t *)texts[i], strlen(texts[i]), next, NULL);
+        ASSERT(done != NULL);
+        memcpy(key, next, sizeof(next));
+        size = SHA256_BYTES;
+    }
+    to_hex((const uint8_t *)key, out);
+    OPENSSL_cleanse(key, sizeof(key));
+}
+
+/* A bucket with Object Lock needs Content-MD5, and some servers check only this digest. OpenSSL lacks MD5 in FIPS mode. */
+static void md5_to_base64(struct view content, char *out)
+{
+    uint8_t digest[16];
+    if (EVP_Digest(content.data, content.size, digest, NULL, EVP_md5(), NULL) == 1) {
+        (void)EVP_EncodeBlock((uint8_t *)out, digest, sizeof(digest));
+    }
+}
+
+enum err s3_sign(const struct config_backup *settings, const struct s3_request *request, struct buffer *headers,
+                 struct problem *why)
+{
+    struct credentials credentials = {0};
+    if (read_credentials(settings->s3_credentials_file, &credentials, why) != OK) {
+        return ERR_CONFIG;
+    }
+    const char *region = settings->s3_region[0] != '\0' ? settings->s3_region : S3_DEFAULT_REGION;
+    char moment[32], day[16], scope[128], md5[32] = "", payload[HEX_SIZE], digest[HEX_SIZE], signature[HEX_SIZE],
+                                          summary[512];
+    struct tm utc;
+    time_t now = time(NULL);
+    (void)strftime(moment, sizeof(moment), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
+    (void)strftime(day, sizeof(day), "%Y%m%d", &utc);
+    (void)snprintf(scope, sizeof(scope), "%s/%s/s3/aws4_request", day, region);
+    hash_to_hex(request->content, payload);
+    if (request->content.size > 0) {
+        md5_to_base64(request->content, md5);
+    }
+
+    /* sorted by name, as the signature needs them */
+    const char *const fields[][2] = {{"content-md5", md5},
+                                     {"host", request->host},
+                                     {"x-amz-content-sha256", payload},
+                                     {"x-amz-date", moment},
+                                     {"x-amz-security-token", credentials.values[TOKEN]}};
+    struct buffer canonical = {0}, names = {0};
+    print(&canonical, "%s\n%s\n%s\n", request->method, request->path, request->query);
+    for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
+        if (fields[i][1][0] != '\0') {
+            print(headers, "%s: %s\n", fields[i][0], fields[i][1]);
+            print(&canonical, "%s:%s\n", fields[i][0], fields[i][1]);
+            print(&names, "%s%s", names.size > 0 ? ";" : "", fields[i][0]);
+        }
+    }
+    buffer_u8(&names, 0);
+    print(&canonical, "\n%s\n%s", (const char *)names.data, payload);
+    hash_to_hex(view_of(canonical.data, canonical.size), digest);
+    (void)snprintf(summary, sizeof(summary), "AWS4-HMAC-SHA256\n%s\n%s\n%s", moment, scope, digest);
+    const char *const chain[] = {day, region, "s3", "aws4_request", summary};
+    sign_chain(credentials.values[SECRET], chain, ARRAY_COUNT(chain), signature);
+    print(headers, "Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s\n",
+          credentials.values[KEY_ID], scope, (const char *)names.data, signature);
+    buffer_free(&canonical);
+    buffer_free(&names);
+    OPENSSL_cleanse(&credentials, sizeof(credentials));
+    return OK;
+}
