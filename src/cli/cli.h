@@ -106,10 +106,11 @@ struct cli_arguments {
 
     const char *replace_group; /* check; NULL: not given */
 
-    /* snapshot restore */
+    /* snapshot restore, undo */
     size_t prefix_at; /* words before --prefix */
     bool exact;
     int64_t bump_revision;
+    int64_t seen_revision; /* undo */
 
     /* bench */
     uint32_t bench_connections, bench_streams, bench_keys, bench_first_key, bench_value_bytes;
@@ -135,6 +136,8 @@ struct cli_session {
     uint32_t max_staleness_ms; /* for sessions with only reads; 0: linearizable */
     /* The command itself checks the outcome of an unanswered write, so no error is printed for CLI_UNKNOWN. */
     bool settles_unknown;
+    /* The command itself explains a refusal whose text contains this, so it is not printed. NULL: none. */
+    const char *expected_refusal;
 
     /* Results of the last call. They stay after cli_session_close. */
     struct cli_answer answer; /* without its body; all zero if no endpoint answered */
@@ -211,6 +214,7 @@ int command_snapshot_salvage(const struct cli_arguments *arguments);
 int command_snapshot_save(const struct cli_arguments *arguments);
 int command_snapshot_status(const struct cli_arguments *arguments);  /* offline */
 int command_snapshot_restore(const struct cli_arguments *arguments); /* offline, except with --prefix */
+int command_undo(const struct cli_arguments *arguments);
 int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);

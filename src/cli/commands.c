@@ -183,6 +183,8 @@ static const struct usage_option options[] = {
     NUMBER("bump-revision", bump_revision, "N",
            "Add N to the revision and mark all before as compacted, so that watchers and caches notice"),
     FLAG("exact", exact, "With --prefix: also delete the keys that FILE does not have"),
+    NUMBER("seen-rev", seen_revision, "REVISION",
+           "Leave alone what clients changed after this revision, which --plan prints"),
 
     /* config */
     TEXT("cluster", USAGE_TEXT, cluster_name, "NAME", NULL, "Name of the cluster"),
@@ -265,12 +267,15 @@ static const struct usage_command commands[] = {
      .arguments = "KEY [RANGE_END]",
      .run = command_get,
      .text = "Read a key or a range of keys",
-     .options = {"prefix", "from-key", "rev", "limit", "order", "sort-by", "keys-only", "count-only", "value-only",
-                 "serializable", "max-staleness", "min-mod-rev", "max-mod-rev", "min-create-rev", "max-create-rev"},
-     .details = "RANGE_END is the first key that is not read. The exit code is 2 if a single key does not exist.",
+     .options = {"prefix", "from-key", "rev", "at", "limit", "order", "sort-by", "keys-only", "count-only",
+                 "value-only", "serializable", "max-staleness", "min-mod-rev", "max-mod-rev", "min-create-rev",
+                 "max-create-rev"},
+     .details = "RANGE_END is the first key that is not read. The exit code is 2 if a single key does not exist.\n\n"
+                "With --at the revision and the time zone that were used go to standard error, or into the JSON.",
      .example = "holdfastctl get config/a\n"
                 "holdfastctl get config/ --prefix --sort-by modify --order descend --limit 10\n"
-                "holdfastctl get config/a --rev 17"},
+                "holdfastctl get config/a --rev 17\n"
+                "holdfastctl get config/a --at '10 minutes ago'"},
     {.group = KEYS,
      .name = "del",
      .arguments = "KEY [RANGE_END]",
@@ -577,6 +582,21 @@ static const struct usage_command commands[] = {
      .example = "holdfastctl snapshot restore backup.db -f /etc/holdfast/holdfast.conf --bump-revision 100000000000\n"
                 "holdfastctl snapshot restore backup.db --prefix config/ --plan\n"
                 "holdfastctl snapshot restore backup.db --prefix config/"},
+    {.group = STORE,
+     .name = "undo",
+     .arguments = "PREFIX",
+     .run = command_undo,
+     .text = "Make the keys that begin with PREFIX what they were at a time or revision",
+     .options = {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
+                 "ttl=Time to live of a lease that has ended and is granted again",
+                 ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")")},
+     .details =
+         "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's history, or from the "
+         "archive if that is compacted. The PREFIX '' means all keys.\n\n"
+         "A key that a client changes meanwhile stays as the client left it. It is named, and the exit code is 1.",
+     .example = "holdfastctl undo config/ --at 14:05 --plan\n"
+                "holdfastctl undo config/ --at '10 minutes ago'\n"
+                "holdfastctl undo config/ --rev 17"},
     {.group = STORE,
      .name = "compact",
      .arguments = "REVISION",

@@ -28,14 +28,24 @@ enum cli_exit restore_call(struct cli_session *session, enum method_kind method,
     return code;
 }
 
-void restore_print_key(const char *label, struct view key, const char *text)
+void restore_list_key(struct listing *keys, const char *action, struct view key, const char *text)
 {
+    if (keys == NULL) {
+        return;
+    }
+    if (keys->json) {
+        listing_object(keys, NULL);
+        listing_text(keys, "action", NULL, action);
+        listing_bytes(keys, "key", key);
+        listing_close(keys);
+        return;
+    }
     struct buffer quoted = {0};
     if (!text_is_printable(key) || key.size == 0) {
         go_quote(key, &quoted);
         key = view_of(quoted.data, quoted.size);
     }
-    printf("%-14s ", label);
+    printf("%-14s ", action);
     print_bytes(key);
     printf("%s\n", text);
     buffer_free(&quoted);
@@ -127,18 +137,18 @@ static void fill(struct key_request *r, const struct restore_change *c)
     r->op.request_txn = &r->txn;
 }
 
-/* Whether the key already has the backup's value: an earlier try of this request, or a client, has written it. */
+/* Whether the key is already as wanted: an earlier try of this request, or a client, has written it. */
 static bool is_as_wanted(const struct restore_change *c, const Etcdserverpb__RangeResponse *seen)
 {
     if (c->deletes || seen->n_kvs == 0) {
         return c->deletes && seen->n_kvs == 0;
     }
-    return view_equal(cli_view(&seen->kvs[0]->value), bytes_view(&c->value));
+    return view_equal(cli_view(&seen->kvs[0]->value), bytes_view(&c->value)) && seen->kvs[0]->lease == c->lease;
 }
 
 /* False if the answer is malformed. */
 static bool take_outcome(struct restore_batch *batch, const struct restore_change *c,
-                         const Etcdserverpb__ResponseOp *response, bool quiet)
+                         const Etcdserverpb__ResponseOp *response, struct listing *keys)
 {
     const Etcdserverpb__TxnResponse *txn =
         response->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN ? response->response_txn : NULL;
@@ -158,15 +168,13 @@ static bool take_outcome(struct restore_batch *batch, const struct restore_chang
         return true;
     }
     batch->kept++;
-    if (!quiet) {
-        restore_print_key("kept", bytes_view(&c->key),
-                          look->response_range->n_kvs == 0 ? ": a client deleted it meanwhile"
-                                                           : ": a client changed it meanwhile");
-    }
+    restore_list_key(keys, "kept", bytes_view(&c->key),
+                     look->response_range->n_kvs == 0 ? ": a client deleted it meanwhile"
+                                                      : ": a client changed it meanwhile");
     return true;
 }
 
-enum cli_exit restore_batch_write(struct cli_session *session, struct restore_batch *batch, bool quiet)
+enum cli_exit restore_batch_write(struct cli_session *session, struct restore_batch *batch, struct listing *keys)
 {
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
     Etcdserverpb__RequestOp *ops[RESTORE_BATCH_KEYS];
@@ -188,7 +196,7 @@ enum cli_exit restore_batch_write(struct cli_session *session, struct restore_ba
     }
     bool good = response->n_responses == batch->count;
     for (size_t i = 0; good && i < batch->count; i++) {
-        good = take_outcome(batch, &batch->changes[i], response->responses[i], quiet);
+        good = take_outcome(batch, &batch->changes[i], response->responses[i], keys);
     }
     cli_free(response);
     if (!good) {

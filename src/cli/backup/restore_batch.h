@@ -9,7 +9,7 @@
 #ifndef HOLDFAST_CLI_RESTORE_BATCH_H
 #define HOLDFAST_CLI_RESTORE_BATCH_H
 
-#include "cli/cli.h"
+#include "cli/output/listing.h"
 
 #define RESTORE_BATCH_KEYS  64          /* the server's limit is client.txn_ops_max, 128 */
 #define RESTORE_BATCH_BYTES (512 << 10) /* the server's limit is client.request_bytes_max, 1.5 MiB */
@@ -31,14 +31,17 @@ struct restore_batch {
 void restore_batch_add(struct restore_batch *batch, struct restore_change *change);
 /* Whether a change of this size must wait for the next batch. */
 bool restore_batch_is_full(const struct restore_batch *batch, size_t change_bytes);
-/* Write the batch and empty it. Prints the keys that clients have changed and that therefore stay, unless quiet. */
-enum cli_exit restore_batch_write(struct cli_session *session, struct restore_batch *batch, bool quiet);
+/* Write the batch and empty it. The keys that clients have changed stay, and go to restore_list_key. */
+enum cli_exit restore_batch_write(struct cli_session *session, struct restore_batch *batch, struct listing *keys);
 void restore_batch_free(struct restore_batch *batch);
 
 /* As cli_call, for a call that is safe to repeat. It is repeated for a while if no endpoint answers or has a leader. */
 enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
                            void *response);
-/* "kept  KEY: text" on a line of its own; a key that is not printable is quoted, with escapes. */
-void restore_print_key(const char *label, struct view key, const char *text);
+/*
+ * Print "action  KEYtext" on a line of its own; a key that is not printable is quoted, with escapes. If `keys` is JSON, print an
+ * object with action and key instead. If it is NULL, print nothing.
+ */
+void restore_list_key(struct listing *keys, const char *action, struct view key, const char *text);
 
 #endif

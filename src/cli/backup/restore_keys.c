@@ -1,27 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * restore_keys.c: snapshot restore FILE --prefix PREFIX: writes keys of a backup into a running cluster, in two
- * passes.
+ * restore_keys.c: writes the keys of a source into a running cluster, in two passes. See restore_keys.h. The command
+ * snapshot restore FILE --prefix PREFIX is at the end.
  *
  *   1. look    The keys below the prefix, as they are at one revision of the cluster, are compared with those of the
- *              backup. Both come in key order. Differences go to a temporary file, with the mod revision seen.
+ *              source. Both come in key order. Differences go to a temporary file, with the mod revision seen. Values
+ *              from the history go there too, so that a compaction cannot stop the second pass.
  *   2. write   The differences are written in batches (restore_batch.h).
  *
- * The command promises:
+ * A job promises:
  *   - A key that a client creates, changes or deletes after that revision stays as the client left it.
- *   - A key whose value is the backup's is not written.
- *   - A key that the backup does not have stays, unless --exact is given.
- *   - A lease that has ended is granted again under its id, with its whole time to live. So a key
- *     that should end with its owner does not stay forever.
- *   - Clients may see some batches and not yet the others. A restore that is interrupted can be started again.
+ *   - A key that is as in the source is not written.
+ *   - A lease that has ended is granted again under its id. So a key that should end with its owner does not stay forever.
+ *     A backup has the lease's time to live. The history does not, so --ttl gives it.
+ *   - Clients may see some batches and not yet the others. A job that is interrupted can be started again.
  */
+#include "restore_keys.h"
+
 #include "restore_batch.h"
 #include "restore_command.h"
-#include "cli/output/listing.h"
+#include "net/grpc.h"
 
 #include <string.h>
 
-enum change_kind { CHANGE_CREATE, CHANGE_REPLACE, CHANGE_DELETE, CHANGE_KINDS };
+#define BATCH_TRIES_MAX 3 /* a lease may end between the question for it and the write */
 
 /* The keys of the cluster below the prefix, read page by page at one revision. */
 struct pages {
@@ -31,36 +33,56 @@ struct pages {
     Etcdserverpb__RangeResponse *page;
     size_t at;
     int64_t revision;
-    const struct backup_facts *backup;
+    const struct backup_facts *backup; /* NULL: there is none */
     bool complete;
 };
 
 struct restoring {
-    const struct cli_arguments *arguments;
+    struct restore_job *job;
     struct cli_session session;
-    struct backup *backup;
-    const char *path;
-    struct view prefix;
-    struct pages pages;
-    struct listing json;
+    struct pages pages, history;
     FILE *differences;
-    uint64_t counts[CHANGE_KINDS];
-    uint64_t same, only_here;
-    struct restore_batch *batch;
+    struct restore_batch batch;
+    uint64_t reported_ms;
 };
-
-static bool is_json(const struct restoring *r)
-{
-    return r->arguments->output == OUTPUT_JSON;
-}
 
 static enum cli_exit backup_problem(const struct restoring *r, enum err error)
 {
-    fprintf(stderr, "holdfastctl: %s cannot be read: %s\n", r->path, err_text(error));
+    fprintf(stderr, "holdfastctl: %s cannot be read: %s\n", r->job->path, err_text(error));
     return CLI_FAILED;
 }
 
-/* ---- 1. look: the cluster -------------------------------------------------------------------------- */
+static uint64_t count_differences(const struct restore_job *job)
+{
+    return job->counts[RESTORE_CREATE] + job->counts[RESTORE_REPLACE] + job->counts[RESTORE_DELETE];
+}
+
+static bool progress_is_due(struct restoring *r)
+{
+    uint64_t now_ms = grpc_channel_clock_ms();
+    bool due = now_ms >= r->reported_ms + CLI_PROGRESS_MS;
+    r->reported_ms = due ? now_ms : r->reported_ms;
+    return due;
+}
+
+/* ---- 1. look: the cluster and the source ------------------------------------------------------------ */
+
+static void pages_start(struct pages *p, struct cli_session *session, struct view first, struct view end,
+                        int64_t revision)
+{
+    p->session = session;
+    etcdserverpb__range_request__init(&p->request);
+    p->request.key = cli_binary(first);
+    p->request.range_end = cli_binary(end);
+    p->request.limit = RANGE_PAGE_KEYS;
+    p->request.revision = revision;
+}
+
+static void pages_free(struct pages *p)
+{
+    cli_free(p->page);
+    buffer_free(&p->key);
+}
 
 static enum cli_exit fetch_page(struct pages *p)
 {
@@ -77,8 +99,8 @@ static enum cli_exit fetch_page(struct pages *p)
     /* --plan prints a revision that is not older than the backup. An operator who gives an older --rev probably expects
      * a restore to that point in time, which this command cannot do. */
     int64_t asked = p->request.revision;
-    if (p->revision == 0 && asked != 0 && asked < p->backup->revision && asked < p->page->header->revision &&
-        p->page->header->cluster_id == p->backup->cluster_id) {
+    if (p->backup != NULL && p->revision == 0 && asked != 0 && asked < p->backup->revision &&
+        asked < p->page->header->revision && p->page->header->cluster_id == p->backup->cluster_id) {
         fprintf(stderr,
                 "holdfastctl: --rev %" PRId64
                 " is older than the backup, and a restore always writes the keys as of the backup's "
@@ -108,12 +130,36 @@ static enum cli_exit next_here(struct pages *p, const Mvccpb__KeyValue **out)
     return CLI_OK;
 }
 
+static enum cli_exit start_source(struct restoring *r)
+{
+    enum err error = r->job->backup != NULL ? backup_scan_start(r->job->backup, r->job->prefix) : OK;
+    return error == OK ? CLI_OK : backup_problem(r, error);
+}
+
+/* The next key of the source, valid until the next call. *found is false after the last. */
+static enum cli_exit next_there(struct restoring *r, struct backup_key *out, bool *found)
+{
+    if (r->job->backup != NULL) {
+        enum err error = backup_scan_next(r->job->backup, out);
+        *found = error == OK;
+        return error == OK || error == ERR_NOT_FOUND ? CLI_OK : backup_problem(r, error);
+    }
+    const Mvccpb__KeyValue *kv = NULL;
+    enum cli_exit code = next_here(&r->history, &kv);
+    *found = kv != NULL;
+    if (kv != NULL) {
+        *out = (struct backup_key){.key = cli_view(&kv->key), .value = cli_view(&kv->value), .lease = kv->lease};
+    }
+    return code;
+}
+
 /* ---- 1. look: differences -------------------------------------------------------------------------- */
 
-/* A difference in the temporary file, followed by the key. */
+/* A difference in the temporary file, followed by the key and the value. A value of a backup is left out. */
 struct difference {
-    uint32_t kind, key_size;
-    int64_t seen_revision;
+    uint64_t kind;
+    uint32_t key_size, value_size;
+    int64_t seen_revision, lease;
 };
 
 static enum cli_exit file_problem(void)
@@ -123,53 +169,51 @@ static enum cli_exit file_problem(void)
     return CLI_FAILED;
 }
 
-static void print_difference(struct restoring *r, enum change_kind kind, struct view key)
+static bool save(struct restoring *r, struct view bytes)
 {
-    static const char *const words[CHANGE_KINDS] = {"create", "change", "delete"};
-    if (!r->arguments->plan) {
-        return;
-    }
-    if (is_json(r)) {
-        listing_object(&r->json, NULL);
-        listing_text(&r->json, "action", NULL, words[kind]);
-        listing_bytes(&r->json, "key", key);
-        listing_close(&r->json);
-    } else {
-        restore_print_key(words[kind], key, "");
-    }
+    return bytes.size == 0 || fwrite(bytes.data, bytes.size, 1, r->differences) == 1;
 }
 
-static enum cli_exit note(struct restoring *r, enum change_kind kind, struct view key, int64_t seen_revision)
+static enum cli_exit note(struct restoring *r, enum restore_kind kind, const struct backup_key *wanted,
+                          int64_t seen_revision)
 {
-    const struct difference d = {.kind = kind, .key_size = (uint32_t)key.size, .seen_revision = seen_revision};
-    print_difference(r, kind, key);
-    r->counts[kind]++;
-    bool written =
-        fwrite(&d, sizeof(d), 1, r->differences) == 1 && fwrite(key.data, 1, key.size, r->differences) == key.size;
-    return written ? CLI_OK : file_problem();
+    static const char *const words[RESTORE_KINDS] = {"create", "change", "delete"};
+    r->job->counts[kind]++;
+    r->job->leased += wanted->lease != 0;
+    if (r->job->arguments->plan) {
+        restore_list_key(r->job->keys, words[kind], wanted->key, "");
+        return CLI_OK;
+    }
+    struct view value = r->job->backup == NULL ? wanted->value : (struct view){0};
+    const struct difference d = {.kind = kind,
+                                 .key_size = (uint32_t)wanted->key.size,
+                                 .value_size = (uint32_t)value.size,
+                                 .seen_revision = seen_revision,
+                                 .lease = wanted->lease};
+    return save(r, view_of(&d, sizeof(d))) && save(r, wanted->key) && save(r, value) ? CLI_OK : file_problem();
 }
 
-/* Compare one key, which the backup, the cluster or both have. */
+/* Compare one key, which the source, the cluster or both have. */
 static enum cli_exit compare(struct restoring *r, const struct backup_key *there, const Mvccpb__KeyValue *here)
 {
     if (here == NULL) {
-        return note(r, CHANGE_CREATE, there->key, 0);
+        return note(r, RESTORE_CREATE, there, 0);
     }
-    if (there == NULL && !r->arguments->exact) {
-        r->only_here++;
+    if (there == NULL && !r->job->deletes) {
+        r->job->only_here++;
         return CLI_OK;
     }
     if (there == NULL) {
-        return note(r, CHANGE_DELETE, cli_view(&here->key), here->mod_revision);
+        return note(r, RESTORE_DELETE, &(struct backup_key){.key = cli_view(&here->key)}, here->mod_revision);
     }
-    if (view_equal(there->value, cli_view(&here->value))) {
-        r->same++;
+    if (view_equal(there->value, cli_view(&here->value)) && (!r->job->compares_leases || there->lease == here->lease)) {
+        r->job->same++;
         return CLI_OK;
     }
-    return note(r, CHANGE_REPLACE, there->key, here->mod_revision);
+    return note(r, RESTORE_REPLACE, there, here->mod_revision);
 }
 
-/* Compare the next keys: < 0 if the backup's is first, > 0 if the cluster's is first, 0 if they are equal. */
+/* Compare the next keys: < 0 if the source's is first, > 0 if the cluster's is first, 0 if they are equal. */
 static int order_of(const struct backup_key *there, const Mvccpb__KeyValue *here)
 {
     if (there == NULL || here == NULL) {
@@ -181,21 +225,25 @@ static int order_of(const struct backup_key *there, const Mvccpb__KeyValue *here
 static enum cli_exit look(struct restoring *r)
 {
     struct backup_key there = {0};
+    bool found = false;
     const Mvccpb__KeyValue *here = NULL;
-    enum err error = backup_scan_start(r->backup, r->prefix);
-    error = error == OK ? backup_scan_next(r->backup, &there) : error;
-    enum cli_exit code = next_here(&r->pages, &here);
-    while (code == CLI_OK && (error == OK || (error == ERR_NOT_FOUND && here != NULL))) {
-        int order = order_of(error == OK ? &there : NULL, here);
+    enum cli_exit code = start_source(r);
+    code = code == CLI_OK ? next_there(r, &there, &found) : code;
+    code = code == CLI_OK ? next_here(&r->pages, &here) : code;
+    for (uint64_t count = 1; code == CLI_OK && (found || here != NULL); count++) {
+        int order = order_of(found ? &there : NULL, here);
         code = compare(r, order <= 0 ? &there : NULL, order >= 0 ? here : NULL);
         if (code == CLI_OK && order >= 0) {
             code = next_here(&r->pages, &here);
         }
-        if (order <= 0) {
-            error = backup_scan_next(r->backup, &there);
+        if (code == CLI_OK && order <= 0) {
+            code = next_there(r, &there, &found);
+        }
+        if (progress_is_due(r)) {
+            fprintf(stderr, "holdfastctl: %" PRIu64 " keys are compared so far\n", count);
         }
     }
-    return code == CLI_OK && error != ERR_NOT_FOUND ? backup_problem(r, error) : code;
+    return code;
 }
 
 /* ---- 2. write --------------------------------------------------------------------------------------- */
@@ -205,6 +253,7 @@ static enum cli_exit grant(struct restoring *r, int64_t lease, int64_t ttl_s)
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.id = lease;
     request.ttl = ttl_s;
+    r->job->granted++;
     return restore_call(&r->session, METHOD_LEASE_GRANT, &request.base, NULL);
 }
 
@@ -213,7 +262,7 @@ static enum cli_exit ensure_lease(struct restoring *r, int64_t lease)
 {
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     Etcdserverpb__LeaseTimeToLiveResponse *found = NULL;
-    int64_t ttl_s = 0;
+    int64_t ttl_s = r->job->arguments->ttl_s;
     request.id = lease;
     enum cli_exit code = restore_call(&r->session, METHOD_LEASE_TIME_TO_LIVE, &request.base, &found);
     if (code != CLI_OK) {
@@ -224,8 +273,32 @@ static enum cli_exit ensure_lease(struct restoring *r, int64_t lease)
     if (!ended) {
         return CLI_OK;
     }
-    enum err error = backup_lease_ttl(r->backup, lease, &ttl_s);
+    enum err error = r->job->backup != NULL ? backup_lease_ttl(r->job->backup, lease, &ttl_s) : OK;
     return error == OK ? grant(r, lease, ttl_s) : backup_problem(r, error);
+}
+
+static enum cli_exit write_batch(struct restoring *r)
+{
+    enum cli_exit code = CLI_OK;
+    for (int tries = 0; tries < BATCH_TRIES_MAX; tries++) {
+        int64_t ensured = 0;
+        code = CLI_OK;
+        for (size_t i = 0; code == CLI_OK && i < r->batch.count; i++) {
+            if (r->batch.changes[i].lease != 0 && r->batch.changes[i].lease != ensured) {
+                ensured = r->batch.changes[i].lease;
+                code = ensure_lease(r, ensured);
+            }
+        }
+        code = code == CLI_OK ? restore_batch_write(&r->session, &r->batch, r->job->keys) : code;
+        if (code != CLI_FAILED || r->session.answer.status != GRPC_NOT_FOUND) {
+            break;
+        }
+    }
+    if (progress_is_due(r)) {
+        fprintf(stderr, "holdfastctl: %" PRIu64 " of %" PRIu64 " keys are written so far\n", r->batch.written,
+                count_differences(r->job));
+    }
+    return code;
 }
 
 /* Read the backup again in step with the differences: both are in key order. */
@@ -234,35 +307,36 @@ static enum cli_exit find_value(struct restoring *r, struct restore_change *chan
     struct backup_key there = {0};
     enum err error = OK;
     do {
-        error = backup_scan_next(r->backup, &there);
+        error = backup_scan_next(r->job->backup, &there);
     } while (error == OK && !view_equal(there.key, bytes_view(&change->key)));
     if (error != OK) {
         return backup_problem(r, error);
     }
     change->value = bytes_copy(there.value);
-    change->lease = there.lease;
     return CLI_OK;
+}
+
+static bool load(struct restoring *r, size_t size, struct bytes *out)
+{
+    *out = (struct bytes){.data = mem_alloc(size), .size = size};
+    return fread(out->data, 1, size, r->differences) == size;
 }
 
 static enum cli_exit write_one(struct restoring *r, const struct difference *d)
 {
-    struct restore_change change = {.deletes = d->kind == CHANGE_DELETE, .seen_revision = d->seen_revision};
-    enum cli_exit code = CLI_OK;
-    change.key = (struct bytes){.data = mem_alloc(d->key_size), .size = d->key_size};
-    if (fread(change.key.data, 1, d->key_size, r->differences) != d->key_size) {
-        code = file_problem();
-    }
-    if (code == CLI_OK && !change.deletes) {
+    struct restore_change change = {
+        .deletes = d->kind == RESTORE_DELETE, .lease = d->lease, .seen_revision = d->seen_revision};
+    enum cli_exit code = load(r, d->key_size, &change.key) ? CLI_OK : file_problem();
+    if (code == CLI_OK && r->job->backup == NULL) {
+        code = load(r, d->value_size, &change.value) ? CLI_OK : file_problem();
+    } else if (code == CLI_OK && !change.deletes) {
         code = find_value(r, &change);
     }
-    if (code == CLI_OK && restore_batch_is_full(r->batch, change.key.size + change.value.size)) {
-        code = restore_batch_write(&r->session, r->batch, is_json(r));
-    }
-    if (code == CLI_OK && change.lease != 0) {
-        code = ensure_lease(r, change.lease);
+    if (code == CLI_OK && restore_batch_is_full(&r->batch, change.key.size + change.value.size)) {
+        code = write_batch(r);
     }
     if (code == CLI_OK) {
-        restore_batch_add(r->batch, &change);
+        restore_batch_add(&r->batch, &change);
     }
     bytes_free(&change.key);
     bytes_free(&change.value);
@@ -272,115 +346,124 @@ static enum cli_exit write_one(struct restoring *r, const struct difference *d)
 static enum cli_exit write_all(struct restoring *r)
 {
     struct difference d;
-    enum err error = backup_scan_start(r->backup, r->prefix);
-    enum cli_exit code = error == OK ? CLI_OK : backup_problem(r, error);
-    rewind(r->differences);
+    enum cli_exit code = fseek(r->differences, 0, SEEK_SET) == 0 ? start_source(r) : file_problem();
     while (code == CLI_OK && fread(&d, sizeof(d), 1, r->differences) == 1) {
         code = write_one(r, &d);
     }
     if (code == CLI_OK && ferror(r->differences)) {
         code = file_problem();
     }
-    return code == CLI_OK ? restore_batch_write(&r->session, r->batch, is_json(r)) : code;
+    return code == CLI_OK ? write_batch(r) : code;
 }
 
-/* ---- what was done ---------------------------------------------------------------------------------- */
+/* ---- a job ------------------------------------------------------------------------------------------ */
 
-static void print_counts(struct restoring *r)
+enum cli_exit restore_job_run(struct restore_job *job)
 {
-    bool plan = r->arguments->plan;
-    if (is_json(r)) {
-        if (plan) {
-            listing_close(&r->json); /* the changes */
-        } else {
-            listing_object(&r->json, NULL);
-        }
-        listing_value(&r->json, "revision", NULL, "%" PRId64, r->pages.revision);
-        listing_value(&r->json, "create", NULL, "%" PRIu64, r->counts[CHANGE_CREATE]);
-        listing_value(&r->json, "change", NULL, "%" PRIu64, r->counts[CHANGE_REPLACE]);
-        listing_value(&r->json, "delete", NULL, "%" PRIu64, r->counts[CHANGE_DELETE]);
-        listing_value(&r->json, "same", NULL, "%" PRIu64, r->same);
-        listing_value(&r->json, "only_in_cluster", NULL, "%" PRIu64, r->only_here);
-        listing_value(&r->json, "written", NULL, "%" PRIu64, r->batch->written);
-        listing_value(&r->json, "kept", NULL, "%" PRIu64, r->batch->kept);
-        listing_flag(&r->json, "done", NULL, !plan);
-        listing_end(&r->json);
+    struct restoring r = {.job = job, .session.arguments = job->arguments, .reported_ms = grpc_channel_clock_ms()};
+    struct view first = job->prefix;
+    struct bytes end = {0};
+    r.differences = tmpfile();
+    if (r.differences == NULL) {
+        return file_problem();
+    }
+    (void)cli_key_end(&first, NULL, true, false, &end);
+    pages_start(&r.pages, &r.session, first, bytes_view(&end), job->seen_revision);
+    pages_start(&r.history, &r.session, first, bytes_view(&end), job->history_revision);
+    r.pages.backup = job->backup != NULL ? backup_facts(job->backup) : NULL;
+    enum cli_exit code = look(&r);
+    if (code == CLI_OK && !job->arguments->plan) {
+        code = write_all(&r);
+    }
+    job->seen_revision = r.pages.revision;
+    job->written = r.batch.written;
+    job->kept = r.batch.kept;
+    pages_free(&r.pages);
+    pages_free(&r.history);
+    bytes_free(&end);
+    restore_batch_free(&r.batch);
+    cli_session_close(&r.session);
+    (void)fclose(r.differences);
+    return code;
+}
+
+void restore_job_print(const struct restore_job *job, struct listing *l)
+{
+    if (!l->json) {
+        printf("compared       with revision %" PRId64 " of the cluster: %" PRIu64 " keys to create, %" PRIu64
+               " to change, %" PRIu64 " to delete, %" PRIu64 " are the same\n",
+               job->seen_revision, job->counts[RESTORE_CREATE], job->counts[RESTORE_REPLACE],
+               job->counts[RESTORE_DELETE], job->same);
         return;
     }
-    printf("compared       with revision %" PRId64 " of the cluster: %" PRIu64 " keys to create, %" PRIu64
-           " to change, %" PRIu64 " to delete, %" PRIu64 " are the same\n",
-           r->pages.revision, r->counts[CHANGE_CREATE], r->counts[CHANGE_REPLACE], r->counts[CHANGE_DELETE], r->same);
-    if (r->only_here > 0) {
-        printf("stay           %" PRIu64 " keys that the backup does not have (--exact deletes them)\n", r->only_here);
-    }
-    if (plan) {
-        printf("next           nothing was changed; the same with --rev %" PRId64
-               " instead of --plan does this, and leaves alone what clients change from now on\n",
-               r->pages.revision);
-    } else {
-        printf("done           %" PRIu64 " keys are as in the backup, %" PRIu64 " were changed by clients meanwhile\n",
-               r->batch->written, r->batch->kept);
-    }
+    listing_value(l, "revision", NULL, "%" PRId64, job->seen_revision);
+    listing_value(l, "create", NULL, "%" PRIu64, job->counts[RESTORE_CREATE]);
+    listing_value(l, "change", NULL, "%" PRIu64, job->counts[RESTORE_REPLACE]);
+    listing_value(l, "delete", NULL, "%" PRIu64, job->counts[RESTORE_DELETE]);
+    listing_value(l, "same", NULL, "%" PRIu64, job->same);
+    listing_value(l, "only_in_cluster", NULL, "%" PRIu64, job->only_here);
+    listing_value(l, "written", NULL, "%" PRIu64, job->written);
+    listing_value(l, "kept", NULL, "%" PRIu64, job->kept);
+    listing_flag(l, "done", NULL, !job->arguments->plan);
 }
 
-static enum cli_exit run(struct restoring *r)
+/* ---- snapshot restore --prefix ---------------------------------------------------------------------- */
+
+static void print_outcome(const struct restore_job *job, struct listing *l)
 {
-    r->json.json = is_json(r);
-    if (!is_json(r)) {
-        restore_print_backup(r->path, backup_facts(r->backup));
-    } else if (r->arguments->plan) {
-        listing_object(&r->json, NULL);
-        listing_array(&r->json, "changes");
+    if (l->json && job->arguments->plan) {
+        listing_close(l); /* the changes */
+    } else {
+        listing_object(l, NULL);
     }
-    enum cli_exit code = look(r);
-    if (code == CLI_OK && !r->arguments->plan) {
-        code = write_all(r);
+    restore_job_print(job, l);
+    if (l->json) {
+        listing_end(l);
+        return;
     }
-    if (code == CLI_OK) {
-        print_counts(r);
-    } else if (r->batch->written > 0) {
-        fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys were restored before that; run the command again with --rev %" PRId64
-                " for the others\n",
-                r->batch->written, r->pages.revision);
+    if (job->only_here > 0) {
+        printf("stay           %" PRIu64 " keys that the backup does not have (--exact deletes them)\n",
+               job->only_here);
     }
-    return code;
+    if (job->arguments->plan) {
+        printf("next           nothing was changed; the same with --rev %" PRId64
+               " instead of --plan does this, and leaves alone what clients change from now on\n",
+               job->seen_revision);
+    } else {
+        printf("done           %" PRIu64 " keys are as in the backup, %" PRIu64 " were changed by clients meanwhile\n",
+               job->written, job->kept);
+    }
 }
 
 enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix)
 {
     struct problem problem = {""};
-    struct restoring r = {.arguments = arguments, .path = path, .prefix = prefix};
-    struct view first = prefix;
-    struct bytes end = {0};
-    enum cli_exit code = CLI_FAILED;
-    r.session.arguments = arguments;
-    r.differences = tmpfile();
-    r.batch = mem_zalloc(sizeof(*r.batch));
-    if (r.differences == NULL) {
-        code = file_problem();
-    } else if (backup_open(path, &r.backup, &problem) != OK) {
+    struct listing l = {.json = arguments->output == OUTPUT_JSON};
+    struct restore_job job = {.arguments = arguments,
+                              .prefix = prefix,
+                              .path = path,
+                              .seen_revision = arguments->revision,
+                              .deletes = arguments->exact,
+                              .keys = l.json && !arguments->plan ? NULL : &l};
+    if (backup_open(path, &job.backup, &problem) != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
-    } else {
-        (void)cli_key_end(&first, NULL, true, false, &end);
-        r.pages.session = &r.session;
-        r.pages.backup = backup_facts(r.backup);
-        etcdserverpb__range_request__init(&r.pages.request);
-        r.pages.request.key = cli_binary(first);
-        r.pages.request.range_end = cli_binary(bytes_view(&end));
-        r.pages.request.limit = RANGE_PAGE_KEYS;
-        r.pages.request.revision = arguments->revision;
-        code = run(&r);
+        return CLI_FAILED;
     }
-    cli_free(r.pages.page);
-    buffer_free(&r.pages.key);
-    bytes_free(&end);
-    restore_batch_free(r.batch);
-    mem_free(r.batch);
-    cli_session_close(&r.session);
-    backup_close(&r.backup);
-    if (r.differences != NULL) {
-        (void)fclose(r.differences);
+    if (!l.json) {
+        restore_print_backup(path, backup_facts(job.backup));
+    } else if (arguments->plan) {
+        listing_object(&l, NULL);
+        listing_array(&l, "changes");
     }
+    enum cli_exit code = restore_job_run(&job);
+    if (code == CLI_OK) {
+        print_outcome(&job, &l);
+    } else if (job.written > 0) {
+        fprintf(stderr,
+                "holdfastctl: %" PRIu64 " keys were restored before that; run the command again with --rev %" PRId64
+                " for the others\n",
+                job.written, job.seen_revision);
+    }
+    backup_close(&job.backup);
     return code;
 }

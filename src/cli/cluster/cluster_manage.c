@@ -9,6 +9,7 @@
  */
 #include "cluster_manage.h"
 
+#include "backup_status.h"
 #include "cli/connection/ask.h"
 #include "cluster_plan.h"
 #include "cli/output/listing.h"
@@ -310,6 +311,7 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
         listing_text(&l, "last_change", NULL, c->autopilot->last_change);
         listing_close(&l);
     }
+    backup_status_list(&l, c->backup);
     listing_text(&l, "damage", NULL, c->damage);
     if (has_partitions(c)) {
         listing_text(&l, "outage", NULL, c->outage);
@@ -336,6 +338,7 @@ static enum cli_exit print_cluster(struct cli_session *session, bool fails_on_ou
         print_policy(cluster);
         print_zones(cluster);
         print_upgrade(cluster);
+        backup_status_print(cluster->backup);
         code = has_partitions(cluster) ? partitions_list_groups(session, &groups) : CLI_OK;
         listing_end(&groups);
         printf("%s%s", cluster->outage, cluster->outage[0] != '\0' ? "\n" : "");

@@ -3,6 +3,7 @@
  * status_command.c: `holdfastctl status` asks all members at the same time and prints a line for each. Members that take longer
  * than STATUS_PATIENCE_MS are printed below the others after they have answered or failed.
  */
+#include "backup_status.h"
 #include "cli/connection/ask.h"
 #include "certificate_facts.h"
 #include "feature.h"
@@ -29,6 +30,7 @@ struct member_status {
     char outage[PARTITION_OUTAGES_TEXT_MAX]; /* the partitions that it knows to be down */
     char damage[ALARMS_TEXT_MAX];
     bool may_have_partitions;
+    Holdfast__V1__Backup *backup; /* owned; NULL: it knows of none */
 };
 
 struct status {
@@ -103,6 +105,8 @@ static void read_version(struct member_status *of)
                 (void)snprintf(of->certificate.name, sizeof(of->certificate.name), "%s", c->name);
             }
         }
+        of->backup = cluster->backup;
+        cluster->backup = NULL;
         cli_free(cluster);
     }
 }
@@ -243,6 +247,8 @@ static void add_row(struct listing *l, const struct status *s, const struct memb
     if (s->shows_certificates) {
         listing_value(l, NULL, "CERTIFICATE", "%" PRId64 " days", of->certificate.remaining_s / DAY_S);
     }
+    listing_known(l, true, true);
+    backup_status_list(l, of->backup);
     listing_close(l);
 }
 
@@ -346,6 +352,7 @@ static void release(struct status *s)
 {
     for (size_t i = 0; i < s->members->n_members; i++) {
         cli_free(s->all[i].status);
+        cli_free(s->all[i].backup);
     }
     mem_free(s->all);
     mem_free(s->questions);
@@ -378,6 +385,9 @@ int command_status(const struct cli_arguments *arguments)
             print_margin(&s, informed, arguments->output == OUTPUT_JSON);
         } else if (informed != NULL) {
             fprintf(arguments->output == OUTPUT_JSON ? stderr : stdout, "%s\n", informed->outage);
+        }
+        if (informed != NULL && arguments->output != OUTPUT_JSON) {
+            backup_status_print(informed->backup);
         }
         if (informed != NULL && informed->damage[0] != '\0') {
             fprintf(arguments->output == OUTPUT_JSON ? stderr : stdout, "%s\n", informed->damage);

@@ -123,6 +123,9 @@ static enum cli_exit say_refused(const struct cli_session *session, size_t at, b
     if (write && may_be_done(answer) && session->settles_unknown) {
         return CLI_UNKNOWN;
     }
+    if (session->expected_refusal != NULL && strstr(answer->message, session->expected_refusal) != NULL) {
+        return CLI_FAILED;
+    }
     enum cli_exit code = cli_refused(session->arguments->endpoints[at], answer->status, answer->message);
     if (write && may_be_done(answer)) {
         fprintf(stderr, "  the write may have happened; read the key before writing again\n");

@@ -8,6 +8,8 @@
  */
 #include "cli/cli.h"
 #include "cli/output/listing.h"
+#include "cli/output/wall_time.h"
+#include "past.h"
 
 #include <string.h>
 
@@ -15,6 +17,7 @@ struct get {
     const struct cli_arguments *arguments;
     struct cli_session session;
     struct listing json;
+    struct past past; /* of --at */
     Etcdserverpb__RangeRequest request;
     struct buffer key; /* first key of the next page */
     bool in_pages;
@@ -54,6 +57,25 @@ static void set_request(struct get *g, struct view key, struct view end)
     }
 }
 
+static enum cli_exit find_time(struct get *g, struct view key, struct view end)
+{
+    enum cli_exit code = past_find(&g->session, key, end, &g->past);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (!g->past.kept) {
+        past_print_missing(&g->past);
+        fprintf(stderr, "  the archive may have older keys: see holdfastctl undo and holdfastctl backup restore\n");
+        return CLI_FAILED;
+    }
+    g->request.revision = g->past.revision;
+    if (g->arguments->output != OUTPUT_JSON) {
+        fprintf(stderr, "holdfastctl: %s is revision %" PRId64 "\n", wall_time_text(g->past.time_ms).text,
+                g->past.revision);
+    }
+    return CLI_OK;
+}
+
 /* ---- output ---------------------------------------------------------------------------------------- */
 
 static void print_first(struct get *g, const Etcdserverpb__RangeResponse *page)
@@ -65,6 +87,9 @@ static void print_first(struct get *g, const Etcdserverpb__RangeResponse *page)
         listing_value(&g->json, "revision", NULL, "%" PRId64, cli_revision_of(page->header));
         listing_value(&g->json, "count", NULL, "%" PRId64, page->count);
         listing_flag(&g->json, "more", NULL, g->more);
+        if (g->past.time_ms != 0) {
+            past_list(&g->json, &g->past);
+        }
         listing_array(&g->json, "kvs");
     }
 }
@@ -120,6 +145,9 @@ int command_get(const struct cli_arguments *arguments)
     }
     g.session.max_staleness_ms = arguments->max_staleness_ms;
     set_request(&g, key, bytes_view(&end));
+    if (arguments->at != NULL) {
+        code = find_time(&g, key, bytes_view(&end));
+    }
     bool first = true;
     bool more = true;
     while (code == CLI_OK && more) {

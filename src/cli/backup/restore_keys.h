@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * restore_keys.h: makes the keys below a prefix of a running cluster what they are in a source. The source is a backup, or an
+ * older revision of the cluster itself. `snapshot restore --prefix` and `undo` use it. restore_keys.c has the promises.
+ */
+#ifndef HOLDFAST_CLI_RESTORE_KEYS_H
+#define HOLDFAST_CLI_RESTORE_KEYS_H
+
+#include "cli/output/listing.h"
+
+#include "restore.h"
+
+enum restore_kind { RESTORE_CREATE, RESTORE_REPLACE, RESTORE_DELETE, RESTORE_KINDS };
+
+/* All pointers are borrowed. */
+struct restore_job {
+    const struct cli_arguments *arguments; /* output, plan and ttl_s count */
+    struct view prefix;
+    struct backup *backup;    /* NULL: the source is the cluster's history ... */
+    int64_t history_revision; /* ... at this revision */
+    const char *path;         /* of the backup, for errors */
+    int64_t seen_revision; /* the revision of the cluster that is compared; 0: the newest, which is then stored here */
+    bool deletes;          /* the keys that the source does not have */
+    bool compares_leases;  /* else a key with the same value and another lease counts as the same */
+    /* The keys that a plan would write, or that a run has kept, go into the open array of this listing. If it is no JSON, they
+     * are printed as lines. NULL: they are not printed. */
+    struct listing *keys;
+
+    /* Results; also after a failure. */
+    uint64_t counts[RESTORE_KINDS];
+    uint64_t same, only_here;
+    uint64_t leased;  /* keys to write that have a lease */
+    uint64_t granted; /* leases that had ended */
+    uint64_t written, kept;
+};
+
+/* Compare, and write unless it is a plan. Long work is reported on stderr. Any result but CLI_OK has been explained there. */
+enum cli_exit restore_job_run(struct restore_job *job);
+
+/* Print the counts: as fields of the open object if the listing is JSON, and else as the line "compared". */
+void restore_job_print(const struct restore_job *job, struct listing *l);
+
+#endif

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* past.h: finds the revision that --at or --rev means, and whether the cluster's history still has it. */
+#ifndef HOLDFAST_CLI_PAST_H
+#define HOLDFAST_CLI_PAST_H
+
+#include "cli/output/listing.h"
+
+struct past {
+    int64_t time_ms;   /* of --at; 0: --rev was given */
+    int64_t revision;  /* 0: the cluster does not know which revision it had at that time */
+    int64_t oldest_ms; /* the oldest time whose revision the cluster knows; 0: none, or --rev was given */
+    bool kept;         /* the keys can be read at that revision */
+};
+
+/*
+ * The command line must have --at or --rev. Any result but CLI_OK has been explained on stderr.
+ *
+ * key, end  the keys that the command will read; the user needs no rights on others
+ */
+enum cli_exit past_find(struct cli_session *session, struct view key, struct view end, struct past *out);
+
+/* Print to stderr that the history does not go back so far, and how far it goes. */
+void past_print_missing(const struct past *past);
+
+/* The fields at_revision and, with --at, at_ms and at. */
+void past_list(struct listing *l, const struct past *past);
+
+#endif
