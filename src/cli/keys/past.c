@@ -20,19 +20,15 @@ static void warn_of_clocks(int64_t asked_ms, int64_t node_ms)
     }
 }
 
-static enum cli_exit find_revision(struct cli_session *session, struct past *past)
+/* Set past->revision and past->oldest_ms for past->time_ms. *node_ms gets the present time of the node. */
+static enum cli_exit ask_revision(struct cli_session *session, struct past *past, int64_t *node_ms)
 {
     Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
     Holdfast__V1__GetTimesResponse *times = NULL;
-    struct problem problem = {""};
-    int64_t now_ms = wall_time_now_ms();
-    if (!wall_time_parse(session->arguments->at, now_ms, &past->time_ms, &problem)) {
-        return cli_misuse(session->arguments, problem.text);
-    }
     request.at_ms = past->time_ms;
     enum cli_exit code = cli_call(session, METHOD_GET_TIMES, &request.base, CLI_READ, &times);
     if (code == CLI_OK) {
-        warn_of_clocks(now_ms, times->now_ms);
+        *node_ms = times->now_ms;
         past->revision = times->n_marks > 0 ? times->marks[0]->revision : 0;
         past->oldest_ms = times->oldest != NULL ? times->oldest->time_ms : 0;
         cli_free(times);
@@ -42,40 +38,75 @@ static enum cli_exit find_revision(struct cli_session *session, struct past *pas
     return code;
 }
 
+/* Set past->kept for past->revision. */
+static enum cli_exit ask_kept(struct cli_session *session, struct view key, struct view end, struct past *past)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    if (past->revision == 0) {
+        return CLI_OK;
+    }
+    request.key = cli_binary(key);
+    request.range_end = cli_binary(end);
+    request.revision = past->revision;
+    request.count_only = true;
+    session->expected_refusal = err_text(ERR_COMPACTED);
+    enum cli_exit code = cli_call(session, METHOD_RANGE, &request.base, CLI_READ, NULL);
+    session->expected_refusal = NULL;
+    past->kept = code == CLI_OK;
+    return strstr(session->answer.message, err_text(ERR_COMPACTED)) != NULL ? CLI_OK : code;
+}
+
+/* The cluster also keeps the times of some compacted revisions. So search for the first whole second that can be read. */
+static enum cli_exit find_oldest(struct cli_session *session, struct view key, int64_t node_ms, int64_t *oldest_ms)
+{
+    enum cli_exit code = CLI_OK;
+    int64_t low_s = (*oldest_ms + 999) / 1000;
+    int64_t high_s = node_ms / 1000 + 1;
+    while (code == CLI_OK && low_s < high_s) {
+        int64_t middle_s = low_s + (high_s - low_s) / 2;
+        struct past tried = {.time_ms = middle_s * 1000};
+        code = ask_revision(session, &tried, &node_ms);
+        code = code == CLI_OK ? ask_kept(session, key, (struct view){0}, &tried) : code;
+        low_s = tried.kept ? low_s : middle_s + 1;
+        high_s = tried.kept ? middle_s : high_s;
+    }
+    *oldest_ms = low_s * 1000;
+    return code;
+}
+
 enum cli_exit past_find(struct cli_session *session, struct view key, struct view end, struct past *out)
 {
     const struct cli_arguments *arguments = session->arguments;
+    struct problem problem = {""};
+    int64_t now_ms = wall_time_now_ms();
+    int64_t node_ms = 0;
     *out = (struct past){.revision = arguments->revision};
-    if (arguments->at != NULL && arguments->revision != 0) {
+    if (arguments->at == NULL) {
+        return ask_kept(session, key, end, out);
+    }
+    if (arguments->revision != 0) {
         return cli_misuse(arguments, "--at and --rev exclude each other");
     }
-    enum cli_exit code = arguments->at != NULL ? find_revision(session, out) : CLI_OK;
-    if (code != CLI_OK || out->revision == 0) {
+    if (!wall_time_parse(arguments->at, now_ms, &out->time_ms, &problem)) {
+        return cli_misuse(arguments, problem.text);
+    }
+    enum cli_exit code = ask_revision(session, out, &node_ms);
+    if (code != CLI_OK) {
         return code;
     }
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = cli_binary(key);
-    request.range_end = cli_binary(end);
-    request.revision = out->revision;
-    request.count_only = true;
-    session->expected_refusal = err_text(ERR_COMPACTED);
-    code = cli_call(session, METHOD_RANGE, &request.base, CLI_READ, NULL);
-    session->expected_refusal = NULL;
-    out->kept = code == CLI_OK;
-    return strstr(session->answer.message, err_text(ERR_COMPACTED)) != NULL ? CLI_OK : code;
+    warn_of_clocks(now_ms, node_ms);
+    code = ask_kept(session, key, end, out);
+    return code == CLI_OK && !out->kept && out->oldest_ms != 0 ? find_oldest(session, key, node_ms, &out->oldest_ms)
+                                                               : code;
 }
 
 void past_print_missing(const struct past *past)
 {
     if (past->time_ms == 0) {
         fprintf(stderr, "holdfastctl: revision %" PRId64 " is compacted\n", past->revision);
-    } else if (past->revision != 0) {
-        fprintf(stderr, "holdfastctl: %s is revision %" PRId64 ", which is compacted\n",
-                wall_time_text(past->time_ms).text, past->revision);
     } else if (past->oldest_ms != 0) {
-        int64_t next_second_ms = past->oldest_ms + 999; /* so that --at accepts the printed time */
         fprintf(stderr, "holdfastctl: %s is before the kept history; the oldest time is %s\n",
-                wall_time_text(past->time_ms).text, wall_time_text(next_second_ms).text);
+                wall_time_text(past->time_ms).text, wall_time_text(past->oldest_ms).text);
     } else {
         fprintf(stderr, "holdfastctl: no revision of this cluster has a time yet; times begin with its next write\n");
     }

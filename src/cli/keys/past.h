@@ -8,7 +8,7 @@
 struct past {
     int64_t time_ms;   /* of --at; 0: --rev was given */
     int64_t revision;  /* 0: the cluster does not know which revision it had at that time */
-    int64_t oldest_ms; /* the oldest time whose revision the cluster knows; 0: none, or --rev was given */
+    int64_t oldest_ms; /* with --at, if not `kept`: the oldest time that can be read; 0: no revision has a time */
     bool kept;         /* the keys can be read at that revision */
 };
 
