@@ -158,6 +158,71 @@ class Console(ConsoleTest, e2e.ClusterTest):
         b.wait_text("two", "pre.value")
         self.assertEqual(self.stored("new"), content)
 
+    def time_of(self, revision):
+        marks = e2e.wait_until(lambda: self.call("cluster/times", after_revision=revision - 1).get("marks"), "the revision has a time")
+        return self.browser.execute_script("return new Date(Number(arguments[0])).toISOString()", marks[0]["time_ms"])
+
+    def test_history_has_times(self):
+        self.time_of(self.put("other", "the revisions up to the oldest mark have no time"))
+        self.put("timed", "1")
+        self.go("key", key="timed")
+        revision = self.put("timed", "2")
+        self.wait_equal(lambda: len(self.browser.texts("#history time")), 2)
+        self.assertEqual(self.browser.execute_script("return document.querySelector('#history time').dateTime"), self.time_of(revision))
+
+    def test_typed_and_shown_times(self):
+        self.browser.devtools("Emulation.setTimezoneOverride", timezoneId="America/St_Johns")
+        self.addCleanup(self.browser.devtools, "Emulation.setTimezoneOverride", timezoneId="")
+        cases = {"14:05": "2026-12-27 14:05:00 -03:30", "23:00": "2026-12-26 23:00:00 -03:30", "0:30 UTC": "2026-12-27 21:00:00 -03:30",
+                 "yesterday 9:05:30": "2026-12-26 09:05:30 -03:30", "10 minutes ago": "2026-12-27 21:20:00 -03:30",
+                 "2026-07-01 14:05:30 -02:30": "2026-07-01 14:05:30 -02:30", "2026-02-30 14:05": "no time", "25:00": "no time",
+                 "2026-13-01 14:05": "no time", "": "no time", "2027-01-01 00:00": "in the future"}
+        for text, wanted in cases.items():
+            self.assertIn(wanted, self.browser.execute_script("""
+                const [{parseTime}, {moment}] = [await import("/ui/lib/time.js"), await import("/ui/lib/format.js")];
+                try { return moment(parseTime(arguments[0], Date.parse("2026-12-28T01:00Z"))); } catch (e) { return e.message; }""", text))
+
+    def test_undo_of_a_folder(self):
+        b = self.browser
+        markup = "back/<img src=x>"
+        self.put_all([f"back/many/{i:03}" for i in range(250)] + ["back/busy", markup, "back0"], "old")
+        lease = self.call("lease/grant", TTL=3600)["ID"]
+        when = self.time_of(self.put(b"back/z\xff", b"\0", lease=lease))
+        self.call("lease/revoke", ID=lease)
+        self.call("kv/deleterange", key=b64("back/many/"), range_end=b64("back/many0"))
+        self.put_all(["back/busy", "back/a", markup, "back0"], "wrong")
+        self.go("keys", prefix="back/")
+        b.press("Undo folder")
+        b.fill("Time or revision", when)
+        b.press("Plan")
+        b.wait_text("254 keys to write", "dialog")
+        self.assertEqual(self.lines("dialog tbody tr")[:4], [f"{markup} change", "back/a delete", "back/busy change", "back/many/000 create"])
+        self.assertEqual(self.stored(markup), b"wrong")
+        self.check_looks("undo")
+        seen = self.put("back/busy", "theirs")
+        b.press("Undo 254 keys")
+        self.wait_lines("dialog tbody tr", ["back/busy kept"])
+        self.assertEqual([self.stored(key) for key in (markup, "back/a", "back/busy", "back/many/249", "back0")],
+                         [b"old", None, b"theirs", b"old", b"wrong"])
+        b.press("Close")
+        b.wait_text("z\\xff", "#changes")
+        e2e.wait_until(lambda: self.stored(b"back/z\xff") is None, "the key ends with the lease that was granted again")
+
+        self.call("kv/compaction", revision=self.put("back0", "later"))
+        b.press("Undo folder")
+        b.fill("Time or revision", str(seen))
+        b.press("Plan")
+        b.wait_text(f"undo --rev={seen} --plan back/", "dialog pre")
+        b.press("Close")
+
+    def test_backups(self):
+        self.go("overview")
+        self.browser.wait_text("No backup service has run", "#backups")
+        report = {"node": "n1", "archived_ms": 1, "full_copy_ms": 1, "problem": "<b>the disk is full</b>"}
+        self.call("backup/report", service_id=1, report=report, resign=True)
+        self.wait_lines("#backups .badge, #backups .note", ["no service is active", report["problem"]])
+        self.check_looks("backups")
+
     def test_delete_and_undo(self):
         b = self.browser
         self.put("undo/a", "old")
@@ -248,7 +313,7 @@ class Console(ConsoleTest, e2e.ClusterTest):
         self.put("k/b", "")
         self.go("keys", prefix="k/")
         self.wait_lines(NAMES, ["b"])
-        self.type(Keys.TAB * 8)
+        self.type(Keys.TAB * 9)
         self.put("k/a", "")
         self.wait_lines(NAMES, ["a", "b"])
         self.assertEqual(self.lines(":focus"), ["b"])

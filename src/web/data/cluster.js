@@ -15,6 +15,8 @@ import {firstOrigins, originOf} from "./reach.js";
  *     autopilot?: {action?: "WAIT" | "CHANGE", reason?: string, last_change?: string, last_change_ago_ms?: string},
  *     change_pending?: boolean, voters_wanted?: number, version: string, outage?: string, damage?: string,
  *     alarms?: {member_id: string, condition: "CONDITION_REPAIRING" | "CONDITION_DISPUTED" | "CONDITION_STUCK"}[],
+ *     backup?: {vacant?: boolean, unarchived_ms?: string, verified_ago_ms?: string,
+ *         report?: {node?: string, archived_ms?: string, full_copy_ms?: string, verified_ms?: string, problem?: string}},
  *     upgrade?: {release?: string, waits_for?: string}}} Cluster
  * @typedef {"writes" | "ranges" | "syncs" | "stage_disk" | "stage_commit" | "stage_apply"} Timed
  * @typedef {"clock_ms" | "applied_index" | "revision" | "compact_revision" | "free_bytes" | "connections" | "watchers" | "leases"

@@ -126,6 +126,22 @@ export async function history({key, revision, limit, deletions, known}, signal) 
 }
 
 /**
+ * A transaction that writes or deletes a key if it is as seen, and else reads it.
+ * @param {string} key
+ * @param {Pair | undefined} seen  undefined: the key must not exist
+ * @param {string | null} value  null: delete
+ * @param {string | undefined} lease
+ */
+export function guardedWrite(key, seen, value, lease) {
+    const named = {key: btoa(key)};
+    return {
+        compare: [{...named, target: "MOD", result: "EQUAL", mod_revision: seen?.revision ?? 0}],
+        success: [value === null ? {request_delete_range: named} : {request_put: {...named, value: btoa(value), lease}}],
+        failure: [{request_range: named}],
+    };
+}
+
+/**
  * Write or delete a key, unless it has changed. The key keeps its lease.
  * @param {string} key
  * @param {Pair | undefined} seen  undefined: the key must not exist
@@ -133,12 +149,7 @@ export async function history({key, revision, limit, deletions, known}, signal) 
  * @returns {Promise<{done: boolean, revision: number, found?: Pair}>} found: the key as it is, if nothing was done
  */
 export async function compareAndSet(key, seen, value) {
-    const named = {key: btoa(key)};
-    const answer = await write("kv/txn", {
-        compare: [{...named, target: "MOD", result: "EQUAL", mod_revision: seen?.revision ?? 0}],
-        success: [value === null ? {request_delete_range: named} : {request_put: {...named, value: btoa(value), lease: seen?.lease}}],
-        failure: [{request_range: named}],
-    });
+    const answer = await write("kv/txn", guardedWrite(key, seen, value, seen?.lease));
     const found = answer.responses[0].response_range?.kvs?.[0];
     return {done: Boolean(answer.succeeded), revision: Number(answer.header.revision), found: found && pairOf(found)};
 }

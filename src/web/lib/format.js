@@ -41,6 +41,17 @@ export function duration(seconds) {
 }
 
 /**
+ * Local time with its offset, in a form that `holdfastctl --at` accepts.
+ * @param {number} ms  since 1970
+ */
+export function moment(ms) {
+    const eastMinutes = -new Date(ms).getTimezoneOffset();
+    const digits = (/** @type {number} */ value) => new Date(value).toISOString().replace("T", " ");
+    const zone = eastMinutes ? (eastMinutes < 0 ? "-" : "+") + digits(Math.abs(eastMinutes) * 60000).slice(11, 16) : "UTC";
+    return `${digits(ms + eastMinutes * 60000).slice(0, 19)} ${zone}`;
+}
+
+/**
  * The id of a lease or member, as the command lines write it.
  * @param {string} decimal
  */

@@ -13,7 +13,7 @@ import {button, choice} from "./widgets.js";
  *     words: arguments of holdfastctl, as Bytes; etcdctl: its arguments if they differ, or null if it has no such command
  */
 
-let tool = "curl";
+let chosenTool = "curl";
 
 /**
  * One word for bash or zsh. A stored key must never become a command.
@@ -43,9 +43,10 @@ export const asArgument = key => key.startsWith("-") ? ["--", key] : [key];
 /**
  * With --user and no password, each tool asks for the password.
  * @param {Command} command
+ * @param {string} tool
  * @returns {string} empty: impossible
  */
-function lineOf({path, body, words, etcdctl = words}) {
+function lineOf({path, body, words, etcdctl = words}, tool) {
     const login = connection.token ? ["--user", fromText(user())] : [];
     const own = tool === "etcdctl" ? etcdctl : words;
     if (tool === "curl") {
@@ -55,6 +56,12 @@ function lineOf({path, body, words, etcdctl = words}) {
     }
     return own && !own.join().includes("\0") ? [tool, `--endpoints=${connection.origin}`, ...login, ...own].map(quote).join(" ") : "";
 }
+
+/**
+ * A command line of holdfastctl.
+ * @param {string[]} words
+ */
+export const controlLine = words => lineOf({title: "", path: "", words}, "holdfastctl");
 
 /**
  * @param {HTMLElement} element
@@ -74,17 +81,17 @@ async function copy(element) {
 function show(commands) {
     let result = "";
     openDialog("Copy as command", ({draw, close}) => [
-        choice("Tool", ["curl", "etcdctl", "holdfastctl"], tool, name => {
-            [tool, result] = [name, ""];
+        choice("Tool", ["curl", "etcdctl", "holdfastctl"], chosenTool, name => {
+            [chosenTool, result] = [name, ""];
             draw();
         }),
-        commands.map((command, i) => h("div.command", {}, h("h3", {}, command.title), lineOf(command) ? [
-            h("pre", {id: `command-${i}`}, lineOf(command)),
+        commands.map((command, i) => h("div.command", {}, h("h3", {}, command.title), lineOf(command, chosenTool) ? [
+            h("pre", {id: `command-${i}`}, lineOf(command, chosenTool)),
             button("Copy", async () => {
                 result = await copy(byId(`command-${i}`)) ? `Copied: ${command.title}` : "The command is selected. Press Ctrl+C.";
                 draw();
             }, {label: `Copy: ${command.title}`}),
-        ] : h("p.quiet", {}, `${tool} cannot ask for this. Use curl.`))),
+        ] : h("p.quiet", {}, `${chosenTool} cannot ask for this. Use curl.`))),
         h("div.row.end", {}, h("span.quiet", {role: "status"}, result), button("Close", close)),
     ]);
 }

@@ -5,9 +5,10 @@ import {greatest} from "../data/cluster.js";
 import {loader} from "../data/loader.js";
 import {mayWrite} from "../data/session.js";
 import {compareAndSet, get, history, watch} from "../data/store.js";
+import {timeOf} from "../data/times.js";
 import {showKey, toArray} from "../lib/bytes.js";
 import {h} from "../lib/dom.js";
-import {hexId, number, size} from "../lib/format.js";
+import {hexId, moment, number, size} from "../lib/format.js";
 import {changeBadge, undoButton} from "../parts/changes.js";
 import {asArgument, commandButton, inPath} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
@@ -83,6 +84,11 @@ export function key({parameters, signal, draw}) {
      * @type {WeakMap<Pair, Node>}
      */
     const differences = new WeakMap();
+    /**
+     * The times of revisions; NaN: unknown, or not known yet.
+     * @type {Map<number, number>}
+     */
+    const times = new Map();
     let limit = HISTORY_STEP;
     let chosenForm = "";
     let watching = false;
@@ -102,6 +108,19 @@ export function key({parameters, signal, draw}) {
         draw();
     }
 
+    /** @param {number} revision */
+    async function learnTime(revision) {
+        times.set(revision, NaN);
+        times.set(revision, await timeOf(revision, signal).catch(() => NaN)); // an older cluster has no times
+        draw();
+    }
+
+    /** @param {number} revision */
+    function showTime(revision) {
+        const ms = times.get(revision);
+        return ms ? h("time.quiet", {datetime: new Date(ms).toISOString()}, moment(ms)) : null;
+    }
+
     const loaded = loader(signal, draw, async () => {
         checkPlace(place);
         const {pair, revision} = await get(place.key, place.revision, signal);
@@ -114,6 +133,7 @@ export function key({parameters, signal, draw}) {
         }
         const past = await history({key: place.key, revision, limit: limit + 1, deletions, known}, signal);
         known = past.changes;
+        known.filter(one => !times.has(one.revision)).forEach(one => learnTime(one.revision));
         return {pair, ...past};
     });
 
@@ -159,6 +179,7 @@ export function key({parameters, signal, draw}) {
             h("ol.changes", {}, (end === "limit" ? changes.slice(0, -1) : changes).map((one, i) => h("li", {"data-key": one.revision},
                 row(changeBadge(one),
                     h("a", {href: addressFrom(place, {key: one.key, revision: one.revision})}, `revision ${one.revision}`),
+                    showTime(one.revision),
                     i > 0 && one.version > 0 && writable() && restoreButton(one, pair)),
                 one.version > 0 && difference(one, changes[i + 1])))),
             row(end === "limit" ? button("Show older changes", more, {kind: "small"}) :

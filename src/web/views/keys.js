@@ -13,6 +13,7 @@ import {liveChanges} from "../parts/changes.js";
 import {asArgument, commandButton, inPath} from "../parts/commands.js";
 import {openEditor} from "../parts/editor.js";
 import {addressFrom, breadcrumbs, checkPlace, foldersOf, pastNote, placeOf} from "../parts/place.js";
+import {openUndo} from "../parts/undo.js";
 import {badge, button, card, empty, field, form, heading, problem, row, table} from "../parts/widgets.js";
 
 /** @typedef {import("../parts/place.js").Place} Place */
@@ -114,9 +115,10 @@ export function keys(page) {
         shown = wanted.listed.value || wanted.listed.problem ? wanted : shown;
         const {place, changes, listed: {value, problem: failure}} = shown;
         const create = () => openEditor(place.prefix, undefined, key => location.assign(addressFrom(place, {key})));
+        const writable = mayWrite(place.prefix, prefixEnd(place.prefix));
         return [
-            heading("Keys", commandButton(() => commandsOf(place)),
-                !place.revision && mayWrite(place.prefix, prefixEnd(place.prefix)) && button("New key", create, {kind: "primary"})),
+            heading("Keys", commandButton(() => commandsOf(place)), writable && button("Undo folder", () => openUndo(place)),
+                writable && !place.revision && button("New key", create, {kind: "primary"})),
             form("form.fields.search", search,
                 field("Prefix", "input.mono", {id: "prefix", type: "search", value: showKey(first.prefix), oninput: search}),
                 field("Separator", "input.mono", {id: "separator", value: showKey(first.separator), placeholder: "none", oninput: search}),

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// #/overview: nodes, graphs, partitions and the autopilot.
+// #/overview: nodes, graphs, partitions, the autopilot and backups.
 
 import {cluster, feedOf, greatest, liveFeeds, members, nameOf, onStatus, outage} from "../data/cluster.js";
 import {diskDelay, sum} from "../data/figures.js";
 import {h} from "../lib/dom.js";
-import {delay, number, rate, size} from "../lib/format.js";
+import {delay, duration, moment, number, rate, size} from "../lib/format.js";
 import {chart} from "../parts/chart.js";
 import {commandButton} from "../parts/commands.js";
 import {partitionsCard} from "../parts/partitions.js";
@@ -41,6 +41,21 @@ function nodeRow(member) {
     };
 }
 
+function backupsCard() {
+    const {report, vacant, unarchived_ms: unarchivedMs, verified_ago_ms: verifiedAgoMs} = cluster?.backup ?? {};
+    if (!report) {
+        return card("backups", "Backups", badge("off"), empty("No backup service has run in this cluster."));
+    }
+    const age = (ms = "0") => duration(Number(ms) / 1000);
+    const state = vacant ? badge("no service is active", "bad") : report.problem ? badge("failing", "bad") : badge("active", "good");
+    return card("backups", "Backups", state, facts("facts", {
+        [vacant ? "Last active on" : "Active on"]: report.node ?? "–",
+        "Not archived": !report.archived_ms ? "everything" : unarchivedMs ? `changes up to ${age(unarchivedMs)} old` : "nothing",
+        "Last full copy": report.full_copy_ms ? moment(Number(report.full_copy_ms)) : "none",
+        "Last verified restore": report.verified_ms ? `${age(verifiedAgoMs)} ago` : "none",
+    }), report.problem && h("p.note", {}, report.problem));
+}
+
 /** @param {import("../data/cluster.js").Counted} name */
 const total = name => sum(liveFeeds().map(feed => Number(feed.recent[0][name] ?? 0)));
 
@@ -67,5 +82,6 @@ export function overview(page) {
             chart("stages", "Stages of a put", ["commit", "disk", "apply"], delay)),
         partitions(),
         autopilotCard(),
+        backupsCard(),
     ]];
 }

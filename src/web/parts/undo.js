@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// The dialog that undoes a folder: first a plan, then the writes.
+
+import {revisionAt} from "../data/times.js";
+import {applyUndo, LEASE_TTL_S, NeedsCommand, planUndo} from "../data/undo.js";
+import {showKey} from "../lib/bytes.js";
+import {h, input} from "../lib/dom.js";
+import {count, message, moment, number} from "../lib/format.js";
+import {parseTime} from "../lib/time.js";
+import {asArgument, controlLine} from "./commands.js";
+import {notify, openDialog} from "./dialog.js";
+import {badge, button, field, form, problem, table} from "./widgets.js";
+
+const ROWS_MAX = 200;
+
+/**
+ * @param {string} label
+ * @param {{key: string, action: string}[]} rows
+ */
+function keyTable(label, rows) {
+    return rows.length > 0 && [
+        table(label, ["Key", "Action"],
+            rows.slice(0, ROWS_MAX).map(({key, action}) => ({key, cells: [h("span.mono", {}, showKey(key)), badge(action)]}))),
+        rows.length > ROWS_MAX && h("p.quiet", {}, `… and ${count(rows.length - ROWS_MAX, "more key")}.`),
+    ];
+}
+
+/**
+ * @param {import("../data/undo.js").Plan} plan
+ * @param {string} target
+ */
+function showPlan({steps}, target) {
+    return [
+        h("p", {role: "status"}, `${count(steps.length, "key")} to write for ${target}.`),
+        steps.some(step => step.wanted?.lease) &&
+            h("p.note", {}, `A lease that has ended returns for ${LEASE_TTL_S} s. Its keys go with it unless a client renews it.`),
+        ...keyTable("Plan", steps.map(({key, wanted, seen}) => ({key, action: !seen ? "create" : wanted ? "change" : "delete"}))) || [],
+    ];
+}
+
+/** @param {import("./place.js").Place} place */
+export function openUndo({prefix, revisionText}) {
+    /** @type {{plan?: import("../data/undo.js").Plan, target?: string, kept?: string[], failure?: string, command?: string}} */
+    let state = {};
+    let busy = "";
+
+    async function makePlan() {
+        const text = input("undo-to").value.trim();
+        const ms = /^[1-9]\d{0,14}$/.test(text) ? 0 : parseTime(text, Date.now());
+        const revision = ms ? await revisionAt(ms) : Number(text);
+        try {
+            if (!revision) {
+                throw new NeedsCommand(`${moment(ms)} is before the kept history.`);
+            }
+            state = {plan: await planUndo(prefix, revision), target: `revision ${revision}${ms ? `, as of ${moment(ms)}` : ""}`};
+        } catch (error) {
+            if (error instanceof NeedsCommand) {
+                const when = revision ? `--rev=${revision}` : `--at=${new Date(ms).toISOString()}`;
+                state.command = controlLine(["undo", when, "--plan", ...asArgument(prefix)]);
+            }
+            throw error;
+        }
+    }
+
+    /**
+     * @param {import("../data/undo.js").Plan} plan
+     * @param {() => void} draw
+     */
+    async function apply(plan, draw) {
+        state.kept = await applyUndo(plan, done => {
+            busy = `${number(done)} of ${count(plan.steps.length, "key")}…`;
+            draw();
+        });
+        notify(`Wrote ${number(plan.steps.length - state.kept.length)} of ${count(plan.steps.length, "key")}.`);
+    }
+
+    const element = openDialog(prefix ? `Undo ${showKey(prefix)}` : "Undo all keys", ({draw, close}) => {
+        /** @param {() => Promise<void>} work */
+        async function run(work) {
+            [busy, state.failure] = ["Working…", ""];
+            draw();
+            await work().catch(error => {
+                state.failure = message(error);
+                if (!element.open) {
+                    notify(state.failure);
+                }
+            });
+            busy = "";
+            draw();
+        }
+        const forget = () => {
+            state = {};
+            draw();
+        };
+        const submit = () => {
+            state = {};
+            run(makePlan);
+        };
+        const {plan, target = "", kept, failure = "", command} = state;
+        return [
+            form("form.fields", () => busy || submit(),
+                field("Time or revision", "input.mono",
+                    {id: "undo-to", value: revisionText, placeholder: "14:05", readonly: Boolean(busy), oninput: forget}),
+                h("button.button", {type: "submit"}, "Plan")),
+            problem(failure),
+            command && [h("p", {}, "On the machine of a node, this command also takes keys from the archive:"), h("pre", {}, command)],
+            ...plan && !kept ? showPlan(plan, target) : [],
+            plan && plan.steps.length > 0 && h("p", {}, `A second undo to revision ${plan.seenRevision} is the way back.`),
+            kept && (kept.length ? problem(`Other clients have changed ${count(kept.length, "key")} since the plan. Their changes stay.`) :
+                h("p", {role: "status"}, `The keys are as at ${target}.`)),
+            kept && keyTable("Kept keys", kept.map(key => ({key, action: "kept"}))),
+            h("div.row.end", {}, h("span.quiet", {role: "status"}, busy), button("Close", close),
+                plan && !kept && plan.steps.length > 0 &&
+                    button(`Undo ${count(plan.steps.length, "key")}`, () => busy || run(() => apply(plan, draw)), {kind: "danger"})),
+        ];
+    });
+}
