@@ -196,7 +196,8 @@ class Console(ConsoleTest, e2e.ClusterTest):
         b.fill("Time or revision", when)
         b.press("Plan")
         b.wait_text("254 keys to write", "dialog")
-        self.assertEqual(self.lines("dialog tbody tr")[:4], [f"{markup} change", "back/a delete", "back/busy change", "back/many/000 create"])
+        self.assertEqual(self.lines("dialog tbody tr")[:4],
+                         [f"{markup} change", "back/a delete", "back/busy change", "back/many/000 create"])
         self.assertEqual(self.stored(markup), b"wrong")
         self.check_looks("undo")
         seen = self.put("back/busy", "theirs")

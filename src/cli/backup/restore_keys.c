@@ -196,15 +196,16 @@ static enum cli_exit note(struct restoring *r, enum restore_kind kind, const str
 /* Compare one key, which the source, the cluster or both have. */
 static enum cli_exit compare(struct restoring *r, const struct backup_key *there, const Mvccpb__KeyValue *here)
 {
-    if (here == NULL) {
-        return note(r, RESTORE_CREATE, there, 0);
-    }
     if (there == NULL && !r->job->deletes) {
         r->job->only_here++;
         return CLI_OK;
     }
     if (there == NULL) {
+        ASSERT(here != NULL);
         return note(r, RESTORE_DELETE, &(struct backup_key){.key = cli_view(&here->key)}, here->mod_revision);
+    }
+    if (here == NULL) {
+        return note(r, RESTORE_CREATE, there, 0);
     }
     if (view_equal(there->value, cli_view(&here->value)) && (!r->job->compares_leases || there->lease == here->lease)) {
         r->job->same++;
