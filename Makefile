@@ -222,6 +222,7 @@ ZSH_FOLDER := $(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
 INSTALLED := 755:$(OUT)/holdfastd:bin/holdfastd 755:$(OUT)/holdfastctl:bin/holdfastctl \
 	644:systemd/holdfastd.service:lib/systemd/system/holdfastd.service \
 	644:systemd/holdfastd@.service:lib/systemd/system/holdfastd@.service \
+	644:systemd/holdfast-backup.service:lib/systemd/system/holdfast-backup.service \
 	644:systemd/holdfast.sysusers:lib/sysusers.d/holdfast.conf \
 	644:etc/holdfast.conf:share/doc/holdfast/holdfast.conf \
 	$(foreach page,$(MAN_PAGES),644:$(OUT)/man/$(page):share/man/man$(lastword $(subst ., ,$(page)))/$(page)) \

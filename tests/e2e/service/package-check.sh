@@ -38,6 +38,7 @@ has() { [ "$(holdfastctl get "$1" --value-only)" = "$2" ]; }
 check "apt install ./holdfast_*.deb" apt-get install -y /packages/holdfast_*.deb
 check "the node runs" systemctl is-active holdfastd
 check "and is started at boot" systemctl is-enabled holdfastd
+check "the backup service is installed, but not enabled" bash -c '[ "$(systemctl is-enabled holdfast-backup)" = disabled ]'
 check "apt install ./holdfast-client_*.deb" apt-get install -y /packages/holdfast-client_*.deb
 eventually "it takes a write" holdfastctl put package works
 check "it listens on the loopback interface only" \
