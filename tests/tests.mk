@@ -169,6 +169,15 @@ test-apps:
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,$(wildcard tests/apps/test_*.py))
 
+# Backups in a real S3 server. WEED=PROGRAM names SeaweedFS; otherwise micromamba installs it from conda-forge.
+WEED ?= $(BUILD)/seaweedfs/bin/weed
+.PHONY: test-s3
+test-s3:
+	@.ci/deps s3
+	@command -v $(WEED) >/dev/null || micromamba create -y -q -p $(abspath $(BUILD))/seaweedfs --override-channels -c conda-forge seaweedfs
+	@$(MAKE) -j$(CORES) all
+	@tests/run $(call script_items,tests/s3/test_seaweedfs.py,WEED=$(WEED))
+
 # Both programs for arm64, and a node under qemu. It adds that architecture to dpkg, so a chroot or a container suits it best.
 .PHONY: test-arm64
 test-arm64:
