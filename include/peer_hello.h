@@ -18,7 +18,7 @@ struct peer_hello {
     uint64_t boot_number;                /* grows with each start */
     uint64_t list_digest;                /* of members and partitions in its configuration: config_members_digest */
     bool empty;                          /* its log is empty, and it knows no cluster */
-    bool bootstrap;                      /* its configuration tells it to create a cluster alone */
+    bool bootstrap;                      /* no list may create a cluster with it: it creates one alone, or only joins */
     char peer[MEMBER_ADDRESS_MAX + 1];   /* host:port for other nodes */
     char client[MEMBER_ADDRESS_MAX + 1]; /* host:port for clients */
     unsigned feature_level;              /* the newest it understands (feature.h) */

@@ -19,6 +19,7 @@
 #include "node/groups/groups_actor.h"
 #include "node/relay/relay_actor.h"
 #include "api/rpc/rpc_kv.h"
+#include "node/archive_check.h"
 #include "node/exposure.h"
 #include "node/health_check.h"
 #include "node/node.h"
@@ -693,7 +694,14 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
     }
     code = judge_table(d);
     code = code == EXIT_CODE_OK ? judge_damage(d) : code;
-    if (code != EXIT_CODE_OK) {
+    enum err refused = code == EXIT_CODE_OK && d->stores.identity.cluster_id == 0
+                           ? archive_check(&d->config, d->config_path, stopping, &problem)
+                           : OK;
+    if (refused == ERR_NO_CLUSTER) {
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
+        code = EXIT_CODE_DATA_FORMAT;
+    }
+    if (code != EXIT_CODE_OK || refused != OK) {
         node_stores_close(&d->stores);
         return code;
     }

@@ -197,7 +197,7 @@ void node_hello(const struct config *config, const struct node_stores *stores, u
     out->boot_number = stores->identity.boot_number;
     out->list_digest = config_members_digest(config);
     out->empty = stores->identity.cluster_id == 0 && stores->recovered.last_log_index == 0;
-    out->bootstrap = config->bootstrap;
+    out->bootstrap = config->bootstrap || (config->joins_only && !config_finds_others(config));
     const struct config_member *own = &config->members[config->node_index];
     memcpy(out->peer, own->peer, sizeof(out->peer));
     memcpy(out->client, own->client, sizeof(out->client));

@@ -33,7 +33,7 @@ enum err restore_check_marker(const char *data_dir, struct problem *problem)
     } else if (there) {
         problem_set(problem,
                     "a restore into %s was interrupted, so its data is not whole; run holdfastctl snapshot restore "
-                    "again, or empty the directory",
+                    "again (or backup restore), or empty the directory",
                     data_dir);
         error = ERR_CORRUPT;
     }

@@ -36,7 +36,7 @@ struct bootstrap_decision bootstrap_decide(const struct config *config, const st
         decision.cluster_id = hello->cluster_id;
         decision.peer_index = i;
     }
-    if (decision.action == BOOTSTRAP_JOIN || config_finds_others(config)) {
+    if (decision.action == BOOTSTRAP_JOIN || config_finds_others(config) || config->joins_only) {
         return decision;
     }
 

@@ -11,7 +11,8 @@
  *   alone         with `bootstrap = true`, when all listed members answer that they know of no cluster. If none is
  *                 listed, after a time in which any member of a cluster of this name would have called
  *   from DNS      with `expect`, see below
- *   never         with `join`, `discovery_dns` or `discovery_srv` otherwise
+ *   never         with `join`, `discovery_dns` or `discovery_srv` otherwise, and with config.joins_only. Such a node also
+ *                 keeps the listed members and those from DNS from creating a cluster
  *
  * From DNS:
  *  1. A node announces the digest of its answer from DNS if that names the node itself and at least `expect` nodes. It does so

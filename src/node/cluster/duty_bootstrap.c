@@ -25,7 +25,10 @@ static void log_dns_waiting(const struct raft_actor *a, const struct bootstrap_d
 static void log_missing_members(const struct raft_actor *a, const struct bootstrap_decision *decision,
                                 const char *missing)
 {
-    if (a->config.expect != 0) {
+    if (a->config.joins_only && (a->config.expect != 0 || !config_finds_others(&a->config))) {
+        log_event(LOG_NOTICE, "waiting for a member of the cluster",
+                  "reason=\"the archive may have backups, so this node creates no cluster\"");
+    } else if (a->config.expect != 0) {
         log_dns_waiting(a, decision);
     } else if (config_finds_others(&a->config)) {
         log_event(LOG_NOTICE, "waiting for a member of the cluster",
@@ -61,10 +64,11 @@ static void log_waiting(struct raft_actor *a, const struct bootstrap_decision *d
                   peer);
         break;
     case BOOTSTRAP_TWO_FOUNDERS:
-        log_event(LOG_ERROR, "cannot create the cluster",
-                  "reason=\"this node and the peer both have bootstrap = true\" peer=%s next=\"remove it "
-                  "from the configuration file of one of them and restart that node\"",
-                  peer);
+        log_event(
+            LOG_ERROR, "cannot create the cluster",
+            "reason=\"this node and the peer both have bootstrap = true, or the peer has found backups\" peer=%s next=\"remove it "
+            "from the configuration file of one of them and restart that node\"",
+            peer);
         break;
     case BOOTSTRAP_TWO_CLUSTERS:
         log_event(LOG_ERROR, "cannot join",
@@ -153,7 +157,7 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
     a->duties->bootstrap_dirty = false;
     a->duties->quiet_seen = quiet;
     struct bootstrap_decision decision = bootstrap_decide(&a->config, &a->own, a->peers.heard, a->peers.count, quiet);
-    if (a->config.expect != 0) {
+    if (a->config.expect != 0 && !a->config.joins_only) {
         const struct bootstrap_answer *answer = &a->duties->answer;
         bool waits = decision.action == BOOTSTRAP_WAIT;
         announce_answer(a,
