@@ -286,11 +286,8 @@ static int fill_begin(struct kv_snapshot *s, int64_t revision)
     static const struct {
         const char *begin, *checksum, *end;
     } inserts[] = {
-        {"INSERT INTO history SELECT next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6",
-         ", checksum(next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6)",
-         " FROM (SELECT coalesce(max(change) + 1, ?1) AS next FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575)"},
-        {"INSERT INTO current VALUES(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0",
-         ", checksum(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0)", ")"},
+        {KV_FILL_HISTORY, KV_FILL_HISTORY_CHECKSUM, KV_FILL_HISTORY_END},
+        {KV_FILL_CURRENT, KV_FILL_CURRENT_CHECKSUM, ")"},
         /* a lease that has ended since the revision ends again, a second after the restore */
         {"INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0", ", NULL", " WHERE ?5 <> 0"},
     };
@@ -316,17 +313,22 @@ static int fill_begin(struct kv_snapshot *s, int64_t revision)
     return rc;
 }
 
+void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair)
+{
+    db_bind_u64(insert, 1, change_id(pair->mod_revision, 0));
+    db_bind_blob(insert, 2, pair->key);
+    db_bind_i64(insert, 3, pair->create_revision);
+    db_bind_i64(insert, 4, pair->version);
+    db_bind_i64(insert, 5, pair->lease);
+}
+
 static int fill_pair(struct kv_snapshot *s, const struct key_value *pair)
 {
     int rc = SQLITE_OK;
     db_bind_blob(s->inserts[0], 6, pair->value);
     for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(s->inserts); i++) {
         sqlite3_stmt *insert = s->inserts[i];
-        db_bind_u64(insert, 1, change_id(pair->mod_revision, 0));
-        db_bind_blob(insert, 2, pair->key);
-        db_bind_i64(insert, 3, pair->create_revision);
-        db_bind_i64(insert, 4, pair->version);
-        db_bind_i64(insert, 5, pair->lease);
+        kv_fill_bind(insert, pair);
         (void)sqlite3_step(insert);
         rc = sqlite3_reset(insert);
     }

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * backup_writer.h: makes a backup file (restore.h) from single keys and changes. The file has the newest state of each key, and no
+ * history. Offline, in holdfastctl.
+ *
+ * Nothing is synced, because the file is temporary. After an error, only close the writer. Errors: ERR_DISK_FULL, ERR_IO.
+ */
+#ifndef HOLDFAST_BACKUP_WRITER_H
+#define HOLDFAST_BACKUP_WRITER_H
+
+#include "command.h"
+
+#define BACKUP_WRITER_FILE "group-0/kv-0.db" /* in the folder. So kv_hasher_open reads it as group 0, generation 0 */
+
+struct backup_writer;
+
+/* folder: exists and is empty. cluster_id: of the cluster that the keys come from. */
+MUST_USE enum err backup_writer_open(const char *folder, uint64_t cluster_id, struct backup_writer **out,
+                                     struct problem *problem);
+void backup_writer_close(struct backup_writer **w); /* NULL is fine */
+
+/* Each of these replaces or removes what has the same key, id or name. All bytes are borrowed for the call. */
+MUST_USE enum err backup_writer_put(struct backup_writer *w, const struct key_value *pair);
+MUST_USE enum err backup_writer_delete(struct backup_writer *w, struct view key);
+MUST_USE enum err backup_writer_lease(struct backup_writer *w, int64_t id, int64_t ttl_s); /* ttl_s 0: it has ended */
+MUST_USE enum err backup_writer_row(struct backup_writer *w, struct view name, const struct view *value); /* NULL: remove */
+/* Removes all leases and system rows. */
+MUST_USE enum err backup_writer_forget_state(struct backup_writer *w);
+
+/* Completes the file. A key whose lease was not given gets one that ends a second after the restore. */
+MUST_USE enum err backup_writer_finish(struct backup_writer *w, int64_t revision);
+
+#endif

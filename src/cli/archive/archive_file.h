@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * archive_file.h: the names and the contents of the files of an archive. Read this file first, then catalog.h.
+ *
+ * A *point* is a revision with a time. A full copy has the keys, leases, users and map at one point, in parts. A file of changes leads
+ * from one point to the next. Its revision stays the same if only leases, users or the map have changed.
+ *
+ *   CLUSTER-ID/full/REVISION-TIME-BEGUN/PART-SHA256[.last].zst[.age]
+ *   CLUSTER-ID/changes/REVISION-TIME-REVISION-TIME-SHA256.zst[.age]
+ *
+ * Times are milliseconds since 1970. SHA256 is of the stored bytes, so a file can be checked without the private key, and two services
+ * never write different bytes under one name. The contents are a header, which repeats the name's facts, and records (format 1).
+ */
+#ifndef HOLDFAST_CLI_ARCHIVE_FILE_H
+#define HOLDFAST_CLI_ARCHIVE_FILE_H
+
+#include "bucket.h"
+
+#include "base/sha256.h"
+
+#define ARCHIVE_FILE_BYTES ((size_t)4 << 20) /* a file ends when its records have this size; it never splits a revision */
+#define ARCHIVE_LABEL_MAX  63
+
+struct point {
+    int64_t revision, time_ms;
+};
+
+static inline bool point_equal(struct point a, struct point b)
+{
+    return a.revision == b.revision && a.time_ms == b.time_ms;
+}
+
+/* The archive of one cluster. */
+struct archive_folder {
+    char label[ARCHIVE_LABEL_MAX + 1]; /* the cluster's name, with only such characters as a name of a file may have */
+    uint64_t cluster_id;
+};
+
+struct archive_file {
+    struct archive_folder folder;
+    struct point from, until; /* equal in a full copy */
+    int64_t begun_ms;         /* of a full copy; 0: a file of changes */
+    uint32_t part;            /* of a full copy, from 0 on */
+    bool last;                /* part */
+    bool encrypted;
+    uint8_t sha256[SHA256_BYTES];
+};
+
+struct archive_name {
+    char text[BUCKET_NAME_MAX + 1];
+};
+
+struct archive_folder archive_folder_of(const char *cluster, uint64_t cluster_id);
+struct archive_name archive_folder_name(const struct archive_folder *folder); /* ends with "/" */
+struct archive_name archive_file_name(const struct archive_file *f);
+/* A pattern for the name of a file that is missing: the changes after `f->from`, or this part of a full copy. */
+struct archive_name archive_file_pattern(const struct archive_file *f);
+/* False: archive_file_name makes no such name. */
+bool archive_file_parse(const char *name, struct archive_file *out);
+
+/* ---- records ------------------------------------------------------------------------------------- */
+
+/* The numbers are stored. A file of changes has its marks first. */
+enum record_kind {
+    RECORD_MARK = 1,     /* numbers: revision, time (TimeMark of holdfast.proto) */
+    RECORD_PUT = 2,      /* numbers: mod revision, create revision, version, lease; name: the key; value */
+    RECORD_DELETE = 3,   /* numbers: revision; name: the key */
+    RECORD_LEASE = 4,    /* numbers: id, time to live in seconds or 0 if it has ended */
+    RECORD_ROW = 5,      /* name and value of a system row */
+    RECORD_ROW_GONE = 6, /* name */
+    RECORD_FORGET = 7,   /* all leases and rows are replaced by those that follow */
+    RECORD_KINDS_END,
+};
+
+struct record {
+    enum record_kind kind;
+    int64_t numbers[4];
+    struct view name, value; /* borrowed */
+};
+
+void record_append(struct buffer *out, const struct record *r);
+/* False at the end, and for bytes that are no record. Then `in->failed` is set. */
+bool record_next(struct reader *in, struct record *out);
+
+/* ---- whole files --------------------------------------------------------------------------------- */
+
+/* Compresses, encrypts and stores the records. Sets f->encrypted and f->sha256. Errors are those of age_encrypt and bucket_put. */
+MUST_USE enum err archive_file_write(struct bucket *bucket, const struct config_backup *settings,
+                                     struct archive_file *f, struct view records, struct problem *problem);
+/* Fetches the stored bytes. ERR_CORRUPT: the file is missing, or does not have the SHA-256 of its name. ERR_IO. */
+MUST_USE enum err archive_file_fetch(struct bucket *bucket, const struct archive_file *f, struct buffer *bytes,
+                                     struct problem *problem);
+/*
+ * Replaces the stored bytes by the contents. *records points into them.
+ * ERR_CORRUPT: damaged, or not the file that its name says. ERR_NEWER_FORMAT. ERR_CONFIG, ERR_PERMISSION_DENIED: no key fits.
+ */
+MUST_USE enum err archive_file_open(const struct config_backup *settings, const struct archive_file *f,
+                                    struct buffer *bytes, struct reader *records, struct problem *problem);
+
+#endif

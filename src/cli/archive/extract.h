@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * extract.h: makes a temporary backup file (restore.h) from an archive, as of one revision or time. Restore, verification and undo
+ * then use that file. No server takes part, so no lease ends meanwhile and every key keeps its revisions.
+ *
+ * A file that is damaged, missing or foreign is named on stderr. If other files lead to the same target, they are used instead.
+ *
+ * The service records leases, users and the map at the end of each file of changes. A target inside a file gets the users and the map
+ * of the point before, and the leases of both points.
+ */
+#ifndef HOLDFAST_CLI_EXTRACT_H
+#define HOLDFAST_CLI_EXTRACT_H
+
+#include "catalog.h"
+
+struct extract_order {
+    const struct config_backup *settings;
+    struct bucket *bucket;
+    struct catalog *catalog; /* files that are refused get marked in it */
+    struct target target;
+    struct view prefix;    /* only the keys that begin with it */
+    int64_t same_revision; /* the file gets this later revision, up to which no key has changed; 0: the target's */
+    bool paced;            /* by backup.bytes_per_second */
+    bool only_fetch;       /* check the SHA-256 of each file, and make nothing */
+};
+
+struct extracted {
+    const char *folder; /* for kv_hasher_open */
+    char *path;         /* for backup_open */
+    uint64_t cluster_id;
+    int64_t revision;
+    int64_t time_ms;  /* when the cluster had that revision */
+    size_t files;     /* that were used */
+    size_t bad_files; /* that were refused */
+};
+
+/*
+ * Call extracted_free also after an error.
+ * ERR_NOT_FOUND: the target cannot be restored, and `problem` names the last good point. ERR_IO, ERR_DISK_FULL, and the errors of
+ * archive_file_open about keys and formats.
+ */
+MUST_USE enum err extract(const struct extract_order *order, struct extracted *out, struct problem *problem);
+/* The same for the keys below a prefix, from the archive of one cluster. revision 0: by the time. */
+MUST_USE enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id, int64_t revision,
+                                 int64_t time_ms, struct view prefix, struct extracted *out, struct problem *problem);
+/* Removes the file. Harmless on a zeroed struct. */
+void extracted_free(struct extracted *x);
+
+#endif

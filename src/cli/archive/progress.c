@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* progress.c: see progress.h. */
+#include "progress.h"
+
+#include "cli/cli.h"
+
+#include <poll.h>
+
+#define BURST_US 5000 /* work that was held up may make up for so much time */
+
+void progress_add(struct progress *p, uint64_t bytes)
+{
+    uint64_t now_ms = grpc_channel_clock_ms(), now_us = now_ms * 1000;
+    p->bytes += bytes;
+    p->told_ms = p->told_ms != 0 ? p->told_ms : now_ms;
+    if (now_ms - p->told_ms >= CLI_PROGRESS_MS) {
+        p->told_ms = now_ms;
+        fprintf(stderr, "holdfastctl: %s: %" PRIu64 " MiB", p->what, p->bytes >> 20);
+        if (p->all_files > 0) {
+            fprintf(stderr, ", %" PRIu64 " of %" PRIu64 " files", p->files, p->all_files);
+        }
+        fprintf(stderr, "\n");
+    }
+    if (p->bytes_per_second > 0) {
+        p->free_us = MAX(p->free_us, now_us - BURST_US) + bytes * 1000000 / p->bytes_per_second;
+        if (p->free_us >= now_us + 1000) {
+            (void)poll(NULL, 0, (int)((p->free_us - now_us) / 1000));
+        }
+    }
+}

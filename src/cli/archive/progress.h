@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* progress.h: long work on bytes. It says how far it is, and can be slowed down so that a node on the same machine does not notice it. */
+#ifndef HOLDFAST_CLI_PROGRESS_H
+#define HOLDFAST_CLI_PROGRESS_H
+
+#include "base.h"
+
+struct progress {
+    const char *what;          /* "restoring" */
+    uint64_t bytes_per_second; /* 0: no limit */
+    uint64_t files, all_files; /* the caller counts them; all_files 0: unknown */
+    uint64_t bytes;
+
+    /* private to progress.c */
+    uint64_t told_ms, free_us;
+};
+
+/* Counts the bytes, sleeps if the work is too fast, and prints a line to stderr every CLI_PROGRESS_MS. */
+void progress_add(struct progress *p, uint64_t bytes);
+
+#endif

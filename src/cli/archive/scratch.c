@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scratch.c: see scratch.h. A folder is in use while a process holds a lock on it. */
+#include "scratch.h"
+
+#include "backup_writer.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define PREFIX       "holdfast-restore-"
+#define SHRINK_BYTES (2 << 20)
+#define YOUNG_S      60 /* a folder is locked only after it is made */
+
+static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+
+static struct {
+    char path[PATH_MAX];
+    int fd;
+    struct sigaction before[ARRAY_COUNT(signals)];
+} own = {.fd = -1};
+
+/* It may run in a signal handler. */
+static void empty(int folder)
+{
+    static const char *const files[] = {BACKUP_WRITER_FILE, BACKUP_WRITER_FILE "-wal", BACKUP_WRITER_FILE "-shm",
+                                        BACKUP_WRITER_FILE "-journal", "group-0/kv.db"};
+    for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
+        (void)unlinkat(folder, files[i], 0);
+    }
+    (void)unlinkat(folder, "group-0", AT_REMOVEDIR);
+}
+
+static void on_signal(int number)
+{
+    empty(own.fd);
+    (void)rmdir(own.path);
+    (void)raise(number); /* the default action, because of SA_RESETHAND */
+}
+
+static void sweep(const char *parent)
+{
+    DIR *dir = opendir(parent);
+    if (dir == NULL) {
+        return;
+    }
+    for (const struct dirent *e = readdir(dir); e != NULL; e = readdir(dir)) {
+        struct stat facts;
+        int fd = strncmp(e->d_name, PREFIX, strlen(PREFIX)) != 0
+                     ? -1
+                     : openat(dirfd(dir), e->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        if (fd < 0) {
+            continue;
+        }
+        if (fstat(fd, &facts) == 0 && facts.st_uid == geteuid() && facts.st_mtime + YOUNG_S < time(NULL) &&
+            flock(fd, LOCK_EX | LOCK_NB) == 0) {
+            empty(fd);
+            (void)unlinkat(dirfd(dir), e->d_name, AT_REMOVEDIR);
+        }
+        (void)close(fd);
+    }
+    (void)closedir(dir);
+}
+
+enum err scratch_make(const char **out, struct problem *problem)
+{
+    const char *parent = getenv("TMPDIR");
+    parent = parent != NULL && parent[0] != '\0' ? parent : "/var/tmp";
+    ASSERT(own.fd < 0);
+    sweep(parent);
+    (void)snprintf(own.path, sizeof(own.path), "%s/" PREFIX "XXXXXX", parent);
+    own.fd = mkdtemp(own.path) != NULL ? open(own.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (own.fd < 0) {
+        problem_set(problem, "a temporary folder cannot be made in %s: %s; name another one in TMPDIR", parent,
+                    strerror(errno));
+        return ERR_IO;
+    }
+    (void)flock(own.fd, LOCK_EX);
+    for (size_t i = 0; i < ARRAY_COUNT(signals); i++) {
+        const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
+        if (sigaction(signals[i], NULL, &own.before[i]) == 0 && own.before[i].sa_handler == SIG_DFL) {
+            (void)sigaction(signals[i], &action, NULL);
+        }
+    }
+    *out = own.path;
+    return OK;
+}
+
+/* Freeing a large file at once would hold up the syncs of a node on the same disk. */
+static void shrink(void)
+{
+    int fd = openat(own.fd, BACKUP_WRITER_FILE, O_WRONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    off_t size = lseek(fd, 0, SEEK_END);
+    while (size > SHRINK_BYTES && ftruncate(fd, size - SHRINK_BYTES) == 0 && fdatasync(fd) == 0) {
+        size -= SHRINK_BYTES;
+    }
+    (void)close(fd);
+}
+
+void scratch_remove(void)
+{
+    if (own.fd < 0) {
+        return;
+    }
+    shrink();
+    empty(own.fd);
+    (void)rmdir(own.path);
+    for (size_t i = 0; i < ARRAY_COUNT(signals); i++) {
+        (void)sigaction(signals[i], &own.before[i], NULL);
+    }
+    (void)close(own.fd);
+    own.fd = -1;
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * scratch.h: a private folder in TMPDIR or /var/tmp, for one restored file. A process has at most one.
+ *
+ * The file has all keys, and may be large. So SIGINT, SIGTERM and SIGHUP remove it, and scratch_make removes those that killed
+ * processes of the same user have left.
+ */
+#ifndef HOLDFAST_CLI_SCRATCH_H
+#define HOLDFAST_CLI_SCRATCH_H
+
+#include "base.h"
+
+/* *out: borrowed until scratch_remove. ERR_IO. */
+MUST_USE enum err scratch_make(const char **out, struct problem *problem);
+void scratch_remove(void); /* harmless if there is none */
+
+#endif
