@@ -23,7 +23,8 @@ void backup_writer_close(struct backup_writer **w); /* NULL is fine */
 MUST_USE enum err backup_writer_put(struct backup_writer *w, const struct key_value *pair);
 MUST_USE enum err backup_writer_delete(struct backup_writer *w, struct view key);
 MUST_USE enum err backup_writer_lease(struct backup_writer *w, int64_t id, int64_t ttl_s); /* ttl_s 0: it has ended */
-MUST_USE enum err backup_writer_row(struct backup_writer *w, struct view name, const struct view *value); /* NULL: remove */
+MUST_USE enum err backup_writer_row(struct backup_writer *w, struct view name,
+                                    const struct view *value); /* NULL: remove */
 /* Removes all leases and system rows. */
 MUST_USE enum err backup_writer_forget_state(struct backup_writer *w);
 

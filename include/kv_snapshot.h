@@ -20,11 +20,13 @@ struct kv_hash {
     uint64_t bounds;          /* stands for the range of keys that the table served; only on this node */
 };
 
-/* Two forms cover different data. Members can be compared only if they use the same form. */
+/* The forms cover different data. Members can be compared only if they use the same form. */
 enum kv_hash_form {
     KV_HASH_STATE, /* the keys as of the revision; a compaction up to it does not change the hash */
     /* used by holdfast 0.1: also the remaining history up to the revision; every compaction changes it */
     KV_HASH_HISTORY,
+    /* since 0.3: as KV_HASH_STATE, but without the order of the keys within a revision, which a backup does not keep */
+    KV_HASH_REVISIONS,
 };
 
 struct kv_hasher;
@@ -45,7 +47,7 @@ MUST_USE enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at
 MUST_USE enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done);
 /* Call it after the last step. */
 void kv_hasher_result(const struct kv_hasher *h, struct kv_hash *out);
-/* The hash of all keys, from the hashes of all groups at one revision, in the form KV_HASH_STATE. */
+/* The hash of all keys, from the hashes of all groups at one revision, in a form other than KV_HASH_HISTORY. */
 void kv_hash_join(const struct kv_hash *parts, size_t count, struct kv_hash *out);
 /* Ends a hash that is not complete; harmless if there is none. */
 void kv_hasher_abandon(struct kv_hasher *h);

@@ -166,6 +166,9 @@ enum cli_exit cli_write_packed(struct cli_session *session, enum method_kind met
 /* The same as cli_call, in a session of its own. */
 enum cli_exit cli_call_once(const struct cli_arguments *arguments, enum method_kind method,
                             const ProtobufCMessage *request, enum cli_effect effect, void *response);
+/* Call the session's present endpoint once, and print nothing. response: as for cli_call. ERR_CLOSED: `problem` says why it failed. */
+MUST_USE enum err cli_call_silently(struct cli_session *session, enum method_kind method,
+                                    const ProtobufCMessage *request, void *response, struct problem *problem);
 /* Try one address once and print nothing. Without an answer the status is UNAVAILABLE. The caller frees the body. */
 struct cli_answer cli_call_quietly(const char *address, enum method_kind method, const ProtobufCMessage *request,
                                    uint32_t timeout_ms);
@@ -215,6 +218,10 @@ int command_snapshot_save(const struct cli_arguments *arguments);
 int command_snapshot_status(const struct cli_arguments *arguments);  /* offline */
 int command_snapshot_restore(const struct cli_arguments *arguments); /* offline, except with --prefix */
 int command_undo(const struct cli_arguments *arguments);
+int command_backup_run(const struct cli_arguments *arguments); /* these four call credentials_begin themselves */
+int command_backup_list(const struct cli_arguments *arguments);
+int command_backup_verify(const struct cli_arguments *arguments);
+int command_backup_restore(const struct cli_arguments *arguments);
 int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);

@@ -152,12 +152,12 @@ enum err backup_writer_forget_state(struct backup_writer *w)
 
 enum err backup_writer_finish(struct backup_writer *w, int64_t revision)
 {
-    char *sql = sqlite3_mprintf(
-        "INSERT OR IGNORE INTO leases(lease_id, ttl_s, deadline_us, granted_us)"
-        " SELECT DISTINCT lease, 1, 0, 0 FROM current WHERE lease <> 0;"
-        "REPLACE INTO system(name, value) VALUES(CAST('" KV_EVENTS_FROM_ROW "' AS BLOB), CAST('%lld' AS BLOB));"
-        "UPDATE meta SET revision = %lld, compact_revision = %lld;" KV_RENEW_CHECKSUMS "COMMIT",
-        (long long)revision + 1, (long long)revision, (long long)revision);
+    char *sql = sqlite3_mprintf("INSERT OR IGNORE INTO leases(lease_id, ttl_s, deadline_us, granted_us)"
+                                " SELECT DISTINCT lease, 1, 0, 0 FROM current WHERE lease <> 0;"
+                                "REPLACE INTO system(name, value) VALUES(CAST('" KV_EVENTS_FROM_ROW
+                                "' AS BLOB), CAST('%lld' AS BLOB));"
+                                "UPDATE meta SET revision = %lld, compact_revision = %lld;" KV_RENEW_CHECKSUMS "COMMIT",
+                                (long long)revision + 1, (long long)revision, (long long)revision);
     enum err error = execute(w, sql);
     sqlite3_free(sql);
     return error;

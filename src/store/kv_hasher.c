@@ -9,7 +9,7 @@
  * still there. Members differ in how many superseded rows their compaction has removed already, and this makes the hash
  * independent of that. Up to meta.compact_progress all superseded rows are gone.
  *
- * KV_HASH_STATE counts the newest row of each key at the revision, unless it is a deletion.
+ * KV_HASH_STATE and KV_HASH_REVISIONS count the newest row of each key at the revision, unless it is a deletion.
  *
  * KV_HASH_HISTORY counts more. With C as the compact revision, it counts every row after C, and the newest row of each
  * key at or before C, unless that is a deletion from before C. (A watch may still read a deletion at exactly C.)
@@ -140,7 +140,7 @@ enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermar
 static uint64_t row_checksum(struct kv_hasher *h, const struct kv_history *row)
 {
     h->scratch.size = 0;
-    buffer_u64(&h->scratch, row->change);
+    buffer_u64(&h->scratch, h->form == KV_HASH_REVISIONS ? (uint64_t)change_revision(row->change) : row->change);
     buffer_u8(&h->scratch, row->deleted);
     buffer_u64(&h->scratch, (uint64_t)row->create_revision);
     buffer_u64(&h->scratch, (uint64_t)row->version);
@@ -153,7 +153,7 @@ static uint64_t row_checksum(struct kv_hasher *h, const struct kv_history *row)
 /* Whether a row counts, as long as no later row supersedes it. */
 static bool counts(const struct kv_hasher *h, const struct kv_history *row)
 {
-    if (h->form == KV_HASH_STATE) {
+    if (h->form != KV_HASH_HISTORY) {
         return !row->deleted;
     }
     return row->change > h->compact_change || !row->deleted || change_revision(row->change) == h->compact_revision;
@@ -185,7 +185,7 @@ static enum err take_row(struct kv_hasher *h)
         h->sum += row_checksum(h, &row);
         h->count++;
     }
-    bool supersedes = h->form == KV_HASH_STATE || row.change <= h->compact_change;
+    bool supersedes = h->form != KV_HASH_HISTORY || row.change <= h->compact_change;
     return supersedes && row.change > h->progress && row.previous_change != 0 ? take_back(h, row.previous_change) : OK;
 }
 
@@ -233,7 +233,7 @@ void kv_hasher_result(const struct kv_hasher *h, struct kv_hash *out)
     if (h->form == KV_HASH_HISTORY) {
         buffer_u64(&all, (uint64_t)h->compact_revision);
     }
-    bool never_compacted = h->form == KV_HASH_STATE && h->compact_revision == 0;
+    bool never_compacted = h->form != KV_HASH_HISTORY && h->compact_revision == 0;
     *out = (struct kv_hash){
         .hash = checksum32(view_of(all.data, all.size)),
         .revision = h->revision,

@@ -120,8 +120,8 @@ static const struct {
     size_t numbers;
     bool name, value;
 } shapes[RECORD_KINDS_END] = {
-    [RECORD_MARK] = {2, false, false},  [RECORD_PUT] = {4, true, true}, [RECORD_DELETE] = {1, true, false},
-    [RECORD_LEASE] = {2, false, false}, [RECORD_ROW] = {0, true, true}, [RECORD_ROW_GONE] = {0, true, false},
+    [RECORD_MARK] = {2, false, false},   [RECORD_PUT] = {4, true, true}, [RECORD_DELETE] = {1, true, false},
+    [RECORD_LEASE] = {2, false, false},  [RECORD_ROW] = {0, true, true}, [RECORD_ROW_GONE] = {0, true, false},
     [RECORD_FORGET] = {0, false, false},
 };
 
@@ -162,8 +162,8 @@ bool record_next(struct reader *in, struct record *out)
 
 static void append_header(struct buffer *out, const struct archive_file *f)
 {
-    const int64_t facts[] = {f->from.revision, f->from.time_ms, f->until.revision, f->until.time_ms,
-                             f->begun_ms,      f->part,         f->last};
+    const int64_t facts[] = {f->from.revision, f->from.time_ms, f->until.revision, f->until.time_ms, f->begun_ms,
+                             f->part,          f->last};
     buffer_view(out, view_of_text(MAGIC));
     buffer_u32(out, FORMAT);
     buffer_u64(out, f->folder.cluster_id);

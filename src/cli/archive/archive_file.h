@@ -18,8 +18,9 @@
 
 #include "base/sha256.h"
 
-#define ARCHIVE_FILE_BYTES ((size_t)4 << 20) /* a file ends when its records have this size; it never splits a revision */
-#define ARCHIVE_LABEL_MAX  63
+#define ARCHIVE_FILE_BYTES \
+    ((size_t)4 << 20) /* a file ends when its records have this size; it never splits a revision */
+#define ARCHIVE_LABEL_MAX 63
 
 struct point {
     int64_t revision, time_ms;

@@ -46,7 +46,8 @@ enum err catalog_read(struct bucket *bucket, const struct archive_folder *only, 
     struct reading reading = {out, only};
     bool one_folder = only->cluster_id != 0 && only->label[0] != '\0';
     *out = (struct catalog){0};
-    enum err error = bucket_list(bucket, one_folder ? archive_folder_name(only).text : "", take_name, &reading, problem);
+    enum err error =
+        bucket_list(bucket, one_folder ? archive_folder_name(only).text : "", take_name, &reading, problem);
     catalog_link(out);
     return error;
 }
@@ -139,7 +140,8 @@ const struct entry *entry_base(const struct entry *e)
 struct archive_name point_text(struct point p)
 {
     struct archive_name out;
-    (void)snprintf(out.text, sizeof(out.text), "revision %" PRId64 " of %s", p.revision, wall_time_text(p.time_ms).text);
+    (void)snprintf(out.text, sizeof(out.text), "revision %" PRId64 " of %s", p.revision,
+                   wall_time_text(p.time_ms).text);
     return out;
 }
 

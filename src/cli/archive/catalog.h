@@ -17,7 +17,8 @@ struct entry {
 
     /* Set by catalog_link. A full copy counts in its last part. */
     bool restorable;
-    const struct entry *before; /* of restorable changes: an entry that ends where they begin; a full copy if there is one */
+    const struct entry
+        *before; /* of restorable changes: an entry that ends where they begin; a full copy if there is one */
 };
 
 /* Zero-initialised is empty. After catalog_link the entries are sorted by the time of their end. Changes stand before the full copies of

@@ -75,7 +75,8 @@ enum err retention_prune(struct bucket *bucket, const struct config_backup *sett
     size_t removed = 0, failures = error == OK ? 0 : FAILURES_MAX;
     /* From the newest to the oldest, so that an interruption leaves no changes without their full copy. */
     for (size_t i = c.count; i > 0 && failures < FAILURES_MAX; i--) {
-        enum err result = keeps[i - 1] ? OK : bucket_remove(bucket, archive_file_name(&c.entries[i - 1].file).text, problem);
+        enum err result =
+            keeps[i - 1] ? OK : bucket_remove(bucket, archive_file_name(&c.entries[i - 1].file).text, problem);
         removed += !keeps[i - 1] && result == OK;
         failures += result != OK;
         error = result != OK ? result : error;

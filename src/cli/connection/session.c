@@ -87,6 +87,24 @@ struct cli_answer cli_call_quietly(const char *address, enum method_kind method,
     return session.answer;
 }
 
+enum err cli_call_silently(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
+                           void *response, struct problem *problem)
+{
+    struct cli_answer *answer = &session->answer;
+    if (try_once(session, (struct grpc_stream_settings){.method = method, .request = request}) != TRY_ANSWERED) {
+        problem_set(problem, "%s", session->problem);
+        return ERR_CLOSED;
+    }
+    void *unpacked = answer->status == GRPC_OK ? cli_unpack(method, bytes_view(&answer->body)) : NULL;
+    memcpy(response, &unpacked, sizeof(unpacked));
+    bytes_free(&answer->body);
+    if (unpacked == NULL) {
+        problem_set(problem, "%s: %s", session->arguments->endpoints[session->at],
+                    answer->status == GRPC_OK ? "its answer cannot be read" : answer->message);
+    }
+    return unpacked != NULL ? OK : ERR_CLOSED;
+}
+
 /* Whether the server refused the call before it could have an effect, so that another endpoint may be asked. */
 static bool certainly_not_done(const struct cli_answer *answer)
 {

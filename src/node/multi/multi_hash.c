@@ -120,7 +120,7 @@ static void ask_hashes(struct multi_actor *a, struct multi_hash *h, int64_t revi
         m->number = request_open(&a->requester, &p->request);
         m->hash_revision = revision;
         m->at_watermark = true;
-        m->hash_form = KV_HASH_STATE;
+        m->hash_form = h->request->hash_form == KV_HASH_REVISIONS ? KV_HASH_REVISIONS : KV_HASH_STATE;
         ACTOR_SEND(p->apply, m);
     }
     h->waiting = h->part_count;

@@ -46,7 +46,9 @@ static void send_request(struct client_actor *a, struct client_call *call)
     m->number = call_stream_number(a, call);
     m->snapshot = state->snapshot;
     m->hash_revision = state->hash_revision;
-    m->hash_form = a->state.feature_level >= FEATURE_LEVEL_0_2 ? KV_HASH_STATE : KV_HASH_HISTORY;
+    m->hash_form = a->state.feature_level >= FEATURE_LEVEL_0_3   ? KV_HASH_REVISIONS
+                   : a->state.feature_level >= FEATURE_LEVEL_0_2 ? KV_HASH_STATE
+                                                                 : KV_HASH_HISTORY;
     ACTOR_SEND(keeper_of_requests(a), m);
 }
 

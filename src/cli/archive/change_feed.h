@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * change_feed.h: a watch over all keys, which collects their changes as records. It works only while change_feed_run is called, and
+ * begins the watch again after a break.
+ *
+ * Invariant: the first `whole_bytes` of `records` are all changes up to the revision `through` that the user has not taken yet.
+ */
+#ifndef HOLDFAST_CLI_CHANGE_FEED_H
+#define HOLDFAST_CLI_CHANGE_FEED_H
+
+#include "archive_file.h"
+
+#include "cli/cli.h"
+
+struct change_feed {
+    const struct cli_arguments *arguments;
+    struct buffer records;
+    size_t whole_bytes;
+    int64_t through;
+
+    /* private to change_feed.c */
+    struct grpc_channel *channel;
+    struct grpc_call *call;
+    bool created;
+    enum err error;
+    struct problem problem;
+};
+
+/*
+ * Collects changes until `through` has reached a revision, the records fill a file, or the time has come.
+ *
+ * revision  one that the cluster has; INT64_MAX: none
+ * due_ms    of grpc_channel_clock_ms
+ *
+ * ERR_COMPACTED: the changes after `through` are lost. ERR_CLOSED: call it again later.
+ */
+MUST_USE enum err change_feed_run(struct change_feed *f, int64_t revision, uint64_t due_ms, struct problem *problem);
+bool change_feed_is_full(const struct change_feed *f);
+/* Drops the first `whole_bytes`. */
+void change_feed_take(struct change_feed *f);
+/* Ends the watch and drops all records. The next one begins after this revision. */
+void change_feed_reset(struct change_feed *f, int64_t through);
+
+/* For a range over all keys, as `key` and as `range_end`. */
+ProtobufCBinaryData all_keys_bound(void);
+void record_append_pair(struct buffer *out, const Mvccpb__KeyValue *kv);
+
+#endif

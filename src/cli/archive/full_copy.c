@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* full_copy.c: see full_copy.h. */
+#include "full_copy.h"
+
+#include "net/grpc.h"
+#include "progress.h"
+
+#include <poll.h>
+
+#define TRIES_MAX      5 /* in a row without a new key */
+#define RETRY_PAUSE_MS 1000
+
+struct copy {
+    const struct archiver *archiver;
+    struct bucket *bucket;
+    struct archive_file file; /* the next part */
+    struct buffer records;
+    struct buffer next_key; /* where the stream continues after a break */
+    struct progress progress;
+    struct grpc_call *call;
+    unsigned tries;
+    bool complete;
+    enum err error; /* that another try would not solve */
+    struct problem *problem;
+};
+
+static void write_part(struct copy *c)
+{
+    if (c->error == OK) {
+        c->error = archive_file_write(c->bucket, c->archiver->settings, &c->file,
+                                      view_of(c->records.data, c->records.size), c->problem);
+    }
+    c->file.part++;
+    c->records.size = 0;
+}
+
+static void on_message(void *context, struct view message)
+{
+    struct copy *c = context;
+    Etcdserverpb__RangeStreamResponse *response = cli_unpack(METHOD_RANGE_STREAM, message);
+    if (response == NULL || response->range_response == NULL) {
+        problem_set(c->problem, "the node's answer cannot be read");
+        c->error = ERR_CLOSED;
+    }
+    for (size_t i = 0; c->error == OK && i < response->range_response->n_kvs; i++) {
+        const Mvccpb__KeyValue *kv = response->range_response->kvs[i];
+        if (c->records.size >= ARCHIVE_FILE_BYTES) {
+            write_part(c);
+        }
+        record_append_pair(&c->records, kv);
+        buffer_key_after(&c->next_key, cli_view(&kv->key));
+        c->tries = 0;
+    }
+    cli_free(response);
+    progress_add(&c->progress, message.size);
+    if (c->error != OK) {
+        grpc_call_cancel(&c->call);
+    }
+}
+
+static void on_done(void *context, const struct grpc_answer *answer)
+{
+    struct copy *c = context;
+    c->call = NULL;
+    c->complete = !answer->transport && answer->status == GRPC_OK;
+    problem_set(c->problem, "the keys cannot be read: %s",
+                answer->transport ? "the connection broke" : answer->message);
+    if (!answer->transport && answer->status == GRPC_OUT_OF_RANGE) { /* compacted */
+        c->error = ERR_CLOSED;
+    }
+}
+
+static void read_keys(struct copy *c)
+{
+    const struct cli_arguments *arguments = c->archiver->feed.arguments;
+    struct grpc_channel *channel = NULL;
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct buffer key = {0};
+    buffer_append(&key, c->next_key.data, c->next_key.size);
+    request.key = cli_binary(view_of(key.data, key.size));
+    request.range_end = all_keys_bound();
+    request.revision = c->archiver->through;
+    const struct grpc_stream_settings settings = {
+        .method = METHOD_RANGE_STREAM, .request = &request.base, .message = on_message, .done = on_done, .context = c};
+    enum err error = grpc_channel_open(arguments->endpoints[0], arguments->timeout_ms, &channel);
+    c->call = error == OK ? grpc_channel_stream(channel, &settings) : NULL;
+    while (error == OK && c->call != NULL) {
+        error = grpc_channel_wait(channel, UINT64_MAX);
+    }
+    if (error != OK && c->error == OK) {
+        problem_set(c->problem, "the keys cannot be read: %s", grpc_channel_problem(channel));
+    }
+    grpc_channel_close(&channel);
+    buffer_free(&key);
+}
+
+enum err full_copy_write(const struct archiver *a, struct bucket *bucket, int64_t begun_ms, struct problem *problem)
+{
+    struct copy c = {.archiver = a,
+                     .bucket = bucket,
+                     .file = {.folder = a->folder, .from = a->end, .until = a->end, .begun_ms = begun_ms},
+                     .progress = {.what = "full copy", .bytes_per_second = a->settings->bytes_per_second},
+                     .problem = problem};
+    ASSERT(a->state_known);
+    buffer_append(&c.records, a->state.records.data, a->state.records.size);
+    buffer_u8(&c.next_key, 0);
+    for (read_keys(&c); !c.complete && c.error == OK; read_keys(&c)) {
+        if (++c.tries == TRIES_MAX) {
+            c.error = ERR_CLOSED;
+            break;
+        }
+        (void)poll(NULL, 0, RETRY_PAUSE_MS);
+    }
+    c.file.last = true;
+    write_part(&c);
+    if (c.error == OK) {
+        log_event(LOG_NOTICE, "full copy written", "revision=%" PRId64 " bytes=%" PRIu64 " files=%" PRIu32,
+                  a->end.revision, c.progress.bytes, c.file.part);
+    }
+    buffer_free(&c.records);
+    buffer_free(&c.next_key);
+    return c.error;
+}

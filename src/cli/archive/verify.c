@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * verify.c: see verify.h.
+ *
+ *  1. The service's last report names a point. A file is written before it is reported, so the archive must have that point. This is the
+ *     only way to notice that the newest files are missing.
+ *  2. The cluster hashes its keys at that revision. This comes early, because compaction may remove the revision.
+ *  3. The point is restored, checked as every backup file is before a restore, and hashed.
+ */
+#include "verify.h"
+
+#include "holdfast.pb-c.h"
+#include "kv_snapshot.h"
+#include "restore.h"
+
+#define HASH_ROWS 256
+
+struct verifying {
+    struct cli_session session;
+    struct extract_order order;
+    struct catalog catalog;
+    struct archive_folder folder;
+    struct point reported; /* time 0: no service has reported */
+    struct extracted file;
+};
+
+static enum err ask_report(struct verifying *v, struct problem *problem)
+{
+    Holdfast__V1__GetClusterRequest request = HOLDFAST__V1__GET_CLUSTER_REQUEST__INIT;
+    Holdfast__V1__GetClusterResponse *cluster = NULL;
+    request.linearizable = true;
+    enum err error = cli_call_silently(&v->session, METHOD_GET_CLUSTER, &request.base, &cluster, problem);
+    if (error == OK && cluster->header != NULL) {
+        v->folder = archive_folder_of(cluster->cluster, cluster->header->cluster_id);
+    }
+    if (error == OK && cluster->backup != NULL && cluster->backup->report != NULL) {
+        v->reported = (struct point){cluster->backup->report->archived_revision, cluster->backup->report->archived_ms};
+    }
+    cli_free(cluster);
+    return error;
+}
+
+static enum err choose_point(struct verifying *v, struct problem *problem)
+{
+    const struct entry *newest = catalog_newest(&v->catalog, INT64_MAX);
+    if (newest != NULL && newest->file.until.time_ms < v->reported.time_ms) {
+        struct problem why = {""};
+        if (!catalog_explain_end(&v->catalog, v->folder.cluster_id, newest->file.until, &why)) {
+            const struct archive_file lacking = {.folder = v->folder, .from = newest->file.until};
+            problem_set(&why, "%s is missing", archive_file_pattern(&lacking).text);
+        }
+        problem_set(problem, "%s: the service has archived %s. The last good point is %s", why.text,
+                    point_text(v->reported).text, point_text(newest->file.until).text);
+        return ERR_CORRUPT;
+    }
+    v->order.target.time_ms = v->reported.time_ms;
+    const struct entry *e = catalog_find(&v->catalog, v->order.target, problem);
+    if (e == NULL) {
+        return ERR_CORRUPT;
+    }
+    v->order.target.time_ms = e->file.until.time_ms;
+    v->order.same_revision =
+        e->file.until.time_ms == v->reported.time_ms ? v->reported.revision : e->file.until.revision;
+    bool encrypted = false;
+    for (; e != NULL; e = e->before) {
+        encrypted = encrypted || e->file.encrypted;
+    }
+    v->order.only_fetch = encrypted && v->order.settings->identity_file[0] == '\0';
+    return OK;
+}
+
+static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem *problem)
+{
+    Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    Etcdserverpb__HashKVResponse *response = NULL;
+    struct problem why;
+    request.revision = v->order.same_revision;
+    enum err error = cli_call_silently(&v->session, METHOD_HASH_KV, &request.base, &response, &why);
+    if (error == OK) {
+        *out = response->hash;
+    } else {
+        problem_set(problem, "the cluster gives no hash of revision %" PRId64 ", where the archive ends: %s",
+                    request.revision, why.text);
+    }
+    cli_free(response);
+    return error;
+}
+
+static enum err hash_file(const struct extracted *file, uint32_t *out, struct problem *problem)
+{
+    struct backup *backup = NULL;
+    struct kv_hasher *hasher = NULL;
+    struct kv_hash hash = {0};
+    enum err error = backup_open(file->path, &backup, problem);
+    backup_close(&backup);
+    error = error == OK ? kv_hasher_open(file->folder, 0, 0, &hasher, problem) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = kv_hasher_begin(hasher, 0, false, KV_HASH_REVISIONS);
+    for (bool done = false; error == OK && !done;) {
+        error = kv_hasher_step(hasher, HASH_ROWS, &done);
+    }
+    if (error == OK) {
+        kv_hasher_result(hasher, &hash);
+        *out = hash.hash;
+    } else {
+        problem_set(problem, "%s cannot be read: %s", file->path, err_text(error));
+    }
+    kv_hasher_close(&hasher);
+    return error;
+}
+
+enum err verify_archive(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket,
+                        struct verified *out, struct problem *problem)
+{
+    struct cli_arguments *patient = mem_dup(arguments, sizeof(*arguments));
+    struct verifying v = {.session.arguments = patient,
+                          .order = {.settings = &config->backup, .bucket = bucket, .paced = true}};
+    uint32_t wanted = 0;
+    *out = (struct verified){0};
+    v.order.catalog = &v.catalog;
+    enum err error = ask_report(&v, problem);
+    error = error == OK ? catalog_read(bucket, &v.folder, &v.catalog, problem) : error;
+    error = error == OK ? choose_point(&v, problem) : error;
+    patient->timeout_ms = TIMEOUT_MS_MAX; /* the open channel keeps its own limit for pings */
+    error = error == OK && !v.order.only_fetch ? hash_cluster(&v, &wanted, problem) : error;
+    cli_session_close(&v.session);
+    error = error == OK ? extract(&v.order, &v.file, problem) : error;
+    error = error == OK && !v.order.only_fetch ? hash_file(&v.file, &out->hash, problem) : error;
+    out->point = (struct point){v.file.revision, v.file.time_ms};
+    out->files = v.file.files;
+    out->restored = !v.order.only_fetch;
+    if (error == OK && out->hash != wanted) {
+        problem_set(problem, "the restored %s has the hash %" PRIu32 ", and the cluster has %" PRIu32,
+                    point_text(out->point).text, out->hash, wanted);
+        error = ERR_CORRUPT;
+    }
+    for (size_t i = 0; error == OK && i < v.catalog.count; i++) {
+        if (v.catalog.entries[i].bad) {
+            problem_set(problem, "%s cannot be used; the restore needed an older full copy",
+                        archive_file_name(&v.catalog.entries[i].file).text);
+            error = ERR_CORRUPT;
+        }
+    }
+    extracted_free(&v.file);
+    catalog_free(&v.catalog);
+    mem_free(patient);
+    return error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
+}
