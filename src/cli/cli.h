@@ -104,6 +104,7 @@ struct cli_arguments {
     uint32_t partition_replicas; /* 0: not given */
     bool partition_hex, partition_lower;
 
+    const char *cluster_id;    /* backup list and restore; NULL: not given */
     const char *replace_group; /* check; NULL: not given */
 
     /* snapshot restore, undo */

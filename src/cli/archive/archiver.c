@@ -20,7 +20,7 @@ enum err archiver_resume(struct archiver *a, const Holdfast__V1__BackupReport *l
     struct catalog c;
     archiver_stop(a);
     enum err error = catalog_read(a->bucket, &a->folder, &c, problem);
-    const struct entry *newest = error == OK ? catalog_newest(&c, INT64_MAX) : NULL;
+    const struct listed *newest = error == OK ? catalog_newest(&c, INT64_MAX) : NULL;
     a->resumed = error == OK;
     a->copy_ms = 0;
     /* Later files without their beginning would hide the continued chain from a restore. So a new chain begins after them. */
@@ -28,8 +28,8 @@ enum err archiver_resume(struct archiver *a, const Holdfast__V1__BackupReport *l
     if (newest != NULL && point_equal(newest->file.until, a->end)) {
         bool reported = last->archived_ms == a->end.time_ms;
         a->has_chain = a->anchored = true;
-        a->copy = entry_base(newest)->file.until;
-        a->copy_ms = entry_base(newest)->file.begun_ms;
+        a->copy = listed_base(newest)->file.until;
+        a->copy_ms = listed_base(newest)->file.begun_ms;
         a->through = reported ? MAX(last->archived_revision, a->end.revision) : a->end.revision;
         a->state.digest = reported ? last->archived_digest : 0;
         change_feed_reset(&a->feed, a->through);

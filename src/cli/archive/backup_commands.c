@@ -111,7 +111,8 @@ int command_backup_run(const struct cli_arguments *arguments)
 static void report_verified(const struct cli_arguments *arguments)
 {
     Holdfast__V1__ReportBackupRequest request = HOLDFAST__V1__REPORT_BACKUP_REQUEST__INIT;
-    Holdfast__V1__BackupReport report = HOLDFAST__V1__BACKUP_REPORT__INIT;
+    Holdfast__V1__BackupReport report;
+    holdfast__v1__backup_report__init(&report);
     report.verified_ms = wall_time_now_ms();
     request.report = &report;
     (void)cli_call_once(arguments, METHOD_REPORT_BACKUP, &request.base, CLI_READ, NULL);
@@ -209,9 +210,9 @@ static enum cli_exit list(struct setup *s)
     size_t count = catalog_spans(&s->catalog, &spans);
     uint64_t bytes = 0, copies = 0;
     struct listing l = {.json = s->arguments.output == OUTPUT_JSON};
-    for (const struct entry *e = s->catalog.entries; e < s->catalog.entries + s->catalog.count; e++) {
+    for (const struct listed *e = s->catalog.entries; e < s->catalog.entries + s->catalog.count; e++) {
         bytes += e->bytes;
-        copies += e->restorable && entry_is_copy(e);
+        copies += e->restorable && listed_is_copy(e);
     }
     listing_object(&l, NULL);
     listing_value(&l, "full_copies", NULL, "%" PRIu64, copies);

@@ -15,7 +15,7 @@
 void catalog_add(struct catalog *c, const struct archive_file *file, uint64_t bytes)
 {
     ARRAY_RESERVE(c->entries, c->capacity, c->count + 1);
-    c->entries[c->count++] = (struct entry){.file = *file, .bytes = bytes};
+    c->entries[c->count++] = (struct listed){.file = *file, .bytes = bytes};
 }
 
 struct reading {
@@ -69,23 +69,23 @@ static int compare_ends(const struct archive_file *a, const struct archive_file 
 
 static int compare_entries(const void *left, const void *right)
 {
-    const struct archive_file *a = &((const struct entry *)left)->file, *b = &((const struct entry *)right)->file;
+    const struct archive_file *a = &((const struct listed *)left)->file, *b = &((const struct listed *)right)->file;
     int order = compare_ends(a, b);
     order = order != 0 ? order : ORDER(a->begun_ms, b->begun_ms);
     order = order != 0 ? order : ORDER(a->part, b->part);
     return order != 0 ? order : memcmp(a->sha256, b->sha256, SHA256_BYTES);
 }
 
-static bool same_copy(const struct entry *a, const struct entry *b)
+static bool same_copy(const struct listed *a, const struct listed *b)
 {
     return compare_ends(&a->file, &b->file) == 0 && a->file.begun_ms == b->file.begun_ms;
 }
 
 /* Returns how many parts of the copy that begins at `first` are there without a gap, and not bad. */
-static uint32_t good_parts(const struct catalog *c, const struct entry *first)
+static uint32_t good_parts(const struct catalog *c, const struct listed *first)
 {
     uint32_t count = 0;
-    for (const struct entry *e = first;
+    for (const struct listed *e = first;
          e < c->entries + c->count && same_copy(e, first) && e->file.part == count && !e->bad; e++) {
         count++;
     }
@@ -93,12 +93,12 @@ static uint32_t good_parts(const struct catalog *c, const struct entry *first)
 }
 
 /* The last restorable entry that ends where these changes begin. Earlier entries are linked already. */
-static const struct entry *find_before(const struct catalog *c, const struct entry *changes)
+static const struct listed *find_before(const struct catalog *c, const struct listed *changes)
 {
     const struct archive_file start = {.folder = changes->file.folder, .until = changes->file.from};
-    const struct entry *low = c->entries, *high = changes;
+    const struct listed *low = c->entries, *high = changes;
     while (low < high) {
-        const struct entry *middle = low + (high - low) / 2;
+        const struct listed *middle = low + (high - low) / 2;
         if (compare_ends(&middle->file, &start) <= 0) {
             low = middle + 1;
         } else {
@@ -119,15 +119,15 @@ void catalog_link(struct catalog *c)
         qsort(c->entries, c->count, sizeof(*c->entries), compare_entries);
     }
     for (size_t i = 0; i < c->count; i++) {
-        struct entry *e = &c->entries[i];
+        struct listed *e = &c->entries[i];
         uint32_t part = e->file.part;
-        e->before = entry_is_copy(e) || e->bad ? NULL : find_before(c, e);
+        e->before = listed_is_copy(e) || e->bad ? NULL : find_before(c, e);
         e->restorable = e->before != NULL ||
                         (e->file.last && part <= i && same_copy(e - part, e) && good_parts(c, e - part) > part);
     }
 }
 
-const struct entry *entry_base(const struct entry *e)
+const struct listed *listed_base(const struct listed *e)
 {
     while (e->before != NULL) {
         e = e->before;
@@ -145,7 +145,7 @@ struct archive_name point_text(struct point p)
     return out;
 }
 
-const struct entry *catalog_newest(const struct catalog *c, int64_t until_ms)
+const struct listed *catalog_newest(const struct catalog *c, int64_t until_ms)
 {
     for (size_t i = c->count; i > 0; i--) {
         if (c->entries[i - 1].restorable && c->entries[i - 1].file.until.time_ms <= until_ms) {
@@ -156,14 +156,14 @@ const struct entry *catalog_newest(const struct catalog *c, int64_t until_ms)
 }
 
 /* Says why `e`, the first entry after `end`, does not follow it. */
-static void explain_gap(const struct catalog *c, const struct entry *e, struct point end, struct problem *out)
+static void explain_gap(const struct catalog *c, const struct listed *e, struct point end, struct problem *out)
 {
     struct archive_file lacking = e->file;
-    uint32_t parts = entry_is_copy(e) ? good_parts(c, e) : 0;
-    const struct entry *after = e + parts;
+    uint32_t parts = listed_is_copy(e) ? good_parts(c, e) : 0;
+    const struct listed *after = e + parts;
     if (after < c->entries + c->count && same_copy(after, e) && after->bad) {
         problem_set(out, "%s cannot be used", archive_file_name(&after->file).text);
-    } else if (entry_is_copy(e) && (parts == 0 || !after[-1].file.last)) {
+    } else if (listed_is_copy(e) && (parts == 0 || !after[-1].file.last)) {
         lacking.part = parts;
         problem_set(out, "%s is missing, or this full copy was not finished", archive_file_pattern(&lacking).text);
     } else if (end.time_ms == 0) {
@@ -171,14 +171,14 @@ static void explain_gap(const struct catalog *c, const struct entry *e, struct p
     } else {
         lacking = (struct archive_file){.folder = e->file.folder, .from = end};
         problem_set(out, "%s is missing%s", archive_file_pattern(&lacking).text,
-                    entry_is_copy(e) ? ", or these changes were not kept" : "");
+                    listed_is_copy(e) ? ", or these changes were not kept" : "");
     }
 }
 
 bool catalog_explain_end(const struct catalog *c, uint64_t cluster_id, struct point end, struct problem *out)
 {
     for (size_t i = 0; i < c->count; i++) {
-        const struct entry *e = &c->entries[i];
+        const struct listed *e = &c->entries[i];
         if (e->file.folder.cluster_id == cluster_id && e->file.until.time_ms > end.time_ms) {
             explain_gap(c, e, end, out);
             return true;
@@ -187,7 +187,7 @@ bool catalog_explain_end(const struct catalog *c, uint64_t cluster_id, struct po
     return false;
 }
 
-static bool has_target(const struct entry *e, struct target t)
+static bool has_target(const struct listed *e, struct target t)
 {
     const struct archive_file *f = &e->file;
     if (t.revision != 0) {
@@ -196,7 +196,7 @@ static bool has_target(const struct entry *e, struct target t)
     return t.time_ms == f->until.time_ms || (t.time_ms > f->from.time_ms && t.time_ms < f->until.time_ms);
 }
 
-static const struct entry *search(const struct catalog *c, struct target t)
+static const struct listed *search(const struct catalog *c, struct target t)
 {
     for (size_t i = c->count; i > 0; i--) {
         if (c->entries[i - 1].restorable && has_target(&c->entries[i - 1], t)) {
@@ -205,8 +205,8 @@ static const struct entry *search(const struct catalog *c, struct target t)
     }
     /* Times are printed without their milliseconds. So the printed beginning of a span lies just before it. */
     for (size_t i = 0; t.revision == 0 && i < c->count; i++) {
-        const struct entry *e = &c->entries[i];
-        if (e->restorable && entry_is_copy(e) && e->file.until.time_ms / 1000 == t.time_ms / 1000) {
+        const struct listed *e = &c->entries[i];
+        if (e->restorable && listed_is_copy(e) && e->file.until.time_ms / 1000 == t.time_ms / 1000) {
             return e;
         }
     }
@@ -215,9 +215,9 @@ static const struct entry *search(const struct catalog *c, struct target t)
 
 static void explain_refusal(const struct catalog *c, struct target t, struct problem *problem)
 {
-    const struct entry *good = NULL, *first = NULL;
+    const struct listed *good = NULL, *first = NULL;
     struct problem why = {"the archive ends before it"};
-    for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
+    for (const struct listed *e = c->entries; e < c->entries + c->count; e++) {
         bool earlier = t.revision != 0 ? e->file.until.revision <= t.revision : e->file.until.time_ms <= t.time_ms;
         good = e->restorable && earlier ? e : good;
         first = e->restorable && first == NULL ? e : first;
@@ -240,7 +240,7 @@ static void explain_refusal(const struct catalog *c, struct target t, struct pro
     }
 }
 
-const struct entry *catalog_find(const struct catalog *c, struct target target, struct problem *problem)
+const struct listed *catalog_find(const struct catalog *c, struct target target, struct problem *problem)
 {
     if (c->count == 0) {
         problem_set(problem, "the archive has no backup of this cluster");
@@ -250,7 +250,7 @@ const struct entry *catalog_find(const struct catalog *c, struct target target, 
     if (target.revision == 0 && (target.time_ms == 0 || target.time_ms > end_ms)) {
         target.time_ms = end_ms;
     }
-    const struct entry *found = search(c, target);
+    const struct listed *found = search(c, target);
     if (found == NULL) {
         explain_refusal(c, target, problem);
     }
@@ -262,14 +262,14 @@ size_t catalog_spans(const struct catalog *c, struct span **out)
     struct span *spans = mem_alloc(c->count * sizeof(*spans));
     size_t *span_of = mem_alloc(c->count * sizeof(*span_of));
     size_t count = 0;
-    const struct entry *previous = NULL;
+    const struct listed *previous = NULL;
     for (size_t i = 0; i < c->count; i++) {
-        const struct entry *e = &c->entries[i];
+        const struct listed *e = &c->entries[i];
         if (!e->restorable) {
             continue;
         }
         bool same_point = previous != NULL && compare_ends(&previous->file, &e->file) == 0;
-        const struct entry *link = e->before != NULL ? e->before : same_point ? previous : NULL;
+        const struct listed *link = e->before != NULL ? e->before : same_point ? previous : NULL;
         if (link == NULL) {
             spans[count] = (struct span){.folder = e->file.folder, .from = e->file.until};
         }

@@ -10,21 +10,21 @@
 
 #include "archive_file.h"
 
-struct entry {
+struct listed {
     struct archive_file file;
     uint64_t bytes;
     bool bad; /* a reader has refused it. Call catalog_link after setting this */
 
     /* Set by catalog_link. A full copy counts in its last part. */
     bool restorable;
-    const struct entry
+    const struct listed
         *before; /* of restorable changes: an entry that ends where they begin; a full copy if there is one */
 };
 
 /* Zero-initialised is empty. After catalog_link the entries are sorted by the time of their end. Changes stand before the full copies of
  * the same point, and the parts of a copy stand together in their order. */
 struct catalog {
-    struct entry *entries;
+    struct listed *entries;
     size_t count, capacity;
     size_t stranger_count;        /* files whose names holdfast does not make */
     struct archive_name stranger; /* one of them, made printable */
@@ -45,20 +45,20 @@ void catalog_add(struct catalog *c, const struct archive_file *file, uint64_t by
 void catalog_link(struct catalog *c);
 void catalog_free(struct catalog *c);
 
-static inline bool entry_is_copy(const struct entry *e)
+static inline bool listed_is_copy(const struct listed *e)
 {
     return e->file.begun_ms != 0;
 }
 
 /* The full copy with which the restore of a restorable entry begins. Its first part is `copy - copy->file.part`. */
-const struct entry *entry_base(const struct entry *e);
+const struct listed *listed_base(const struct listed *e);
 /* The restorable entry that ends last, but not after this time. NULL: none. */
-const struct entry *catalog_newest(const struct catalog *c, int64_t until_ms);
+const struct listed *catalog_newest(const struct catalog *c, int64_t until_ms);
 /*
  * The restorable entry in which the target lies. A time after the end of the archive is the newest point.
  * NULL: there is none. Then `problem` names the file that is missing, if any, and the last good point.
  */
-const struct entry *catalog_find(const struct catalog *c, struct target target, struct problem *problem);
+const struct listed *catalog_find(const struct catalog *c, struct target target, struct problem *problem);
 
 /* A stretch of time in which every second can be restored. */
 struct span {

@@ -66,14 +66,14 @@ static enum err take_record(struct extraction *x, const struct archive_file *f, 
     return ERR_CORRUPT;
 }
 
-static enum err take_file(struct extraction *x, const struct entry *e, bool is_final, struct problem *problem)
+static enum err take_file(struct extraction *x, const struct listed *e, bool is_final, struct problem *problem)
 {
     const struct archive_file *f = &e->file;
     struct target t = x->order->target;
     struct reader records = {0};
     struct record r;
     bool inside = t.revision != 0 ? t.revision < f->until.revision : t.time_ms != 0 && t.time_ms < f->until.time_ms;
-    bool whole = !is_final || entry_is_copy(e) || !inside;
+    bool whole = !is_final || listed_is_copy(e) || !inside;
     x->reached = whole ? f->until : t.revision != 0 ? (struct point){t.revision, f->until.time_ms} : f->from;
     enum err error = archive_file_fetch(x->order->bucket, f, &x->bytes, problem);
     if (error == OK && x->order->only_fetch) {
@@ -97,7 +97,7 @@ static enum err take_file(struct extraction *x, const struct entry *e, bool is_f
 }
 
 /* The places in the catalog of the files that lead to `end`, from the last to the first. */
-static size_t route_to(const struct catalog *c, const struct entry *end, size_t *route)
+static size_t route_to(const struct catalog *c, const struct listed *end, size_t *route)
 {
     size_t count = 0;
     for (; end->before != NULL; end = end->before) {
@@ -110,7 +110,7 @@ static size_t route_to(const struct catalog *c, const struct entry *end, size_t 
 }
 
 /* ERR_CORRUPT: a file was refused and marked. */
-static enum err follow(struct extraction *x, const struct entry *end, struct extracted *out, struct problem *problem)
+static enum err follow(struct extraction *x, const struct listed *end, struct extracted *out, struct problem *problem)
 {
     const struct extract_order *order = x->order;
     size_t *route = mem_alloc(order->catalog->count * sizeof(*route));
@@ -124,7 +124,7 @@ static enum err follow(struct extraction *x, const struct entry *end, struct ext
         error = error == ERR_CORRUPT ? ERR_IO : error;
     }
     for (size_t i = out->files; error == OK && i > 0; i--) {
-        struct entry *e = &order->catalog->entries[route[i - 1]];
+        struct listed *e = &order->catalog->entries[route[i - 1]];
         error = take_file(x, e, i == 1, problem);
         e->bad = error == ERR_CORRUPT;
     }
@@ -147,7 +147,7 @@ enum err extract(const struct extract_order *order, struct extracted *out, struc
     x.progress.bytes_per_second = order->paced ? order->settings->bytes_per_second : 0;
     *out = (struct extracted){0};
     while (error == ERR_CORRUPT) { /* each turn marks one more file */
-        const struct entry *end = catalog_find(order->catalog, order->target, problem);
+        const struct listed *end = catalog_find(order->catalog, order->target, problem);
         error = end != NULL ? follow(&x, end, out, problem) : ERR_NOT_FOUND;
         if (error == ERR_CORRUPT) {
             fprintf(stderr, "holdfastctl: %s\n", problem->text);

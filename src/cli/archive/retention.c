@@ -7,9 +7,9 @@
 #define WEEK_MS      (7 * DAY_MS)
 #define FAILURES_MAX 10 /* then the bucket is taken for locked */
 
-static void keep_copy(const struct catalog *c, const struct entry *last_part, bool *keeps)
+static void keep_copy(const struct catalog *c, const struct listed *last_part, bool *keeps)
 {
-    for (const struct entry *e = last_part - last_part->file.part; e <= last_part; e++) {
+    for (const struct listed *e = last_part - last_part->file.part; e <= last_part; e++) {
         keeps[e - c->entries] = true;
     }
 }
@@ -17,10 +17,10 @@ static void keep_copy(const struct catalog *c, const struct entry *last_part, bo
 /* Keeps the first copy of the last periods. Returns the time of the oldest of them, or INT64_MAX. */
 static int64_t keep_periods(const struct catalog *c, int64_t period_ms, uint32_t count, bool *keeps)
 {
-    const struct entry *first = NULL; /* so far, of the period that is being looked at */
+    const struct listed *first = NULL; /* so far, of the period that is being looked at */
     for (size_t i = c->count; i > 0; i--) {
-        const struct entry *e = &c->entries[i - 1];
-        if (!e->restorable || !entry_is_copy(e)) {
+        const struct listed *e = &c->entries[i - 1];
+        if (!e->restorable || !listed_is_copy(e)) {
             continue;
         }
         if (first == NULL || e->file.until.time_ms / period_ms != first->file.until.time_ms / period_ms) {
@@ -43,10 +43,10 @@ static int64_t keep_periods(const struct catalog *c, int64_t period_ms, uint32_t
 bool *retention_keeps(const struct catalog *c, const struct config_backup *settings)
 {
     bool *keeps = mem_zalloc(c->count * sizeof(*keeps));
-    const struct entry *newest = catalog_newest(c, INT64_MAX);
+    const struct listed *newest = catalog_newest(c, INT64_MAX);
     int64_t copy_ms = 0, horizon_ms = 0; /* without a complete copy everything stays */
     if (newest != NULL) {
-        const struct entry *base = entry_base(newest);
+        const struct listed *base = listed_base(newest);
         keep_copy(c, base, keeps);
         copy_ms = base->file.until.time_ms;
         horizon_ms = MIN(copy_ms, keep_periods(c, HOUR_MS, settings->keep_hourly, keeps));
@@ -55,12 +55,12 @@ bool *retention_keeps(const struct catalog *c, const struct config_backup *setti
     }
     struct point reached = {0}; /* by changes, or by a copy that is kept */
     for (size_t i = 0; i < c->count; i++) {
-        const struct entry *e = &c->entries[i];
+        const struct listed *e = &c->entries[i];
         int64_t time_ms = e->file.until.time_ms;
-        if (entry_is_copy(e) && e->restorable && time_ms > horizon_ms && !point_equal(reached, e->file.until)) {
+        if (listed_is_copy(e) && e->restorable && time_ms > horizon_ms && !point_equal(reached, e->file.until)) {
             keep_copy(c, e, keeps); /* it follows a hole */
         }
-        keeps[i] = keeps[i] || time_ms > (entry_is_copy(e) ? copy_ms : horizon_ms);
+        keeps[i] = keeps[i] || time_ms > (listed_is_copy(e) ? copy_ms : horizon_ms);
         reached = e->restorable && keeps[i] ? e->file.until : reached;
     }
     return keeps;

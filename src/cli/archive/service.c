@@ -118,9 +118,12 @@ static enum err claim(struct service *s, struct problem *problem)
         log_event(LOG_NOTICE, "backup service is active", "node=%s to=\"%s\"", s->config->node, s->config->backup.to);
         s->active = true;
         s->reported_ms = 0;
-        s->report =
-            answer->report != NULL ? *answer->report : (Holdfast__V1__BackupReport)HOLDFAST__V1__BACKUP_REPORT__INIT;
-        s->report.base = (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&holdfast__v1__backup_report__descriptor);
+        holdfast__v1__backup_report__init(&s->report);
+        if (answer->report != NULL) {
+            ProtobufCMessage base = s->report.base;
+            s->report = *answer->report;
+            s->report.base = base;
+        }
         s->checked_ms = s->report.verified_ms;
         s->archiver.folder = archive_folder_of(cluster->cluster, answer->header->cluster_id);
     }

@@ -42,7 +42,7 @@ static enum err ask_report(struct verifying *v, struct problem *problem)
 
 static enum err choose_point(struct verifying *v, struct problem *problem)
 {
-    const struct entry *newest = catalog_newest(&v->catalog, INT64_MAX);
+    const struct listed *newest = catalog_newest(&v->catalog, INT64_MAX);
     if (newest != NULL && newest->file.until.time_ms < v->reported.time_ms) {
         struct problem why = {""};
         if (!catalog_explain_end(&v->catalog, v->folder.cluster_id, newest->file.until, &why)) {
@@ -54,7 +54,7 @@ static enum err choose_point(struct verifying *v, struct problem *problem)
         return ERR_CORRUPT;
     }
     v->order.target.time_ms = v->reported.time_ms;
-    const struct entry *e = catalog_find(&v->catalog, v->order.target, problem);
+    const struct listed *e = catalog_find(&v->catalog, v->order.target, problem);
     if (e == NULL) {
         return ERR_CORRUPT;
     }

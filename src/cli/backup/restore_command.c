@@ -33,8 +33,8 @@ void restore_print_backup(const char *path, const struct backup_facts *f)
     printf("backup         %s: %" PRIu64 " keys, %" PRIu64 " leases, revision %" PRId64 "\n", path, f->key_count,
            f->lease_count, f->revision);
     if (f->cluster_id != 0) {
-        printf("               of the cluster with the id %016" PRIx64 " and the members %s\n", f->cluster_id,
-               f->members);
+        printf("               of the cluster with the id %016" PRIx64 "%s%s\n", f->cluster_id,
+               f->members[0] != '\0' ? " and the members " : "", f->members);
     }
     printf("checked        its structure, that every key has its value, and %s\n",
            f->has_digest ? "its SHA-256" : "its length (a copy by SQLite has no SHA-256)");
@@ -147,27 +147,19 @@ static enum err restore(const struct config *config, struct backup *b, int64_t b
     return restore_run(b, &settings, done, problem);
 }
 
-static enum cli_exit restore_node(const struct cli_arguments *arguments, const char *path)
+enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config, const char *path,
+                           const char *name, int64_t bump)
 {
-    struct config *config = mem_zalloc(sizeof(*config));
     struct restored *done = mem_zalloc(sizeof(*done));
     struct backup *b = NULL;
     struct problem problem = {""};
-    int64_t bump = arguments->bump_revision;
     bool json = arguments->output == OUTPUT_JSON;
-    const char *config_path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
-    enum err error = config_load(config_path, config, &problem);
-    if (error == OK) { /* first, because checking the backup may take long */
-        error = restore_look(config->data_dir, &problem);
-    }
-    if (error == OK) {
-        error = backup_open(path, &b, &problem);
-    }
+    enum err error = backup_open(path, &b, &problem);
     if (error == OK) {
         error = restore_check_bump(b, bump, &problem);
     }
     if (error == OK && !json) {
-        restore_print_backup(path, backup_facts(b));
+        restore_print_backup(name, backup_facts(b));
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
         print_partitions(&backup_facts(b)->partitions, config);
         print_revisions(backup_facts(b), bump);
@@ -190,9 +182,24 @@ static enum cli_exit restore_node(const struct cli_arguments *arguments, const c
     }
     backup_close(&b);
     mem_free(done);
+    return error == OK ? CLI_OK : CLI_FAILED;
+}
+
+static enum cli_exit restore_file(const struct cli_arguments *arguments, const char *path)
+{
+    struct config *config = mem_zalloc(sizeof(*config));
+    struct problem problem = {""};
+    enum cli_exit code = CLI_FAILED;
+    /* The directory comes first, because checking the backup may take long. */
+    if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
+        restore_look(config->data_dir, &problem) == OK) {
+        code = restore_node(arguments, config, path, path, arguments->bump_revision);
+    } else {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+    }
     config_free(config);
     mem_free(config);
-    return error == OK ? CLI_OK : CLI_FAILED;
+    return code;
 }
 
 /* ---- the command --------------------------------------------------------------------------------- */
@@ -220,7 +227,7 @@ int command_snapshot_restore(const struct cli_arguments *arguments)
     }
     if (!arguments->prefix) {
         return arguments->exact || arguments->revision > 0 ? cli_misuse(arguments, needs_prefix)
-                                                           : (int)restore_node(arguments, path);
+                                                           : (int)restore_file(arguments, path);
     }
     if (arguments->file != NULL || arguments->bump_revision > 0) {
         return cli_misuse(arguments,
