@@ -5,8 +5,11 @@
  */
 #include "restore_batch.h"
 #include "restore_keys.h"
+#include "cli/archive/extract.h"
 #include "cli/keys/past.h"
 #include "cli/output/wall_time.h"
+
+#include <unistd.h>
 
 struct undo {
     const struct cli_arguments *arguments;
@@ -127,8 +130,36 @@ static enum cli_exit run(struct undo *u)
 
 static enum cli_exit run_from_archive(struct undo *u)
 {
-    past_print_missing(&u->past);
-    return CLI_FAILED;
+    const char *path = u->arguments->file != NULL ? u->arguments->file : CLI_CONFIG_DEFAULT;
+    struct config *config = mem_zalloc(sizeof(*config));
+    struct extracted extracted = {0};
+    struct problem problem = {
+        "an archive may have these keys; expected -f with the configuration of a node that has backup.to"};
+    enum cli_exit code = CLI_FAILED;
+    enum err error =
+        u->arguments->file != NULL || access(path, F_OK) == 0 ? config_load(path, config, &problem) : ERR_NOT_FOUND;
+    if (error == OK && config->backup.to[0] == '\0') {
+        problem_set(&problem, "%s names no archive: it has no backup.to", path);
+        error = ERR_CONFIG;
+    }
+    if (error == OK) {
+        error = extract_prefix(&config->backup, u->cluster_id, u->past.revision, u->past.time_ms, u->job.prefix,
+                               &extracted, &problem);
+    }
+    error = error == OK ? backup_open(extracted.path, &u->job.backup, &problem) : error;
+    if (error == OK) {
+        u->past.revision = extracted.revision;
+        u->job.path = extracted.path;
+        code = run(u);
+    } else {
+        past_print_missing(&u->past);
+        fprintf(stderr, "  %s\n", problem.text);
+    }
+    backup_close(&u->job.backup);
+    extracted_free(&extracted);
+    config_free(config);
+    mem_free(config);
+    return code;
 }
 
 int command_undo(const struct cli_arguments *arguments)
