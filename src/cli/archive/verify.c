@@ -86,14 +86,11 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
     return error;
 }
 
-static enum err hash_file(const struct extracted *file, uint32_t *out, struct problem *problem)
+enum err verify_hash(const struct extracted *file, uint32_t *out, struct problem *problem)
 {
-    struct backup *backup = NULL;
     struct kv_hasher *hasher = NULL;
     struct kv_hash hash = {0};
-    enum err error = backup_open(file->path, &backup, problem);
-    backup_close(&backup);
-    error = error == OK ? kv_hasher_open(file->folder, 0, 0, &hasher, problem) : error;
+    enum err error = kv_hasher_open(file->folder, 0, 0, &hasher, problem);
     if (error != OK) {
         return error;
     }
@@ -127,7 +124,12 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     error = error == OK && !v.order.only_fetch ? hash_cluster(&v, &wanted, problem) : error;
     cli_session_close(&v.session);
     error = error == OK ? extract(&v.order, &v.file, problem) : error;
-    error = error == OK && !v.order.only_fetch ? hash_file(&v.file, &out->hash, problem) : error;
+    if (error == OK && !v.order.only_fetch) {
+        struct backup *backup = NULL;
+        error = backup_open(v.file.path, &backup, problem);
+        backup_close(&backup);
+        error = error == OK ? verify_hash(&v.file, &out->hash, problem) : error;
+    }
     out->point = (struct point){v.file.revision, v.file.time_ms};
     out->files = v.file.files;
     out->restored = !v.order.only_fetch;

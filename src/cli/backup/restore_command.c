@@ -107,7 +107,7 @@ static void print_next(const struct config *config)
 }
 
 static void print_json(const struct config *config, const struct backup_facts *f, int64_t bump,
-                       const struct restored *done)
+                       const struct restored *done, const uint32_t *hash)
 {
     struct listing l = {.json = true};
     listing_object(&l, NULL);
@@ -119,6 +119,9 @@ static void print_json(const struct config *config, const struct backup_facts *f
     listing_value(&l, "revision", NULL, "%" PRId64, f->revision + bump);
     listing_value(&l, "compact_revision", NULL, "%" PRId64, bump > 0 ? f->revision + bump : f->compact_revision);
     listing_flag(&l, "sha256", NULL, f->has_digest);
+    if (hash != NULL) {
+        listing_value(&l, "hash", NULL, "%" PRIu32, *hash);
+    }
     listing_flag(&l, "done", NULL, done != NULL);
     if (done != NULL) {
         listing_id(&l, "member_id", NULL, done->identity.member_id);
@@ -148,7 +151,7 @@ static enum err restore(const struct config *config, struct backup *b, int64_t b
 }
 
 enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config, const char *path,
-                           const char *name, int64_t bump)
+                           const char *name, int64_t bump, const uint32_t *hash)
 {
     struct restored *done = mem_zalloc(sizeof(*done));
     struct backup *b = NULL;
@@ -172,7 +175,7 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     if (error != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else if (json) {
-        print_json(config, backup_facts(b), bump, arguments->plan ? NULL : done);
+        print_json(config, backup_facts(b), bump, arguments->plan ? NULL : done, hash);
     } else if (arguments->plan) {
         printf("next           nothing was changed; the same without --plan restores it\n");
     } else {
@@ -193,7 +196,7 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
     /* The directory comes first, because checking the backup may take long. */
     if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
         restore_look(config->data_dir, &problem) == OK) {
-        code = restore_node(arguments, config, path, path, arguments->bump_revision);
+        code = restore_node(arguments, config, path, path, arguments->bump_revision, NULL);
     } else {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }
