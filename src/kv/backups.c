@@ -23,8 +23,10 @@ static void take_report(struct kv *kv, const struct backup_report *report)
     if (s->unarchived_since_ms == 0 || !times_may_lack(kv, report->archived_revision)) {
         s->unarchived_since_ms = times_after(kv, report->archived_revision);
     }
+    int64_t verified_ms = MAX(s->last.report.verified_ms, report->verified_ms);
     s->last.has_report = true;
     s->last.report = *report;
+    s->last.report.verified_ms = verified_ms;
 }
 
 void backups_note_mark(struct kv *kv)
@@ -47,8 +49,12 @@ enum err backups_apply(struct kv *kv, const struct command *c, struct result *re
         return refusal;
     }
     kv->cluster_time_us = MAX(c->cluster_time_us, kv->cluster_time_us);
-    bool active = c->service_id == s->service_id || backup_is_vacant(s, kv->cluster_time_us);
-    if (active) {
+    bool verifier = c->service_id == UINT64_MAX; /* `backup verify`, which is no service */
+    bool active = !verifier && (c->service_id == s->service_id || backup_is_vacant(s, kv->cluster_time_us));
+    if (verifier && call.has_report && s->last.has_report) {
+        s->last.report.verified_ms = MAX(s->last.report.verified_ms, call.report.verified_ms);
+        write_row(kv);
+    } else if (active) {
         s->service_id = (c->flags & COMMAND_RESIGN) != 0 ? 0 : c->service_id;
         s->called_us = kv->cluster_time_us;
         s->last.time_ms = call.time_ms;

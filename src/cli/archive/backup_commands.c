@@ -114,6 +114,7 @@ static void report_verified(const struct cli_arguments *arguments)
     Holdfast__V1__BackupReport report;
     holdfast__v1__backup_report__init(&report);
     report.verified_ms = wall_time_now_ms();
+    request.service_id = UINT64_MAX; /* only the time counts */
     request.report = &report;
     (void)cli_call_once(arguments, METHOD_REPORT_BACKUP, &request.base, CLI_READ, NULL);
 }

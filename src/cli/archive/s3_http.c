@@ -15,10 +15,10 @@
 #define STALL_S                15L /* a request fails if it is slower than the following rate for this time */
 #define STALL_BYTES_PER_SECOND 1024L
 
-#define CURL_FUNCTIONS(X)                                                                                         \
-    X(easy_init)                                                                                                  \
-    X(easy_reset) X(easy_setopt) X(easy_perform) X(easy_getinfo) X(easy_strerror) X(easy_cleanup) X(slist_append) \
-        X(slist_free_all)
+#define CURL_FUNCTIONS(X) \
+    X(easy_init)          \
+    X(easy_reset)         \
+    X(easy_setopt) X(easy_perform) X(easy_getinfo) X(easy_strerror) X(easy_cleanup) X(slist_append) X(slist_free_all)
 
 static struct {
 #define FIELD(name) __typeof__(curl_##name) *name;
