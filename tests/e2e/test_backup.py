@@ -97,7 +97,7 @@ class Backups(unittest.TestCase):
         self.client.delete("app/a")
         self.client.put("x", "1")
         last = self.client.put("x", "2").header.revision
-        self.client.ask("KV", "Compact", revision=last, physical=True)
+        self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "-e", c.endpoints, "compact", str(last), "--physical"])[0], 0)
         c.start_service(c["n1"])
         c.wait_archived(last)
         listed = json.loads(c.backup("list", "-o", "json")[1])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Random writes with leases, users and splits, while the service, the leader and the S3 server are killed. Then 100 revisions are restored."""
+"""Random writes with leases, users and splits, while the service, the leader and the S3 server are killed. 100 revisions are restored."""
 import random
 import shutil
 import tempfile

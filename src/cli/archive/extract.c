@@ -120,7 +120,9 @@ static enum err follow(struct extraction *x, const struct listed *end, struct ex
     problem->text[0] = '\0';
     enum err error = order->only_fetch ? OK : scratch_make(&out->folder, problem);
     if (error == OK && !order->only_fetch) {
+        log_set_level(LOG_WARNING); /* a new table reports the upgrade of its format */
         error = backup_writer_open(out->folder, out->cluster_id, &x->writer, problem);
+        log_set_level(LOG_INFO);
         error = error == ERR_CORRUPT ? ERR_IO : error;
     }
     for (size_t i = out->files; error == OK && i > 0; i--) {
