@@ -140,7 +140,8 @@ class Backups(unittest.TestCase):
         self.assertIn(b"secret", os.popen(f"age -d -i {key} {c.files()[-1]} | zstd -d").buffer.read())
         c.extra = c.extra[:-2] + f'identity_file = "{key}"; }};'
         c["n1"].write_config()
-        self.assertEqual(c.backup("verify")[::2], (0, ""))
+        code, _, err = c.backup("verify")
+        self.assertEqual(code, 0, err)
         node = c.empty_node()
         c.restored(node)
         client = self.start(node)

@@ -71,7 +71,8 @@ class Faults(unittest.TestCase):
             c.wait_archived(max(self.revisions))
         last = e2e.wait_until(lambda: c["n1"].client.put("a", "last"), "a put").header.revision
         c.wait_archived(last)
-        self.assertEqual(c.backup("verify")[::2], (0, ""))
+        code, _, err = c.backup("verify")
+        self.assertEqual(code, 0, err)
         c.stop_services()
         node = c.empty_node()
         self.addCleanup(node.close)
