@@ -4,7 +4,6 @@
 
 #include "state.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define TIME_MS_MAX       (INT64_C(1) << 62)
@@ -19,7 +18,12 @@ static const struct time_mark *mark_at(const struct times *t, size_t at)
 /* The digits have a fixed width, so that the rows are in the order of their revisions. */
 static struct view name_of(int64_t revision, char name[TIME_NAME_MAX])
 {
-    (void)snprintf(name, TIME_NAME_MAX, KV_TIME_ROW_PREFIX "%013" PRId64, revision);
+    static const char zero[] = KV_TIME_ROW_PREFIX "0000000000000";
+    _Static_assert(sizeof(zero) <= TIME_NAME_MAX, "the name fits");
+    memcpy(name, zero, sizeof(zero));
+    for (size_t at = sizeof(zero) - 1; at >= sizeof(KV_TIME_ROW_PREFIX); at--, revision /= 10) {
+        name[at - 1] = (char)('0' + revision % 10);
+    }
     return view_of_text(name);
 }
 
