@@ -82,7 +82,7 @@ ACTOR_ITEMS  = $(call unit_items,tsan,$(call tests_in,tests/stress) $(TSAN_ACTOR
 # The end-to-end tests that take the most processor time: long series of faults, large stores, browsers, and version 0.1.
 # `make test` leaves them out. The longest stand first, so that the halves of `make test-long` take a similar time.
 E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot crash groups_crash groups_limits \
-    groups_long_reads large_delete tls_peers damage_random fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
+    groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
     upgrade/test_rolling upgrade/test_tls_fallback)
 E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,members groups lease)
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade e2e)))
