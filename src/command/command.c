@@ -17,8 +17,8 @@
 
 /* The rules and the encoding of an operation. */
 struct shape {
-    uint8_t rules;  /* enum command_rule */
     uint16_t flags; /* allowed flags */
+    uint8_t rules;  /* enum command_rule */
     uint8_t format;
     bool number;       /* the number may be other than 0 */
     bool number_not_0; /* ... and must be */
