@@ -103,6 +103,8 @@ struct kv_parts {
      * the size of all pairs (whole_bytes) and of the largest one (pair_bytes), the count and whether there are more. If
      * NULL, the last part tells the count. */
     size_t (*pair_bytes)(const struct key_value *pair);
+    /* A step reads only a few values, because entries wait for it. The sizes that the first part tells then lack the values. */
+    bool background;
 };
 /* Call it before the first step. Only ranges use it. Copied. */
 void kv_read_in_parts(struct kv_read *read, const struct kv_parts *parts);

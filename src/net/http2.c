@@ -101,7 +101,8 @@ static struct http2_stream *stream_create(struct http2 *h, int32_t id)
     s->owner = NULL;
     s->connection = h;
     s->id = id;
-    s->ended = s->cut = s->too_large = s->has_leader = s->responded = s->finished = s->in_pieces = false;
+    s->ended = s->cut = s->too_large = s->has_leader = s->background = s->responded = s->finished = s->in_pieces =
+        false;
     s->method[0] = s->path[0] = s->content_type[0] = s->grpc_timeout[0] = s->grpc_encoding[0] = 0;
     s->authority[0] = s->max_staleness_ms[0] = s->client_api_version[0] = 0;
     s->fields = NULL;

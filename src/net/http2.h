@@ -59,6 +59,7 @@ struct http2_stream {
     bool cut;        /* a field was longer than its place here */
     bool too_large;  /* the header exceeds header_bytes_max, and the rest of it was not read */
     bool has_leader; /* metadata hasleader: true */
+    bool background; /* metadata background-read: true */
     bool responded;  /* the answer's header was sent */
     bool finished;   /* the answer is complete */
     bool in_pieces;  /* http2_in_pieces */

@@ -79,7 +79,6 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
     case 4:
     case 6:
     case 8:
-    case 15:
     case 17:
     case 29:
     case 30:
@@ -102,6 +101,13 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
     case 13:
         if (NAME_IS("grpc-encoding")) {
             keep(s, s->grpc_encoding, sizeof s->grpc_encoding, value.data, value.size);
+        } else if (is_wanted(name.data, name.size)) {
+            keep_field(s, name, value);
+        }
+        break;
+    case 15:
+        if (NAME_IS("background-read")) {
+            s->background = view_equal(value, view_of_text("true"));
         } else if (is_wanted(name.data, name.size)) {
             keep_field(s, name, value);
         }

@@ -209,17 +209,17 @@ class Lists(unittest.TestCase):
             return [m.range_response for m in stream(request, timeout=e2e.LIMIT_S)]
 
         parts = self.memory_stays_small(ask, self.COUNT * VALUE_BYTES)
+        self.assertEqual(len(parts[0].kvs), 10)
         for part in parts[:-1]:
             self.assertGreater(len(part.kvs), 0)
             self.assertFalse(part.HasField("header") or part.more or part.count)
-            self.assertLess(part.ByteSize(), 65 * 1024 + VALUE_BYTES)
+            self.assertLess(part.ByteSize(), 2 * MIB)
         self.assertEqual((parts[-1].count, parts[-1].more), (self.COUNT, False))
         self.assertGreater(parts[-1].header.revision, self.COUNT)
         self.assertEqual(digest((kv.key, kv.value) for part in parts for kv in part.kvs), expected(b"big/", self.COUNT))
         parts = ask(limit=25, serializable=True)
         self.assertEqual(sum(len(part.kvs) for part in parts), 25)
         self.assertEqual((parts[-1].count, parts[-1].more), (self.COUNT, True))
-        self.assertEqual(len(ask(keys_only=True)[0].kvs), 10)
         parts = ask(count_only=True)
         self.assertEqual([(len(p.kvs), p.count) for p in parts], [(0, self.COUNT)])
         for more, words in (({"sort_order": 2}, "sort orders"), ({"sort_target": 3}, "sort orders"),

@@ -41,7 +41,7 @@ struct grpc_call {
     grpc_done_fn *done;       /* NULL: cancelled */
     void *context;
     const struct method *method;
-    bool has_leader;
+    bool has_leader, background;
     uint32_t max_staleness_ms;
     bool waits_for_token; /* it is submitted after the log-in */
     bool repeatable;      /* there is a user, and no answer has come: `request` keeps what was sent */
@@ -539,6 +539,7 @@ static struct grpc_call *add_call(struct grpc_channel *channel, const struct grp
     call->context = settings->context;
     call->method = method_of_kind(settings->method);
     call->has_leader = settings->has_leader;
+    call->background = settings->background;
     call->max_staleness_ms = settings->max_staleness_ms;
     call->status = -1;
     if (settings->request != NULL) {
@@ -572,6 +573,8 @@ static void open_stream(struct grpc_call *call, const char *token)
     size_t header_count = ARRAY_COUNT(headers) - 2;
     if (call->has_leader) {
         headers[header_count++] = header("hasleader", "true");
+    } else if (call->background) {
+        headers[header_count++] = header("background-read", "true");
     } else if (call->max_staleness_ms > 0) {
         (void)snprintf(staleness, sizeof(staleness), "%" PRIu32, call->max_staleness_ms);
         headers[header_count++] = header("max-staleness-ms", staleness);

@@ -69,6 +69,7 @@ struct grpc_stream_settings {
     enum method_kind method;
     uint32_t max_staleness_ms;       /* metadata `max-staleness-ms`: how old the answer may be; 0: none */
     bool has_leader;                 /* metadata `hasleader: true`: refuse without a leader */
+    bool background;                 /* metadata `background-read: true`: give way to other calls */
     const ProtobufCMessage *request; /* the first message, copied; may be NULL */
     struct view packed;              /* sent if `request` is NULL and the method takes only one message; copied */
     grpc_message_fn *message;        /* called for each message; NULL: `done` gets the answer */

@@ -12,6 +12,10 @@
  */
 #include "range.h"
 
+/* In a background read, each row of a pair counts so many times. Values lie in the order of their revisions, so each one may
+ * take a read from the disk. */
+#define BACKGROUND_ROW_COST 128
+
 void range_answer_add(struct result *r, const struct key_value *kv, bool keys_only)
 {
     size_t added = kv->key.size + (keys_only ? 0 : kv->value.size);
@@ -143,6 +147,9 @@ static enum err visit(void *context, struct kv *kv, struct scan_row *row, bool *
             return error;
         }
     }
+    if (run->parts != NULL && run->parts->background) {
+        row->rows_read *= BACKGROUND_ROW_COST;
+    }
     range_answer_add(result, &row->pair, !wanted);
     scan_keep(kv, row, wanted);
     run->pairs++;
@@ -173,7 +180,7 @@ static enum err measure(void *context, struct kv *kv, struct scan_row *row, bool
         run->result->more = true;
         return OK;
     }
-    if (wants_values(q)) {
+    if (wants_values(q) && !run->parts->background) {
         enum err error = scan_value_size(kv, row, &run->value_size);
         if (error != OK) {
             return error;

@@ -7,10 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define APPLY_READ_ROWS_MAX    500 /* in one slice of a read */
-#define APPLY_LATER_ROWS_MAX   50  /* ... of a later part: such reads go on for long, and entries wait for each slice */
-#define APPLY_LONG_SLICES      16  /* a read of more slices ends when its client leaves, not by a timeout */
-#define APPLY_READS_ACTIVE_MAX 64  /* large reads that advance together; further ones queue */
+#define APPLY_READ_ROWS_MAX    500   /* in one slice of a read */
+#define APPLY_LONG_SLICES      16    /* a read of more slices ends when its client leaves, not by a timeout */
+#define APPLY_READS_ACTIVE_MAX 64    /* large reads that advance together; further ones queue */
 #define APPLY_CHARGE_BYTES     65536 /* an answer is charged in steps of at least this size */
 #define APPLY_READS_QUEUED_MAX 65536 /* waiting or active; reads of clients that have disconnected count too */
 #define APPLY_SCAN_FRESH_US    UINT64_C(60000000) /* a scan that has ended so long ago answers no question */
@@ -141,8 +140,7 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
         }
     }
     bool done = false;
-    uint64_t rows_max = pending->request->read_id != 0 ? APPLY_LATER_ROWS_MAX : APPLY_READ_ROWS_MAX;
-    enum err error = kv_read_step(kv, pending->read, rows_max, &done);
+    enum err error = kv_read_step(kv, pending->read, APPLY_READ_ROWS_MAX, &done);
     if (error != OK) {
         apply_fail(kv, r->links, error, "read");
     }

@@ -126,6 +126,7 @@ struct client_call {
     bool listed;
     bool free_probe; /* it has taken no credits (client_calls.c) */
     bool has_leader; /* end the call when the cluster has had no leader for a while (metadata hasleader) */
+    bool background; /* a RangeStream gives way to other calls (metadata background-read) */
     bool dispatched; /* its one message has arrived (not client-streaming) */
     bool half_closed;
     bool paused; /* set by the ops of a stream: further messages wait until call_resume */
@@ -357,7 +358,7 @@ struct call_request {
     const struct call_ops *ops;
     const struct method *method; /* NULL: not an RPC */
     uint64_t timeout_us;         /* the client's own timeout; UINT64_MAX: none */
-    bool has_leader;
+    bool has_leader, background;
     uint64_t max_staleness_us;        /* for its reads; 0: they are linearizable */
     const struct http_fields *fields; /* with its credentials; may be NULL */
     const char *http_method;          /* if it is no RPC */

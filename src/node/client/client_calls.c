@@ -252,6 +252,7 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
     call->started_us = a->now_us;
     call->long_lived = ops->long_lived;
     call->has_leader = request->has_leader;
+    call->background = request->background;
     call->max_staleness_us = request->max_staleness_us;
     call->origin = c->origin;
     call->free_probe = free_probe;

@@ -253,6 +253,7 @@ static void on_request(void *context, struct http2_stream *s)
     }
     request.ops = ops_of_method(request.method->kind);
     request.has_leader = s->has_leader;
+    request.background = s->background;
     request.fields = s->fields;
     struct rpc_error error;
     struct client_call *call = call_admit(a, c, &request, &error);

@@ -161,10 +161,12 @@ static void code_read(struct codec *c, struct msg *base)
     FIELD(c, m->uncounted);
     FIELD(c, m->parts.bytes_max);
     FIELD(c, m->parts.first_pairs_max);
-    bool measured = number(c, m->parts.pair_bytes != NULL) != 0;
+    enum { MEASURED = 1, BACKGROUND = 2 /* needs FEATURE_LEVEL_0_3 */ };
+    uint64_t flags = number(c, (m->parts.pair_bytes != NULL ? MEASURED : 0U) | (m->parts.background ? BACKGROUND : 0U));
     code_query(c, c->out != NULL ? m->query : &read);
     if (c->out == NULL) {
-        m->parts.pair_bytes = measured ? c->pair_bytes : NULL;
+        m->parts.pair_bytes = (flags & MEASURED) != 0 ? c->pair_bytes : NULL;
+        m->parts.background = (flags & BACKGROUND) != 0;
         m->query = query_create(&read);
     }
 }

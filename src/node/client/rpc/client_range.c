@@ -16,8 +16,8 @@
 #define ANSWER_BYTES_MAX ((uint64_t)INT32_MAX) /* etcd's own limit for what it sends */
 /* in the first message of RangeStream, so that the client gets it soon */
 #define STREAM_PAIRS_FIRST 10
-/* in the others. Puts wait while a part is encoded and sent, so the parts are small */
-#define STREAM_PART_BYTES UINT64_C(65536)
+/* of a RangeStream in the background. Other calls wait while a part is encoded and sent */
+#define BACKGROUND_PART_BYTES UINT64_C(65536)
 
 /* ---- Range ---------------------------------------------------------------------------------------- */
 
@@ -108,8 +108,11 @@ const struct call_ops client_range_ops = {.message = range_message, .reply = ran
 static void stream_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     struct query query;
-    const struct kv_parts parts = {.bytes_max = MIN(a->config.request_bytes_max, STREAM_PART_BYTES),
-                                   .first_pairs_max = STREAM_PAIRS_FIRST};
+    bool background = call->background && a->state.feature_level >= FEATURE_LEVEL_0_3;
+    const struct kv_parts parts = {
+        .bytes_max = MIN(a->config.request_bytes_max, background ? BACKGROUND_PART_BYTES : UINT64_MAX),
+        .first_pairs_max = STREAM_PAIRS_FIRST,
+        .background = background};
     enum err error = rpc_range_decode(message, &query);
     if (error != OK) {
         call_fail_with(a, call, error);
