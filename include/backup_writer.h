@@ -19,6 +19,14 @@ MUST_USE enum err backup_writer_open(const char *folder, uint64_t cluster_id, st
                                      struct problem *problem);
 void backup_writer_close(struct backup_writer **w); /* NULL is fine */
 
+/* *out: borrowed until the next call. ERR_NOT_FOUND: there is no further pair. It may give leases and rows to the writer. */
+typedef enum err backup_pair_fn(void *context, struct key_value *out);
+/*
+ * Writes the first keys, each of which comes once. That is much faster than backup_writer_put if they are not in the order of their
+ * revisions. It needs room for another copy of them in TMPDIR. Other errors of `next` are returned.
+ */
+MUST_USE enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *next, void *context);
+
 /* Each of these replaces or removes what has the same key, id or name. All bytes are borrowed for the call. */
 MUST_USE enum err backup_writer_put(struct backup_writer *w, const struct key_value *pair);
 MUST_USE enum err backup_writer_delete(struct backup_writer *w, struct view key);

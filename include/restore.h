@@ -27,6 +27,7 @@
 
 struct backup_facts {
     uint64_t bytes;           /* of the database, without the digest */
+    bool own;                 /* from backup_open_own */
     bool has_digest;          /* written by `snapshot save` */
     bool has_checksums;       /* all its rows have one; not so before holdfast 0.3 */
     bool plain_copy;          /* copied from a data directory by something else than SQLite */
@@ -52,6 +53,8 @@ struct backup;
  * ERR_CORRUPT: damaged. ERR_NEWER_FORMAT.
  */
 MUST_USE enum err backup_open(const char *path, struct backup **out, struct problem *problem);
+/* The same for a file that this process has just written (backup_writer.h). It leaves out the checks that read all rows. */
+MUST_USE enum err backup_open_own(const char *path, struct backup **out, struct problem *problem);
 void backup_close(struct backup **b); /* NULL is fine */
 const struct backup_facts *backup_facts(const struct backup *b);
 

@@ -308,9 +308,6 @@ static enum err check_content(struct backup *b, struct problem *problem)
             return ERR_CORRUPT;
         }
     }
-    if (error == OK) {
-        error = read_facts(b);
-    }
     if (error != OK) {
         problem_set(problem, "%s is damaged: %s", b->path,
                     found[0] != '\0' && strcmp(found, "ok") != 0 ? found : sqlite3_errmsg(b->db.handle));
@@ -365,21 +362,25 @@ static enum err open_file(struct backup *b, const char *path, struct problem *pr
     return error == OK ? check_length(b, size, problem) : error;
 }
 
-enum err backup_open(const char *path, struct backup **out, struct problem *problem)
+static enum err open_backup(const char *path, bool own, struct backup **out, struct problem *problem)
 {
     struct backup *b = mem_zalloc(sizeof(*b));
     problem->text[0] = '\0';
     enum err error = open_file(b, path, problem);
-    if (error == OK) {
+    b->facts.own = own;
+    if (error == OK && !own) {
         error = check_digest(b, problem);
     }
     if (error == OK) {
         error = open_database(b, problem);
     }
-    if (error == OK) {
+    if (error == OK && !own) {
         error = check_content(b, problem);
     }
-    if (error == OK && b->db.format >= DB_FORMAT_0_1) {
+    if (error == OK && (error = read_facts(b)) != OK) {
+        problem_set(problem, "%s is damaged: %s", b->path, sqlite3_errmsg(b->db.handle));
+    }
+    if (error == OK && !own && b->db.format >= DB_FORMAT_0_1) {
         error = scan_rows(b, problem);
     }
     if (error != OK) {
@@ -388,6 +389,16 @@ enum err backup_open(const char *path, struct backup **out, struct problem *prob
     }
     *out = b;
     return OK;
+}
+
+enum err backup_open(const char *path, struct backup **out, struct problem *problem)
+{
+    return open_backup(path, false, out, problem);
+}
+
+enum err backup_open_own(const char *path, struct backup **out, struct problem *problem)
+{
+    return open_backup(path, true, out, problem);
 }
 
 void backup_close(struct backup **b)

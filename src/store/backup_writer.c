@@ -7,7 +7,10 @@
 #include "kv_schema.h"
 #include "vfs_file.h"
 
+#include <byteswap.h>
 #include <errno.h>
+
+#define CACHE "PRAGMA cache_size=-16384;" /* KiB; a sort takes as much again */
 
 enum statement { DROP_VALUE, DROP_KEY, ADD_VALUE, ADD_KEY, DROP_LEASE, ADD_LEASE, DROP_ROW, ADD_ROW, STATEMENTS };
 
@@ -75,8 +78,7 @@ enum err backup_writer_open(const char *folder, uint64_t cluster_id, struct back
                         : error;
     error = error == OK ? error_of(kv_rows_add_function(w->db)) : error;
     if (error == OK) {
-        error = execute(w, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA secure_delete=OFF;"
-                           "PRAGMA cache_size=-16384; BEGIN");
+        error = execute(w, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA secure_delete=OFF;" CACHE "BEGIN");
     }
     for (size_t i = 0; error == OK && i < STATEMENTS; i++) {
         error = error_of(sqlite3_prepare_v2(w->db, texts[i], -1, &w->statements[i], NULL));
@@ -104,6 +106,92 @@ void backup_writer_close(struct backup_writer **w)
     *w = NULL;
 }
 
+static enum err add_value(struct backup_writer *w, const struct key_value *pair)
+{
+    kv_fill_bind(w->statements[ADD_VALUE], pair);
+    db_bind_blob(w->statements[ADD_VALUE], 6, pair->value);
+    return run(w, ADD_VALUE);
+}
+
+/* ---- the first keys ------------------------------------------------------------------------------ */
+
+/*
+ * The table `history` is ordered by revision, and `current` by key. In another order, each row would read and write several pages.
+ * So SQLite sorts the pairs. It calls next_pair() for each one, and gets a blob that begins with the revision, highest byte first.
+ */
+#define SORTED_PAIRS                                                                                                 \
+    "WITH RECURSIVE pairs(pair) AS (SELECT next_pair() UNION ALL SELECT next_pair() FROM pairs WHERE pair NOT NULL)" \
+    " SELECT pair FROM pairs WHERE pair NOT NULL ORDER BY pair"
+#define CURRENT_CELLS "key, change, create_revision, version, lease, 1, 0"
+
+struct source {
+    backup_pair_fn *next;
+    void *context;
+    enum err error;
+    struct buffer blob;
+};
+
+static void next_pair(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    struct source *s = sqlite3_user_data(context);
+    struct key_value pair = {0};
+    UNUSED(count);
+    UNUSED(values);
+    enum err error = s->next(s->context, &pair);
+    if (error == OK) {
+        s->blob.size = 0;
+        buffer_u64(&s->blob, bswap_64((uint64_t)pair.mod_revision));
+        buffer_u64(&s->blob, (uint64_t)pair.create_revision);
+        buffer_u64(&s->blob, (uint64_t)pair.version);
+        buffer_u64(&s->blob, (uint64_t)pair.lease);
+        buffer_view(&s->blob, pair.key);
+        buffer_view(&s->blob, pair.value);
+        sqlite3_result_blob64(context, s->blob.data, s->blob.size, SQLITE_TRANSIENT);
+    } else if (error != ERR_NOT_FOUND) {
+        s->error = error;
+        sqlite3_result_error_code(context, SQLITE_ERROR);
+    }
+}
+
+static struct key_value pair_of(struct view blob)
+{
+    struct reader in = {.data = blob.data, .size = blob.size};
+    struct key_value pair = {.mod_revision = (int64_t)bswap_64(reader_u64(&in))};
+    pair.create_revision = (int64_t)reader_u64(&in);
+    pair.version = (int64_t)reader_u64(&in);
+    pair.lease = (int64_t)reader_u64(&in);
+    pair.key = reader_view(&in);
+    pair.value = reader_view(&in);
+    return pair;
+}
+
+enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *next, void *context)
+{
+    struct source source = {.next = next, .context = context};
+    sqlite3 *sorter = NULL;
+    sqlite3_stmt *sorted = NULL;
+    enum err error = OK;
+    errno = 0;
+    int rc = sqlite3_open_v2("", &sorter, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+    rc = rc == SQLITE_OK ? sqlite3_exec(sorter, CACHE, NULL, NULL, NULL) : rc;
+    rc = rc == SQLITE_OK ? sqlite3_create_function(sorter, "next_pair", 0, SQLITE_UTF8, &source, next_pair, NULL, NULL)
+                         : rc;
+    rc = rc == SQLITE_OK ? sqlite3_prepare_v2(sorter, SORTED_PAIRS, -1, &sorted, NULL) : rc;
+    while (rc == SQLITE_OK && error == OK && sqlite3_step(sorted) == SQLITE_ROW) {
+        const struct key_value pair = pair_of(db_column_view(sorted, 0));
+        error = add_value(w, &pair);
+    }
+    rc = rc == SQLITE_OK ? sqlite3_finalize(sorted) : rc;
+    error = source.error != OK ? source.error : error != OK ? error : error_of(rc);
+    (void)sqlite3_close(sorter);
+    buffer_free(&source.blob);
+    return error != OK ? error
+                       : execute(w, "INSERT INTO current SELECT " CURRENT_CELLS ", checksum(" CURRENT_CELLS
+                                    ") FROM history ORDER BY key");
+}
+
+/* ---- changes ------------------------------------------------------------------------------------- */
+
 static enum err run_on_key(struct backup_writer *w, enum statement which, struct view key)
 {
     db_bind_blob(w->statements[which], 2, key);
@@ -113,12 +201,9 @@ static enum err run_on_key(struct backup_writer *w, enum statement which, struct
 enum err backup_writer_put(struct backup_writer *w, const struct key_value *pair)
 {
     enum err error = run_on_key(w, DROP_VALUE, pair->key);
-    db_bind_blob(w->statements[ADD_VALUE], 6, pair->value);
-    for (enum statement which = ADD_VALUE; error == OK && which <= ADD_KEY; which++) {
-        kv_fill_bind(w->statements[which], pair);
-        error = run(w, which);
-    }
-    return error;
+    error = error == OK ? add_value(w, pair) : error;
+    kv_fill_bind(w->statements[ADD_KEY], pair);
+    return error == OK ? run(w, ADD_KEY) : error;
 }
 
 enum err backup_writer_delete(struct backup_writer *w, struct view key)

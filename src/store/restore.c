@@ -58,7 +58,7 @@ static enum err copy_table(const struct backup *b, const char *data_dir)
         error = backup_read_all(b, write_piece, file, sha256);
     }
     if (error == OK) {
-        error = memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? vfs_file_sync(file) : ERR_CHECKSUM;
+        error = b->facts.own || memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? vfs_file_sync(file) : ERR_CHECKSUM;
     }
     vfs_file_close(&file); /* before SQLite opens it (trap 57) */
     mem_free(path);

@@ -281,10 +281,7 @@ static enum cli_exit restore(struct setup *s)
     if (s->catalog.count == 0) {
         return nothing_there(s);
     }
-    uint32_t hash = 0;
-    enum err error = extract(&order, &file, &s->problem);
-    error = error == OK && a->plan ? verify_hash(&file, &hash, &s->problem) : error;
-    enum cli_exit code = error == OK ? CLI_OK : failed(s);
+    enum cli_exit code = extract(&order, &file, &s->problem) == OK ? CLI_OK : failed(s);
     if (code == CLI_OK) {
         const struct point end = s->catalog.entries[s->catalog.count - 1].file.until;
         char name[PATH_TEXT_MAX + sizeof(struct archive_name)];
@@ -292,8 +289,11 @@ static enum cli_exit restore(struct setup *s)
         if (order.target.time_ms > end.time_ms) {
             fprintf(stderr, "holdfastctl: the archive ends before that time, with %s\n", point_text(end).text);
         }
-        code = restore_node(a, &s->config, file.path, name, revision_after(&s->catalog) - file.revision,
-                            a->plan ? &hash : NULL);
+        const struct restore_source source = {.backup = file.backup,
+                                              .name = name,
+                                              .hash = file.hash,
+                                              .bump = revision_after(&s->catalog) - file.revision};
+        code = restore_node(a, &s->config, &source);
     }
     extracted_free(&file);
     return code;

@@ -3,19 +3,35 @@
 #include "extract.h"
 
 #include "backup_writer.h"
-#include "progress.h"
+#include "cli/output/progress.h"
+#include "kv_snapshot.h"
 #include "scratch.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
+#define HASH_ROWS 256
+#define REREAD_SPEEDUP \
+    2 /* of the pace: the temporary files are read several times, which costs less than reading the archive */
+
 struct extraction {
     const struct extract_order *order;
+    struct problem *problem;
     struct backup_writer *writer;
     struct progress progress;
-    struct buffer bytes;  /* of the present file */
+    size_t *route;        /* the places in the catalog of the files to read, from the last to the first ... */
+    size_t left;          /* ... and how many of them are not begun */
     struct point reached; /* the target, as far as the files so far tell */
+
+    /* The file that is being read. */
+    struct listed *entry;
+    struct buffer bytes;
+    struct reader records;
+    bool whole; /* the target is not before its end */
 };
+
+/* ---- records ------------------------------------------------------------------------------------- */
 
 static bool is_wanted(const struct extraction *x, const struct record *r)
 {
@@ -33,23 +49,28 @@ static void take_mark(struct extraction *x, const struct archive_file *f, struct
     }
 }
 
-/* whole: the target is not before the end of the file. */
-static enum err take_record(struct extraction *x, const struct archive_file *f, const struct record *r, bool whole)
+static struct key_value pair_of(const struct record *r)
 {
+    return (struct key_value){.key = r->name,
+                              .value = r->value,
+                              .mod_revision = r->numbers[0],
+                              .create_revision = r->numbers[1],
+                              .version = r->numbers[2],
+                              .lease = r->numbers[3]};
+}
+
+static enum err take_record(struct extraction *x, const struct record *r)
+{
+    bool whole = x->whole;
     switch (r->kind) {
     case RECORD_MARK:
         if (!whole) {
-            take_mark(x, f, (struct point){r->numbers[0], r->numbers[1]});
+            take_mark(x, &x->entry->file, (struct point){r->numbers[0], r->numbers[1]});
         }
         return OK;
     case RECORD_PUT: {
-        const struct key_value pair = {.key = r->name,
-                                       .value = r->value,
-                                       .mod_revision = r->numbers[0],
-                                       .create_revision = r->numbers[1],
-                                       .version = r->numbers[2],
-                                       .lease = r->numbers[3]};
-        return pair.mod_revision < 1 ? ERR_CORRUPT : is_wanted(x, r) ? backup_writer_put(x->writer, &pair) : OK;
+        const struct key_value pair = pair_of(r);
+        return is_wanted(x, r) ? backup_writer_put(x->writer, &pair) : OK;
     }
     case RECORD_DELETE:
         return is_wanted(x, r) ? backup_writer_delete(x->writer, r->name) : OK;
@@ -66,106 +87,186 @@ static enum err take_record(struct extraction *x, const struct archive_file *f, 
     return ERR_CORRUPT;
 }
 
-static enum err take_file(struct extraction *x, const struct listed *e, bool is_final, struct problem *problem)
+/* ---- files --------------------------------------------------------------------------------------- */
+
+static struct listed *next_entry(const struct extraction *x)
 {
-    const struct archive_file *f = &e->file;
+    return &x->order->catalog->entries[x->route[x->left - 1]];
+}
+
+static enum err fetch_next(struct extraction *x)
+{
+    x->entry = next_entry(x);
+    x->left--;
+    x->progress.files = x->progress.all_files - x->left;
+    const struct archive_file *f = &x->entry->file;
     struct target t = x->order->target;
-    struct reader records = {0};
-    struct record r;
     bool inside = t.revision != 0 ? t.revision < f->until.revision : t.time_ms != 0 && t.time_ms < f->until.time_ms;
-    bool whole = !is_final || listed_is_copy(e) || !inside;
-    x->reached = whole ? f->until : t.revision != 0 ? (struct point){t.revision, f->until.time_ms} : f->from;
-    enum err error = archive_file_fetch(x->order->bucket, f, &x->bytes, problem);
-    if (error == OK && x->order->only_fetch) {
-        progress_add(&x->progress, x->bytes.size);
-    } else if (error == OK) {
-        error = archive_file_open(x->order->settings, f, &x->bytes, &records, problem);
+    x->whole = x->left > 0 || listed_is_copy(x->entry) || !inside;
+    x->reached = x->whole ? f->until : t.revision != 0 ? (struct point){t.revision, f->until.time_ms} : f->from;
+    return archive_file_fetch(x->order->bucket, f, &x->bytes, x->problem);
+}
+
+/* ERR_NOT_FOUND: the route has ended, or with only_copy its full copy. */
+static enum err next_record(struct extraction *x, bool only_copy, struct record *r)
+{
+    while (x->records.size == 0) {
+        if (x->left == 0 || (only_copy && !listed_is_copy(next_entry(x)))) {
+            return ERR_NOT_FOUND;
+        }
+        enum err error = fetch_next(x);
+        error = error == OK ? archive_file_open(x->order->settings, &x->entry->file, &x->bytes, &x->records, x->problem)
+                            : error;
+        if (error != OK) {
+            return error == ERR_NOT_FOUND ? ERR_IO : error;
+        }
     }
-    if (error != OK) {
-        return error;
-    }
-    for (size_t left = records.size; error == OK && record_next(&records, &r); left = records.size) {
-        error = take_record(x, f, &r, whole);
-        progress_add(&x->progress, left - records.size);
-    }
-    x->progress.files++;
-    if (records.failed || error == ERR_CORRUPT) {
-        problem_set(problem, "%s is damaged: a record cannot be read", archive_file_name(f).text);
+    size_t before = x->records.size;
+    if (!record_next(&x->records, r) || (r->kind == RECORD_PUT && r->numbers[0] < 1)) {
+        problem_set(x->problem, "%s is damaged: a record cannot be read", archive_file_name(&x->entry->file).text);
         return ERR_CORRUPT;
+    }
+    progress_add(&x->progress, before - x->records.size);
+    return OK;
+}
+
+static enum err next_pair_of_copy(void *context, struct key_value *out)
+{
+    struct extraction *x = context;
+    struct record r = {0};
+    enum err error = OK;
+    while (error == OK && (error = next_record(x, true, &r)) == OK) {
+        if (r.kind == RECORD_PUT && is_wanted(x, &r)) {
+            *out = pair_of(&r);
+            return OK;
+        }
+        error = take_record(x, &r);
     }
     return error;
 }
 
-/* The places in the catalog of the files that lead to `end`, from the last to the first. */
-static size_t route_to(const struct catalog *c, const struct listed *end, size_t *route)
+static enum err fetch_all(struct extraction *x)
 {
-    size_t count = 0;
+    enum err error = OK;
+    while (error == OK && x->left > 0) {
+        error = fetch_next(x);
+        progress_add(&x->progress, x->bytes.size);
+    }
+    return error;
+}
+
+/* ---- the temporary file -------------------------------------------------------------------------- */
+
+/* ERR_CORRUPT: of x->entry. */
+static enum err write_file(struct extraction *x, const struct extracted *out)
+{
+    struct progress sorting = {.what = "sorting the keys",
+                               .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
+    struct record r = {0};
+    log_set_level(LOG_WARNING); /* a new table reports the upgrade of its format */
+    enum err error = backup_writer_open(out->folder, out->cluster_id, &x->writer, x->problem);
+    log_set_level(LOG_INFO);
+    if (error != OK) {
+        return error == ERR_DISK_FULL ? error : ERR_IO;
+    }
+    progress_follow_sqlite(&sorting);
+    error = backup_writer_fill(x->writer, next_pair_of_copy, x);
+    progress_follow_sqlite(NULL);
+    while (error == OK && (error = next_record(x, false, &r)) == OK) {
+        error = take_record(x, &r);
+    }
+    if (error == ERR_NOT_FOUND) {
+        error = backup_writer_finish(x->writer, MAX(x->reached.revision, x->order->same_revision));
+    }
+    backup_writer_close(&x->writer);
+    return error;
+}
+
+static enum err hash_file(struct extraction *x, struct extracted *out)
+{
+    struct progress hashing = {.what = "checking the restored keys",
+                               .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
+    struct kv_hasher *hasher = NULL;
+    struct kv_hash hash = {0};
+    enum err error = kv_hasher_open(out->folder, 0, 0, &hasher, x->problem);
+    error = error == OK ? kv_hasher_begin(hasher, 0, false, KV_HASH_REVISIONS) : error;
+    progress_follow_sqlite(&hashing);
+    for (bool done = false; error == OK && !done;) {
+        error = kv_hasher_step(hasher, HASH_ROWS, &done);
+    }
+    progress_follow_sqlite(NULL);
+    if (error == OK) {
+        kv_hasher_result(hasher, &hash);
+        out->hash = hash.hash;
+    }
+    kv_hasher_close(&hasher);
+    return error;
+}
+
+/* ERR_CORRUPT: of x->entry. */
+static enum err make_file(struct extraction *x, struct extracted *out)
+{
+    char path[PATH_MAX + sizeof(BACKUP_WRITER_FILE)];
+    enum err error = scratch_make(&out->folder, x->problem);
+    error = error == OK ? write_file(x, out) : error;
+    if (error == OK) {
+        (void)snprintf(path, sizeof(path), "%s/" BACKUP_WRITER_FILE, out->folder);
+        error = hash_file(x, out) == OK && backup_open_own(path, &out->backup, x->problem) == OK ? OK : ERR_IO;
+    }
+    if (error != OK && x->problem->text[0] == '\0') {
+        problem_set(x->problem, "the temporary file in %s cannot be made: %s; name another folder in TMPDIR",
+                    out->folder, err_text(error));
+    }
+    return error;
+}
+
+/* ---- the whole ----------------------------------------------------------------------------------- */
+
+static void find_route(struct extraction *x, const struct listed *end)
+{
+    const struct catalog *c = x->order->catalog;
+    x->route = mem_alloc(c->count * sizeof(*x->route));
     for (; end->before != NULL; end = end->before) {
-        route[count++] = (size_t)(end - c->entries);
+        x->route[x->left++] = (size_t)(end - c->entries);
     }
     for (size_t i = 0; i <= end->file.part; i++) {
-        route[count++] = (size_t)(end - c->entries) - i;
+        x->route[x->left++] = (size_t)(end - c->entries) - i;
     }
-    return count;
 }
 
 /* ERR_CORRUPT: a file was refused and marked. */
-static enum err follow(struct extraction *x, const struct listed *end, struct extracted *out, struct problem *problem)
+static enum err follow(const struct extract_order *order, const struct listed *end, struct extracted *out,
+                       struct problem *problem)
 {
-    const struct extract_order *order = x->order;
-    size_t *route = mem_alloc(order->catalog->count * sizeof(*route));
-    out->files = x->progress.all_files = route_to(order->catalog, end, route);
+    struct extraction x = {.order = order, .problem = problem, .progress.what = "reading the archive"};
+    x.progress.bytes_per_second = order->paced ? order->settings->bytes_per_second : 0;
+    find_route(&x, end);
+    x.entry = next_entry(&x);
+    out->files = x.progress.all_files = x.left;
     out->cluster_id = end->file.folder.cluster_id;
-    x->progress.files = 0;
     problem->text[0] = '\0';
-    enum err error = order->only_fetch ? OK : scratch_make(&out->folder, problem);
-    if (error == OK && !order->only_fetch) {
-        log_set_level(LOG_WARNING); /* a new table reports the upgrade of its format */
-        error = backup_writer_open(out->folder, out->cluster_id, &x->writer, problem);
-        log_set_level(LOG_INFO);
-        error = error == ERR_CORRUPT ? ERR_IO : error;
-    }
-    for (size_t i = out->files; error == OK && i > 0; i--) {
-        struct listed *e = &order->catalog->entries[route[i - 1]];
-        error = take_file(x, e, i == 1, problem);
-        e->bad = error == ERR_CORRUPT;
-    }
-    if (error == OK && x->writer != NULL) {
-        error = backup_writer_finish(x->writer, MAX(x->reached.revision, order->same_revision));
-    }
-    if (error != OK && problem->text[0] == '\0') {
-        problem_set(problem, "the temporary file in %s cannot be written: %s; name another folder in TMPDIR",
-                    out->folder, err_text(error));
-    }
-    backup_writer_close(&x->writer);
-    mem_free(route);
+    enum err error = order->only_fetch ? fetch_all(&x) : make_file(&x, out);
+    x.entry->bad = error == ERR_CORRUPT;
+    out->revision = x.reached.revision;
+    out->time_ms = x.reached.time_ms;
+    buffer_free(&x.bytes);
+    mem_free(x.route);
     return error;
 }
 
 enum err extract(const struct extract_order *order, struct extracted *out, struct problem *problem)
 {
-    struct extraction x = {.order = order, .progress.what = "reading the archive"};
     enum err error = ERR_CORRUPT;
-    x.progress.bytes_per_second = order->paced ? order->settings->bytes_per_second : 0;
     *out = (struct extracted){0};
     while (error == ERR_CORRUPT) { /* each turn marks one more file */
         const struct listed *end = catalog_find(order->catalog, order->target, problem);
-        error = end != NULL ? follow(&x, end, out, problem) : ERR_NOT_FOUND;
+        error = end != NULL ? follow(order, end, out, problem) : ERR_NOT_FOUND;
         if (error == ERR_CORRUPT) {
             fprintf(stderr, "holdfastctl: %s\n", problem->text);
-            out->bad_files++;
             extracted_free(out);
             catalog_link(order->catalog);
         }
     }
-    if (error == OK && out->folder != NULL) {
-        size_t size = strlen(out->folder) + sizeof("/" BACKUP_WRITER_FILE);
-        out->path = mem_alloc(size);
-        (void)snprintf(out->path, size, "%s/" BACKUP_WRITER_FILE, out->folder);
-    }
-    out->revision = x.reached.revision;
-    out->time_ms = x.reached.time_ms;
-    buffer_free(&x.bytes);
     return error;
 }
 
@@ -191,9 +292,9 @@ enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_i
 
 void extracted_free(struct extracted *x)
 {
+    backup_close(&x->backup);
     if (x->folder != NULL) {
         scratch_remove();
     }
-    mem_free(x->path);
-    x->folder = x->path = NULL;
+    x->folder = NULL;
 }

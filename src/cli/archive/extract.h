@@ -13,6 +13,8 @@
 
 #include "catalog.h"
 
+#include "restore.h"
+
 struct extract_order {
     const struct config_backup *settings;
     struct bucket *bucket;
@@ -25,13 +27,13 @@ struct extract_order {
 };
 
 struct extracted {
-    const char *folder; /* for kv_hasher_open */
-    char *path;         /* for backup_open */
+    const char *folder;
+    struct backup *backup; /* the file, open; NULL with only_fetch */
+    uint32_t hash;         /* what HashKV would answer for its keys */
     uint64_t cluster_id;
     int64_t revision;
-    int64_t time_ms;  /* when the cluster had that revision */
-    size_t files;     /* that were used */
-    size_t bad_files; /* that were refused */
+    int64_t time_ms; /* when the cluster had that revision */
+    size_t files;    /* that were used */
 };
 
 /*

@@ -3,7 +3,7 @@
 #include "full_copy.h"
 
 #include "net/grpc.h"
-#include "progress.h"
+#include "cli/output/progress.h"
 
 #include <poll.h>
 
@@ -19,7 +19,7 @@ struct copy {
     struct progress progress;
     struct grpc_call *call;
     unsigned tries;
-    bool complete;
+    bool hurries, complete;
     enum err error; /* that another try would not solve */
     struct problem *problem;
 };
@@ -65,8 +65,8 @@ static void on_done(void *context, const struct grpc_answer *answer)
     c->complete = !answer->transport && answer->status == GRPC_OK;
     problem_set(c->problem, "the keys cannot be read: %s",
                 answer->transport ? "the connection broke" : answer->message);
-    if (!answer->transport && answer->status == GRPC_OUT_OF_RANGE) { /* compacted */
-        c->error = ERR_CLOSED;
+    if (!answer->transport && answer->status == GRPC_OUT_OF_RANGE) {
+        c->error = ERR_COMPACTED;
     }
 }
 
@@ -80,8 +80,12 @@ static void read_keys(struct copy *c)
     request.key = cli_binary(view_of(key.data, key.size));
     request.range_end = all_keys_bound();
     request.revision = c->archiver->through;
-    const struct grpc_stream_settings settings = {
-        .method = METHOD_RANGE_STREAM, .request = &request.base, .message = on_message, .done = on_done, .context = c};
+    const struct grpc_stream_settings settings = {.method = METHOD_RANGE_STREAM,
+                                                  .background = !c->hurries,
+                                                  .request = &request.base,
+                                                  .message = on_message,
+                                                  .done = on_done,
+                                                  .context = c};
     enum err error = grpc_channel_open(arguments->endpoints[0], arguments->timeout_ms, &channel);
     c->call = error == OK ? grpc_channel_stream(channel, &settings) : NULL;
     while (error == OK && c->call != NULL) {
@@ -94,12 +98,14 @@ static void read_keys(struct copy *c)
     buffer_free(&key);
 }
 
-enum err full_copy_write(const struct archiver *a, struct bucket *bucket, int64_t begun_ms, struct problem *problem)
+enum err full_copy_write(const struct archiver *a, struct bucket *bucket, int64_t begun_ms, bool hurries,
+                         struct problem *problem)
 {
     struct copy c = {.archiver = a,
                      .bucket = bucket,
                      .file = {.folder = a->folder, .from = a->end, .until = a->end, .begun_ms = begun_ms},
-                     .progress = {.what = "full copy", .bytes_per_second = a->settings->bytes_per_second},
+                     .progress = {.what = "full copy", .bytes_per_second = hurries ? 0 : a->settings->bytes_per_second},
+                     .hurries = hurries,
                      .problem = problem};
     ASSERT(a->state_known);
     buffer_append(&c.records, a->state.records.data, a->state.records.size);

@@ -8,8 +8,13 @@
 
 #include "archiver.h"
 
-/* a: its side state must be known. It uses neither the archiver's bucket nor its session. ERR_CLOSED, errors of archive_file_write. */
-MUST_USE enum err full_copy_write(const struct archiver *a, struct bucket *bucket, int64_t begun_ms,
+/*
+ * a        its side state must be known. Neither its bucket nor its session is used
+ * hurries  read at full speed, and give no way to the node's clients
+ *
+ * ERR_COMPACTED: a compaction has overtaken the copy. ERR_CLOSED, and the errors of archive_file_write.
+ */
+MUST_USE enum err full_copy_write(const struct archiver *a, struct bucket *bucket, int64_t begun_ms, bool hurries,
                                   struct problem *problem);
 
 #endif

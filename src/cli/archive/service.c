@@ -58,6 +58,7 @@ struct service {
     uint64_t job_chain;
     int64_t job_revision, job_ms; /* ... the revision that a full copy reads, and the time */
     bool wants_copy, wants_prune;
+    bool copies_hurry;  /* compaction has overtaken a copy. Kubernetes compacts every five minutes, and does not wait */
     int64_t checked_ms; /* when a verification last succeeded, also one that could only check SHA-256 */
 };
 
@@ -189,7 +190,7 @@ static enum err do_job(void *context, struct problem *problem)
     struct verified verified;
     enum err error = bucket_open(&s->config->backup, &bucket, problem);
     if (error == OK && s->job_kind == WORK_COPY) {
-        error = full_copy_write(&s->archiver, bucket, s->job_ms, problem);
+        error = full_copy_write(&s->archiver, bucket, s->job_ms, s->copies_hurry, problem);
     } else if (error == OK && s->job_kind == WORK_PRUNE) {
         error = retention_prune(bucket, &s->config->backup, &s->archiver.folder, problem);
     } else if (error == OK && (error = verify_archive(s->arguments, s->config, bucket, &verified, problem)) == OK) {
@@ -209,7 +210,7 @@ static void end_job(struct service *s, enum err error, const struct problem *pro
         a->anchored = true;
         a->copy = s->job_point;
         a->copy_ms = s->job_ms;
-        s->wants_copy = false;
+        s->wants_copy = s->copies_hurry = false;
         s->wants_prune = true;
     } else if (s->job_kind == WORK_VERIFY && (error == OK || error == ERR_UNIMPLEMENTED)) {
         s->checked_ms = wall_time_now_ms();
@@ -217,6 +218,7 @@ static void end_job(struct service *s, enum err error, const struct problem *pro
         error = OK;
     }
     s->wants_copy = s->wants_copy || (s->job_kind == WORK_VERIFY && error == ERR_CORRUPT);
+    s->copies_hurry = s->copies_hurry || (s->job_kind == WORK_COPY && error == ERR_COMPACTED);
     s->wants_prune = s->wants_prune && s->job_kind != WORK_PRUNE; /* after a failure, the next full copy tries again */
     uint64_t most_ms = a->anchored ? RETRY_MS_MAX : RETRY_COPY_MS_MAX;
     attempt->pause_ms = error == OK ? 0 : MIN(MAX(2 * attempt->pause_ms, (uint64_t)RETRY_MS_MIN), most_ms);

@@ -5,15 +5,11 @@
  *  1. The service's last report names a point. A file is written before it is reported, so the archive must have that point. This is the
  *     only way to notice that the newest files are missing.
  *  2. The cluster hashes its keys at that revision. This comes early, because compaction may remove the revision.
- *  3. The point is restored, checked as every backup file is before a restore, and hashed.
+ *  3. The point is restored into a temporary file, and hashed.
  */
 #include "verify.h"
 
 #include "holdfast.pb-c.h"
-#include "kv_snapshot.h"
-#include "restore.h"
-
-#define HASH_ROWS 256
 
 struct verifying {
     struct cli_session session;
@@ -86,28 +82,6 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
     return error;
 }
 
-enum err verify_hash(const struct extracted *file, uint32_t *out, struct problem *problem)
-{
-    struct kv_hasher *hasher = NULL;
-    struct kv_hash hash = {0};
-    enum err error = kv_hasher_open(file->folder, 0, 0, &hasher, problem);
-    if (error != OK) {
-        return error;
-    }
-    error = kv_hasher_begin(hasher, 0, false, KV_HASH_REVISIONS);
-    for (bool done = false; error == OK && !done;) {
-        error = kv_hasher_step(hasher, HASH_ROWS, &done);
-    }
-    if (error == OK) {
-        kv_hasher_result(hasher, &hash);
-        *out = hash.hash;
-    } else {
-        problem_set(problem, "%s cannot be read: %s", file->path, err_text(error));
-    }
-    kv_hasher_close(&hasher);
-    return error;
-}
-
 enum err verify_archive(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket,
                         struct verified *out, struct problem *problem)
 {
@@ -124,12 +98,7 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     error = error == OK && !v.order.only_fetch ? hash_cluster(&v, &wanted, problem) : error;
     cli_session_close(&v.session);
     error = error == OK ? extract(&v.order, &v.file, problem) : error;
-    if (error == OK && !v.order.only_fetch) {
-        struct backup *backup = NULL;
-        error = backup_open(v.file.path, &backup, problem);
-        backup_close(&backup);
-        error = error == OK ? verify_hash(&v.file, &out->hash, problem) : error;
-    }
+    out->hash = v.file.hash;
     out->point = (struct point){v.file.revision, v.file.time_ms};
     out->files = v.file.files;
     out->restored = !v.order.only_fetch;

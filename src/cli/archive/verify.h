@@ -21,7 +21,4 @@ struct verified {
 MUST_USE enum err verify_archive(const struct cli_arguments *arguments, const struct config *config,
                                  struct bucket *bucket, struct verified *out, struct problem *problem);
 
-/* What HashKV would answer for the keys of the file. ERR_IO, ERR_CORRUPT. */
-MUST_USE enum err verify_hash(const struct extracted *file, uint32_t *out, struct problem *problem);
-
 #endif

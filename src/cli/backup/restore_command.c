@@ -6,6 +6,7 @@
  */
 #include "restore_command.h"
 #include "cli/output/listing.h"
+#include "cli/output/progress.h"
 
 #include "backup_file.h"
 
@@ -35,6 +36,10 @@ void restore_print_backup(const char *path, const struct backup_facts *f)
     if (f->cluster_id != 0) {
         printf("               of the cluster with the id %016" PRIx64 "%s%s\n", f->cluster_id,
                f->members[0] != '\0' ? " and the members " : "", f->members);
+    }
+    if (f->own) {
+        printf("checked        the SHA-256 of each file of the archive that was needed\n");
+        return;
     }
     printf("checked        its structure, that every key has its value, and %s\n",
            f->has_digest ? "its SHA-256" : "its length (a copy by SQLite has no SHA-256)");
@@ -106,9 +111,10 @@ static void print_next(const struct config *config)
     printf("; start it here, then there: the others join and receive the data\n");
 }
 
-static void print_json(const struct config *config, const struct backup_facts *f, int64_t bump,
-                       const struct restored *done, const uint32_t *hash)
+static void print_json(const struct config *config, const struct restore_source *source, const struct restored *done)
 {
+    const struct backup_facts *f = backup_facts(source->backup);
+    int64_t bump = source->bump;
     struct listing l = {.json = true};
     listing_object(&l, NULL);
     listing_text(&l, "data_dir", NULL, config->data_dir);
@@ -118,9 +124,9 @@ static void print_json(const struct config *config, const struct backup_facts *f
     listing_value(&l, "backup_revision", NULL, "%" PRId64, f->revision);
     listing_value(&l, "revision", NULL, "%" PRId64, f->revision + bump);
     listing_value(&l, "compact_revision", NULL, "%" PRId64, bump > 0 ? f->revision + bump : f->compact_revision);
-    listing_flag(&l, "sha256", NULL, f->has_digest);
-    if (hash != NULL) {
-        listing_value(&l, "hash", NULL, "%" PRIu32, *hash);
+    listing_flag(&l, "sha256", NULL, f->has_digest || f->own);
+    if (f->own) {
+        listing_value(&l, "hash", NULL, "%" PRIu32, source->hash);
     }
     listing_flag(&l, "done", NULL, done != NULL);
     if (done != NULL) {
@@ -147,22 +153,23 @@ static enum err restore(const struct config *config, struct backup *b, int64_t b
         .seed = random_id(),
         .cluster_id = random_id(),
     };
-    return restore_run(b, &settings, done, problem);
+    progress_follow_sqlite(&(struct progress){.what = "writing the data directory"});
+    enum err error = restore_run(b, &settings, done, problem);
+    progress_follow_sqlite(NULL);
+    return error;
 }
 
-enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config, const char *path,
-                           const char *name, int64_t bump, const uint32_t *hash)
+enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,
+                           const struct restore_source *source)
 {
     struct restored *done = mem_zalloc(sizeof(*done));
-    struct backup *b = NULL;
+    struct backup *b = source->backup;
+    int64_t bump = source->bump;
     struct problem problem = {""};
     bool json = arguments->output == OUTPUT_JSON;
-    enum err error = backup_open(path, &b, &problem);
-    if (error == OK) {
-        error = restore_check_bump(b, bump, &problem);
-    }
+    enum err error = restore_check_bump(b, bump, &problem);
     if (error == OK && !json) {
-        restore_print_backup(name, backup_facts(b));
+        restore_print_backup(source->name, backup_facts(b));
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
         print_partitions(&backup_facts(b)->partitions, config);
         print_revisions(backup_facts(b), bump);
@@ -175,7 +182,7 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     if (error != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else if (json) {
-        print_json(config, backup_facts(b), bump, arguments->plan ? NULL : done, hash);
+        print_json(config, source, arguments->plan ? NULL : done);
     } else if (arguments->plan) {
         printf("next           nothing was changed; the same without --plan restores it\n");
     } else {
@@ -183,7 +190,6 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
                done->identity.cluster_id);
         print_next(config);
     }
-    backup_close(&b);
     mem_free(done);
     return error == OK ? CLI_OK : CLI_FAILED;
 }
@@ -192,14 +198,16 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
 {
     struct config *config = mem_zalloc(sizeof(*config));
     struct problem problem = {""};
+    struct restore_source source = {.name = path, .bump = arguments->bump_revision};
     enum cli_exit code = CLI_FAILED;
     /* The directory comes first, because checking the backup may take long. */
     if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
-        restore_look(config->data_dir, &problem) == OK) {
-        code = restore_node(arguments, config, path, path, arguments->bump_revision, NULL);
+        restore_look(config->data_dir, &problem) == OK && backup_open(path, &source.backup, &problem) == OK) {
+        code = restore_node(arguments, config, &source);
     } else {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }
+    backup_close(&source.backup);
     config_free(config);
     mem_free(config);
     return code;

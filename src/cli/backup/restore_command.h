@@ -10,10 +10,16 @@
 /* Write the keys of a backup that begin with a prefix into the running cluster. */
 enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix);
 
-/* Make the node's data directory from a backup, or with --plan only check it. name: of the backup, for messages. bump: see restore.h.
- * hash: of its keys, for the JSON output; may be NULL. */
-enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config, const char *path,
-                           const char *name, int64_t bump, const uint32_t *hash);
+/* All pointers are borrowed. */
+struct restore_source {
+    struct backup *backup;
+    const char *name; /* for messages */
+    int64_t bump;     /* see restore.h */
+    uint32_t hash;    /* of its keys, if it was made from an archive */
+};
+/* Make the node's data directory from a backup, or with --plan only say what that would do. */
+enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,
+                           const struct restore_source *source);
 
 /* Print the contents of the backup and the checks that it passed. */
 void restore_print_backup(const char *path, const struct backup_facts *f);

@@ -146,16 +146,15 @@ static enum cli_exit run_from_archive(struct undo *u)
         error = extract_prefix(&config->backup, u->cluster_id, u->past.revision, u->past.time_ms, u->job.prefix,
                                &extracted, &problem);
     }
-    error = error == OK ? backup_open(extracted.path, &u->job.backup, &problem) : error;
     if (error == OK) {
         u->past.revision = extracted.revision;
-        u->job.path = extracted.path;
+        u->job.backup = extracted.backup;
+        u->job.path = extracted.folder;
         code = run(u);
     } else {
         past_print_missing(&u->past);
         fprintf(stderr, "  %s\n", problem.text);
     }
-    backup_close(&u->job.backup);
     extracted_free(&extracted);
     config_free(config);
     mem_free(config);

@@ -5,6 +5,8 @@
 #include "cli/cli.h"
 
 #include <poll.h>
+#include <sqlite3.h>
+#include <unistd.h>
 
 #define BURST_US 5000 /* work that was held up may make up for so much time */
 
@@ -26,5 +28,22 @@ void progress_add(struct progress *p, uint64_t bytes)
         if (p->free_us >= now_us + 1000) {
             (void)poll(NULL, 0, (int)((p->free_us - now_us) / 1000));
         }
+    }
+}
+
+static struct progress *follower;
+
+static ssize_t count_and_read(int fd, void *data, size_t size, off64_t offset)
+{
+    progress_add(follower, size);
+    return pread64(fd, data, size, offset);
+}
+
+void progress_follow_sqlite(struct progress *p)
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
+    follower = p;
+    if (vfs != NULL) {
+        (void)vfs->xSetSystemCall(vfs, "pread64", p != NULL ? (sqlite3_syscall_ptr)count_and_read : NULL);
     }
 }

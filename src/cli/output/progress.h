@@ -17,5 +17,7 @@ struct progress {
 
 /* Counts the bytes, sleeps if the work is too fast, and prints a line to stderr every CLI_PROGRESS_MS. */
 void progress_add(struct progress *p, uint64_t bytes);
+/* From now on, `p` counts all bytes that SQLite reads from files. So a single long statement shows progress too. NULL ends that. */
+void progress_follow_sqlite(struct progress *p);
 
 #endif
