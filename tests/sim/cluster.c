@@ -571,7 +571,7 @@ void cluster_start_node(struct cluster *c, size_t node)
         actor_start(a->groups);
     }
     actor_start(a->raft);
-    if (c->seed % 8 == 0) { /* the leader appends the times of revisions, by clocks that disagree */
+    if (c->seed % 4 == 0) { /* the leader appends the times of revisions, by clocks that disagree */
         struct client_wall_clock *clock = MSG_NEW(struct client_wall_clock, RAFT_WALL_CLOCK, NULL);
         clock->offset_us = 1 + m->boot_id % UINT64_C(60000000);
         ACTOR_SEND(a->raft, clock);

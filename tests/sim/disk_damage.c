@@ -125,7 +125,9 @@ static void harm_page(uint8_t *page, const struct disk_damage *damage, uint64_t 
     size_t header = damage->page == 1 ? FILE_HEADER : 0;
     size_t size = damage->harm == HARM_PAGE ? PAGE : DISK_SECTOR;
     size_t at = choose_byte(page, header, random);
-    bool zeros = random_below(random, 2) == 0;
+    /* Zeroed rows of `current` sort before all others, so a later write to their page hides them (docs/decisions/0140-damage.md). */
+    bool zeros_hide = at >= size && strcmp(damage->tree, "current") == 0;
+    bool zeros = random_below(random, 2) == 0 && !zeros_hide;
     if (damage->harm == HARM_BIT) {
         page[at] ^= (uint8_t)(1U << random_below(random, 8));
     } else if (damage->harm == HARM_VALUES) {

@@ -7,8 +7,8 @@
 
 enum harm {
     HARM_BIT,    /* one bit flips, but none of those that lead a search to a row */
-    HARM_SECTOR, /* zeros or random bytes */
-    HARM_PAGE,   /* the same */
+    HARM_SECTOR, /* zeros or random bytes, but no zeros that can hide a row */
+    HARM_PAGE,   /* zeros or random bytes */
     HARM_HIDE,   /* a page counts one row less. No row can show that */
     HARM_VALUES, /* in the last page of the tree, one bit of the value of each row flips */
 };
