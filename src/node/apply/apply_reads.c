@@ -12,6 +12,7 @@
 #define APPLY_READS_ACTIVE_MAX 64    /* large reads that advance together; further ones queue */
 #define APPLY_CHARGE_BYTES     65536 /* an answer is charged in steps of at least this size */
 #define APPLY_READS_QUEUED_MAX 65536 /* waiting or active; reads of clients that have disconnected count too */
+#define APPLY_REST_US_MAX      UINT64_C(20000) /* of a background read; a part also seems long if its client is slow */
 #define APPLY_SCAN_FRESH_US    UINT64_C(60000000) /* a scan that has ended so long ago answers no question */
 
 void apply_fail(const struct kv *kv, const struct node_actors *links, enum err error, const char *what)
@@ -110,6 +111,7 @@ static void hand_out_part(struct apply_reads *r, struct pending_read *pending)
         .read_id = request->read_id != 0 ? request->read_id : request->request_id,
         .read = pending->read,
         .held_since_us = pending->held_since_us,
+        .pace = pending->pace,
     };
     answer_result(r->links, request->request_id, &part, pending->charged);
     MSG_FREE(request);
@@ -135,6 +137,7 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
 {
     if (pending->read == NULL) {
         pending->read = kv_read_start(kv, &pending->request->query);
+        pending->pace.background = pending->request->parts.background;
         if (pending->request->parts.bytes_max > 0) {
             kv_read_in_parts(pending->read, &pending->request->parts);
         }
@@ -286,9 +289,16 @@ static void forget(struct apply_reads *r, uint64_t read_id)
     }
 }
 
+static struct read_pace next_pace(struct read_pace last, const struct kv *kv, uint64_t now_us)
+{
+    bool rests = last.background && last.start_us != 0 && last.applied_index != kv_applied_index(kv);
+    uint64_t rest_us = rests ? MIN(now_us - last.start_us, APPLY_REST_US_MAX) : 0;
+    return (struct read_pace){
+        .background = last.background, .start_us = now_us + rest_us, .applied_index = kv_applied_index(kv)};
+}
+
 void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us)
 {
-    UNUSED(now_us);
     if (request->over) {
         forget(r, request->read_id);
         MSG_FREE(request);
@@ -305,7 +315,9 @@ void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *re
             return;
         }
         struct pending_read pending = {.request = request, .read = parked.read, .held_since_us = parked.held_since_us};
-        if (r->active.count >= APPLY_READS_ACTIVE_MAX || !read_work(r, kv, &pending)) {
+        pending.pace = next_pace(parked.pace, kv, now_us);
+        if (pending.pace.start_us > now_us || r->active.count >= APPLY_READS_ACTIVE_MAX ||
+            !read_work(r, kv, &pending)) {
             reads_push(&r->active, pending);
         }
         return;
@@ -385,7 +397,7 @@ void reads_work(struct apply_reads *r, struct kv *kv, uint64_t now_us)
     struct pending_reads *queue = &r->active;
     for (size_t i = 0; i < queue->count; i++) {
         struct pending_read *pending = &queue->items[queue->first + i];
-        bool worked_on = i < APPLY_READS_ACTIVE_MAX;
+        bool worked_on = i < APPLY_READS_ACTIVE_MAX && pending->pace.start_us <= now_us;
         if (pending->request->deadline_us < now_us) {
             read_drop(r, pending);
         } else if (!worked_on || !read_work(r, kv, pending)) {
@@ -401,10 +413,14 @@ void reads_work(struct apply_reads *r, struct kv *kv, uint64_t now_us)
 
 uint64_t reads_deadline_us(const struct apply_reads *r, uint64_t now_us)
 {
-    if (r->active.count > 0) {
-        return now_us; /* continue after the messages that have come in the meantime */
+    uint64_t at_us = UINT64_MAX;
+    for (size_t i = 0; i < r->active.count && i < APPLY_READS_ACTIVE_MAX; i++) {
+        at_us = MIN(r->active.items[r->active.first + i].pace.start_us, at_us);
+        if (at_us <= now_us) {
+            return now_us; /* continue after the messages that have come in the meantime */
+        }
     }
-    uint64_t at_us = hold_deadline_us(r);
+    at_us = MIN(hold_deadline_us(r), at_us);
     /* Drop a read when its client times out. Otherwise it would stay while no entry is applied, with all reads after
      * it. */
     if (r->waiting.count > 0) {

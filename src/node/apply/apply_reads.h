@@ -20,6 +20,13 @@
 #include "node/message.h"
 #include "node/answers.h"
 
+/* While entries arrive, a background read rests before each part, for as long as the last one has taken. */
+struct read_pace {
+    bool background;
+    uint64_t start_us;      /* of the present part; 0: not known */
+    uint64_t applied_index; /* when the client asked for it */
+};
+
 /* A read that waits for its index or is being worked on. */
 struct pending_read {
     struct read_request *request;
@@ -27,6 +34,7 @@ struct pending_read {
     uint32_t slices;        /* done so far, up to APPLY_LONG_SLICES */
     uint64_t charged;       /* bytes of its result taken from answer_bytes */
     uint64_t held_since_us; /* as in struct parked_read */
+    struct read_pace pace;
 };
 
 /* A read whose client is receiving a part of the answer. The client actor will ask for the next part or end the
@@ -36,6 +44,7 @@ struct parked_read {
     struct kv_read *read;   /* NULL: it was ended because of `error` */
     uint64_t held_since_us; /* since when compaction waits for it; 0: it does not */
     enum err error;
+    struct read_pace pace;
 };
 
 struct pending_reads {

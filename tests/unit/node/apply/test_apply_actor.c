@@ -426,7 +426,7 @@ static void a_later_revision_is_asked_of_the_cluster(void)
     tear_down(&f);
 }
 
-static struct client_reply *read_on(struct fixture *f, uint64_t number, uint64_t read_id, bool over)
+static struct client_reply *read_on_at(struct fixture *f, uint64_t number, uint64_t read_id, bool over, uint64_t now_us)
 {
     struct read_request *m = MSG_NEW(struct read_request, APPLY_READ_ON, count_read);
     m->request_id = REQUEST_ID(0, number);
@@ -434,8 +434,52 @@ static struct client_reply *read_on(struct fixture *f, uint64_t number, uint64_t
     m->read_id = REQUEST_ID(0, read_id);
     m->over = over;
     ACTOR_SEND(f->apply, m);
-    harness_round(f->apply, 2 * SECOND_US);
+    harness_round(f->apply, now_us);
     return (struct client_reply *)harness_find(f->actors.clients[0], CLIENT_REPLY);
+}
+
+static struct client_reply *read_on(struct fixture *f, uint64_t number, uint64_t read_id, bool over)
+{
+    return read_on_at(f, number, read_id, over, 2 * SECOND_US);
+}
+
+static bool has_come(struct client_reply *reply)
+{
+    bool come = reply != NULL;
+    MSG_FREE(reply);
+    return come;
+}
+
+static bool part_comes_at(struct fixture *f, uint64_t now_us)
+{
+    harness_round(f->apply, now_us);
+    return has_come((struct client_reply *)harness_find(f->actors.clients[0], CLIENT_REPLY));
+}
+
+/* After a part of 1 ms, a read rests for 1 ms, but only in the background and if an entry has come meanwhile. */
+static void a_background_read_gives_way_to_entries(void)
+{
+    const uint64_t start_us = 2 * SECOND_US;
+    for (int background = 0; background <= 1; background++) {
+        struct fixture f;
+        set_up(&f);
+        apply_puts(&f, 1, 9);
+        struct read_request *m = MSG_NEW(struct read_request, APPLY_READ, count_read);
+        m->request_id = REQUEST_ID(0, 1);
+        m->deadline_us = 9 * SECOND_US;
+        m->query = query_create(&(struct query){.key = view_of("", 1), .range_end = view_of("", 1)});
+        m->parts = (struct kv_parts){.bytes_max = 1, .first_pairs_max = 1, .background = background};
+        ACTOR_SEND(f.apply, m);
+        CU_ASSERT(part_comes_at(&f, start_us));
+        CU_ASSERT(has_come(read_on_at(&f, 2, 1, false, start_us)));
+        CU_ASSERT(has_come(read_on_at(&f, 3, 1, false, start_us + 1000)));
+        apply_puts(&f, 10, 10);
+        CU_ASSERT_EQUAL(has_come(read_on_at(&f, 4, 1, false, start_us + 2000)), !background);
+        CU_ASSERT_FALSE(part_comes_at(&f, start_us + 2999));
+        CU_ASSERT_EQUAL(part_comes_at(&f, start_us + 3000), background);
+        CU_ASSERT_PTR_NULL(read_on(&f, 5, 1, true));
+        tear_down(&f);
+    }
 }
 
 static int64_t held(struct fixture *f)
@@ -626,7 +670,8 @@ static void age_and_size_of_a_batch_follow_the_last_write(void)
 
 SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answered),
       TEST(age_and_size_of_a_batch_follow_the_last_write), TEST(a_status_is_added_up),
-      TEST(a_later_revision_is_asked_of_the_cluster), TEST(an_answer_in_parts), TEST(an_error_of_the_disk_is_the_end),
+      TEST(a_later_revision_is_asked_of_the_cluster), TEST(an_answer_in_parts),
+      TEST(a_background_read_gives_way_to_entries), TEST(an_error_of_the_disk_is_the_end),
       TEST(copies_are_cancelled_where_they_are), TEST(physical_compactions_wait),
       TEST(the_sequencer_hears_what_is_applied), TEST(waits_for_its_index_or_its_time), TEST(large_answers_need_credit),
       TEST(late_reads_are_not_worked_on))
