@@ -88,8 +88,9 @@ struct restored {
 };
 
 /*
- * Whether a backup may be restored into this directory: it does not exist, is empty, or holds what an interrupted
- * restore left. Changes nothing. ERR_BUSY_FILE: a process uses it. ERR_INVALID: it is not empty. ERR_IO.
+ * Whether a backup may be restored into this directory: it does not exist, is empty, holds what an interrupted
+ * restore left, or is of a node that has never belonged to a cluster.
+ * Changes no data. ERR_BUSY_FILE: a process uses it. ERR_INVALID: it is not empty. ERR_IO.
  */
 MUST_USE enum err restore_look(const char *data_dir, struct problem *problem);
 

@@ -127,10 +127,9 @@ enum err archive_check(struct config *config, const char *config_path, const sig
     }
     problem_set(
         &next,
-        "%sTo bring the data back, stop one node, empty its %s, and run there: holdfastctl backup restore -f %s. "
+        "%sTo bring the data back, stop holdfastd on one node, and run there: holdfastctl backup restore -f %s. "
         "To begin empty on purpose, set backup.to to an empty place on all nodes, and start them again",
-        answer == HAS_BACKUPS ? "" : "Make the archive readable, and start the node again. ", config->data_dir,
-        config_path);
+        answer == HAS_BACKUPS ? "" : "Make the archive readable, and start the node again. ", config_path);
     if (config->member_count == 1 && !config->bootstrap && config->expect == 0) {
         problem_set(problem, "%s, so it creates no empty cluster. %s", why.text, next.text);
         return ERR_NO_CLUSTER;

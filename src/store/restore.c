@@ -298,7 +298,8 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
     if (error != OK) {
         return error;
     }
-    error = restore_folder_clear(data_dir);
+    error = restore_folder_begin(data_dir); /* so that the next restore accepts what a crash leaves of the old files */
+    error = error == OK ? restore_folder_clear(data_dir) : error;
     if (error == OK) {
         error = make_all(b, settings, out, problem);
     }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore_folder.c: see restore_folder.h. It changes names and owners of files and opens no database file. */
+/* restore_folder.c: see restore_folder.h. */
 #include "restore_folder.h"
 
+#include "db.h"
 #include "host_files.h"
 #include "recover.h"
 #include "vfs_file.h"
@@ -92,13 +93,39 @@ static bool is_made(const char *name)
             return true;
         }
     }
-    return fnmatch("group-+([0-9])", name, FNM_EXTMATCH) == 0;
+    return false;
+}
+
+/* False also if the database cannot be read. Without a write-ahead log, no file is made beside it. */
+static bool has_row(const char *data_dir, const char *name, const char *sql)
+{
+    char *path = path_in(data_dir, name), *wal = db_path_with(name, "-wal");
+    sqlite3 *db = NULL;
+    sqlite3_stmt *s = NULL;
+    int rc =
+        is_there(data_dir, wal) ? sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL) : db_open_immutable(path, &db);
+    bool found =
+        rc == SQLITE_OK && sqlite3_prepare_v2(db, sql, -1, &s, NULL) == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW;
+    (void)sqlite3_finalize(s);
+    (void)sqlite3_close(db);
+    mem_free(path);
+    mem_free(wal);
+    return found;
+}
+
+/* A node has started here, but has never belonged to a cluster. It may have refused to create one beside an archive. */
+static bool is_blank(const char *data_dir)
+{
+    return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id = 0 AND NOT EXISTS(SELECT 1 FROM log)") &&
+           has_row(data_dir, "group-0/kv-0.db", "SELECT 1 FROM meta WHERE applied_index = 0") &&
+           restore_check_stray(data_dir, &(struct problem){""}) == OK;
 }
 
 /* Accepts files without data, and the files that an interrupted restore left. */
 enum err restore_folder_check_empty(const char *data_dir, struct problem *problem)
 {
     bool interrupted = is_there(data_dir, RESTORE_MARKER);
+    bool blank = !interrupted && is_blank(data_dir);
     enum err error = OK;
     DIR *dir = opendir(data_dir);
     if (dir == NULL) {
@@ -110,7 +137,8 @@ enum err restore_folder_check_empty(const char *data_dir, struct problem *proble
     }
     for (const struct dirent *e = readdir(dir); error == OK && e != NULL; e = readdir(dir)) {
         static const char *const harmless[] = {".", "..", LOCK, "reserve", "lost+found"};
-        bool fine = interrupted && is_made(e->d_name);
+        bool fine = is_made(e->d_name) ? interrupted || blank
+                                       : interrupted && fnmatch("group-+([0-9])", e->d_name, FNM_EXTMATCH) == 0;
         for (size_t i = 0; i < ARRAY_COUNT(harmless); i++) {
             fine = fine || strcmp(e->d_name, harmless[i]) == 0;
         }

@@ -8,7 +8,7 @@
 
 #include "restore.h"
 
-/* ERR_INVALID: the directory has files that no interrupted restore left; problem names one. ERR_IO. */
+/* ERR_INVALID: the directory has data that no interrupted restore left; problem names a file. ERR_IO. */
 MUST_USE enum err restore_folder_check_empty(const char *data_dir, struct problem *problem);
 /* Removes all files that a restore makes, the marker last. ERR_IO: some are left. */
 MUST_USE enum err restore_folder_clear(const char *data_dir);

@@ -116,7 +116,6 @@ class FirstStart(unittest.TestCase):
             node.wait_log(WAITS)
         last.terminate()
         self.assert_no_cluster()
-        last.wipe()
         code, _, said = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", backup, "-f", last.config_path])
         self.assertEqual(code, 0, said)
         last.start()
