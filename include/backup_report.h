@@ -8,6 +8,7 @@
 
 #include "base.h"
 
+#define BACKUP_NO_SERVICE  0 /* as the id of a service. A command with it brings only the result of a verification */
 #define BACKUP_NODE_MAX    255
 #define BACKUP_PROBLEM_MAX 2047
 #define BACKUP_SILENCE_US  UINT64_C(10000000) /* in cluster time; then another service may become the active one */
@@ -30,7 +31,7 @@ struct backup_call {
 
 /* Zero-initialised: no service has ever called. */
 struct backup_status {
-    uint64_t service_id;         /* of the active service; 0: it has resigned */
+    uint64_t service_id;         /* of the active service; BACKUP_NO_SERVICE: it has resigned */
     uint64_t called_us;          /* cluster time of its last call */
     int64_t unarchived_since_ms; /* the time of the first revision after report.archived_revision; 0: there is none */
     struct backup_call last;     /* its report may be from an earlier call */

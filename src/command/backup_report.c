@@ -71,7 +71,7 @@ enum err backup_status_decode(struct view in, struct backup_status *out)
 
 bool backup_is_vacant(const struct backup_status *status, uint64_t cluster_time_us)
 {
-    return status->service_id == 0 || cluster_time_us >= status->called_us + BACKUP_SILENCE_US;
+    return status->service_id == BACKUP_NO_SERVICE || cluster_time_us >= status->called_us + BACKUP_SILENCE_US;
 }
 
 /* 0 means "never", so an age is at least 1, also if the clocks of two machines differ. */

@@ -78,13 +78,8 @@ static const struct shape shapes[] = {
     [COMMAND_LEASE_COUNT] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
     [COMMAND_DONE] = {.format = 4, .number = true, .number_not_0 = true},
     [COMMAND_TIME] = {.format = 5, .number = true, .number_not_0 = true, .extra = 8},
-    [COMMAND_BACKUP] = {.rules = OP_RULE_NO_AT,
-                        .format = 5,
-                        .flags = COMMAND_RESIGN,
-                        .number = true,
-                        .number_not_0 = true,
-                        .stamp = true,
-                        .tail = true},
+    [COMMAND_BACKUP] =
+        {.rules = OP_RULE_NO_AT, .format = 5, .flags = COMMAND_RESIGN, .number = true, .stamp = true, .tail = true},
     [COMMAND_AUTH] = {.rules = OP_RULE_RIGHTS, .format = 4, .bytes = true},
     [COMMAND_CHECKED] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
 };

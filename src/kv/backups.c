@@ -39,6 +39,15 @@ void backups_note_mark(struct kv *kv)
     }
 }
 
+void backups_note_cluster(struct kv *kv, uint64_t cluster_id)
+{
+    if (cluster_id != kv->backups.cluster_id && kv->backups.status.last.has_report) {
+        kv->backups.status = (struct backup_status){0};
+        system_remove(kv, view_of_text(KV_BACKUP_ROW));
+    }
+    kv->backups.cluster_id = cluster_id;
+}
+
 enum err backups_apply(struct kv *kv, const struct command *c, struct result *result)
 {
     struct backup_status *s = &kv->backups.status;
@@ -49,13 +58,13 @@ enum err backups_apply(struct kv *kv, const struct command *c, struct result *re
         return refusal;
     }
     kv->cluster_time_us = MAX(c->cluster_time_us, kv->cluster_time_us);
-    bool verifier = c->service_id == UINT64_MAX; /* `backup verify`, which is no service */
+    bool verifier = c->service_id == BACKUP_NO_SERVICE;
     bool active = !verifier && (c->service_id == s->service_id || backup_is_vacant(s, kv->cluster_time_us));
     if (verifier && call.has_report && s->last.has_report) {
-        s->last.report.verified_ms = MAX(s->last.report.verified_ms, call.report.verified_ms);
+        s->last.report.verified_ms = call.report.verified_ms;
         write_row(kv);
     } else if (active) {
-        s->service_id = (c->flags & COMMAND_RESIGN) != 0 ? 0 : c->service_id;
+        s->service_id = (c->flags & COMMAND_RESIGN) != 0 ? BACKUP_NO_SERVICE : c->service_id;
         s->called_us = kv->cluster_time_us;
         s->last.time_ms = call.time_ms;
         if (call.has_report) {

@@ -11,6 +11,7 @@
 /* Zero-initialised: no service has called. */
 struct backups {
     struct backup_status status; /* as in the row */
+    uint64_t cluster_id;         /* of the last applied configuration */
     /* A cache for backups_read: the digest of the system rows, and the state that it is from. 0: none. */
     uint64_t rows_digest, auth_changes, map_version;
 };
@@ -20,6 +21,8 @@ struct backups {
 enum err backups_apply(struct kv *kv, const struct command *c, struct result *result);
 /* TIME was applied, so there may be a revision that is not archived. */
 void backups_note_mark(struct kv *kv);
+/* A configuration was applied. After `holdfastctl recover` it is that of a new cluster, which has no archive yet. */
+void backups_note_cluster(struct kv *kv, uint64_t cluster_id);
 /* Answers QUERY_BACKUP_STATE. */
 void backups_read(struct kv *kv, const struct query *q, struct result *result);
 /* Reads the struct from the system rows, which are loaded. ERR_CORRUPT. */

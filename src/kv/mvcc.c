@@ -46,6 +46,7 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     kv->applied_index = meta->applied_index;
     kv->applied_term = meta->applied_term;
     kv->feature_level = meta->configuration.feature_level;
+    kv->backups.cluster_id = meta->configuration.cluster_id;
     kv->digest = meta->digest;
     if (meta->applied_index > 0) {
         digests_add(&kv->digests, meta->applied_index, meta->digest);
@@ -321,6 +322,9 @@ static enum err configuration_apply(struct kv *kv, struct view data)
     }
     enum err error = configuration_decode(data, kv->open->members);
     kv->feature_level = MAX(kv->open->members->feature_level, kv->feature_level);
+    if (error == OK) {
+        backups_note_cluster(kv, kv->open->members->cluster_id);
+    }
     return error;
 }
 

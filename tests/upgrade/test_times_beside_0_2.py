@@ -32,8 +32,16 @@ class Upgrade(growing.GrowingTest):
         self.assertIn("0.3", users.refusal(test_times.times, n1.client))
         self.run_with(old, n3)
         self.wait("the report is refused", lambda: "older version" in users.refusal(test_backup_calls.report, n1.client))
+        archive, config = pathlib.Path(self.cluster.directory, "archive"), pathlib.Path(self.cluster.directory, "service.conf")
+        archive.mkdir()
+        config.write_text(pathlib.Path(n3.config_path).read_text() + f'backup = {{ to = "{archive}"; }};')
+        with open(n3.log_path, "ab") as log:
+            service = e2e.start_process([e2e.HOLDFASTCTL, "backup", "run", "-f", str(config)], stderr=log)
+        self.addCleanup(service.wait)
+        self.addCleanup(service.terminate)
+        n3.wait_log("the service cannot use its node")
         self.run_with(e2e.HOLDFASTD, n3)
-        self.wait("the report is accepted", lambda: test_backup_calls.report(n1.client).active)
+        n3.wait_log("restore verified")
         revision, _ = test_times.marked_put(n3.client, "b")
         self.wait("the view has the mark", lambda: (revision,) in test_times.rows(n3, "SELECT revision FROM times_readable"))
 

@@ -65,9 +65,12 @@ enum err rpc_report_backup_decode(struct view in, struct report_request *out)
     if (request == NULL) {
         return ERR_MALFORMED;
     }
-    *out = (struct report_request){
-        .service_id = request->service_id, .resign = request->resign, .call.has_report = request->report != NULL};
-    bool valid = out->service_id != 0 && (request->report == NULL || copy_report(request->report, &out->call.report));
+    *out = (struct report_request){.service_id = request->verification ? BACKUP_NO_SERVICE : request->service_id,
+                                   .cluster_id = request->cluster_id,
+                                   .resign = request->resign,
+                                   .call.has_report = request->report != NULL};
+    bool valid = (request->verification || request->service_id != BACKUP_NO_SERVICE) &&
+                 (request->report == NULL || copy_report(request->report, &out->call.report));
     holdfast__v1__report_backup_request__free_unpacked(request, NULL);
     return valid ? OK : ERR_INVALID;
 }

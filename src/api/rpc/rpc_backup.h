@@ -9,7 +9,8 @@
 #define RPC_TIME_MARKS_MAX 10000 /* in one answer */
 
 struct report_request {
-    uint64_t service_id;
+    uint64_t service_id; /* BACKUP_NO_SERVICE: a verification */
+    uint64_t cluster_id;
     bool resign;
     struct backup_call call; /* without its time */
 };

@@ -25,6 +25,11 @@ enum err archiver_resume(struct archiver *a, const Holdfast__V1__BackupReport *l
     a->copy_ms = 0;
     /* Later files without their beginning would hide the continued chain from a restore. So a new chain begins after them. */
     a->end = c.count > 0 ? c.entries[c.count - 1].file.until : (struct point){0};
+    if (error == OK && a->end.time_ms < last->archived_ms) {
+        log_event(LOG_WARNING, "the archive lacks files that a service has written",
+                  "to=\"%s\" next=\"unless you have moved the archive, check that all nodes see the same one\"",
+                  a->settings->to);
+    }
     if (newest != NULL && point_equal(newest->file.until, a->end)) {
         bool reported = last->archived_ms == a->end.time_ms;
         a->has_chain = a->anchored = true;

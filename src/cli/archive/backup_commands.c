@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* backup_commands.c: backup run, backup list, backup verify and backup restore. All of them take the archive from a node's configuration. */
+#include "archive_config.h"
 #include "cli/backup/restore_command.h"
 #include "cli/connection/credentials.h"
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
-#include "holdfast.pb-c.h"
+#include "retention.h"
 #include "service.h"
 #include "store/writeback.h"
 #include "verify.h"
@@ -33,17 +34,13 @@ static enum cli_exit failed(const struct setup *s)
     return CLI_FAILED;
 }
 
-static int with_setup(const struct cli_arguments *arguments, setup_fn *run)
+static int with_setup(const struct cli_arguments *arguments, enum archive_machine machine, setup_fn *run)
 {
     struct setup *s = mem_zalloc(sizeof(*s));
+    const char *path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
+    enum err error = archive_config_load(path, &machine, &s->config, &s->problem);
     s->arguments = *arguments;
-    s->arguments.node_config = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
-    enum err error = config_load(s->arguments.node_config, &s->config, &s->problem);
-    if (error == OK && s->config.backup.to[0] == '\0') {
-        problem_set(&s->problem, "%s names no archive; add: backup = { to = \"/srv/backup\"; };",
-                    s->arguments.node_config);
-        error = ERR_CONFIG;
-    }
+    s->arguments.node_config = machine == ON_NODE ? path : NULL;
     error = error == OK ? bucket_open(&s->config.backup, &s->bucket, &s->problem) : error;
     enum cli_exit code = error == OK ? run(s) : CLI_USAGE;
     if (error != OK) {
@@ -57,12 +54,12 @@ static int with_setup(const struct cli_arguments *arguments, setup_fn *run)
     return code;
 }
 
-/* Options take precedence over the group `backup`. */
+/* Options take precedence over the group `backup`. Its files are only on the machines of nodes. */
 static enum cli_exit connect_as_configured(struct setup *s)
 {
     struct cli_arguments *a = &s->arguments;
     const struct config_backup *b = &s->config.backup;
-    bool given = a->user != NULL || a->cert_file != NULL;
+    bool given = a->user != NULL || a->cert_file != NULL || a->node_config == NULL;
     if (!given && b->user[0] != '\0') {
         a->user = b->user;
         a->user_is_name = true;
@@ -104,19 +101,7 @@ static enum cli_exit run(struct setup *s)
 
 int command_backup_run(const struct cli_arguments *arguments)
 {
-    return with_setup(arguments, run);
-}
-
-/* So the cluster shows the time also if only an operator has the private key. */
-static void report_verified(const struct cli_arguments *arguments)
-{
-    Holdfast__V1__ReportBackupRequest request = HOLDFAST__V1__REPORT_BACKUP_REQUEST__INIT;
-    Holdfast__V1__BackupReport report;
-    holdfast__v1__backup_report__init(&report);
-    report.verified_ms = wall_time_now_ms();
-    request.service_id = UINT64_MAX; /* only the time counts */
-    request.report = &report;
-    (void)cli_call_once(arguments, METHOD_REPORT_BACKUP, &request.base, CLI_READ, NULL);
+    return with_setup(arguments, ON_NODE, run);
 }
 
 static enum cli_exit verify(struct setup *s)
@@ -135,7 +120,6 @@ static enum cli_exit verify(struct setup *s)
                     point_text(v.point).text);
         return failed(s);
     }
-    report_verified(&s->arguments);
     if (s->arguments.output != OUTPUT_JSON) {
         printf("restored %s from %zu files; it has the cluster's hash, %" PRIu32 "\n", point_text(v.point).text,
                v.files, v.hash);
@@ -148,7 +132,7 @@ static enum cli_exit verify(struct setup *s)
 
 int command_backup_verify(const struct cli_arguments *arguments)
 {
-    return with_setup(arguments, verify);
+    return with_setup(arguments, ANYWHERE, verify);
 }
 
 /* ---- list ---------------------------------------------------------------------------------------- */
@@ -167,7 +151,8 @@ static void list_holes(const struct setup *s, const struct span *spans, size_t c
 {
     for (const struct span *span = spans; span < spans + count; span++) {
         struct problem why;
-        if (catalog_explain_end(&s->catalog, span->folder.cluster_id, span->until, &why)) {
+        if (span->until.time_ms >= retention_horizon_ms(&s->catalog, span->folder.cluster_id, &s->config.backup) &&
+            catalog_explain_end(&s->catalog, span->folder.cluster_id, span->until, &why)) {
             if (l->json) {
                 listing_object(l, NULL);
                 list_point(l, "after", NULL, NULL, span->until);
@@ -248,7 +233,7 @@ static enum cli_exit list(struct setup *s)
 
 int command_backup_list(const struct cli_arguments *arguments)
 {
-    return with_setup(arguments, list);
+    return with_setup(arguments, ANYWHERE, list);
 }
 
 /* ---- restore ------------------------------------------------------------------------------------- */
@@ -301,5 +286,5 @@ static enum cli_exit restore(struct setup *s)
 
 int command_backup_restore(const struct cli_arguments *arguments)
 {
-    return with_setup(arguments, restore);
+    return with_setup(arguments, ON_NODE, restore);
 }

@@ -52,6 +52,21 @@ enum err catalog_read(struct bucket *bucket, const struct archive_folder *only, 
     return error;
 }
 
+void catalog_keep_past_of(struct catalog *c, uint64_t cluster_id)
+{
+    size_t count = 0;
+    bool begun = false;
+    for (size_t i = 0; i < c->count; i++) {
+        bool own = c->entries[i].file.folder.cluster_id == cluster_id;
+        begun = begun || own;
+        if (own || !begun) {
+            c->entries[count++] = c->entries[i];
+        }
+    }
+    c->count = begun ? count : 0;
+    catalog_link(c);
+}
+
 void catalog_free(struct catalog *c)
 {
     mem_free(c->entries);

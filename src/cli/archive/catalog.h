@@ -43,6 +43,8 @@ MUST_USE enum err catalog_read(struct bucket *bucket, const struct archive_folde
                                struct problem *problem);
 void catalog_add(struct catalog *c, const struct archive_file *file, uint64_t bytes);
 void catalog_link(struct catalog *c);
+/* Keeps the files of this cluster, and those of others from before its first one. Keeps none if it has none. Links them. */
+void catalog_keep_past_of(struct catalog *c, uint64_t cluster_id);
 void catalog_free(struct catalog *c);
 
 static inline bool listed_is_copy(const struct listed *e)

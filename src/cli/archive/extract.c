@@ -270,17 +270,16 @@ enum err extract(const struct extract_order *order, struct extracted *out, struc
     return error;
 }
 
-enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id, int64_t revision, int64_t time_ms,
-                        struct view prefix, struct extracted *out, struct problem *problem)
+enum err extract_prefix(const struct config *config, uint64_t cluster_id, struct target target, struct view prefix,
+                        struct extracted *out, struct problem *problem)
 {
+    const struct archive_folder named = archive_folder_of(config->cluster, 0);
     struct catalog catalog = {0};
-    struct extract_order order = {
-        .settings = settings, .catalog = &catalog, .target = {revision, time_ms}, .prefix = prefix};
+    struct extract_order order = {.settings = &config->backup, .catalog = &catalog, .target = target, .prefix = prefix};
     *out = (struct extracted){0};
-    enum err error = bucket_open(settings, &order.bucket, problem);
-    if (error == OK) {
-        error = catalog_read(order.bucket, &(struct archive_folder){.cluster_id = cluster_id}, &catalog, problem);
-    }
+    enum err error = bucket_open(&config->backup, &order.bucket, problem);
+    error = error == OK ? catalog_read(order.bucket, &named, &catalog, problem) : error;
+    catalog_keep_past_of(&catalog, cluster_id);
     error = error == OK ? extract(&order, out, problem) : error;
     if (error != OK) {
         extracted_free(out);

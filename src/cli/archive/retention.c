@@ -9,18 +9,19 @@
 
 static void keep_copy(const struct catalog *c, const struct listed *last_part, bool *keeps)
 {
-    for (const struct listed *e = last_part - last_part->file.part; e <= last_part; e++) {
+    for (const struct listed *e = last_part - last_part->file.part; keeps != NULL && e <= last_part; e++) {
         keeps[e - c->entries] = true;
     }
 }
 
-/* Keeps the first copy of the last periods. Returns the time of the oldest of them, or INT64_MAX. */
-static int64_t keep_periods(const struct catalog *c, int64_t period_ms, uint32_t count, bool *keeps)
+/* Keeps the first copy of the last periods. Returns the time of the oldest of them, or INT64_MAX. keeps may be NULL. */
+static int64_t keep_periods(const struct catalog *c, uint64_t cluster_id, int64_t period_ms, uint32_t count,
+                            bool *keeps)
 {
     const struct listed *first = NULL; /* so far, of the period that is being looked at */
     for (size_t i = c->count; i > 0; i--) {
         const struct listed *e = &c->entries[i - 1];
-        if (!e->restorable || !listed_is_copy(e)) {
+        if (!e->restorable || !listed_is_copy(e) || e->file.folder.cluster_id != cluster_id) {
             continue;
         }
         if (first == NULL || e->file.until.time_ms / period_ms != first->file.until.time_ms / period_ms) {
@@ -40,6 +41,20 @@ static int64_t keep_periods(const struct catalog *c, int64_t period_ms, uint32_t
     return first->file.until.time_ms;
 }
 
+static int64_t keep_horizon(const struct catalog *c, uint64_t cluster_id, const struct config_backup *settings,
+                            bool *keeps)
+{
+    int64_t hourly_ms = keep_periods(c, cluster_id, HOUR_MS, settings->keep_hourly, keeps);
+    int64_t daily_ms = keep_periods(c, cluster_id, DAY_MS, settings->keep_daily, keeps);
+    int64_t newest_ms = keep_periods(c, cluster_id, 1, 1, NULL);
+    return MIN(MIN(hourly_ms, daily_ms), newest_ms);
+}
+
+int64_t retention_horizon_ms(const struct catalog *c, uint64_t cluster_id, const struct config_backup *settings)
+{
+    return keep_horizon(c, cluster_id, settings, NULL);
+}
+
 bool *retention_keeps(const struct catalog *c, const struct config_backup *settings)
 {
     bool *keeps = mem_zalloc(c->count * sizeof(*keeps));
@@ -49,9 +64,8 @@ bool *retention_keeps(const struct catalog *c, const struct config_backup *setti
         const struct listed *base = listed_base(newest);
         keep_copy(c, base, keeps);
         copy_ms = base->file.until.time_ms;
-        horizon_ms = MIN(copy_ms, keep_periods(c, HOUR_MS, settings->keep_hourly, keeps));
-        horizon_ms = MIN(horizon_ms, keep_periods(c, DAY_MS, settings->keep_daily, keeps));
-        (void)keep_periods(c, WEEK_MS, settings->keep_weekly, keeps);
+        horizon_ms = MIN(copy_ms, keep_horizon(c, base->file.folder.cluster_id, settings, keeps));
+        (void)keep_periods(c, base->file.folder.cluster_id, WEEK_MS, settings->keep_weekly, keeps);
     }
     struct point reached = {0}; /* by changes, or by a copy that is kept */
     for (size_t i = 0; i < c->count; i++) {

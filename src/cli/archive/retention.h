@@ -11,6 +11,8 @@
 
 #include "catalog.h"
 
+/* The time since which the changes of a cluster are kept. Gaps before it are intended. INT64_MAX: it has no complete copy. */
+int64_t retention_horizon_ms(const struct catalog *c, uint64_t cluster_id, const struct config_backup *settings);
 /* Returns one flag for each entry; free them with mem_free. c: of one cluster. */
 bool *retention_keeps(const struct catalog *c, const struct config_backup *settings);
 /* Removes the other files. It goes on after an error, and returns the last one. ERR_IO. */

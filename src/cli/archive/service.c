@@ -22,6 +22,8 @@
 
 #define TURN_MS            1000
 #define REPORT_EVERY_MS    2500 /* the place is vacant after 10 seconds without a report */
+#define HAND_OVER_MS       15000 /* it resigns if it archives nothing for so long: the fault may be that of its machine */
+#define STAND_BACK_MS      3000 /* then the others have this time to take its place */
 #define RETRY_MS_MIN       2000
 #define RETRY_MS_MAX       3600000
 #define RETRY_COPY_MS_MAX  60000 /* while the archive cannot be restored */
@@ -48,6 +50,7 @@ struct service {
     uint64_t id;
     bool active;
     uint64_t reported_ms;
+    uint64_t worked_ms;                /* when archiving changes last had no problem */
     Holdfast__V1__BackupReport report; /* without its texts */
     struct archiver archiver;
     struct attempt attempts[WORK_KINDS];
@@ -92,6 +95,7 @@ static void step_down(struct service *s)
     archiver_stop(&s->archiver);
     s->active = s->wants_copy = false;
     memset(s->attempts, 0, WORK_CLUSTER * sizeof(s->attempts[0]));
+    s->attempts[WORK_CLUSTER].not_before_ms = grpc_channel_clock_ms() + STAND_BACK_MS;
 }
 
 static void explain_refusal(struct problem *problem)
@@ -118,6 +122,7 @@ static enum err claim(struct service *s, struct problem *problem)
     if (answer != NULL && answer->active && answer->header != NULL) {
         log_event(LOG_NOTICE, "backup service is active", "node=%s to=\"%s\"", s->config->node, s->config->backup.to);
         s->active = true;
+        s->worked_ms = grpc_channel_clock_ms();
         s->reported_ms = 0;
         holdfast__v1__backup_report__init(&s->report);
         if (answer->report != NULL) {
@@ -164,17 +169,19 @@ static enum err report(struct service *s, bool resign, struct problem *problem)
     memcpy(node, s->config->node, sizeof(node));
     update_report(s);
     Holdfast__V1__BackupReport sent = s->report;
+    sent.verified_ms = 0; /* each verification reports its own result */
     sent.node = node;
     sent.problem = text;
     request.service_id = s->id;
+    request.cluster_id = s->archiver.folder.cluster_id;
     request.report = &sent;
     request.resign = resign;
     enum err error = cli_call_silently(&s->session, METHOD_REPORT_BACKUP, &request.base, &answer, problem);
     s->reported_ms = grpc_channel_clock_ms();
     if (error == OK && (!answer->active || resign)) {
         step_down(s);
-    } else if (error == OK && answer->report != NULL) { /* `backup verify` reports too */
-        s->checked_ms = MAX(s->checked_ms, answer->report->verified_ms);
+    } else if (error == OK && answer->report != NULL && answer->report->verified_ms != s->report.verified_ms) {
+        s->checked_ms = s->report.verified_ms = answer->report->verified_ms;
     }
     cli_free(answer);
     return error;
@@ -182,7 +189,7 @@ static enum err report(struct service *s, bool resign, struct problem *problem)
 
 /* ---- jobs ---------------------------------------------------------------------------------------- */
 
-/* Runs in the child. ERR_UNIMPLEMENTED: a verification has succeeded without a restore. */
+/* Runs in the child. */
 static enum err do_job(void *context, struct problem *problem)
 {
     const struct service *s = context;
@@ -196,7 +203,6 @@ static enum err do_job(void *context, struct problem *problem)
     } else if (error == OK && (error = verify_archive(s->arguments, s->config, bucket, &verified, problem)) == OK) {
         log_event(LOG_NOTICE, verified.restored ? "restore verified" : "files checked, but not restored without a key",
                   "revision=%" PRId64 " files=%zu", verified.point.revision, verified.files);
-        error = verified.restored ? OK : ERR_UNIMPLEMENTED;
     }
     bucket_close(&bucket);
     return error;
@@ -212,10 +218,8 @@ static void end_job(struct service *s, enum err error, const struct problem *pro
         a->copy_ms = s->job_ms;
         s->wants_copy = s->copies_hurry = false;
         s->wants_prune = true;
-    } else if (s->job_kind == WORK_VERIFY && (error == OK || error == ERR_UNIMPLEMENTED)) {
+    } else if (s->job_kind == WORK_VERIFY && error == OK) {
         s->checked_ms = wall_time_now_ms();
-        s->report.verified_ms = error == OK ? s->checked_ms : s->report.verified_ms;
-        error = OK;
     }
     s->wants_copy = s->wants_copy || (s->job_kind == WORK_VERIFY && error == ERR_CORRUPT);
     s->copies_hurry = s->copies_hurry || (s->job_kind == WORK_COPY && error == ERR_COMPACTED);
@@ -302,12 +306,13 @@ static enum err active_turn(struct service *s, uint64_t due_ms, struct problem *
         step_down(s);
         return OK;
     }
+    s->worked_ms = error == OK ? grpc_channel_clock_ms() : s->worked_ms;
     if (job_ended(&s->job, &error, problem)) {
         end_job(s, error, problem);
     }
     error = OK;
     if (stopping || s->reported_ms == 0 || grpc_channel_clock_ms() - s->reported_ms >= REPORT_EVERY_MS) {
-        error = report(s, stopping, problem);
+        error = report(s, stopping || grpc_channel_clock_ms() - s->worked_ms >= HAND_OVER_MS, problem);
         s->reported_ms = error == OK ? s->reported_ms : 0;
     }
     if (error == OK && s->active && s->job.pid == 0) { /* only for a point that the next active service will know */
@@ -334,7 +339,8 @@ void service_run(const struct cli_arguments *arguments, const struct config *con
         struct problem problem = {""};
         last = stopping;
         uint64_t due_ms = last ? 0 : grpc_channel_clock_ms() + TURN_MS;
-        enum err error = s->active ? active_turn(s, due_ms, &problem) : last ? OK : claim(s, &problem);
+        bool claims = !last && grpc_channel_clock_ms() >= s->attempts[WORK_CLUSTER].not_before_ms;
+        enum err error = s->active ? active_turn(s, due_ms, &problem) : claims ? claim(s, &problem) : OK;
         explain_refusal(&problem);
         note(s, WORK_CLUSTER, error, &problem);
         uint64_t now_ms = grpc_channel_clock_ms();

@@ -6,9 +6,11 @@
  *     only way to notice that the newest files are missing.
  *  2. The cluster hashes its keys at that revision. This comes early, because compaction may remove the revision.
  *  3. The point is restored into a temporary file, and hashed.
+ *  4. The cluster learns the result. After a failure, the service verifies too, and then makes a new full copy.
  */
 #include "verify.h"
 
+#include "cli/output/wall_time.h"
 #include "holdfast.pb-c.h"
 
 struct verifying {
@@ -71,6 +73,7 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
     Etcdserverpb__HashKVResponse *response = NULL;
     struct problem why;
     request.revision = v->order.same_revision;
+    fprintf(stderr, "holdfastctl: the cluster hashes its keys at revision %" PRId64 "\n", request.revision);
     enum err error = cli_call_silently(&v->session, METHOD_HASH_KV, &request.base, &response, &why);
     if (error == OK) {
         *out = response->hash;
@@ -80,6 +83,25 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
     }
     cli_free(response);
     return error;
+}
+
+static enum err tell_cluster(struct verifying *v, bool sound, struct problem *problem)
+{
+    Holdfast__V1__ReportBackupRequest request = HOLDFAST__V1__REPORT_BACKUP_REQUEST__INIT;
+    Holdfast__V1__ReportBackupResponse *response = NULL;
+    Holdfast__V1__BackupReport report;
+    struct problem why;
+    holdfast__v1__backup_report__init(&report);
+    report.verified_ms = sound ? wall_time_now_ms() : 0;
+    request.verification = true;
+    request.cluster_id = v->folder.cluster_id;
+    request.report = &report;
+    enum err error = cli_call_silently(&v->session, METHOD_REPORT_BACKUP, &request.base, &response, &why);
+    if (error != OK && sound) {
+        problem_set(problem, "the restore has the cluster's hash, but the cluster has not recorded that: %s", why.text);
+    }
+    cli_free(response);
+    return sound ? error : ERR_CORRUPT;
 }
 
 enum err verify_archive(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket,
@@ -97,6 +119,7 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     patient->timeout_ms = TIMEOUT_MS_MAX; /* the open channel keeps its own limit for pings */
     error = error == OK && !v.order.only_fetch ? hash_cluster(&v, &wanted, problem) : error;
     cli_session_close(&v.session);
+    v.session = (struct cli_session){.arguments = arguments};
     error = error == OK ? extract(&v.order, &v.file, problem) : error;
     out->hash = v.file.hash;
     out->point = (struct point){v.file.revision, v.file.time_ms};
@@ -115,7 +138,13 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
         }
     }
     extracted_free(&v.file);
+    error = error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
+    /* Not before the first service: a report ends the way back to holdfast 0.2. */
+    if (v.reported.time_ms != 0 && (error == ERR_CORRUPT || (error == OK && out->restored))) {
+        error = tell_cluster(&v, error == OK, problem);
+    }
+    cli_session_close(&v.session);
     catalog_free(&v.catalog);
     mem_free(patient);
-    return error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
+    return error;
 }

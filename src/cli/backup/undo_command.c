@@ -5,6 +5,7 @@
  */
 #include "restore_batch.h"
 #include "restore_keys.h"
+#include "cli/archive/archive_config.h"
 #include "cli/archive/extract.h"
 #include "cli/keys/past.h"
 #include "cli/output/wall_time.h"
@@ -136,14 +137,12 @@ static enum cli_exit run_from_archive(struct undo *u)
     struct problem problem = {
         "an archive may have these keys; expected -f with the configuration of a node that has backup.to"};
     enum cli_exit code = CLI_FAILED;
-    enum err error =
-        u->arguments->file != NULL || access(path, F_OK) == 0 ? config_load(path, config, &problem) : ERR_NOT_FOUND;
-    if (error == OK && config->backup.to[0] == '\0') {
-        problem_set(&problem, "%s names no archive: it has no backup.to", path);
-        error = ERR_CONFIG;
-    }
+    enum archive_machine machine = ANYWHERE;
+    enum err error = u->arguments->file != NULL || access(path, F_OK) == 0
+                         ? archive_config_load(path, &machine, config, &problem)
+                         : ERR_NOT_FOUND;
     if (error == OK) {
-        error = extract_prefix(&config->backup, u->cluster_id, u->past.revision, u->past.time_ms, u->job.prefix,
+        error = extract_prefix(config, u->cluster_id, (struct target){u->past.revision, u->past.time_ms}, u->job.prefix,
                                &extracted, &problem);
     }
     if (error == OK) {

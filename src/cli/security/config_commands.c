@@ -224,8 +224,10 @@ static bool write_node_bundle(const struct setup *s, const char *node)
         out,
         "zone=$(cloud-init query --format '{{ v1.availability_zone or \"\" }}' 2>/dev/null | tr -cd 'A-Za-z0-9._-') || true\n"
         "[ -z \"$zone\" ] || echo \"" CONFIG_ZONE_VARIABLE "=$zone\" | put 644 " ENVIRONMENT "\n");
-    fprintf(out, "holdfastd --check-config " CLI_CONFIG_DEFAULT
-                 "\nsystemctl enable holdfastd\nsystemctl restart holdfastd\n}\nmain\n");
+    fprintf(out,
+            "holdfastd --check-config " CLI_CONFIG_DEFAULT
+            "\nsystemctl enable holdfastd\nsystemctl restart holdfastd\n%s}\nmain\n",
+            s->config.backup.to[0] != '\0' ? "systemctl enable --now holdfast-backup\n" : "");
     return finish(s, name, out) && good;
 }
 

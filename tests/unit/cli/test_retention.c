@@ -59,6 +59,7 @@ static void a_week_of_seconds_and_four_weekly_copies_stay(void)
     }
     CU_ASSERT_PTR_NOT_NULL(catalog_find(&c, (struct target){.time_ms = at_hour(900).time_ms + 5000}, &problem));
     CU_ASSERT_PTR_NULL(catalog_find(&c, (struct target){.time_ms = at_hour(hole).time_ms - 5000}, &problem));
+    CU_ASSERT_EQUAL(retention_horizon_ms(&c, 0, &usual), at_hour(840).time_ms);
     mem_free(spans);
     catalog_free(&c);
 }

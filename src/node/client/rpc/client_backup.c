@@ -7,6 +7,8 @@
 static const struct rpc_error level_too_low = {
     GRPC_FAILED_PRECONDITION,
     "holdfast: the cluster does not use the features of holdfast 0.3 yet ('holdfastctl cluster status' says why)"};
+static const struct rpc_error other_cluster = {GRPC_FAILED_PRECONDITION,
+                                               "holdfast: the report is about another cluster"};
 static const struct rpc_error bad_report = {
     GRPC_INVALID_ARGUMENT,
     "holdfast: a report needs a service_id, no negative numbers, and UTF-8 of at most 255 bytes in node and 2047 in problem"};
@@ -82,6 +84,10 @@ static void report_message(struct client_actor *a, struct client_call *call, str
     }
     if (error != OK) {
         call_fail_with(a, call, error);
+        return;
+    }
+    if (request.cluster_id != 0 && request.cluster_id != a->state.cluster_id) {
+        call_fail(a, call, other_cluster);
         return;
     }
     request.call.time_ms = client_wall_ms(a);

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* archive_config.h: reads the configuration that names an archive. */
+#ifndef HOLDFAST_CLI_ARCHIVE_CONFIG_H
+#define HOLDFAST_CLI_ARCHIVE_CONFIG_H
+
+#include "config.h"
+
+enum archive_machine { ON_NODE, ANYWHERE };
+
+/*
+ * machine  where the command may run. It becomes ON_NODE if this machine is one of the file's nodes
+ * out      zeroed; free it with config_free, also after an error
+ *
+ * Errors are those of config_load. ERR_CONFIG also if the file names no archive.
+ */
+MUST_USE enum err archive_config_load(const char *path, enum archive_machine *machine, struct config *out,
+                                      struct problem *problem);
+
+#endif

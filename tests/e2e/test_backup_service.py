@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The backup service where it meets other features: new nodes, relays, recovery, compaction, and an archive that fails."""
+import json
+import os
+import unittest
+
+import archive
+import cluster as e2e
+import groups
+import test_backup_calls
+import users
+
+
+class Service(unittest.TestCase):
+    def begin(self, *words, **more):
+        self.cluster = archive.Archived(*words, **more)
+        self.addCleanup(self.cluster.close)
+        self.addCleanup(self.cluster.check_logs)
+        return self.cluster
+
+    def ctl(self, *words):
+        code, out, err = e2e.run([e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, *words])
+        self.assertEqual(code, 0, err)
+        return out
+
+    def put(self, key="a"):
+        revision = e2e.wait_until(lambda: self.cluster["n1"].client.put(key, "1"), "a put").header.revision
+        self.cluster.wait_archived(revision)
+        return revision
+
+    def wait_verified(self):
+        e2e.wait_until(lambda: self.cluster.report().verified_ms, "a restore is verified", 120, 0.1)
+
+    def test_at_a_node_that_joins_and_has_no_replica(self):
+        """The keys are not in the order of their revisions, and fill several files and more than the memory of the sort."""
+        c = self.begin(1, extra='partitions = ({ name = "a"; to = "k2"; nodes = ("n1"); }, { name = "b"; from = "k2"; nodes = ("n1"); });')
+        first = c.start()["n1"]
+        for i in range(400):
+            first.client.put(f"k{i * 37 % 400}", os.urandom(50000))
+        new = c.nodes["n2"] = e2e.Node(c, "n2")
+        c.extra = c.extra[c.extra.index("backup ="):]
+        new.write_config([new], join=[first])
+        c.start_service(new)
+        new.start()
+        self.wait_verified()
+        self.put("a")
+        self.put("z")
+        self.assertEqual([list(p.replicas) for p in groups.partitions(new).values()], [["n1"], ["n1"]])
+        self.assertEqual(c.backup("verify", node=new)[0], 0)
+        empty = c.empty_node()
+        self.assertEqual(c.restored(empty)["keys"], 402)
+        self.ctl("check", "-f", empty.config_path)
+
+    def test_a_recovered_cluster_has_no_archive_at_first(self):
+        c = self.begin(2).start_all()
+        self.wait_verified()
+        c.stop_services()
+        node, old_id = c["n1"], c["n1"].client.status().header.cluster_id
+        c["n2"].kill9()
+        node.kill9()
+        self.ctl("recover", "--force", "-f", node.config_path)
+        for _ in range(2):
+            node.start()
+            node.wait_healthy()
+            self.assertEqual((c.report().archived_ms, c.report().verified_ms), (0, 0))
+            self.assertIn("another cluster",
+                          users.refusal(test_backup_calls.call, node.client, "ReportBackup", service_id=1, cluster_id=old_id))
+            node.terminate()
+        node.start()
+        c.start_service(node)
+        self.wait_verified()
+        self.assertEqual(len(list(c.archive.iterdir())), 2)
+
+    def test_a_failed_verification_brings_a_new_full_copy(self):
+        c = self.begin(1).start_all()
+        self.wait_verified()
+        c.stop_services()
+        c.files()[0].write_bytes(b"damaged")
+        self.assertEqual(c.backup("verify")[0], 1)
+        self.assertEqual(c.report().verified_ms, 0)
+        c.start_service(c["n1"])
+        self.wait_verified()
+        c.stop_services()
+        before = c.report()
+        self.assertEqual(c.backup("verify")[0], 0)
+        self.assertGreater(c.report().verified_ms, before.verified_ms)
+        self.assertEqual((c.report().node, c.report().archived_ms), ("n1", before.archived_ms))
+
+    def test_a_service_that_cannot_reach_the_archive_hands_over(self):
+        c = self.begin(2).start()
+        c.extra = c.extra.replace(str(c.archive), f"{c.directory}/unmounted")
+        c["n1"].write_config()
+        c.start_service(c["n1"])
+        e2e.wait_until(lambda: "unmounted" in c.report().problem, "the cluster knows the problem")
+        c.start_service(c["n2"])
+        self.put()
+        self.assertEqual((c.report().node, c.report().problem), ("n2", ""))
+
+    def test_a_copy_that_compaction_overtakes_begins_again_at_full_speed(self):
+        """At its pace, the copy would take more than two minutes."""
+        c = self.begin(1, "bytes_per_second = 262144; verify_every_s = 0;")
+        node = c.start()["n1"]
+        for i in range(400):
+            node.client.put(f"k{i}", bytes(100000))
+        c.start_service(node)
+        node.wait_log("holdfastctl: full copy:")
+        revision = node.client.put("a", "1").header.revision
+        self.ctl("compact", str(revision))
+        node.kill9()  # so the copy has to ask for its revision again
+        node.start()
+        c.wait_archived(revision)
+        self.assertRegex(node.log_text(), "the full copy has failed.*compacted")
+
+    def test_gaps_that_retention_makes_are_no_holes(self):
+        c = self.begin(1, "full_every_s = 1; keep_hourly = 0; keep_daily = 0;").start_all()
+        c.wait_archived()
+        revision = self.put()
+        e2e.wait_until(lambda: not list(c.archive.glob("*/changes/*")), "the changes are removed")
+        listed = json.loads(c.backup("list", "-o", "json")[1])
+        self.assertEqual(([span["until"]["revision"] for span in listed["restorable"]], listed["holes"]), ([1, revision], []))
+
+
+if __name__ == "__main__":
+    e2e.main()
