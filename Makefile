@@ -193,12 +193,6 @@ bench-partitions:
 	@$(MAKE) -j$(CORES) all $(OUT)/tests/bench/sequencer
 	@/usr/bin/python3 tests/bench/partitions.py $(BENCH)
 
-.PHONY: bench-backup
-bench-backup:
-	@.ci/deps test
-	@$(MAKE) -j$(CORES) all
-	@/usr/bin/python3 tests/bench/backup.py
-
 bench-reads:
 	@.ci/deps bench
 	@$(MAKE) -j$(CORES) all

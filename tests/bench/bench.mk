@@ -2,9 +2,9 @@
 # Benchmarks with targets, and the count of instructions. docs/benchmarks.md describes them.
 # ETCD=PROGRAM compares with another etcd than Debian's. BENCH="--quick" passes options to the script.
 
-.PHONY: bench bench-requests bench-tail bench-growth bench-start bench-scale bench-scan bench-capacity
+.PHONY: bench bench-requests bench-tail bench-growth bench-start bench-scale bench-scan bench-capacity bench-backup
 bench bench-requests: BENCH_SCRIPT := targets
-bench bench-requests bench-tail bench-growth bench-start bench-scale bench-scan bench-capacity:
+bench bench-requests bench-tail bench-growth bench-start bench-scale bench-scan bench-capacity bench-backup:
 	@.ci/deps bench
 	@$(MAKE) --no-print-directory -j$(CORES) all
 	@/usr/bin/python3 tests/bench/$(or $(BENCH_SCRIPT),$(@:bench-%=%)).py $(if $(ETCD),--etcd "$(ETCD)") $(BENCH)
