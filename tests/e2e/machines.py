@@ -1,21 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 machines.py: the hosts of netns.py, each with a host name, an /etc, a /var/lib and a home of its own. So programs find their
-default files, and the bundles of `holdfastctl config new` run unchanged. `systemctl` only leaves a note that the node should start.
+default files, and the bundles of `holdfastctl config new` run unchanged. All share one /srv. `systemctl` only leaves a note, which
+obey_systemctl carries out.
 """
 from __future__ import annotations
 
 import os
 import pathlib
+import shlex
 import shutil
 import subprocess
 from collections.abc import Iterable, Sequence
-from typing import IO
+from typing import IO, Any
 
 import cluster as e2e
 import netns
 
-ENTER = 'hostname "$1" && mount --bind "$2/etc" /etc && mount --bind "$2/lib" /var/lib && shift 2 && exec "$@"'
+ENTER = ('hostname "$1" && mount --bind "$2/etc" /etc && mount --bind "$2/lib" /var/lib && mount --bind "$2/../srv" /srv && '
+         'shift 2 && exec "$@"')
+# `ssh` runs its command on another machine, and then waits while the test does the work of systemd.
+SHELL = r"""
+set -e -o pipefail
+exec 9<&0
+ssh() { machine=${1#root@}; shift; "on_$machine" "$*"; printf '\nAFTER %s\n' "$machine"; read -r <&9; }
+holdfastctl() { command holdfastctl --timeout 50s "$@"; }
+"""
 
 
 class Machine(netns.HostNode):
@@ -24,17 +34,18 @@ class Machine(netns.HostNode):
         self.network = network
         self.host_name = name
         self.environment: list[str] = []  # NAME=VALUE
+        self.backup_service: subprocess.Popen[Any] | None = None
         self.root = pathlib.Path(cluster.directory, name)
         self.config_path = str(self.root / "etc/holdfast/holdfast.conf")
         self.data_dir = str(self.root / "lib/holdfast")
         network.add_host(name, address)
-        for folder in ("etc/holdfast", "lib", "home", "bin"):
-            (self.root / folder).mkdir(parents=True)
+        for folder in ("etc/holdfast", "lib", "home", "bin", "../srv"):
+            (self.root / folder).mkdir(parents=True, exist_ok=True)
         shutil.copy("/etc/ld.so.cache", self.root / "etc")
         for path, text in (("etc/passwd", "root:x:0:0::/:\nholdfast:x:0:0::/:\n"), ("etc/group", "root:x:0:\n"),
                            ("etc/hosts", "127.0.0.1 localhost\n"), ("etc/nsswitch.conf", "hosts: files dns\n"),
                            ("etc/resolv.conf", f"nameserver {netns.SERVER}\n"),
-                           ("bin/systemctl", f'#!/bin/sh\n[ "$1" != restart ] || touch {self.root}/restart\n')):
+                           ("bin/systemctl", f'#!/bin/sh\necho "$*" >>{self.root}/systemctl\n')):
             (self.root / path).write_text(text, encoding="ascii")
         (self.root / "bin/systemctl").chmod(0o755)
 
@@ -61,9 +72,28 @@ class Machine(netns.HostNode):
             self.process = e2e.start_process(self.inside("holdfastd", *args), stdin=subprocess.DEVNULL, stdout=log, stderr=stderr or log)
 
     def obey_systemctl(self) -> None:
-        if (self.root / "restart").exists():
-            (self.root / "restart").unlink()
-            self.start()
+        notes = self.root / "systemctl"
+        for note in notes.read_text().splitlines() if notes.exists() else ():
+            if note in ("start holdfastd", "restart holdfastd"):
+                self.start()
+            elif note == "stop holdfastd":
+                e2e.wait_until(self.listening, "the node is ready")  # systemd has waited for that at the start
+                assert self.terminate() == 0
+            elif note == "enable --now holdfast-backup":
+                with open(self.log_path, "ab") as log:
+                    self.backup_service = e2e.start_process(self.inside("holdfastctl", "backup", "run"), stdout=log, stderr=log)
+            else:
+                assert note == "enable holdfastd", note
+        notes.unlink(missing_ok=True)
+
+    def listening(self) -> bool:
+        return self.run("bash", "-c", "exec 3<>/dev/tcp/" + self.client_address.replace(":", "/"))[0] == 0
+
+    def close(self) -> None:
+        if self.backup_service is not None:
+            self.backup_service.kill()
+            self.backup_service.wait()
+        super().close()
 
 
 class Site(e2e.Cluster):
@@ -83,6 +113,20 @@ class Site(e2e.Cluster):
         self.machines.append(Machine(self, name, self.network, f"10.77.1.{len(self.machines) + 1}"))
         self.nodes[name] = self.machines[-1]
         return self.machines[-1]
+
+    def run_at_desk(self, lines: Iterable[str]) -> str:
+        """Runs commands of the manual in one shell, and returns their output."""
+        text = SHELL + "".join(f'on_{m.name}() {{ {shlex.join(m.inside("sh", "-c"))} "$1"; }}\n' for m in self.machines)
+        out = ""
+        with e2e.start_process(self.desk.inside("bash", "-c", text + "\n".join(lines)), text=True, stdin=subprocess.PIPE,
+                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as shell:
+            for line in shell.stdout:
+                out += line
+                if line.startswith("AFTER "):
+                    next(m for m in self.machines if m.name == line.split()[1]).obey_systemctl()
+                    print(file=shell.stdin, flush=True)
+        assert shell.returncode == 0, out
+        return out
 
     def close(self) -> None:
         if not self.closed:

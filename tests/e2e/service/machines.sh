@@ -5,6 +5,7 @@
 #
 # A mode is a function mode_NAME. It finds a root with holdfast installed in $template, and uses the functions above it.
 #   manual   the first commands of docs/security.md make a cluster with TLS and users; then a reload and a reboot
+#   backup   docs/backups.md turns backups on, and restores a lost majority and a lost data centre
 #   cloud-init   the bundle of docs/autoscaling.md is the user data of four machines; then one of them leaves
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -70,7 +71,7 @@ boot() {
     local name
     for name in "$@"; do
         in_own_cgroup "$net-$name" systemd-nspawn --quiet -D "$WORK/$name" --machine="$name" --boot --register=no --keep-unit \
-            --resolv-conf=off --network-namespace-path="/run/netns/$net-$name" --console=pipe </dev/null >>"$WORK/$name.log" 2>&1 &
+            --bind="$WORK/srv:/srv" --resolv-conf=off --network-namespace-path="/run/netns/$net-$name" --console=pipe </dev/null >>"$WORK/$name.log" 2>&1 &
         nspawn[$name]=$!
     done
     for name in "$@"; do
@@ -142,8 +143,10 @@ prints() { grep -E "$1" <<<"$("${@:2}" 2>&1 | tee -a /dev/stderr)"; }
 
 # ---- modes
 
-mode_manual() {
-    local hosts=(host1 host2 host3) name line commands
+hosts=(host1 host2 host3)
+
+secure_cluster() {
+    local name line commands
     # shellcheck disable=SC2016  # the inner shell expands it
     chroot "$template" /bin/sh -c 'mkdir -p /root/.ssh && cd /root/.ssh && ssh-keygen -q -t ed25519 -N "" -f id_ed25519 &&
         cp id_ed25519.pub authorized_keys && echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >known_hosts'
@@ -157,6 +160,11 @@ mode_manual() {
     for line in "${commands[@]}"; do
         check "$line" inside desk sh -c "$line"
     done
+}
+
+mode_manual() {
+    local name line
+    secure_cluster
     check "three members vote" prints '; 3 vote;' inside desk holdfastctl cluster status
     check "the operator writes" inside desk holdfastctl put greeting hello
     check "a client without a certificate is refused" not inside desk holdfastctl -e "https://${address[host1]}:2379" get greeting
@@ -184,6 +192,35 @@ mode_manual() {
     boot host3
     check "host3 has another host name" prints '^renamed$' inside host3 hostname
     eventually "it starts at boot, and finds itself by its address" inside desk holdfastctl -e host3:2379 get greeting
+}
+
+# section HEADING: runs these commands of docs/backups.md. A restore takes the newest point.
+section() {
+    # shellcheck disable=SC2016  # the backquotes are those of Markdown
+    inside desk sh -ec "$(sed -n "/^## $1\$/,/^## /p" "$source_tree/docs/backups.md" | sed -n '/^```sh$/,/^```$/{/^```/d;s/ --at 14:05//;p}')"
+}
+
+lose() {
+    local name
+    for name in "$@"; do
+        inside "$name" sh -c 'systemctl -q disable --now holdfastd holdfast-backup && rm -r /var/lib/holdfast /etc/holdfast'
+    done
+}
+
+mode_backup() {
+    secure_cluster
+    check "the operator writes" inside desk holdfastctl put greeting hello
+    check "backups are turned on" section "Turn it on"
+    eventually "the service verifies a restore" prints 'a restore was verified' inside desk holdfastctl status
+    check "so does the operator" section "See that it works"
+    lose host2 host3
+    check "a lost majority" section "A lost majority"
+    eventually "the data is back" prints hello inside host3 holdfastctl get greeting
+    lose "${hosts[@]}"
+    check "a lost data centre" section "A lost data centre"
+    check "the node could read the archive from its sandbox" prints 'holdfast has backups' inside host1 journalctl -u holdfastd
+    eventually "the data is back again" prints hello inside host3 holdfastctl get greeting
+    eventually "the new cluster is backed up" prints 'a restore was verified' inside desk holdfastctl status
 }
 
 # launch NAME ZONE: a machine of the group. Its user data is node.sh, as a cloud without a metadata service passes it.
@@ -225,6 +262,7 @@ declare -F "mode_${mode//-/_}" >/dev/null || fail "there is no mode $mode"
 WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/holdfast-machines-XXXXXX")
 template=$WORK/template
 trap finish EXIT
+mkdir "$WORK/srv"
 make_base "$template"
 if [ "$mode" = cloud-init ]; then packages=(cloud-init); else packages=(openssh-server openssh-client); fi
 install_holdfast "$template" "${packages[@]}"
