@@ -3,10 +3,9 @@
 #include "progress.h"
 
 #include "cli/cli.h"
+#include "store/read_hook.h"
 
 #include <poll.h>
-#include <sqlite3.h>
-#include <unistd.h>
 
 #define BURST_US 5000 /* work that was held up may make up for so much time */
 
@@ -31,19 +30,12 @@ void progress_add(struct progress *p, uint64_t bytes)
     }
 }
 
-static struct progress *follower;
-
-static ssize_t count_and_read(int fd, void *data, size_t size, off64_t offset)
+static void count_read(void *context, uint64_t bytes)
 {
-    progress_add(follower, size);
-    return pread64(fd, data, size, offset);
+    progress_add(context, bytes);
 }
 
 void progress_follow_sqlite(struct progress *p)
 {
-    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
-    follower = p;
-    if (vfs != NULL) {
-        (void)vfs->xSetSystemCall(vfs, "pread64", p != NULL ? (sqlite3_syscall_ptr)count_and_read : NULL);
-    }
+    read_hook_set(p != NULL ? count_read : NULL, p);
 }
