@@ -205,8 +205,7 @@ enum err restore_folder_give_to_owner(const char *data_dir)
 
 enum err restore_folder_begin(const char *data_dir)
 {
-    static const char text[] =
-        "A restore into this directory was interrupted. Run holdfastctl snapshot restore again.\n";
+    static const char text[] = "A restore into this directory was interrupted. Run the same restore again.\n";
     struct vfs_file *file = NULL;
     char *path = NULL;
     enum err error = vfs_path(data_dir, RESTORE_MARKER, &path);

@@ -2,12 +2,14 @@
 """The backup service where it meets other features: new nodes, relays, recovery, compaction, and an archive that fails."""
 import json
 import os
+import time
 import unittest
 
 import archive
 import cluster as e2e
 import groups
 import test_backup_calls
+import test_times
 import users
 
 
@@ -110,6 +112,29 @@ class Service(unittest.TestCase):
         node.start()
         c.wait_archived(revision)
         self.assertRegex(node.log_text(), "the full copy has failed.*compacted")
+
+    def test_undo_refuses_a_time_after_the_end_of_the_archive(self):
+        c = self.begin(1).start_all()
+        good = self.put()
+        c.stop_services()
+        client = c["n1"].client
+        at_s = test_times.marked_put(client, "new")[1] // 1000 + 1
+        for _ in range(4):  # the compaction removes the mark of that time
+            revision, _ = test_times.marked_put(client, "other")
+        self.ctl("compact", str(revision))
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, "-e", c.endpoints, "undo", "new", "-f", c["n1"].config_path,
+                                "--at", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_s))])
+        self.assertEqual((code, f"(--rev {good})" in err, client.range("new").count), (1, True, 1), err)
+
+    def test_the_loss_of_the_oldest_copy_is_a_hole(self):
+        c = self.begin(1, "full_every_s = 1;").start_all()
+        c.wait_archived()
+        self.put()
+        e2e.wait_until(lambda: len(list(c.archive.glob("*/full/*/*.last.zst"))) == 2, "a second full copy")
+        c.stop_services()
+        self.assertNotIn("hole", c.backup("list")[1])
+        min(c.archive.glob("*/full/*/*.last.zst")).unlink()
+        self.assertIn("hole at the beginning: the full copy before", c.backup("list")[1])
 
     def test_gaps_that_retention_makes_are_no_holes(self):
         c = self.begin(1, "full_every_s = 1; keep_hourly = 0; keep_daily = 0;").start_all()

@@ -246,7 +246,7 @@ class Status(Base):
 
     def test_backups(self):
         self.assertNotIn("backup", self.run_ctl("status")[0] + self.run_ctl("status", "-o", "json")[0])
-        self.assertNotIn("verified_ago_ms", self.wait_shown("backups: active on n1; there is no archive yet; no restore was verified"))
+        self.assertNotIn("verified_ago_ms", self.wait_shown("backups: active on n1; there is no archive yet; no restore is known"))
         revision = self.put({"a": "1"})
         ms = self.time_of(revision)
         archived = {"archived_revision": revision, "archived_ms": ms, "verified_ms": ms - 3 * 3600_000}

@@ -147,21 +147,35 @@ static void list_point(struct listing *l, const char *name, const char *column, 
     listing_close(l);
 }
 
+/* after: the end of a span, or 0 for the time before a cluster's first span. Retention leaves gaps only before old full copies. */
+static void list_hole(const struct setup *s, uint64_t cluster_id, struct point after, struct listing *l)
+{
+    struct problem why = {""};
+    const struct listed *next = catalog_first_after(&s->catalog, cluster_id, after);
+    if (next == NULL ||
+        (listed_is_copy(next) && after.time_ms < retention_horizon_ms(&s->catalog, cluster_id, &s->config.backup))) {
+        return;
+    }
+    (void)catalog_explain_end(&s->catalog, cluster_id, after, &why);
+    if (l->json) {
+        listing_object(l, NULL);
+        list_point(l, "after", NULL, NULL, after);
+        listing_text(l, "reason", NULL, why.text);
+        listing_close(l);
+    } else if (after.time_ms == 0) {
+        printf("hole at the beginning: %s\n", why.text);
+    } else {
+        printf("hole after %s: %s\n", point_text(after).text, why.text);
+    }
+}
+
 static void list_holes(const struct setup *s, const struct span *spans, size_t count, struct listing *l)
 {
     for (const struct span *span = spans; span < spans + count; span++) {
-        struct problem why;
-        if (span->until.time_ms >= retention_horizon_ms(&s->catalog, span->folder.cluster_id, &s->config.backup) &&
-            catalog_explain_end(&s->catalog, span->folder.cluster_id, span->until, &why)) {
-            if (l->json) {
-                listing_object(l, NULL);
-                list_point(l, "after", NULL, NULL, span->until);
-                listing_text(l, "reason", NULL, why.text);
-                listing_close(l);
-            } else {
-                printf("hole after %s: %s\n", point_text(span->until).text, why.text);
-            }
+        if (span == spans || span[-1].folder.cluster_id != span->folder.cluster_id) {
+            list_hole(s, span->folder.cluster_id, (struct point){0}, l);
         }
+        list_hole(s, span->folder.cluster_id, span->until, l);
     }
 }
 
@@ -251,8 +265,10 @@ static int64_t revision_after(const struct catalog *c)
 static enum cli_exit restore(struct setup *s)
 {
     const struct cli_arguments *a = &s->arguments;
-    struct extract_order order = {
-        .settings = &s->config.backup, .bucket = s->bucket, .catalog = &s->catalog, .target.revision = a->revision};
+    struct extract_order order = {.settings = &s->config.backup,
+                                  .bucket = s->bucket,
+                                  .catalog = &s->catalog,
+                                  .target = {.revision = a->revision, .may_be_earlier = true}};
     struct extracted file = {0};
     if (a->at != NULL && a->revision != 0) {
         return cli_misuse(a, "--at and --rev do not go together");

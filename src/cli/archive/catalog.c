@@ -190,16 +190,24 @@ static void explain_gap(const struct catalog *c, const struct listed *e, struct 
     }
 }
 
-bool catalog_explain_end(const struct catalog *c, uint64_t cluster_id, struct point end, struct problem *out)
+const struct listed *catalog_first_after(const struct catalog *c, uint64_t cluster_id, struct point end)
 {
     for (size_t i = 0; i < c->count; i++) {
         const struct listed *e = &c->entries[i];
         if (e->file.folder.cluster_id == cluster_id && e->file.until.time_ms > end.time_ms) {
-            explain_gap(c, e, end, out);
-            return true;
+            return e;
         }
     }
-    return false;
+    return NULL;
+}
+
+bool catalog_explain_end(const struct catalog *c, uint64_t cluster_id, struct point end, struct problem *out)
+{
+    const struct listed *e = catalog_first_after(c, cluster_id, end);
+    if (e != NULL) {
+        explain_gap(c, e, end, out);
+    }
+    return e != NULL;
 }
 
 static bool has_target(const struct listed *e, struct target t)
@@ -231,7 +239,7 @@ static const struct listed *search(const struct catalog *c, struct target t)
 static void explain_refusal(const struct catalog *c, struct target t, struct problem *problem)
 {
     const struct listed *good = NULL, *first = NULL;
-    struct problem why = {"the archive ends before it"};
+    struct problem why = {"the archive of the cluster ends before it"};
     for (const struct listed *e = c->entries; e < c->entries + c->count; e++) {
         bool earlier = t.revision != 0 ? e->file.until.revision <= t.revision : e->file.until.time_ms <= t.time_ms;
         good = e->restorable && earlier ? e : good;
@@ -262,7 +270,7 @@ const struct listed *catalog_find(const struct catalog *c, struct target target,
         return NULL;
     }
     int64_t end_ms = c->entries[c->count - 1].file.until.time_ms;
-    if (target.revision == 0 && (target.time_ms == 0 || target.time_ms > end_ms)) {
+    if (target.revision == 0 && (target.time_ms == 0 || (target.may_be_earlier && target.time_ms > end_ms))) {
         target.time_ms = end_ms;
     }
     const struct listed *found = search(c, target);

@@ -33,6 +33,7 @@ struct catalog {
 /* A time or revision to restore. Both 0: the newest point. */
 struct target {
     int64_t revision, time_ms;
+    bool may_be_earlier; /* a time after the end of the archive means the newest point */
 };
 
 /*
@@ -57,7 +58,7 @@ const struct listed *listed_base(const struct listed *e);
 /* The restorable entry that ends last, but not after this time. NULL: none. */
 const struct listed *catalog_newest(const struct catalog *c, int64_t until_ms);
 /*
- * The restorable entry in which the target lies. A time after the end of the archive is the newest point.
+ * The restorable entry in which the target lies.
  * NULL: there is none. Then `problem` names the file that is missing, if any, and the last good point.
  */
 const struct listed *catalog_find(const struct catalog *c, struct target target, struct problem *problem);
@@ -69,6 +70,8 @@ struct span {
 };
 /* All spans, by the time of their beginning. Free the array with mem_free. */
 size_t catalog_spans(const struct catalog *c, struct span **out);
+/* The first entry of a cluster that ends after this point. NULL: none. */
+const struct listed *catalog_first_after(const struct catalog *c, uint64_t cluster_id, struct point end);
 /* Says why nothing can be restored just after this point, which ends a span. False: no later file of its cluster exists. */
 bool catalog_explain_end(const struct catalog *c, uint64_t cluster_id, struct point end, struct problem *out);
 

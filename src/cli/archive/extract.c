@@ -12,8 +12,8 @@
 #include <string.h>
 
 #define HASH_ROWS 256
-#define REREAD_SPEEDUP \
-    2 /* of the pace: the temporary files are read several times, which costs less than reading the archive */
+/* Temporary files are cheaper to read than the archive. So their pace is so many times backup.bytes_per_second. */
+#define REREAD_SPEEDUP 2
 
 struct extraction {
     const struct extract_order *order;
@@ -157,7 +157,7 @@ static enum err fetch_all(struct extraction *x)
 
 /* ---- the temporary file -------------------------------------------------------------------------- */
 
-/* ERR_CORRUPT: of x->entry. */
+/* ERR_CORRUPT: the file of x->entry is damaged, missing or foreign. */
 static enum err write_file(struct extraction *x, const struct extracted *out)
 {
     struct progress sorting = {.what = "sorting the keys",
@@ -203,7 +203,7 @@ static enum err hash_file(struct extraction *x, struct extracted *out)
     return error;
 }
 
-/* ERR_CORRUPT: of x->entry. */
+/* ERR_CORRUPT: the file of x->entry is damaged, missing or foreign. */
 static enum err make_file(struct extraction *x, struct extracted *out)
 {
     char path[PATH_MAX + sizeof(BACKUP_WRITER_FILE)];

@@ -42,7 +42,7 @@ struct extracted {
  * archive_file_open about keys and formats.
  */
 MUST_USE enum err extract(const struct extract_order *order, struct extracted *out, struct problem *problem);
-/* The same for the keys below a prefix, from the archive of one cluster, and of those from which it was restored or recovered. */
+/* The same for the keys below a prefix, from the archive of one cluster, and of earlier clusters with its name. */
 MUST_USE enum err extract_prefix(const struct config *config, uint64_t cluster_id, struct target target,
                                  struct view prefix, struct extracted *out, struct problem *problem);
 /* Removes the file. Harmless on a zeroed struct. */

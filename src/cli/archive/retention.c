@@ -46,7 +46,7 @@ static int64_t keep_horizon(const struct catalog *c, uint64_t cluster_id, const 
 {
     int64_t hourly_ms = keep_periods(c, cluster_id, HOUR_MS, settings->keep_hourly, keeps);
     int64_t daily_ms = keep_periods(c, cluster_id, DAY_MS, settings->keep_daily, keeps);
-    int64_t newest_ms = keep_periods(c, cluster_id, 1, 1, NULL);
+    int64_t newest_ms = keep_periods(c, cluster_id, 1, 1, NULL); /* each copy has a period of 1 ms to itself */
     return MIN(MIN(hourly_ms, daily_ms), newest_ms);
 }
 

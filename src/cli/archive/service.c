@@ -312,7 +312,8 @@ static enum err active_turn(struct service *s, uint64_t due_ms, struct problem *
     }
     error = OK;
     if (stopping || s->reported_ms == 0 || grpc_channel_clock_ms() - s->reported_ms >= REPORT_EVERY_MS) {
-        error = report(s, stopping || grpc_channel_clock_ms() - s->worked_ms >= HAND_OVER_MS, problem);
+        bool hands_over = s->job.pid == 0 && grpc_channel_clock_ms() - s->worked_ms >= HAND_OVER_MS;
+        error = report(s, stopping || hands_over, problem);
         s->reported_ms = error == OK ? s->reported_ms : 0;
     }
     if (error == OK && s->active && s->job.pid == 0) { /* only for a point that the next active service will know */
@@ -339,10 +340,11 @@ void service_run(const struct cli_arguments *arguments, const struct config *con
         struct problem problem = {""};
         last = stopping;
         uint64_t due_ms = last ? 0 : grpc_channel_clock_ms() + TURN_MS;
-        bool claims = !last && grpc_channel_clock_ms() >= s->attempts[WORK_CLUSTER].not_before_ms;
-        enum err error = s->active ? active_turn(s, due_ms, &problem) : claims ? claim(s, &problem) : OK;
-        explain_refusal(&problem);
-        note(s, WORK_CLUSTER, error, &problem);
+        if (s->active || (!last && grpc_channel_clock_ms() >= s->attempts[WORK_CLUSTER].not_before_ms)) {
+            enum err error = s->active ? active_turn(s, due_ms, &problem) : claim(s, &problem);
+            explain_refusal(&problem);
+            note(s, WORK_CLUSTER, error, &problem);
+        }
         uint64_t now_ms = grpc_channel_clock_ms();
         bool behind = s->active && s->archiver.behind && s->attempts[WORK_CHANGES].problem.text[0] == '\0';
         if (now_ms < due_ms && !stopping && !behind) {

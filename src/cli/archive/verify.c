@@ -51,6 +51,10 @@ static enum err choose_point(struct verifying *v, struct problem *problem)
                     point_text(v->reported).text, point_text(newest->file.until).text);
         return ERR_CORRUPT;
     }
+    if (v->catalog.count == 0) {
+        problem_set(problem, "%s has no backup of this cluster", v->order.settings->to);
+        return ERR_CORRUPT;
+    }
     v->order.target.time_ms = v->reported.time_ms;
     const struct listed *e = catalog_find(&v->catalog, v->order.target, problem);
     if (e == NULL) {
@@ -73,7 +77,7 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
     Etcdserverpb__HashKVResponse *response = NULL;
     struct problem why;
     request.revision = v->order.same_revision;
-    fprintf(stderr, "holdfastctl: the cluster hashes its keys at revision %" PRId64 "\n", request.revision);
+    log_event(LOG_INFO, "the cluster hashes its keys", "revision=%" PRId64, request.revision);
     enum err error = cli_call_silently(&v->session, METHOD_HASH_KV, &request.base, &response, &why);
     if (error == OK) {
         *out = response->hash;
@@ -139,8 +143,8 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     }
     extracted_free(&v.file);
     error = error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
-    /* Not before the first service: a report ends the way back to holdfast 0.2. */
-    if (v.reported.time_ms != 0 && (error == ERR_CORRUPT || (error == OK && out->restored))) {
+    /* Not before the first service: a report ends the way back to holdfast 0.2. An empty place may be the wrong one. */
+    if (v.reported.time_ms != 0 && v.catalog.count > 0 && (error == ERR_CORRUPT || (error == OK && out->restored))) {
         error = tell_cluster(&v, error == OK, problem);
     }
     cli_session_close(&v.session);

@@ -142,10 +142,16 @@ static enum cli_exit run_from_archive(struct undo *u)
                          ? archive_config_load(path, &machine, config, &problem)
                          : ERR_NOT_FOUND;
     if (error == OK) {
-        error = extract_prefix(config, u->cluster_id, (struct target){u->past.revision, u->past.time_ms}, u->job.prefix,
+        error = extract_prefix(config, u->cluster_id,
+                               (struct target){.revision = u->past.revision, .time_ms = u->past.time_ms}, u->job.prefix,
                                &extracted, &problem);
     }
     if (error == OK) {
+        if (extracted.cluster_id != u->cluster_id) {
+            fprintf(stderr,
+                    "holdfastctl: the keys come from an earlier cluster of this name, with the id %016" PRIx64 "\n",
+                    extracted.cluster_id);
+        }
         u->past.revision = extracted.revision;
         u->job.backup = extracted.backup;
         u->job.path = extracted.folder;

@@ -34,7 +34,7 @@ void backup_status_print(const Holdfast__V1__Backup *backup)
         print_age("; the oldest change that is not archived is ", backup->unarchived_ms, " old");
     }
     if (report->verified_ms == 0) {
-        printf("; no restore was verified yet\n");
+        printf("; no restore is known to work\n");
     } else {
         print_age("; a restore was verified ", backup->verified_ago_ms, " ago\n");
     }

@@ -12,7 +12,7 @@
 #define APPLY_READS_ACTIVE_MAX 64    /* large reads that advance together; further ones queue */
 #define APPLY_CHARGE_BYTES     65536 /* an answer is charged in steps of at least this size */
 #define APPLY_READS_QUEUED_MAX 65536 /* waiting or active; reads of clients that have disconnected count too */
-#define APPLY_REST_US_MAX      UINT64_C(20000) /* of a background read; a part also seems long if its client is slow */
+#define APPLY_REST_US_MAX      UINT64_C(20000)    /* the longest rest of a background read */
 #define APPLY_SCAN_FRESH_US    UINT64_C(60000000) /* a scan that has ended so long ago answers no question */
 
 void apply_fail(const struct kv *kv, const struct node_actors *links, enum err error, const char *what)
