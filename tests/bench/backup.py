@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import argparse
 import collections
+import contextlib
+import dataclasses
 import datetime
 import os
 import pathlib
 import random
-import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -27,7 +29,8 @@ from comparison import number, positive, table
 e2e = bench.e2e
 LOOK_S = 0.2
 RATIO_MOST = 1.5
-WARM_UP, BASE, CHANGES, COPY, VERIFY, RESTORE = "warm-up", "no service", "only changes", "full copy", "verification", "restore"
+CONTROL_RATIO_MOST = 1.2  # if the clusters differ more without any service, the run shows nothing
+WARM_UP, CONTROL, CHANGES, COPY, VERIFY, RESTORE = "warm-up", "no service", "only changes", "full copy", "verification", "restore"
 
 
 def fill(address: str, keys: int, value_bytes: int) -> None:
@@ -40,103 +43,145 @@ def fill(address: str, keys: int, value_bytes: int) -> None:
     collections.deque(drive.call_all(address, drive.TXN, requests, 4), maxlen=0)
 
 
+def children(pid: int) -> list[int]:
+    return [int(child) for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+
+
 def peak_mib(pid: int) -> float:
     """Of a process and its children; 0 if it has just ended."""
     try:
-        with open(f"/proc/{pid}/status") as status, open(f"/proc/{pid}/task/{pid}/children") as children:
-            own = sum(int(line.split()[1]) for line in status if line.startswith("VmHWM")) / 1024
-            return own + sum(peak_mib(int(child)) for child in children.read().split())
+        with open(f"/proc/{pid}/status") as status:
+            return sum(int(line.split()[1]) for line in status if line.startswith("VmHWM")) / 1024 + sum(map(peak_mib, children(pid)))
     except OSError:
         return 0
 
 
-class Rounds:
-    def __init__(self, system: bench.Holdfast, options: argparse.Namespace) -> None:
-        self.system, self.options = system, options
-        self.log = pathlib.Path(system.directory, "backup.log")
-        self.latencies: dict[str, list[float]] = collections.defaultdict(list)
-        self.seconds: dict[str, list[float]] = collections.defaultdict(list)
-        self.mib: dict[str, float] = collections.defaultdict(float)
-        self.process: subprocess.Popen[Any]
+@dataclasses.dataclass
+class Row:
+    what: str
+    last_words: str = ""  # of the work in the log; without them it lasts for --seconds
+    seconds: float = 0
+    mib: float = 0
+    took_ms: list[float] = dataclasses.field(default_factory=list)
+    twin_took_ms: list[float] = dataclasses.field(default_factory=list)
 
-    def start(self, what: str, node: Any, command: str, over: Callable[[], object]) -> None:
-        """Starts `holdfastctl backup COMMAND`, and watches it."""
+    def p99(self) -> tuple[float, float, float]:
+        """With the work, without it, and their ratio."""
+        ours, twin = (bench.percentile(sorted(took), 0.99) for took in (self.took_ms, self.twin_took_ms))
+        return ours, twin, ours / twin
+
+    def cells(self) -> list[str]:
+        cells = [self.what, f"{self.seconds:.0f}" if self.what in (COPY, VERIFY, RESTORE) else "", f"{self.mib:.0f}" if self.mib else ""]
+        if not self.took_ms:
+            return cells + [""] * 4
+        return [*cells, *map(number, self.p99()), "" if self.what == CONTROL else "met" if self.p99()[2] <= RATIO_MOST else "missed"]
+
+
+class Run:
+    """The speed of a machine drifts within minutes. So the puts go in turns to the cluster and to its twin, which has no service."""
+
+    def __init__(self, system: bench.Holdfast, twin: bench.Holdfast, options: argparse.Namespace) -> None:
+        self.system, self.twin, self.options = system, twin, options
+        self.log = pathlib.Path(system.directory, "backup.log")
+        self.process: subprocess.Popen[Any] | None = None
+
+    def start(self, node: Any, command: str) -> None:
+        self.stop()
         with self.log.open("w") as log:
             self.process = e2e.start_process([e2e.HOLDFASTCTL, "backup", command, "-f", node.config_path], stdout=log, stderr=log)
-        self.watch(what, over)
 
-    def watch(self, what: str, over: Callable[[], object]) -> None:
+    def stop(self) -> None:
+        if self.process is not None and self.process.poll() is None:
+            self.signal_job(signal.SIGCONT)
+            self.process.terminate()
+            self.process.wait()
+
+    def signal_job(self, how: int) -> None:
+        for child in children(self.process.pid) if self.process is not None else []:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(child, how)
+
+    def watch(self, row: Row, over: Callable[[], object]) -> None:
         began = time.monotonic()
         while not over():
-            drive.expect(not self.process.poll() and "failed" not in self.log.read_text(), f"{what}: {self.log.read_text()}")
-            self.mib[what] = max(self.mib[what], peak_mib(self.process.pid))
+            if self.process is not None:
+                drive.expect(not self.process.poll() and "failed" not in self.log.read_text(), f"{row.what}: {self.log.read_text()}")
+                row.mib = max(row.mib, peak_mib(self.process.pid))
             time.sleep(LOOK_S)
-        self.seconds[what].append(time.monotonic() - began)
-        e2e.say(f"{what}: {self.seconds[what][-1]:.0f} s")
+        row.seconds += time.monotonic() - began
 
-    def puts(self, what: str, event: Callable[[], object] = lambda: None) -> None:
-        seconds = self.options.seconds if what in (WARM_UP, BASE, CHANGES) else 0
-        took = tail.latencies_ms(self.system, bench.leader_first(self.system)[0], self.options.rate, seconds, event)
-        self.latencies[what] = sorted(self.latencies[what] + took)
-        e2e.say(f"{what}: " + ", ".join(f"{label} {bench.percentile(took, share):.1f} ms" for label, share in tail.QUANTILES.items()))
+    def is_done(self, row: Row) -> bool:
+        return row.last_words in self.log.read_text() if row.last_words else row.seconds >= self.options.seconds
 
-    def stop_service(self) -> None:
-        self.process.terminate()
-        self.process.wait()
+    def work_a_turn(self, row: Row, node: Any) -> None:
+        """A node's hash cannot be stopped. So the first turn of a verification lasts until the hash is there."""
+        if node is not None and row.seconds == 0:
+            self.start(node, "run")
+        self.signal_job(signal.SIGCONT)
+        end = time.monotonic() + self.options.turn
+        self.watch(row, lambda: self.is_done(row) or (time.monotonic() >= end and (row.what != VERIFY or " MiB" in self.log.read_text())))
+        self.signal_job(signal.SIGSTOP)
 
-    def round(self, archive: str) -> None:
-        leader = self.system.cluster.leader()
-        self.puts(WARM_UP)
-        self.puts(BASE)
-        leader.write_config(extra=f'backup = {{ to = "{archive}"; verify_every_s = 0; }};')
-        self.puts(COPY, lambda: self.start(COPY, leader, "run", lambda: "full copy written" in self.log.read_text()))
-        self.puts(CHANGES)
-        self.mib[CHANGES] = max(self.mib[CHANGES], peak_mib(self.process.pid))
-        self.stop_service()
-        leader.write_config(extra=f'backup = {{ to = "{archive}"; verify_every_s = 1; }};')
-        self.puts(VERIFY, lambda: self.start(VERIFY, leader, "run", lambda: "restore verified" in self.log.read_text()))
-        self.stop_service()
-        self.puts(BASE)
+    def puts(self, system: bench.Holdfast, seconds: int, event: Callable[[], object]) -> list[float]:
+        return tail.latencies_ms(system, bench.leader_first(system)[0], self.options.rate, seconds, event)
+
+    def measure(self, row: Row, node: Any = None) -> Row:
+        """Starts the service beside `node`, if there is one."""
+        while row.seconds == 0 or not self.is_done(row):
+            before = row.seconds
+            took = self.puts(self.system, 1, lambda: self.work_a_turn(row, node))
+            seconds = max(1, round(row.seconds - before))
+            twin_took = self.puts(self.twin, seconds, lambda: None)
+            row.took_ms += took
+            row.twin_took_ms += twin_took
+            e2e.say(f"{row.what}, {seconds} s: p99 {bench.percentile(took, 0.99):.1f} ms, twin {bench.percentile(twin_took, 0.99):.1f} ms")
+        e2e.say("  ".join(row.cells()))
+        return row
+
+    def rows(self, archive: str) -> list[Row]:
+        leader, setting = self.system.cluster.leader(), f'backup = {{ to = "{archive}"; }};'
+        self.measure(Row(WARM_UP))
+        rows = [self.measure(Row(CONTROL))]
+        leader.write_config(extra=setting.replace("}", "verify_every_s = 0; }"))
+        rows.append(self.measure(Row(COPY, "full copy written"), leader))
+        leader.write_config(extra=setting)
+        rows += [self.measure(Row(VERIFY, "restore verified"), leader), self.measure(Row(CHANGES)), Row(RESTORE)]
         empty = e2e.Node(self.system.cluster, "n4")
-        empty.write_config([empty], extra=f'backup = {{ to = "{archive}"; }};')
-        self.start(RESTORE, empty, "restore", lambda: self.process.poll() == 0)
-        shutil.rmtree(empty.data_dir)
-
-    def row(self, what: str) -> list[str]:
-        cells = [what, f"{max(self.seconds[what]):.0f}" if self.seconds[what] else "", f"{self.mib[what]:.0f}" if self.mib[what] else ""]
-        if what == RESTORE:
-            return cells + [""] * 4
-        p50, p99 = (bench.percentile(self.latencies[what], share) for share in (0.5, 0.99))
-        ratio = p99 / bench.percentile(self.latencies[BASE], 0.99)
-        return cells + [number(p50), number(p99), number(ratio), "" if what == BASE else "met" if ratio <= RATIO_MOST else "missed"]
+        empty.write_config([empty], extra=setting)
+        self.start(empty, "restore")
+        self.watch(rows[-1], lambda: self.process is not None and self.process.poll() == 0)
+        return rows
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    sizes = {"keys": 1000000, "value-bytes": 2000, "rate": 2000, "seconds": 60, "rounds": 1}
+    sizes = {"keys": 1000000, "value-bytes": 2000, "rate": 2000, "seconds": 60, "turn": 10}
     for name, default in sizes.items():
         parser.add_argument(f"--{name}", type=positive, default=default)
     parser.add_argument("--write", action="store_true", help="replace the table in docs/benchmarks.md")
     options = parser.parse_args()
-    work, system = bench.ForeignWork(), bench.Holdfast()
-    rounds = Rounds(system, options)
-    try:
-        fill(bench.leader_first(system)[0], options.keys, options.value_bytes)
-        for _ in range(options.rounds):
+    work, version = bench.ForeignWork(), bench.our_version()
+    with contextlib.ExitStack() as stack:
+        archive = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
+        systems = []
+        for _ in range(2):
+            systems.append(bench.Holdfast())
+            stack.callback(systems[-1].stop)
+            fill(bench.leader_first(systems[-1])[0], options.keys, options.value_bytes)
             os.sync()
-            drive.settle(system, drive.BEHIND_S)
-            with tempfile.TemporaryDirectory(dir="/dev/shm") as archive:
-                rounds.round(archive)
-    finally:
-        system.stop()
-    share = work.share()
+            drive.settle(systems[-1], drive.BEHIND_S)
+        run = Run(systems[0], systems[1], options)
+        stack.callback(run.stop)
+        rows = run.rows(archive)
+    share, control = work.share(), rows[0].p99()[2]
     text = "\n\n".join([
-        f"holdfast {bench.our_version()}, {datetime.date.today()}. Nodes, service and load share {os.cpu_count()} processors. "
+        f"holdfast {version}, {datetime.date.today()}. Nodes, service and load share {os.cpu_count()} processors. "
         f"Other work took {share * 100:.0f} % of them.",
         "Options: `" + " ".join(f"--{name} {getattr(options, name.replace('-', '_'))}" for name in sizes) + "`",
-        table(("work", "takes s", "MiB", "p50 ms", "p99 ms", "ratio", f"{RATIO_MOST} or less"),
-              map(rounds.row, (BASE, CHANGES, COPY, VERIFY, RESTORE)))])
+        table(("work", "takes s", "MiB", "p99 ms", "twin's p99 ms", "ratio", f"{RATIO_MOST} or less"), map(Row.cells, rows))])
     e2e.say("\n" + text)
+    if max(control, 1 / control) > CONTROL_RATIO_MOST:
+        raise SystemExit("bench: the ratios do not count: the two clusters differ even without a service; repeat on a quiet machine")
     if options.write:
         bench.write("backup", text, share)
 

@@ -224,7 +224,7 @@ def check_real_answers(addresses: Sequence[str], put_body: bytes, get_body: byte
 
 
 class ForeignWork:
-    """How much of the processors' time went to others than this script and what it started."""
+    """How much of the processors' time went to others than this script and what it started. That includes the host of a VM."""
 
     def __init__(self) -> None:
         self.began = self._busy_s(), self._own_s()
@@ -232,8 +232,8 @@ class ForeignWork:
     @staticmethod
     def _busy_s() -> tuple[float, float]:
         with open("/proc/stat", encoding="ascii") as file:
-            user, nice, system, _idle, _wait, irq, softirq, *_ = (int(n) for n in file.readline().split()[1:])
-        return (user + nice + system + irq + softirq) / CLOCK_TICK, time.monotonic()
+            user, nice, system, _idle, _wait, irq, softirq, stolen, *_ = (int(n) for n in file.readline().split()[1:])
+        return (user + nice + system + irq + softirq + stolen) / CLOCK_TICK, time.monotonic()
 
     @staticmethod
     def _own_s() -> float:
