@@ -130,10 +130,10 @@ enum err backup_read_all(const struct backup *b, backup_piece_fn *piece, void *c
         uint64_t left = b->facts.bytes - at;
         size_t size = left < BACKUP_READ_BYTES ? (size_t)left : BACKUP_READ_BYTES;
         error = vfs_file_read(b->file, at, bytes, size);
-        if (error == OK) {
+        if (error == OK && !b->facts.own) {
             sha256_add(&sum, view_of(bytes, size));
-            error = piece == NULL ? OK : piece(context, at, view_of(bytes, size));
         }
+        error = error == OK && piece != NULL ? piece(context, at, view_of(bytes, size)) : error;
         at += size;
     }
     sha256_finish(&sum, sha256);

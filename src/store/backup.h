@@ -21,8 +21,8 @@ struct backup {
 
 typedef enum err backup_piece_fn(void *context, uint64_t offset, struct view bytes);
 
-/* Reads the database in pieces, without the digest at the file's end. sha256 receives the digest of what was read.
- * piece may be NULL; an error that it returns ends the reading. */
+/* Reads the database in pieces, without the digest at the file's end. sha256 receives the digest of what was read,
+ * unless the file is from backup_open_own. piece may be NULL; an error that it returns ends the reading. */
 MUST_USE enum err backup_read_all(const struct backup *b, backup_piece_fn *piece, void *context,
                                   uint8_t sha256[SHA256_BYTES]);
 

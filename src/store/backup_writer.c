@@ -30,22 +30,17 @@ struct backup_writer {
     sqlite3_stmt *statements[STATEMENTS];
 };
 
-static enum err error_of(int rc)
-{
-    return rc == SQLITE_OK ? OK : vfs_no_room(rc) ? ERR_DISK_FULL : ERR_IO;
-}
-
 static enum err run(struct backup_writer *w, enum statement which)
 {
     errno = 0;
     (void)sqlite3_step(w->statements[which]);
-    return error_of(sqlite3_reset(w->statements[which]));
+    return vfs_error(sqlite3_reset(w->statements[which]));
 }
 
 static enum err execute(struct backup_writer *w, const char *sql)
 {
     errno = 0;
-    return error_of(sql == NULL ? SQLITE_NOMEM : sqlite3_exec(w->db, sql, NULL, NULL, NULL));
+    return vfs_error(sql == NULL ? SQLITE_NOMEM : sqlite3_exec(w->db, sql, NULL, NULL, NULL));
 }
 
 /* A table without keys in the format of holdfast 0.3, which is the first version with archives. */
@@ -74,14 +69,14 @@ enum err backup_writer_open(const char *folder, uint64_t cluster_id, struct back
     char *path = NULL;
     enum err error = make_table(folder, cluster_id, problem);
     error = error == OK ? kv_path(folder, 0, 0, &path) : error;
-    error = error == OK ? error_of(sqlite3_open_v2(path, &w->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL))
+    error = error == OK ? vfs_error(sqlite3_open_v2(path, &w->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL))
                         : error;
-    error = error == OK ? error_of(kv_rows_add_function(w->db)) : error;
+    error = error == OK ? vfs_error(kv_rows_add_function(w->db)) : error;
     if (error == OK) {
         error = execute(w, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA secure_delete=OFF;" CACHE "BEGIN");
     }
     for (size_t i = 0; error == OK && i < STATEMENTS; i++) {
-        error = error_of(sqlite3_prepare_v2(w->db, texts[i], -1, &w->statements[i], NULL));
+        error = vfs_error(sqlite3_prepare_v2(w->db, texts[i], -1, &w->statements[i], NULL));
     }
     mem_free(path);
     if (error != OK) {
@@ -182,7 +177,7 @@ enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *next, void 
         error = add_value(w, &pair);
     }
     rc = rc == SQLITE_OK ? sqlite3_finalize(sorted) : rc;
-    error = source.error != OK ? source.error : error != OK ? error : error_of(rc);
+    error = source.error != OK ? source.error : error != OK ? error : vfs_error(rc);
     (void)sqlite3_close(sorter);
     buffer_free(&source.blob);
     return error != OK ? error

@@ -117,7 +117,7 @@ static enum err move_keys(const char *data_dir, const struct partition *p)
         for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(moves); i++) {
             rc = run_move(db, moves[i], p, to);
         }
-        error = rc == SQLITE_OK ? OK : vfs_no_room(rc) ? ERR_DISK_FULL : ERR_IO;
+        error = vfs_error(rc);
     }
     (void)sqlite3_close(db);
     mem_free(from);
@@ -136,7 +136,7 @@ static enum err renew_checksums(const char *data_dir, uint32_t group)
         int rc = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
         rc = rc == SQLITE_OK ? kv_rows_add_function(db) : rc;
         rc = rc == SQLITE_OK ? sqlite3_exec(db, "PRAGMA trusted_schema=OFF;" KV_RENEW_CHECKSUMS, NULL, NULL, NULL) : rc;
-        error = rc == SQLITE_OK ? OK : vfs_no_room(rc) ? ERR_DISK_FULL : ERR_IO;
+        error = vfs_error(rc);
     }
     (void)sqlite3_close(db);
     mem_free(path);

@@ -30,14 +30,9 @@ bool vfs_no_room(int rc)
     }
 }
 
-/* errno must have been 0 before the call. */
-static enum err io_error(int rc)
+enum err vfs_error(int rc)
 {
-    bool full = vfs_no_room(rc);
-    if (rc == SQLITE_OK) {
-        return OK;
-    }
-    return full ? ERR_DISK_FULL : ERR_IO;
+    return rc == SQLITE_OK ? OK : vfs_no_room(rc) ? ERR_DISK_FULL : ERR_IO;
 }
 
 enum err vfs_path(const char *dir, const char *name, char **out)
@@ -74,7 +69,7 @@ static enum err file_open(const char *path, int flags, struct vfs_file **out)
     int flags_out = 0;
     errno = 0;
     int rc = vfs->xOpen(vfs, file->path, file->methods, flags, &flags_out);
-    enum err error = io_error(rc);
+    enum err error = vfs_error(rc);
     if (error != OK) {
         if (file->methods->pMethods != NULL) {
             (void)file->methods->pMethods->xClose(file->methods);
@@ -124,7 +119,7 @@ void vfs_file_close(struct vfs_file **file)
 enum err vfs_file_size(struct vfs_file *file, uint64_t *out)
 {
     sqlite3_int64 size = 0;
-    enum err error = io_error(file->methods->pMethods->xFileSize(file->methods, &size));
+    enum err error = vfs_error(file->methods->pMethods->xFileSize(file->methods, &size));
     if (error == OK) {
         *out = size < 0 ? 0 : (uint64_t)size;
     }
@@ -145,7 +140,7 @@ enum err vfs_file_read(struct vfs_file *file, uint64_t offset, void *out, size_t
             return ERR_TRUNCATED;
         }
         if (rc != SQLITE_OK) {
-            return io_error(rc);
+            return vfs_error(rc);
         }
     }
     return OK;
@@ -159,7 +154,7 @@ enum err vfs_file_write(struct vfs_file *file, uint64_t offset, const void *data
         int rc = file->methods->pMethods->xWrite(file->methods, (const uint8_t *)data + at, (int)piece,
                                                  (sqlite3_int64)offset + (sqlite3_int64)at);
         if (rc != SQLITE_OK) {
-            return io_error(rc);
+            return vfs_error(rc);
         }
     }
     return OK;
@@ -167,12 +162,12 @@ enum err vfs_file_write(struct vfs_file *file, uint64_t offset, const void *data
 
 enum err vfs_file_truncate(struct vfs_file *file, uint64_t size)
 {
-    return io_error(file->methods->pMethods->xTruncate(file->methods, (sqlite3_int64)size));
+    return vfs_error(file->methods->pMethods->xTruncate(file->methods, (sqlite3_int64)size));
 }
 
 enum err vfs_file_sync(struct vfs_file *file)
 {
-    return io_error(file->methods->pMethods->xSync(file->methods, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY));
+    return vfs_error(file->methods->pMethods->xSync(file->methods, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY));
 }
 
 enum err vfs_file_exists(const char *path, bool *out)
@@ -199,7 +194,7 @@ enum err vfs_file_remove(const char *path)
     if (rc == SQLITE_OK && there) {
         rc = vfs->xDelete(vfs, path, 1);
     }
-    return rc == SQLITE_IOERR_DELETE_NOENT ? OK : io_error(rc);
+    return rc == SQLITE_IOERR_DELETE_NOENT ? OK : vfs_error(rc);
 }
 
 enum err vfs_file_rewrite(const char *path)

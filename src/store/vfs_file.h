@@ -57,5 +57,7 @@ bool vfs_is_host(void);
  * an older errno. A failed sync is never want of room (docs/decisions/0021).
  */
 bool vfs_no_room(int rc);
+/* OK, ERR_DISK_FULL or ERR_IO, with the same rule for errno. */
+enum err vfs_error(int rc);
 
 #endif
