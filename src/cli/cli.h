@@ -139,6 +139,8 @@ struct cli_session {
     bool settles_unknown;
     /* The command itself explains a refusal whose text contains this, so it is not printed. NULL: none. */
     const char *expected_refusal;
+    /* Not NULL: a call may take TIMEOUT_MS_MAX while the node answers pings, and lines of progress name this. */
+    const char *waits_for;
 
     /* Results of the last call. They stay after cli_session_close. */
     struct cli_answer answer; /* without its body; all zero if no endpoint answered */

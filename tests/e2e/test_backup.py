@@ -50,6 +50,7 @@ class Backups(unittest.TestCase):
         for node in c:
             node.kill9()
             node.wipe()
+        self.assertEqual(c.backup("verify")[0], 4)
         c["n2"].start()
         c["n2"].wait_log("holdfastctl backup restore")
         c.restored(c["n1"], "--at", time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(good_s)))

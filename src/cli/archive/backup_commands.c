@@ -112,17 +112,17 @@ static enum cli_exit verify(struct setup *s)
         return code;
     }
     if (verify_archive(&s->arguments, &s->config, s->bucket, &v, &s->problem) != OK) {
-        return failed(s);
+        code = failed(s);
+        return v.unreachable ? CLI_UNREACHABLE : code;
     }
     if (!v.restored) {
-        problem_set(&s->problem,
-                    "the %zu files of %s are whole, but encrypted; to restore them, set backup.identity_file", v.files,
+        problem_set(&s->problem, "the files of %s are whole, but encrypted; to restore them, set backup.identity_file",
                     point_text(v.point).text);
         return failed(s);
     }
     if (s->arguments.output != OUTPUT_JSON) {
-        printf("restored %s from %zu files; it has the cluster's hash, %" PRIu32 "\n", point_text(v.point).text,
-               v.files, v.hash);
+        printf("restored %s from %zu %s; it has the cluster's hash, %" PRIu32 "\n", point_text(v.point).text, v.files,
+               v.files == 1 ? "file" : "files", v.hash);
         return CLI_OK;
     }
     printf("{\"revision\":%" PRId64 ",\"time_ms\":%" PRId64 ",\"files\":%zu,\"hash\":%" PRIu32 "}\n", v.point.revision,

@@ -182,13 +182,12 @@ static enum err write_file(struct extraction *x, const struct extracted *out)
     return error;
 }
 
-static enum err hash_file(struct extraction *x, struct extracted *out)
+static enum err hash_file(struct extraction *x, const char *folder, struct kv_hash *out)
 {
     struct progress hashing = {.what = "checking the restored keys",
                                .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
     struct kv_hasher *hasher = NULL;
-    struct kv_hash hash = {0};
-    enum err error = kv_hasher_open(out->folder, 0, 0, &hasher, x->problem);
+    enum err error = kv_hasher_open(folder, 0, 0, &hasher, x->problem);
     error = error == OK ? kv_hasher_begin(hasher, 0, false, KV_HASH_REVISIONS) : error;
     progress_follow_sqlite(&hashing);
     for (bool done = false; error == OK && !done;) {
@@ -196,8 +195,7 @@ static enum err hash_file(struct extraction *x, struct extracted *out)
     }
     progress_follow_sqlite(NULL);
     if (error == OK) {
-        kv_hasher_result(hasher, &hash);
-        out->hash = hash.hash;
+        kv_hasher_result(hasher, out);
     }
     kv_hasher_close(&hasher);
     return error;
@@ -207,11 +205,21 @@ static enum err hash_file(struct extraction *x, struct extracted *out)
 static enum err make_file(struct extraction *x, struct extracted *out)
 {
     char path[PATH_MAX + sizeof(BACKUP_WRITER_FILE)];
+    struct kv_hash hash = {0};
     enum err error = scratch_make(&out->folder, x->problem);
     error = error == OK ? write_file(x, out) : error;
     if (error == OK) {
         (void)snprintf(path, sizeof(path), "%s/" BACKUP_WRITER_FILE, out->folder);
-        error = hash_file(x, out) == OK && backup_open_own(path, &out->backup, x->problem) == OK ? OK : ERR_IO;
+        error = hash_file(x, out->folder, &hash) == OK && backup_open_own(path, &out->backup, x->problem) == OK
+                    ? OK
+                    : ERR_IO;
+    }
+    out->hash = hash.hash;
+    /* The hash reads only the table of values. */
+    if (error == OK && backup_facts(out->backup)->key_count != hash.row_count) {
+        problem_set(x->problem, "the temporary file in %s has %" PRIu64 " keys, but %" PRIu64 " values", out->folder,
+                    backup_facts(out->backup)->key_count, hash.row_count);
+        error = ERR_IO;
     }
     if (error != OK && x->problem->text[0] == '\0') {
         problem_set(x->problem, "the temporary file in %s cannot be made: %s; name another folder in TMPDIR",

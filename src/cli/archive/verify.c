@@ -77,7 +77,7 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
     Etcdserverpb__HashKVResponse *response = NULL;
     struct problem why;
     request.revision = v->order.same_revision;
-    log_event(LOG_INFO, "the cluster hashes its keys", "revision=%" PRId64, request.revision);
+    v->session.waits_for = "the cluster's hash";
     enum err error = cli_call_silently(&v->session, METHOD_HASH_KV, &request.base, &response, &why);
     if (error == OK) {
         *out = response->hash;
@@ -111,8 +111,7 @@ static enum err tell_cluster(struct verifying *v, bool sound, struct problem *pr
 enum err verify_archive(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket,
                         struct verified *out, struct problem *problem)
 {
-    struct cli_arguments *patient = mem_dup(arguments, sizeof(*arguments));
-    struct verifying v = {.session.arguments = patient,
+    struct verifying v = {.session.arguments = arguments,
                           .order = {.settings = &config->backup, .bucket = bucket, .paced = true}};
     uint32_t wanted = 0;
     *out = (struct verified){0};
@@ -120,8 +119,8 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     enum err error = ask_report(&v, problem);
     error = error == OK ? catalog_read(bucket, &v.folder, &v.catalog, problem) : error;
     error = error == OK ? choose_point(&v, problem) : error;
-    patient->timeout_ms = TIMEOUT_MS_MAX; /* the open channel keeps its own limit for pings */
     error = error == OK && !v.order.only_fetch ? hash_cluster(&v, &wanted, problem) : error;
+    out->unreachable = v.session.problem[0] != '\0';
     cli_session_close(&v.session);
     v.session = (struct cli_session){.arguments = arguments};
     error = error == OK ? extract(&v.order, &v.file, problem) : error;
@@ -149,6 +148,5 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     }
     cli_session_close(&v.session);
     catalog_free(&v.catalog);
-    mem_free(patient);
     return error;
 }

@@ -6,6 +6,7 @@
 #include "kv_check.h"
 #include "kv_table.h"
 #include "recover.h"
+#include "cli/output/progress.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -55,8 +56,7 @@ static enum err scan_table(struct kv_scan *scan, const char *file, struct proble
     uint64_t bytes = 0, told_ms = grpc_channel_clock_ms();
     for (bool done = false; error == OK && !done;) {
         error = kv_scan_step(scan, &bytes, &done);
-        if (grpc_channel_clock_ms() - told_ms >= CLI_PROGRESS_MS) {
-            told_ms = grpc_channel_clock_ms();
+        if (progress_is_due(&told_ms)) {
             fprintf(stderr, "holdfastctl: %s: %" PRIu32 " %% so far\n", file, kv_scan_permille(scan) / 10);
         }
     }

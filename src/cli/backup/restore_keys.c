@@ -20,6 +20,7 @@
 #include "restore_batch.h"
 #include "restore_command.h"
 #include "net/grpc.h"
+#include "cli/output/progress.h"
 
 #include <string.h>
 
@@ -55,14 +56,6 @@ static enum cli_exit backup_problem(const struct restoring *r, enum err error)
 static uint64_t count_differences(const struct restore_job *job)
 {
     return job->counts[RESTORE_CREATE] + job->counts[RESTORE_REPLACE] + job->counts[RESTORE_DELETE];
-}
-
-static bool progress_is_due(struct restoring *r)
-{
-    uint64_t now_ms = grpc_channel_clock_ms();
-    bool due = now_ms >= r->reported_ms + CLI_PROGRESS_MS;
-    r->reported_ms = due ? now_ms : r->reported_ms;
-    return due;
 }
 
 /* ---- 1. look: the cluster and the source ------------------------------------------------------------ */
@@ -240,7 +233,7 @@ static enum cli_exit look(struct restoring *r)
         if (code == CLI_OK && order <= 0) {
             code = next_there(r, &there, &found);
         }
-        if (progress_is_due(r)) {
+        if (progress_is_due(&r->reported_ms)) {
             fprintf(stderr, "holdfastctl: %" PRIu64 " keys are compared so far\n", count);
         }
     }
@@ -295,7 +288,7 @@ static enum cli_exit write_batch(struct restoring *r)
             break;
         }
     }
-    if (progress_is_due(r)) {
+    if (progress_is_due(&r->reported_ms)) {
         fprintf(stderr, "holdfastctl: %" PRIu64 " of %" PRIu64 " keys are written so far\n", r->batch.written,
                 count_differences(r->job));
     }

@@ -11,6 +11,7 @@
 #include "damage.h"
 #include "holdfast.pb-c.h"
 #include "net/grpc.h"
+#include "cli/output/progress.h"
 
 #include <string.h>
 #include <time.h>
@@ -249,8 +250,7 @@ int command_check(const struct cli_arguments *arguments)
     }
     for (uint64_t told_ms = c->begun_ms; ask_all(c);) {
         (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
-        if (grpc_channel_clock_ms() - told_ms >= CLI_PROGRESS_MS) {
-            told_ms = grpc_channel_clock_ms();
+        if (progress_is_due(&told_ms)) {
             print_progress(c);
         }
     }

@@ -3,6 +3,7 @@
 #include "cli/cli.h"
 
 #include "net/grpc.h"
+#include "cli/output/progress.h"
 
 #include <string.h>
 
@@ -23,15 +24,21 @@ static void take_answer(void *context, const struct grpc_answer *answer)
 }
 
 /* Work until the call is done. False if the time ran out first. */
-static bool work_until_done(struct grpc_channel *channel, struct waiting_call *waiting, uint32_t timeout_ms)
+static bool work_until_done(const struct cli_session *session, struct waiting_call *waiting)
 {
-    uint64_t end_ms = grpc_channel_clock_ms() + timeout_ms;
+    struct grpc_channel *channel = session->channel;
+    uint64_t begun_ms = grpc_channel_clock_ms(), told_ms = begun_ms;
+    uint64_t end_ms = begun_ms + (session->waits_for != NULL ? TIMEOUT_MS_MAX : session->arguments->timeout_ms);
     enum err error = grpc_channel_work(channel);
     while (error == OK && !waiting->done) {
         if (grpc_channel_clock_ms() >= end_ms) {
             return false;
         }
-        error = grpc_channel_wait(channel, end_ms);
+        if (progress_is_due(&told_ms) && session->waits_for != NULL) {
+            fprintf(stderr, "holdfastctl: waiting for %s, %" PRIu64 " s so far\n", session->waits_for,
+                    (told_ms - begun_ms) / 1000);
+        }
+        error = grpc_channel_wait(channel, MIN(end_ms, told_ms + CLI_PROGRESS_MS));
     }
     return true;
 }
@@ -60,7 +67,7 @@ static enum try_result try_once(struct cli_session *session, struct grpc_stream_
         call.done = take_answer;
         call.context = &waiting;
         (void)grpc_channel_stream(session->channel, &call);
-        in_time = work_until_done(session->channel, &waiting, arguments->timeout_ms);
+        in_time = work_until_done(session, &waiting);
     }
     if (in_time && !waiting.transport) {
         session->answer = waiting.answer;

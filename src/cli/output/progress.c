@@ -9,13 +9,18 @@
 
 #define BURST_US 5000 /* work that was held up may make up for so much time */
 
+bool progress_is_due(uint64_t *told_ms)
+{
+    uint64_t now_ms = grpc_channel_clock_ms();
+    bool due = *told_ms != 0 && now_ms - *told_ms >= CLI_PROGRESS_MS;
+    *told_ms = due || *told_ms == 0 ? now_ms : *told_ms;
+    return due;
+}
+
 void progress_add(struct progress *p, uint64_t bytes)
 {
-    uint64_t now_ms = grpc_channel_clock_ms(), now_us = now_ms * 1000;
     p->bytes += bytes;
-    p->told_ms = p->told_ms != 0 ? p->told_ms : now_ms;
-    if (now_ms - p->told_ms >= CLI_PROGRESS_MS) {
-        p->told_ms = now_ms;
+    if (progress_is_due(&p->told_ms)) {
         fprintf(stderr, "holdfastctl: %s: %" PRIu64 " MiB", p->what, p->bytes >> 20);
         if (p->all_files > 0) {
             fprintf(stderr, ", %" PRIu64 " of %" PRIu64 " files", p->files, p->all_files);
@@ -23,6 +28,7 @@ void progress_add(struct progress *p, uint64_t bytes)
         fprintf(stderr, "\n");
     }
     if (p->bytes_per_second > 0) {
+        uint64_t now_us = grpc_channel_clock_ms() * 1000;
         p->free_us = MAX(p->free_us, now_us - BURST_US) + bytes * 1000000 / p->bytes_per_second;
         if (p->free_us >= now_us + 1000) {
             (void)poll(NULL, 0, (int)((p->free_us - now_us) / 1000));

@@ -15,6 +15,8 @@ struct progress {
     uint64_t told_ms, free_us;
 };
 
+/* True once in CLI_PROGRESS_MS. *told_ms begins as 0, or as the time when the work began. */
+bool progress_is_due(uint64_t *told_ms);
 /* Counts the bytes, sleeps if the work is too fast, and prints a line to stderr every CLI_PROGRESS_MS. */
 void progress_add(struct progress *p, uint64_t bytes);
 /* From now on, `p` counts all bytes that SQLite reads from files. So a single long statement shows progress too. NULL ends that. */
