@@ -14,6 +14,8 @@
 #define HASH_ROWS 256
 /* Temporary files are cheaper to read than the archive. So their pace is so many times backup.bytes_per_second. */
 #define REREAD_SPEEDUP 2
+/* A change costs as much as so many bytes of a full copy, beside its own. Otherwise small changes would take a whole processor. */
+#define CHANGE_COST_BYTES 2048
 
 struct extraction {
     const struct extract_order *order;
@@ -173,6 +175,7 @@ static enum err write_file(struct extraction *x, const struct extracted *out)
     error = backup_writer_fill(x->writer, next_pair_of_copy, x);
     progress_follow_sqlite(NULL);
     while (error == OK && (error = next_record(x, false, &r)) == OK) {
+        progress_pace(&x->progress, CHANGE_COST_BYTES);
         error = take_record(x, &r);
     }
     if (error == ERR_NOT_FOUND) {

@@ -27,6 +27,11 @@ void progress_add(struct progress *p, uint64_t bytes)
         }
         fprintf(stderr, "\n");
     }
+    progress_pace(p, bytes);
+}
+
+void progress_pace(struct progress *p, uint64_t bytes)
+{
     if (p->bytes_per_second > 0) {
         uint64_t now_us = grpc_channel_clock_ms() * 1000;
         p->free_us = MAX(p->free_us, now_us - BURST_US) + bytes * 1000000 / p->bytes_per_second;
