@@ -155,7 +155,7 @@ class Run:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    sizes = {"keys": 1000000, "value-bytes": 2000, "rate": 2000, "seconds": 60, "turn": 5}
+    sizes = {"keys": 1000000, "value-bytes": 2000, "rate": 2000, "seconds": 90, "turn": 5}
     for name, default in sizes.items():
         parser.add_argument(f"--{name}", type=positive, default=default)
     parser.add_argument("--write", action="store_true", help="replace the table in docs/benchmarks.md")

@@ -230,10 +230,10 @@ class ForeignWork:
         self.began = self._busy_s(), self._own_s()
 
     @staticmethod
-    def _busy_s() -> tuple[float, float]:
+    def _busy_s() -> tuple[float, float, float]:
         with open("/proc/stat", encoding="ascii") as file:
             user, nice, system, _idle, _wait, irq, softirq, stolen, *_ = (int(n) for n in file.readline().split()[1:])
-        return (user + nice + system + irq + softirq + stolen) / CLOCK_TICK, time.monotonic()
+        return (user + nice + system + irq + softirq) / CLOCK_TICK, stolen / CLOCK_TICK, time.monotonic()
 
     @staticmethod
     def _own_s() -> float:
@@ -241,9 +241,10 @@ class ForeignWork:
         return times.user + times.system + times.children_user + times.children_system
 
     def share(self) -> float:
-        (busy_before, at), own_before = self.began
-        busy, now = self._busy_s()
-        return max(0.0, (busy - busy_before) - (self._own_s() - own_before)) / ((now - at) * os.cpu_count())
+        (busy_before, stolen_before, at), own_before = self.began
+        busy, stolen, now = self._busy_s()
+        others = max(0.0, (busy - busy_before) - (self._own_s() - own_before))
+        return (others + stolen - stolen_before) / ((now - at) * os.cpu_count())
 
 
 def sync_p50_us(directory: str) -> float:
