@@ -590,7 +590,7 @@ static const struct usage_command commands[] = {
      .run = command_undo,
      .text = "Make the keys that begin with PREFIX what they were at a time or revision",
      .options = {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
-                 "ttl=Time to live of a lease that has ended and is granted again",
+                 "ttl=Time to live of an ended lease that is granted again, unless the keys come from the archive",
                  ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")")},
      .details =
          "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's history, or from the "
@@ -624,7 +624,7 @@ static const struct usage_command commands[] = {
      .offline = true,
      .text = "Restore the archive's newest point into a temporary file, and compare its hash with the cluster's",
      .options = {"file"},
-     .details = "The file lies in TMPDIR or /var/tmp, and is as large as the keys and values of the store.",
+     .details = "It needs room in TMPDIR or /var/tmp: twice the size of the keys and values of the store.",
      .example = "holdfastctl backup verify"},
     {.group = STORE,
      .name = "backup restore",

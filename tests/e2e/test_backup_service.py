@@ -2,6 +2,7 @@
 """The backup service where it meets other features: new nodes, relays, recovery, compaction, and an archive that fails."""
 import json
 import os
+import pathlib
 import time
 import unittest
 
@@ -72,6 +73,24 @@ class Service(unittest.TestCase):
         c.start_service(node)
         self.wait_verified()
         self.assertEqual(len(list(c.archive.iterdir())), 2)
+
+    def test_a_service_that_runs_during_a_restore_reports_no_hole(self):
+        c = self.begin(1).start_all()
+        self.put()
+        node = c["n1"]
+        node.kill9()
+        node.wipe()
+        c.restored(node)
+        node.start()
+        self.put()
+        self.assertEqual(len(list(c.archive.iterdir())), 2)
+        self.assertNotIn("gets a hole", pathlib.Path(node.log_path).read_text())
+
+    def test_verify_tries_each_endpoint(self):
+        c = self.begin(1).start_all()
+        self.put()
+        code, _, err = c.backup("verify", "-e", f"127.0.0.1:{e2e.free_port()},{c.endpoints}")
+        self.assertEqual(code, 0, err)
 
     def test_a_failed_verification_brings_a_new_full_copy(self):
         c = self.begin(1).start_all()

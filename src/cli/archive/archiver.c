@@ -19,6 +19,7 @@ enum err archiver_resume(struct archiver *a, const Holdfast__V1__BackupReport *l
 {
     struct catalog c;
     archiver_stop(a);
+    a->feed.cluster_id = a->folder.cluster_id;
     enum err error = catalog_read(a->bucket, &a->folder, &c, problem);
     const struct listed *newest = error == OK ? catalog_newest(&c, INT64_MAX) : NULL;
     a->resumed = error == OK;

@@ -239,7 +239,7 @@ static const struct listed *search(const struct catalog *c, struct target t)
 static void explain_refusal(const struct catalog *c, struct target t, struct problem *problem)
 {
     const struct listed *good = NULL, *first = NULL;
-    struct problem why = {"the archive of the cluster ends before it"};
+    struct problem why = {"the archive of the cluster ends before that point"};
     for (const struct listed *e = c->entries; e < c->entries + c->count; e++) {
         bool earlier = t.revision != 0 ? e->file.until.revision <= t.revision : e->file.until.time_ms <= t.time_ms;
         good = e->restorable && earlier ? e : good;

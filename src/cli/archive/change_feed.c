@@ -56,6 +56,8 @@ static void on_message(void *context, struct view message)
     Etcdserverpb__WatchResponse *response = cli_unpack(METHOD_WATCH, message);
     if (response == NULL) {
         fail(f, ERR_CLOSED, "its answer cannot be read");
+    } else if (response->header != NULL && response->header->cluster_id != f->cluster_id) {
+        fail(f, ERR_CLUSTER_MISMATCH, "the node now belongs to another cluster");
     } else if (response->compact_revision > 0) {
         fail(f, ERR_COMPACTED, err_text(ERR_COMPACTED));
     } else if (response->canceled) {

@@ -14,6 +14,7 @@
 
 struct change_feed {
     const struct cli_arguments *arguments;
+    uint64_t cluster_id;
     struct buffer records;
     size_t whole_bytes;
     int64_t through;
@@ -32,7 +33,8 @@ struct change_feed {
  * revision  one that the cluster has; INT64_MAX: none
  * due_ms    of grpc_channel_clock_ms
  *
- * ERR_COMPACTED: the changes after `through` are lost. ERR_CLOSED: call it again later.
+ * ERR_COMPACTED: the changes after `through` are lost. ERR_CLOSED: call it again later. ERR_CLUSTER_MISMATCH: the node belongs
+ * to another cluster, for example after a restore.
  */
 MUST_USE enum err change_feed_run(struct change_feed *f, int64_t revision, uint64_t due_ms, struct problem *problem);
 bool change_feed_is_full(const struct change_feed *f);

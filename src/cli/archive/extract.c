@@ -14,7 +14,7 @@
 #define HASH_ROWS 256
 /* Temporary files are cheaper to read than the archive. So their pace is so many times backup.bytes_per_second. */
 #define REREAD_SPEEDUP 2
-/* A change costs as much as so many bytes of a full copy, beside its own. Otherwise small changes would take a whole processor. */
+/* A change costs as much as so many bytes of a full copy, beside its own. Otherwise small changes would have almost no pace. */
 #define CHANGE_COST_BYTES 2048
 
 struct extraction {

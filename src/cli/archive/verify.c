@@ -22,12 +22,26 @@ struct verifying {
     struct extracted file;
 };
 
+/* Tries each endpoint until one answers. s->problem is empty afterwards, unless none has. */
+static enum err call_any(struct cli_session *s, enum method_kind method, const ProtobufCMessage *request,
+                         void *response, struct problem *problem)
+{
+    for (size_t tries = 1;; tries++) {
+        s->problem[0] = '\0';
+        enum err error = cli_call_silently(s, method, request, response, problem);
+        if (s->problem[0] == '\0' || tries >= s->arguments->endpoint_count) {
+            return error;
+        }
+        s->at = (s->at + 1) % s->arguments->endpoint_count;
+    }
+}
+
 static enum err ask_report(struct verifying *v, struct problem *problem)
 {
     Holdfast__V1__GetClusterRequest request = HOLDFAST__V1__GET_CLUSTER_REQUEST__INIT;
     Holdfast__V1__GetClusterResponse *cluster = NULL;
     request.linearizable = true;
-    enum err error = cli_call_silently(&v->session, METHOD_GET_CLUSTER, &request.base, &cluster, problem);
+    enum err error = call_any(&v->session, METHOD_GET_CLUSTER, &request.base, &cluster, problem);
     if (error == OK && cluster->header != NULL) {
         v->folder = archive_folder_of(cluster->cluster, cluster->header->cluster_id);
     }
@@ -78,7 +92,8 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
     struct problem why;
     request.revision = v->order.same_revision;
     v->session.waits_for = "the cluster's hash";
-    enum err error = cli_call_silently(&v->session, METHOD_HASH_KV, &request.base, &response, &why);
+    enum err error = call_any(&v->session, METHOD_HASH_KV, &request.base, &response, &why);
+    v->session.waits_for = NULL;
     if (error == OK) {
         *out = response->hash;
     } else {
@@ -100,7 +115,7 @@ static enum err tell_cluster(struct verifying *v, bool sound, struct problem *pr
     request.verification = true;
     request.cluster_id = v->folder.cluster_id;
     request.report = &report;
-    enum err error = cli_call_silently(&v->session, METHOD_REPORT_BACKUP, &request.base, &response, &why);
+    enum err error = call_any(&v->session, METHOD_REPORT_BACKUP, &request.base, &response, &why);
     if (error != OK && sound) {
         problem_set(problem, "the restore has the cluster's hash, but the cluster has not recorded that: %s", why.text);
     }
@@ -120,9 +135,7 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     error = error == OK ? catalog_read(bucket, &v.folder, &v.catalog, problem) : error;
     error = error == OK ? choose_point(&v, problem) : error;
     error = error == OK && !v.order.only_fetch ? hash_cluster(&v, &wanted, problem) : error;
-    out->unreachable = v.session.problem[0] != '\0';
     cli_session_close(&v.session);
-    v.session = (struct cli_session){.arguments = arguments};
     error = error == OK ? extract(&v.order, &v.file, problem) : error;
     out->hash = v.file.hash;
     out->point = (struct point){v.file.revision, v.file.time_ms};
@@ -147,6 +160,7 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
         error = tell_cluster(&v, error == OK, problem);
     }
     cli_session_close(&v.session);
+    out->unreachable = error == ERR_CLOSED && v.session.problem[0] != '\0';
     catalog_free(&v.catalog);
     return error;
 }

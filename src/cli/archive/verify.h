@@ -12,7 +12,7 @@ struct verified {
     size_t files;
     bool restored; /* false: the files are encrypted and there is no private key, so only their SHA-256 was checked */
     uint32_t hash;
-    bool unreachable; /* with ERR_CLOSED: the node has not answered */
+    bool unreachable; /* with ERR_CLOSED: no endpoint has answered */
 };
 
 /*
