@@ -74,7 +74,8 @@ class Row:
         cells = [self.what, f"{self.seconds:.0f}" if self.what in (COPY, VERIFY, RESTORE) else "", f"{self.mib:.0f}" if self.mib else ""]
         if not self.took_ms:
             return cells + [""] * 4
-        return [*cells, *map(number, self.p99()), "" if self.what == CONTROL else "met" if self.p99()[2] <= RATIO_MOST else "missed"]
+        ours, twin, ratio = self.p99()
+        return [*cells, *map(number, (ours, twin, ratio)), "" if self.what == CONTROL else "met" if ratio <= RATIO_MOST else "missed"]
 
 
 class Run:

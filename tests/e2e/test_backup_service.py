@@ -2,7 +2,6 @@
 """The backup service where it meets other features: new nodes, relays, recovery, compaction, and an archive that fails."""
 import json
 import os
-import pathlib
 import time
 import unittest
 
@@ -84,7 +83,7 @@ class Service(unittest.TestCase):
         node.start()
         self.put()
         self.assertEqual(len(list(c.archive.iterdir())), 2)
-        self.assertNotIn("gets a hole", pathlib.Path(node.log_path).read_text())
+        self.assertNotIn("gets a hole", node.log_text())
 
     def test_verify_tries_each_endpoint(self):
         c = self.begin(1).start_all()
