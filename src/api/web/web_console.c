@@ -134,8 +134,13 @@ struct web_answer web_console_answer(const struct web_console_request *request, 
 bool web_console_only_reads(const char *method, struct view path)
 {
     static const char *const reads[] = {
-        "kv/range",           "watch",         "lease/leases", "lease/timetolive",  "cluster",       "cluster/status",
-        "cluster/partitions", "cluster/times", "auth/status",  "auth/authenticate", "auth/user/get", "auth/role/get",
+        "kv/range",           "watch",           "lease/leases",
+        "lease/timetolive",   "cluster",         "cluster/status",
+        "cluster/partitions", "cluster/times",   "auth/status",
+        "auth/authenticate",  "auth/user/get",   "auth/role/get",
+        "auth/user/list",     "auth/role/list",  "cluster/config",
+        "cluster/load",       "cluster/clients", "cluster/events",
+        "cluster/sizes",      "cluster/examine", "cluster/diagnose",
     };
     if (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 || strcmp(method, "OPTIONS") == 0) {
         return true;
