@@ -5,6 +5,7 @@ import {connection} from "./data/api.js";
 import {caller, cluster, currentMember, isHomeRemoved, members, onStatus, outage, setListening} from "./data/cluster.js";
 import {originOf, readOnly} from "./data/reach.js";
 import {logInByCertificate, logOut, tasks, user} from "./data/session.js";
+import {showName} from "./lib/bytes.js";
 import {byId, h, update} from "./lib/dom.js";
 import {badge, button, empty, heading} from "./parts/widgets.js";
 import {askForLogin} from "./views/login.js";
@@ -22,7 +23,16 @@ const VIEWS = new Map(Object.entries({
     key: async () => (await import("./views/key.js")).key,
     leases: async () => (await import("./views/leases.js")).leases,
     members: async () => (await import("./views/members.js")).members,
+    sizes: async () => (await import("./views/sizes.js")).sizes,
+    top: async () => (await import("./views/top.js")).top,
+    clients: async () => (await import("./views/clients.js")).clients,
+    events: async () => (await import("./views/events.js")).events,
+    node: async () => (await import("./views/node.js")).node,
+    partitions: async () => (await import("./views/partitions.js")).partitions,
+    backups: async () => (await import("./views/backups.js")).backups,
+    users: async () => (await import("./views/users.js")).users,
 }));
+const PARENTS = new Map([["", "overview"], ["key", "keys"], ["node", "members"]]); // of views that have no link of their own
 const DRAW_MS = 50; // the least time between two drawings
 
 /** @type {View} */
@@ -68,7 +78,7 @@ async function showView() {
     const render = open({parameters: new URLSearchParams(query), signal, draw});
     drawNow();
     for (const link of byId("views").querySelectorAll("a")) {
-        link.setAttribute("aria-current", link.hash === `#/${name === "key" ? "keys" : name || "overview"}` ? "page" : "false");
+        link.setAttribute("aria-current", link.hash === `#/${PARENTS.get(name) ?? name}` ? "page" : "false");
     }
     showStatus();
 }
@@ -100,7 +110,7 @@ function showStatus() {
     update(byId("cluster"), cluster?.cluster);
     update(byId("connection"), outage() ? badge("offline", "bad") : node ? badge(`connected to ${node}`, "good") : badge("connecting"));
     update(byId("account"), readOnly && badge("read-only", "warn"),
-        user() && [h("span", {}, user()), connection.token && button("Log out", leave, {kind: "small"})]);
+        user() && [h("span", {}, showName(user())), connection.token && button("Log out", leave, {kind: "small"})]);
     update(byId("outage"), outageNote());
     setListening(!connection.awaitsLogin && (!document.hidden || tasks.size > 0)); // a hidden tab costs the nodes nothing
 }

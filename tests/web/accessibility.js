@@ -59,6 +59,25 @@ export function contrastProblems() {
     });
 }
 
+/**
+ * Does an element around this text hide a part of it, without an ellipsis or a way to scroll?
+ * @param {HTMLElement} element
+ */
+function isCutOff(element) {
+    const range = document.createRange();
+    range.selectNodeContents(element);
+    const text = range.getBoundingClientRect();
+    for (let /** @type {HTMLElement | null} */ box = element; box; box = box.parentElement) {
+        const style = getComputedStyle(box);
+        if (style.overflowX !== "visible") {
+            const width = box instanceof SVGSVGElement ? box.width.baseVal.value : box.offsetWidth;
+            return style.overflowX === "hidden" && style.textOverflow !== "ellipsis" && style.clipPath === "none" &&
+                text.right > box.getBoundingClientRect().left + width + 1;
+        }
+    }
+    return false;
+}
+
 export function structureProblems() {
     const page = document.documentElement;
     const ids = [...document.querySelectorAll("[id]")].map(element => element.id);
@@ -69,6 +88,8 @@ export function structureProblems() {
         page.scrollWidth > page.clientWidth && "structure: the page scrolls sideways",
         levels.some((level, i) => level > levels[i - 1] + 1) && "structure: the headings skip a level",
         ...ids.map((id, i) => ids.indexOf(id) < i && `structure: the id ${id} is used twice`),
+        ...visible(":not(:empty, :has(*))").map(element => isCutOff(element) && `structure: ${describe(element)} is cut off`),
+        ...visible("tbody tr > *, dd").map(cell => cell.scrollWidth > cell.clientWidth + 1 && `structure: ${describe(cell)} overflows`),
         ...visible("*").map(element => element.onclick && element.tabIndex < 0 && `focus: ${describe(element)} takes only clicks`),
     ].filter(Boolean);
 }

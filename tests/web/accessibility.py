@@ -5,7 +5,7 @@ accessibility.py: checks the page that a browser shows, or its open dialog.
   labels     every control, image, table and dialog has a name in the tree that the browser gives to screen readers
   contrast   4.5 for text, 3 for the borders of fields
   focus      Tab reaches every control in the order of reading, and the focus is visible
-  structure  language, title, levels of headings, unique ids, no scrolling sideways
+  structure  language, title, levels of headings, unique ids, no scrolling sideways, no text that is cut off or leaves its cell
 """
 from __future__ import annotations
 

@@ -10,6 +10,8 @@ import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
+from selenium.webdriver.support.select import Select
+
 import accessibility
 from browser import PHONE, WIDE, Browser
 
@@ -99,11 +101,16 @@ class ConsoleTest(unittest.TestCase):
         self.browser.wait_text("?", "dialog h2")
         self.submit(verb)
 
+    def choose(self, label: str, text: str) -> None:
+        Select(self.browser.named(label, "select")).select_by_visible_text(text)
+
     def check_looks(self, name: str) -> None:
         """The current view is accessible: wide and light, and phone-sized and dark."""
         others = [(WIDE, True), (PHONE, False)] if SCREENSHOTS else []
         for size, dark in [*others, (PHONE, True), (WIDE, False)]:
             self.browser.look(size, dark)
             if SCREENSHOTS:
+                height = self.browser.execute_script("return document.querySelector('dialog') ? 0 : document.body.scrollHeight")
+                self.browser.look((size[0], max(size[1], height)), dark)
                 self.browser.save_screenshot(os.path.join(SCREENSHOTS, f"{name}-{size[0]}-{'dark' if dark else 'light'}.png"))
             self.wait_equal(lambda: accessibility.problems(self.browser, focus=size == WIDE and not dark), [])

@@ -217,8 +217,9 @@ class Console(ConsoleTest, e2e.ClusterTest):
         b.press("Close")
 
     def test_backups(self):
-        self.go("overview")
+        self.go("backups")
         self.browser.wait_text("No backup service has run", "#backups")
+        self.check_looks("backups-off")
         report = {"node": "n1", "archived_ms": 1, "full_copy_ms": 1, "problem": "<b>the disk is full</b>"}
         self.call("backup/report", service_id=1, report=report, resign=True)
         self.wait_lines("#backups .badge, #backups .note", ["no service is active", report["problem"]])
@@ -291,13 +292,14 @@ class Console(ConsoleTest, e2e.ClusterTest):
 
     def test_leases_locks_and_elections(self):
         b = self.browser
-        first, second = "7fffffffffffff01", "694d8a1c22f0b3"
+        first, second = "7fffffffffffff01", "00694d8a1c22f0b3"
         self.go("leases")
-        b.wait_text("No locks.")
+        self.wait_lines("main :is(.card, .empty)", ["No leases, locks or elections."])
         for lease in first, second:
             self.call("lease/grant", ID=int(lease, 16), TTL=3000)
+        self.wait_lines("main h2, #leases th a", ["Leases", second, first])
         self.call("lock/lock", name=b64("locks/backup"), lease=int(first, 16))
-        self.put(f"locks/backup/{second}", "", lease=int(second, 16))
+        self.put(f"locks/backup/{int(second, 16):x}", "", lease=int(second, 16))
         self.call("election/campaign", name=b64("scheduler"), lease=int(second, 16), value=b64("host-b"))
         self.wait_lines("#locks a, #elections a", ["locks/backup", first, second, "scheduler", "host-b"])
         e2e.wait_until(lambda: re.search(r"[34]\d min \d+ s of 50 min", self.lines("#locks")[0]), "the time runs")
@@ -309,6 +311,60 @@ class Console(ConsoleTest, e2e.ClusterTest):
         self.confirm(f"Revoke lease {first}", "Revoke")
         b.press("Leases")
         self.wait_lines("#locks a", ["locks/backup", second])
+
+    def test_a_negative_lease_id_looks_as_in_holdfastctl(self):
+        self.call("lease/grant", ID=-2, TTL=3600)
+        self.addCleanup(self.call, "lease/revoke", ID=-2)
+        self.go("leases", find="fffffffffffffffe")
+        self.wait_lines("#leases th a", ["fffffffffffffffe"])
+
+    def test_users_and_roles(self):
+        b = self.browser
+        name, shown = "<b>ä\u202e", r"<b>ä\xe2\x80\xae"
+        self.go("users")
+        b.wait_text("Authentication is off")
+        b.press("Add user")
+        self.type(name, Keys.TAB * 2, "secret", Keys.TAB, "secre", Keys.ENTER)
+        b.wait_text("The two passwords differ.", "dialog")
+        self.check_looks("add-user")
+        b.fill("Password again", "secret\n")
+        self.wait_lines("dialog, #users tbody th", [shown])
+        b.press("Add role")
+        self.type("app", Keys.ENTER)
+        for right, extent, keys in [("read", "all keys", []), ("read and write", "keys with a prefix", ["a/"]),
+                                    ("write", "one key", [r"b\xff"]), ("read", "a range of keys", ["c", "e"])]:
+            b.press("Grant permission: app")
+            self.choose("Right", right)
+            self.choose("For", extent)
+            self.type(*(Keys.TAB + key for key in keys))
+            self.submit("Grant")
+        self.assertEqual(self.call("auth/role/get", role="app")["perm"], [
+            {"key": b64("\0"), "range_end": b64("\0")}, {"permType": "READWRITE", "key": b64("a/"), "range_end": b64("a0")},
+            {"permType": "WRITE", "key": b64(b"b\xff")}, {"key": b64("c"), "range_end": b64("e")}])
+        self.confirm(f"Grant role: {shown}", "Grant")
+        self.confirm('Revoke "read: all keys" from app', "Revoke")
+        self.wait_lines(".chips span", ["app", "read and write: the prefix a/", r"write: the key b\xff", "read: from c up to e"])
+        self.check_looks("users")
+        self.confirm(f'Revoke "app" from {shown}', "Revoke")
+        self.assertNotIn("roles", self.call("auth/user/get", name=name))
+        self.confirm(f"Delete: user {shown}", "Delete")
+        self.confirm("Delete: role app", "Delete")
+        b.wait_text("No users or roles.")
+
+    def test_sizes(self):
+        """The folder many/ takes more than one answer."""
+        b = self.browser
+        self.put_all([f"du/many/{i:05}" for i in range(6000)] + ["du/<i>/a"])
+        for _ in range(3):
+            self.put("du/hot", "x" * (100 * 1024 - len("du/hot")))
+        self.go("sizes", prefix="du/")
+        self.wait_lines("#sizes tbody tr", ["hot 1 100 KiB 2 200 KiB 79 %", "many/ 6,000 82 KiB 0 0 B 21 %", "<i>/ 1 9 B 0 0 B 0 %"])
+        self.check_looks("sizes")
+        b.press("many/")
+        self.wait_lines("#sizes tbody tr:last-child", ["5,950 more 5,950 81 KiB 0 0 B 99 %"])
+        self.put("du/many/new", "")
+        b.press("Count")
+        b.wait_text("6,001", ".tiles")
 
     def test_keyboard_alone_while_the_list_changes(self):
         self.put("k/b", "")
@@ -328,10 +384,12 @@ class Console(ConsoleTest, e2e.ClusterTest):
     def test_the_accessibility_check_finds_faults(self):
         self.browser.get("data:text/html," + urllib.parse.quote("""
             <h1>a</h1><h3 style="color: #999; width: 200vw" onclick="1">pale</h3><input style="border: 1px solid #eee">
+            <svg><svg width="20"><text y="20">a long label</text></svg></svg><dd style="width: 9px">figure</dd>
             <div style="display: flex; flex-direction: column-reverse"><button style="outline: none">low</button><button>high</button>"""))
         found = "\n".join(accessibility.problems(self.browser))
         for text in ("a textbox has no name", '"pale" has 2.8', "the border of <input>", "no language", "no title", "sideways",
-                     "skip a level", "takes only clicks", '"low" does not show the focus', '"high", against the order'):
+                     "skip a level", "takes only clicks", '"low" does not show the focus', '"high", against the order',
+                     '"a long label" is cut off', '"figure" overflows'):
             self.assertIn(text, found)
 
 

@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """The console in a browser while the cluster changes, and who may use it. No page is loaded twice."""
+import contextlib
 import gzip
 import os
 import re
+import socket
 
 from browser import Browser
 from console import ConsoleTest
@@ -156,6 +158,72 @@ class Changes(ConsoleTest):
         b.wait_text("at rest", "#autopilot")
         self.check_looks("overview")
 
+    def test_lag_fits_the_indexes_beside_it(self):
+        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200).start()
+        load = e2e.start_process([e2e.HOLDFASTCTL, "-e", cluster.endpoints, "bench", "put", "--rate", "300", "--duration", "600s"])
+        self.addCleanup(load.wait)
+        self.addCleanup(load.kill)
+        self.load()
+        ends = set()
+
+        def seen_enough():
+            cells = [text.replace(",", "") for text in self.lines("#nodes td:is([data-title$=index], [data-title=Lag])")]
+            if cells and "–" not in cells:
+                ends.add(frozenset(int(index) + int(lag) for index, lag in zip(cells[::2], cells[1::2])))
+            return len(ends) == 3
+
+        e2e.wait_until(seen_enough, "the page has shown three states", every_s=0.1)
+        self.assertEqual([len(one) for one in ends], [1, 1, 1], ends)
+
+    def test_many_partitions(self):
+        names = [f"partition-with-a-long-name-{i:02}" for i in range(52)]
+        parts = [f'{{name = "{name}"; ' + f'from = "<k>/{i:02}";' * (i > 0) + f'to = "<k>/{i + 1:02}";' * (name != names[-1]) + "}"
+                 for i, name in enumerate(names)]
+        self.new_cluster(1, election_timeout_ms=2000, heartbeat_ms=200, extra=f"partitions = ({', '.join(parts)});").start()
+        self.load()
+        self.wait_equal(lambda: self.browser.execute_script(
+            "return new Set([...document.querySelectorAll('.bar rect')].map(part => getComputedStyle(part).fill)).size"), len(names))
+        self.check_looks("overview-many")
+        self.browser.press("All 52 partitions")
+        self.browser.press("Next page")
+        self.wait_lines("#partitions th a", names[50:])
+        self.browser.fill("Name or key", "<k>/07/x\n")
+        self.wait_lines("#partitions th a", [names[7]])
+
+    def test_actions_on_partitions(self):
+        b = self.browser
+        cluster = self.new_cluster(3, election_timeout_ms=1000, heartbeat_ms=100).start()
+        self.put("z", "kept")
+        self.load()
+        b.press("Partitions")
+        b.press("Split: all keys")
+        b.fill("First key of the new partition", "m")
+        self.submit("Split")
+        self.wait_lines("#progress, #partitions tbody th", ["main", "p1"])
+        b.press("Split: main")
+        b.fill("First key of the new partition", "x\n")
+        b.wait_text("x is not inside main; expected a key before m", "dialog")
+        b.press("Cancel")
+        b.press("Rename: p1")
+        b.fill("New name", "rest")
+        self.submit("Rename")
+        b.press("Move: rest")
+        self.choose("Replicas on", "these members")
+        b.press("n3")
+        self.check_looks("move")
+        self.submit("Move")
+        self.wait_lines("#progress, td[data-title=Voters]", ["n1, n2, n3", "n3"])
+
+        cluster["n2"].terminate()  # a split to this node cannot end
+        self.call("cluster/partitions/change", action="SPLIT", at=b64("t"), name="late", nodes=["n2"])
+        b.wait_text("go to late: copying", "#progress")
+        self.check_looks("partitions")
+        self.confirm("Cancel split or merge", "Give up")
+        self.wait_lines("#progress, #partitions tbody th", ["main", "rest"])
+        self.confirm("Merge: rest", "Merge")
+        self.wait_lines("#partitions th a", ["main"])
+        self.assertEqual(self.stored("z"), b"kept")
+
     def test_splits(self):
         cluster = self.new_cluster(1).start()
 
@@ -183,6 +251,57 @@ class Changes(ConsoleTest):
         self.put(written[0], "after the split")
         self.go("key", key=written[0])
         self.wait_lines("ins", ["after the split", "before the split"])
+
+
+class Insight(ConsoleTest):
+    def test_top_and_clients(self):
+        b = self.browser
+        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200).start()
+        self.load()
+        for self.node in cluster:
+            self.put(b"<i>/all\xff", "x" * 200_000)
+        self.put("jobs/one", "x" * 300_000)  # the largest at its node, but not in the sum
+        self.go("top", seconds=300)
+        self.wait_lines("#top-keys tbody th", [r"<i>/all\xff", "jobs/one"])
+        self.check_looks("top")
+
+        watcher = self.enterContext(socket.create_connection(("127.0.0.1", cluster["n2"].client_port), e2e.LIMIT_S))
+        watcher.sendall(b"GET /watch/a HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        address = f"127.0.0.1:{watcher.getsockname()[1]}"
+        b.press("127.0.0.1")
+        b.fill("Address or user", address + "\n")
+        self.wait_lines("td[data-title=Watchers]", ["1"])
+        self.check_looks("clients")
+        self.confirm(f"Close: {address}", "Disconnect")
+        with contextlib.suppress(ConnectionResetError):
+            e2e.wait_until(lambda: not watcher.recv(4096), "the node has closed the connection")
+        b.wait_text("No such connections.")
+
+    def test_events_and_the_page_of_a_node(self):
+        b = self.browser
+        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200).start()
+        self.load()
+        b.press("n2")
+        b.wait_text('node = "n2"', "#settings")
+        self.confirm("Check now", "Check")
+        e2e.wait_until(lambda: re.search(r"group 0 \w+ sound \d+ s ago [23] of 3 0", self.lines("#replicas")[0]), "the check is over")
+        self.assertEqual(set(self.lines("td[data-title='Reported by']")), {"n2"})
+        self.check_looks("node")
+
+        old = cluster.leader()
+        old.terminate()
+        b.press("Events")
+        b.wait_text(f"Nothing from {old.name}", "main .note")
+        self.check_looks("events")
+        b.press("elections")
+        others = ", ".join(node.name for node in cluster.running())
+        e2e.wait_until(lambda: re.match(rf"{cluster.leader().name} is the leader term=\d+ elections {others} ",
+                                        "".join(self.lines("#events tbody tr"))), "the newest event is one election", every_s=0.2)
+        self.assertEqual(set(self.lines("td[data-title=Kind]")), {"elections"})
+        self.go("node", name=old.name)
+        b.wait_text("silent for", "#member")
+        self.go("node", name="<n9>")
+        b.wait_text("no member of this name")
 
 
 class Access(ConsoleTest):
@@ -222,6 +341,14 @@ class Access(ConsoleTest):
         b.press("Members")
         b.wait_text("Changes of members need the role root.")
         self.assertEqual(b.texts("main button"), ["Copy as command", "Plan"])
+        for view in "top", "clients", "events", "node", "partitions", "users":
+            self.go(view, name="n1")
+            b.wait_text("the role root.", "main")
+            self.assertLessEqual(set(b.texts("main :is(button, .problem)")), {"Copy as command", "Find"})
+        self.wait_lines(".chips li", ["app", "read and write: the prefix app/", "read: the key docs/one"])
+        b.press("Sizes")
+        b.press("app/")
+        self.wait_lines("#sizes tbody th", ["a"])
         b.press("Keys")
         self.wait_lines("#list tbody th", ["app/ 1 key", "docs/ 1 key"])
         for lease, key in enumerate(["secret/x", "docs/one"], 1):
@@ -248,6 +375,12 @@ class Access(ConsoleTest):
         self.log_in("root", "root-pw")
         b.press("Keys")
         self.wait_lines("#list tbody th", ["app/ 1 key", "docs/ 2 keys", "secret/ 1 key"])
+        b.press("Users")
+        b.press("Password: root")
+        b.fill("Password", "other-pw\tother-pw\n")
+        b.wait_text("Your log-in has ended.", "dialog")
+        self.log_in("root", "other-pw")
+        self.wait_lines("dialog, #users tbody th", ["ann", "root"])
 
     def test_tls_with_a_client_certificate(self):
         cluster = secured.Cluster(3, election_timeout_ms=2000, heartbeat_ms=200, extra="auth = { bcrypt_cost = 4; };")
@@ -262,6 +395,9 @@ class Access(ConsoleTest):
         b = self.browser = self.enterContext(Browser(identity=cluster.client_files("ann")))
         self.load("https://127.0.0.1")
         self.wait_lines(f"#account, {STATES}", ["ann", "up", "up", "up"])
+        b.press("n3")
+        self.wait_lines("#certificates tbody th", ["client", "client_ca", "peer", "peer_ca"])
+        self.check_looks("certificates")
         b.press("Keys")
         self.wait_lines("#list tbody th", ["app/ 1 key", "docs/ 1 key"])
         self.node.kill9()
@@ -274,12 +410,17 @@ class Access(ConsoleTest):
         self.new_cluster(1, extra="web = { console_read_only = true; };").start()
         self.put("a", "kept", lease=self.call("lease/grant", TTL=3600)["ID"])
         self.load()
-        for view, text in ("overview", "the end"), ("keys", "1 key"), ("key", "kept"), ("leases", "1 of 1"), ("members", "1 member"):
-            self.go(view, key="a")
+        self.call("auth/role/add", name="app")
+        for view, text in {"overview": "the end", "keys": "1 key", "key": "kept", "leases": "1 of 1", "members": "1 member",
+                           "sizes": "100 %", "top": "127.0.0.1", "clients": "127.0.0.1", "events": "is the leader", "node": "sound",
+                           "partitions": "the end", "users": "1 role"}.items():
+            self.go(view, key="a", name="n1")
             b.wait_text(text)
-            self.assertEqual(b.texts("main > .heading button, td button, form.fields:not(.search), .problem"), ["Copy as command"])
+            self.assertEqual(b.texts("main > .heading button, :is(td, #replicas) button, form.fields:not(.search), .problem, ul.note"),
+                             ["Copy as command"])
         for method, path in [("PUT", "/kv/a"), ("DELETE", "/kv/a"), ("POST", "/v3/kv/txn"), ("POST", "/v3beta/kv/put"),
-                             ("POST", "/v3/cluster/wish"), ("POST", "/v3/lease/revoke")]:
+                             ("POST", "/v3/cluster/wish"), ("POST", "/v3/lease/revoke"), ("POST", "/v3/cluster/clients/close"),
+                             ("POST", "/v3/cluster/partitions/change"), ("POST", "/v3/auth/user/add")]:
             answer = b.execute_script("return (await fetch(arguments[0], {method: arguments[1], body: '{}'})).text()", path, method)
             self.assertIn("403 the console is read-only", answer)
         self.assertEqual(self.stored("a"), b"kept")

@@ -141,6 +141,7 @@ bool web_console_only_reads(const char *method, struct view path)
         "auth/user/list",     "auth/role/list",  "cluster/config",
         "cluster/load",       "cluster/clients", "cluster/events",
         "cluster/sizes",      "cluster/examine", "cluster/diagnose",
+        "cluster/check", /* it can also start a scan, which a node does by itself, too */
     };
     if (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 || strcmp(method, "OPTIONS") == 0) {
         return true;

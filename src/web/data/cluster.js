@@ -8,7 +8,8 @@ import {firstOrigins, originOf} from "./reach.js";
 
 /**
  * @typedef {{id: string, name?: string, peer: string, client?: string, role: string, leader?: boolean, alive?: boolean,
- *     silent_ms?: string, lag_entries?: string, caught_up?: boolean, version?: string, draining?: boolean}} Member
+ *     silent_ms?: string, match_index?: string, lag_entries?: string, caught_up?: boolean, version?: string, draining?: boolean,
+ *     zone?: string}} Member
  * @typedef {{header: {cluster_id?: string, member_id: string, raft_term?: string}, cluster: string, members?: Member[],
  *     wish?: {voters?: number, heal_after_s?: number, remove_after_s?: number, paused?: boolean},
  *     leader_id?: string, from_leader?: boolean, zones?: {name: string, needed_by?: string}[],
@@ -16,7 +17,8 @@ import {firstOrigins, originOf} from "./reach.js";
  *     change_pending?: boolean, voters_wanted?: number, version: string, outage?: string, damage?: string,
  *     alarms?: {member_id: string, condition: "CONDITION_REPAIRING" | "CONDITION_DISPUTED" | "CONDITION_STUCK"}[],
  *     backup?: {vacant?: boolean, unarchived_ms?: string, verified_ago_ms?: string,
- *         report?: {node?: string, archived_ms?: string, full_copy_ms?: string, verified_ms?: string, problem?: string}},
+ *         report?: Partial<Record<"node" | "archived_ms" | "archived_revision" | "full_copy_ms" | "verified_ms" | "problem", string>>},
+ *     certificates?: {name: string, expires_s?: string, remaining_s?: string}[], certificate_files_invalid?: boolean,
  *     upgrade?: {release?: string, waits_for?: string}}} Cluster
  * @typedef {"writes" | "ranges" | "syncs" | "stage_disk" | "stage_commit" | "stage_apply"} Timed
  * @typedef {"clock_ms" | "applied_index" | "revision" | "compact_revision" | "free_bytes" | "connections" | "watchers" | "leases"

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Leases, and the locks and elections that they take part in.
 //
-// The store has no list of locks. A client that holds or waits for NAME has the key NAME/LEASE, with its lease in hex. The oldest
-// of these keys is the holder. The keys of an election have values.
+// The store has no list of locks. A client that holds or waits for NAME has the key NAME/LEASE, with its lease in hex without
+// leading zeros. The oldest of these keys is the holder. The keys of an election have values.
 
 import {parseKey, prefixEnd} from "../lib/bytes.js";
-import {hexId} from "../lib/format.js";
 import {Code, hasCode, read} from "./api.js";
 import {readable} from "./session.js";
 import {bounds, pairOf} from "./store.js";
@@ -13,7 +12,6 @@ import {bounds, pairOf} from "./store.js";
 /** @typedef {{id: string, granted: number, endsAt: number, keys: string[]}} Lease  granted: seconds; endsAt: as performance.now() */
 /** @typedef {{name: string, queue: import("./store.js").Pair[], length: number, lease?: Lease}} Contest  a lock or an election */
 
-export const PAGE_LEASES = 50;
 const CONTESTS_MAX = 100;
 const QUEUE_MAX = 6;
 const KEYS_SEARCHED_MAX = 1000;
@@ -34,7 +32,7 @@ function unlessDenied(error) {
  * @param {string | undefined} lease
  * @returns {string[]} the name of the key's lock or election, or nothing
  */
-const contestOf = (key, lease) => lease && key.endsWith(`/${hexId(lease)}`) ? [key.slice(0, key.lastIndexOf("/"))] : [];
+const contestOf = (key, lease) => lease && key.endsWith(`/${BigInt(lease).toString(16)}`) ? [key.slice(0, key.lastIndexOf("/"))] : [];
 
 /**
  * @param {string} id
@@ -74,17 +72,17 @@ async function leasesBelow(prefix, signal) {
 
 /**
  * @param {string} find  a lease in hex, or a prefix of keys; empty: all leases
- * @param {number} skip  leases on earlier pages
+ * @param {(ids: string[]) => string[]} onPage  chooses those to load
  * @param {AbortSignal} signal
  */
-export async function loadLeases(find, skip, signal) {
+export async function loadLeases(find, onPage, signal) {
     /** @type {{header?: object, leases?: {ID: string}[]}} */
     const all = find ? {} : await read("lease/leases", {}, signal).catch(unlessDenied);
     const found = all.header ? (all.leases ?? []).map(lease => lease.ID) : await leasesBelow(parseKey(find), signal);
-    const named = /^[0-7]?[0-9a-f]{1,15}$/i.test(find) ? await loadLease(String(BigInt(`0x${find}`)), signal) : [];
+    const named = /^[0-9a-f]{1,16}$/i.test(find) ? await loadLease(String(BigInt.asIntN(64, BigInt(`0x${find}`))), signal) : [];
     const ids = [...new Set([...found, ...named.map(lease => lease.id)])].sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
-    const leases = (await Promise.all(ids.slice(skip, skip + PAGE_LEASES).map(id => loadLease(id, signal)))).flat();
+    const leases = (await Promise.all(onPage(ids).map(id => loadLease(id, signal)))).flat();
     const names = [...new Set(leases.flatMap(lease => lease.keys.flatMap(key => contestOf(key, lease.id))))].sort();
     const contests = (await Promise.all(names.slice(0, CONTESTS_MAX).map(name => loadContest(name, leases, signal)))).flat();
-    return {total: ids.length, leases, contests, complete: ids.length <= PAGE_LEASES && names.length <= CONTESTS_MAX};
+    return {total: ids.length, leases, contests, complete: onPage(ids).length === ids.length && names.length <= CONTESTS_MAX};
 }

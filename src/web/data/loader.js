@@ -5,7 +5,7 @@ import {message} from "../lib/format.js";
 import {pause} from "../lib/time.js";
 import {Code, hasCode} from "./api.js";
 import {onStatus} from "./cluster.js";
-import {loadRights} from "./session.js";
+import {isRoot, loadRights} from "./session.js";
 
 const REST_MS = 250;
 const REST_MS_MAX = 5000;
@@ -19,11 +19,13 @@ const DENIALS_MAX = 3; // then the view stops asking, because each refusal is a 
  * @param {AbortSignal} signal
  * @param {() => void} draw  is called after each read
  * @param {() => Promise<T>} load
+ * @param {number} everyMs  also read again so often, while the tab is visible
  */
-export function loader(signal, draw, load) {
+export function loader(signal, draw, load, everyMs = Infinity) {
     let wanted = false;
     let running = false;
     let denials = 0;
+    let began = 0;
     let rightsKnown = false;
     const state = {value: /** @type {T | undefined} */ (undefined), problem: "", reload};
 
@@ -47,7 +49,7 @@ export function loader(signal, draw, load) {
     async function reload() {
         wanted = true;
         while (wanted && !running && !signal.aborted) {
-            const began = performance.now();
+            began = performance.now();
             [wanted, running] = [false, true];
             await once();
             draw();
@@ -56,7 +58,17 @@ export function loader(signal, draw, load) {
         }
     }
 
-    onStatus(() => state.problem && denials < DENIALS_MAX && reload(), signal);
+    onStatus(() => (state.problem ? denials < DENIALS_MAX : !running && performance.now() - began > everyMs) && reload(), signal);
     reload();
     return state;
 }
+
+/**
+ * A loader for calls that need the role root. For another user it makes none of them, and its value is null.
+ * @template T
+ * @param {AbortSignal} signal
+ * @param {() => void} draw
+ * @param {() => Promise<T>} load
+ * @param {number} [everyMs]
+ */
+export const rootLoader = (signal, draw, load, everyMs) => loader(signal, draw, async () => isRoot() ? load() : null, everyMs);

@@ -24,18 +24,20 @@ let certified = "";
 export const user = () => sessionStorage.getItem("user") ?? certified;
 let rights = connection.token ? NOTHING : EVERYTHING;
 
+/** @param {Permission} permission */
+export function rangeOf(permission) {
+    const [from, end] = [permission.key, permission.range_end].map(text => atob(text ?? ""));
+    return {from: from === "\0" ? "" : from, to: end === "\0" ? END : end || `${from}\0`};
+}
+
 /**
  * Sorted ranges that do not touch.
  * @param {Permission[]} permissions
  */
 function merge(permissions) {
-    const ranges = permissions.map(permission => {
-        const [from, end] = [permission.key, permission.range_end].map(text => atob(text ?? ""));
-        return {from: from === "\0" ? "" : from, to: end === "\0" ? END : end || `${from}\0`};
-    });
     /** @type {Range[]} */
     const merged = [];
-    for (const range of ranges.sort((a, b) => a.from < b.from ? -1 : 1)) {
+    for (const range of permissions.map(rangeOf).sort((a, b) => a.from < b.from ? -1 : 1)) {
         const last = merged.at(-1);
         if (!last || range.from > last.to) {
             merged.push(range);
@@ -118,5 +120,5 @@ export const mayWrite = (from, to = `${from}\0`) => !readOnly && rights.writable
 
 export const isRoot = () => rights.root;
 
-/** May the user change the members? */
+/** May the user change members, partitions and users? */
 export const mayManage = () => !readOnly && rights.root;

@@ -63,6 +63,12 @@ export function showKey(key) {
 }
 
 /**
+ * The same for the name of a user or role.
+ * @param {string} text
+ */
+export const showName = text => showKey(fromText(text));
+
+/**
  * The reverse of showKey.
  * @param {string} text
  */

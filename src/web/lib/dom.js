@@ -5,7 +5,7 @@
 /** @typedef {Child | Child[]} Children */
 /** @typedef {Record<string, string | number | boolean | undefined | ((event: Event) => unknown)>} Attributes */
 
-const SVG_TAGS = ["svg", "path", "rect", "text"];
+const SVG_TAGS = ["svg", "path", "rect", "title"];
 const HANDLERS = ["onclick", "oninput", "onchange", "onsubmit"];
 
 /** @param {Children[]} children */

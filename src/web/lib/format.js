@@ -16,7 +16,7 @@ const short = value => value < 10 ? String(Number(value.toFixed(1))) : number(va
 export const count = (value, noun) => `${number(value)} ${noun}${value === 1 ? "" : "s"}`;
 
 /** @param {number} perSecond */
-export const rate = perSecond => Number.isNaN(perSecond) ? UNKNOWN : `${short(perSecond)}/s`;
+export const rate = perSecond => Number.isNaN(perSecond) ? UNKNOWN : perSecond > 0 && perSecond < 0.05 ? "<0.1/s" : `${short(perSecond)}/s`;
 
 /** @param {number} bytes */
 export function size(bytes) {
@@ -35,10 +35,13 @@ export function delay(us) {
 /** @param {number} seconds */
 export function duration(seconds) {
     const s = Math.max(0, Math.round(seconds));
-    const [large, small, size] = s < 3600 ? ["min", "s", 1] : ["h", "min", 60];
-    const rest = Math.floor(s / size) % 60;
-    return s < 60 ? `${s} s` : `${number(Math.floor(s / size / 60))} ${large}${rest ? ` ${rest} ${small}` : ""}`;
+    const [large, largeS, small, smallS] = s < 3600 ? ["min", 60, "s", 1] : s < 86400 ? ["h", 3600, "min", 60] : ["d", 86400, "h", 3600];
+    const rest = Math.floor(s % largeS / smallS);
+    return s < 60 ? `${s} s` : `${number(Math.floor(s / largeS))} ${large}${rest ? ` ${rest} ${small}` : ""}`;
 }
+
+/** A duration as the API has it. */
+export const age = (ms = "0") => duration(Number(ms) / 1000);
 
 /**
  * Local time with its offset, in a form that `holdfastctl --at` accepts.
@@ -55,7 +58,7 @@ export function moment(ms) {
  * The id of a lease or member, as the command lines write it.
  * @param {string} decimal
  */
-export const hexId = decimal => BigInt(decimal).toString(16);
+export const hexId = decimal => BigInt.asUintN(64, BigInt(decimal)).toString(16).padStart(16, "0");
 
 /** @param {unknown} error */
 export const message = error => error instanceof Error ? error.message : String(error);

@@ -9,8 +9,9 @@ import {openDialog} from "./dialog.js";
 import {button, choice} from "./widgets.js";
 
 /**
- * @typedef {{title: string, path: string, body?: object, words: string[], etcdctl?: string[] | null}} Command
- *     words: arguments of holdfastctl, as Bytes; etcdctl: its arguments if they differ, or null if it has no such command
+ * @typedef {{title: string, path?: string, body?: object, words?: string[], etcdctl?: string[] | null, origin?: string}} Command
+ *     path: for curl; words: arguments of holdfastctl, as Bytes; etcdctl: its arguments if they differ, or null if it has no such command;
+ *     origin: of the node to ask, if it matters
  */
 
 let chosenTool = "curl";
@@ -46,22 +47,25 @@ export const asArgument = key => key.startsWith("-") ? ["--", key] : [key];
  * @param {string} tool
  * @returns {string} empty: impossible
  */
-function lineOf({path, body, words, etcdctl = words}, tool) {
+function lineOf({path = "", body, words, etcdctl = words, origin = connection.origin}, tool) {
     const login = connection.token ? ["--user", fromText(user())] : [];
     const own = tool === "etcdctl" ? etcdctl : words;
+    if (tool === "curl" && !path) {
+        return "";
+    }
     if (tool === "curl") {
         const asIs = /%2e/i.test(path) ? ["--path-as-is"] : []; // newer versions of curl also remove encoded dots
-        const data = body ? ["-d", JSON.stringify(body)] : [];
-        return ["curl", "-sSN", ...asIs, ...login, connection.origin + path, ...data].map(quote).join(" ");
+        const data = body ? ["-d", fromText(JSON.stringify(body))] : [];
+        return ["curl", "-sSN", ...asIs, ...login, origin + path, ...data].map(quote).join(" ");
     }
-    return own && !own.join().includes("\0") ? [tool, `--endpoints=${connection.origin}`, ...login, ...own].map(quote).join(" ") : "";
+    return own && !own.join().includes("\0") ? [tool, `--endpoints=${origin}`, ...login, ...own].map(quote).join(" ") : "";
 }
 
 /**
  * A command line of holdfastctl.
  * @param {string[]} words
  */
-export const controlLine = words => lineOf({title: "", path: "", words}, "holdfastctl");
+export const controlLine = words => lineOf({title: "", words}, "holdfastctl");
 
 /**
  * @param {HTMLElement} element
@@ -91,7 +95,7 @@ function show(commands) {
                 result = await copy(byId(`command-${i}`)) ? `Copied: ${command.title}` : "The command is selected. Press Ctrl+C.";
                 draw();
             }, {label: `Copy: ${command.title}`}),
-        ] : h("p.quiet", {}, `${chosenTool} cannot ask for this. Use curl.`))),
+        ] : h("p.quiet", {}, `${chosenTool} cannot ask for this. Use ${command.path ? "curl" : "holdfastctl"}.`))),
         h("div.row.end", {}, h("span.quiet", {role: "status"}, result), button("Close", close)),
     ]);
 }

@@ -3,7 +3,7 @@
 
 import {byId, h, update} from "../lib/dom.js";
 import {message} from "../lib/format.js";
-import {button, problem} from "./widgets.js";
+import {button, form, problem} from "./widgets.js";
 
 /** @typedef {import("../lib/dom.js").Children} Children */
 
@@ -42,10 +42,10 @@ export function openDialog(title, render) {
 
 /**
  * Ask before an action. If the action fails, the dialog stays and shows why.
- * @param {{title: string, text: Children, verb: string, danger?: boolean}} question
+ * @param {{title: string, text: Children, verb: string, danger?: boolean, fields?: (draw: () => void) => Children}} question
  * @param {() => Promise<string>} act  returns the notice
  */
-export function confirmAction({title, text, verb, danger}, act) {
+export function confirmAction({title, text, verb, danger, fields}, act) {
     let busy = false;
     let failure = "";
     const element = openDialog(title, ({draw, close}) => {
@@ -64,8 +64,9 @@ export function confirmAction({title, text, verb, danger}, act) {
                 }
             }
         }
-        return [h("div", {id: "question"}, text), problem(failure), h("div.row.end", {}, button(busy ? "Close" : "Cancel", close),
-            button(busy ? "Working…" : verb, () => busy || run(), {kind: danger ? "danger" : "primary"}))];
+        return [form("form.stack", () => busy || run(), h("div", {id: "question"}, text), fields?.(draw), problem(failure),
+            h("div.row.end", {}, button(busy ? "Close" : "Cancel", close),
+                h(`button.button.${danger ? "danger" : "primary"}`, {}, busy ? "Working…" : verb)))];
     });
     element.setAttribute("aria-describedby", "question");
 }

@@ -33,10 +33,11 @@ export function checkPlace(place) {
  * The address of a key or a list, with the separator and revision of a place.
  * @param {Place} place
  * @param {Partial<Place>} target
+ * @param {string} list  the view for a prefix
  */
-export function addressFrom(place, {key, prefix, from, revision = place.revision}) {
+export function addressFrom(place, {key, prefix, from, revision = place.revision}, list = "keys") {
     const shown = (/** @type {string | undefined} */ bytes) => bytes ? showKey(bytes) : undefined;
-    return address(key ? "key" : "keys", {
+    return address(key ? "key" : list, {
         key: shown(key), prefix: shown(prefix), from: shown(from), revision: revision || undefined,
         separator: place.separator === "/" ? undefined : showKey(place.separator),
     });
@@ -50,11 +51,14 @@ export function foldersOf({key, prefix, separator}) {
     return separator ? (key || prefix).split(separator).slice(0, -1).map(name => name + separator) : [];
 }
 
-/** @param {Place} place */
-export function breadcrumbs(place) {
-    return h("nav.crumbs", {"aria-label": "Folders"}, h("a", {href: addressFrom(place, {})}, "All keys"),
+/**
+ * @param {Place} place
+ * @param {string} [list]  as for addressFrom
+ */
+export function breadcrumbs(place, list) {
+    return h("nav.crumbs", {"aria-label": "Folders"}, h("a", {href: addressFrom(place, {}, list)}, "All keys"),
         foldersOf(place).map((name, i, all) =>
-            h("a.mono", {href: addressFrom(place, {prefix: all.slice(0, i + 1).join("")})}, showKey(name))));
+            h("a.mono", {href: addressFrom(place, {prefix: all.slice(0, i + 1).join("")}, list)}, showKey(name))));
 }
 
 /** @param {Place} place */

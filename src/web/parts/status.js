@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The state of a member and of the autopilot, for the overview and the members' view.
+// The state of a member, of the autopilot and of backups, for the views that share them.
 
-import {cluster, failedFeedOf, feedOf, members, outage, votes} from "../data/cluster.js";
+import {cluster, failedFeedOf, feedOf, members, nameOf, outage, votes} from "../data/cluster.js";
 import {h} from "../lib/dom.js";
-import {duration} from "../lib/format.js";
+import {age, duration, moment, number} from "../lib/format.js";
 import {badge, card, facts, row} from "./widgets.js";
 
 /** @typedef {import("../data/cluster.js").Member} Member */
@@ -13,7 +13,7 @@ const ROLES = {
     ROLE_VOTER: "voter", ROLE_STANDBY: "standby", ROLE_JOINING: "becoming a voter", ROLE_LEAVING: "giving up its vote",
     ROLE_DECLARED: "declared",
 };
-const CONDITIONS = {CONDITION_REPAIRING: "repairs damage", CONDITION_DISPUTED: "differs from others", CONDITION_STUCK: "damaged"};
+export const CONDITIONS = {CONDITION_REPAIRING: "repairs damage", CONDITION_DISPUTED: "differs from others", CONDITION_STUCK: "damaged"};
 
 /** @param {Member} member */
 export function roleBadges(member) {
@@ -31,7 +31,7 @@ export function healthOf(member) {
         return ["not started", "warn"];
     }
     if (cluster?.from_leader && !member.alive && !outage()) {
-        return [`silent for ${duration(Number(member.silent_ms ?? 0) / 1000)}`, "bad"];
+        return [`silent for ${age(member.silent_ms)}`, "bad"];
     }
     const alarm = cluster?.alarms?.find(one => one.member_id === member.id);
     if (alarm) {
@@ -47,6 +47,36 @@ export function healthOf(member) {
     return status.cluster.leader_id ? ["up", "good"] : ["has no leader", "warn"];
 }
 
+/**
+ * The log index and the lag of a member. Both come from one message of the leader, because the nodes report at different moments.
+ * @param {Member} member
+ */
+export const progressOf = member =>
+    [member.match_index, member.lag_entries].map(value => number(cluster?.from_leader && !outage() ? value ?? 0 : NaN));
+
+/**
+ * Names the nodes whose answers are missing.
+ * @param {import("../data/nodes.js").Reply[]} replies
+ */
+export function missingNote(replies) {
+    const lines = replies.filter(reply => reply.problem).map(({member, problem}) => `Nothing from ${nameOf(member)}: ${problem}.`);
+    return lines.length > 0 && h("ul.note", {}, lines.map(line => h("li", {}, line)));
+}
+
+/** Nothing if no backup service has run. */
+export function backupsCard() {
+    const {report, vacant, unarchived_ms: unarchivedMs, verified_ago_ms: verifiedAgoMs} = cluster?.backup ?? {};
+    const state = vacant ? badge("no service is active", "bad") : report?.problem ? badge("failing", "bad") : badge("active", "good");
+    return report && card("backups", "Backup service", state, facts("facts.broad", {
+        [vacant ? "Last active on" : "Active on"]: report.node ?? "–",
+        "Not archived": !report.archived_ms ? "everything" : unarchivedMs ? `changes up to ${age(unarchivedMs)} old` : "nothing",
+        "Archived up to": !report.archived_ms ? "–" :
+            [moment(Number(report.archived_ms)), h("small.quiet", {}, `revision ${report.archived_revision ?? 0}`)],
+        "Last full copy": report.full_copy_ms ? moment(Number(report.full_copy_ms)) : "none",
+        "Last verified restore": report.verified_ms ? `${age(verifiedAgoMs)} ago` : "none",
+    }), report.problem && h("p.note", {}, report.problem));
+}
+
 /** @param {import("../lib/dom.js").Children[]} controls */
 export function autopilotCard(...controls) {
     const {wish: policy = {}, autopilot = {}, from_leader: known = false, upgrade = {}} = cluster ?? {};
@@ -54,7 +84,7 @@ export function autopilotCard(...controls) {
         !known ? badge("unknown") :
             cluster?.change_pending || autopilot.action === "CHANGE" ? badge("changing the voters", "accent") :
                 autopilot.action === "WAIT" ? badge("waiting", "warn") : badge("at rest", "good");
-    const ago = duration(Number(autopilot.last_change_ago_ms ?? 0) / 1000);
+    const ago = age(autopilot.last_change_ago_ms);
     return card("autopilot", "Autopilot", state, facts("facts", {
         "Voters": `${members().filter(votes).length} now, target ${policy.voters ?? `auto (${cluster?.voters_wanted})`}`,
         "Replaces a silent voter": policy.heal_after_s ? `after ${duration(policy.heal_after_s)}` : "never",

@@ -21,6 +21,21 @@ export function address(view, parameters = {}) {
 /** @param {string} key */
 export const keyLink = key => h("a.mono", {href: address("key", {key: showKey(key)})}, showKey(key));
 
+/** @param {string} name */
+export const nodeLink = name => h("a", {href: address("node", {name})}, name);
+
+/** @param {string} text */
+export const quiet = text => h("span.quiet", {}, text);
+
+/**
+ * @param {number} part
+ * @param {number} whole
+ */
+export function share(part, whole) {
+    const value = Math.min(1, part / whole || 0);
+    return h("span.share", {}, h("progress", {value, "aria-hidden": "true"}), h("span", {}, `${Math.round(100 * value)} %`));
+}
+
 /**
  * @param {string} text
  * @param {() => unknown} onclick
@@ -29,6 +44,14 @@ export const keyLink = key => h("a.mono", {href: address("key", {key: showKey(ke
 export function button(text, onclick, {kind = "", label} = {}) {
     return h(`button.button.${kind}`, {type: "button", onclick: () => void onclick(), "aria-label": label, "data-key": label}, text);
 }
+
+/**
+ * A button in a row of a table.
+ * @param {string} text
+ * @param {string} subject  of the row
+ * @param {() => unknown} onclick
+ */
+export const action = (text, subject, onclick) => button(text, onclick, {kind: "small", label: `${text}: ${subject}`});
 
 /**
  * @param {string} text
@@ -47,6 +70,17 @@ export const empty = (...children) => h("p.empty", {}, ...children);
 
 /** @param {Children[]} children */
 export const row = (...children) => h("div.row", {}, ...children);
+
+/**
+ * The value of a loader, or why it has none.
+ * @template T
+ * @param {{value: T | null | undefined, problem: string}} loaded
+ * @param {(value: T) => Children[]} render
+ */
+export function whenLoaded({value, problem: failure}, render) {
+    const content = value ? render(value) : [value === null ? empty("This view needs the role root.") : !failure && empty("Loading…")];
+    return [problem(failure), ...content.flat()];
+}
 
 /**
  * The top of a view.
@@ -88,6 +122,23 @@ export function field(label, name, attributes, ...children) {
     return h("div.field", {"data-key": attributes.id}, h("label", {for: attributes.id}, label),
         h(name, {autocomplete: "off", autocapitalize: "off", spellcheck: "false", ...attributes}, ...children));
 }
+
+/**
+ * @param {string} label
+ * @param {Attributes & {id: string}} attributes
+ * @param {string[][]} options  value and text
+ * @param {string} [first]  the value at the start
+ */
+export function select(label, attributes, options, first) {
+    return field(label, "select", attributes,
+        options.map(([value, text = value]) => h("option", {value, selected: value === first}, text)));
+}
+
+/**
+ * @param {string} label
+ * @param {Attributes & {id: string}} attributes
+ */
+export const checkbox = (label, attributes) => h("label.check", {}, h("input", {type: "checkbox", ...attributes}), label);
 
 /**
  * Buttons of which one is pressed.

@@ -3,17 +3,18 @@
 
 import {write} from "../data/api.js";
 import {greatest, onStatus} from "../data/cluster.js";
-import {loadLeases, PAGE_LEASES} from "../data/leases.js";
+import {loadLeases} from "../data/leases.js";
 import {loader} from "../data/loader.js";
 import {readOnly} from "../data/reach.js";
 import {mayWrite} from "../data/session.js";
 import {showKey} from "../lib/bytes.js";
-import {h, input} from "../lib/dom.js";
+import {h} from "../lib/dom.js";
 import {count, duration, hexId, number} from "../lib/format.js";
 import {asArgument, commandButton, inPath} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
+import {finder, paging} from "../parts/paging.js";
 import {preview} from "../parts/value.js";
-import {address, button, card, empty, field, form, heading, keyLink, problem, row, table} from "../parts/widgets.js";
+import {address, button, card, empty, heading, keyLink, problem, row, table} from "../parts/widgets.js";
 
 /** @typedef {import("../data/leases.js").Lease} Lease */
 /** @typedef {import("../data/leases.js").Contest} Contest */
@@ -86,12 +87,11 @@ function commandsOf(shown, contests) {
 
 /** @type {import("../main.js").View} */
 export function leases({parameters, signal, draw}) {
-    const find = parameters.get("find") || undefined;
-    const skip = Math.max(0, Number(parameters.get("skip")) || 0);
+    const pages = paging(parameters);
     let seen = {at: 0, leases: 0};
     const loaded = loader(signal, draw, () => {
         seen = {at: performance.now(), leases: greatest("leases")};
-        return loadLeases(find ?? "", skip, signal);
+        return loadLeases(parameters.get("find") ?? "", pages.cut, signal);
     });
     onStatus(() => {
         if (greatest("leases") !== seen.leases || performance.now() - seen.at > RELOAD_MS) {
@@ -109,22 +109,19 @@ export function leases({parameters, signal, draw}) {
             some(lease.keys.slice(0, keysMax).map(keyLink), lease.keys.length), remaining(lease), revokeButton(lease, loaded.reload)]}));
         return [
             !complete && h("p.note", {}, "These are only locks and elections of the leases on this page. Find others by their name."),
-            card("locks", "Locks", null,
-                locks.length ? table("Locks", ["Lock", "Holder", "Remaining", "Waiting"], locks.map(contestRow)) : empty("No locks.")),
-            card("elections", "Elections", null, !elections.length ? empty("No elections.") :
+            locks.length > 0 &&
+                card("locks", "Locks", null, table("Locks", ["Lock", "Holder", "Remaining", "Waiting"], locks.map(contestRow))),
+            elections.length > 0 && card("elections", "Elections", null,
                 table("Elections", ["Election", "Leader", "Remaining", "Candidates"], elections.map(contestRow))),
-            card("leases", "Leases", h("span.quiet", {}, `${rows.length} of ${number(total)}`),
-                rows.length ? table("Leases", ["Lease", "Keys", "Remaining", ">Actions"], rows) : empty("No leases."),
-                row(skip > 0 && h("a.button", {href: address("leases", {find, skip: skip - PAGE_LEASES})}, "Previous page"),
-                    skip + PAGE_LEASES < total &&
-                        h("a.button.last", {href: address("leases", {find, skip: skip + PAGE_LEASES})}, "Next page"))),
+            total === 0 ? empty("No leases, locks or elections.") :
+                card("leases", "Leases", h("span.quiet", {}, `${rows.length} of ${number(total)}`),
+                    table("Leases", ["Lease", "Keys", "Remaining", ">Actions"], rows), pages.links(total)),
         ];
     }
 
     return () => [
         heading("Leases, locks and elections", commandButton(() => commandsOf(loaded.value?.leases ?? [], loaded.value?.contests ?? []))),
-        form("form.fields.search", () => location.assign(address("leases", {find: input("find").value || undefined})),
-            field("Lease, name or key prefix", "input.mono", {id: "find", type: "search", value: find}), h("button.button", {}, "Find")),
+        finder("Lease, name or key prefix", parameters),
         problem(loaded.problem),
         loaded.value ? cards(loaded.value) : !loaded.problem && empty("Loading…"),
     ];

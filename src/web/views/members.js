@@ -12,7 +12,7 @@ import {commandButton} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
 import {plannerCard} from "../parts/planner.js";
 import {autopilotCard, healthOf, roleBadges} from "../parts/status.js";
-import {badge, button, card, empty, field, form, heading, problem, table} from "../parts/widgets.js";
+import {action, badge, button, card, empty, form, heading, nodeLink, problem, select, table} from "../parts/widgets.js";
 
 /** @typedef {import("../data/cluster.js").Member} Member */
 
@@ -74,18 +74,14 @@ function setPaused(paused) {
 
 /** @param {Member} member */
 function memberRow(member) {
-    /**
-     * @param {string} text
-     * @param {(member: Member) => void} act
-     */
-    const action = (text, act) => button(text, () => act(member), {kind: "small", label: `${text}: ${nameOf(member)}`});
+    const name = nameOf(member);
     const actions = h("div.row.end", {},
-        member.role === "ROLE_VOTER" && !member.leader && !member.draining && action("Make leader", moveLeader),
-        member.role !== "ROLE_DECLARED" && action(member.draining ? "Undrain" : "Drain", drain),
-        action("Remove", remove));
+        member.role === "ROLE_VOTER" && !member.leader && !member.draining && action("Make leader", name, () => moveLeader(member)),
+        member.role !== "ROLE_DECLARED" && action(member.draining ? "Undrain" : "Drain", name, () => drain(member)),
+        action("Remove", name, () => remove(member)));
     return {
         key: member.id,
-        cells: [[nameOf(member), h("small.mono.quiet", {}, hexId(member.id))], roleBadges(member), badge(...healthOf(member)),
+        cells: [[nodeLink(name), h("small.mono.quiet", {}, hexId(member.id))], roleBadges(member), badge(...healthOf(member)),
             h("code", {}, member.client ?? "–"), h("code", {}, member.peer), ...mayManage() ? [actions] : []],
     };
 }
@@ -93,8 +89,7 @@ function memberRow(member) {
 function autopilotControls() {
     const {voters = 0, paused = false} = cluster?.wish ?? {};
     return form("form.fields", scale,
-        field("Voters", "select", {id: "voters"},
-            [0, 1, 3, 5, 7].map(value => h("option", {value, selected: value === voters}, String(value || "auto")))),
+        select("Voters", {id: "voters"}, [["0", "auto"], ["1"], ["3"], ["5"], ["7"]], String(voters)),
         h("button.button", {}, "Scale"),
         button(paused ? "Resume autopilot" : "Pause autopilot", () => setPaused(!paused), {kind: "last"}));
 }

@@ -3,13 +3,14 @@
 
 import {cluster, feedOf, greatest, liveFeeds, members, nameOf, onStatus, outage} from "../data/cluster.js";
 import {diskDelay, sum} from "../data/figures.js";
+import {describe, partitionsLoader} from "../data/partitions.js";
 import {h} from "../lib/dom.js";
-import {delay, duration, moment, number, rate, size} from "../lib/format.js";
+import {delay, number, rate, size} from "../lib/format.js";
 import {chart} from "../parts/chart.js";
 import {commandButton} from "../parts/commands.js";
-import {partitionsCard} from "../parts/partitions.js";
-import {autopilotCard, healthOf, roleBadges} from "../parts/status.js";
-import {badge, card, empty, facts, heading, table} from "../parts/widgets.js";
+import {partitionsBar, partitionsTable} from "../parts/partitions.js";
+import {autopilotCard, backupsCard, healthOf, progressOf, roleBadges} from "../parts/status.js";
+import {address, badge, card, empty, facts, heading, nodeLink, table, whenLoaded} from "../parts/widgets.js";
 
 const COMMANDS = [
     {title: "Nodes", path: "/v3/maintenance/status", body: {}, words: ["status"],
@@ -17,6 +18,7 @@ const COMMANDS = [
     {title: "Autopilot", path: "/v3/cluster", body: {}, words: ["cluster", "status"], etcdctl: null},
     {title: "Partitions", path: "/v3/cluster/partitions", body: {}, words: ["partition", "list"], etcdctl: null},
 ];
+const PARTITIONS_SHOWN = 10;
 
 function verdict() {
     const tones = members().map(member => healthOf(member)[1]);
@@ -33,27 +35,22 @@ function nodeRow(member) {
     return {
         key: member.id,
         cells: [
-            nameOf(member), roleBadges(member), badge(...healthOf(member)),
-            number(status?.cluster.header.raft_term ?? NaN), number(status?.applied_index ?? NaN),
-            number(cluster?.from_leader && !outage() ? member.lag_entries ?? 0 : NaN),
+            nodeLink(nameOf(member)), roleBadges(member), badge(...healthOf(member)),
+            number(status?.cluster.header.raft_term ?? NaN), ...progressOf(member),
             delay(feed ? diskDelay(feed) : NaN), size(Number(status?.free_bytes)), status?.cluster.version ?? member.version ?? "–",
         ],
     };
 }
 
-function backupsCard() {
-    const {report, vacant, unarchived_ms: unarchivedMs, verified_ago_ms: verifiedAgoMs} = cluster?.backup ?? {};
-    if (!report) {
-        return card("backups", "Backups", badge("off"), empty("No backup service has run in this cluster."));
-    }
-    const age = (ms = "0") => duration(Number(ms) / 1000);
-    const state = vacant ? badge("no service is active", "bad") : report.problem ? badge("failing", "bad") : badge("active", "good");
-    return card("backups", "Backups", state, facts("facts", {
-        [vacant ? "Last active on" : "Active on"]: report.node ?? "–",
-        "Not archived": !report.archived_ms ? "everything" : unarchivedMs ? `changes up to ${age(unarchivedMs)} old` : "nothing",
-        "Last full copy": report.full_copy_ms ? moment(Number(report.full_copy_ms)) : "none",
-        "Last verified restore": report.verified_ms ? `${age(verifiedAgoMs)} ago` : "none",
-    }), report.problem && h("p.note", {}, report.problem));
+/**
+ * The table has the partitions that are down, and then the largest ones.
+ * @param {import("../data/partitions.js").Listed[]} listed
+ */
+function partitionsSummary(listed) {
+    const all = listed.map(describe);
+    const shown = [...all].sort((a, b) => Number(!a.outage) - Number(!b.outage) || b.bytes - a.bytes).slice(0, PARTITIONS_SHOWN);
+    return [partitionsBar(all), partitionsTable(all.filter(part => shown.includes(part))),
+        all.length > shown.length && h("p", {}, h("a", {href: address("partitions")}, `All ${all.length} partitions`))];
 }
 
 /** @param {import("../data/cluster.js").Counted} name */
@@ -63,9 +60,9 @@ const total = name => sum(liveFeeds().map(feed => Number(feed.recent[0][name] ??
 const ifKnown = value => number(liveFeeds().length ? value : NaN);
 
 /** @type {import("../main.js").View} */
-export function overview(page) {
-    const partitions = partitionsCard(page);
-    onStatus(page.draw, page.signal);
+export function overview({signal, draw}) {
+    const map = partitionsLoader(signal, draw);
+    onStatus(draw, signal);
     return () => [heading("Overview", commandButton(() => COMMANDS)), !cluster ? empty("Connecting…") : [
         facts("tiles", {
             "Cluster": verdict(),
@@ -74,13 +71,13 @@ export function overview(page) {
             "Watchers": ifKnown(total("watchers")),
         }),
         card("nodes", "Nodes", null, table("Nodes",
-            ["Node", "Role", "State", ">Term", ">Applied index", ">Lag", ">Disk delay", ">Free space", ">Version"],
+            ["Node", "Role", "State", ">Term", ">Log index", ">Lag", ">Disk delay", ">Free space", ">Version"],
                 members().map(nodeRow))),
         h("div.charts", {},
             chart("requests", "Requests", ["writes", "reads"], rate),
             chart("latency", "Mean latency", ["write", "read"], delay),
             chart("stages", "Stages of a put", ["commit", "disk", "apply"], delay)),
-        partitions(),
+        card("partitions", "Partitions", null, whenLoaded(map, partitionsSummary)),
         autopilotCard(),
         backupsCard(),
     ]];

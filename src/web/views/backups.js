@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// #/backups: what the backup service has reported. No node reads the archive for a client, so the view gives commands for that.
+
+import {cluster, onStatus} from "../data/cluster.js";
+import {h} from "../lib/dom.js";
+import {commandButton, controlLine} from "../parts/commands.js";
+import {backupsCard} from "../parts/status.js";
+import {address, badge, card, empty, heading} from "../parts/widgets.js";
+
+const COMMANDS = [{title: "State of the backups", path: "/v3/cluster", body: {}, words: ["status"], etcdctl: null}];
+
+/**
+ * @param {string} text
+ * @param {string} line
+ */
+const step = (text, line) => [h("p", {}, text), h("pre", {}, line)];
+
+const setupCard = () => card("backups", "Backup service", badge("off", "warn"),
+    step("No backup service has run in this cluster. Name a shared directory or an S3 bucket in the configuration of each node:",
+        'backup = { to = "/srv/backup/holdfast"; };'),
+    step("Then start the service on each node. With authentication, its user needs the role holdfast-backup.",
+        "systemctl enable --now holdfast-backup"));
+
+const archiveCard = () => card("archive", "The archive", null,
+    step("On a node, list the times that can be restored:", "holdfastctl backup list"),
+    step("Try a restore into a temporary file:", "holdfastctl backup verify"),
+    h("p", {}, "After a wrong change, open its folder in ", h("a", {href: address("keys")}, "Keys"), " and choose Undo folder."));
+
+/** @type {import("../main.js").View} */
+export function backups({signal, draw}) {
+    onStatus(draw, signal);
+    return () => [heading("Backups", commandButton(() => COMMANDS)), !cluster ? empty("Connecting…") : [
+        ...cluster.backup?.report ? [backupsCard(), archiveCard()] : [setupCard()],
+        card("snapshot", "A single file", null,
+            step("Save all keys, leases and users as they are now:", controlLine(["snapshot", "save", "backup.db"]))),
+    ]];
+}
