@@ -336,7 +336,7 @@ class Console(ConsoleTest, e2e.ClusterTest):
             b.press("Grant permission: app")
             self.choose("Right", right)
             self.choose("For", extent)
-            self.type(*(Keys.TAB + key for key in keys))
+            b.named("For").send_keys("".join(Keys.TAB + key for key in keys))
             self.submit("Grant")
         self.assertEqual(self.call("auth/role/get", role="app")["perm"], [
             {"key": b64("\0"), "range_end": b64("\0")}, {"permType": "READWRITE", "key": b64("a/"), "range_end": b64("a0")},
