@@ -205,6 +205,11 @@ MUST_USE enum err kv_reader_current(struct kv_reader *r, struct view key, struct
 MUST_USE enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_history *out);
 /* The size of this row's value, without reading the value. So it is not checked. */
 MUST_USE enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out);
+/* The same with the link to the row before, which is less than `change`. ERR_NOT_FOUND: the key has no such row. */
+struct kv_row_size {
+    uint64_t value_size, previous_change;
+};
+MUST_USE enum err kv_reader_row_size(struct kv_reader *r, struct view key, uint64_t change, struct kv_row_size *out);
 /* Scans `current` in key order from `start` (inclusive). One scan at a time. During a scan kv_reader_history may be
  * called, kv_reader_current must not. */
 MUST_USE enum err kv_reader_scan_start(struct kv_reader *r, struct view start);

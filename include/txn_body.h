@@ -43,6 +43,7 @@ enum query_kind {
      * and then these. Each is a revision i64 and a time_ms i64. */
     QUERY_TIMES,
     QUERY_BACKUP_STATE, /* a digest; unless that is known_digest, also system rows as pairs, and all leases */
+    QUERY_SIZES,        /* keys and bytes by folder: sizes.h. Holdfast 0.2 refuses it with ERR_UNIMPLEMENTED */
 };
 
 /* One allocation (query_create), moved from client to raft to apply. A new field needs a line in relay_wire.c. */
@@ -51,7 +52,10 @@ struct query {
     bool serializable;
     struct view key; /* range, and all of these */
     struct view range_end;
-    int64_t limit;
+    union {
+        int64_t limit;
+        uint64_t prefix_size; /* sizes */
+    };
     int64_t revision;
     int64_t min_mod_revision, max_mod_revision;
     int64_t min_create_revision, max_create_revision;
@@ -68,6 +72,7 @@ struct query {
         int64_t lease;
         int64_t at_ms;         /* times; 0: none */
         uint64_t known_digest; /* backup state */
+        uint64_t next_change;  /* sizes */
     };
     /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key outside of
      * the spans, and the lease 0 stands for all leases. Holdfast 0.2 ignores the spans. */

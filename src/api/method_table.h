@@ -140,6 +140,8 @@
       holdfast__v1__check_request, holdfast__v1__check_response)                                                       \
     X(GET_CONFIG, "/holdfast.v1.Cluster/GetConfig", UNARY, RULE_ROOT, "cluster/config", client_get_config_ops,         \
       holdfast__v1__get_config_request, holdfast__v1__get_config_response)                                             \
+    X(GET_SIZES, "/holdfast.v1.Cluster/GetSizes", UNARY, RULE_STEPS, "cluster/sizes", client_get_sizes_ops,            \
+      holdfast__v1__get_sizes_request, holdfast__v1__get_sizes_response)                                               \
     X(GET_TIMES, "/holdfast.v1.Cluster/GetTimes", UNARY, RULE_USER, "cluster/times", client_get_times_ops,             \
       holdfast__v1__get_times_request, holdfast__v1__get_times_response)                                               \
     X(GET_BACKUP_STATE, "/holdfast.v1.Cluster/GetBackupState", UNARY, RULE_BACKUP, "backup/state",                     \

@@ -247,6 +247,7 @@ bool auth_allows_query(const struct auth *auth, const struct auth_user *user, co
     }
     switch (query->kind) {
     case QUERY_RANGE:
+    case QUERY_SIZES:
         return may_read(&c, query->key, query->range_end);
     case QUERY_TXN:
         return may_run_txn(&c, query->body);

@@ -107,6 +107,8 @@ struct cli_arguments {
     const char *cluster_id;    /* backup list and restore; NULL: not given */
     const char *replace_group; /* check; NULL: not given */
 
+    const char *separator; /* du */
+
     /* snapshot restore, undo */
     size_t prefix_at; /* words before --prefix */
     bool exact;
@@ -184,6 +186,7 @@ void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level);
 int command_put(const struct cli_arguments *arguments);
 int command_get(const struct cli_arguments *arguments);
 int command_del(const struct cli_arguments *arguments);
+int command_du(const struct cli_arguments *arguments);
 int command_txn(const struct cli_arguments *arguments);
 int command_watch(const struct cli_arguments *arguments);
 int command_lease_grant(const struct cli_arguments *arguments);

@@ -124,6 +124,7 @@ static const struct usage_option options[] = {
     FLAG("ignore-value", ignore_value, "Keep the key's value"),
     FLAG("ignore-lease", ignore_lease, "Keep the key's lease"),
     FLAG("physical", physical, "Wait until the history is gone from the disk"),
+    TEXT("separator", USAGE_TEXT, separator, "TEXT", "/", "What ends the name of a folder"),
 
     /* txn */
     FLAG("json", json_request, "Read a TxnRequest as etcd's JSON (keys and values in base64)"),
@@ -285,6 +286,17 @@ static const struct usage_command commands[] = {
      .text = "Delete a key or a range of keys, and print how many",
      .options = {"prefix", "from-key", "prev-kv"},
      .example = "holdfastctl del config/ --prefix --prev-kv"},
+    {.group = KEYS,
+     .name = "du",
+     .arguments = "[PREFIX]",
+     .run = command_du,
+     .text = "Print keys, live bytes and bytes of history by folder",
+     .options = {"limit=Print the N largest folders and keys instead of 50", "separator"},
+     .details =
+         "The bytes are those of keys and values, in one replica. History is older versions and deletions, which "
+         "compaction removes. The user must have the right to read all keys with PREFIX.",
+     .example = "holdfastctl du\n"
+                "holdfastctl du config/ --limit 10"},
     {.group = KEYS,
      .name = "txn",
      .arguments = "",

@@ -97,6 +97,22 @@ enum err history_row_or_none(struct kv *kv, struct view key, uint64_t change, st
     return OK;
 }
 
+enum err history_row_size(struct kv *kv, struct view key, uint64_t change, struct kv_row_size *out)
+{
+    struct kv_history found = {0};
+    const struct overlay_row *row = overlay_row_find(&kv->overlay, change);
+    if (row != NULL) {
+        row_from_overlay(row, &found);
+    } else if (!large_delete_row(kv, change, &found)) {
+        return kv_reader_row_size(kv->reader, key, change, out);
+    }
+    if (!view_equal(found.key, key)) {
+        return ERR_NOT_FOUND;
+    }
+    *out = (struct kv_row_size){.value_size = found.value.size, .previous_change = found.previous_change};
+    return OK;
+}
+
 static enum err step_of(struct kv *kv, struct view key, uint64_t change, struct history_step *out)
 {
     if (kv->history_steps == NULL) {

@@ -33,6 +33,9 @@ MUST_USE enum err history_row(struct kv *kv, struct view key, uint64_t change, s
  * from before the compact revision. */
 MUST_USE enum err history_row_or_none(struct kv *kv, struct view key, uint64_t change, struct kv_history *out);
 
+/* As kv_reader_row_size, also for rows in memory. The change may come from a client. */
+MUST_USE enum err history_row_size(struct kv *kv, struct view key, uint64_t change, struct kv_row_size *out);
+
 /*
  * Finds the key's newest row at or before a change id.
  *

@@ -21,7 +21,7 @@ struct kv_reader {
     struct kv_cursor current, history, changes, leases, system, meta;
     sqlite3_stmt *begin, *end;
     /* prepared at their first use */
-    sqlite3_stmt *lease_keys, *value_size, *count_from, *count_between, *count_all, *key_at;
+    sqlite3_stmt *lease_keys, *value_size, *row_size, *count_from, *count_between, *count_all, *key_at;
     bool scanning;
     bool scanning_changes;
     bool held;                 /* a read transaction is open */
@@ -173,6 +173,27 @@ enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out)
     }
     db_done(r->value_size);
     return error;
+}
+
+enum err kv_reader_row_size(struct kv_reader *r, struct view key, uint64_t change, struct kv_row_size *out)
+{
+    static const char sql[] = "SELECT length(value), previous_change FROM history"
+                              " WHERE change = ?1 AND key = ?2 AND previous_change < change";
+    bool row = false;
+    enum err error = hold(r);
+    error = error == OK ? db_prepare_once(&r->db, sql, &r->row_size) : error;
+    if (error != OK) {
+        return error;
+    }
+    db_bind_u64(r->row_size, 1, change);
+    db_bind_blob(r->row_size, 2, key);
+    error = db_step(&r->db, r->row_size, &row);
+    if (error == OK && row) {
+        out->value_size = db_column_u64(r->row_size, 0);
+        out->previous_change = db_column_u64(r->row_size, 1);
+    }
+    db_done(r->row_size);
+    return error == OK && !row ? ERR_NOT_FOUND : error;
 }
 
 enum err kv_reader_scan_start(struct kv_reader *r, struct view start)

@@ -39,3 +39,17 @@ void go_quote(struct view bytes, struct buffer *out)
     }
     buffer_u8(out, '"');
 }
+
+void go_quote_if_needed(struct view bytes, struct buffer *out)
+{
+    for (size_t at = 0; at < bytes.size;) {
+        uint32_t code = 0;
+        size_t size = utf8_next(view_of(bytes.data + at, bytes.size - at), &code);
+        if (size == 0 || code < 0x20 || (code >= 0x7f && code < 0xa0)) {
+            go_quote(bytes, out);
+            return;
+        }
+        at += size;
+    }
+    buffer_append(out, bytes.data, bytes.size);
+}

@@ -14,5 +14,7 @@
  * U+00A0 and U+00AD.
  */
 void go_quote(struct view bytes, struct buffer *out);
+/* The same for bytes that a terminal cannot show in one line. Other text is appended unchanged. */
+void go_quote_if_needed(struct view bytes, struct buffer *out);
 
 #endif

@@ -48,6 +48,8 @@ void listing_id(struct listing *l, const char *name, const char *column, uint64_
 void listing_flag(struct listing *l, const char *name, const char *column, bool flag);
 /* A number or another JSON literal, with its format. */
 void listing_value(struct listing *l, const char *name, const char *column, const char *format, ...) PRINTF_LIKE(4, 5);
+/* A number of bytes; "1.5 MiB" in the table. */
+void listing_size(struct listing *l, const char *name, const char *column, uint64_t bytes);
 /* Only in JSON. Bytes that are not UTF-8 are printed as "NAME_base64". */
 void listing_bytes(struct listing *l, const char *name, struct view bytes);
 /* Only in JSON: a string inside an array. It must not need escapes. */

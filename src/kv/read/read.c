@@ -15,6 +15,7 @@
 #include "kv/history.h"
 #include "kv/lease/lease.h"
 #include "range.h"
+#include "size_count.h"
 #include "kv/write/txn.h"
 #include "kv/group/group_transfer.h"
 
@@ -24,11 +25,12 @@ struct kv_read {
     int64_t revision; /* the revision that is read; INT64_MAX before the first step, when there is nothing to lose */
     bool begun;
     uint64_t drops; /* kv->drops at the last step */
-    bool running;   /* range, txn or lines must be freed */
+    bool running;   /* range, txn, lines or sizes must be freed */
     struct range_run range;
     struct txn_read *txn;     /* allocated, because it is large and few queries are transactions */
     struct lease_line *lines; /* leases that are not in the answer yet */
     size_t line_count;
+    struct size_count *sizes;
     struct kv_parts parts; /* bytes_max 0: the answer is one result */
     bool held;             /* a part was returned, so the read is in kv->held_reads */
     bool lost; /* rows were removed between two parts. If the keys have returned since, old rows may be missing */
@@ -131,6 +133,9 @@ static void run_free(struct kv_read *read)
     case QUERY_LEASES:
         mem_free(read->lines);
         break;
+    case QUERY_SIZES:
+        size_count_free(&read->sizes);
+        break;
     case QUERY_REVISION:
     case QUERY_TRANSFER:
     case QUERY_TIMES:
@@ -197,6 +202,11 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         read->lines = lease_table_lines(&kv->leases);
         read->line_count = kv->leases.leases.count;
         read->revision = INT64_MAX; /* it reads no particular revision */
+        read->running = true;
+        return true;
+    case QUERY_SIZES:
+        read->sizes = size_count_create(q);
+        read->revision = INT64_MAX;
         read->running = true;
         return true;
     case QUERY_REVISION:
@@ -267,6 +277,12 @@ static enum err run_step(struct kv *kv, struct kv_read *read, uint64_t *budget, 
         *going = !done;
         return error;
     }
+    case QUERY_SIZES: {
+        bool done = false;
+        error = size_count_step(read->sizes, kv, *budget, read->result, &done);
+        *going = !done;
+        return error;
+    }
     case QUERY_LEASE_TTL:
         break;
     case QUERY_LEASES:
@@ -291,7 +307,7 @@ static enum err run_step(struct kv *kv, struct kv_read *read, uint64_t *budget, 
 static bool has_lost_rows(const struct kv *kv, const struct kv_read *read)
 {
     const struct query *q = read->query;
-    if (read->drops == kv->drops) {
+    if (read->drops == kv->drops || q->kind == QUERY_SIZES) { /* size_count_step checks each slice */
         return false;
     }
     return q->kind == QUERY_TXN ? !ranges_have_txn(kv, read->txn->body) : !ranges_have(kv, q->key, q->range_end);

@@ -131,6 +131,7 @@ static uint32_t route_of_query(const struct partition_map *map, const struct que
     case QUERY_LEASE_TTL:
         return query->want_keys ? ROUTE_MULTI : GROUP_DEFAULT;
     case QUERY_TRANSFER:
+    case QUERY_SIZES:
         return route_of_range(map, query->key, view_of(NULL, 0));
     case QUERY_LEASES:
     case QUERY_REVISION:

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rpc_sizes.c: see rpc_sizes.h. */
+#include "rpc_sizes.h"
+
+#include "sizes.h"
+
+static void append_prefix_end(struct view prefix, struct buffer *out)
+{
+    while (prefix.size > 0 && prefix.data[prefix.size - 1] == UINT8_MAX) {
+        prefix.size--;
+    }
+    if (prefix.size == 0) {
+        buffer_u8(out, 0);
+        return;
+    }
+    buffer_append(out, prefix.data, prefix.size);
+    out->data[out->size - 1]++;
+}
+
+enum err rpc_get_sizes_decode(struct view in, struct query **out)
+{
+    Holdfast__V1__GetSizesRequest *request = holdfast__v1__get_sizes_request__unpack(NULL, in.size, in.data);
+    if (request == NULL) {
+        return ERR_MALFORMED;
+    }
+    struct view prefix = view_of(request->prefix.data, request->prefix.len);
+    struct view separator = view_of(request->separator.data, request->separator.len);
+    struct reader resume = {.data = request->resume.data, .size = request->resume.len};
+    uint64_t next_change = resume.size > 0 ? reader_u64(&resume) : 0;
+    if (!resume.failed) {
+        struct buffer key = {0}, end = {0};
+        buffer_append(&key, prefix.data, prefix.size);
+        buffer_append(&key, resume.data, resume.size);
+        if (key.size == 0) {
+            buffer_u8(&key, 0);
+        }
+        append_prefix_end(prefix, &end);
+        *out = query_create(&(struct query){.kind = QUERY_SIZES,
+                                            .key = view_of(key.data, key.size),
+                                            .next_change = next_change,
+                                            .prefix_size = prefix.size,
+                                            .range_end = view_of(end.data, end.size),
+                                            .body = separator.size > 0 ? separator : view_of_text("/")});
+        buffer_free(&key);
+        buffer_free(&end);
+    }
+    holdfast__v1__get_sizes_request__free_unpacked(request, NULL);
+    return resume.failed ? ERR_INVALID : OK;
+}
+
+/* The structs of protobuf-c have no pointers to constant bytes. */
+static ProtobufCBinaryData part_of(const struct bytes *whole, struct view part)
+{
+    return (ProtobufCBinaryData){.len = part.size,
+                                 .data = part.size > 0 ? whole->data + (part.data - whole->data) : NULL};
+}
+
+uint8_t *rpc_get_sizes_encode(const struct response_header *header, const struct result *result, size_t *size)
+{
+    struct bytes message = bytes_copy(result_message(result));
+    struct reader in = {.data = message.data, .size = message.size};
+    Holdfast__V1__Header head = rpc_holdfast_header(header);
+    Holdfast__V1__Size *sizes = NULL;
+    size_t count = 0, capacity = 0;
+    Holdfast__V1__GetSizesResponse response;
+    holdfast__v1__get_sizes_response__init(&response);
+    response.header = &head;
+    response.resume = part_of(&message, reader_view(&in));
+    for (struct folder_size from; folder_size_decode(&in, &from); count++) {
+        ARRAY_RESERVE(sizes, capacity, count + 1);
+        Holdfast__V1__Size *to = &sizes[count];
+        holdfast__v1__size__init(to);
+        to->name = part_of(&message, from.name);
+        to->folder = from.folder;
+        to->keys = from.keys;
+        to->live_bytes = from.live_bytes;
+        to->history_rows = from.history_rows;
+        to->history_bytes = from.history_bytes;
+    }
+    response.n_sizes = count;
+    response.sizes = mem_alloc(count * sizeof(*response.sizes));
+    for (size_t i = 0; i < count; i++) {
+        response.sizes[i] = &sizes[i];
+    }
+    uint8_t *out = rpc_pack(&response.base, 0, size);
+    mem_free(response.sizes);
+    mem_free(sizes);
+    bytes_free(&message);
+    return out;
+}
