@@ -2,7 +2,7 @@
 /* restore_batch.c: see restore_batch.h. */
 #include "restore_batch.h"
 
-#include "cli/output/go_quote.h"
+#include "base/go_quote.h"
 #include "net/grpc.h"
 
 #include <string.h>

@@ -4,7 +4,7 @@
  * each, one after the other. While COMMAND runs, holdfastctl reads nothing, so flow control stops the server and the
  * queue holds at most the events of one read.
  */
-#include "cli/output/go_quote.h"
+#include "base/go_quote.h"
 #include "watch_stream.h"
 #include "cli/output/listing.h"
 

@@ -2,7 +2,7 @@
 /* Shows that bytes are quoted as the Go language writes them. go_quote.h. */
 #include "suite.h"
 
-#include "cli/output/go_quote.h"
+#include "base/go_quote.h"
 
 static void as_go_writes_them(void)
 {

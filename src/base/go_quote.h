@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * go_quote.h: writes bytes as a string literal of the Go language. etcdctl passes keys and values to a watch's
- * COMMAND in this form, so scripts for etcdctl expect it.
+ * COMMAND in this form, so scripts for etcdctl expect it. Log lines and tables use it for keys and names.
  */
-#ifndef HOLDFAST_CLI_GO_QUOTE_H
-#define HOLDFAST_CLI_GO_QUOTE_H
+#ifndef HOLDFAST_GO_QUOTE_H
+#define HOLDFAST_GO_QUOTE_H
 
 #include "base.h"
 
