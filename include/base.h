@@ -346,6 +346,7 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
  */
 typedef void log_sink_fn(void *context, enum log_level level, const char *line, size_t size);
 void log_set_sink(log_sink_fn *sink, void *context);
+const char *log_level_text(enum log_level level);
 void log_set_level(enum log_level most_verbose);
 /* Ask this function for the level from now on. Any thread calls it. */
 void log_set_level_source(enum log_level (*source)(void));

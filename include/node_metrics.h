@@ -24,7 +24,7 @@
 
 #define METRICS_GROUPS_MAX 512                            /* GROUPS_MAX */
 #define METRICS_STOPS_MAX  (208 + 3 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
-#define METRICS_METHODS    64                             /* at least the number of gRPC methods */
+#define METRICS_METHODS    80                             /* at least the number of gRPC methods */
 #define METRICS_CODES      17                             /* gRPC's */
 #define METRICS_VERSIONS   8                              /* of client libraries; further ones are counted together */
 

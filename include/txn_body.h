@@ -93,6 +93,15 @@ struct query *query_create(const struct query *from);
 /* Whether the range leaves out pairs by their revisions. */
 bool query_has_filter(const struct query *q);
 
+/* False: its answer has at most one key. */
+static inline bool query_may_be_large(const struct query *q)
+{
+    if (q->kind == QUERY_RANGE) {
+        return q->range_end.size > 0;
+    }
+    return q->kind == QUERY_LEASE_TTL ? q->want_keys && q->body.size == 0 : q->kind != QUERY_REVISION;
+}
+
 /* ---- transactions ------------------------------------------------------------------------------- */
 
 enum txn_compare_result { TXN_EQUAL = 0, TXN_GREATER = 1, TXN_LESS = 2, TXN_NOT_EQUAL = 3 };

@@ -23,6 +23,7 @@
 #include "node/exposure.h"
 #include "node/health_check.h"
 #include "node/node.h"
+#include "node/pool_share.h"
 #include "node/reload.h"
 #include "node/service/audit_actor.h"
 #include "node/service/password_actor.h"
@@ -75,7 +76,8 @@ static uint64_t allow_descriptors(uint64_t needed)
 static uint64_t apply_limits(struct config *config, struct limits *limits)
 {
     const struct limits_fixed fixed = {
-        .logger_lines = LOGGER_LINES_MAX,
+        .logger_lines = LOGGER_LINES_MAX + LOGGER_EVENTS_MAX,
+        .tally_bytes = TALLY_BYTES,
         .logger_line_bytes = LOG_LINE_MAX,
         .peer_unsent_bytes = PEER_UNSENT_BYTES_MAX + config->raft.window_bytes,
         .peer_slots = MEMBERS_MAX, /* only those in use have descriptors */
@@ -125,7 +127,6 @@ struct daemon {
     struct limits limits;
     uint64_t spare_descriptors;
     uint32_t connections_max; /* as in the file */
-    struct actor *logger;
     struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
     int client_fd, peer_fd, metrics_fd, loopback_fd;
@@ -250,8 +251,8 @@ static void build(struct daemon *d)
     node_hello(&d->config, &d->stores, d->boot_id, &d->hello);
     d->configuration = *node_configuration(&d->stores);
     d->connections = credits_create(d->config.client_connections_max);
-    d->requests = credits_create(d->config.client_requests_in_flight_max);
-    d->streams = credits_create(d->config.client_streams_max);
+    d->requests = credits_create(pool_with_reserve(d->config.client_requests_in_flight_max));
+    d->streams = credits_create(pool_with_reserve(d->config.client_streams_max));
     d->bytes = credits_create(d->config.client_bytes_in_flight_max);
 
     d->actors.answer_bytes = d->bytes;
@@ -729,9 +730,9 @@ static enum exit_code run(struct daemon *d)
     if (code != EXIT_CODE_OK || d->peer_fd < 0) {
         return code;
     }
-    d->logger = logger_actor_create();
-    actor_start(d->logger);
-    logger_install(d->logger);
+    d->actors.logger = logger_actor_create();
+    actor_start(d->actors.logger);
+    logger_install(d->actors.logger);
     log_event(LOG_NOTICE, "starting",
               "version=" HOLDFAST_VERSION " cluster=%s node=%s member_id=%016" PRIx64 " boot=%" PRIu64
               " client=%s peer=%s",
@@ -750,8 +751,8 @@ static enum exit_code run(struct daemon *d)
     stop(d);
     log_event(LOG_NOTICE, "stopped", "node=%s", d->config.node);
     logger_uninstall();
-    stop_and_join(d->logger);
-    actor_destroy(d->logger);
+    stop_and_join(d->actors.logger);
+    actor_destroy(d->actors.logger);
     destroy(d);
     return EXIT_CODE_OK;
 }

@@ -64,6 +64,8 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
     add(out, "client", "keepalives that wait for their turn", "a bound per client thread, then refusal", 0,
         c->client_threads * fixed->keepalive_bytes);
 
+    add(out, "client", "load by user, address, prefix and key", "new names replace the lightest", 0,
+        c->client_threads * fixed->tally_bytes);
     add(out, "client", "sessions, passwords that wait, lines for the audit log",
         "a bound for each, then some are dropped", 0, fixed->access_bytes);
 
@@ -108,8 +110,8 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
                     "watch.bytes_max; a stream without credit lags and is served from history", 0,
                     c->watch.bytes_max + c->watch.response_bytes_max);
 
-    add(out, "logger", "lines to be written", "credits; further lines are dropped and counted", fixed->logger_lines,
-        fixed->logger_lines * fixed->logger_line_bytes);
+    add(out, "logger", "lines to be written, and the newest events", "credits; further lines are dropped and counted",
+        fixed->logger_lines, fixed->logger_lines * fixed->logger_line_bytes);
 
     out->connections = connections;
     out->descriptors =

@@ -126,6 +126,14 @@
       holdfast__v1__get_cluster_request, holdfast__v1__get_cluster_response)                                           \
     X(WATCH_STATUS, "/holdfast.v1.Cluster/WatchStatus", SERVER_STREAM, RULE_USER, "cluster/status",                    \
       client_watch_status_ops, holdfast__v1__watch_status_request, holdfast__v1__watch_status_response)                \
+    X(GET_LOAD, "/holdfast.v1.Cluster/GetLoad", UNARY, RULE_ROOT, "cluster/load", client_survey_ops,                   \
+      holdfast__v1__get_load_request, holdfast__v1__get_load_response)                                                 \
+    X(GET_CLIENTS, "/holdfast.v1.Cluster/GetClients", UNARY, RULE_ROOT, "cluster/clients", client_survey_ops,          \
+      holdfast__v1__get_clients_request, holdfast__v1__get_clients_response)                                           \
+    X(CLOSE_CLIENT, "/holdfast.v1.Cluster/CloseClient", UNARY, RULE_ROOT, "cluster/clients/close", client_survey_ops,  \
+      holdfast__v1__close_client_request, holdfast__v1__close_client_response)                                         \
+    X(GET_EVENTS, "/holdfast.v1.Cluster/GetEvents", UNARY, RULE_ROOT, "cluster/events", client_survey_ops,             \
+      holdfast__v1__get_events_request, holdfast__v1__get_events_response)                                             \
     X(SET_WISH, "/holdfast.v1.Cluster/SetWish", UNARY, RULE_CLUSTER, "cluster/wish", client_set_wish_ops,              \
       holdfast__v1__set_wish_request, holdfast__v1__set_wish_response)                                                 \
     X(REPLACE, "/holdfast.v1.Cluster/Replace", UNARY, RULE_CLUSTER, "cluster/replace", client_replace_ops,             \

@@ -125,7 +125,7 @@ static bool stderr_is_journal(void)
     return length > 0 && strcmp(stream, expected) == 0;
 }
 
-static const char *level_text(enum log_level level)
+const char *log_level_text(enum log_level level)
 {
     switch (level) {
     case LOG_ERROR:
@@ -154,7 +154,7 @@ static size_t prefix_write(enum log_level level, char *out, size_t size)
     gmtime_r(&now.tv_sec, &parts);
     char moment[32];
     moment[strftime(moment, sizeof(moment), "%Y-%m-%dT%H:%M:%S", &parts)] = '\0';
-    return written_of(snprintf(out, size, "%s.%03ldZ %s ", moment, now.tv_nsec / 1000000, level_text(level)), size);
+    return written_of(snprintf(out, size, "%s.%03ldZ %s ", moment, now.tv_nsec / 1000000, log_level_text(level)), size);
 }
 
 /* Terminates: each round writes at least one byte, waits for room, or gives up. A line that cannot be written is lost,

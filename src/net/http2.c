@@ -616,6 +616,15 @@ size_t http2_stream_count(const struct http2 *h)
     return h->stream_count;
 }
 
+uint64_t http2_queued_bytes(const struct http2 *h)
+{
+    uint64_t bytes = 0;
+    for (const struct http2_stream *s = LIST_FIRST(&h->streams); s != NULL; s = LIST_NEXT(s, link)) {
+        bytes += s->queued_bytes;
+    }
+    return bytes;
+}
+
 bool http2_is_partial(const struct http2 *h)
 {
     return !h->greeted || h->reading != NULL;

@@ -142,6 +142,8 @@ bool http2_is_over(const struct http2 *h);
 size_t http2_stream_count(const struct http2 *h);
 /* The client has sent part of something: it still owes its first SETTINGS or the rest of a header. */
 bool http2_is_partial(const struct http2 *h);
+/* Of all streams; it visits each of them. */
+uint64_t http2_queued_bytes(const struct http2 *h);
 /* The number of answers that wait because the client's window is closed; complete ones and answers in pieces. */
 size_t http2_unread_answers(const struct http2 *h);
 

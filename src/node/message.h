@@ -18,6 +18,7 @@
 #include "actor.h"
 #include "command.h"
 #include "config.h"
+#include "consensus/stage_times.h"
 #include "damage.h"
 #include "entry.h"
 #include "feature.h"
@@ -227,6 +228,8 @@ struct node_status {
     uint64_t applied_index;
     uint64_t db_file_bytes, db_used_bytes;
     uint64_t entries_per_second; /* committed in this group, lately */
+    uint64_t stages_since_us;    /* not 0: fill `stages` for the entries that were under way since then */
+    struct stage_durations stages;
 };
 
 /* apply of group 0 -> raft: the newest revision that has a time, and the state of backups. It comes before RAFT_APPLIED. */
@@ -725,7 +728,8 @@ struct watch_create {
     struct bytes key, range_end;
     int64_t start_revision; /* 0: from now on */
     struct watch_options options;
-    bool resumes; /* multi -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
+    uint64_t held; /* watchers that the client's user or address has already (pool_share.h) */
+    bool resumes;  /* multi -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
     bool handed_over; /* watch -> multi, after WATCH_HAND_OVER: the client has this watcher already, with this id */
 };
 
@@ -893,6 +897,7 @@ enum client_kind {
     CLIENT_RECOVER,
     CLIENT_COMPACTED,
     CLIENT_RELOAD,
+    CLIENT_SURVEY,
 };
 
 /* listener -> client: an accepted connection. */
@@ -918,6 +923,15 @@ struct client_reply {
 #define ANSWER_SHARE_MAX 4
 
 /* CLIENT_STATUS carries struct node_status. */
+
+/* client -> each client actor, or as LOGGER_SURVEY -> logger; then back to `asker`. Each receiver adds its answers. */
+struct client_survey {
+    struct msg base;
+    struct actor *asker;
+    uint64_t number;       /* of the call */
+    size_t actors_left;    /* client actors that have not added their part */
+    struct survey *survey; /* owned; api/rpc/rpc_survey.h */
+};
 
 /* apply -> client: writes to this group with ids up to this one that are still unanswered were not carried out. */
 struct client_barrier {
@@ -1079,7 +1093,7 @@ struct certificates_subscribe {
 
 /* ---- to logger ---------------------------------------------------------------------------------- */
 
-enum logger_kind { LOGGER_LINE = 700, LOGGER_SINK };
+enum logger_kind { LOGGER_LINE = 700, LOGGER_SINK, LOGGER_SURVEY };
 /* Only logger_actor.c sends and receives LOGGER_SINK. */
 
 /* any -> logger: one finished log line. */

@@ -28,6 +28,7 @@ struct node_actors {
     struct actor *relay;          /* in `clients` before multi; NULL without `groups` */
     struct actor *batcher;        /* NULL without `groups` */
     struct actor *listener;       /* NULL in the simulator */
+    struct actor *logger;         /* NULL in the simulator */
     struct actor *supervisor;     /* NULL in the simulator */
     struct actor *space;          /* NULL in the simulator */
     struct actor *discovery;      /* NULL in the simulator */

@@ -2,6 +2,7 @@
 /* apply_reads.c: see apply_reads.h. */
 #include "apply_reads.h"
 #include "node/damaged_table.h"
+#include "node/pool_share.h"
 #include "transfer.h"
 
 #include <stdio.h>
@@ -52,7 +53,9 @@ static bool charge(struct apply_reads *r, struct pending_read *pending)
     if (r->links->answer_bytes == NULL || bytes < pending->charged + APPLY_CHARGE_BYTES) {
         return true;
     }
-    if (!credits_take(r->links->answer_bytes, bytes - pending->charged)) {
+    uint64_t more = bytes - pending->charged;
+    if (credits_left(r->links->answer_bytes) < more + r->bytes_max / POOL_RESERVE_ANSWERS ||
+        !credits_take(r->links->answer_bytes, more)) {
         return false;
     }
     pending->charged = bytes;
@@ -180,7 +183,8 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
 static void read_begin(struct apply_reads *r, struct kv *kv, struct read_request *request)
 {
     struct pending_read pending = {.request = request};
-    if (r->active.count < APPLY_READS_ACTIVE_MAX && read_work(r, kv, &pending)) {
+    bool may_begin = r->active.count < APPLY_READS_ACTIVE_MAX || !query_may_be_large(request->query);
+    if (may_begin && read_work(r, kv, &pending)) {
         return;
     }
     reads_push(&r->active, pending);

@@ -23,6 +23,7 @@
 #include "client_watch.h"
 #include "http/client_web.h"
 #include "node/exposure.h"
+#include "node/pool_share.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -33,7 +34,7 @@
 static void started(void *self, uint64_t now_us)
 {
     struct client_actor *a = self;
-    UNUSED(now_us);
+    a->shared.parties.tally.started_us = now_us;
     a->actor = actor_self();
     /* Unless a map of partitions is expected, calls go to group 0 until one comes. Its watch actor then passes watches on. */
     routes_init(&a->routes, a->links, a->links->multi, a->config.partitions != NULL || a->links->starts_with_map);
@@ -52,6 +53,9 @@ static void take_snapshot(struct client_actor *a, const struct client_snapshot *
     struct client_call *call = call_of_stream_number(a, m->number);
     if (call != NULL) {
         ASSERT(call->ops->snapshot != NULL);
+        if (call->party != NULL) {
+            tally_call(a, call, &(struct load){.bytes_out = m->content.size});
+        }
         call->ops->snapshot(a, call, m);
     }
 }
@@ -78,6 +82,19 @@ static void take_state(struct client_actor *a, const struct client_state *state)
     }
 }
 
+static void open_connection(struct client_actor *a, struct client_socket *socket, uint64_t now_us)
+{
+    struct client_connection *c = connection_open(&a->shared, socket->fd, now_us);
+    socket->fd = -1;
+    c->metrics_port = socket->metrics_port;
+    c->id = a->connections_opened++ * a->links->checking_count + a->index + 1;
+    /* The listener has taken the credit already. */
+    uint64_t reserve = a->config.client_connections_max / POOL_RESERVE_CONNECTIONS;
+    if (!c->metrics_port && !pool_allows(credits_left(a->connections), reserve, c->address->connections - 1, 0)) {
+        connection_turn_away(c, now_us);
+    }
+}
+
 static void take_socket(struct client_actor *a, struct client_socket *socket, uint64_t now_us)
 {
     if (a->auth == NULL) {
@@ -86,8 +103,7 @@ static void take_socket(struct client_actor *a, struct client_socket *socket, ui
         return;
     }
     if (!a->stopping && a->state.port != PORT_CLOSED) {
-        connection_open(&a->shared, socket->fd, now_us)->metrics_port = socket->metrics_port;
-        socket->fd = -1;
+        open_connection(a, socket, now_us);
     } else {
         credits_give(a->connections, 1);
     }
@@ -167,6 +183,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         calls_take_metrics(a, &metrics);
         return;
     }
+    case CLIENT_SURVEY:
+        calls_take_survey(a, (struct client_survey *)m);
+        return;
     case CLIENT_GROUPS:
         calls_take_groups(a, (struct client_groups *)m);
         return;
@@ -252,6 +271,7 @@ static void flush(void *self, uint64_t now_us)
     access_signer_flush(a);
     connections_flush(&a->shared, now_us);
     watches_flush(a);
+    turns_flush(a);
     if (a->stopping) {
         if (now_us >= a->stop_at_us) {
             end_now(a);
@@ -307,6 +327,8 @@ static void destroy(void *self)
         MSG_FREE(a->early[i]);
     }
     mem_free(a->early);
+    hash_table_free(&a->shared.parties.table, mem_free);
+    tally_free(&a->shared.parties.tally);
     auth_free(&a->auth);
     sessions_free(&a->sessions);
     routes_free(&a->routes);
@@ -367,6 +389,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
         .tls_mode = settings->config.client_tls.mode,
     };
     take_config(a, &settings->config);
+    turns_init(a);
     certificates_copy(&a->shared.certificates, &settings->certificates);
     char name[32];
     (void)snprintf(name, sizeof name, "client-%zu", a->index);

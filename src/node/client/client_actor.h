@@ -12,6 +12,7 @@
  *   client_calls.c       the life of a call: admission, deadlines, its answer
  *   client_steps.c       what a call asks of other actors, and their replies (with node/request/)
  *   access/              which user makes a call, and whether the user may (start with access.h)
+ *   load/                counts the work of users and addresses, and gives each a fair share (start with party.h)
  *   client_methods.c     which call_ops implement which method
  *   rpc/                 what the methods do; also client_lease.c and client_watch.c
  *
@@ -39,6 +40,7 @@
 #include "call_transport.h"
 #include "client_connection.h"
 #include "client_settings.h"
+#include "load/slow_log.h"
 #include "node/message.h"
 
 #include "api/method.h"
@@ -56,9 +58,13 @@
 #define CALL_MESSAGE_US        UINT64_C(30000000) /* time for a message to a long-lived call to arrive completely */
 
 struct client_call;
-struct kept_read;      /* client_steps.c */
 struct client_watch;   /* CLIENT_WATCH, message.h */
 struct watch_response; /* one response in it */
+
+struct kept_read {
+    struct query *query;
+    struct kv_parts parts; /* bytes_max 0: the answer comes in one piece */
+};
 
 /*
  * The behaviour of a method. Every member except `message` may be NULL.
@@ -122,9 +128,11 @@ struct client_call {
     const struct method *method; /* NULL: not an RPC */
     void *state;                 /* belongs to the ops */
 
+    enum { CREDIT_NONE, CREDIT_TAKEN, CREDIT_FREE } credit; /* of `requests` or `streams` (client_calls.c) */
     bool long_lived;
     bool listed;
-    bool free_probe; /* it has taken no credits (client_calls.c) */
+    bool vital;      /* a keepalive, a probe or a call of an operator */
+    bool refused;    /* because the node is too busy */
     bool has_leader; /* end the call when the cluster has had no leader for a while (metadata hasleader) */
     bool background; /* a RangeStream gives way to other calls (metadata background-read) */
     bool dispatched; /* its one message has arrived (not client-streaming) */
@@ -159,6 +167,14 @@ struct client_call {
     struct bytes command;            /* of a write until it is answered, because it may have to be proposed again */
     LIST_ENTRY(client_call) of_list; /* of long-lived calls, if `listed` */
     struct client_call *next_free;   /* in the pool */
+
+    /* for load/ */
+    struct party *party; /* NULL: internal */
+    struct turn turn;
+    struct call_costs costs;
+    struct bytes
+        key; /* the beginning of that of its last step; kept only if the call is slow, or has an answer in parts */
+    uint64_t watchers;
 
     /* for access/ */
     bool trusted;               /* its steps are not checked */
@@ -213,6 +229,12 @@ struct client_actor {
     uint64_t random;
     bool stopping;
     uint64_t stop_at_us;
+    uint64_t connections_opened;
+    size_t surveys; /* under way */
+
+    /* for load/ */
+    struct lane lanes[LANES];
+    struct slow_log slow_log;
 
     /* for access/ */
     struct auth *auth;      /* NULL until the first CLIENT_AUTH; until then sockets wait in `early` */
@@ -390,7 +412,7 @@ static inline struct client_actor *client_actor_of(const struct client_connectio
     return c->shared->owner;
 }
 
-/* ---- between client_calls.c and client_steps.c --------------------------------------------------------- */
+/* ---- between client_calls.c, client_steps.c, access/ and load/ ----------------------------------------- */
 
 extern const struct request_ops call_step_ops;
 
@@ -398,6 +420,21 @@ static inline struct client_call *call_of_step(struct request *step)
 {
     return CONTAINER_OF(step, struct client_call, step);
 }
+
+/* The size of the current read or write. */
+static inline uint64_t call_step_bytes(const struct client_call *call)
+{
+    const struct query *q = call->kept != NULL ? call->kept->query : NULL;
+    return q != NULL ? q->key.size + q->range_end.size + q->body.size : call->command.size;
+}
+/* Its first key, or else call->key; borrowed until the step ends. */
+struct view call_step_key(const struct client_call *call);
+/* Send the current step again under a new id. Only for one that certainly had no effect. */
+void call_send_again(struct client_actor *a, struct client_call *call);
+/* The call was admitted without a proven user, and this user has passed its first check. */
+void call_set_user(struct client_actor *a, struct client_call *call, const char *user);
+/* The call has so many watchers now. */
+void call_set_watchers(struct client_call *call, uint64_t count);
 
 /* Set the deadline to the earliest of those of the client, the step and the message. */
 void call_arm_deadline(struct client_actor *a, struct client_call *call);
@@ -417,6 +454,8 @@ void call_step_timed_out(struct client_actor *a, struct client_call *call);
 void calls_take_status(struct client_actor *a, struct node_status *status);
 /* Adds this actor's metrics. *metrics is sent on, or answered if this was the last actor. */
 void calls_take_metrics(struct client_actor *a, struct node_metrics **metrics);
+/* The message CLIENT_SURVEY; it moves. */
+void calls_take_survey(struct client_actor *a, struct client_survey *m);
 /* The message CLIENT_GROUPS; it moves. */
 void calls_take_groups(struct client_actor *a, struct client_groups *groups);
 /* The cluster does not have the partitions of the configuration, so calls stop waiting for a map. */

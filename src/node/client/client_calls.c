@@ -6,9 +6,12 @@
  * Admission: with its header a request takes one credit of `requests`, or of `streams` if it is long-lived. Before a
  * byte of its message is kept, it takes as many credits of `bytes` as the message has. Without credits the client gets
  * "too many requests". A long answer takes credits too. Without them the answer to a read is replaced by an error, but
- * the answer to a write is sent anyway, because the write has happened. Each connection may have one health check
- * without credits, so that a busy node does not look dead. Calls without a proven user get only a share of the credits
+ * the answer to a write is sent anyway, because the write has happened. The last credits of each kind are a reserve
+ * for users and addresses that hold few (node/pool_share.h). Calls without a proven user get only a share of the credits
  * (access/strangers.h).
+ *
+ * Keepalives, probes and operators' calls are *vital*. Each connection may have an ordinary and a long-lived one without
+ * credits. So a busy node ends no lease, does not look dead, and can be asked why it is busy.
  *
  * Time: an ordinary call ends at its client's deadline or after the request timeout, whichever is earlier. A long-lived
  * call ends only at its client's deadline. Each of its steps has the request timeout, and the rest of a message that
@@ -21,6 +24,7 @@
 #include "client_actor.h"
 
 #include "access/access.h"
+#include "node/pool_share.h"
 
 #include <string.h>
 
@@ -78,6 +82,9 @@ static struct client_call *call_create(struct client_actor *a)
 /* End the call's step, timers and watches, and call ops->closed once. */
 static void call_settle(struct client_actor *a, struct client_call *call)
 {
+    if (call->watchers > 0) {
+        call_set_watchers(call, 0);
+    }
     call_forget_step(a, call);
     access_forget(a, call);
     call_drop_read(call);
@@ -119,10 +126,62 @@ static void count_handled(struct client_actor *a, const struct method *method, u
     }
 }
 
+static void log_if_slow(struct client_actor *a, struct client_call *call, const char *result)
+{
+    if (a->now_us - call->started_us >= SLOW_CALL_US) {
+        slow_log_call(a, call, result);
+    }
+}
+
+/* The call becomes one of its connection's party. */
+static void join_party(struct client_call *call)
+{
+    call->party = party_keep(call->connection->party);
+    call->party->calls[call->long_lived]++;
+}
+
+static void leave_party(struct client_actor *a, const struct client_call *call)
+{
+    call->party->calls[call->long_lived]--;
+    party_drop(&a->shared.parties, call->party);
+}
+
+void call_set_user(struct client_actor *a, struct client_call *call, const char *user)
+{
+    if (call->turn.state == TURN_NONE && call->watchers == 0) {
+        leave_party(a, call);
+        connection_set_user(call->connection, user);
+        join_party(call);
+    }
+}
+
+void call_set_watchers(struct client_call *call, uint64_t count)
+{
+    call->party->watchers += count - call->watchers;
+    call->connection->watchers += count - call->watchers;
+    call->watchers = count;
+}
+
+/* Ends what `admit` has begun. The call is counted only now, because its user may have been proven late. */
+static void release(struct client_actor *a, struct client_call *call)
+{
+    struct client_connection *c = call->connection;
+    if (call->credit == CREDIT_FREE) {
+        c->has_free_call[call->long_lived] = false;
+    } else if (call->credit == CREDIT_TAKEN) {
+        credits_give(call->long_lived ? a->streams : a->requests, 1);
+    }
+    connection_discharge(c, call->bytes_held);
+    c->open_calls--;
+    tally_call(a, call, &(struct load){.calls = 1, .refused = call->refused});
+    leave_party(a, call);
+}
+
 void call_close(struct client_actor *a, struct client_call *call)
 {
     if (!call->answered) { /* its client is gone */
         access_ended(a, call, AUDIT_UNKNOWN);
+        log_if_slow(a, call, "the client has left");
         count_handled(a, call->method, GRPC_CANCELED);
         count_time(a, call);
     }
@@ -130,6 +189,9 @@ void call_close(struct client_actor *a, struct client_call *call)
     strangers_remove(a, call);
     access_free(call);
     buffer_free(&call->unchecked);
+    if (call->key.data != NULL) {
+        bytes_free(&call->key);
+    }
     grpc_reader_free(&call->reader);
     http2_chunk_free(&call->chunk);
     if (call->transport->release != NULL) {
@@ -139,12 +201,7 @@ void call_close(struct client_actor *a, struct client_call *call)
         ASSERT(a->internal_count > 0);
         a->internal_count--;
     } else {
-        if (call->free_probe) {
-            call->connection->has_free_probe = false;
-        } else {
-            credits_give(call->long_lived ? a->streams : a->requests, 1);
-        }
-        connection_discharge(call->connection, call->bytes_held);
+        release(a, call);
     }
     ASSERT(a->call_count > 0);
     a->call_count--;
@@ -160,8 +217,8 @@ void call_close(struct client_actor *a, struct client_call *call)
 bool call_charge(struct client_actor *a, struct client_call *call, uint64_t bytes)
 {
     ASSERT(call->connection != NULL);
-    if (bytes > 0 &&
-        (!strangers_allow(a, call, call->bytes_held + bytes) || !connection_charge(call->connection, bytes))) {
+    if (bytes > 0 && (!strangers_allow(a, call, call->bytes_held + bytes) ||
+                      !connection_charge(call->connection, bytes, call->vital))) {
         return false;
     }
     call->bytes_held += bytes;
@@ -204,19 +261,35 @@ void call_refund(struct client_actor *a, struct client_call *call, uint64_t byte
     strangers_count(a, call);
 }
 
-static bool take_credits(struct client_actor *a, struct client_connection *c, bool long_lived, struct rpc_error *error)
+static bool take_credits(struct client_actor *a, struct client_call *call)
 {
-    struct credits *credits = long_lived ? a->streams : a->requests;
-    if (!credits_take(credits, 1)) {
-        *error = long_lived ? rpc_error_too_many_streams : rpc_error_of(ERR_OVERLOAD);
+    struct credits *credits = call->long_lived ? a->streams : a->requests;
+    uint64_t limit = call->long_lived ? a->config.client_streams_max : a->config.client_requests_in_flight_max;
+    uint64_t others = call->party->calls[call->long_lived] - 1;
+    if (!pool_allows(credits_left(credits), limit / POOL_RESERVE, others, 1) || !credits_take(credits, 1)) {
         return false;
     }
-    if (!connection_charge(c, CALL_BYTES)) {
-        credits_give(credits, 1);
-        *error = rpc_error_of(ERR_OVERLOAD);
-        return false;
-    }
+    call->credit = CREDIT_TAKEN;
     return true;
+}
+
+static bool take_free_place(struct client_call *call)
+{
+    bool *is_used = &call->connection->has_free_call[call->long_lived];
+    if (!call->vital || *is_used) {
+        return false;
+    }
+    *is_used = true;
+    call->credit = CREDIT_FREE;
+    return true;
+}
+
+static bool is_vital(const struct call_request *request)
+{
+    if (request->method == NULL) {
+        return request->ops->open;
+    }
+    return request->ops->long_lived ? request->method->rule == RULE_RENEW : request->method->rule != RULE_STEPS;
 }
 
 /* The other open calls, for the files of the console, read nothing. */
@@ -224,6 +297,21 @@ static bool is_probe(const struct call_request *request)
 {
     return request->method != NULL ? request->method->kind == METHOD_HEALTH_CHECK
                                    : request->ops->open && request->ops->reply != NULL;
+}
+
+/* False: the call is refused with *error. */
+static bool find_room(struct client_actor *a, struct client_call *call, bool is_stranger, struct rpc_error *error)
+{
+    if (!take_credits(a, call) && !take_free_place(call)) {
+        *error = call->long_lived ? rpc_error_too_many_streams : rpc_error_of(ERR_OVERLOAD);
+        return false;
+    }
+    call->bytes_held = connection_charge(call->connection, CALL_BYTES, call->vital) ? CALL_BYTES : 0;
+    if (call->bytes_held == 0 || (is_stranger && !strangers_add(a, call))) {
+        *error = rpc_error_of(ERR_OVERLOAD);
+        return false;
+    }
+    return true;
 }
 
 static const struct call_transport no_transport = {0};
@@ -240,30 +328,28 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
         *error = rpc_error_of(ERR_NO_LEADER);
         return NULL;
     }
-    bool free_probe = is_probe(request) && !c->has_free_probe;
-    if (!free_probe && !take_credits(a, c, ops->long_lived, error)) {
-        return NULL;
-    }
     struct client_call *call = call_create(a);
     call->connection = c;
     call->transport = request->transport;
     call->ops = ops;
     call->method = request->method;
-    call->started_us = a->now_us;
+    call->started_us = call->costs.since_us = a->now_us;
     call->long_lived = ops->long_lived;
     call->has_leader = request->has_leader;
     call->background = request->background;
     call->max_staleness_us = request->max_staleness_us;
-    call->origin = c->origin;
-    call->free_probe = free_probe;
-    call->bytes_held = free_probe ? 0 : CALL_BYTES;
-    c->has_free_probe = c->has_free_probe || free_probe;
+    call->origin = c->address->hash;
+    call->vital = is_vital(request);
+    c->calls++;
+    c->open_calls++;
     access_begin(a, call, request);
-    if (!free_probe && access_is_stranger(a, call) && !strangers_add(a, call)) {
+    bool is_stranger = access_is_stranger(a, call);
+    connection_set_user(c, a->auth->enabled && !is_stranger ? access_user_name(call) : NULL);
+    join_party(call);
+    if (!(is_probe(request) && take_free_place(call)) && !find_room(a, call, is_stranger, error)) {
         call->transport = &no_transport; /* the request's transport has set up nothing yet */
-        call->answered = call->closed_told = true;
+        call->answered = call->closed_told = call->refused = true;
         call_close(a, call);
-        *error = rpc_error_of(ERR_OVERLOAD);
         return NULL;
     }
     if (request->timeout_us < UINT64_MAX - a->now_us) {
@@ -343,6 +429,9 @@ void call_dispatch(struct client_actor *a, struct client_call *call, struct view
         a->metrics.messages_received[call->method->kind]++;
     }
     call->dispatched = call->method == NULL || !call->method->client_streams;
+    if (!call->dispatched) {
+        tally_call(a, call, &(struct load){.calls = 1, .bytes_in = message.size});
+    }
     access_dispatch(a, call, message);
 }
 
@@ -454,11 +543,17 @@ void call_send(struct client_actor *a, struct client_call *call, struct view mes
     call_commit(a, call);
 }
 
-void call_end(struct client_actor *a, struct client_call *call)
+static void end_with(struct client_actor *a, struct client_call *call, const char *result)
 {
     ASSERT(!call->answered);
+    log_if_slow(a, call, result);
     call->answered = true;
     call_settle(a, call);
+}
+
+void call_end(struct client_actor *a, struct client_call *call)
+{
+    end_with(a, call, "ok");
 }
 
 void call_finish(struct client_actor *a, struct client_call *call)
@@ -479,7 +574,8 @@ void call_fail(struct client_actor *a, struct client_call *call, struct rpc_erro
     access_ended(a, call, error.text);
     count_handled(a, call->method, error.code);
     count_time(a, call);
-    call_end(a, call);
+    call->refused = strcmp(error.text, rpc_error_of(ERR_OVERLOAD).text) == 0;
+    end_with(a, call, error.text);
     call->transport->fail(a, call, error);
 }
 

@@ -4,6 +4,8 @@
  */
 #include "client_connection.h"
 
+#include "node/pool_share.h"
+
 #include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -188,12 +190,15 @@ struct client_connection *connection_open(struct connection_shared *shared, int 
     c->shared = shared;
     socket_remote_text(fd, c->remote, sizeof c->remote);
     const char *port = strrchr(c->remote, ':');
-    c->origin = checksum64(view_of(c->remote, port != NULL ? (size_t)(port - c->remote) : 0));
+    c->address =
+        party_take(&shared->parties, LOAD_ADDRESSES, view_of(c->remote, port != NULL ? (size_t)(port - c->remote) : 0));
+    c->address->connections++;
+    c->party = party_keep(c->address);
     LIST_INSERT_HEAD(&shared->all, c, link);
     shared->count++;
     c->watched = EPOLLIN;
     actor_watch(shared->actor, fd, EPOLLIN, c);
-    c->heard_us = now_us;
+    c->heard_us = c->opened_us = now_us;
     c->stall_until_us = c->scarce_until_us = c->linger_until_us = c->partial_until_us = UINT64_MAX;
     update_partial(c, now_us);
     return c;
@@ -208,17 +213,36 @@ void connection_touch(struct client_connection *c)
     }
 }
 
-bool connection_charge(struct client_connection *c, uint64_t bytes)
+void connection_set_user(struct client_connection *c, const char *user)
 {
-    uint64_t left = credits_left(c->shared->bytes);
-    uint64_t charged = c->charged_bytes + bytes;
-    if (charged > CONNECTION_SHARE_BYTES && (left < bytes || charged > left - bytes)) {
+    struct party *old = c->party;
+    if (user == NULL ? old == c->address : old != c->address && strcmp(old->name, user) == 0) {
+        return;
+    }
+    c->party = user == NULL ? party_keep(c->address) : party_take(&c->shared->parties, LOAD_USERS, view_of_text(user));
+    c->party->bytes += c->charged_bytes;
+    old->bytes -= c->charged_bytes;
+    party_drop(&c->shared->parties, old);
+}
+
+static bool may_charge(const struct client_connection *c, uint64_t bytes, bool vital)
+{
+    uint64_t left = credits_left(c->shared->bytes), all = c->shared->bytes_max;
+    bool small = c->charged_bytes + bytes <= CONNECTION_SHARE_BYTES;
+    if (small && (vital || left >= bytes + all / POOL_RESERVE_SMALL)) {
+        return true;
+    }
+    return left >= bytes + all / POOL_RESERVE_VITAL && pool_allows(left, all, c->charged_bytes, bytes) &&
+           (vital || pool_allows(left, all / POOL_RESERVE, c->party->bytes, bytes));
+}
+
+bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital)
+{
+    if (!may_charge(c, bytes, vital) || !credits_take(c->shared->bytes, bytes)) {
         return false;
     }
-    if (!credits_take(c->shared->bytes, bytes)) {
-        return false;
-    }
-    c->charged_bytes = charged;
+    c->charged_bytes += bytes;
+    c->party->bytes += bytes;
     return true;
 }
 
@@ -226,6 +250,7 @@ void connection_discharge(struct client_connection *c, uint64_t bytes)
 {
     ASSERT(bytes <= c->charged_bytes);
     c->charged_bytes -= bytes;
+    c->party->bytes -= bytes;
     credits_give(c->shared->bytes, bytes);
 }
 
@@ -269,6 +294,7 @@ void connection_close(struct client_connection *c)
     buffer_free(&c->out);
     count_waiting(c);
     let_go(c, 0);
+    c->address->connections--;
     LIST_REMOVE(c, link);
     ASSERT(shared->count > 0);
     shared->count--;
@@ -442,6 +468,7 @@ void connection_ready(struct client_connection *c, uint32_t events, uint64_t now
         }
         if (error == OK && done > 0) {
             c->heard_us = now_us;
+            c->received_bytes += done;
             take_input(c, view_of(c->shared->input, done), now_us);
         } else if (error != OK) {
             if (error == ERR_CLOSED && c->protocol == PROTOCOL_HTTP1 && !c->lingering && !c->web_long_lived) {
@@ -582,9 +609,17 @@ void connections_flush(struct connection_shared *shared, uint64_t now_us)
     for (struct client_connection *c; (c = LIST_FIRST(&shared->dead)) != NULL;) {
         LIST_REMOVE(c, link);
         ASSERT(c->charged_bytes == 0);
+        party_drop(&shared->parties, c->party);
+        party_drop(&shared->parties, c->address);
         tls_free(&c->tls);
         mem_free(c);
     }
+}
+
+void connection_turn_away(struct client_connection *c, uint64_t now_us)
+{
+    log_refusal(c, "connections are refused", "few are left, and this address has more than that", now_us);
+    connection_close(c);
 }
 
 void connection_drain(struct client_connection *c)

@@ -22,6 +22,7 @@
 
 #include "actor.h"
 #include "base/deadlines.h"
+#include "load/party.h"
 
 #include "net/http1.h"
 #include "net/http2.h"
@@ -89,6 +90,7 @@ struct connection_shared {
     LIST_HEAD(client_connection_list, client_connection) all, dead;
     struct client_connection *dirty;
     size_t count;
+    struct parties parties;
 
     enum tls_mode tls_mode;
     struct certificates certificates;
@@ -105,14 +107,16 @@ struct client_connection {
     bool draining;  /* no new requests; close when those under way are answered */
     bool lingering; /* all output is sent; input is discarded until the client closes */
     bool input_ended;
-    bool has_free_probe;
-    bool metrics_port; /* it came to listen_metrics: plain HTTP/1, and only health, version and metrics */
-    bool plain;        /* its first byte has come, and it is served without TLS */
+    bool has_free_call[2]; /* an ordinary and a long-lived one that has taken no credits (client_calls.c) */
+    bool metrics_port;     /* it came to listen_metrics: plain HTTP/1, and only health, version and metrics */
+    bool plain;            /* its first byte has come, and it is served without TLS */
     enum connection_protocol protocol;
     int fd; /* -1: closed */
     uint32_t watched;
     char remote[SOCKET_ADDRESS_TEXT_MAX + 1]; /* the client's address: "1.2.3.4:5678" */
-    uint64_t origin;                          /* checksum of that address without its port */
+    struct party *address;                    /* the same without its port */
+    struct party *party;                      /* of its latest call; it holds charged_bytes */
+    uint64_t id, opened_us, received_bytes, calls, open_calls, watchers; /* for `holdfastctl clients` */
     /* Of the client's verified certificate: UTF-8, not empty, without control characters. NULL: there is none. */
     const char *common_name;
     struct connection_shared *shared;
@@ -149,9 +153,12 @@ void connection_touch(struct client_connection *c);
  * Charge the connection for bytes in flight of a request or an answer. False: there are not enough credits, or the
  * connection would hold more than it leaves for all others together. So the first client that does not read gets at
  * most half of the credits, the next one a quarter, and there is always something left. Up to CONNECTION_SHARE_BYTES
- * only the first condition applies.
+ * the second condition does not apply. The connection's party must also leave the reserve (node/pool_share.h), unless the
+ * call is vital.
  */
-bool connection_charge(struct client_connection *c, uint64_t bytes);
+bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital);
+/* The latest call is of this proven user; NULL: it has none. */
+void connection_set_user(struct client_connection *c, const char *user);
 void connection_discharge(struct client_connection *c, uint64_t bytes);
 /* Keep this many charged bytes charged until the socket has taken what is in `out` now. */
 void connection_hold(struct client_connection *c, uint64_t bytes);
@@ -162,6 +169,8 @@ void connection_go_on(struct client_connection *c, uint64_t now_us);
 void connection_expired(struct client_connection *c, uint64_t now_us);
 /* Accept no new requests, and close the connection when those in progress are answered. */
 void connection_drain(struct client_connection *c);
+/* Close a new connection, because its address has too many. */
+void connection_turn_away(struct client_connection *c, uint64_t now_us);
 /* Close the connection now. The engines call `closed` for its streams. */
 void connection_close(struct client_connection *c);
 

@@ -9,6 +9,8 @@
  * waits for a newer map. So a call never goes back and forth between two groups. A call also waits while this node does
  * not know the actors of its group. It waits no longer than its deadline.
  *
+ * A read or write of a client also waits for its turn (load/turns.h). Its user's rights are checked again afterwards.
+ *
  * Invariants
  *  1. call->command has bytes exactly while step_is_write, and then the step has an id.
  *  2. call->kept exists only while the step is a read of keys.
@@ -20,13 +22,31 @@
 #include "node/group_links.h"
 #include "node/request/read_cursor.h"
 
-struct kept_read {
-    struct query *query;
-    struct kv_parts parts; /* bytes_max 0: the answer comes in one piece */
-};
-
-static void drop_command(struct client_call *call)
+struct view call_step_key(const struct client_call *call)
 {
+    struct command command;
+    struct txn_body *body = NULL;
+    if (call->step_is_write && command_decode(bytes_view(&call->command), &command) == OK) {
+        return command.key;
+    }
+    if (call->kept == NULL || call->in_parts) {
+        return bytes_view(&call->key);
+    }
+    struct view key = call->kept->query->key;
+    if (call->kept->query->kind == QUERY_TXN && txn_body_decode(call->kept->query->body, &body) == OK) {
+        key = txn_body_first_key(body);
+        mem_free(body);
+    }
+    return key;
+}
+
+static void drop_command(const struct client_actor *a, struct client_call *call)
+{
+    bool key_is_needed = call->cursor != NULL || a->now_us - call->started_us >= SLOW_CALL_US;
+    if (key_is_needed && !call->long_lived && call->key.data == NULL) {
+        struct view key = call_step_key(call);
+        call->key = bytes_copy(view_of(key.data, MIN(key.size, LOAD_NAME_MAX + 1)));
+    }
     call->step_is_write = false;
     call->needs_lease = false;
     call->rights_outdated = false;
@@ -42,6 +62,7 @@ static void drop_command(struct client_call *call)
 void call_forget_step(struct client_actor *a, struct client_call *call)
 {
     if (call->step.id != 0) {
+        turn_end(a, call);
         request_forget(&a->requester, &call->step);
         if (call->step_is_write) {
             access_audit_write(a, call, ERR_TIMEOUT);
@@ -50,7 +71,7 @@ void call_forget_step(struct client_actor *a, struct client_call *call)
             call->waits_for_access = false;
             access_forget(a, call);
         }
-        drop_command(call);
+        drop_command(a, call);
     }
 }
 
@@ -72,11 +93,13 @@ static uint64_t step_number(struct client_actor *a, struct client_call *call)
 static void step_done(struct client_actor *a, struct client_call *call)
 {
     request_forget(&a->requester, &call->step);
+    turn_end(a, call);
+    call_costs_enter(&call->costs, PHASE_CLIENT, a->now_us);
     if (call->step_is_write) {
         histogram_add(&a->metrics.write_us, a->now_us - call->proposed_us, HISTOGRAM_TIMES);
     }
     if (call->step_is_write || call->kept != NULL) {
-        drop_command(call);
+        drop_command(a, call);
     }
     if (call->long_lived || call->unhurried) {
         call->step_until_us = UINT64_MAX;
@@ -93,15 +116,16 @@ static uint64_t step_until_us(const struct client_call *call)
     return MIN(call->step_until_us, call->client_until_us);
 }
 
-static void send_again(struct client_actor *a, struct client_call *call);
-
 /* False: the step is refused, or it is sent again when its check can go on. */
 static bool step_allowed(struct client_actor *a, struct client_call *call, const struct need *need)
 {
     enum err error = OK;
     call->waits_for_map = false;
-    call->waits_for_access = !access_check(a, call, need, send_again, &error);
-    if (error != OK && !call->waits_for_access) {
+    call->waits_for_access = !access_check(a, call, need, call_send_again, &error);
+    call->costs.has_steps = true;
+    if (call->waits_for_access) {
+        call_costs_enter(&call->costs, PHASE_ACCESS, a->now_us);
+    } else if (error != OK) {
         answer_error(a->links, call->step.id, error);
     }
     return error == OK && !call->waits_for_access;
@@ -119,12 +143,22 @@ static struct bytes proposal_of(const struct client_actor *a, const struct clien
     return plain ? bytes_copy(checked.inner) : command_at(checked.inner, access_checked_index(a, call));
 }
 
-/* to: the route of the step. False: it is NULL, and the call waits for the next map. */
-static bool step_routed(const struct client_actor *a, struct client_call *call, const struct group_actors *to)
+/* to: the route of the step. False: it is NULL and the call waits for the next map, or the call waits for its turn. */
+static bool step_routed(struct client_actor *a, struct client_call *call, const struct group_actors *to)
 {
     call->map_version = a->routes.map->version;
     call->waits_for_map = to == NULL;
-    return to != NULL;
+    bool goes = to != NULL && turn_take(a, call, to->group);
+    call_costs_enter(&call->costs, goes ? PHASE_STORE : PHASE_TURN, a->now_us);
+    if (to == NULL) {
+        turn_end(a, call);
+    } else if (!goes &&
+               call->turn.lane == LANE_LISTS) { /* the request timeout does not limit the lists before it either */
+        call->unhurried = true;
+        call->step_until_us = UINT64_MAX;
+        call_arm_deadline(a, call);
+    }
+    return goes;
 }
 
 /* Also sends a write again, if it certainly had no effect. */
@@ -153,7 +187,7 @@ void call_propose(struct client_actor *a, struct client_call *call, const struct
 {
     ASSERT(!call->step_is_write && call->step.id == 0);
     call->command = command_bytes(command);
-    call->step_is_write = true;
+    call->step_is_write = call->costs.writes = true;
     call->step_grows = a->state.low_space && command_grows(command);
     send_proposal(a, call);
 }
@@ -201,8 +235,7 @@ void call_wait_for_map(struct client_actor *a, struct client_call *call)
     call->waits_for_map = true;
 }
 
-/* Send the current step again under a new id. Only for one that certainly had no effect. */
-static void send_again(struct client_actor *a, struct client_call *call)
+void call_send_again(struct client_actor *a, struct client_call *call)
 {
     if (call->step_is_write) {
         send_proposal(a, call);
@@ -244,7 +277,7 @@ static void send_if_waiting(struct requester *requester, struct request *step, c
 {
     UNUSED(context);
     if (call_of_step(step)->waits_for_map) {
-        send_again(requester->self, call_of_step(step));
+        call_send_again(requester->self, call_of_step(step));
     }
 }
 
@@ -274,6 +307,8 @@ void call_want_next_part(struct client_actor *a, struct client_call *call)
 void call_next_part(struct client_actor *a, struct client_call *call)
 {
     (void)step_number(a, call);
+    turn_take_now(a, call);
+    call_costs_enter(&call->costs, PHASE_STORE, a->now_us);
     request_read_on(&call->step, step_until_us(call));
 }
 
@@ -377,6 +412,7 @@ static void ask_status(struct client_actor *a, struct client_call *call, struct 
     struct node_status *m = MSG_NEW(struct node_status, RAFT_STATUS, NULL);
     m->group = m->last_group = group;
     m->all_groups = all_groups;
+    m->stages_since_us = call->proposed_us;
     m->request_id = step_number(a, call);
     ACTOR_SEND(raft, m);
 }
@@ -421,7 +457,7 @@ static bool step_repeats(struct client_actor *a, struct client_call *call, enum 
     if (moved && (call->step_is_write || call->kept != NULL) && a->links->multi != NULL) {
         if (a->routes.map->version <= call->map_version) {
             (void)request_open(&a->requester, &call->step);
-            call->waits_for_map = true;
+            (void)step_routed(a, call, NULL);
             return true;
         }
     } else if (call->step_is_write) {
@@ -443,7 +479,7 @@ static bool step_repeats(struct client_actor *a, struct client_call *call, enum 
         }
         request_end_read(&call->step);
     }
-    send_again(a, call);
+    call_send_again(a, call);
     return true;
 }
 
@@ -462,6 +498,12 @@ static void take_reply(void *self, struct request *step, struct client_reply *re
         error = access_check_answer(a, call, call->kept->query, reply->result);
         if (reply->result->partial && call->cursor == NULL) {
             call->cursor = read_cursor_create(call->kept->query, &call->kept->parts, reply->result);
+        }
+    }
+    if (call->party != NULL) {
+        uint64_t weight = tally_step(a, call, error == OK ? reply->result : NULL);
+        if (error == OK && call->turn.state == TURN_HELD) {
+            turn_answered(call, weight);
         }
     }
     step_done(a, call);

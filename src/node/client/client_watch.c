@@ -62,11 +62,13 @@ static void send_request(struct client_actor *a, uint64_t stream, enum watch_kin
     ACTOR_SEND(a->watch, m);
 }
 
-static void send_create(struct client_actor *a, uint64_t stream, const struct watch_call *request)
+static void send_create(struct client_actor *a, const struct client_call *call, const struct call_watches *w,
+                        const struct watch_call *request)
 {
     struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
     m->group = GROUP_DEFAULT;
-    m->stream = stream;
+    m->stream = w->stream;
+    m->held = call->party != NULL ? call->party->watchers + w->requests - 1 : 0;
     m->watch_id = request->watch_id;
     m->key = bytes_copy(request->key);
     m->range_end = bytes_copy(request->range_end);
@@ -82,7 +84,7 @@ void call_watch(struct client_actor *a, struct client_call *call, struct call_wa
     w->stream = call_stream_number(a, call);
     switch (request->kind) {
     case WATCH_CALL_CREATE:
-        send_create(a, w->stream, request);
+        send_create(a, call, w, request);
         break;
     case WATCH_CALL_CANCEL:
         send_request(a, w->stream, WATCH_CANCEL, request->watch_id);
@@ -195,6 +197,21 @@ void watches_flush(struct client_actor *a)
 
 /* ---- responses ------------------------------------------------------------------------------------ */
 
+static void count_response(struct client_actor *a, struct client_call *call, const struct watch_batch *batch,
+                           const struct watch_response *response)
+{
+    if (call->party == NULL) {
+        return;
+    }
+    if (response->ref_count > 0) {
+        tally_events(a, call, batch, response);
+    } else if (response->kind == WATCH_RESPONSE_CREATED) {
+        call_set_watchers(call, call->watchers + 1);
+    } else if (response->kind == WATCH_RESPONSE_CANCELED && call->watchers > 0) {
+        call_set_watchers(call, call->watchers - 1);
+    }
+}
+
 void watches_take(struct client_actor *a, const struct client_watch *m)
 {
     const struct watch_batch *batch = m->batch;
@@ -205,6 +222,7 @@ void watches_take(struct client_actor *a, const struct client_watch *m)
         const struct watch_response *response = &batch->responses[i];
         struct client_call *call = call_of_stream_number(a, response->stream);
         if (call != NULL) { /* otherwise its client has disconnected */
+            count_response(a, call, batch, response);
             call->ops->watch(a, call, m, response);
         }
     }

@@ -20,6 +20,9 @@ void raft_actor_status(struct raft_actor *a, struct node_status *status)
     raft_pilot_report(a, a->now_us, &status->report);
     raft_features_report(a, &status->upgrade);
     status->entries_per_second = a->rate.per_second;
+    if (status->stages_since_us != 0) {
+        status->stages = stage_times_longest(&a->stage_times, status->stages_since_us, a->now_us);
+    }
     if (a->duties != NULL) {
         duties_add_status(a, status);
     }

@@ -31,10 +31,11 @@ void stage_times_note(struct stage_times *times, const struct raft_status *statu
     }
     note_log(times, status->last_log_index, now_us);
     for (; times->durable < times->end; times->durable++) {
-        const struct stage_mark *mark = mark_at(times, times->durable);
+        struct stage_mark *mark = mark_at(times, times->durable);
         if (mark->index > status->durable_index) {
             break;
         }
+        mark->durable_us = now_us;
         histogram_add(&times->disk_us, now_us - mark->appended_us, HISTOGRAM_TIMES);
     }
     for (; times->committed < times->end; times->committed++) {
@@ -47,12 +48,33 @@ void stage_times_note(struct stage_times *times, const struct raft_status *statu
     }
     /* Only entries that are durable here are applied. An installed snapshot counts as both. */
     for (; times->applied < MIN(times->committed, times->durable); times->applied++) {
-        const struct stage_mark *mark = mark_at(times, times->applied);
+        struct stage_mark *mark = mark_at(times, times->applied);
         if (mark->index > status->last_applied) {
             break;
         }
+        mark->applied_us = now_us;
         histogram_add(&times->apply_us, now_us - mark->committed_us, HISTOGRAM_TIMES);
     }
     ASSERT(times->applied <= times->committed && times->committed <= times->end);
     ASSERT(times->applied <= times->durable && times->durable <= times->end);
+}
+
+struct stage_durations stage_times_longest(const struct stage_times *times, uint64_t since_us, uint64_t now_us)
+{
+    struct stage_durations out = {0};
+    for (uint64_t n = times->end - MIN(times->end, STAGE_MARKS_MAX); n < times->end; n++) {
+        const struct stage_mark *mark = &times->marks[n % STAGE_MARKS_MAX];
+        bool was_truncated = n < times->applied && mark->applied_us == 0; /* and has overwritten this older mark */
+        if (mark->appended_us < since_us || was_truncated) {
+            continue;
+        }
+        uint64_t durable_us = n < times->durable ? mark->durable_us : now_us;
+        uint64_t committed_us = n < times->committed ? mark->committed_us : now_us;
+        uint64_t applied_us = n < times->applied ? mark->applied_us : now_us;
+        out.known = true;
+        out.disk_us = MAX(out.disk_us, durable_us - mark->appended_us);
+        out.commit_us = MAX(out.commit_us, committed_us - mark->appended_us);
+        out.apply_us = MAX(out.apply_us, applied_us - MAX(committed_us, durable_us));
+    }
+    return out;
 }

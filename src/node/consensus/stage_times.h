@@ -20,7 +20,7 @@
 #define STAGE_MARKS_MAX 256
 
 struct stage_mark {
-    uint64_t index, appended_us, committed_us;
+    uint64_t index, appended_us, durable_us, committed_us, applied_us;
 };
 
 /* Ready when zero-initialised. */
@@ -35,5 +35,13 @@ struct stage_times {
 };
 
 void stage_times_note(struct stage_times *times, const struct raft_status *status, uint64_t now_us);
+
+struct stage_durations {
+    bool known;
+    uint64_t disk_us, commit_us, apply_us;
+};
+
+/* The longest time of each stage among the entries that were appended since then. A stage that is not over counts until now. */
+struct stage_durations stage_times_longest(const struct stage_times *times, uint64_t since_us, uint64_t now_us);
 
 #endif

@@ -17,6 +17,7 @@
  */
 #include "logger_actor.h"
 
+#include "api/rpc/rpc_survey.h"
 #include "node/message.h"
 
 #include <poll.h>
@@ -46,6 +47,8 @@ struct logger {
     size_t first, count; /* lines[first .. first + count) wait to be written */
     size_t capacity;
     uint64_t drops_reported;
+    struct surveyed_event events[LOGGER_EVENTS_MAX]; /* event n is at n % LOGGER_EVENTS_MAX */
+    uint64_t event_count;
     bool stopping, stopped;
     uint64_t give_up_us; /* while stopping */
 };
@@ -154,14 +157,43 @@ static bool write_drops(struct logger *l, bool *waited)
     return true;
 }
 
+/* ---- events ------------------------------------------------------------------------------------ */
+
+static void keep_event(struct logger *l, const struct logger_line *line, uint64_t now_us)
+{
+    if (line->level <= LOG_NOTICE) {
+        struct surveyed_event *event = &l->events[l->event_count++ % LOGGER_EVENTS_MAX];
+        mem_free(event->line);
+        *event = (struct surveyed_event){.at_us = now_us, .level = line->level, .line = mem_zalloc(line->size + 1)};
+        memcpy(event->line, line->text, line->size);
+    }
+}
+
+static void answer_survey(const struct logger *l, struct client_survey *m)
+{
+    struct survey *s = m->survey;
+    struct actor *asker = m->asker;
+    s->event_count = (size_t)MIN(l->event_count, LOGGER_EVENTS_MAX);
+    s->events = mem_alloc(s->event_count * sizeof(s->events[0]));
+    for (size_t i = 0; i < s->event_count; i++) {
+        s->events[i] = l->events[(l->event_count - s->event_count + i) % LOGGER_EVENTS_MAX];
+        s->events[i].line = mem_strdup(s->events[i].line);
+    }
+    m->base.kind = CLIENT_SURVEY;
+    ACTOR_SEND(asker, m);
+}
+
 /* ---- handlers ---------------------------------------------------------------------------------- */
 
 static void logger_handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct logger *l = self;
-    UNUSED(now_us);
     switch ((enum logger_kind)m->kind) {
+    case LOGGER_SURVEY:
+        answer_survey(l, (struct client_survey *)m);
+        return;
     case LOGGER_LINE:
+        keep_event(l, (const struct logger_line *)m, now_us);
         if (l->first > 0 && l->first + l->count == l->capacity) {
             memmove(l->lines, l->lines + l->first, l->count * sizeof(l->lines[0]));
             l->first = 0;
@@ -217,6 +249,9 @@ static void logger_destroy(void *self)
     struct logger *l = self;
     for (size_t i = 0; i < l->count; i++) {
         MSG_FREE(l->lines[l->first + i]);
+    }
+    for (size_t i = 0; i < LOGGER_EVENTS_MAX; i++) {
+        mem_free(l->events[i].line);
     }
     mem_free(l->lines);
     sink_free(l->sink);

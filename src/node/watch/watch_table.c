@@ -2,6 +2,8 @@
 /* watch_table.c: see watch_table.h. */
 #include "watch_table.h"
 
+#include "node/pool_share.h"
+
 #include "watch_index.h"
 
 static uint64_t mix(uint64_t x)
@@ -128,7 +130,8 @@ const char *watch_table_refusal(const struct watch_table *t, const struct stream
     if (request->watch_id != 0 && watch_table_find_watcher(t, s, request->watch_id) != NULL) {
         return WATCH_REASON_DUPLICATE;
     }
-    if (t->watchers.count >= t->watchers_max ||
+    uint64_t pool = pool_with_reserve(t->watchers_max);
+    if (!pool_allows(pool - MIN(pool, t->watchers.count), pool - t->watchers_max, request->held, 1) ||
         t->range_bytes + request->key.size + request->range_end.size > t->bytes_max) {
         return WATCH_REASON_TOO_MANY;
     }

@@ -78,6 +78,7 @@ bool access_is_refusal(enum err error);
 
 /* The call's user after a successful check while authentication is on. */
 const struct auth_user *access_user(const struct client_actor *a, const struct client_call *call);
+const char *access_user_name(const struct client_call *call);
 /* Whether a new password or `auth enable` has ended the call's log-in, or this node cannot check its token. */
 bool access_login_has_ended(struct client_actor *a, const struct client_call *call);
 /* The internal call acts for the user of `client` from now on. */

@@ -322,8 +322,9 @@ bool access_check(struct client_actor *a, struct client_call *call, const struct
         return false;
     }
     *check = (struct check_state){0};
-    if (*error == OK) {
+    if (*error == OK && call->stranger.queue != NULL) {
         strangers_remove(a, call);
+        call_set_user(a, call, a->auth->enabled ? access_user_name(call) : NULL);
     }
     audit_refusal(a, call, need, *error);
     return true;

@@ -93,9 +93,14 @@ void access_free(struct client_call *call)
     }
 }
 
+const char *access_user_name(const struct client_call *call)
+{
+    return call->access->caller.login.user;
+}
+
 const struct auth_user *access_user(const struct client_actor *a, const struct client_call *call)
 {
-    return auth_user(a->auth, call->access->caller.login.user);
+    return auth_user(a->auth, access_user_name(call));
 }
 
 /* ---- sessions ------------------------------------------------------------------------------------- */

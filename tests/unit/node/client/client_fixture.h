@@ -54,6 +54,7 @@ static inline void fixture_start(struct fixture *f, struct fixture_options optio
     f->bytes = credits_create(options.bytes != 0 ? options.bytes : BYTES_TOTAL);
     struct client_actor_settings *s = mem_zalloc(sizeof *s);
     s->client_index = 3;
+    s->config.raft.uncommitted_bytes_max = 64 << 20;
     s->config.request_bytes_max = REQUEST_BYTES_MAX;
     s->config.client_txn_ops_max = 128;
     s->config.client_streams_per_connection_max = 1000;

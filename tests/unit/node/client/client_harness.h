@@ -95,6 +95,7 @@ static inline void port_prepare(struct port *p)
     p->settings = mem_zalloc(sizeof *p->settings);
     struct client_actor_settings *s = p->settings;
     s->client_index = 3;
+    s->config.raft.uncommitted_bytes_max = 64 << 20;
     s->config.request_bytes_max = 100000;
     s->config.request_timeout_ms = 7000;
     s->config.raft.election_timeout_ms = 1000;

@@ -693,14 +693,16 @@ static void watchers_are_bounded(void)
 {
     struct fixture *f = mem_zalloc(sizeof(*f));
     set_up(f, 1);
-    for (size_t i = 0; i < 1001; i++) { /* watchers_max and one */
+    for (size_t i = 0; i < 1002; i++) { /* watchers_max and one of the same user, and the first of another */
         struct watch_create *m = create_message(stream_number(0), view_of_text("a"), view_of("", 0), 0);
+        m->held = i % 1001;
         ACTOR_SEND(f->actors.watch, m);
     }
     rounds(f, 3);
     struct client_watch *m = take_batch(f);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
-    CU_ASSERT_EQUAL_FATAL(m->batch->response_count, 1001);
+    CU_ASSERT_EQUAL_FATAL(m->batch->response_count, 1002);
+    CU_ASSERT_EQUAL(m->batch->responses[1001].kind, WATCH_RESPONSE_CREATED);
     CU_ASSERT_EQUAL(m->batch->responses[999].kind, WATCH_RESPONSE_CREATED);
     CU_ASSERT_EQUAL(m->batch->responses[1000].kind, WATCH_RESPONSE_REFUSED);
     CU_ASSERT_STRING_EQUAL(m->batch->responses[1000].cancel_reason, WATCH_REASON_TOO_MANY);

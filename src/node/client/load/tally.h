@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * tally.h: counts the work of one client actor's calls, in windows of a few seconds. So a request is counted once, at the node
+ * that its client asked.
+ *
+ * Work is first added to its parties (party.h), which needs no search. It goes into the tables when the window or the party
+ * ends. Prefixes and keys need a search for each request. So beyond the first ones of a window, light requests are sampled.
+ */
+#ifndef HOLDFAST_CLIENT_TALLY_H
+#define HOLDFAST_CLIENT_TALLY_H
+
+#include "api/rpc/rpc_survey.h"
+#include "watch.h"
+
+#define TALLY_WINDOW_S 5
+#define TALLY_WINDOWS  (SURVEY_SECONDS_MAX / TALLY_WINDOW_S + 1)
+#define TALLY_BYTES    (sizeof(struct load_row) * LOAD_ROWS_MAX * LOAD_LISTS * TALLY_WINDOWS)
+
+struct client_actor;
+struct client_call;
+struct party;
+
+struct tally_window {
+    uint64_t until_us; /* 0: never used */
+    struct load total;
+    struct load_table lists[LOAD_LISTS];
+};
+
+/* Zero it, and set started_us. */
+struct tally {
+    struct tally_window windows[TALLY_WINDOWS];
+    size_t current;
+    uint64_t started_us;
+    struct load without_user; /* as `load` of a party */
+    uint64_t seen;            /* light requests in the current window */
+    uint64_t next_sample;     /* the value of `seen` from which the next one is counted */
+    uint64_t random;
+};
+
+/* Counts work for the party and the address of a client's call. */
+void tally_call(struct client_actor *a, const struct client_call *call, const struct load *load);
+/* The read or write of a client's call has ended; also counts it in call->costs. result may be NULL.
+ * Returns the weight of the answer. */
+uint64_t tally_step(struct client_actor *a, struct client_call *call, const struct result *result);
+/* A response with events goes to a client's call. */
+void tally_events(struct client_actor *a, const struct client_call *call, const struct watch_batch *batch,
+                  const struct watch_response *response);
+/* Moves party->load into the current window. */
+void tally_take_party(struct tally *t, struct party *party);
+/* Adds the windows of the last survey->seconds. */
+void tally_report(struct client_actor *a, struct survey *survey);
+void tally_free(struct tally *t);
+
+#endif
