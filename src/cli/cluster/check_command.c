@@ -5,7 +5,7 @@
  * A member that finds damage starts again, and forgets the request. It does not answer until group 0 is repaired. So the command waits
  * while the other members report a repair, and then asks again.
  */
-#include "cli/connection/ask.h"
+#include "each_member.h"
 #include "cli/connection/grpc_channel.h"
 #include "cli/output/listing.h"
 #include "damage.h"
@@ -23,8 +23,7 @@
 enum outcome { UNDER_WAY, SOUND, REPAIRED, NOT_CHECKED, DAMAGED };
 
 struct checked_member {
-    const Etcdserverpb__Member *member;
-    char address[MEMBER_ADDRESS_MAX + 1];
+    struct asked_member *member;
     Holdfast__V1__CheckResponse *answer; /* the last one; NULL: none yet */
     uint64_t answered_ms, first_repairs;
     bool wants_start;
@@ -37,7 +36,7 @@ struct checked_member {
 struct check {
     const struct cli_arguments *arguments;
     uint64_t begun_ms;
-    size_t count;
+    struct each_member all;
     struct checked_member members[MEMBERS_MAX];
 };
 
@@ -100,10 +99,10 @@ static void judge_answer(const struct check *c, struct checked_member *m)
     m->outcome = under_way ? UNDER_WAY : m->outcome;
 }
 
-static void judge_silence(struct checked_member *m, const struct cli_question *q, uint64_t now_ms)
+static void judge_silence(struct checked_member *m, uint64_t now_ms)
 {
     enum condition condition = (enum condition)m->alarm.condition;
-    bool refuses = q->answered && q->answer.status != GRPC_UNAVAILABLE;
+    bool refuses = m->member->status != GRPC_UNAVAILABLE;
     m->outcome = UNDER_WAY;
     if (condition_lacks_table(condition) && !refuses) {
         m->outcome = remark(m, condition == CONDITION_STUCK ? DAMAGED : UNDER_WAY, m->alarm.group,
@@ -111,9 +110,9 @@ static void judge_silence(struct checked_member *m, const struct cli_question *q
         m->answered_ms = now_ms;
         return;
     }
-    bool is_old = refuses && q->answer.status == GRPC_UNIMPLEMENTED;
-    const char *why =
-        m->starts > 0 && !refuses ? "has stopped answering; its log says whether it has found damage" : q->problem;
+    bool is_old = m->member->status == GRPC_UNIMPLEMENTED;
+    const char *why = m->starts > 0 && !refuses ? "has stopped answering; its log says whether it has found damage"
+                                                : m->member->problem;
     (void)snprintf(m->remark, sizeof(m->remark), "%s", is_old ? "its holdfast is older than 0.3" : why);
     m->outcome = !refuses && m->answered_ms != 0 && now_ms - m->answered_ms < SILENT_MS ? UNDER_WAY : NOT_CHECKED;
 }
@@ -135,7 +134,7 @@ static void take_answer(struct check *c, struct checked_member *m, Holdfast__V1_
         judge_answer(c, m);
     }
     for (size_t i = 0; i < answer->n_alarms; i++) {
-        for (struct checked_member *other = c->members; other < c->members + c->count; other++) {
+        for (struct checked_member *other = c->members; other < c->members + c->all.count; other++) {
             if (other->member->id == answer->alarms[i]->member_id) {
                 other->alarm =
                     (struct alarm){.condition = answer->alarms[i]->condition, .group = answer->alarms[i]->group};
@@ -148,34 +147,29 @@ static void take_answer(struct check *c, struct checked_member *m, Holdfast__V1_
 static bool ask_all(struct check *c)
 {
     Holdfast__V1__CheckRequest start = HOLDFAST__V1__CHECK_REQUEST__INIT;
-    struct cli_question *questions = mem_zalloc(MEMBERS_MAX * sizeof(*questions));
-    struct cli_asking asking;
     bool silent[MEMBERS_MAX] = {0}, under_way = false;
     start.start = true;
-    for (size_t i = 0; i < c->count; i++) {
+    for (size_t i = 0; i < c->all.count; i++) {
         struct checked_member *m = &c->members[i];
         m->alarm = (struct alarm){0};
-        questions[i] = (struct cli_question){
-            .address = m->address, .method = METHOD_CHECK, .request = m->wants_start ? &start.base : NULL};
+        m->member->request = m->wants_start ? &start.base : NULL;
     }
-    cli_ask_start(&asking, questions, c->count, c->arguments->timeout_ms);
-    (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
+    (void)each_member_ask(&c->all, METHOD_CHECK, NULL);
     uint64_t now_ms = grpc_channel_clock_ms();
-    for (size_t i = 0; i < c->count; i++) {
-        Holdfast__V1__CheckResponse *answer = cli_ask_response(&questions[i]);
+    for (size_t i = 0; i < c->all.count; i++) {
+        Holdfast__V1__CheckResponse *answer = c->all.members[i].response;
+        c->all.members[i].response = NULL;
         silent[i] = answer == NULL;
         if (answer != NULL) {
             take_answer(c, &c->members[i], answer, now_ms);
         }
     }
-    for (size_t i = 0; i < c->count; i++) {
+    for (size_t i = 0; i < c->all.count; i++) {
         if (silent[i]) {
-            judge_silence(&c->members[i], &questions[i], now_ms);
+            judge_silence(&c->members[i], now_ms);
         }
         under_way = under_way || c->members[i].outcome == UNDER_WAY;
     }
-    cli_ask_end(&asking);
-    mem_free(questions);
     return under_way;
 }
 
@@ -183,7 +177,7 @@ static bool ask_all(struct check *c)
 
 static void print_progress(const struct check *c)
 {
-    for (const struct checked_member *m = c->members; m < c->members + c->count; m++) {
+    for (const struct checked_member *m = c->members; m < c->members + c->all.count; m++) {
         uint64_t permille = 0;
         size_t count = m->answer != NULL ? m->answer->n_replicas : 0;
         for (size_t i = 0; i < count; i++) {
@@ -207,7 +201,7 @@ static void print_outcomes(const struct check *c)
                                         [DAMAGED] = "damaged"};
     struct listing l = {.json = c->arguments->output == OUTPUT_JSON};
     listing_array(&l, NULL);
-    for (const struct checked_member *m = c->members; m < c->members + c->count; m++) {
+    for (const struct checked_member *m = c->members; m < c->members + c->all.count; m++) {
         size_t count = m->answer != NULL ? m->answer->n_replicas : 0;
         bool has_checksums = true;
         for (size_t i = 0; i < count; i++) {
@@ -228,25 +222,23 @@ static void print_outcomes(const struct check *c)
 
 int command_check(const struct cli_arguments *arguments)
 {
-    Etcdserverpb__MemberListResponse *list = NULL;
+    struct each_member all;
     if (arguments->file != NULL) {
         return command_check_files(arguments);
     }
     if (arguments->replace_group != NULL) {
         return cli_misuse(arguments, "--replace works on the files of a stopped node, so it needs -f FILE");
     }
-    enum cli_exit code = cli_fetch_members(arguments, &list);
+    enum cli_exit code = each_member_open(arguments, &all);
     if (code != CLI_OK) {
         return code;
     }
     struct check *c = mem_zalloc(sizeof(*c));
     c->arguments = arguments;
     c->begun_ms = grpc_channel_clock_ms();
-    for (size_t i = 0; i < list->n_members && c->count < MEMBERS_MAX; i++) {
-        struct checked_member *m = &c->members[c->count];
-        *m = (struct checked_member){.member = list->members[i]};
-        cli_member_address(m->member, m->address, sizeof(m->address));
-        c->count += m->address[0] != '\0'; /* else it was added, and has not started yet */
+    c->all = all;
+    for (size_t i = 0; i < all.count; i++) {
+        c->members[i].member = &all.members[i];
     }
     for (uint64_t told_ms = c->begun_ms; ask_all(c);) {
         (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
@@ -255,12 +247,12 @@ int command_check(const struct cli_arguments *arguments)
         }
     }
     print_outcomes(c);
-    for (size_t i = 0; i < c->count; i++) {
+    for (size_t i = 0; i < c->all.count; i++) {
         code = c->members[i].outcome > REPAIRED ? CLI_FAILED : code;
         cli_free(c->members[i].answer);
     }
-    code = c->count == 0 ? CLI_FAILED : code;
+    code = c->all.count == 0 ? CLI_FAILED : code;
+    each_member_close(&c->all);
     mem_free(c);
-    cli_free(list);
     return code;
 }

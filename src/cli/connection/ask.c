@@ -89,6 +89,7 @@ static void take_answer(void *context, const struct grpc_answer *answer)
         return;
     }
     q->answered = true;
+    q->answered_ms = grpc_channel_clock_ms();
     q->answer.status = answer->status;
     memcpy(q->answer.message, answer->message, sizeof(q->answer.message));
     q->answer.body = bytes_copy(answer->body);

@@ -15,6 +15,7 @@ struct cli_question {
 
     bool done;
     bool answered;            /* `answer` has arrived, with any status */
+    uint64_t answered_ms;     /* when, by grpc_channel_clock_ms */
     struct cli_answer answer; /* freed by cli_ask_end */
     char problem[512];        /* why there is no answer, with the address; or the message of the answer's status */
 
