@@ -253,6 +253,15 @@ void config_free(struct config *c);
  * configuration from it. */
 void config_print(const struct config *c, struct buffer *out);
 
+#define CONFIG_SHARED_MAX   32
+#define CONFIG_SETTING_SIZE 64
+
+struct config_setting {
+    char key[CONFIG_SETTING_SIZE], value[CONFIG_SETTING_SIZE];
+};
+/* Fills in the keys that should have the same value on all nodes, and returns their number. They have no secrets. */
+size_t config_shared(const struct config *c, struct config_setting out[CONFIG_SHARED_MAX]);
+
 /* Whether the node asks DNS for other nodes. */
 bool config_discovers(const struct config *c);
 /* Whether it does that, or has addresses to join by. */

@@ -50,6 +50,7 @@ struct replica_check {
     enum condition condition;
     char reason[DAMAGE_TEXT_MAX]; /* why it is damaged, or was the last time */
     uint64_t repairs;             /* since the replica exists */
+    uint64_t started_us, repaired_us;
 
     bool scan_is_asked;     /* an operator waits for a scan */
     bool scan_failed;       /* the last one could not read the file */

@@ -24,9 +24,13 @@
 
 #define METRICS_GROUPS_MAX 512                            /* GROUPS_MAX */
 #define METRICS_STOPS_MAX  (208 + 3 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
-#define METRICS_METHODS    64                             /* at least the number of gRPC methods */
+#define METRICS_METHODS    80                             /* at least the number of gRPC methods */
 #define METRICS_CODES      17                             /* gRPC's */
 #define METRICS_VERSIONS   8                              /* of client libraries; further ones are counted together */
+
+#define METRICS_LEADERS_SPAN_US UINT64_C(900000000) /* of recent_leader_changes */
+#define METRICS_SYNCS_SPAN_US   UINT64_C(60000000)  /* of recent_syncs */
+#define METRICS_SLOW_SYNC_US    131072              /* the bound of a bucket, so that an alert can use the same limit */
 
 struct metrics_stop {
     struct actor *actor;
@@ -89,18 +93,25 @@ struct node_metrics {
     size_t actor_count, actor_capacity;
     struct actor_figures *actors; /* owned, from the first node_metrics_pass_on */
 
+    char cluster[MEMBER_NAME_MAX + 1], node[MEMBER_NAME_MAX + 1];
+    bool backup_configured;
+    uint64_t low_space_bytes; /* the setting */
+
     struct raft_status raft;
     struct configuration configuration;
+    struct cluster_report report;
     struct outlook outlook;
     struct backup_status backup;
     uint64_t now_us; /* from the asker: the steady clock */
-    uint64_t leader_changes, proposals_failed;
+    uint64_t leader_changes, recent_leader_changes, proposals_failed;
     uint64_t late_heartbeats; /* heartbeats sent when the next one was already due */
     uint64_t reads_slow;      /* linearizable reads that timed out before the leader had confirmed an index */
     uint64_t reads_failed;    /* linearizable reads that got no index */
     struct histogram write_disk_us, write_commit_us, write_apply_us; /* node/consensus/stage_times.h */
     struct disk_usage space;                                         /* all 0: not known */
 
+    bool disk_hangs; /* in any group. Then the other values of this block are not known (node_metrics_avoid_disk) */
+    uint64_t recent_syncs, recent_slow_syncs;
     struct db_figures log_db, kv_db;
     struct histogram log_commit_us, log_batch; /* appends gathered in one commit */
     uint64_t log_bytes;                        /* of entries written */
@@ -142,6 +153,8 @@ struct metrics_group *node_metrics_group(struct node_metrics *m, uint32_t group)
 void node_metrics_add_check(struct node_metrics *m, const struct replica_check *check);
 /* Insert a stop before those that are left. */
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind);
+/* Remove the stops at the actors that write files. They would hold the message for as long as the disk hangs. */
+void node_metrics_avoid_disk(struct node_metrics *m);
 /* Add the runner's statistics of the current actor and send the message to the next stop. *m moves. */
 void node_metrics_pass_on(struct node_metrics **m);
 /* The same without the figures of the running actor. */

@@ -12,6 +12,8 @@ struct outlook {
     /* Why the next machine should not be replaced yet. "": every group has all its voters, and this node could take a vote in
      * each group of which it is a host. */
     char unsettled[PILOT_REASON_MAX];
+    size_t at_risk_count;                       /* groups with a leader that the loss of one more member can stop */
+    char first_at_risk[PARTITION_NAME_MAX + 1]; /* a partition or "group 0"; "": none */
     size_t zone_count;
     struct outlook_zone {
         char name[MEMBER_NAME_MAX + 1];

@@ -138,6 +138,10 @@
       client_change_partitions_ops, holdfast__v1__change_partitions_request, holdfast__v1__change_partitions_response) \
     X(CHECK, "/holdfast.v1.Cluster/Check", UNARY, RULE_ROOT, "cluster/check", client_check_ops,                        \
       holdfast__v1__check_request, holdfast__v1__check_response)                                                       \
+    X(EXAMINE, "/holdfast.v1.Cluster/Examine", UNARY, RULE_USER, "cluster/examine", client_examine_ops,                \
+      holdfast__v1__examine_request, holdfast__v1__examine_response)                                                   \
+    X(DIAGNOSE, "/holdfast.v1.Cluster/Diagnose", UNARY, RULE_USER, "cluster/diagnose", client_diagnose_ops,            \
+      holdfast__v1__diagnose_request, holdfast__v1__diagnose_response)                                                 \
     X(GET_CONFIG, "/holdfast.v1.Cluster/GetConfig", UNARY, RULE_ROOT, "cluster/config", client_get_config_ops,         \
       holdfast__v1__get_config_request, holdfast__v1__get_config_response)                                             \
     X(GET_TIMES, "/holdfast.v1.Cluster/GetTimes", UNARY, RULE_USER, "cluster/times", client_get_times_ops,             \

@@ -156,10 +156,6 @@ static void write_server(const struct node_metrics *f, uint64_t member_id, struc
           f->installing);
     counter(out, "etcd_server_health_success", "Answers of /health that said healthy.", f->clients.healthy);
     counter(out, "etcd_server_health_failures", "Answers of /health that did not.", f->clients.unhealthy);
-    if (f->space.free_bytes != 0) { /* there is no quota, but the free space limits growth just the same */
-        gauge(out, "etcd_server_quota_backend_bytes", "Size of kv.db plus the free space on its file system.",
-              f->kv_db.file_bytes + f->space.free_bytes);
-    }
     head(out, "etcd_server_id", "gauge", "This member's id.");
     print(out, "etcd_server_id{server_id=\"%" PRIx64 "\"} 1\n", member_id);
     head(out, "etcd_server_version", "gauge", "The version of etcd whose interface this member serves.");
@@ -170,20 +166,12 @@ static void write_server(const struct node_metrics *f, uint64_t member_id, struc
 
 static void write_store(const struct node_metrics *f, const struct metrics_keys *keys, struct buffer *out)
 {
-    uint64_t file_bytes = f->kv_db.file_bytes;
-    uint64_t used_bytes = f->kv_db.used_bytes;
-    for (size_t i = 0; i < f->group_count; i++) {
-        file_bytes += f->groups[i].group != 0 ? f->groups[i].file_bytes : 0; /* kv_db is of group 0 */
-        used_bytes += f->groups[i].group != 0 ? f->groups[i].used_bytes : 0;
-    }
     if (keys->known) {
         gauge(out, "etcd_debugging_mvcc_keys_total", "Keys.", keys->count);
     }
     gauge(out, "etcd_mvcc_db_open_read_transactions", "Read transactions of kv.db.", f->open_reads);
     gauge(out, "etcd_debugging_mvcc_pending_events_total", "Events that watching clients have not received yet.",
           f->clients.pending_events);
-    gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Size of kv.db.", file_bytes);
-    gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes", "Size of kv.db without free pages.", used_bytes);
     counter(out, "etcd_mvcc_put_total", "Puts applied here outside of transactions.", f->puts);
     counter(out, "etcd_mvcc_delete_total", "Deletes applied here outside of transactions.", f->delete_ranges);
     counter(out, "etcd_mvcc_txn_total", "Transactions with a write applied here.", f->txns);
@@ -202,11 +190,6 @@ static void write_store(const struct node_metrics *f, const struct metrics_keys 
         gauge(out, "etcd_debugging_mvcc_slow_watcher_total", "Watchers served from history.", f->watchers_behind);
         counter(out, "etcd_debugging_mvcc_events_total", "Events sent to watchers.", f->watch_events);
     }
-    times(out, "etcd_disk_wal_fsync_duration_seconds",
-          "Transactions of raft.db, from their first statement to the end of the fsync.", &f->log_commit_us);
-    counter(out, "etcd_disk_wal_write_bytes_total", "Bytes of entries written to raft.db.", f->log_bytes);
-    times(out, "etcd_disk_backend_commit_duration_seconds",
-          "Transactions of kv.db, from their first statement to the end of the commit.", &f->flush_commit_us);
 }
 
 /* Write one sample per peer. label: the name of the label for the peer's id. at: offset of the number (uint64_t) in
@@ -472,10 +455,28 @@ static void write_groups(const struct node_metrics *f, struct buffer *out)
     }
 }
 
+uint64_t metrics_wanted_bytes(const struct node_metrics *metrics)
+{
+    uint64_t largest_bytes = 0;
+    for (size_t i = 0; i < metrics->group_count; i++) {
+        largest_bytes = MAX(metrics->groups[i].used_bytes, largest_bytes);
+    }
+    return largest_bytes + 4 * metrics->low_space_bytes;
+}
+
 static void write_own(const struct node_metrics *f, struct buffer *out)
 {
     head(out, "holdfast_build_info", "gauge", "The version of holdfast that this member runs, as a label.");
     print(out, "holdfast_build_info{version=\"" HOLDFAST_VERSION "\"} 1\n");
+    head(out, "holdfast_member_info", "gauge", "The names of the cluster and of this member, as labels.");
+    put_label(out, "cluster_name", f->cluster, "holdfast_member_info{", ",");
+    put_label(out, "member", f->node, "", "} 1\n");
+    gauge(out, "holdfast_members", "Members of the cluster.", f->configuration.count);
+    gauge(out, "holdfast_groups_at_risk", "Raft groups that the loss of one more member can stop.",
+          f->outlook.at_risk_count);
+    gauge(out, "holdfast_backup_configured", "Whether backup.to is set.", f->backup_configured);
+    head(out, "holdfast_clock_seconds", "gauge", "The time since 1970 by this member's clock.");
+    print(out, "holdfast_clock_seconds %.3f\n", (double)(f->now_us + f->wall_offset_us) * 1e-6);
     gauge(out, "holdfast_feature_level", "The feature level that the cluster uses. All members understand it.",
           f->raft.feature_level);
     gauge(out, "holdfast_feature_level_understood", "The newest feature level that this member understands.",
@@ -488,17 +489,17 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
     buckets(out, "holdfast_write_stage_seconds", "stage", "disk", &f->write_disk_us, HISTOGRAM_TIMES);
     buckets(out, "holdfast_write_stage_seconds", "stage", "commit", &f->write_commit_us, HISTOGRAM_TIMES);
     buckets(out, "holdfast_write_stage_seconds", "stage", "apply", &f->write_apply_us, HISTOGRAM_TIMES);
-    counts(out, "holdfast_group_commit_appends", "Appends gathered in one transaction of raft.db.", &f->log_batch);
-    counts(out, "holdfast_flush_changes", "Changes gathered in one transaction of kv.db.", &f->flush_changes);
     if (f->space.free_bytes != 0 || f->space.low) {
         gauge(out, "holdfast_disk_free_bytes", "Free space on the data directory's file system.", f->space.free_bytes);
+        gauge(out, "holdfast_disk_wanted_bytes", "Space that should be free for snapshots and repairs.",
+              metrics_wanted_bytes(f));
         gauge(out, "holdfast_disk_reserve_bytes", "Space that the reserve file holds in addition.",
               f->space.reserve_bytes);
         gauge(out, "holdfast_disk_low_space", "Whether this member is short of disk space.", f->space.low);
     }
     gauge(out, "holdfast_cluster_low_space", "Whether writes that need disk space are refused.",
           f->raft.cluster_low_space);
-    gauge(out, "holdfast_disk_hangs", "Whether a disk write is older than raft.disk_stall_ms.", f->raft.disk_hangs);
+    gauge(out, "holdfast_disk_hangs", "Whether a disk write is older than raft.disk_stall_ms.", f->disk_hangs);
     head(out, "holdfast_disk_oldest_write_seconds", "gauge", "Age of the oldest write of the log that is not durable.");
     print(out, "holdfast_disk_oldest_write_seconds %" PRIu64 ".%06" PRIu64 "\n", f->raft.disk_age_us / 1000000,
           f->raft.disk_age_us % 1000000);
@@ -508,6 +509,30 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
     gauge(out, "holdfast_leases", "Leases.", f->lease_count);
     gauge(out, "holdfast_client_connections", "Connections of clients.", f->clients.connections);
     gauge(out, "holdfast_client_calls", "Requests of clients in progress.", f->clients.calls);
+}
+
+/* The figures of the actors that write the files. */
+static void write_files(const struct node_metrics *f, struct buffer *out)
+{
+    uint64_t file_bytes = f->kv_db.file_bytes;
+    uint64_t used_bytes = f->kv_db.used_bytes;
+    for (size_t i = 0; i < f->group_count; i++) {
+        file_bytes += f->groups[i].group != 0 ? f->groups[i].file_bytes : 0; /* kv_db is of group 0 */
+        used_bytes += f->groups[i].group != 0 ? f->groups[i].used_bytes : 0;
+    }
+    gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Size of kv.db.", file_bytes);
+    gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes", "Size of kv.db without free pages.", used_bytes);
+    if (f->space.free_bytes != 0) { /* there is no quota, but the free space limits growth just the same */
+        gauge(out, "etcd_server_quota_backend_bytes", "Size of kv.db plus the free space on its file system.",
+              f->kv_db.file_bytes + f->space.free_bytes);
+    }
+    times(out, "etcd_disk_wal_fsync_duration_seconds",
+          "Transactions of raft.db, from their first statement to the end of the fsync.", &f->log_commit_us);
+    counter(out, "etcd_disk_wal_write_bytes_total", "Bytes of entries written to raft.db.", f->log_bytes);
+    times(out, "etcd_disk_backend_commit_duration_seconds",
+          "Transactions of kv.db, from their first statement to the end of the commit.", &f->flush_commit_us);
+    counts(out, "holdfast_group_commit_appends", "Appends gathered in one transaction of raft.db.", &f->log_batch);
+    counts(out, "holdfast_flush_changes", "Changes gathered in one transaction of kv.db.", &f->flush_changes);
     const struct {
         const char *name;
         const struct db_figures *db;
@@ -529,6 +554,22 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
     head(out, "holdfast_db_bytes", "gauge", "Size of a file.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
         print(out, "holdfast_db_bytes{file=\"%s\"} %" PRIu64 "\n", files[i].name, files[i].db->file_bytes);
+    }
+}
+
+/* Only the leader knows this. */
+static void write_silence(const struct node_metrics *f, struct buffer *out)
+{
+    static const char name[] = "holdfast_member_silent_seconds";
+    head(out, name, "gauge", "Time since this leader has heard the member; 0: within an election timeout.");
+    for (size_t i = 0; i < f->report.member_count; i++) {
+        const struct pilot_member *seen = &f->report.members[i].seen;
+        int at = configuration_find(&f->configuration, seen->id);
+        if (at >= 0) {
+            print(out, "%s", name);
+            put_label(out, "member", f->configuration.members[at].name, "{", "}");
+            print(out, " %.3f\n", (double)seen->silent_us * 1e-6);
+        }
     }
 }
 
@@ -602,6 +643,12 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_grpc(&metrics->clients, out);
     write_actors(metrics, out);
     write_own(metrics, out);
+    if (!metrics->disk_hangs) {
+        write_files(metrics, out);
+    }
+    if (metrics->report.leads) {
+        write_silence(metrics, out);
+    }
     write_checks(metrics, out);
     write_backup(metrics, out);
     write_groups(metrics, out);

@@ -25,6 +25,9 @@ struct metrics_keys {
     uint64_t partitions_without_leader, partitions_held;
 };
 
+/* The disk space that should be free: for a copy of the largest replica, and four times store.low_space_bytes. */
+uint64_t metrics_wanted_bytes(const struct node_metrics *metrics);
+
 /* Append all metrics. member_id: of this node. */
 void metrics_write(const struct node_metrics *metrics, const struct metrics_keys *keys,
                    const struct process_metrics *process, uint64_t member_id, struct buffer *out);

@@ -227,6 +227,7 @@ int command_backup_verify(const struct cli_arguments *arguments);
 int command_backup_restore(const struct cli_arguments *arguments);
 int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
+int command_doctor(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);
 int command_check_files(const struct cli_arguments *arguments); /* offline: check with -f */
 int command_config_new(const struct cli_arguments *arguments);  /* offline */

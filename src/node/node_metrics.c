@@ -74,6 +74,18 @@ void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t ki
     m->stop_count++;
 }
 
+void node_metrics_avoid_disk(struct node_metrics *m)
+{
+    size_t kept = m->stop_at;
+    for (size_t i = m->stop_at; i < m->stop_count; i++) {
+        uint32_t kind = m->stops[i].kind;
+        if (kind != LOG_METRICS && kind != FLUSH_METRICS && kind != SNAPSHOT_METRICS) {
+            m->stops[kept++] = m->stops[i];
+        }
+    }
+    m->stop_count = kept;
+}
+
 void node_metrics_count_version(struct metrics_version all[METRICS_VERSIONS], const char *name, uint64_t unary,
                                 uint64_t streams)
 {

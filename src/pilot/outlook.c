@@ -80,6 +80,20 @@ static void judge_zones(const struct seen *seen, const struct partition *p, cons
     }
 }
 
+/* ---- one more member --------------------------------------------------------------------------------- */
+
+static bool can_spare_a_voter(const struct seen *seen, const struct group_report *report)
+{
+    size_t voters = 0, left = 0;
+    for (size_t i = 0; i < report->count; i++) {
+        if ((report->flags[i] & REPLICA_VOTES) != 0) {
+            voters++;
+            left += working(seen, report, i) != NULL;
+        }
+    }
+    return 2 * left > voters + 2;
+}
+
 /* ---- the next machine -------------------------------------------------------------------------------- */
 
 /* How many voters the group can have with the members that are there. */
@@ -133,6 +147,11 @@ static void judge(const struct seen *seen, const struct partition *p, const stru
     if (lack != NULL) {
         (void)snprintf(out->unsettled, sizeof(out->unsettled), "%s: %s%s", p->name, who, lack);
     }
+    if (report != NULL && !can_spare_a_voter(seen, report)) {
+        if (out->at_risk_count++ == 0) {
+            memcpy(out->first_at_risk, p->name, sizeof(out->first_at_risk));
+        }
+    }
     judge_zones(seen, p, report, out);
 }
 
@@ -142,7 +161,8 @@ void outlook_make(const struct configuration *cluster, const bool *connected, ui
     static const struct partition group_0 = {.name = "group 0"};
     const struct seen seen = {.cluster = cluster, .connected = connected, .own_id = own_id};
     struct group_report first;
-    out->unsettled[0] = '\0';
+    out->unsettled[0] = out->first_at_risk[0] = '\0';
+    out->at_risk_count = 0;
     list_zones(cluster, out);
     report_group_0(cluster, &first);
     judge(&seen, &group_0, &first, out);

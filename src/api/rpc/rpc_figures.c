@@ -60,7 +60,7 @@ uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metr
     out.compact_revision = MAX(metrics->compact_revision, 0);
     out.free_bytes = metrics->space.free_bytes;
     out.low_space = metrics->space.low;
-    out.disk_hangs = metrics->raft.disk_hangs;
+    out.disk_hangs = metrics->disk_hangs;
     out.connections = metrics->clients.connections;
     out.watchers = metrics->watchers;
     out.leases = metrics->lease_count;

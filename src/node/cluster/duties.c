@@ -2,6 +2,8 @@
 /* duties.c: see duties.h. */
 #include "duties_state.h"
 
+#include <string.h>
+
 void duties_start(struct raft_actor *a, uint64_t now_us)
 {
     struct cluster_duties *d = a->duties = mem_zalloc(sizeof(*d));
@@ -85,6 +87,12 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     metrics->space = a->duties->space;
     metrics->backup = a->duties->backup;
     metrics->leader_changes = a->leader_changes;
+    metrics->recent_leader_changes = recent_count_sum(&a->recent_leader_changes, METRICS_LEADERS_SPAN_US, a->now_us);
+    memcpy(metrics->cluster, a->config.cluster, sizeof(metrics->cluster));
+    memcpy(metrics->node, a->config.node, sizeof(metrics->node));
+    metrics->backup_configured = a->config.backup.to[0] != '\0';
+    metrics->low_space_bytes = a->config.store.low_space_bytes;
+    raft_pilot_report(a, a->now_us, &metrics->report);
     metrics->late_heartbeats = a->late_heartbeats;
     duty_reports_outlook(a, &metrics->outlook);
     duty_peers_metrics(&a->duties->peers, metrics);

@@ -250,6 +250,10 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     group->term = status.current_term;
     group->commit_index = status.commit_index;
     group->leader_changes = a->leader_changes;
+    if (status.disk_hangs) {
+        metrics->disk_hangs = true;
+        node_metrics_avoid_disk(metrics);
+    }
     metrics->proposals_failed += a->proposals_failed;
     metrics->reads_slow += a->reads_slow;
     metrics->reads_failed += a->reads_failed;

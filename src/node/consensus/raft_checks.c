@@ -34,6 +34,7 @@ void raft_checks_start(struct raft_actor *a, const struct checks_boot *boot, uin
     c->own.member = a->own.member_id;
     c->state = (struct replica_check){.group = a->to.group,
                                       .repairs = boot->damage.repairs,
+                                      .started_us = now_us,
                                       .has_checksums = boot->has_checksums,
                                       .scan_permille = 1000};
     (void)snprintf(c->state.reason, sizeof(c->state.reason), "%s", boot->damage.reason);

@@ -138,6 +138,7 @@ void raft_repair_installed(struct raft_actor *a)
               "group=%" PRIu32 " took_ms=%" PRIu64 " kept=\"%s/group-%" PRIu32 "/damaged.db\"", a->to.group,
               (a->now_us - c->repair.since_us) / 1000, a->config.data_dir, a->to.group);
     c->state.repairs++;
+    c->state.repaired_us = a->now_us;
     c->repair.source = 0;
     raft_checks_set_condition(a, CONDITION_SOUND);
     if (a->to.first_raft != NULL) {

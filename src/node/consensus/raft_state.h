@@ -34,6 +34,7 @@
 #include "raft_revisions.h"
 #include "raft_snapshots.h"
 #include "request_outcome.h"
+#include "recent_count.h"
 #include "stage_times.h"
 
 /* Reads that wait for one batch of the core. */
@@ -121,8 +122,9 @@ struct raft_actor {
         bool leads;
     } clock;
     uint64_t armed_at_us, timer_generation;
-    struct raft_status seen;                            /* as last logged and told to clients */
-    uint64_t leader_changes;                            /* changes to a known leader, counted as etcd does */
+    struct raft_status seen; /* as last logged and told to clients */
+    uint64_t leader_changes; /* changes to a known leader, counted as etcd does */
+    struct recent_count recent_leader_changes;
     uint64_t proposals_failed;                          /* commands of this node's clients that were refused */
     uint64_t late_heartbeats, reads_slow, reads_failed; /* node_metrics.h */
     struct stage_times stage_times;

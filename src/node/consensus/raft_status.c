@@ -62,6 +62,7 @@ void raft_status_changed(struct raft_actor *a, const struct raft_status *status)
     }
     if (status->leader != 0 && status->leader != a->seen.leader) {
         a->leader_changes++;
+        recent_count_add(&a->recent_leader_changes, METRICS_LEADERS_SPAN_US, a->now_us);
     }
     a->seen = *status;
 }

@@ -21,6 +21,7 @@
  */
 #include "log_actor.h"
 
+#include "recent_count.h"
 #include "node/group_links.h"
 #include "trim_pace.h"
 
@@ -65,6 +66,7 @@ struct log_actor {
     uint64_t give_back_at_us; /* next slice of free pages; UINT64_MAX: there are none */
 
     struct histogram commit_us, batch;
+    struct recent_count syncs, slow_syncs;
     uint64_t bytes;
 };
 
@@ -261,6 +263,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         metrics->log_commit_us = a->commit_us;
         metrics->log_batch = a->batch;
         metrics->log_bytes = a->bytes;
+        metrics->recent_syncs = recent_count_sum(&a->syncs, METRICS_SYNCS_SPAN_US, now_us);
+        metrics->recent_slow_syncs = recent_count_sum(&a->slow_syncs, METRICS_SYNCS_SPAN_US, now_us);
         node_metrics_pass_on(&metrics);
         return;
     }
@@ -358,7 +362,12 @@ static bool commit_waiting(struct log_actor *a, uint64_t now_us)
     }
     if (a->persist_count > 0) {
         histogram_add(&a->batch, a->persist_count, HISTOGRAM_COUNTS);
-        histogram_add(&a->commit_us, actor_stopwatch_us() - begun_us, HISTOGRAM_TIMES);
+        uint64_t took_us = actor_stopwatch_us() - begun_us;
+        histogram_add(&a->commit_us, took_us, HISTOGRAM_TIMES);
+        recent_count_add(&a->syncs, METRICS_SYNCS_SPAN_US, now_us);
+        if (took_us > METRICS_SLOW_SYNC_US) {
+            recent_count_add(&a->slow_syncs, METRICS_SYNCS_SPAN_US, now_us);
+        }
     }
     return true;
 }

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* doctor.c: matches the answers with the members, runs the checks, and collects their findings. See doctor.h. */
+#include "doctor_internal.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define CUT_OFF_MS 3000 /* a new leader needs a moment until it has heard all members */
+
+/* ---- the members ----------------------------------------------------------------------------------- */
+
+/* NULL also if another node has answered at the member's address. */
+static const Holdfast__V1__ExamineResponse *facts_of(const Holdfast__V1__Examination *e)
+{
+    const Holdfast__V1__ExamineResponse *f = e->facts;
+    return f != NULL && f->cluster != NULL && f->header != NULL && f->header->member_id == e->member_id ? f : NULL;
+}
+
+static size_t listed_count(const Holdfast__V1__GetClusterResponse *cluster)
+{
+    return MIN(cluster->n_members, (size_t)DOCTOR_MEMBERS_MAX);
+}
+
+/* The leader knows most. A standby knows least, because it remembers the last leader while there is none. */
+static int rank_of(const Holdfast__V1__ExamineResponse *f)
+{
+    bool votes = false;
+    for (size_t i = 0; i < listed_count(f->cluster); i++) {
+        const Holdfast__V1__Member *m = f->cluster->members[i];
+        votes = votes || (m->id == f->header->member_id && doctor_votes(m));
+    }
+    return f->cluster->from_leader ? 3 : !votes ? 0 : f->cluster->leader_id != 0 ? 2 : 1;
+}
+
+static bool knows_more(const Holdfast__V1__ExamineResponse *a, const Holdfast__V1__ExamineResponse *b)
+{
+    return rank_of(a) != rank_of(b) ? rank_of(a) > rank_of(b) : a->header->raft_term > b->header->raft_term;
+}
+
+static bool is_down(const struct doctor *d, const struct doctor_member *m)
+{
+    bool connected = m->seen->version[0] != '\0';
+    if (d->cluster->from_leader) {
+        return !m->seen->alive && (m->facts == NULL || m->seen->silent_ms >= CUT_OFF_MS);
+    }
+    return m->facts == NULL && !connected;
+}
+
+/* Returns the number of members with facts. */
+static size_t find_members(struct doctor *d, Holdfast__V1__Examination *const *asked, size_t count)
+{
+    size_t examined = 0;
+    for (size_t i = 0; i < count; i++) {
+        const Holdfast__V1__ExamineResponse *f = facts_of(asked[i]);
+        if (f != NULL && (d->view == NULL || knows_more(f, d->view))) {
+            d->view = f;
+            d->cluster = f->cluster;
+        }
+    }
+    for (size_t i = 0; d->cluster != NULL && i < listed_count(d->cluster); i++) {
+        const Holdfast__V1__Member *seen = d->cluster->members[i];
+        if (seen->role == HOLDFAST__V1__ROLE__ROLE_DECLARED || strlen(seen->name) > MEMBER_NAME_MAX) {
+            continue;
+        }
+        struct doctor_member *m = &d->members[d->count];
+        *m = (struct doctor_member){.name = seen->name, .seen = seen};
+        for (size_t k = 0; k < count; k++) {
+            m->asked = asked[k]->member_id == seen->id ? asked[k] : m->asked;
+        }
+        bool repeated = false;
+        for (const struct doctor_member *before = d->members; before < d->members + d->count; before++) {
+            repeated = repeated || before->seen->id == seen->id;
+        }
+        if (!repeated) {
+            m->facts = m->asked != NULL ? facts_of(m->asked) : NULL;
+            m->down = is_down(d, m);
+            examined += m->facts != NULL;
+            d->count++;
+        }
+    }
+    return examined;
+}
+
+/* ---- the findings ---------------------------------------------------------------------------------- */
+
+static size_t place_of(const struct doctor *d, const char *name)
+{
+    size_t at = 0;
+    while (at < d->finding_count && strcmp(d->findings[at].name, name) != 0) {
+        at++;
+    }
+    return at;
+}
+
+bool doctor_has(const struct doctor *d, const char *name)
+{
+    return place_of(d, name) < d->finding_count;
+}
+
+static void add_member(struct doctor_finding *f, const struct doctor_member *member, bool as_first)
+{
+    size_t at = 0;
+    while (at < f->member_count && f->members[at] != member) {
+        at++;
+    }
+    f->member_count = MAX(at + 1, f->member_count);
+    f->members[at] = member;
+    if (as_first) {
+        f->members[at] = f->members[0];
+        f->members[0] = member;
+    }
+}
+
+void doctor_report(struct doctor *d, const char *name, Holdfast__V1__Finding__Severity severity,
+                   const struct doctor_member *member, const char *advice, const char *format, ...)
+{
+    size_t at = place_of(d, name);
+    ASSERT(at < DOCTOR_FINDINGS_MAX);
+    struct doctor_finding *f = &d->findings[at];
+    bool is_worst = at == d->finding_count || severity > f->severity;
+    d->finding_count = MAX(at + 1, d->finding_count);
+    if (member != NULL) {
+        add_member(f, member, is_worst);
+    }
+    if (is_worst) {
+        va_list arguments;
+        va_start(arguments, format);
+        (void)vsnprintf(f->text, sizeof(f->text), format, arguments);
+        va_end(arguments);
+        f->name = name;
+        f->severity = severity;
+        f->advice = advice;
+    }
+}
+
+static Holdfast__V1__Finding *message_of(const struct doctor_finding *f)
+{
+    struct phrase others = {0};
+    char text[sizeof(f->text) + sizeof(others.text)];
+    if (f->member_count > 1) {
+        phrase_add(&others, " This also concerns %s.", phrase_of_members(f->members + 1, f->member_count - 1).text);
+    }
+    (void)snprintf(text, sizeof(text), "%s%s", f->text, others.text);
+    Holdfast__V1__Finding *out = mem_alloc(sizeof(*out));
+    holdfast__v1__finding__init(out);
+    out->severity = f->severity;
+    out->name = mem_strdup(f->name);
+    out->node = phrase_escape(view_of_text(f->member_count == 1 ? f->members[0]->name : ""));
+    out->text = phrase_escape(view_of_text(text));
+    out->advice = mem_strdup(f->advice);
+    return out;
+}
+
+void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagnosis *out)
+{
+    struct doctor *d = mem_zalloc(sizeof(*d));
+    size_t count = MIN(request->n_members, (size_t)DOCTOR_MEMBERS_MAX);
+    *out = (struct diagnosis){.examined = find_members(d, request->members, count)};
+    if (out->examined > 0) {
+        doctor_check_nodes(d);
+        doctor_check_cluster(d);
+        doctor_check_data(d);
+    } else {
+        const char *error = count > 0 ? request->members[0]->error : "";
+        doctor_report(
+            d, "not_checked", WARNING, NULL,
+            "The members must run holdfast 0.3 or later, and their client addresses must be reachable from here. "
+            "Log in if the cluster has users.",
+            "No member could be examined%s%s.", error[0] != '\0' ? ": " : "", error);
+    }
+    for (int severity = CRITICAL; severity >= NOTE; severity--) {
+        for (size_t i = 0; i < d->finding_count; i++) {
+            if ((int)d->findings[i].severity == severity) {
+                out->findings[out->count++] = message_of(&d->findings[i]);
+            }
+        }
+    }
+    mem_free(d);
+}
+
+void doctor_free(struct diagnosis *diagnosis)
+{
+    while (diagnosis->count > 0) {
+        Holdfast__V1__Finding *f = diagnosis->findings[--diagnosis->count];
+        mem_free(f->name);
+        mem_free(f->node);
+        mem_free(f->text);
+        mem_free(f->advice);
+        mem_free(f);
+    }
+}

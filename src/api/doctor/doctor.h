@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * doctor.h: turns the answers of the members into findings. It is a pure function, which holdfastctl calls directly and the console
+ * through Diagnose. Each kind of finding appears at most once, and names the members that it concerns.
+ *
+ * The input may come from any client. Any field may be missing, and only the beginnings of long lists are read. The texts of the findings
+ * are UTF-8 without control characters.
+ */
+#ifndef HOLDFAST_API_DOCTOR_H
+#define HOLDFAST_API_DOCTOR_H
+
+#include "holdfast.pb-c.h"
+#include "membership.h"
+
+#define DOCTOR_MEMBERS_MAX  (MEMBERS_MAX + DECLARED_MAX)
+#define DOCTOR_FINDINGS_MAX 40
+#define DOCTOR_LOAD_S       60 /* for GetLoad */
+#define DOCTOR_LOAD_ROWS    8
+
+struct diagnosis {
+    size_t examined; /* members whose facts could be used */
+    size_t count;
+    Holdfast__V1__Finding *findings[DOCTOR_FINDINGS_MAX]; /* the most severe first */
+};
+
+/* request: borrowed. Free the result with doctor_free. */
+void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagnosis *out);
+void doctor_free(struct diagnosis *diagnosis);
+
+#endif

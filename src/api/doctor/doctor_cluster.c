@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* doctor_cluster.c: checks whether the cluster works, and which failures it would survive: leaders, members, replicas and versions. */
+#include "doctor_internal.h"
+
+#include "damage.h"
+
+#include <string.h>
+
+#define BEHIND_ENTRIES     1000
+#define LEADER_CHANGES_MAX 7 /* restarting seven voters in turn can cause so many */
+
+/* holdfast 0.1 and 0.2 do not have Examine. */
+static bool is_old(const struct doctor_member *m)
+{
+    char series[sizeof("0.2.")] = "";
+    memcpy(series, m->seen->version, strnlen(m->seen->version, sizeof(series) - 1));
+    return strcmp(series, "0.1") == 0 || strcmp(series, "0.1.") == 0 || strcmp(series, "0.2.") == 0;
+}
+
+/* NULL: its replicas are sound. */
+static const Holdfast__V1__Alarm *alarm_of(const struct doctor *d, const struct doctor_member *m)
+{
+    const Holdfast__V1__GetClusterResponse *c = m->facts != NULL ? m->facts->cluster : d->cluster;
+    for (size_t i = 0; i < c->n_alarms && i < MEMBERS_MAX; i++) {
+        if (c->alarms[i]->member_id == m->seen->id) {
+            return c->alarms[i];
+        }
+    }
+    return NULL;
+}
+
+static void check_replicas(struct doctor *d)
+{
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        const Holdfast__V1__Alarm *alarm = alarm_of(d, m);
+        if (alarm != NULL) {
+            bool heals = (enum condition)alarm->condition == CONDITION_REPAIRING;
+            doctor_report(d, "replica_damaged", heals ? WARNING : CRITICAL, m,
+                          heals ? "Wait for the repair. Then check the disk and the memory of the machine."
+                                : "Follow the step that the node's log names after next=.",
+                          "The replica of group %" PRIu32 " at %s %s.", alarm->group, m->name,
+                          condition_text((enum condition)alarm->condition));
+        }
+    }
+}
+
+/* " n2 and n3 do not answer.", or nothing. */
+static struct phrase missing_members(const struct doctor *d)
+{
+    const struct doctor_member *missing[DOCTOR_MEMBERS_MAX];
+    struct phrase p = {0};
+    size_t count = 0;
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->down || (d->cluster->leader_id == 0 && m->facts == NULL && !is_old(m))) {
+            missing[count++] = m;
+        }
+    }
+    if (count > 0) {
+        phrase_add(&p, " %s %s not answer.", phrase_of_members(missing, count).text, count == 1 ? "does" : "do");
+    }
+    return p;
+}
+
+/* What the loss of one more member would stop; empty: nothing. */
+static struct phrase at_risk(const struct doctor *d)
+{
+    struct phrase p = {0};
+    size_t voters = 0, working = 0;
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        voters += doctor_votes(m->seen);
+        working += doctor_votes(m->seen) && !m->down;
+    }
+    if (2 * working <= voters + 2 || strcmp(d->view->first_at_risk, "group 0") == 0) {
+        phrase_add(&p, "the cluster");
+    } else if (d->view->groups_at_risk > 0) {
+        phrase_add(&p, "partition %s", d->view->first_at_risk);
+        if (d->view->groups_at_risk > 1) {
+            phrase_add(&p, " and %" PRIu32 " more", d->view->groups_at_risk - 1);
+        }
+    }
+    return p;
+}
+
+static void check_member(struct doctor *d, const struct doctor_member *m, const char *risk)
+{
+    if (m->down && !doctor_has(d, "partition_down")) {
+        doctor_report(d, "member_down", WARNING, m,
+                      m->facts != NULL ? "Check the network between the peer addresses, and read the node's log."
+                                       : "Start the node. If it is gone for good, use `holdfastctl cluster replace`.",
+                      "%s %s.%s%s%s", m->name, m->facts != NULL ? "runs, but the leader does not hear it" : "is down",
+                      risk[0] != '\0' ? " One more failure can stop " : "", risk, risk[0] != '\0' ? "." : "");
+    }
+    if (m->down || alarm_of(d, m) != NULL || (m->facts != NULL && (m->facts->disk_hangs || m->facts->low_space))) {
+        return; /* each of these explains why it lags or does not answer */
+    }
+    if (d->cluster->from_leader && !m->seen->caught_up && m->seen->match_index != 0 &&
+        m->seen->lag_entries >= BEHIND_ENTRIES) {
+        doctor_report(
+            d, "member_behind", WARNING, m,
+            "Wait while it catches up. If it does not, check its disk, its network and raft.snapshot_bytes_per_second.",
+            "%s lacks %" PRIu64 " entries of the log.", m->name, m->seen->lag_entries);
+    } else if (m->facts == NULL && !is_old(m)) {
+        const char *why = m->asked == NULL ? "it was not asked" : m->asked->error;
+        doctor_report(d, "member_unreachable", WARNING, m,
+                      "Check the way from this machine to the member's client address.",
+                      "%s is connected to the cluster, but could not be examined from here: %s.", m->name,
+                      why[0] != '\0' ? why : "another node answers at its address");
+    }
+}
+
+static void check_survival(struct doctor *d, const char *risk)
+{
+    static const char *const causes[] = {"partition_down", "member_down", "member_behind", "replica_damaged",
+                                         "disk_hangs"};
+    for (size_t i = 0; i < ARRAY_COUNT(causes); i++) {
+        if (doctor_has(d, causes[i])) {
+            return;
+        }
+    }
+    if (risk[0] != '\0') {
+        doctor_report(d, "node_loss_not_survived", d->count == 1 ? NOTE : WARNING, NULL,
+                      "Run at least three nodes. `holdfastctl cluster scale` sets the voters of the cluster, and "
+                      "`holdfastctl partition move` those of a partition.",
+                      "The loss of one node can stop %s: there are too few working voters.", risk);
+        return;
+    }
+    struct phrase zones = {0};
+    for (size_t i = 0; i < d->cluster->n_zones && i < MEMBERS_MAX; i++) {
+        const Holdfast__V1__Zone *z = d->cluster->zones[i];
+        bool all = strcmp(z->needed_by, "group 0") == 0;
+        if (z->needed_by[0] != '\0') {
+            phrase_add(&zones, " The loss of zone %s would stop %s%s.", z->name, all ? "the cluster" : "partition ",
+                       all ? "" : z->needed_by);
+        }
+    }
+    if (zones.text[0] != '\0') {
+        doctor_report(d, "zone_loss_not_survived", WARNING, NULL,
+                      "Spread the members, and the nodes of each partition, over at least three zones.", "%s",
+                      zones.text + 1);
+    }
+}
+
+static void check_upgrade(struct doctor *d)
+{
+    const Holdfast__V1__Upgrade *upgrade = d->cluster->upgrade;
+    const char *newest = "";
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        newest = strverscmp(m->seen->version, newest) > 0 ? m->seen->version : newest;
+    }
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->seen->version[0] != '\0' && strcmp(m->seen->version, newest) != 0) {
+            doctor_report(d, "upgrade_unfinished", WARNING, m, "Upgrade one node after the other.",
+                          "%s runs holdfast %s, while others run %s.%s", m->name, m->seen->version, newest,
+                          is_old(m) ? " It is too old to be examined." : "");
+        }
+    }
+    if (upgrade != NULL && strverscmp(upgrade->possible_release, upgrade->release) > 0) {
+        doctor_report(
+            d, "upgrade_unfinished", NOTE, NULL, "Wait. `holdfastctl cluster status` says when the version rises.",
+            "All members are upgraded. The cluster version is still %s, so that they can go back.", upgrade->release);
+    }
+}
+
+/* States that an operator has asked for, and may have forgotten. */
+static void check_maintenance(struct doctor *d)
+{
+    if (d->cluster->wish != NULL && d->cluster->wish->paused) {
+        doctor_report(d, "autopilot_paused", NOTE, NULL, "Run `holdfastctl cluster resume` when your work is done.",
+                      "The autopilot is paused, so it replaces no voter that fails.");
+    }
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->seen->draining) {
+            doctor_report(d, "member_drained", NOTE, m, "Run `holdfastctl cluster undrain` when your work is done.",
+                          "%s is drained.", m->name);
+        }
+    }
+}
+
+void doctor_check_cluster(struct doctor *d)
+{
+    check_replicas(d);
+    check_upgrade(d);
+    check_maintenance(d);
+    if (d->cluster->leader_id == 0) {
+        doctor_report(d, "no_leader", CRITICAL, NULL,
+                      "Start a majority of the voters, and let them reach each other. If they run, read their logs.",
+                      "The members that answered have no leader, so they take no writes.%s", missing_members(d).text);
+        return;
+    }
+    if (d->cluster->outage[0] != '\0') {
+        const char *outage = d->cluster->outage, *more = strstr(outage, "; partition ");
+        doctor_report(d, "partition_down", CRITICAL, NULL,
+                      "Start a majority of the voters of each partition. `holdfastctl partition list` names them.",
+                      "Some keys cannot be written: %.*s.%s%s",
+                      (int)(more != NULL ? (size_t)(more - outage) : strlen(outage)), outage,
+                      more != NULL ? " More partitions are down." : "", missing_members(d).text);
+    }
+    struct phrase risk = at_risk(d);
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        check_member(d, m, risk.text);
+    }
+    check_survival(d, risk.text);
+    if (d->view->recent_leader_changes > LEADER_CHANGES_MAX) {
+        doctor_report(d, "leader_changes_often", WARNING, NULL,
+                      "Look for slow disks, busy processors and lost packets, or raise raft.election_timeout_ms.",
+                      "The leader has changed %" PRIu64 " times within 15 minutes.", d->view->recent_leader_changes);
+    }
+}

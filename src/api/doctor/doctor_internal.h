@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * doctor_internal.h: what the checks of doctor.h share. A new finding needs a call of doctor_report, a row in docs/monitoring.md, and a
+ * condition in tests/e2e/conditions.py. An alert of the same name in etc/monitoring/alerts.yml should have the same limits.
+ */
+#ifndef HOLDFAST_API_DOCTOR_INTERNAL_H
+#define HOLDFAST_API_DOCTOR_INTERNAL_H
+
+#include "doctor.h"
+
+#define NOTE     HOLDFAST__V1__FINDING__SEVERITY__NOTE
+#define WARNING  HOLDFAST__V1__FINDING__SEVERITY__WARNING
+#define CRITICAL HOLDFAST__V1__FINDING__SEVERITY__CRITICAL
+
+struct doctor_member {
+    const char *name;
+    const Holdfast__V1__Member *seen;           /* in doctor.cluster */
+    const Holdfast__V1__Examination *asked;     /* NULL: the client has not asked it */
+    const Holdfast__V1__ExamineResponse *facts; /* NULL: none. Otherwise facts->cluster is set */
+    bool down;                                  /* the cluster does not hear it */
+};
+
+struct doctor_finding {
+    const char *name;
+    Holdfast__V1__Finding__Severity severity;
+    const char *advice;
+    char text[1024];
+    size_t member_count;
+    const struct doctor_member *members[DOCTOR_MEMBERS_MAX]; /* the text is about the first one */
+};
+
+struct doctor {
+    const Holdfast__V1__ExamineResponse *view;       /* of the leader, or else of the best informed member */
+    const Holdfast__V1__GetClusterResponse *cluster; /* view->cluster */
+    size_t count, finding_count;
+    struct doctor_member members[DOCTOR_MEMBERS_MAX];
+    struct doctor_finding findings[DOCTOR_FINDINGS_MAX];
+};
+
+/*
+ * Adds a finding. If there is one of this name, it adds only the member, or replaces the texts if they are less severe.
+ *
+ * name, advice  static
+ * member        NULL: the finding is about the cluster
+ */
+void doctor_report(struct doctor *d, const char *name, Holdfast__V1__Finding__Severity severity,
+                   const struct doctor_member *member, const char *advice, const char *format, ...) PRINTF_LIKE(6, 7);
+/* A check asks this to leave out what only follows from an earlier finding. */
+bool doctor_has(const struct doctor *d, const char *name);
+
+static inline bool doctor_votes(const Holdfast__V1__Member *m)
+{
+    return m->role != HOLDFAST__V1__ROLE__ROLE_STANDBY;
+}
+
+/* The checks, in the order in which they run. */
+void doctor_check_nodes(struct doctor *d);
+void doctor_check_cluster(struct doctor *d);
+void doctor_check_data(struct doctor *d);
+
+/* ---- phrase.c: parts of sentences. Those that are too long are cut. --------------------------- */
+
+struct phrase {
+    char text[640];
+};
+
+void phrase_add(struct phrase *p, const char *format, ...) PRINTF_LIKE(2, 3);
+struct phrase phrase_of_seconds(uint64_t seconds);
+struct phrase phrase_of_bytes(double bytes);
+/* "n1, n2 and n3" */
+struct phrase phrase_of_members(const struct doctor_member *const *members, size_t count);
+/* A copy with \xNN for control characters and for bytes that are not UTF-8. Free it with mem_free. */
+char *phrase_escape(struct view bytes);
+
+#endif

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* doctor_nodes.c: checks the machines: disks, open files, certificates, clocks and settings. */
+#include "doctor_internal.h"
+
+#include "config.h"
+#include "node_metrics.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define SLOW_SYNCS_MIN         10
+#define PINNED_S               60
+#define CLOCK_MS               2000
+#define CERTIFICATE_CRITICAL_S (2 * DAY_S)
+
+static void check_space(struct doctor *d, const struct doctor_member *m)
+{
+    static const char advice[] =
+        "Free or add disk space. `holdfastctl du` shows what takes it, and `holdfastctl compact` removes history.";
+    const Holdfast__V1__ExamineResponse *f = m->facts;
+    if (f->low_space) {
+        doctor_report(d, "disk_full", CRITICAL, m, advice, "The disk of %s is full: %s are free.%s", m->name,
+                      phrase_of_bytes((double)f->free_bytes).text,
+                      d->view->writes_refused ? " The cluster refuses writes that need space." : "");
+    } else if (f->free_bytes != 0 && f->free_bytes < f->wanted_bytes) {
+        doctor_report(d, "disk_nearly_full", WARNING, m, advice,
+                      "The disk of %s has only %s free. A snapshot or a repair wants %s.", m->name,
+                      phrase_of_bytes((double)f->free_bytes).text, phrase_of_bytes((double)f->wanted_bytes).text);
+    }
+}
+
+static void check_files(struct doctor *d, const struct doctor_member *m)
+{
+    const Holdfast__V1__ExamineResponse *f = m->facts;
+    if (f->disk_hangs && !f->low_space) {
+        doctor_report(d, "disk_hangs", CRITICAL, m, "Look at the disk, its controller and the hypervisor.",
+                      "The disk of %s hangs: a write does not end.", m->name);
+    } else if (f->recent_slow_syncs >= SLOW_SYNCS_MIN && f->recent_slow_syncs > f->recent_syncs / 2) {
+        doctor_report(d, "disk_slow", WARNING, m,
+                      "Give the node a faster disk, or one that other programs do not load.",
+                      "The disk of %s is slow: %" PRIu64 " of its last %" PRIu64 " syncs took over %d ms.", m->name,
+                      f->recent_slow_syncs, f->recent_syncs, METRICS_SLOW_SYNC_US / 1000);
+    }
+    if (f->wal_pinned_s > PINNED_S) {
+        doctor_report(d, "wal_pinned", WARNING, m, "End the program that reads the node's files, such as sqlite3.",
+                      "A read transaction has been open at %s for %s, so a write-ahead log keeps growing.", m->name,
+                      phrase_of_seconds(f->wal_pinned_s).text);
+    }
+    if (f->open_files_max != 0 && f->open_files > f->open_files_max / 5 * 4) {
+        doctor_report(
+            d, "many_open_files", WARNING, m,
+            "Raise LimitNOFILE= of the unit, or find the client with many connections: `holdfastctl clients`.",
+            "%s uses %" PRIu64 " of its %" PRIu64 " file descriptors.", m->name, f->open_files, f->open_files_max);
+    }
+}
+
+static void check_certificates(struct doctor *d, const struct doctor_member *m)
+{
+    const Holdfast__V1__GetClusterResponse *own = m->facts->cluster;
+    const Holdfast__V1__Certificate *first = NULL;
+    for (size_t i = 0; i < own->n_certificates && i < CERTIFICATES_MAX; i++) {
+        first = first == NULL || own->certificates[i]->remaining_s < first->remaining_s ? own->certificates[i] : first;
+    }
+    if (first != NULL && first->remaining_s < CERTIFICATE_WARNING_S) {
+        bool valid = first->remaining_s > 0;
+        doctor_report(d, "certificate_expires", first->remaining_s < CERTIFICATE_CRITICAL_S ? CRITICAL : WARNING, m,
+                      "Renew it, for example with `holdfastctl certs renew`, and copy the files. No restart is needed.",
+                      "The %s certificate of %s %s%s.", first->name, m->name, valid ? "expires in " : "has expired",
+                      valid ? phrase_of_seconds((uint64_t)first->remaining_s).text : "");
+    }
+    if (own->certificate_files_invalid) {
+        doctor_report(d, "certificate_files_invalid", WARNING, m,
+                      "Correct the files. The node's log says what is wrong.",
+                      "%s cannot use its changed TLS files, so its next start may fail.", m->name);
+    }
+}
+
+/* ---- clocks ---------------------------------------------------------------------------------------- */
+
+static int compare_numbers(const void *left, const void *right)
+{
+    double a = *(const double *)left, b = *(const double *)right;
+    return (a > b) - (a < b);
+}
+
+static double median(const double *values, size_t count)
+{
+    double sorted[DOCTOR_MEMBERS_MAX + 1];
+    memcpy(sorted, values, count * sizeof(*values));
+    qsort(sorted, count, sizeof(*values), compare_numbers);
+    return sorted[count / 2];
+}
+
+/*
+ * A member reads its clock at some time between question and answer. So its lead over the client's clock lies between a least and a
+ * greatest value, and a slow answer proves nothing. Members are compared with their median. The client's clock only breaks a tie.
+ */
+static void check_clocks(struct doctor *d)
+{
+    static const char advice[] =
+        "Synchronize the clocks with NTP. Tokens, certificates and restores to a time depend on them.";
+    const struct doctor_member *timed[DOCTOR_MEMBERS_MAX];
+    double least_ms[DOCTOR_MEMBERS_MAX + 1] = {0}, most_ms[DOCTOR_MEMBERS_MAX + 1] = {0};
+    size_t count = 0;
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->facts != NULL && m->facts->now_ms > 0 && m->asked->asked_ms > 0 &&
+            m->asked->answered_ms >= m->asked->asked_ms) {
+            least_ms[count] = (double)(m->facts->now_ms - m->asked->answered_ms);
+            most_ms[count] = (double)(m->facts->now_ms - m->asked->asked_ms);
+            timed[count++] = m;
+        }
+    }
+    size_t odd_count = count | 1; /* the additional place has 0, for the client */
+    double usual_least_ms = median(least_ms, odd_count), usual_most_ms = median(most_ms, odd_count);
+    for (size_t i = 0; i < count; i++) {
+        double ahead_ms = least_ms[i] - usual_most_ms, apart_ms = MAX(usual_least_ms - most_ms[i], ahead_ms);
+        if (apart_ms > CLOCK_MS) {
+            doctor_report(d, "clock_differs", WARNING, timed[i], advice, "The clock of %s is %s %s the others.",
+                          timed[i]->name, phrase_of_seconds((uint64_t)((apart_ms + 500) / 1000)).text,
+                          ahead_ms > 0 ? "ahead of" : "behind");
+        }
+    }
+    double client_ms = MAX(usual_least_ms, -usual_most_ms);
+    if (client_ms > CLOCK_MS) {
+        doctor_report(d, "clock_differs", NOTE, NULL, advice, "The clock of this machine is %s %s the cluster.",
+                      phrase_of_seconds((uint64_t)((client_ms + 500) / 1000)).text,
+                      usual_least_ms > 0 ? "behind" : "ahead of");
+    }
+}
+
+/* ---- settings -------------------------------------------------------------------------------------- */
+
+/* NULL: the member has not told it. */
+static const char *setting_of(const struct doctor_member *m, const char *key)
+{
+    for (size_t i = 0; m->facts != NULL && i < m->facts->n_settings && i < CONFIG_SHARED_MAX; i++) {
+        if (strcmp(m->facts->settings[i]->key, key) == 0) {
+            return m->facts->settings[i]->value;
+        }
+    }
+    return NULL;
+}
+
+/* Appends a sentence if the key has several values. */
+static void compare_setting(const struct doctor *d, const char *key, struct phrase *out)
+{
+    const char *values[DOCTOR_MEMBERS_MAX] = {0};
+    struct phrase list = {0};
+    size_t value_count = 0;
+    for (size_t i = 0; i < d->count; i++) {
+        values[i] = setting_of(&d->members[i], key);
+    }
+    for (size_t i = 0; i < d->count; i++) {
+        const struct doctor_member *same[DOCTOR_MEMBERS_MAX];
+        const char *value = values[i];
+        size_t count = 0;
+        for (size_t k = i; value != NULL && k < d->count; k++) {
+            if (values[k] != NULL && strncmp(values[k], value, CONFIG_SETTING_SIZE) == 0) {
+                same[count++] = &d->members[k];
+                values[k] = NULL;
+            }
+        }
+        if (count > 0) {
+            phrase_add(&list, "%s%.*s at %s", value_count++ > 0 ? "; " : "", CONFIG_SETTING_SIZE, value,
+                       phrase_of_members(same, count).text);
+        }
+    }
+    if (value_count > 1) {
+        phrase_add(out, " %s is %s.", key, list.text);
+    }
+}
+
+static void check_settings(struct doctor *d)
+{
+    struct phrase differences = {0};
+    for (size_t i = 0; i < d->view->n_settings && i < CONFIG_SHARED_MAX; i++) {
+        compare_setting(d, d->view->settings[i]->key, &differences);
+    }
+    if (differences.text[0] != '\0') {
+        doctor_report(d, "settings_differ", WARNING, NULL,
+                      "Give all nodes the same values, and reload or restart them.", "Settings differ between nodes.%s",
+                      differences.text);
+    }
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->facts != NULL && m->facts->restart_keys[0] != '\0') {
+            doctor_report(d, "restart_needed", NOTE, m, "Restart one node after the other.",
+                          "%s needs a restart for its changed settings: %s.", m->name, m->facts->restart_keys);
+        }
+    }
+}
+
+void doctor_check_nodes(struct doctor *d)
+{
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->facts != NULL) {
+            check_space(d, m);
+            check_files(d, m);
+            check_certificates(d, m);
+        }
+    }
+    if (d->view->writes_refused) { /* this text stays only if the member with the full disk has not answered */
+        doctor_report(d, "disk_full", CRITICAL, NULL, "Free disk space at the members that were not examined.",
+                      "The disk of a voter is full. The cluster refuses writes that need space.");
+    }
+    check_clocks(d);
+    check_settings(d);
+}

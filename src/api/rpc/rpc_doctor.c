@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rpc_doctor.c: see rpc_doctor.h. */
+#include "rpc_doctor.h"
+
+#include "api/doctor/doctor.h"
+
+#include <string.h>
+
+#define UNPACKED_BYTES_MAX ((size_t)16 << 20) /* two bytes of a request can unpack to a struct of two hundred */
+
+static uint64_t ago_s(const struct node_metrics *m, uint64_t at_us)
+{
+    return (MAX(m->now_us, at_us) - at_us) / 1000000;
+}
+
+static void add_checks(const struct node_metrics *m, Holdfast__V1__ExamineResponse *out)
+{
+    for (size_t i = 0; i < m->check_count; i++) {
+        const struct replica_check *c = &m->checks[i];
+        out->recent_repairs += c->repaired_us != 0 && ago_s(m, c->repaired_us) < DAY_S;
+        out->unscanned_s = MAX(ago_s(m, MAX(c->scanned_us, c->started_us)), out->unscanned_s);
+        if (c->members > 1) {
+            out->uncompared_s = MAX(ago_s(m, MAX(c->compared_us, c->started_us)), out->uncompared_s);
+        }
+    }
+}
+
+uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
+                            const struct process_metrics *process, const struct config *config, size_t *size)
+{
+    struct config_setting shared[CONFIG_SHARED_MAX];
+    Holdfast__V1__Setting settings[CONFIG_SHARED_MAX], *list[CONFIG_SHARED_MAX];
+    char at_risk[sizeof(metrics->outlook.first_at_risk)], restart_keys[sizeof(config->restart_keys)];
+    Holdfast__V1__ExamineResponse out;
+    holdfast__v1__examine_response__init(&out);
+    out.cluster = holdfast__v1__get_cluster_response__unpack(NULL, cluster.size, cluster.data);
+    ASSERT(out.cluster != NULL);
+    out.header = out.cluster->header;
+    out.now_ms = (int64_t)((metrics->now_us + metrics->wall_offset_us) / 1000);
+    out.groups_at_risk = (uint32_t)metrics->outlook.at_risk_count;
+    out.first_at_risk = memcpy(at_risk, metrics->outlook.first_at_risk, sizeof(at_risk));
+    out.recent_leader_changes = metrics->recent_leader_changes;
+    out.free_bytes = metrics->space.free_bytes;
+    out.wanted_bytes = metrics_wanted_bytes(metrics);
+    out.low_space = metrics->space.low;
+    out.writes_refused = metrics->raft.cluster_low_space;
+    out.disk_hangs = metrics->disk_hangs;
+    out.recent_syncs = metrics->recent_syncs;
+    out.recent_slow_syncs = metrics->recent_slow_syncs;
+    out.wal_pinned_s = MAX(metrics->log_db.pinned_us, metrics->kv_db.pinned_us) / 1000000;
+    out.open_files = (uint64_t)MAX(process->open_fds, 0);
+    out.open_files_max = (uint64_t)MAX(process->max_fds, 0);
+    out.backup_configured = metrics->backup_configured;
+    out.restart_keys = memcpy(restart_keys, config->restart_keys, sizeof(restart_keys));
+    add_checks(metrics, &out);
+    out.settings = list;
+    out.n_settings = config_shared(config, shared);
+    for (size_t i = 0; i < out.n_settings; i++) {
+        list[i] = &settings[i];
+        holdfast__v1__setting__init(list[i]);
+        list[i]->key = shared[i].key;
+        list[i]->value = shared[i].value;
+    }
+    uint8_t *message = rpc_pack(&out.base, 0, size);
+    holdfast__v1__get_cluster_response__free_unpacked(out.cluster, NULL);
+    return message;
+}
+
+static void *limited_alloc(void *context, size_t size)
+{
+    size_t *used_bytes = context;
+    *used_bytes += size;
+    return *used_bytes <= UNPACKED_BYTES_MAX ? mem_alloc(size) : NULL;
+}
+
+static void limited_free(void *context, void *pointer)
+{
+    UNUSED(context);
+    mem_free(pointer);
+}
+
+enum err rpc_diagnose(struct view in, const struct response_header *header, uint8_t **out, size_t *size)
+{
+    size_t used_bytes = 0;
+    ProtobufCAllocator allocator = {.alloc = limited_alloc, .free = limited_free, .allocator_data = &used_bytes};
+    Holdfast__V1__DiagnoseRequest *request = holdfast__v1__diagnose_request__unpack(&allocator, in.size, in.data);
+    if (request == NULL) {
+        return used_bytes > UNPACKED_BYTES_MAX ? ERR_TOO_LARGE : ERR_MALFORMED;
+    }
+    enum err error = request->n_members > DOCTOR_MEMBERS_MAX ? ERR_TOO_LARGE : OK;
+    if (error == OK) {
+        struct diagnosis diagnosis;
+        Holdfast__V1__Header head = rpc_holdfast_header(header);
+        Holdfast__V1__DiagnoseResponse response = HOLDFAST__V1__DIAGNOSE_RESPONSE__INIT;
+        doctor_diagnose(request, &diagnosis);
+        response.header = &head;
+        response.findings = diagnosis.findings;
+        response.n_findings = diagnosis.count;
+        *out = rpc_pack(&response.base, 0, size);
+        doctor_free(&diagnosis);
+    }
+    holdfast__v1__diagnose_request__free_unpacked(request, &allocator);
+    return error;
+}

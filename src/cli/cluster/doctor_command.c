@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * doctor_command.c: asks every member for its facts, and prints the findings of api/doctor/doctor.h. It behaves like a monitoring plugin:
+ * the first line is a summary, and the exit code is the state.
+ */
+#include "api/doctor/doctor.h"
+#include "cli/output/listing.h"
+#include "cli/output/wall_time.h"
+#include "each_member.h"
+
+/* The first three have the numbers of the severities. */
+enum state { STATE_OK, STATE_WARNING, STATE_CRITICAL, STATE_UNKNOWN };
+
+static const char *const states[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
+static const char *const severities[] = {"NOTE", "WARNING", "CRITICAL"};
+
+static void examine(struct each_member *all, struct diagnosis *out)
+{
+    Holdfast__V1__Examination members[MEMBERS_MAX], *list[MEMBERS_MAX];
+    Holdfast__V1__DiagnoseRequest request = HOLDFAST__V1__DIAGNOSE_REQUEST__INIT;
+    int64_t asked_ms = wall_time_now_ms();
+    (void)each_member_ask(all, METHOD_EXAMINE, NULL);
+    request.members = list;
+    request.n_members = all->count;
+    for (size_t i = 0; i < request.n_members; i++) {
+        struct asked_member *m = &all->members[i];
+        Holdfast__V1__Examination *e = list[i] = &members[i];
+        holdfast__v1__examination__init(e);
+        e->member_id = m->id;
+        e->facts = m->response;
+        e->error = e->facts == NULL ? m->problem : e->error;
+        e->asked_ms = asked_ms;
+        e->answered_ms = asked_ms + (int64_t)m->took_ms;
+        m->response = NULL;
+        m->skipped = e->facts == NULL; /* a member that hangs costs only one timeout */
+    }
+    doctor_diagnose(&request, out);
+    for (size_t i = 0; i < request.n_members; i++) {
+        cli_free(members[i].facts);
+    }
+}
+
+static void print_text(enum state state, const struct diagnosis *d, size_t member_count)
+{
+    printf("%s: ", states[state]);
+    for (size_t i = 0; i < d->count && d->findings[i]->severity != HOLDFAST__V1__FINDING__SEVERITY__NOTE; i++) {
+        printf("%s, ", d->findings[i]->name);
+    }
+    if (member_count == 0) {
+        printf("no endpoint has named the members\n");
+    } else {
+        printf("%zu of %zu members examined\n", d->examined, member_count);
+    }
+    for (size_t i = 0; i < d->count; i++) {
+        const Holdfast__V1__Finding *f = d->findings[i];
+        printf("\n%-9s %s\n%-9s %s\n", severities[f->severity], f->text, "", f->advice);
+    }
+}
+
+static void print_json(enum state state, const struct diagnosis *d, size_t member_count)
+{
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_text(&l, "state", NULL, states[state]);
+    listing_value(&l, "members", NULL, "%zu", member_count);
+    listing_value(&l, "examined", NULL, "%zu", d->examined);
+    listing_array(&l, "findings");
+    for (size_t i = 0; i < d->count; i++) {
+        const Holdfast__V1__Finding *f = d->findings[i];
+        listing_row(&l);
+        listing_text(&l, "severity", NULL, severities[f->severity]);
+        listing_text(&l, "name", NULL, f->name);
+        listing_text(&l, "node", NULL, f->node);
+        listing_text(&l, "text", NULL, f->text);
+        listing_text(&l, "advice", NULL, f->advice);
+        listing_close(&l);
+    }
+    listing_end(&l);
+}
+
+int command_doctor(const struct cli_arguments *arguments)
+{
+    struct each_member all;
+    struct diagnosis d = {0};
+    size_t member_count = 0;
+    if (each_member_open(arguments, &all) == CLI_OK) {
+        member_count = all.count;
+        examine(&all, &d);
+        each_member_close(&all);
+    }
+    enum state state = d.examined == 0 ? STATE_UNKNOWN : d.count == 0 ? STATE_OK : (enum state)d.findings[0]->severity;
+    if (arguments->output == OUTPUT_JSON) {
+        print_json(state, &d, member_count);
+    } else {
+        print_text(state, &d, member_count);
+    }
+    doctor_free(&d);
+    return (int)state;
+}

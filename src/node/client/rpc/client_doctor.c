@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* client_doctor.c: Examine and Diagnose of holdfast.v1.Cluster. Examine asks for the status, and then for the metrics. */
+#include "node/client/client_methods.h"
+
+#include "api/rpc/rpc_doctor.h"
+#include "api/rpc/rpc_figures.h"
+#include "node/client/http/process_metrics.h"
+
+#include <string.h>
+
+/* An encoded GetClusterResponse. */
+struct examined {
+    size_t size;
+    uint8_t cluster[];
+};
+
+static void examine_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    enum err error = rpc_figures_decode(message); /* neither request has a field */
+    if (error != OK) {
+        call_fail_with(a, call, error);
+    } else {
+        call_status(a, call);
+    }
+}
+
+static void examine_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
+{
+    size_t size = 0;
+    uint8_t *cluster = client_cluster_encode(a, status, &size);
+    struct examined *kept = call->state = mem_alloc(sizeof(*kept) + size);
+    kept->size = size;
+    memcpy(kept->cluster, cluster, size);
+    mem_free(cluster);
+    call_metrics(a, call);
+}
+
+static void examine_metrics(struct client_actor *a, struct client_call *call, const struct node_metrics *metrics)
+{
+    const struct examined *kept = call->state;
+    struct process_metrics process;
+    size_t size = 0;
+    process_metrics_read(&process);
+    uint8_t *message = rpc_examine_encode(view_of(kept->cluster, kept->size), metrics, &process, &a->config, &size);
+    call_answer_encoded(a, call, &message, size);
+}
+
+const struct call_ops client_examine_ops = {
+    .message = examine_message, .status = examine_status, .metrics = examine_metrics, .closed = call_free_state};
+
+static void diagnose_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    struct response_header header = call_header(a, 0);
+    uint8_t *answer = NULL;
+    size_t size = 0;
+    enum err error = rpc_diagnose(message, &header, &answer, &size);
+    if (error != OK) {
+        call_fail_with(a, call, error);
+    } else {
+        call_answer_encoded(a, call, &answer, size);
+    }
+}
+
+const struct call_ops client_diagnose_ops = {.message = diagnose_message};
