@@ -96,12 +96,12 @@ function outageNote() {
         return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`, linksToMembers());
     }
     if (cluster?.leader_id && cluster.outage) {
-        return h("p.problem", {}, `Some keys cannot be read or written: ${cluster.outage}.`);
+        return h("p.problem.finding", {}, `Some keys cannot be read or written: ${cluster.outage}.`);
     }
     if (cluster?.damage) {
-        return h("p.problem", {}, `Damage was found: ${cluster.damage}.`);
+        return h("p.problem.finding", {}, `Damage was found: ${cluster.damage}.`);
     }
-    return cluster && !cluster.leader_id && h("p.note", {}, "The cluster has no leader. Reads and changes of keys wait for one.");
+    return cluster && !cluster.leader_id && h("p.note.finding", {}, "The cluster has no leader. Reads and changes of keys wait for one.");
 }
 
 function showStatus() {

@@ -273,17 +273,20 @@ class Console(ConsoleTest, e2e.ClusterTest):
         self.put(key, "the value")
         environment = {"PATH": f"{e2e.BIN}:{os.environ['PATH']}"}
         for view, parameters, wanted in [("key", {"key": key}, "the value"), ("keys", {"prefix": "-c/"}, "$(echo x)"),
-                                         ("overview", {}, ""), ("leases", {}, ""), ("members", {}, "n1")]:
+                                         ("overview", {}, ""), ("leases", {}, ""), ("sizes", {"prefix": "-c/", "separator": "$"}, ""),
+                                         ("top", {"seconds": 60}, ""), ("clients", {}, "127.0.0.1"), ("events", {}, "leader"),
+                                         ("node", {"name": "n1"}, ""), ("partitions", {}, ""), ("backups", {}, ""), ("users", {}, ""),
+                                         ("members", {}, "n1")]:
             self.go(view, **parameters)
             b.press("Copy as command")
             for tool in "curl", "etcdctl", "holdfastctl":
                 b.execute_script("arguments[0].click()", b.named(tool))
                 lines = [line for line in b.texts("dialog pre") if "watch" not in line]
-                self.assertTrue(lines)
+                self.assertTrue(lines or (tool != "curl" and f"{tool} cannot ask" in b.texts("dialog")[0]))
                 for line in lines:
                     self.assertTrue(line.startswith(tool), line)
                     code, out, err = e2e.run(["bash", "-c", line + (" --fail" if tool == "curl" else "")], env=environment)
-                    self.assertEqual(code, 0, (line, err))
+                    self.assertIn(code, (0, 1) if line.endswith("doctor") else (0,), (line, err))  # 1: it has warnings
                     self.assertIn(wanted, out, line)
         b.devtools("Browser.grantPermissions", permissions=["clipboardReadWrite", "clipboardSanitizedWrite"])
         b.press("Copy: Members")
@@ -354,17 +357,17 @@ class Console(ConsoleTest, e2e.ClusterTest):
     def test_sizes(self):
         """The folder many/ takes more than one answer."""
         b = self.browser
-        self.put_all([f"du/many/{i:05}" for i in range(6000)] + ["du/<i>/a"])
+        self.put_all([f"du/many/{i:05}" for i in range(9000)] + ["du/<i>/a"])
         for _ in range(3):
             self.put("du/hot", "x" * (100 * 1024 - len("du/hot")))
         self.go("sizes", prefix="du/")
-        self.wait_lines("#sizes tbody tr", ["hot 1 100 KiB 2 200 KiB 79 %", "many/ 6,000 82 KiB 0 0 B 21 %", "<i>/ 1 9 B 0 0 B 0 %"])
+        self.wait_lines("#sizes tbody tr", ["hot 1 100 KiB 2 200 KiB 71 %", "many/ 9,000 123 KiB 0 0 B 29 %", "<i>/ 1 9 B 0 0 B 0 %"])
         self.check_looks("sizes")
         b.press("many/")
-        self.wait_lines("#sizes tbody tr:last-child", ["5,950 more 5,950 81 KiB 0 0 B 99 %"])
+        self.wait_lines("#sizes tbody tr:last-child", ["8,950 more 8,950 122 KiB 0 0 B 99 %"])
         self.put("du/many/new", "")
         b.press("Count")
-        b.wait_text("6,001", ".tiles")
+        b.wait_text("9,001", ".tiles")
 
     def test_keyboard_alone_while_the_list_changes(self):
         self.put("k/b", "")

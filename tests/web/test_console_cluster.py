@@ -46,14 +46,19 @@ class Changes(ConsoleTest):
         self.assertEqual(self.stored("after"), b"edited")
         self.go("overview")
         b.wait_text("silent for", STATES)
-        b.wait_text("Degraded")
+        b.wait_text(f"{home.name} is down", "#findings")
+        self.wait_lines(".verdict", ["Warning"])
+        self.check_looks("findings")
 
         home.start()
         self.wait_lines(STATES, ["up"] * 3)
+        self.wait_lines("#findings [data-key=member_down]", [])
         hanging = cluster[b.texts("#connection")[0].split()[-1]]
         hanging.pause()  # its connections stay open
         self.go("key", key="after")
         b.wait_text("edited", "pre.value")
+        self.go("top")
+        b.wait_text(f"Nothing from {hanging.name}")
 
         cluster.running()[0].kill9()
         b.wait_text("The cluster has no leader")
@@ -66,6 +71,9 @@ class Changes(ConsoleTest):
         self.load()
         damage.zero(damage.stop(cluster["n2"]), "meta")
         cluster["n2"].start()
+        self.browser.wait_text("group 0 at n2 is damaged", "#findings")
+        self.wait_lines("#outage p, .verdict", ["Critical"])
+        self.browser.press("Members")
         self.browser.wait_text("the replica of group 0 at n2 is damaged, and cannot be repaired", "#outage .problem")
         self.wait_lines(STATES, ["up", "damaged", "up"])
 
@@ -135,6 +143,8 @@ class Changes(ConsoleTest):
         cluster = self.new_cluster(3, extra='partitions = ({name = "a"; to = "m";}, {name = "m"; from = "m"; nodes = ("n3");});').start()
         self.load()
         cluster["n3"].kill9()
+        self.browser.wait_text("partition m", "#findings [data-key=partition_down]")
+        self.browser.press("Partitions")
         self.browser.wait_text('partition m (the keys from "m" on) has no leader', "#outage .problem")
 
     def test_figures_and_partitions(self):
@@ -156,6 +166,8 @@ class Changes(ConsoleTest):
         e2e.wait_until(shows_load, "graphs and partitions show the load", every_s=0.2)
         self.wait_equal(lambda: len(re.findall(r"n\d \w+ up \d+ [\d,]+ 0 [\d.,]+ .?s [\d.,]+ .iB \d\.\d", self.lines("#nodes")[0])), 3)
         b.wait_text("at rest", "#autopilot")
+        b.wait_text("no backup service", "#findings")
+        self.assertEqual(b.texts("#findings [data-key=not_checked]"), [])
         self.check_looks("overview")
 
     def test_lag_fits_the_indexes_beside_it(self):
@@ -338,6 +350,7 @@ class Access(ConsoleTest):
         b.wait_text("The user name or the password is wrong.", "dialog")
         self.check_looks("login")
         self.log_in("ann", "ann-pw")
+        b.wait_text("root", "#findings [data-key=not_checked]")
         b.press("Members")
         b.wait_text("Changes of members need the role root.")
         self.assertEqual(b.texts("main button"), ["Copy as command", "Plan"])
@@ -411,7 +424,7 @@ class Access(ConsoleTest):
         self.put("a", "kept", lease=self.call("lease/grant", TTL=3600)["ID"])
         self.load()
         self.call("auth/role/add", name="app")
-        for view, text in {"overview": "the end", "keys": "1 key", "key": "kept", "leases": "1 of 1", "members": "1 member",
+        for view, text in {"overview": "no backup service", "keys": "1 key", "key": "kept", "leases": "1 of 1", "members": "1 member",
                            "sizes": "100 %", "top": "127.0.0.1", "clients": "127.0.0.1", "events": "is the leader", "node": "sound",
                            "partitions": "the end", "users": "1 role"}.items():
             self.go(view, key="a", name="n1")

@@ -126,6 +126,7 @@ export async function* stream(origin, path, requests, signal, credentials = "inc
  * @param {string} path
  * @param {object} request
  * @param {(AbortSignal | undefined)[]} signals
+ * @returns {Promise<any>}
  */
 export async function call(origin, path, request, ...signals) {
     const limit = within(...signals);

@@ -26,8 +26,8 @@ import {firstOrigins, originOf} from "./reach.js";
  * @typedef {{cluster: Cluster, user?: string, low_space?: boolean, disk_hangs?: boolean,
  *     groups?: {group?: number, writes?: string, used_bytes?: string}[]}
  *     & Partial<Record<Counted, string>> & Partial<Record<Timed, {count?: string, sum_us?: string}>>} Status
- * @typedef {{origin: string, stop: AbortController, recent: Status[], id?: string, problem?: string, refusesToken?: boolean}} Feed
- *     `recent` has the newest status first, and is empty while the node does not answer
+ * @typedef {{origin: string, stop: AbortController, recent: Status[], id?: string, problem?: string, silent?: boolean,
+ *     refusesToken?: boolean}} Feed  `recent` has the newest status first, and is empty while the node does not answer
  */
 
 const SILENCE_MS = 5000;
@@ -112,6 +112,7 @@ async function listen(feed) {
         return "the node has closed the connection";
     } catch (error) {
         feed.refusesToken = hasCode(error, Code.UNAUTHENTICATED);
+        feed.silent = hasCode(error, Code.NO_ANSWER);
         return message(error);
     } finally {
         clearTimeout(timer);

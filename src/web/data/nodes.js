@@ -34,7 +34,15 @@ export async function startedMembers(signal) {
 }
 
 /**
- * A node whose status has stopped is not waited for, so that it does not delay the answers of the others.
+ * Why a call would fail, as the node's status has shown. A node that hangs must not delay the answers of the others.
+ * @param {Member} member
+ */
+function obstacleOf(member) {
+    const failed = feedOf(member.id) ? undefined : failedFeedOf(member);
+    return failed?.silent || failed?.refusesToken ? failed.problem : "";
+}
+
+/**
  * @param {Member} member
  * @param {string} path
  * @param {object} request
@@ -43,17 +51,15 @@ export async function startedMembers(signal) {
  * @throws {Error} only if the user lacks the right
  */
 export async function ask(member, path, request, signal) {
-    const feed = feedOf(member.id);
-    const version = feed?.recent[0].cluster.version ?? member.version;
-    const problem = isOld(version) ? `it runs holdfast ${version}, and this needs 0.3` : feed ? "" :
-        originOfMember(member) ? failedFeedOf(member)?.problem : "it has no client address";
+    const version = feedOf(member.id)?.recent[0].cluster.version ?? member.version;
+    const problem = isOld(version) ? `it runs holdfast ${version}, and this needs 0.3` :
+        originOfMember(member) ? obstacleOf(member) : "it has no client address";
     if (problem) {
         return {member, problem};
     }
     const waiting = within(signal);
-    onStatus(() => !feedOf(member.id) && failedFeedOf(member) && waiting.abort(), waiting.signal);
+    onStatus(() => obstacleOf(member) && waiting.abort(), waiting.signal);
     try {
-        /** @type {any} */
         const answer = await call(originOfMember(member), path, request, waiting.signal);
         return answer.header?.member_id === member.id ? {member, answer} : {member, problem: "another node answers at its address"};
     } catch (error) {

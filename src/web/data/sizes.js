@@ -33,10 +33,9 @@ export async function loadSizes({prefix, separator}, signal, onProgress) {
     const result = {largest: /** @type {Size[]} */ ([]), others: {...ZERO}, otherCount: 0, total: {...ZERO}};
     /** @type {Size[]} */
     const open = []; // the next answer may add to the last one
-    let resume;
+    let resume = "";
     await startedMembers(signal);
     do {
-        /** @type {any} */
         const answer = await call(newOrigin(), "cluster/sizes", {prefix: btoa(prefix), separator: btoa(separator), resume}, signal);
         for (const size of answer.sizes ?? []) {
             if (open.at(-1)?.name !== atob(size.name)) {

@@ -13,7 +13,7 @@ const EQUAL_SHARE = 0.3; // of the bar is shared equally, so that a small partit
 const GOLDEN_ANGLE = 137.508; // steps of this size never return to a hue, and keep neighbours far apart
 
 /** @param {Partition} part */
-const colourOf = ({index}) => `hsl(${(185 + index * GOLDEN_ANGLE) % 360} 55% ${[40, 56, 70][Math.floor(index / 5) % 3]}%)`;
+const colourOf = ({index}) => `hsl(${(185 + index * GOLDEN_ANGLE) % 360} 45% ${[50, 70, 38][Math.floor(index / 5) % 3]}%)`;
 
 /** @param {Partition[]} parts  all of them */
 export function partitionsBar(parts) {

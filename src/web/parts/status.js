@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The state of a member, of the autopilot and of backups, for the views that share them.
+// The state of a member and of the autopilot, for the views that share them.
 
 import {cluster, failedFeedOf, feedOf, members, nameOf, outage, votes} from "../data/cluster.js";
 import {h} from "../lib/dom.js";
-import {age, duration, moment, number} from "../lib/format.js";
+import {age, duration, number} from "../lib/format.js";
 import {badge, card, facts, row} from "./widgets.js";
 
 /** @typedef {import("../data/cluster.js").Member} Member */
@@ -63,23 +63,9 @@ export function missingNote(replies) {
     return lines.length > 0 && h("ul.note", {}, lines.map(line => h("li", {}, line)));
 }
 
-/** Nothing if no backup service has run. */
-export function backupsCard() {
-    const {report, vacant, unarchived_ms: unarchivedMs, verified_ago_ms: verifiedAgoMs} = cluster?.backup ?? {};
-    const state = vacant ? badge("no service is active", "bad") : report?.problem ? badge("failing", "bad") : badge("active", "good");
-    return report && card("backups", "Backup service", state, facts("facts.broad", {
-        [vacant ? "Last active on" : "Active on"]: report.node ?? "–",
-        "Not archived": !report.archived_ms ? "everything" : unarchivedMs ? `changes up to ${age(unarchivedMs)} old` : "nothing",
-        "Archived up to": !report.archived_ms ? "–" :
-            [moment(Number(report.archived_ms)), h("small.quiet", {}, `revision ${report.archived_revision ?? 0}`)],
-        "Last full copy": report.full_copy_ms ? moment(Number(report.full_copy_ms)) : "none",
-        "Last verified restore": report.verified_ms ? `${age(verifiedAgoMs)} ago` : "none",
-    }), report.problem && h("p.note", {}, report.problem));
-}
-
 /** @param {import("../lib/dom.js").Children[]} controls */
 export function autopilotCard(...controls) {
-    const {wish: policy = {}, autopilot = {}, from_leader: known = false, upgrade = {}} = cluster ?? {};
+    const {wish: policy = {}, autopilot = {}, from_leader: known = false} = cluster ?? {};
     const state = policy.paused ? badge("paused", "warn") :
         !known ? badge("unknown") :
             cluster?.change_pending || autopilot.action === "CHANGE" ? badge("changing the voters", "accent") :
@@ -92,5 +78,5 @@ export function autopilotCard(...controls) {
         ...cluster?.zones && {"Survives the loss of": cluster.zones.map(z => `${z.name}: ${z.needed_by ? "no" : "yes"}`).join(", ")},
         "Last decision": known ? autopilot.reason || "nothing to change" : "only the leader knows it",
         "Last change": autopilot.last_change ? `${autopilot.last_change}, ${ago} ago` : known ? "none by this leader" : "–",
-    }), upgrade.waits_for && h("p.quiet", {}, `The cluster uses version ${upgrade.release}: ${upgrade.waits_for}`), ...controls);
+    }), ...controls);
 }

@@ -3,9 +3,9 @@
 
 import {cluster, onStatus} from "../data/cluster.js";
 import {h} from "../lib/dom.js";
+import {age, moment} from "../lib/format.js";
 import {commandButton, controlLine} from "../parts/commands.js";
-import {backupsCard} from "../parts/status.js";
-import {address, badge, card, empty, heading} from "../parts/widgets.js";
+import {address, badge, card, empty, facts, heading} from "../parts/widgets.js";
 
 const COMMANDS = [{title: "State of the backups", path: "/v3/cluster", body: {}, words: ["status"], etcdctl: null}];
 
@@ -14,6 +14,19 @@ const COMMANDS = [{title: "State of the backups", path: "/v3/cluster", body: {},
  * @param {string} line
  */
 const step = (text, line) => [h("p", {}, text), h("pre", {}, line)];
+
+function serviceCard() {
+    const {report = {}, vacant, unarchived_ms: unarchivedMs, verified_ago_ms: verifiedAgoMs} = cluster?.backup ?? {};
+    const state = vacant ? badge("no service is active", "bad") : report.problem ? badge("failing", "bad") : badge("active", "good");
+    return card("backups", "Backup service", state, facts("facts.broad", {
+        [vacant ? "Last active on" : "Active on"]: report.node ?? "–",
+        "Not archived": !report.archived_ms ? "everything" : unarchivedMs ? `changes up to ${age(unarchivedMs)} old` : "nothing",
+        "Archived up to": !report.archived_ms ? "–" :
+            [moment(Number(report.archived_ms)), h("small.quiet", {}, `revision ${report.archived_revision ?? 0}`)],
+        "Last full copy": report.full_copy_ms ? moment(Number(report.full_copy_ms)) : "none",
+        "Last verified restore": report.verified_ms ? `${age(verifiedAgoMs)} ago` : "none",
+    }), report.problem && h("p.note", {}, report.problem));
+}
 
 const setupCard = () => card("backups", "Backup service", badge("off", "warn"),
     step("No backup service has run in this cluster. Name a shared directory or an S3 bucket in the configuration of each node:",
@@ -30,7 +43,7 @@ const archiveCard = () => card("archive", "The archive", null,
 export function backups({signal, draw}) {
     onStatus(draw, signal);
     return () => [heading("Backups", commandButton(() => COMMANDS)), !cluster ? empty("Connecting…") : [
-        ...cluster.backup?.report ? [backupsCard(), archiveCard()] : [setupCard()],
+        ...cluster.backup?.report ? [serviceCard(), archiveCard()] : [setupCard()],
         card("snapshot", "A single file", null,
             step("Save all keys, leases and users as they are now:", controlLine(["snapshot", "save", "backup.db"]))),
     ]];

@@ -103,7 +103,9 @@ export function members({signal, draw}) {
         card("members", count(allMembers().length, "member"), null, table("Members",
             ["Member", "Role", "State", "Client address", "Peer address", ...mayManage() ? [">Actions"] : []],
                 allMembers().map(memberRow))),
-        autopilotCard(mayManage() && autopilotControls()),
+        autopilotCard(cluster.upgrade?.waits_for &&
+            h("p.quiet", {}, `The cluster uses version ${cluster.upgrade.release}: ${cluster.upgrade.waits_for}`),
+        mayManage() && autopilotControls()),
         plannerCard(draw),
     ]];
 }

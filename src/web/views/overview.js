@@ -1,32 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-// #/overview: nodes, graphs, partitions, the autopilot and backups.
+// #/overview: findings, nodes, graphs, partitions and the autopilot.
 
-import {cluster, feedOf, greatest, liveFeeds, members, nameOf, onStatus, outage} from "../data/cluster.js";
+import {cluster, feedOf, greatest, liveFeeds, members, nameOf, onStatus} from "../data/cluster.js";
 import {diskDelay, sum} from "../data/figures.js";
 import {describe, partitionsLoader} from "../data/partitions.js";
 import {h} from "../lib/dom.js";
 import {delay, number, rate, size} from "../lib/format.js";
 import {chart} from "../parts/chart.js";
 import {commandButton} from "../parts/commands.js";
+import {liveFindings} from "../parts/findings.js";
 import {partitionsBar, partitionsTable} from "../parts/partitions.js";
-import {autopilotCard, backupsCard, healthOf, progressOf, roleBadges} from "../parts/status.js";
+import {autopilotCard, healthOf, progressOf, roleBadges} from "../parts/status.js";
 import {address, badge, card, empty, facts, heading, nodeLink, table, whenLoaded} from "../parts/widgets.js";
 
 const COMMANDS = [
+    {title: "Findings", words: ["doctor"], etcdctl: null},
     {title: "Nodes", path: "/v3/maintenance/status", body: {}, words: ["status"],
         etcdctl: ["endpoint", "status", "--cluster", "-w", "table"]},
     {title: "Autopilot", path: "/v3/cluster", body: {}, words: ["cluster", "status"], etcdctl: null},
     {title: "Partitions", path: "/v3/cluster/partitions", body: {}, words: ["partition", "list"], etcdctl: null},
 ];
 const PARTITIONS_SHOWN = 10;
-
-function verdict() {
-    const tones = members().map(member => healthOf(member)[1]);
-    const [text, tone] = outage() ? ["Unknown", "warn"] : !cluster?.leader_id ? ["No leader", "bad"] :
-        cluster.outage ? ["Partly down", "bad"] : tones.includes("bad") ? ["Degraded", "warn"] :
-            tones.every(one => one === "good") ? ["Healthy", "good"] : ["Has a leader", ""];
-    return h(`span.verdict.${tone}`, {role: "status"}, text);
-}
 
 /** @param {import("../data/cluster.js").Member} member */
 function nodeRow(member) {
@@ -61,11 +55,13 @@ const ifKnown = value => number(liveFeeds().length ? value : NaN);
 
 /** @type {import("../main.js").View} */
 export function overview({signal, draw}) {
+    const findings = liveFindings(signal, draw);
     const map = partitionsLoader(signal, draw);
     onStatus(draw, signal);
     return () => [heading("Overview", commandButton(() => COMMANDS)), !cluster ? empty("Connecting…") : [
+        findings.render(),
         facts("tiles", {
-            "Cluster": verdict(),
+            "Cluster": findings.verdict(),
             "Revision": ifKnown(greatest("revision")),
             "Client connections": ifKnown(total("connections")),
             "Watchers": ifKnown(total("watchers")),
@@ -79,6 +75,5 @@ export function overview({signal, draw}) {
             chart("stages", "Stages of a put", ["commit", "disk", "apply"], delay)),
         card("partitions", "Partitions", null, whenLoaded(map, partitionsSummary)),
         autopilotCard(),
-        backupsCard(),
     ]];
 }

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// Collects the facts of all members, and lets one node judge them. The rules are those of `holdfastctl doctor`, in src/api/doctor.
+
+import {call} from "./api.js";
+import {ask, newOrigin, startedMembers} from "./nodes.js";
+import {isRoot} from "./session.js";
+
+/** @typedef {{severity?: "WARNING" | "CRITICAL", name: string, node?: string, text: string, advice?: string}} Finding */
+
+const LOAD = {seconds: 60, limit: 8};
+
+/**
+ * @param {import("./cluster.js").Member} member
+ * @param {AbortSignal} signal
+ */
+async function examine(member, signal) {
+    const askedMs = Date.now();
+    const {answer: facts, problem: error} = await ask(member, "cluster/examine", {}, signal);
+    const answeredMs = Date.now();
+    const load = facts && isRoot() ? (await ask(member, "cluster/load", LOAD, signal)).answer : undefined;
+    return {member_id: member.id, error, facts, load, asked_ms: askedMs, answered_ms: answeredMs};
+}
+
+/**
+ * @param {AbortSignal} signal
+ * @returns {Promise<Finding[]>} the most severe first
+ */
+export async function loadFindings(signal) {
+    const members = await Promise.all((await startedMembers(signal)).map(member => examine(member, signal)));
+    return (await call(newOrigin(), "cluster/diagnose", {members}, signal)).findings ?? [];
+}
