@@ -70,12 +70,13 @@ struct cli_arguments {
     bool from_now, progress_notify, exec; /* watch */
     bool no_put, no_delete;               /* watch */
     bool once, lease_keys;                /* lease */
-    bool listen;                          /* elect */
-    bool plan, force;                     /* recover */
-    bool offline;                         /* partition plan */
-    const char *file;                     /* recover, cluster plan and apply, partition plan; NULL: the default;
+    uint32_t top_last_ms;
+    bool listen;             /* elect */
+    bool plan, force;        /* recover */
+    bool offline;            /* partition plan */
+    const char *file;        /* recover, cluster plan and apply, partition plan; NULL: the default;
                                              bench: output for the times of calls */
-    uint32_t ttl_s, wait_ms;              /* lock, elect; wait_ms 0: without limit */
+    uint32_t ttl_s, wait_ms; /* lock, elect; wait_ms 0: without limit */
 
     /* TLS and users; NULL: not given */
     const char *ca_file, *cert_file, *key_file;
@@ -198,6 +199,8 @@ int command_lock(const struct cli_arguments *arguments);
 int command_elect(const struct cli_arguments *arguments);
 int command_elect_listen(const struct cli_arguments *arguments); /* elect --listen */
 int command_status(const struct cli_arguments *arguments);
+int command_top(const struct cli_arguments *arguments);
+int command_clients(const struct cli_arguments *arguments);
 int command_member_list(const struct cli_arguments *arguments);
 int command_cluster_status(const struct cli_arguments *arguments);
 int command_cluster_scale(const struct cli_arguments *arguments);

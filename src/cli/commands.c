@@ -6,6 +6,7 @@
  */
 #include "cli.h"
 
+#include "api/rpc/rpc_survey.h"
 #include "usage/usage.h"
 
 #include <string.h>
@@ -125,6 +126,15 @@ static const struct usage_option options[] = {
     FLAG("ignore-lease", ignore_lease, "Keep the key's lease"),
     FLAG("physical", physical, "Wait until the history is gone from the disk"),
     TEXT("separator", USAGE_TEXT, separator, "TEXT", "/", "What ends the name of a folder"),
+
+    /* top */
+    {.name = "last",
+     .kind = USAGE_TIME,
+     .offset = FIELD(uint32_t, top_last_ms),
+     .value = "TIME",
+     .most = SURVEY_SECONDS_MAX * 1000,
+     .fallback = "5s",
+     .text = "Take the mean of this time, at most 5m"},
 
     /* txn */
     FLAG("json", json_request, "Read a TxnRequest as etcd's JSON (keys and values in base64)"),
@@ -395,6 +405,25 @@ static const struct usage_command commands[] = {
      .details = "Members are asked side by side; those that take longer than a second are printed last. LAG counts the "
                 "entries that a member has not applied yet. The exit code is 1 if no member knows a leader.",
      .example = "holdfastctl status"},
+    {.group = CLUSTER,
+     .name = "top",
+     .arguments = "",
+     .run = command_top,
+     .text = "Show the busiest users, addresses, prefixes and keys",
+     .options = {"last", "limit=Show N of each kind instead of 5", "once=Print once, also on a terminal"},
+     .details =
+         "On a terminal the table is renewed until Ctrl-C. All figures are per second, for the whole cluster. It needs the role root.",
+     .example = "holdfastctl top\n"
+                "holdfastctl top --once --last 5m --limit 20"},
+    {.group = CLUSTER,
+     .name = "clients",
+     .arguments = "[close] [NODE/ID]",
+     .run = command_clients,
+     .text = "Print the connections of clients at all nodes, or close one",
+     .options = {"limit=Print the N connections with the most bytes at each node"},
+     .details = "Most clients connect again at once. It needs the role root.",
+     .example = "holdfastctl clients --limit 10\n"
+                "holdfastctl clients close n1/17"},
     {.group = CLUSTER,
      .name = "member list",
      .arguments = "",

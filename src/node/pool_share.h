@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * pool_share.h: how much of a pool one user or address may take. The pools are those of the group `client` in the configuration.
+ * pool_share.h: how much of a pool one party, which is a user or an address, may take. The pools are those of the group `client` in the configuration.
  *
  * The end of each pool is a reserve. A party gets a piece of it only while it holds no more than it leaves to the others.
  * Requests, streams and watchers have their reserve beyond the configured limit, so that a single client can use all of that
@@ -14,9 +14,9 @@
 /* Each reserve is this fraction of its limit. */
 #define POOL_RESERVE             8
 #define POOL_RESERVE_CONNECTIONS 64
-/* The reserve of bytes has further steps. A connection that holds little may go on to the first, whatever its party holds. */
-#define POOL_RESERVE_SMALL   16
-#define POOL_RESERVE_ANSWERS 32 /* an answer that is being read leaves this; the apply actor knows no parties */
+/* The reserve of bytes has further steps. */
+#define POOL_RESERVE_ANSWERS 16 /* an answer that is being read leaves this; the apply actor knows no parties */
+#define POOL_RESERVE_SMALL   32 /* a connection that holds little leaves this, whatever its party holds */
 #define POOL_RESERVE_VITAL   64 /* only for keepalives, probes and operators' calls */
 
 static inline uint64_t pool_with_reserve(uint64_t limit)

@@ -20,6 +20,7 @@ import grpc
 
 import cluster as e2e
 import rpc
+from flood import DATA, HEADERS, PREFACE, RESET, SETTINGS, h2_frame, h2_header
 
 PUT = "/etcdserverpb.KV/Put"
 CONNECTIONS = 4000
@@ -293,23 +294,6 @@ class Limits(e2e.ClusterTest):
         self.assertEqual(problems, [])
         self.back_to(before)
         self.assertLess(resident_kib(self.node) - memory, 20 * 1024, "memory of connections is given back")
-
-
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-
-
-def h2_frame(kind, flags, stream, body=b""):
-    return len(body).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + body
-
-
-def h2_header(path):
-    """A gRPC request's header block, literals alone (HPACK without a table)."""
-    fields = ((b":method", b"POST"), (b":scheme", b"http"), (b":path", path), (b":authority", b"x"),
-              (b"content-type", b"application/grpc"), (b"te", b"trailers"))
-    return b"".join(b"\x00" + bytes([len(name)]) + name + bytes([len(value)]) + value for name, value in fields)
-
-
-HEADERS, DATA, RESET, SETTINGS = 1, 0, 3, 4
 
 
 class Rude(e2e.ClusterTest):

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* du_command.c: `du` adds up the answers of GetSizes. It keeps only the largest folders and keys, and one sum of the others. */
-#include "cli/output/go_quote.h"
+#include "base/go_quote.h"
 #include "cli/output/listing.h"
 #include "cli/output/progress.h"
 

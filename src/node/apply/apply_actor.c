@@ -19,6 +19,7 @@
 #include "map_report.h"
 #include "node/damaged_table.h"
 #include "node/install.h"
+#include "node/pool_share.h"
 #include "silent_coordinator.h"
 #include "refused_writes.h"
 #include "watch_sender.h"
@@ -802,6 +803,7 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     uint64_t timeout_us = config != NULL ? UINT64_C(1000) * config->raft.election_timeout_ms : 0;
     watch_sender_init(&a->watchers, kv, actors, COMPACTION_GRACE_TIMEOUTS * timeout_us);
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;
+    a->reads.bytes_reserve = config != NULL ? config->client_bytes_in_flight_max / POOL_RESERVE_ANSWERS : 0;
     a->reads.hold_max_us = config != NULL ? (uint64_t)config->kv.read_hold_s * 1000000 : UINT64_MAX;
     return group_actor_create(actors, GROUP_APPLY, &apply_actor_ops, a, "apply");
 }

@@ -2,7 +2,6 @@
 /* apply_reads.c: see apply_reads.h. */
 #include "apply_reads.h"
 #include "node/damaged_table.h"
-#include "node/pool_share.h"
 #include "transfer.h"
 
 #include <stdio.h>
@@ -54,8 +53,7 @@ static bool charge(struct apply_reads *r, struct pending_read *pending)
         return true;
     }
     uint64_t more = bytes - pending->charged;
-    if (credits_left(r->links->answer_bytes) < more + r->bytes_max / POOL_RESERVE_ANSWERS ||
-        !credits_take(r->links->answer_bytes, more)) {
+    if (credits_left(r->links->answer_bytes) < more + r->bytes_reserve || !credits_take(r->links->answer_bytes, more)) {
         return false;
     }
     pending->charged = bytes;

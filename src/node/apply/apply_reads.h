@@ -59,10 +59,11 @@ struct apply_reads {
     struct pending_reads active;
     struct parked_read *parked; /* at most one for each call of a client */
     size_t parked_count, parked_capacity;
-    uint64_t bytes_max;   /* all credits for answers together */
-    uint64_t hold_max_us; /* how long compaction waits for a read in parts */
-    bool held;            /* the table is being replaced: all reads wait */
-    bool ended;           /* all reads are refused */
+    uint64_t bytes_max;     /* all credits for answers together */
+    uint64_t bytes_reserve; /* the part of it that answers leave */
+    uint64_t hold_max_us;   /* how long compaction waits for a read in parts */
+    bool held;              /* the table is being replaced: all reads wait */
+    bool ended;             /* all reads are refused */
     uint64_t answered;
 
     bool scan_is_asked; /* for TRANSFER_READ_SCANNED, like the next two */

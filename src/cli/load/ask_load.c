@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ask_load.c: see ask_load.h. */
+#include "ask_load.h"
+
+#include "base/go_quote.h"
+#include "net/grpc.h"
+
+enum cli_exit ask_load_failure(const struct asked_member *m)
+{
+    return m->status == GRPC_UNAVAILABLE ? cli_unreachable(m->problem) : cli_refused(m->name, m->status, m->problem);
+}
+
+enum cli_exit ask_load(struct each_member *all, enum method_kind method, const ProtobufCMessage *request)
+{
+    if (all->count == 0) {
+        return cli_unreachable("no member has a client address");
+    }
+    if (each_member_ask(all, method, request) > 0) {
+        return CLI_OK;
+    }
+    size_t at = 0; /* a refusal says more than a member that is down */
+    while (at + 1 < all->count && all->members[at].status == GRPC_UNAVAILABLE) {
+        at++;
+    }
+    return ask_load_failure(&all->members[at]);
+}
+
+void ask_load_end(struct listing *l, const struct each_member *all)
+{
+    listing_array(l, "missing");
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->members[i].response == NULL) {
+            listing_element(l, all->members[i].name);
+        }
+    }
+    listing_end(l);
+    (void)fflush(stdout);
+    for (const struct asked_member *m = all->members; m < all->members + all->count; m++) {
+        if (m->response == NULL) {
+            fprintf(stderr, "holdfastctl: the clients of %s are missing: %s\n", m->name,
+                    m->status == GRPC_UNIMPLEMENTED ? "it runs a version before 0.3" : m->problem);
+        }
+    }
+}
+
+void ask_load_name(struct listing *l, const char *name, const char *column, struct view text, const char *after)
+{
+    struct buffer shown = {0};
+    go_quote_if_needed(text, &shown);
+    buffer_u8(&shown, 0);
+    listing_bytes(l, name, text);
+    listing_value(l, NULL, column, "%s%s", text.size > 0 ? (const char *)shown.data : "-", after);
+    buffer_free(&shown);
+}
