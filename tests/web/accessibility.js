@@ -35,9 +35,7 @@ function luminance(colours, canvas) {
  * @returns {string[]} the lowest first
  */
 function backgrounds(element) {
-    const shape = element?.querySelector(":scope > rect");
-    return element ? [...backgrounds(element.parentElement), shape ? getComputedStyle(shape).fill :
-        getComputedStyle(element).backgroundColor] : [];
+    return element ? [...backgrounds(element.parentElement), getComputedStyle(element).backgroundColor] : [];
 }
 
 export function contrastProblems() {

@@ -6,6 +6,7 @@ import gzip
 import os
 import re
 import socket
+import sys
 
 from browser import Browser
 from console import ConsoleTest
@@ -15,6 +16,10 @@ import damage
 import secured
 import web
 from web import b64
+
+sys.path.append(os.path.join(e2e.ROOT, "tests", "upgrade"))
+
+import released  # noqa: E402
 
 ROLES = "tbody td[data-title=Role]"
 STATES = "tbody td[data-title=State]"
@@ -48,6 +53,7 @@ class Changes(ConsoleTest):
         b.wait_text("silent for", STATES)
         b.wait_text(f"{home.name} is down", "#findings")
         self.wait_lines(".verdict", ["Warning"])
+        self.assertIn("–", self.lines("td[data-title=Lag]"))  # the new leader has never heard that node
         self.check_looks("findings")
 
         home.start()
@@ -188,7 +194,7 @@ class Changes(ConsoleTest):
         self.assertEqual([len(one) for one in ends], [1, 1, 1], ends)
 
     def test_many_partitions(self):
-        names = [f"partition-with-a-long-name-{i:02}" for i in range(52)]
+        names = [f"{'long' * 14}{i:02}" for i in range(52)]
         parts = [f'{{name = "{name}"; ' + f'from = "<k>/{i:02}";' * (i > 0) + f'to = "<k>/{i + 1:02}";' * (name != names[-1]) + "}"
                  for i, name in enumerate(names)]
         self.new_cluster(1, election_timeout_ms=2000, heartbeat_ms=200, extra=f"partitions = ({', '.join(parts)});").start()
@@ -201,6 +207,9 @@ class Changes(ConsoleTest):
         self.wait_lines("#partitions th a", names[50:])
         self.browser.fill("Name or key", "<k>/07/x\n")
         self.wait_lines("#partitions th a", [names[7]])
+        self.go("node", name="n1", skip=50)
+        self.browser.wait_text(names[-1], "#replicas")
+        self.check_looks("node-many")
 
     def test_actions_on_partitions(self):
         b = self.browser
@@ -225,6 +234,10 @@ class Changes(ConsoleTest):
         self.check_looks("move")
         self.submit("Move")
         self.wait_lines("#progress, td[data-title=Voters]", ["n1, n2, n3", "n3"])
+        self.go("events", find="(rest)")
+        b.wait_text("keys go to another group", "#events")
+        b.wait_text("n3 is the leader", "#events")  # the log has its id
+        b.press("Partitions")
 
         cluster["n2"].terminate()  # a split to this node cannot end
         self.call("cluster/partitions/change", action="SPLIT", at=b64("t"), name="late", nodes=["n2"])
@@ -307,13 +320,24 @@ class Insight(ConsoleTest):
         self.check_looks("events")
         b.press("elections")
         others = ", ".join(node.name for node in cluster.running())
-        e2e.wait_until(lambda: re.match(rf"{cluster.leader().name} is the leader term=\d+ elections {others} ",
-                                        "".join(self.lines("#events tbody tr"))), "the newest event is one election", every_s=0.2)
+        e2e.wait_until(lambda: re.search(rf"{cluster.leader().name} is the leader term=\d+ elections {others} ",
+                                         "".join(self.lines("#events tbody tr"))), "the election is one event", every_s=0.2)
         self.assertEqual(set(self.lines("td[data-title=Kind]")), {"elections"})
         self.go("node", name=old.name)
         b.wait_text("silent for", "#member")
         self.go("node", name="<n9>")
         b.wait_text("no member of this name")
+
+    def test_beside_a_node_of_0_2(self):
+        cluster = self.new_cluster(3)
+        cluster["n3"].program = str(released.programs(released.V0_2) / "holdfastd")
+        cluster.start()
+        self.load()
+        self.browser.wait_text("n3 runs holdfast 0.2.0", "#findings")
+        for view, text in ("top", "127.0.0.1"), ("clients", "n2/"), ("events", "is the leader"), ("node", "1 replica"):
+            self.go(view, name="n3")
+            self.browser.wait_text(text, ".card")
+            self.wait_lines("main :is(.note, .problem)", ["Nothing from n3: it runs holdfast 0.2.0, and this needs 0.3."])
 
 
 class Access(ConsoleTest):
@@ -368,7 +392,7 @@ class Access(ConsoleTest):
             self.put(key, "new", lease=self.call("lease/grant", ID=lease, TTL=3600)["ID"])
         self.wait_lines("#changes a", ["docs/one"])
         b.press("Leases")
-        self.wait_lines("#leases :is(a, button)", ["2", "docs/one"])
+        self.wait_lines("#leases :is(a, button)", ["0000000000000002", "docs/one"])
         b.press("docs/one")
         self.wait_lines("pre.value, main > .heading button", ["Copy as command", "new"])
         self.call("auth/role/revoke", role="app", key=b64("docs/one"))

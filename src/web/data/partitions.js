@@ -39,6 +39,7 @@ export function describe(partition, index) {
 /**
  * @param {AbortSignal} signal
  * @param {() => void} draw
+ * @param {number} everyMs
  */
-export const partitionsLoader = (signal, draw) =>
-    loader(signal, draw, async () => /** @type {Listed[]} */ ((await read("cluster/partitions", {}, signal)).partitions), RELOAD_MS);
+export const partitionsLoader = (signal, draw, everyMs = RELOAD_MS) =>
+    loader(signal, draw, async () => /** @type {Listed[]} */ ((await read("cluster/partitions", {}, signal)).partitions), everyMs);

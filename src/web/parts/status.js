@@ -49,10 +49,11 @@ export function healthOf(member) {
 
 /**
  * The log index and the lag of a member. Both come from one message of the leader, because the nodes report at different moments.
+ * A leader that has never heard the member knows neither.
  * @param {Member} member
  */
 export const progressOf = member =>
-    [member.match_index, member.lag_entries].map(value => number(cluster?.from_leader && !outage() ? value ?? 0 : NaN));
+    [member.match_index, member.lag_entries].map(value => number(member.match_index && !outage() ? value ?? 0 : NaN));
 
 /**
  * Names the nodes whose answers are missing.

@@ -5,6 +5,7 @@ import {nameOf} from "../data/cluster.js";
 import {KINDS, mergeEvents} from "../data/events.js";
 import {rootLoader} from "../data/loader.js";
 import {askAll, originOfMember} from "../data/nodes.js";
+import {partitionsLoader} from "../data/partitions.js";
 import {count} from "../lib/format.js";
 import {commandButton} from "../parts/commands.js";
 import {eventsTable} from "../parts/events.js";
@@ -13,17 +14,19 @@ import {missingNote} from "../parts/status.js";
 import {card, empty, heading, quiet, whenLoaded} from "../parts/widgets.js";
 
 const RELOAD_MS = 2000;
+const NAMES_RELOAD_MS = 10000;
 
 /** @type {import("../main.js").View} */
 export function events({parameters, signal, draw}) {
     const node = parameters.get("node");
     const loaded = rootLoader(signal, draw, () => askAll("cluster/events", {}, signal, node), RELOAD_MS);
+    const map = partitionsLoader(signal, draw, NAMES_RELOAD_MS);
     const kinds = filter("Kind", parameters, "kind", ["all", "warnings", ...KINDS.map(([kind]) => kind)].map(kind => [kind, kind]));
     const pages = paging(parameters);
     const commands = () => (loaded.value ?? []).map(({member}) =>
         ({title: `Events of ${nameOf(member)}`, path: "/v3/cluster/events", body: {}, origin: originOfMember(member)}));
     return () => [heading(node ? `Events of ${node}` : "Events", loaded.value && commandButton(commands)), whenLoaded(loaded, replies => {
-        const found = mergeEvents(replies).filter(event => isFound(parameters, event.text, event.details) &&
+        const found = mergeEvents(replies, map.value).filter(event => isFound(parameters, event.text, event.details) &&
             ["all", event.kind, event.level !== "notice" && "warnings"].includes(kinds.chosen));
         return [finder("Text", parameters), kinds.render(), missingNote(replies), found.length === 0 ? empty("No such events.") :
             card("events", count(found.length, "event"), quiet("A node keeps its newest events until it stops."),

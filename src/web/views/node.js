@@ -134,7 +134,7 @@ function settingsCard({text = "", restart_keys: waiting}) {
 /** @type {import("../main.js").View} */
 export function node({parameters, signal, draw}) {
     const name = parameters.get("name") ?? "";
-    const map = partitionsLoader(signal, draw);
+    const map = partitionsLoader(signal, draw, RELOAD_MS);
     const requests = Object.entries({check: {}, config: {}, events: {}, clients: {limit: ROWS_SHOWN}});
     const details = rootLoader(signal, draw, async () =>
         (await Promise.all(requests.map(([path, request]) => askAll(`cluster/${path}`, request, signal, name)))).flat(), RELOAD_MS);
@@ -156,7 +156,7 @@ export function node({parameters, signal, draw}) {
             feed && certificatesCard(feed.recent[0].cluster),
             details.value === null && h("p.quiet", {}, "Checks, events, clients and settings need the role root."),
             events?.answer?.events &&
-                card("events", "Newest events", linkToAll("events"), eventsTable(mergeEvents([events]).slice(0, ROWS_SHOWN))),
+                card("events", "Newest events", linkToAll("events"), eventsTable(mergeEvents([events], map.value).slice(0, ROWS_SHOWN))),
             clients?.answer?.clients && card("clients", "Busiest clients", linkToAll("clients"), clientsTable(clientsOf([clients]))),
             config?.answer && settingsCard(config.answer),
         ];
