@@ -7,6 +7,7 @@ A gRPC library in Python is too slow to overload a node, so this writes the fram
 """
 from __future__ import annotations
 
+import contextlib
 import resource
 import selectors
 import socket
@@ -43,14 +44,16 @@ class Connection:
         self.socket = socket.create_connection(("127.0.0.1", port), source_address=(source, 0))
         self.socket.sendall(PREFACE + h2_frame(SETTINGS, 0, 0, struct.pack(">HI", 4, WINDOW_MAX)) +
                             h2_frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", WINDOW_MAX - FIRST_WINDOW)))
+        self.socket.setblocking(False)  # the node reads nothing while its answers wait
         self.requests = requests
         self.due = [i % len(requests) for i in range(calls)]  # each call that ends is followed by one of its kind
         self.open: dict[int, int] = {}
-        self.stream, self.window, self.rest = 1, FIRST_WINDOW, b""
+        self.stream, self.window, self.rest, self.unsent = 1, FIRST_WINDOW, b"", b""
 
     def read(self) -> None:
         data, at = self.socket.recv(1 << 20), 0
-        assert data, "the node has closed a connection"
+        if not data:
+            raise ConnectionResetError
         data = self.rest + data
         while at + 9 <= len(data) and (end := at + 9 + int.from_bytes(data[at:at + 3], "big")) <= len(data):
             kind, flags, stream = struct.unpack_from(">BBI", data, at + 3)
@@ -62,14 +65,16 @@ class Connection:
         self.rest = data[at:]
 
     def write(self) -> None:
-        out = []
+        out = [self.unsent]
         while self.due and self.window >= FRAME_MAX:
             self.open[self.stream] = self.due.pop()
             header, message = self.requests[self.open[self.stream]]
             out += [h2_frame(HEADERS, END_HEADERS, self.stream, header), h2_frame(DATA, END_STREAM, self.stream, message)]
             self.stream += 2
             self.window -= len(message)
-        self.socket.sendall(b"".join(out))
+        self.unsent = b"".join(out)
+        with contextlib.suppress(BlockingIOError):
+            self.unsent = self.unsent[self.socket.send(self.unsent):]
 
 
 def main(port: str, source: str, token: str, connections: str, calls: str, value_bytes: str) -> None:
@@ -86,11 +91,16 @@ def main(port: str, source: str, token: str, connections: str, calls: str, value
         selector.register(connection.socket, selectors.EVENT_READ, connection)
     end = time.monotonic() + LIMIT_S
     while time.monotonic() < end:
-        for key, _ in selector.select(1):
+        for key, events in selector.select(1):
             if key.data is None:
                 return
-            key.data.read()
-            key.data.write()
+            try:
+                if events & selectors.EVENT_READ:
+                    key.data.read()
+                key.data.write()
+                selector.modify(key.fileobj, selectors.EVENT_READ | (selectors.EVENT_WRITE if key.data.unsent else 0), key.data)
+            except ConnectionError:  # this program has read too slowly
+                selector.unregister(key.fileobj)
 
 
 if __name__ == "__main__":

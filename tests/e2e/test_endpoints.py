@@ -10,7 +10,8 @@ import socket
 import unittest
 
 import cluster as e2e
-from test_limits import PREFACE, SETTINGS, connect, h2_frame, read_all
+from flood import PREFACE, SETTINGS, h2_frame
+from test_limits import connect, read_all
 from test_members import ask
 
 PING, GO_AWAY = 6, 7

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """One client cannot ruin a node for the others: not by a flood of requests, and not by holding all of a pool."""
-import itertools
+import collections
+import concurrent.futures
 import json
 import queue
 import re
 import socket
+import statistics
 import subprocess
 import sys
+import threading
 import time
 import unittest
 
@@ -55,29 +58,44 @@ class Flood(Shared):
         self.polite.put("polite/lock", "held", lease=lease)
         words = (self.node.client_port, source, self.greedy.token, 1000, calls, value_bytes)
         flooder = self.enterContext(e2e.start_process([sys.executable, flood.__file__, *map(str, words)], stdin=subprocess.PIPE))
-        keeper = self.enterContext(e2e.start_process(
-            [e2e.HOLDFASTCTL, "-e", self.address, *(("--user", "polite:" + password("polite")) if self.login else ()),
-             "lease", "keep-alive", f"{lease:x}"], stdout=subprocess.DEVNULL))
-        self.addCleanup(keeper.terminate)
-        end, seconds = None, []
-        for i in itertools.count():
-            began = time.monotonic()
-            self.polite.put("polite/key", str(i))
-            seconds.append(time.monotonic() - began)
-            self.assertEqual([kv.value for kv in self.polite.prefix("polite/").kvs], [b"%d" % i, b"held"])
-            renewal = web.post(self.address, "/v3/lease/keepalive", {"ID": lease}, {"Authorization": self.polite.token})
+        self.seconds, end = collections.defaultdict(list), None
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            over = threading.Event()
+            keeper = pool.submit(self.keep_alive, lease, over)
+            try:
+                while end is None or time.monotonic() < end:
+                    revision = self.timed("put", self.polite.put, "polite/key", "v").header.revision
+                    key, lock = self.timed("list", self.polite.prefix, "polite/").kvs
+                    self.assertEqual((key.mod_revision, lock.value), (revision, b"held"))
+                    self.assertIsNone(flooder.poll())
+                    if end is None and self.timed("metrics", self.refused) > 0:
+                        end = time.monotonic() + 2 * TTL_S
+                self.see_the_flood(source)
+            finally:
+                over.set()
+                e2e.say(", ".join(f"{len(s)} {what}: median {statistics.median(s):.3f} s, most {max(s):.3f} s"
+                                  for what, s in self.seconds.items()))
+            keeper.result()
+
+    def timed(self, what, call, *words):
+        began = time.monotonic()
+        result = call(*words)
+        self.seconds[what].append(time.monotonic() - began)
+        return result
+
+    def keep_alive(self, lease, over):
+        """By gRPC, and as Patroni does it: with a new request through the JSON gateway."""
+        while not over.wait(TTL_S / 10):
+            self.assertEqual(self.timed("keepalive", self.polite.renew, lease), [TTL_S])
+            renewal = self.timed("JSON keepalive", web.post, self.address, "/v3/lease/keepalive", {"ID": lease},
+                                 {"Authorization": self.polite.token})
             self.assertEqual(renewal.json["result"]["TTL"], str(TTL_S))
-            self.assertIsNone(flooder.poll())
-            if end is None and self.refused() > 0:
-                end = time.monotonic() + 2 * TTL_S
-            if end is not None and time.monotonic() > end:
-                break
-        self.assertIn("n3", self.ok("status"))
-        rates = json.loads(self.ok("top", "-o", "json"))["rates"]
+
+    def see_the_flood(self, source):
+        self.assertIn("n3", self.timed("status", self.ok, "status"))
+        rates = json.loads(self.ok("top", "--last", "5m", "-o", "json"))["rates"]
         by = "user" if self.login else "address"
         self.assertEqual([row["name"] for row in rates if row["by"] == by and row["refused"] > 0], ["flood" if self.login else source])
-        self.assertEqual(self.polite.renew(lease), [TTL_S])
-        e2e.say(f"{len(seconds)} polite puts: median {sorted(seconds)[len(seconds) // 2]:.3f} s, longest {max(seconds):.3f} s")
 
     def refused(self):
         lines = e2e.http_get(self.address, "/metrics", e2e.LIMIT_S)[1].splitlines()

@@ -79,7 +79,7 @@ class Top(Shared):
         self.assertEqual([self.counted("users", "lister", figure) for figure in ("calls", "rows")], [10, 30000])
         self.assertEqual([self.counted("users", "writer", figure) for figure in ("calls", "rows")], [300, 300])
 
-        self.cluster["n3"].stop()
+        self.cluster["n3"].terminate()
         code, out, err = ctl(self.address, *ROOT, "top", "-o", "json")
         self.assertEqual((code, json.loads(out)["missing"]), (0, ["n3"]))
         self.assertIn("the clients of n3 are missing", err)

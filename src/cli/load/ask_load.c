@@ -5,6 +5,8 @@
 #include "base/go_quote.h"
 #include "net/grpc.h"
 
+#include <string.h>
+
 enum cli_exit ask_load_failure(const struct asked_member *m)
 {
     return m->status == GRPC_UNAVAILABLE ? cli_unreachable(m->problem) : cli_refused(m->name, m->status, m->problem);
@@ -47,8 +49,8 @@ void ask_load_name(struct listing *l, const char *name, const char *column, stru
 {
     struct buffer shown = {0};
     go_quote_if_needed(text, &shown);
-    buffer_u8(&shown, 0);
+    buffer_append(&shown, after, strlen(after) + 1);
     listing_bytes(l, name, text);
-    listing_value(l, NULL, column, "%s%s", text.size > 0 ? (const char *)shown.data : "-", after);
+    listing_text(l, NULL, column, (const char *)shown.data);
     buffer_free(&shown);
 }

@@ -287,7 +287,7 @@ static bool take_free_place(struct client_call *call)
 static bool is_vital(const struct call_request *request)
 {
     if (request->method == NULL) {
-        return request->ops->open;
+        return request->ops->open || request->ops->metrics != NULL;
     }
     return request->ops->long_lived ? request->method->rule == RULE_RENEW : request->method->rule != RULE_STEPS;
 }
