@@ -2,11 +2,14 @@
 /* turns.c: see turns.h. */
 #include "node/client/client_actor.h"
 
+#include "node/answers.h"
+
 /* Of each lane of reads, for all client actors together. It allows about 7,000 small gets, or 32 to 500 lists. */
-#define LANE_BUDGET       (UINT64_C(16) << 20)
-#define ANSWER_WEIGHT_MAX ((uint64_t)CALL_PART_BYTES)
-#define LIST_WEIGHT_MIN   (UINT64_C(32) << 10) /* large lists may follow small ones at any time */
-#define ANSWERS_IN_MEAN   8
+#define LANE_BUDGET        (UINT64_C(16) << 20)
+#define ANSWER_WEIGHT_MAX  ((uint64_t)CALL_PART_BYTES)
+#define LIST_WEIGHT_MIN    (UINT64_C(32) << 10) /* large lists may follow small ones at any time */
+#define ANSWERS_IN_MEAN    8
+#define WAITED_TO_LEFT_MAX 3 /* a step is sent only with a quarter of its time left */
 /* Several nodes send writes to one leader, so each uses only this fraction of raft.uncommitted_bytes_max. */
 #define UNCOMMITTED_SHARE 8
 
@@ -123,6 +126,18 @@ void turn_end(struct client_actor *a, struct client_call *call)
     call->turn.state = TURN_NONE;
 }
 
+/* A step that times out frees its turn, although the group still works on it. In a long queue every step would do so at once. */
+static void send_or_refuse(struct client_actor *a, struct client_call *call)
+{
+    uint64_t waited_us = a->now_us - call->costs.since_us;
+    if (deadline_is_set(&call->deadline) && a->now_us + waited_us / WAITED_TO_LEFT_MAX > call->deadline.at_us) {
+        answer_error(a->links, call->step.id, call->turn.lane == LANE_NO_LEADER ? ERR_NO_LEADER : ERR_OVERLOAD);
+    } else {
+        hold(a, call);
+        call_send_again(a, call);
+    }
+}
+
 /* The parties send one step each in turn, until none of them has room. */
 static void serve(struct client_actor *a, struct lane *lane)
 {
@@ -133,8 +148,7 @@ static void serve(struct client_actor *a, struct lane *lane)
         if (has_room(lane, own)) {
             struct client_call *call = TAILQ_FIRST(&own->waiting);
             turn_end(a, call);
-            hold(a, call);
-            call_send_again(a, call);
+            send_or_refuse(a, call);
             passed = 0;
         } else {
             passed++;

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_client_turns.c: reads and writes wait for their turn (src/node/client/load/turns.h). The test plays the group. */
+#include "client_harness.h"
+
+#include "node/client/client_actor.h"
+
+#include <arpa/inet.h>
+
+#define PUT               "/etcdserverpb.KV/Put"
+#define RANGE             "/etcdserverpb.KV/Range"
+#define KEY               VIEW("\x0a\x01k")
+#define LIST              VIEW("\x0a\x01k\x12\x01z")
+#define SERIALIZABLE_LIST VIEW("\x0a\x01k\x12\x01z\x38\x01")
+#define FIRST_LISTS       32 /* that fill the lane while their size is not known */
+#define SENT_MAX          256
+
+static struct port p;
+static struct caller greedy;
+static uint64_t sent[SENT_MAX];
+
+static void begin(void)
+{
+    port_prepare(&p);
+    p.settings->config.raft.uncommitted_bytes_max = 0; /* one write at a time */
+    port_start(&p);
+    greedy = caller_open(&p);
+}
+
+static void end(void)
+{
+    caller_close(&greedy);
+    port_end(&p);
+}
+
+/* All callers of the harness have one address. This one has another. */
+static struct caller caller_over_tcp(void)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof(address);
+    int listener = socket(AF_INET, SOCK_STREAM, 0), fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    CU_ASSERT_FATAL(bind(listener, (struct sockaddr *)&address, size) == 0 && listen(listener, 1) == 0);
+    CU_ASSERT_FATAL(getsockname(listener, (struct sockaddr *)&address, &size) == 0);
+    CU_ASSERT_FATAL(connect(fd, (struct sockaddr *)&address, size) == 0 || errno == EINPROGRESS);
+    socket_tune_client(fd);
+    CU_ASSERT_TRUE_FATAL(credits_take(p.connections, 1));
+    struct client_socket *m = MSG_NEW(struct client_socket, CLIENT_SOCKET, release_client_socket);
+    m->fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK);
+    ACTOR_SEND(p.client, m);
+    (void)close(listener);
+    return (struct caller){.port = &p, .fd = fd, .client = http2_client_create()};
+}
+
+/* Returns the stream of the last one. */
+static int32_t ask(struct caller *c, size_t count, const char *path, struct view message)
+{
+    int32_t id = 0;
+    for (size_t i = 0; i < count; i++) {
+        id = caller_unary(c, path, message, NULL);
+    }
+    return id;
+}
+
+/* The number of new requests of this kind. Their ids are in `sent`. */
+static size_t take(uint32_t kind)
+{
+    size_t count = 0;
+    for (struct msg *m; (m = harness_find(kind == APPLY_READ ? p.actors.apply : p.actors.raft, kind)) != NULL;
+         count++) {
+        ASSERT(count < SENT_MAX);
+        sent[count] =
+            kind == RAFT_PROPOSE ? ((struct raft_propose *)m)->request_id : ((struct read_request *)m)->request_id;
+        msg_free_base(&m);
+    }
+    return count;
+}
+
+static void the_party_with_the_most_waits_first(void)
+{
+    begin();
+    (void)ask(&greedy, 100, RANGE, LIST);
+    CU_ASSERT_EQUAL(take(RAFT_READ), FIRST_LISTS);
+    uint64_t of_greedy = sent[0];
+    struct caller polite = caller_over_tcp();
+    (void)ask(&polite, 100, RANGE, LIST);
+    CU_ASSERT_EQUAL(take(RAFT_READ), FIRST_LISTS / 2);
+    port_refuse(&p, of_greedy, ERR_COMPACTED);
+    CU_ASSERT_EQUAL(take(RAFT_READ), 0);
+    port_refuse(&p, sent[0], ERR_COMPACTED);
+    CU_ASSERT_EQUAL(take(RAFT_READ), 1);
+    caller_close(&polite);
+    CU_ASSERT_EQUAL(take(RAFT_READ), 1);
+    end();
+}
+
+static void gets_and_puts_do_not_wait_behind_lists(void)
+{
+    begin();
+    (void)ask(&greedy, 100, RANGE, LIST);
+    (void)ask(&greedy, 100, RANGE, KEY);
+    CU_ASSERT_EQUAL(take(RAFT_READ), FIRST_LISTS + 100);
+    (void)ask(&greedy, 1, PUT, KEY);
+    CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 1);
+    end();
+}
+
+static void many_lists_are_under_way_if_they_are_small(void)
+{
+    begin();
+    (void)ask(&greedy, 200, RANGE, LIST);
+    CU_ASSERT_EQUAL(take(RAFT_READ), FIRST_LISTS);
+    for (size_t i = 0; i < FIRST_LISTS; i++) {
+        port_reply(&p, sent[i], result_create());
+    }
+    CU_ASSERT_EQUAL(take(RAFT_READ), 200 - FIRST_LISTS);
+    end();
+}
+
+static void a_list_waits_longer_than_the_request_timeout(void)
+{
+    begin();
+    int32_t last = ask(&greedy, FIRST_LISTS + 1, RANGE, LIST);
+    CU_ASSERT_EQUAL(take(RAFT_READ), FIRST_LISTS);
+    harness_running = p.actors.apply;
+    for (size_t i = 0; i < FIRST_LISTS; i++) {
+        answer_is_long(&p.actors, sent[i]);
+    }
+    port_run(&p);
+    port_wait(&p, p.now_us + 10 * SECOND);
+    port_reply(&p, sent[0], result_create());
+    CU_ASSERT_EQUAL_FATAL(take(RAFT_READ), 1);
+    port_reply(&p, sent[0], result_create());
+    caller_expect(&greedy, last, "0", "");
+    end();
+}
+
+/* It would time out at once and free its turn for the next one, so that all writes of a long queue would reach the log. */
+static void a_write_whose_turn_comes_too_late_is_refused(void)
+{
+    begin();
+    int32_t late = ask(&greedy, 2, PUT, KEY);
+    CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 1);
+    port_wait(&p, p.now_us + 6 * SECOND);
+    int32_t fresh = ask(&greedy, 1, PUT, KEY);
+    port_reply(&p, sent[0], result_create());
+    caller_expect(&greedy, late, "8", "etcdserver: too many requests");
+    CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 1);
+    port_reply(&p, sent[0], result_create());
+    caller_expect(&greedy, fresh, "0", "");
+    end();
+}
+
+static void steps_without_a_leader_hold_up_no_others(void)
+{
+    begin();
+    port_set_leader(&p, 0);
+    (void)ask(&greedy, 100, RANGE, LIST);
+    (void)ask(&greedy, 1, RANGE, SERIALIZABLE_LIST);
+    CU_ASSERT_EQUAL(take(APPLY_READ), 1);
+    end();
+}
+
+SUITE("node client turns", TEST(the_party_with_the_most_waits_first), TEST(gets_and_puts_do_not_wait_behind_lists),
+      TEST(many_lists_are_under_way_if_they_are_small), TEST(a_list_waits_longer_than_the_request_timeout),
+      TEST(a_write_whose_turn_comes_too_late_is_refused), TEST(steps_without_a_leader_hold_up_no_others))
