@@ -34,6 +34,7 @@ class Changes(ConsoleTest):
         self.wait_lines(STATES, ["up"] * 3)
         e2e.wait_until(lambda: b.execute_script(
             "return performance.getEntries().some(entry => entry.name.endsWith('/views/key.js'))"), "the other views are loaded")
+        b.execute_script("await Promise.all(['keys', 'key', 'top'].map(view => import(`/ui/views/${view}.js`)))")  # with their imports
         b.press("Keys")
         b.wait_text("There are no keys.")
         self.put("before", "")
