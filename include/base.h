@@ -22,6 +22,7 @@
 
 #define MUST_USE                         __attribute__((warn_unused_result))
 #define PRINTF_LIKE(format_at, first_at) __attribute__((format(printf, format_at, first_at)))
+#define RARE                             __attribute__((noinline)) /* keeps a function out of a hot caller */
 #define NO_RETURN                        _Noreturn
 #define UNUSED(x)                        ((void)(x))
 #define ARRAY_COUNT(a)                   (sizeof(a) / sizeof((a)[0]))

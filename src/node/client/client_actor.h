@@ -421,6 +421,18 @@ static inline struct client_call *call_of_step(struct request *step)
     return CONTAINER_OF(step, struct client_call, step);
 }
 
+/* Counts work for the party and the address of a client's call. It is inline because most figures are a constant 0. */
+static inline void tally_call(struct client_actor *a, const struct client_call *call, const struct load *load)
+{
+    struct parties *all = &a->shared.parties;
+    if (a->now_us >= all->tally.until_us) {
+        tally_next_window(all, a->now_us);
+    }
+    struct party *address = call->connection->address;
+    load_add(&address->load, load);
+    load_add(call->party != address ? &call->party->load : &all->tally.without_user, load);
+}
+
 /* The size of the current read or write. */
 static inline uint64_t call_step_bytes(const struct client_call *call)
 {

@@ -40,12 +40,17 @@ struct view call_step_key(const struct client_call *call)
     return key;
 }
 
+static RARE void keep_key(struct client_call *call)
+{
+    struct view key = call_step_key(call);
+    call->key = bytes_copy(view_of(key.data, MIN(key.size, LOAD_NAME_MAX + 1)));
+}
+
 static void drop_command(const struct client_actor *a, struct client_call *call)
 {
     bool key_is_needed = call->cursor != NULL || a->now_us - call->started_us >= SLOW_CALL_US;
     if (key_is_needed && !call->long_lived && call->key.data == NULL) {
-        struct view key = call_step_key(call);
-        call->key = bytes_copy(view_of(key.data, MIN(key.size, LOAD_NAME_MAX + 1)));
+        keep_key(call);
     }
     call->step_is_write = false;
     call->needs_lease = false;

@@ -46,13 +46,13 @@ static void clear_window(struct tally_window *window)
 }
 
 /* The windows of all client actors begin at the same times, so their figures can be added. */
-static void next_window(struct parties *all, uint64_t now_us)
+void tally_next_window(struct parties *all, uint64_t now_us)
 {
     struct tally *t = &all->tally;
     take_parties(all);
     t->current = (t->current + 1) % TALLY_WINDOWS;
     clear_window(&t->windows[t->current]);
-    t->windows[t->current].until_us = (now_us / WINDOW_US + 1) * WINDOW_US;
+    t->until_us = t->windows[t->current].until_us = (now_us / WINDOW_US + 1) * WINDOW_US;
     t->seen = t->next_sample = 0;
 }
 
@@ -80,23 +80,10 @@ void tally_free(struct tally *t)
     }
 }
 
-/* ---- users and addresses -------------------------------------------------------------------------- */
-
-void tally_call(struct client_actor *a, const struct client_call *call, const struct load *load)
-{
-    struct tally *t = &a->shared.parties.tally;
-    struct party *address = call->connection->address;
-    if (a->now_us >= t->windows[t->current].until_us) {
-        next_window(&a->shared.parties, a->now_us);
-    }
-    load_add(&address->load, load);
-    load_add(call->party != address ? &call->party->load : &t->without_user, load);
-}
-
 /* ---- prefixes and keys ---------------------------------------------------------------------------- */
 
 /* For how many requests this one is counted; 0: it is left out. The distances are random, because clients repeat patterns. */
-static unsigned sample(struct tally *t, const struct load *load)
+static inline unsigned sample(struct tally *t, const struct load *load)
 {
     if (load_weight(load) > LIGHT_WEIGHT || ++t->seen <= EXACT_REQUESTS) {
         return 1;
@@ -110,9 +97,9 @@ static unsigned sample(struct tally *t, const struct load *load)
 }
 
 /* /a/b/c counts for /a/ and for /a/b/. A key that is in no folder counts for itself. */
-static void count_prefixes(struct tally *t, struct view key, const struct load *one, unsigned times)
+static void count_prefixes(struct tally *t, struct view key, struct load one, unsigned times)
 {
-    const struct load load = load_scaled(one, times);
+    const struct load load = load_scaled(&one, times);
     size_t levels = 0;
     for (size_t i = 1; i < MIN(key.size, LOAD_NAME_MAX) && levels < PREFIX_LEVELS; i++) {
         if (key.data[i] == '/') {
@@ -145,6 +132,16 @@ static void count_puts(struct tally *t, const struct command *command, bool succ
             }
         }
         mem_free(body);
+    }
+}
+
+static RARE void count_keys(struct tally *t, const struct client_call *call, const struct result *result,
+                            struct load load, unsigned times)
+{
+    struct command command;
+    count_prefixes(t, call_step_key(call), load, times);
+    if (call->step_is_write && result != NULL && command_decode(bytes_view(&call->command), &command) == OK) {
+        count_puts(t, &command, result->succeeded, times);
     }
 }
 
@@ -181,11 +178,7 @@ uint64_t tally_step(struct client_actor *a, struct client_call *call, const stru
     load.calls = call->in_parts ? 0 : 1;
     unsigned times = call->vital ? 0 : sample(t, &load);
     if (times > 0) {
-        struct command command;
-        count_prefixes(t, call_step_key(call), &load, times);
-        if (call->step_is_write && result != NULL && command_decode(bytes_view(&call->command), &command) == OK) {
-            count_puts(t, &command, result->succeeded, times);
-        }
+        count_keys(t, call, result, load, times);
     }
     return load.rows * LOAD_ROW_WEIGHT + load.bytes_out;
 }
@@ -199,6 +192,6 @@ void tally_events(struct client_actor *a, const struct client_call *call, const 
     unsigned times = sample(t, &load);
     if (times > 0) { /* one event stands for all of the response */
         uint32_t index = batch->refs[response->ref_first + random_below(&t->random, response->ref_count)];
-        count_prefixes(t, event_pair(&batch->events, index).key, &load, times);
+        count_prefixes(t, event_pair(&batch->events, index).key, load, times);
     }
 }

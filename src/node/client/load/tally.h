@@ -18,6 +18,7 @@
 
 struct client_actor;
 struct client_call;
+struct parties;
 struct party;
 
 struct tally_window {
@@ -30,6 +31,7 @@ struct tally_window {
 struct tally {
     struct tally_window windows[TALLY_WINDOWS];
     size_t current;
+    uint64_t until_us; /* of the current window */
     uint64_t started_us;
     struct load without_user; /* as `load` of a party */
     uint64_t seen;            /* light requests in the current window */
@@ -37,8 +39,8 @@ struct tally {
     uint64_t random;
 };
 
-/* Counts work for the party and the address of a client's call. */
-void tally_call(struct client_actor *a, const struct client_call *call, const struct load *load);
+/* For tally_call of client_actor.h: the current window has ended. */
+void tally_next_window(struct parties *all, uint64_t now_us);
 /* The read or write of a client's call has ended; also counts it in call->costs. result may be NULL.
  * Returns the weight of the answer. */
 uint64_t tally_step(struct client_actor *a, struct client_call *call, const struct result *result);

@@ -31,13 +31,12 @@ void turns_init_party(struct party_lane lanes[LANES])
     lanes[LANE_LISTS].answer_weight = ANSWER_WEIGHT_MAX;
 }
 
-/* The lane of the step while its group has a leader. */
 static enum lane_kind usual_lane(const struct client_call *call)
 {
     if (call->step_is_write) {
         return LANE_WRITES;
     }
-    return call->kept == NULL || query_may_be_large(call->kept->query) ? LANE_LISTS : LANE_GETS;
+    return query_may_be_large(call->kept->query) ? LANE_LISTS : LANE_GETS;
 }
 
 static bool waits_for_leader(const struct client_actor *a, const struct client_call *call, uint32_t group)
@@ -53,11 +52,11 @@ static bool has_room(const struct lane *lane, const struct party_lane *own)
     return lane->held < lane->budget || own->held == 0 || own->held < lane->budget / lane->holders;
 }
 
-static void hold(struct client_actor *a, struct client_call *call)
+static inline void hold(struct client_actor *a, struct client_call *call)
 {
     struct lane *lane = &a->lanes[call->turn.lane];
     struct party_lane *own = &call->party->lanes[call->turn.lane];
-    enum lane_kind usual = usual_lane(call);
+    enum lane_kind usual = call->turn.usual;
     uint64_t answer = MAX(call->party->lanes[usual].answer_weight, usual == LANE_LISTS ? LIST_WEIGHT_MIN : 0);
     call->turn.state = TURN_HELD;
     call->turn.cost = LOAD_CALL_WEIGHT + call_step_bytes(call) + answer;
@@ -71,7 +70,8 @@ bool turn_take(struct client_actor *a, struct client_call *call, uint32_t group)
     if (call->party == NULL || call->vital) {
         return true;
     }
-    enum lane_kind kind = waits_for_leader(a, call, group) ? LANE_NO_LEADER : usual_lane(call);
+    call->turn.usual = usual_lane(call);
+    enum lane_kind kind = waits_for_leader(a, call, group) ? LANE_NO_LEADER : call->turn.usual;
     if (call->turn.state == TURN_HELD && (call->turn.lane == kind || kind != LANE_NO_LEADER)) {
         return true;
     }
@@ -95,13 +95,13 @@ bool turn_take(struct client_actor *a, struct client_call *call, uint32_t group)
 void turn_take_now(struct client_actor *a, struct client_call *call)
 {
     ASSERT(call->turn.state == TURN_NONE);
-    call->turn.lane = LANE_LISTS;
+    call->turn.lane = call->turn.usual = LANE_LISTS;
     hold(a, call);
 }
 
 void turn_answered(struct client_call *call, uint64_t weight)
 {
-    uint64_t *mean = &call->party->lanes[usual_lane(call)].answer_weight;
+    uint64_t *mean = &call->party->lanes[call->turn.usual].answer_weight;
     *mean = MIN(*mean - *mean / ANSWERS_IN_MEAN + weight / ANSWERS_IN_MEAN, ANSWER_WEIGHT_MAX);
 }
 
@@ -139,7 +139,7 @@ static void send_or_refuse(struct client_actor *a, struct client_call *call)
 }
 
 /* The parties send one step each in turn, until none of them has room. */
-static void serve(struct client_actor *a, struct lane *lane)
+static RARE void serve(struct client_actor *a, struct lane *lane)
 {
     for (size_t passed = 0; passed < lane->waiting_count;) {
         struct party_lane *own = TAILQ_FIRST(&lane->waiting);
@@ -159,6 +159,8 @@ static void serve(struct client_actor *a, struct lane *lane)
 void turns_flush(struct client_actor *a)
 {
     for (size_t i = 0; i < LANES; i++) {
-        serve(a, &a->lanes[i]);
+        if (a->lanes[i].waiting_count > 0) {
+            serve(a, &a->lanes[i]);
+        }
     }
 }

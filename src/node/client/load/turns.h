@@ -41,6 +41,7 @@ struct party_lane {
 struct turn {
     enum { TURN_NONE, TURN_WAITS, TURN_HELD } state;
     enum lane_kind lane;
+    enum lane_kind usual; /* the lane of the step while its group has a leader */
     uint64_t cost;
     TAILQ_ENTRY(client_call) link;
 };
