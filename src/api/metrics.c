@@ -377,7 +377,7 @@ static uint64_t timestamp_s(const struct node_metrics *f, uint64_t at_us)
 static void write_checks(const struct node_metrics *f, struct buffer *out)
 {
     static const char progress[] = "holdfast_scan_progress_ratio";
-    uint64_t damaged = 0, disputed = 0, unchecked = 0, repairs = 0, permille = 0;
+    uint64_t damaged = 0, disputed = 0, unchecked = 0, repairs = 0, repaired_us = 0, permille = 0;
     uint64_t scanned_us = f->check_count > 0 ? UINT64_MAX : 0, compared_us = UINT64_MAX;
     for (size_t i = 0; i < f->check_count; i++) {
         const struct replica_check *c = &f->checks[i];
@@ -385,6 +385,7 @@ static void write_checks(const struct node_metrics *f, struct buffer *out)
         disputed += c->condition == CONDITION_DISPUTED;
         unchecked += !condition_lacks_table(c->condition) && !c->has_checksums;
         repairs += c->repairs;
+        repaired_us = MAX(c->repaired_us, repaired_us);
         permille += c->scanned_us == 0 && c->scan_permille == 1000 ? 0 : c->scan_permille;
         scanned_us = MIN(c->scanned_us, scanned_us);
         compared_us = c->members > 1 ? MIN(c->compared_us, compared_us) : compared_us;
@@ -394,6 +395,8 @@ static void write_checks(const struct node_metrics *f, struct buffer *out)
           disputed);
     gauge(out, "holdfast_replicas_without_checksums", "Replicas with rows that have no checksum yet.", unchecked);
     counter(out, "holdfast_repairs_total", "Damaged kv.db files that were replaced, also before this start.", repairs);
+    gauge(out, "holdfast_repair_completed_timestamp_seconds", "The end of the last repair; 0: none since the start.",
+          timestamp_s(f, repaired_us));
     head(out, progress, "gauge", "How much the scans for damage have read; 1 between two scans.");
     print(out, "%s %.3f\n", progress, (double)permille / 1000 / (double)MAX(f->check_count, (size_t)1));
     gauge(out, "holdfast_scan_completed_timestamp_seconds",

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 Prometheus scrapes every node without an error, and finds what the alerts and dashboards made for etcd ask for.
+The rules of etc/monitoring fire for each condition and end with it, and each query of the dashboard finds data.
 """
 from __future__ import annotations
 
@@ -9,20 +10,15 @@ import os
 import re
 import subprocess
 import sys
-import tempfile
-import urllib.parse
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 
+import conditions  # noqa: E402
+import archive  # noqa: E402
 import cluster as e2e  # noqa: E402
-import rpc  # noqa: E402,F401  (lets wait_until know gRPC's errors)
-
-CONFIG = """
-global: {{scrape_interval: 5s, scrape_timeout: 5s}}
-scrape_configs:
-  - job_name: etcd
-    static_configs: [{{targets: [{targets}]}}]
-"""
+import groups  # noqa: E402
+import prometheus  # noqa: E402
+import users  # noqa: E402
 
 # Each has at least one sample from every node.
 ASKED_FOR = """
@@ -48,35 +44,12 @@ class Prometheus(e2e.ClusterTest):
             node.client.put("a", "b")
 
     def test_scrapes_every_node(self) -> None:
-        with tempfile.TemporaryDirectory(prefix="holdfast-prometheus-") as directory:
-            config, log_path = os.path.join(directory, "prometheus.yml"), os.path.join(directory, "log")
-            with open(config, "w", encoding="utf-8") as file:
-                file.write(CONFIG.format(targets=", ".join(f'"{node.client_address}"' for node in self.cluster)))
-            address = f"127.0.0.1:{e2e.free_port()}"
-            with open(log_path, "wb") as log:
-                process = e2e.start_process(["prometheus", f"--config.file={config}", f"--web.listen-address={address}",
-                                             f"--storage.tsdb.path={directory}/data"], stdout=log, stderr=log)
-            try:
-                self.look(address)
-            except BaseException:
-                with open(log_path, encoding="utf-8", errors="replace") as file:
-                    e2e.say(file.read()[-4000:])
-                raise
-            finally:
-                process.terminate()
-                process.wait(e2e.LIMIT_S)
-
-    def look(self, address: str) -> None:
-        def ask(path: str) -> dict:
-            status, body, _ = e2e.http_get(address, path)
-            assert status == 200, body
-            return json.loads(body)["data"]
-
-        def query(expression: str) -> list[dict]:
-            return ask("/api/v1/query?" + urllib.parse.urlencode({"query": expression}))["result"]
+        server = prometheus.Prometheus((node.client_address for node in self.cluster), "5s")
+        self.addCleanup(server.close)
+        query = server.query
 
         def all_up() -> bool:
-            targets = ask("/api/v1/targets")["activeTargets"]
+            targets = server.ask("targets")["activeTargets"]
             assert len(targets) == len(self.cluster.nodes), targets
             assert all(target["health"] == "up" and target["lastError"] == "" for target in targets), targets
             return True
@@ -97,6 +70,65 @@ class Prometheus(e2e.ClusterTest):
                                   timeout=e2e.LIMIT_S)
             self.assertIn(done.returncode, (0, 3), done.stderr)  # 3: it has something to say
             self.assertEqual([line for line in done.stderr.splitlines() if not ETCDS_CHOICE.match(line)], [])
+
+
+class Alerts(conditions.Conditions):
+    """The same job also has a healthy cluster, an etcd without a leader, and a dead target. They neither raise nor hide an alert."""
+
+    @classmethod
+    def setUpClass(cls):
+        other = e2e.Cluster(1, name="other").start()
+        cls.addClassCleanup(other.close)
+        client, metrics, peer, dead = (f"127.0.0.1:{e2e.free_port()}" for _ in range(4))
+        etcd = e2e.start_process(
+            ["etcd", "--name=a", f"--data-dir={other.directory}/etcd", f"--initial-cluster=a=http://{peer},b=http://{dead}",
+             f"--listen-peer-urls=http://{peer}", f"--initial-advertise-peer-urls=http://{peer}", f"--listen-metrics-urls=http://{metrics}",
+             f"--listen-client-urls=http://{client}", f"--advertise-client-urls=http://{client}"], stderr=subprocess.DEVNULL)
+        cls.addClassCleanup(etcd.wait)
+        cls.addClassCleanup(etcd.kill)
+        e2e.wait_until(lambda: "etcd_server_has_leader 0" in e2e.http_get(metrics, "/metrics")[1], "etcd has no leader")
+        cls.bystanders = [other.endpoints, metrics, dead]
+
+    def prepare(self, cluster):
+        self.server = prometheus.Prometheus([node.client_address for node in cluster] + self.bystanders)
+        self.addCleanup(self.server.close)
+        return super().prepare(cluster)
+
+    def check_alerts(self, names, node):
+        self.assertEqual(len(self.server.query("last_over_time(etcd_server_has_leader[1h])")), len(self.cluster.nodes) + 2)
+        alerts = conditions.alerts()
+        firing = [labels for labels in self.server.firing() if alerts[labels["alertname"]] not in self.ignored]
+        self.assertEqual({alerts[labels["alertname"]] for labels in firing}, names & set(alerts.values()))
+        for labels in firing:
+            self.assertEqual(labels["cluster_name"], self.cluster.name)
+            self.assertTrue(node is None or labels.get("member", node.name) == node.name, labels)
+
+    def test_all_nodes_are_gone(self):
+        for node in self.begin():
+            node.kill9()
+        e2e.wait_until(lambda: self.check_alerts({"no_leader"}, None) is None, "one alert fires", every_s=0.2)
+        self.cluster.start()
+
+    def test_each_query_of_the_dashboard_finds_data(self):
+        n1, _, _ = self.prepare(archive.Archived(3, extra=groups.listed("m"))).start_all()
+        text = (prometheus.FOLDER / "dashboard.json").read_text(encoding="utf-8")
+        dashboard = json.loads(text.replace("$job", prometheus.JOB).replace("$cluster", "test").replace("$__rate_interval", "1m"))
+
+        def finds(target):
+            n1.client.put("a", "b")
+            users.refusal(n1.client.range, "a", revision=1 << 60)
+            rows = [row["metric"] for row in self.server.query(target["expr"]) if row["value"][1] != "NaN"]
+            legends = [tuple(row[label] for label in re.findall(r"{{(\w+)}}", target["legendFormat"])) for row in rows]
+            return rows and len(set(legends)) == len(rows)
+        self.see()
+        for panel in dashboard["panels"]:
+            for target in panel.get("targets", []):
+                e2e.wait_until(lambda: finds(target), f"{panel['title']} has data, and a legend for each line", every_s=0.2)
+        choices = {}
+        for variable in dashboard["templating"]["list"][1:]:
+            series, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
+            choices[variable["name"]] = self.server.ask(f"label/{label}/values", **{"match[]": series})
+        self.assertEqual(choices, {"job": [prometheus.JOB], "cluster": ["other", "test"]})
 
 
 if __name__ == "__main__":

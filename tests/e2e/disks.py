@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-disks.py: a file system of a test's own, which can hang or lose its power. Needs root.
+disks.py: a file system of a test's own, which can fill up, hang or lose its power. Needs root.
 
 A frozen file system holds its writers where no signal ends them. So a guard process thaws and unmounts it when the test ends,
 however it ends.
@@ -10,6 +10,7 @@ The test mounts in a namespace of its own. Otherwise a namespace that another te
 from __future__ import annotations
 
 import ctypes
+import errno
 import fcntl
 import os
 import shutil
@@ -40,6 +41,24 @@ def problem_of(*words: str) -> str:
     """Runs the command. Empty if it succeeds."""
     code, _, err = e2e.run(words)
     return "" if code == 0 else err.strip() or f"exit code {code}"
+
+
+def fill(place: str, leave: int) -> None:
+    """Takes all but so many bytes of the file system, piece by piece: a node writes at the same time."""
+    assert os.path.ismount(place)
+    piece = 1 << 20
+    with open(os.path.join(place, "filler"), "ab") as file:
+        while (room := shutil.disk_usage(place).free - leave) > 0:
+            try:
+                os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, min(room, piece))
+            except OSError as error:
+                if error.errno != errno.ENOSPC:
+                    raise
+                piece = max(piece // 2, 4096)
+
+
+def empty(place: str) -> None:
+    os.remove(os.path.join(place, "filler"))
 
 
 class Disk:

@@ -4,7 +4,6 @@ A disk that fills up: the data directory of one node of three is a small tmpfs, 
 room away. Every node refuses requests that need room and accepts those that free it. The alarm clears by itself. A node
 that was stopped on a full disk starts and serves, and one without any room waits for it. Needs root to mount.
 """
-import errno
 import os
 import re
 import shutil
@@ -15,10 +14,10 @@ import unittest
 import grpc
 
 import cluster as e2e
+import disks
 import rpc
 
 MIB = 1 << 20
-PAGE = 4096
 DISK = 64 * MIB
 LOW = 8 * MIB
 RESERVE = 4 * MIB
@@ -34,11 +33,6 @@ def mount(place):
         raise unittest.SkipTest(f"no tmpfs can be mounted: {done.stderr.strip()}")
 
 
-def free(place):
-    facts = os.statvfs(place)
-    return facts.f_bavail * facts.f_frsize
-
-
 @unittest.skipUnless(os.geteuid() == 0, "mounting a small file system needs root")
 class FullDisk(unittest.TestCase):
     def setUp(self):
@@ -47,7 +41,6 @@ class FullDisk(unittest.TestCase):
         self.small = self.cluster["n3"]
         mount(self.small.data_dir)
         self.addCleanup(self.unmount)
-        self.filler = os.path.join(self.small.data_dir, "filler")
         self.cluster.start()
 
     def unmount(self):
@@ -55,21 +48,6 @@ class FullDisk(unittest.TestCase):
             if node.alive():
                 node.kill9()
         subprocess.run(["umount", "-l", self.small.data_dir], timeout=e2e.LIMIT_S, check=False)
-
-    def fill(self, leave):
-        """All but so many bytes, piece by piece: the node writes at the same time."""
-        piece = MIB
-        with open(self.filler, "ab") as file:
-            while (room := free(self.small.data_dir) - leave) > 0:
-                try:
-                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, min(room, piece))
-                except OSError as error:
-                    if error.errno != errno.ENOSPC:
-                        raise
-                    piece = max(piece // 2, PAGE)
-
-    def empty(self):
-        os.remove(self.filler)
 
     def refused(self, node):
         try:
@@ -115,7 +93,7 @@ class FullDisk(unittest.TestCase):
         self.cluster["n1"].client.put("a", "1")
         lease = self.cluster["n1"].client.call("/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=60),
                                                pb.LeaseGrantResponse).ID
-        self.fill(LOW - MIB)
+        disks.fill(self.small.data_dir, LOW - MIB)
         self.wait_refused()
         for node in self.cluster:
             op = pb.RequestOp(request_put=pb.PutRequest(key=b"k", value=b"v"))
@@ -132,21 +110,21 @@ class FullDisk(unittest.TestCase):
             self.assertIn(f"holdfast_disk_low_space {1 if node is self.small else 0}", metrics)
         self.cluster["n2"].client.call("/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=lease),
                                        pb.LeaseRevokeResponse)
-        self.empty()
+        disks.empty(self.small.data_dir)
         self.wait_taken()
         self.assertEqual(list(self.cluster["n1"].client.status().errors), [])
         self.assertEqual(self.small.log_text().count("disk is short of space"), 1)
 
     def test_nearly_full_gives_up_the_reserve(self):
         self.cluster["n1"].client.put("a", "1")
-        self.fill(0)
+        disks.fill(self.small.data_dir, 0)
         self.small.wait_log("reserve_bytes=1048576")
         self.wait_refused()
         for node in self.cluster:
             self.makes_room_and_reads(node)
         time.sleep(1)
         self.assertTrue(self.small.alive())
-        self.empty()
+        disks.empty(self.small.data_dir)
         self.wait_taken()
         e2e.wait_until(lambda: os.path.getsize(os.path.join(self.small.data_dir, "reserve")) == RESERVE,
                        "the reserve is made again")
@@ -155,18 +133,18 @@ class FullDisk(unittest.TestCase):
     def test_full_to_the_last_byte(self):
         """Without the reserve, too, the node stalls and later continues. No acknowledged write is lost."""
         self.cluster["n1"].client.put("a", "1")
-        self.fill(0)
+        disks.fill(self.small.data_dir, 0)
         self.small.wait_log("reserve_bytes=1048576")
-        self.fill(0)
+        disks.fill(self.small.data_dir, 0)
         others = [n for n in self.cluster if n is not self.small]
         deadline = time.monotonic() + 30
         while "stalled" not in self.small.log_text() and time.monotonic() < deadline:
-            self.fill(0)  # the node makes room itself, by trimming its log
+            disks.fill(self.small.data_dir, 0)  # the node makes room itself, by trimming its log
             others[0].client.delete("nothing" * 1000)
         self.small.wait_log("stalled reason=\"the disk is full\"")
         self.assertTrue(self.small.alive())
         self.assertEqual(self.small.client.range("a", serializable=True).kvs[0].value, b"1")
-        self.empty()
+        disks.empty(self.small.data_dir)
         for writer in ("log", "flush"):  # either may be the first to find the disk full
             if f"{writer} stalled" in self.small.log_text():
                 self.small.wait_log(f"{writer} continues")
@@ -178,20 +156,20 @@ class FullDisk(unittest.TestCase):
         self.cluster["n1"].client.put("a", "1")
         self.cluster.wait_equal_revision()
         self.assertEqual(self.small.terminate(), 0)
-        self.fill(0)
+        disks.fill(self.small.data_dir, 0)
         self.small.start()
         self.small.wait_healthy()  # a linearizable read through it works
         self.assertEqual(self.small.client.range("a", serializable=True).kvs[0].value, b"1")
         self.wait_refused()
         self.assertEqual(self.small.terminate(), 0)
         # The reserve is used up, and another program takes the rest.
-        self.fill(0)
+        disks.fill(self.small.data_dir, 0)
         self.small.start()
         e2e.wait_until(lambda: "waiting for disk space" in self.small.log_text() or self.small.listening(),
                        "it waits or works")
         time.sleep(1)
         self.assertTrue(self.small.alive())
-        self.empty()
+        disks.empty(self.small.data_dir)
         self.small.wait_healthy()
         self.wait_taken()
         self.cluster.check_logs()
@@ -214,7 +192,7 @@ class FullDisk(unittest.TestCase):
 
         def only_the_keys_are_left():
             """Others fill the disk, also what trimming the log gives back."""
-            self.fill(LOW - MIB)
+            disks.fill(self.small.data_dir, LOW - MIB)
             return os.path.getsize(log) < 4 * MIB
         e2e.wait_until(only_the_keys_are_left, "the log has made room", 60, 0.05)
         self.wait_refused()

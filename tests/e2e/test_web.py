@@ -446,7 +446,7 @@ class Health(HttpTest):
                 names = metrics_of(ask(address, "GET", "/metrics"))
                 return names if names.keys() >= {"etcd_network_known_peers", "holdfast_disk_free_bytes"} else None
             names = e2e.wait_until(known, "everything is known")
-            self.assertEqual(set(names), etcds | ours)
+            self.assertEqual(set(names) - {"holdfast_member_silent_seconds"}, etcds | ours)  # only the leader has that one
             self.assertFalse(absent & set(names))
             for name, count in (("etcd_network_known_peers", 3), ("etcd_network_active_peers", 2),
                                 ("etcd_network_disconnected_peers_total", 2)):

@@ -8,6 +8,9 @@
 #include "cli/output/wall_time.h"
 #include "each_member.h"
 
+#define STEPS \
+    3 /* the list of members, Examine and GetLoad. They share --timeout, because a monitor ends a slow check */
+
 /* The first three have the numbers of the severities. */
 enum state { STATE_OK, STATE_WARNING, STATE_CRITICAL, STATE_UNKNOWN };
 
@@ -83,7 +86,9 @@ int command_doctor(const struct cli_arguments *arguments)
     struct each_member all;
     struct diagnosis d = {0};
     size_t member_count = 0;
-    if (each_member_open(arguments, &all) == CLI_OK) {
+    struct cli_arguments step = *arguments;
+    step.timeout_ms = MAX(arguments->timeout_ms / STEPS, 1U);
+    if (each_member_open(&step, &all) == CLI_OK) {
         member_count = all.count;
         examine(&all, &d);
         each_member_close(&all);

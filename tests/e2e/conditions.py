@@ -1,0 +1,393 @@
+# SPDX-License-Identifier: Apache-2.0
+"""
+conditions.py: causes each condition that `holdfastctl doctor` or an alert reports, on real nodes, and ends it again.
+test_doctor.py runs these tests with doctor, and tests/apps/test_prometheus.py with Prometheus too.
+
+`see` waits for exactly the named findings, so it also shows that one cause gives one finding. Each test ends with none.
+"""
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import resource
+import shutil
+import signal
+import socket
+import sqlite3
+import sys
+import unittest
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import disks  # before gRPC starts threads
+
+import archive
+import cluster as e2e
+import damage
+import groups
+import odd_machine
+import rpc
+import secured
+
+sys.path.append(os.path.join(e2e.ROOT, "tests", "upgrade"))
+
+import released  # noqa: E402
+
+MIB, DAY_S = 1 << 20, 86400
+CODES = {"NOTE": 0, "WARNING": 1, "CRITICAL": 2}
+
+
+def caused() -> set[str]:
+    """The findings that these tests wait for."""
+    return set(re.findall(r'self\.see\("(\w+)"', pathlib.Path(__file__).read_text(encoding="utf-8")))
+
+
+def alerts() -> dict[str, str]:
+    """The name of each alert, with that of its finding: HoldfastNoLeader has no_leader."""
+    names = re.findall(r"- alert: (\w+)", pathlib.Path(e2e.ROOT, "etc/monitoring/alerts.yml").read_text(encoding="utf-8"))
+    return {name: "_".join(re.findall("[A-Z][a-z]*", name)[1:]).lower() for name in names}
+
+
+def edit(node: e2e.Node, old: str, new: str) -> None:
+    path = pathlib.Path(node.config_path)
+    text = path.read_text(encoding="utf-8")
+    assert old in text, text
+    path.write_text(text.replace(old, new), encoding="utf-8")
+
+
+def reload(node: e2e.Node, extra: str = "") -> None:
+    node.write_config(extra=extra)
+    node.signal(signal.SIGHUP)
+
+
+def restart(node: e2e.Node) -> None:
+    assert node.terminate() == 0
+    node.start()
+
+
+def put(node: e2e.Node, key: bytes = b"k", value: bytes = b"v") -> None:
+    e2e.wait_until(lambda: node.client.put(key, value, timeout_s=2), f"{node.name} takes a put")
+
+
+class Examined(unittest.TestCase):
+    cluster: e2e.Cluster
+
+    def setUp(self) -> None:
+        self.ignored = {"no_backups"}
+        self.options: list[str] = []
+
+    def prepare(self, cluster: e2e.Cluster) -> e2e.Cluster:
+        self.cluster = cluster
+        self.addCleanup(cluster.close)
+        self.addCleanup(cluster.check_logs)
+        self.machines = {node: odd_machine.Machine(node) for node in cluster}
+        return cluster
+
+    def begin(self, count: int = 3, **more: Any) -> e2e.Cluster:
+        self.prepare(e2e.Cluster(count, **more)).start()
+        self.see()
+        return self.cluster
+
+    def let_pass(self, seconds: int) -> None:
+        for machine in self.machines.values():
+            machine.add(steady_s=seconds)
+
+    def run_ctl(self, *words: str) -> tuple[int, str, str]:
+        return e2e.run([e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, *self.options, *words])
+
+    def ctl(self, *words: str) -> None:
+        code, out, err = self.run_ctl(*words)
+        self.assertEqual(code, 0, out + err)
+
+    def findings(self) -> dict[str, Any]:
+        code, out, err = self.run_ctl("doctor", "-o", "json")
+        found = json.loads(out)["findings"]
+        self.assertEqual(code, max((CODES[f["severity"]] for f in found), default=0), out + err)
+        return {f["name"]: f for f in found if f["name"] not in self.ignored}
+
+    def check_alerts(self, names: set[str], node: e2e.Node | None) -> None:
+        """A subclass with a Prometheus fails unless exactly the alerts of these findings fire."""
+
+    def see(self, name: str = "", text: str = "", node: e2e.Node | None = None, severity: str = "WARNING",
+            more_alerts: Iterable[str] = (), meanwhile: Callable[[], object] = lambda: None) -> None:
+        """Waits until this is the only finding, or without a name until there is none. text: a pattern."""
+        names = {name} - {""}
+
+        def look() -> bool:
+            meanwhile()
+            found = self.findings()
+            assert set(found) == names, found
+            for finding in found.values():
+                self.assertRegex(finding["text"], text)
+                self.assertEqual((finding["node"], finding["severity"]), (node.name if node else "", severity))
+            self.check_alerts(names | set(more_alerts), node)
+            return True
+        e2e.wait_until(look, f"the only finding is {name or 'none'}", every_s=0.1)
+
+
+class Conditions(Examined):
+    def tearDown(self) -> None:
+        if hasattr(self, "cluster") and self.cluster.running() and not self.cluster.failed:
+            self.see()
+
+    # ---- members ----
+
+    def test_members_hang_and_die(self) -> None:
+        _, n2, n3 = self.begin(extra=groups.listed("bcdefgh"))
+        n3.pause()
+        self.see("member_down", "n3 is down. One more failure can stop the cluster", n3)
+        n3.kill9()
+        n2.kill9()
+        self.see("no_leader", "n2 and n3 do not answer", severity="CRITICAL")
+        n2.start()
+        n3.start()
+
+    def test_only_the_client_does_not_reach_a_member(self) -> None:
+        n1, _, _ = self.begin()
+        edit(n1, f'listen_client = "{n1.client_address}"', f'listen_client = "127.0.0.1:{e2e.free_port()}"')
+        restart(n1)
+        self.see("member_unreachable", "n1 is connected to the cluster", n1)
+        n1.write_config()
+        restart(n1)
+
+    def test_partitions_with_one_voter(self) -> None:
+        _, _, n3 = self.begin(extra=groups.listed("bc"))
+        for name in ("p1", "p2"):
+            self.ctl("partition", "move", name, "--to", "n3", "--voters", "1")
+        self.see("node_loss_not_survived", "partition p1 and 1 more")
+        n3.kill9()
+        self.see("partition_down", "partition p1 .* More partitions are down. n3 does not", severity="CRITICAL", more_alerts=["member_down"])
+        n3.start()
+        self.cluster.wait_healthy()
+        for name in ("p1", "p2"):
+            self.ctl("partition", "move", name, "--to", "n1,n2,n3", "--voters", "3")
+
+    def test_two_voters_share_a_zone(self) -> None:
+        _, n2, _ = self.prepare(e2e.Cluster(3))
+        for node in self.cluster:
+            for member, zone in zip(self.cluster, "aac"):
+                edit(node, f'name = "{member.name}";', f'name = "{member.name}"; zone = "{zone}";')
+        self.cluster.start()
+        self.see("zone_loss_not_survived", "^The loss of zone a would stop the cluster.$")
+        edit(n2, '"n2"; zone = "a"', '"n2"; zone = "b"')
+        restart(n2)
+
+    def test_the_leader_changes_often(self) -> None:
+        self.begin()
+        messages = rpc.proto("rpc")
+
+        def hand_over() -> None:
+            request = messages.MoveLeaderRequest(targetID=self.cluster.followers()[0].client.status().header.member_id)
+            self.cluster.leader().client.call("/etcdserverpb.Maintenance/MoveLeader", request, messages.MoveLeaderResponse)
+        self.see("leader_changes_often", r"changed \d+ times", meanwhile=hand_over)
+        self.let_pass(900)
+
+    def test_maintenance(self) -> None:
+        n1, *_ = self.begin(4, extra="membership = { voters = 3; };")
+        self.ctl("cluster", "pause")
+        self.see("autopilot_paused", "paused", severity="NOTE")
+        self.ctl("cluster", "resume")
+        self.ctl("cluster", "drain", "n1")
+        self.see("member_drained", "n1 is drained", n1, "NOTE")
+        self.ctl("cluster", "undrain", "n1")
+
+    def test_a_member_waits_for_a_slow_snapshot(self) -> None:
+        n1, n2, n3 = self.begin(raft=f"log_keep_bytes = {MIB}; cache_bytes_max = 0; snapshot_bytes_per_second = 1000;")
+        self.assertEqual(n3.terminate(), 0)
+
+        def trimmed() -> bool:
+            secured.must(e2e.HOLDFASTCTL, "-e", n1.client_address, "bench", "put", "--requests", "1000", "--value-size", "2000")
+            for node in (n1, n2):
+                with contextlib.closing(sqlite3.connect(f"file:{node.data_dir}/raft.db?mode=ro", uri=True)) as db:
+                    self.assertGreater(db.execute("SELECT min(idx) FROM log").fetchone()[0], 100)
+            return True
+        e2e.wait_until(trimmed, "the logs lack what n3 needs", every_s=0.5)
+        n3.start()
+        self.see("member_behind", r"n3 has not confirmed the last \d+ entries", n3)
+        for node in (n1, n2):
+            edit(node, "snapshot_bytes_per_second = 1000;", "")
+            node.signal(signal.SIGHUP)
+
+    def test_a_member_runs_0_2(self) -> None:
+        old = str(released.programs(released.V0_2) / "holdfastd")
+        n1, n2, n3 = self.prepare(e2e.Cluster(3))
+        new = {node: node.program for node in self.cluster}
+        n1.program = n2.program = n3.program = old
+        self.cluster.start()
+        code, out, _ = self.run_ctl("doctor")
+        self.assertEqual(code, 3, out)
+        self.assertIn("must run holdfast 0.3", out)
+        for node in self.cluster:
+            if node is n3:
+                self.see("upgrade_unfinished", "n3 runs holdfast 0.2.0.* too old to be examined", n3)
+            node.program = new[node]
+            restart(node)
+            node.wait_healthy()
+        self.see("upgrade_unfinished", "version is still 0.2", severity="NOTE")
+        self.ctl("cluster", "remove-after", "1h")
+
+    # ---- machines ----
+
+    @unittest.skipUnless(os.geteuid() == 0, "mounting a file system needs root")
+    def test_a_disk_fills_and_hangs(self) -> None:
+        n1, _, n3 = self.prepare(e2e.Cluster(3, extra=f"store = {{ reserve_bytes = {MIB}; low_space_bytes = {16 * MIB}; }};"))
+        disk = disks.Disk(n3.data_dir)
+        self.addCleanup(disk.close)
+        self.cluster.start()
+        self.see()
+        disks.fill(n3.data_dir, leave=40 * MIB)
+        self.see("disk_nearly_full", r"has only \d+ MiB free", n3)
+        disks.fill(n3.data_dir, leave=8 * MIB)
+        self.see("disk_full", "refuses writes", n3, "CRITICAL")
+        disks.empty(n3.data_dir)
+        self.see()
+        disk.freeze()
+        put(n1)
+        self.see("disk_hangs", "n3 hangs", n3, "CRITICAL")
+        disk.thaw()
+
+    def test_a_disk_is_slow(self) -> None:
+        n1, n2, _ = self.begin()
+        self.machines[n2].add(sync_ms=150)
+        self.see("disk_slow", "n2 is slow", n2, meanwhile=lambda: put(n1))
+        self.machines[n2].add(sync_ms=-150)
+        self.let_pass(60)
+
+    def test_a_reader_pins_a_file(self) -> None:
+        n1, _, _ = self.begin()
+        with contextlib.closing(sqlite3.connect(f"file:{damage.table_of(n1)}?mode=ro", uri=True)) as db:
+            db.execute("BEGIN")
+            db.execute("SELECT count(*) FROM history").fetchall()
+            put(n1)
+            e2e.wait_until(lambda: damage.metric(n1, 'wal_pinned_seconds{file="kv.db"}') > 0, "a checkpoint has failed")
+            self.let_pass(61)
+            self.see("wal_pinned", "open at n1", n1)
+
+    def test_a_client_opens_many_connections(self) -> None:
+        n1, _, _ = self.begin()
+        resource.prlimit(n1.pid, resource.RLIMIT_NOFILE, (400, 400))
+        with contextlib.ExitStack() as connections:
+            for _ in range(350 - len(os.listdir(f"/proc/{n1.pid}/fd"))):
+                secured.get(connections.enter_context(socket.create_connection(("127.0.0.1", n1.client_port))), "/version")
+            self.see("many_open_files", "of its 400 file descriptors", n1)
+
+    def test_a_clock_is_wrong(self) -> None:
+        n1, n2, n3 = self.begin()
+        self.machines[n2].add(wall_s=-630)
+        self.see("clock_differs", "n2 is 10 minutes behind the others", n2)
+        for node in (n1, n3):
+            self.machines[node].add(wall_s=-630)
+        self.see("clock_differs", "this machine is 10 minutes ahead of the cluster", severity="NOTE")
+        for machine in self.machines.values():
+            machine.add(wall_s=630)
+
+    def test_certificates(self) -> None:
+        cluster = secured.Cluster(3)
+        n1, _, _ = self.prepare(cluster)
+        files = cluster.openssl("/CN=n1", cluster.ca)
+        for node in cluster:
+            cluster.configure(node, client="accept", client_certificates="accept", client_files=files if node is n1 else None)
+        self.options = cluster.root.options
+        cluster.start()
+        self.see()
+        cluster.openssl("/CN=n1", cluster.ca, days=10).copy_to(files)
+        self.see("certificate_expires", "client certificate of n1 expires in (9|10) days", n1)
+        cluster.openssl("/CN=n1", cluster.ca, days=1).copy_to(files)
+        self.see("certificate_expires", "expires in 2[34] hours", n1, "CRITICAL")
+        cluster.files(n1).copy_to(files)
+        self.see()
+        shutil.copy(cluster.root.key, files.key)
+        self.see("certificate_files_invalid", "next start may fail", n1)
+        cluster.files(n1).copy_to(files)
+
+    def test_settings(self) -> None:
+        _, n2, _ = self.begin()
+        reload(n2, "compaction = { keep_s = 60; };")
+        self.see("settings_differ", r"nodes\. compaction.keep_s is 3600 at n1 and n3; 60 at n2\.$")
+        reload(n2, 'client = { threads = 1; }; auth = { token = "simple"; }; peer_tls = { mode = "off"; };')
+        self.see("restart_needed", "client.threads", n2, "NOTE")
+        restart(n2)  # a key of the machine is no difference, and neither is a default that is spelled out
+
+    # ---- data ----
+
+    def test_backups(self) -> None:
+        cluster = archive.Archived(3, "verify_every_s = 0;")
+        n1, _, _ = self.prepare(cluster)
+        cluster.environment.update(self.machines[n1].environment)
+        self.ignored = {"clock_differs"}
+        settings, cluster.extra = cluster.extra, ""
+        for node in cluster:
+            node.write_config()
+        cluster.start()
+        self.see("no_backups", "no backup service", severity="NOTE")
+        reload(n1, settings)
+        self.see("backup_stopped", "has ever run")
+        cluster.start_service(n1)
+        cluster.wait_archived()
+        self.see("backup_unverified", "No restore")
+        self.assertEqual(cluster.backup("verify")[0], 0)
+        self.see()
+        away = cluster.archive.rename(cluster.archive.with_name("away"))
+        put(n1)
+        self.see("backup_failing", "on n1 has a problem")
+        away.rename(cluster.archive)
+        self.see()
+        cluster.stop_services()
+        for machine in self.machines.values():
+            machine.add(wall_s=600)
+        self.see("backup_stopped", "for 1[01] minutes. The last one ran on n1")
+        cluster.start_service(n1)
+
+    def test_a_replica_is_damaged_and_repaired(self) -> None:
+        _, n2, _ = self.begin()
+        put(n2, value=b"a value that gets damaged")
+        damage.flip(damage.stop(n2), b"a value that gets damaged")
+        n2.write_config(extra="store = { repairs_per_day = 0; };")
+        n2.start()
+        self.see("replica_damaged", "group 0 at n2 is damaged, and cannot be repaired", n2, "CRITICAL")
+        n2.write_config()
+        restart(n2)
+        self.see("replica_repaired", "n2 has replaced", n2)
+        self.let_pass(DAY_S)
+
+    def test_scans_are_off(self) -> None:
+        n1, _, _ = self.begin()
+        damage.wait_scanned(n1)
+        reload(n1, "store = { scan_bytes_per_second = 0; };")
+        n1.wait_log("configuration changed")
+        self.let_pass(8 * DAY_S)
+        self.see("damage_not_checked", "not been scanned for damage for 8 days", n1)
+        self.ctl("check")
+
+    def test_a_key_is_rewritten_through_all_nodes(self) -> None:
+        for node in self.begin():
+            for _ in range(10):  # no node alone reaches the limit
+                put(node, b"hot\x1b[2J\xff\0", bytes(MIB))
+        self.see("history_grows_fast", re.escape(r'"hot\x1b[2J\xff\x00" grows by'))
+        self.let_pass(400)
+
+    def test_a_user_without_rights(self) -> None:
+        self.begin(extra="auth = { bcrypt_cost = 4; };")
+        for name in ("root", "monitor"):
+            self.ctl("user", "add", name, "--new-user-password", "secret")
+        self.ctl("auth", "enable")
+        self.assertEqual(self.run_ctl("doctor")[0], 3)
+        self.options = ["--user", "monitor:secret"]
+        self.see("not_checked", "history grows fast", severity="NOTE")
+        self.options = ["--user", "root:secret"]
+
+    def test_a_healthy_cluster_under_load_raises_nothing(self) -> None:
+        self.begin(extra=groups.listed(["bench/0000030000", "bench/0000060000"]), election_timeout_ms=3000, heartbeat_ms=100)
+        self.options = ["--timeout", "50s"]
+        load = e2e.start_process([e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, "bench", "put", "--duration", "8s", "--rate", "2000"])
+        self.addCleanup(load.wait)
+        self.addCleanup(load.kill)
+        while True:
+            self.assertEqual(self.findings(), {})
+            self.check_alerts(set(), None)
+            if load.poll() is not None:
+                break
+        self.assertEqual(load.returncode, 0)

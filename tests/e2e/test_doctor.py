@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`holdfastctl doctor` sees each condition come and go. The console gets the same findings from Diagnose, which takes any input."""
+import json
+import pathlib
+import re
+import time
+
+import conditions
+
+import cluster as e2e
+import rpc
+import users
+import web
+
+
+class Findings(conditions.Conditions):
+    def test_each_finding_and_alert_has_a_condition_and_is_documented(self):
+        source = "".join(path.read_text() for path in pathlib.Path(e2e.ROOT, "src/api/doctor").glob("*.c"))
+        names = set(re.findall(r'doctor_report\(\s*d,\s*"(\w+)"', source))
+        self.assertEqual(names, conditions.caused())
+        self.assertLessEqual(set(re.findall(r'"([a-z]+_[a-z_]+)"', source)), names, "a check asks for an unknown finding")
+        rows = re.findall(r"^\| `(\w+)` \|.*\| (yes|no) \|$", pathlib.Path(e2e.ROOT, "docs/monitoring.md").read_text(), re.M)
+        self.assertEqual({name for name, _ in rows}, names)
+        self.assertEqual({name for name, alert in rows if alert == "yes"}, set(conditions.alerts().values()))
+
+
+class Calls(conditions.Examined):
+    def post(self, node, path, body):
+        answer = web.ask(node.client_address, "POST", "/holdfast/v1/cluster/" + path, json.dumps(body))
+        self.assertEqual(answer.status, 200, answer.body)
+        return json.loads(answer.body)
+
+    def examine(self, node):
+        asked_ms = int(time.time() * 1000)
+        facts = self.post(node, "examine", {})
+        return {"member_id": facts["header"]["member_id"], "facts": facts, "asked_ms": asked_ms, "answered_ms": int(time.time() * 1000),
+                "load": self.post(node, "load", {"seconds": 60})}
+
+    def diagnose(self, *members):
+        found = self.post(self.cluster["n1"], "diagnose", {"members": members})["findings"]
+        return {f["name"]: f["text"] for f in found if f["name"] not in self.ignored}
+
+    def test_text_and_exit_codes(self):
+        self.prepare(e2e.Cluster(1))
+        self.assertEqual(self.run_ctl("doctor")[:2], (3, "UNKNOWN: no endpoint has named the members\n"))
+        self.cluster.start()
+        code, out, _ = self.run_ctl("doctor")
+        self.assertEqual(code, 0, out)
+        self.assertRegex(out, "^OK: 1 of 1 members examined\n\nNOTE +The loss of one node can stop the cluster.*\n +Run at least three")
+
+    def test_a_user_learns_that_there_is_no_leader(self):
+        n1, n2, n3 = self.begin(extra="auth = { bcrypt_cost = 4; };")
+        with users.User(n1.client_address) as root:
+            root.enable()
+        self.options = ["--user", "root:" + users.password("root")]
+        n2.kill9()
+        n3.kill9()
+        self.see("no_leader", "n2 and n3 do not answer", severity="CRITICAL")
+
+    def test_the_console_gets_the_same_findings(self):
+        n1, n2, n3 = self.begin()
+        n3.kill9()
+        self.see("member_down", "n3", n3)
+        e2e.wait_until(lambda: self.diagnose(self.examine(n1), self.examine(n2)) == {"member_down": self.findings()["member_down"]["text"]},
+                       "Diagnose says what doctor says")
+
+    def test_answers_that_are_late_missing_or_from_another_node(self):
+        self.begin(election_timeout_ms=3000)
+        leader, one, two = (self.examine(node) for node in (self.cluster.leader(), *self.cluster.followers()))
+        self.assertEqual(self.diagnose(leader, one, dict(two, answered_ms=two["answered_ms"] + 60000)), {})
+        self.assertEqual(set(self.diagnose(one)), {"member_unreachable"})
+        self.assertIn("another node answers", self.diagnose(leader, one, dict(two, facts=one["facts"]))["member_unreachable"])
+        for member in (leader, one, two):
+            member["facts"]["uncompared_s"] = 9000
+        self.assertRegex(self.diagnose(leader, one, two)["damage_not_checked"], "n1 .* for 2 hours. This also concerns n2 and n3.$")
+
+    def test_diagnose_takes_any_input(self):
+        (node,) = self.prepare(e2e.Cluster(1)).start()
+        for members in ([], [{}], [{"facts": {}}], [{"facts": {"header": {}, "cluster": {}}}]):
+            self.assertEqual(set(self.diagnose(*members)), {"not_checked"})
+        self.assertRegex(self.diagnose({"error": "\x1b" + "ä" * 100000})["not_checked"], r"^No member could be examined: \\x1b.{,1024}$")
+        messages = rpc.proto("holdfast")
+        for members in ([{}] * 73, [{"facts": {"cluster": {"members": [{}] * 200000}}}]):
+            self.assertIn("too large", users.refusal(node.client.call, "/holdfast.v1.Cluster/Diagnose",
+                                                     messages.DiagnoseRequest(members=members), messages.DiagnoseResponse))
+
+
+if __name__ == "__main__":
+    e2e.main()
