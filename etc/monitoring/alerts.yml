@@ -174,7 +174,7 @@ groups:
 
       - alert: HoldfastWalPinned
         expr: |
-          (holdfast_wal_pinned_seconds > 60)
+          (holdfast_wal_pinned_seconds > 60 and holdfast_wal_bytes > 64 * 2^20)
           * on (job, instance) group_left (cluster_name, member) holdfast_member_info
         for: 5m
         labels: {severity: warning}
@@ -182,7 +182,8 @@ groups:
           summary: "A reader pins {{ $labels.file }} at {{ $labels.member }} of {{ $labels.cluster_name }}."
           description: >-
             A program keeps a read transaction open, so the write-ahead log of this file grows until the disk is full. End that
-            program. Often it is a session of sqlite3. Once the file is large, the node logs the process id.
+            program. Often it is a session of sqlite3. Once the file is large, the node logs the process id. The alert ends with
+            the writes that follow.
 
       - alert: HoldfastManyOpenFiles
         expr: |

@@ -264,7 +264,11 @@ class Conditions(Examined):
             put(n1)
             e2e.wait_until(lambda: damage.metric(n1, 'wal_pinned_seconds{file="kv.db"}') > 0, "a checkpoint has failed")
             self.let_pass(61)
+            self.see()  # the log is small
+            for i in range(70):
+                put(n1, b"%d" % i, bytes(MIB))
             self.see("wal_pinned", "open at n1", n1)
+        self.see(meanwhile=lambda: put(n1, os.urandom(8), bytes(MIB)))
 
     def test_a_client_opens_many_connections(self) -> None:
         n1, _, _ = self.begin()

@@ -93,12 +93,11 @@ static void check_member(struct doctor *d, const struct doctor_member *m, const 
     if (m->down || alarm_of(d, m) != NULL || (m->facts != NULL && (m->facts->disk_hangs || m->facts->low_space))) {
         return; /* each of these explains why it lags or does not answer */
     }
-    if (d->cluster->from_leader && !m->seen->caught_up && m->seen->match_index != 0 &&
-        m->seen->lag_entries >= BEHIND_ENTRIES) {
+    if (d->cluster->from_leader && !m->seen->caught_up && m->seen->lag_entries >= BEHIND_ENTRIES) {
         doctor_report(
             d, "member_behind", WARNING, m,
             "Wait while it catches up. If it does not, check its disk, its network and raft.snapshot_bytes_per_second.",
-            "%s lacks %" PRIu64 " entries of the log.", m->name, m->seen->lag_entries);
+            "%s has not confirmed the last %" PRIu64 " entries of the log.", m->name, m->seen->lag_entries);
     } else if (m->facts == NULL && !is_old(m)) {
         const char *why = m->asked == NULL ? "it was not asked" : m->asked->error;
         doctor_report(d, "member_unreachable", WARNING, m,

@@ -6,11 +6,18 @@
 
 #include <string.h>
 
+#define PINNED_BYTES_MIN   (64 << 20)
 #define UNPACKED_BYTES_MAX ((size_t)16 << 20) /* two bytes of a request can unpack to a struct of two hundred */
 
 static uint64_t ago_s(const struct node_metrics *m, uint64_t at_us)
 {
     return (MAX(m->now_us, at_us) - at_us) / 1000000;
+}
+
+/* A node learns only from later writes that a reader has left. So a small log of an idle node may look pinned for ever. */
+static uint64_t pinned_s(const struct db_figures *db)
+{
+    return db->wal_bytes > PINNED_BYTES_MIN ? db->pinned_us / 1000000 : 0;
 }
 
 static void add_checks(const struct node_metrics *m, Holdfast__V1__ExamineResponse *out)
@@ -47,7 +54,7 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     out.disk_hangs = metrics->disk_hangs;
     out.recent_syncs = metrics->recent_syncs;
     out.recent_slow_syncs = metrics->recent_slow_syncs;
-    out.wal_pinned_s = MAX(metrics->log_db.pinned_us, metrics->kv_db.pinned_us) / 1000000;
+    out.wal_pinned_s = MAX(pinned_s(&metrics->log_db), pinned_s(&metrics->kv_db));
     out.open_files = (uint64_t)MAX(process->open_fds, 0);
     out.open_files_max = (uint64_t)MAX(process->max_fds, 0);
     out.backup_configured = metrics->backup_configured;

@@ -37,6 +37,13 @@ static void examine(struct each_member *all, struct diagnosis *out)
         m->response = NULL;
         m->skipped = e->facts == NULL; /* a member that hangs costs only one timeout */
     }
+    Holdfast__V1__GetLoadRequest load = HOLDFAST__V1__GET_LOAD_REQUEST__INIT;
+    load.seconds = DOCTOR_LOAD_S;
+    load.limit = DOCTOR_LOAD_ROWS;
+    (void)each_member_ask(all, METHOD_GET_LOAD, &load.base);
+    for (size_t i = 0; i < request.n_members; i++) {
+        members[i].load = all->members[i].response;
+    }
     doctor_diagnose(&request, out);
     for (size_t i = 0; i < request.n_members; i++) {
         cli_free(members[i].facts);
