@@ -17,12 +17,13 @@ JOB = "stores"
 
 
 class Prometheus:
-    def __init__(self, targets: Iterable[str], interval: str = "1s") -> None:
+    def __init__(self, targets: Iterable[str], interval: str = "2s") -> None:
+        """interval: also the limit for a scrape. A node may try for a second to count its keys."""
         self.directory = tempfile.TemporaryDirectory(prefix="holdfast-prometheus-")
         self.address = f"127.0.0.1:{e2e.free_port()}"
         folder = pathlib.Path(self.directory.name)
-        rules = re.sub(r"for: \w+", "for: 2s", (FOLDER / "alerts.yml").read_text(encoding="utf-8"))
-        (folder / "alerts.yml").write_text(re.sub(r"\[(\d+)m\]", r"[\1s]", rules), encoding="utf-8")
+        rules = re.sub(r"for: \w+", "for: 5s", (FOLDER / "alerts.yml").read_text(encoding="utf-8"))
+        (folder / "alerts.yml").write_text(re.sub(r"\[(\d+)m\]", lambda minutes: f"[{2 * int(minutes[1])}s]", rules), encoding="utf-8")
         (folder / "prometheus.yml").write_text(json.dumps({
             "global": {"scrape_interval": interval, "evaluation_interval": "500ms"}, "rule_files": ["alerts.yml"],
             "scrape_configs": [{"job_name": JOB, "static_configs": [{"targets": list(targets)}]}]}), encoding="utf-8")

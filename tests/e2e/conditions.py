@@ -327,7 +327,8 @@ class Conditions(Examined):
             node.write_config()
         cluster.start()
         self.see("no_backups", "no backup service", severity="NOTE")
-        reload(n1, settings)
+        n1.write_config(extra=settings)
+        restart(n1)
         self.see("backup_stopped", "has ever run")
         cluster.start_service(n1)
         cluster.wait_archived()
@@ -386,7 +387,7 @@ class Conditions(Examined):
     def test_a_healthy_cluster_under_load_raises_nothing(self) -> None:
         self.begin(extra=groups.listed(["bench/0000030000", "bench/0000060000"]), election_timeout_ms=3000, heartbeat_ms=100)
         self.options = ["--timeout", "50s"]
-        load = e2e.start_process([e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, "bench", "put", "--duration", "8s", "--rate", "2000"])
+        load = e2e.start_process([e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, "bench", "put", "--duration", "12s", "--rate", "2000"])
         self.addCleanup(load.wait)
         self.addCleanup(load.kill)
         while True:

@@ -59,10 +59,13 @@ class Calls(conditions.Examined):
 
     def test_the_console_gets_the_same_findings(self):
         n1, n2, n3 = self.begin()
+        before = self.examine(n3)
         n3.kill9()
         self.see("member_down", "n3", n3)
         e2e.wait_until(lambda: self.diagnose(self.examine(n1), self.examine(n2)) == {"member_down": self.findings()["member_down"]["text"]},
                        "Diagnose says what doctor says")
+        e2e.wait_until(lambda: "n3 runs, but" in self.diagnose(self.examine(n1), self.examine(n2), before).get("member_down", ""),
+                       "a member that answers only the client is cut off", every_s=0.2)
 
     def test_answers_that_are_late_missing_or_from_another_node(self):
         self.begin(election_timeout_ms=3000)

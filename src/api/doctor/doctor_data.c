@@ -107,13 +107,15 @@ static size_t add_growth(struct growth *all, size_t count, const Holdfast__V1__G
 static void check_history(struct doctor *d)
 {
     struct growth *all = mem_zalloc(sizeof(*all) * DOCTOR_MEMBERS_MAX * DOCTOR_LOAD_ROWS);
+    bool can_check_rights =
+        !doctor_has(d, "no_leader") && !doctor_has(d, "member_behind"); /* else root is refused too */
     size_t count = 0;
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->facts != NULL && m->asked->load != NULL) {
             count = add_growth(all, count, m->asked->load);
-        } else if (m->facts != NULL) {
-            doctor_report(d, "not_checked", NOTE, NULL, "Ask as a user with the role root.",
-                          "Keys whose history grows fast were not looked for.");
+        } else if (m->facts != NULL && can_check_rights) {
+            doctor_report(d, "not_checked", NOTE, m, "Ask as a user with the role root.",
+                          "Keys whose history grows fast were not looked for at %s.", m->name);
         }
     }
     const struct growth *worst = all;
