@@ -42,7 +42,7 @@ groups:
       - alert: HoldfastPartitionDown
         expr: |
           max by (job, cluster_name) (
-            (holdfast_partitions_without_leader > 0 and etcd_server_is_leader == 1)
+            (holdfast_partitions_without_leader > 0 and etcd_server_has_leader == 1 and etcd_server_is_learner == 0)
             * on (job, instance) group_left (cluster_name, member) holdfast_member_info
           )
         for: 1m

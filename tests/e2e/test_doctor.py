@@ -56,6 +56,8 @@ class Calls(conditions.Examined):
         n2.kill9()
         n3.kill9()
         self.see("no_leader", "n2 and n3 do not answer", severity="CRITICAL")
+        conditions.restart(n1)
+        self.see("no_leader", "n2 and n3 do not answer", severity="CRITICAL")
 
     def test_the_console_gets_the_same_findings(self):
         n1, n2, n3 = self.begin()
