@@ -94,7 +94,6 @@ struct node_metrics {
     struct actor_figures *actors; /* owned, from the first node_metrics_pass_on */
 
     char cluster[MEMBER_NAME_MAX + 1], node[MEMBER_NAME_MAX + 1];
-    bool backup_configured;
     uint64_t low_space_bytes; /* the setting */
 
     struct raft_status raft;
@@ -110,7 +109,7 @@ struct node_metrics {
     struct histogram write_disk_us, write_commit_us, write_apply_us; /* node/consensus/stage_times.h */
     struct disk_usage space;                                         /* all 0: not known */
 
-    bool disk_hangs; /* in any group. Then the other values of this block are not known (node_metrics_avoid_disk) */
+    /* The values of this block are not known while the disk hangs (node_metrics_avoid_disk). */
     uint64_t recent_syncs, recent_slow_syncs;
     struct db_figures log_db, kv_db;
     struct histogram log_commit_us, log_batch; /* appends gathered in one commit */
@@ -122,7 +121,9 @@ struct node_metrics {
     uint64_t puts, delete_ranges, txns, ranges;                              /* applied here; ranges: answered here */
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed; /* applied here */
     uint64_t slow_applies; /* entries that took longer than APPLY_SLOW_US */
-    bool installing;       /* a received snapshot is replacing the table */
+    bool backup_configured;
+    bool disk_hangs; /* in any group */
+    bool installing; /* a received snapshot is replacing the table */
     uint64_t overlay_bytes, key_cache_bytes;
     uint64_t open_reads; /* read transactions of kv.db */
 

@@ -159,7 +159,8 @@ class Conditions(Examined):
             self.ctl("partition", "move", name, "--to", "n3", "--voters", "1")
         self.see("node_loss_not_survived", "partition p1 and 1 more")
         n3.kill9()
-        self.see("partition_down", "partition p1 .* More partitions are down. n3 does not", severity="CRITICAL", more_alerts=["member_down"])
+        self.see("partition_down", "partition p1 .* More partitions are down. n3 does not", severity="CRITICAL",
+                 more_alerts=["member_down"])
         n3.start()
         self.cluster.wait_healthy()
         for name in ("p1", "p2"):

@@ -61,7 +61,7 @@ static struct phrase missing_members(const struct doctor *d)
     return p;
 }
 
-/* What the loss of one more member would stop; empty: nothing. */
+/* The groups that the loss of one more member can stop; empty: none. */
 static struct phrase at_risk(const struct doctor *d)
 {
     struct phrase p = {0};
