@@ -2,11 +2,14 @@
 /* turns.c: see turns.h. */
 #include "node/client/client_actor.h"
 
+#include "node/answers.h"
+
 /* Of each lane of reads, for all client actors together. It allows about 7,000 small gets, or 32 to 500 lists. */
-#define LANE_BUDGET       (UINT64_C(16) << 20)
-#define ANSWER_WEIGHT_MAX ((uint64_t)CALL_PART_BYTES)
-#define LIST_WEIGHT_MIN   (UINT64_C(32) << 10) /* large lists may follow small ones at any time */
-#define ANSWERS_IN_MEAN   8
+#define LANE_BUDGET        (UINT64_C(16) << 20)
+#define ANSWER_WEIGHT_MAX  ((uint64_t)CALL_PART_BYTES)
+#define LIST_WEIGHT_MIN    (UINT64_C(32) << 10) /* large lists may follow small ones at any time */
+#define ANSWERS_IN_MEAN    8
+#define WAITED_TO_LEFT_MAX 3 /* a step is sent only with a quarter of its time left */
 /* Several nodes send writes to one leader, so each uses only this fraction of raft.uncommitted_bytes_max. */
 #define UNCOMMITTED_SHARE 8
 
@@ -28,13 +31,12 @@ void turns_init_party(struct party_lane lanes[LANES])
     lanes[LANE_LISTS].answer_weight = ANSWER_WEIGHT_MAX;
 }
 
-/* The lane of the step while its group has a leader. */
 static enum lane_kind usual_lane(const struct client_call *call)
 {
     if (call->step_is_write) {
         return LANE_WRITES;
     }
-    return call->kept == NULL || query_may_be_large(call->kept->query) ? LANE_LISTS : LANE_GETS;
+    return query_may_be_large(call->kept->query) ? LANE_LISTS : LANE_GETS;
 }
 
 static bool waits_for_leader(const struct client_actor *a, const struct client_call *call, uint32_t group)
@@ -50,11 +52,11 @@ static bool has_room(const struct lane *lane, const struct party_lane *own)
     return lane->held < lane->budget || own->held == 0 || own->held < lane->budget / lane->holders;
 }
 
-static void hold(struct client_actor *a, struct client_call *call)
+static inline void hold(struct client_actor *a, struct client_call *call)
 {
     struct lane *lane = &a->lanes[call->turn.lane];
     struct party_lane *own = &call->party->lanes[call->turn.lane];
-    enum lane_kind usual = usual_lane(call);
+    enum lane_kind usual = call->turn.usual;
     uint64_t answer = MAX(call->party->lanes[usual].answer_weight, usual == LANE_LISTS ? LIST_WEIGHT_MIN : 0);
     call->turn.state = TURN_HELD;
     call->turn.cost = LOAD_CALL_WEIGHT + call_step_bytes(call) + answer;
@@ -68,7 +70,8 @@ bool turn_take(struct client_actor *a, struct client_call *call, uint32_t group)
     if (call->party == NULL || call->vital) {
         return true;
     }
-    enum lane_kind kind = waits_for_leader(a, call, group) ? LANE_NO_LEADER : usual_lane(call);
+    call->turn.usual = usual_lane(call);
+    enum lane_kind kind = waits_for_leader(a, call, group) ? LANE_NO_LEADER : call->turn.usual;
     if (call->turn.state == TURN_HELD && (call->turn.lane == kind || kind != LANE_NO_LEADER)) {
         return true;
     }
@@ -92,13 +95,13 @@ bool turn_take(struct client_actor *a, struct client_call *call, uint32_t group)
 void turn_take_now(struct client_actor *a, struct client_call *call)
 {
     ASSERT(call->turn.state == TURN_NONE);
-    call->turn.lane = LANE_LISTS;
+    call->turn.lane = call->turn.usual = LANE_LISTS;
     hold(a, call);
 }
 
 void turn_answered(struct client_call *call, uint64_t weight)
 {
-    uint64_t *mean = &call->party->lanes[usual_lane(call)].answer_weight;
+    uint64_t *mean = &call->party->lanes[call->turn.usual].answer_weight;
     *mean = MIN(*mean - *mean / ANSWERS_IN_MEAN + weight / ANSWERS_IN_MEAN, ANSWER_WEIGHT_MAX);
 }
 
@@ -123,8 +126,20 @@ void turn_end(struct client_actor *a, struct client_call *call)
     call->turn.state = TURN_NONE;
 }
 
+/* A step that times out frees its turn, although the group still works on it. In a long queue every step would do so at once. */
+static void send_or_refuse(struct client_actor *a, struct client_call *call)
+{
+    uint64_t waited_us = a->now_us - call->costs.since_us;
+    if (deadline_is_set(&call->deadline) && a->now_us + waited_us / WAITED_TO_LEFT_MAX > call->deadline.at_us) {
+        answer_error(a->links, call->step.id, call->turn.lane == LANE_NO_LEADER ? ERR_NO_LEADER : ERR_OVERLOAD);
+    } else {
+        hold(a, call);
+        call_send_again(a, call);
+    }
+}
+
 /* The parties send one step each in turn, until none of them has room. */
-static void serve(struct client_actor *a, struct lane *lane)
+static RARE void serve(struct client_actor *a, struct lane *lane)
 {
     for (size_t passed = 0; passed < lane->waiting_count;) {
         struct party_lane *own = TAILQ_FIRST(&lane->waiting);
@@ -133,8 +148,7 @@ static void serve(struct client_actor *a, struct lane *lane)
         if (has_room(lane, own)) {
             struct client_call *call = TAILQ_FIRST(&own->waiting);
             turn_end(a, call);
-            hold(a, call);
-            call_send_again(a, call);
+            send_or_refuse(a, call);
             passed = 0;
         } else {
             passed++;
@@ -145,6 +159,8 @@ static void serve(struct client_actor *a, struct lane *lane)
 void turns_flush(struct client_actor *a)
 {
     for (size_t i = 0; i < LANES; i++) {
-        serve(a, &a->lanes[i]);
+        if (a->lanes[i].waiting_count > 0) {
+            serve(a, &a->lanes[i]);
+        }
     }
 }
