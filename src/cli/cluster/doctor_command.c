@@ -8,6 +8,9 @@
 #include "cli/output/wall_time.h"
 #include "each_member.h"
 
+#define STEPS \
+    3 /* the list of members, Examine and GetLoad. They share --timeout, because a monitor ends a slow check */
+
 /* The first three have the numbers of the severities. */
 enum state { STATE_OK, STATE_WARNING, STATE_CRITICAL, STATE_UNKNOWN };
 
@@ -33,6 +36,13 @@ static void examine(struct each_member *all, struct diagnosis *out)
         e->answered_ms = asked_ms + (int64_t)m->took_ms;
         m->response = NULL;
         m->skipped = e->facts == NULL; /* a member that hangs costs only one timeout */
+    }
+    Holdfast__V1__GetLoadRequest load = HOLDFAST__V1__GET_LOAD_REQUEST__INIT;
+    load.seconds = DOCTOR_LOAD_S;
+    load.limit = DOCTOR_LOAD_ROWS;
+    (void)each_member_ask(all, METHOD_GET_LOAD, &load.base);
+    for (size_t i = 0; i < request.n_members; i++) {
+        members[i].load = all->members[i].response;
     }
     doctor_diagnose(&request, out);
     for (size_t i = 0; i < request.n_members; i++) {
@@ -83,7 +93,9 @@ int command_doctor(const struct cli_arguments *arguments)
     struct each_member all;
     struct diagnosis d = {0};
     size_t member_count = 0;
-    if (each_member_open(arguments, &all) == CLI_OK) {
+    struct cli_arguments step = *arguments;
+    step.timeout_ms = MAX(arguments->timeout_ms / STEPS, 1U);
+    if (each_member_open(&step, &all) == CLI_OK) {
         member_count = all.count;
         examine(&all, &d);
         each_member_close(&all);
