@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which clients cause load: holdfastctl top and clients, the line of a slow request, and the events of a node."""
+import contextlib
 import http.client
 import json
 import os
@@ -160,6 +161,20 @@ class Clients(Shared):
         event = [event for event in self.ask("events")["events"] if event["event"] == "client closed by an operator"][0]
         self.assertEqual((event["level"], web.unb64(event["details"]).decode()), ("notice", "remote=" + found["address"]))
         self.assertAlmostEqual(int(event["time_ms"]) / 1000, time.time(), delta=600)
+
+
+class Events(Shared):
+    def test_frequent_events_do_not_push_out_rare_ones(self):
+        self.start(1)
+        for _ in range(11):
+            with contextlib.ExitStack() as stack:
+                for _ in range(100):
+                    stack.enter_context(socket.create_connection(("127.0.0.1", self.node.client_port), e2e.LIMIT_S))
+                for client in self.ask("clients")["clients"]:
+                    if "protocol" not in client:
+                        self.ask("clients/close", id=client["id"])
+        events = [event["event"] for event in self.ask("events")["events"]]
+        self.assertEqual((len(events), events[0], events[-1]), (1024, "starting", "client closed by an operator"))
 
 
 class Slow(Shared):

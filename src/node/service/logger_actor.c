@@ -41,14 +41,19 @@ struct logger_sink_message {
     struct logger_sink *sink; /* moved */
 };
 
+struct kept_event {
+    struct surveyed_event event;
+    uint8_t kind;
+};
+
 struct logger {
     struct logger_sink *sink; /* NULL until installed */
     struct logger_line **lines;
     size_t first, count; /* lines[first .. first + count) wait to be written */
     size_t capacity;
     uint64_t drops_reported;
-    struct surveyed_event events[LOGGER_EVENTS_MAX]; /* event n is at n % LOGGER_EVENTS_MAX */
-    uint64_t event_count;
+    struct kept_event events[LOGGER_EVENTS_MAX]; /* the oldest first */
+    size_t event_count, kind_counts[UINT8_MAX + 1];
     bool stopping, stopped;
     uint64_t give_up_us; /* while stopping */
 };
@@ -159,24 +164,50 @@ static bool write_drops(struct logger *l, bool *waited)
 
 /* ---- events ------------------------------------------------------------------------------------ */
 
+/* Lines have the same kind if they differ only in their thread and their values. Some other ones share a kind by chance. */
+static uint8_t kind_of(const char *line)
+{
+    size_t end = strcspn(line, "="), thread = strcspn(line, ":");
+    size_t begin = thread < end ? thread : 0;
+    return (uint8_t)checksum32(view_of(line + begin, end - begin));
+}
+
+/* Drops the oldest event of the most frequent kind. So the elections of 500 partitions do not push out a repair. */
+static void drop_event(struct logger *l)
+{
+    size_t at = 0;
+    for (size_t i = 1; i < l->event_count; i++) {
+        at = l->kind_counts[l->events[i].kind] > l->kind_counts[l->events[at].kind] ? i : at;
+    }
+    l->kind_counts[l->events[at].kind]--;
+    mem_free(l->events[at].event.line);
+    l->event_count--;
+    memmove(&l->events[at], &l->events[at + 1], (l->event_count - at) * sizeof(l->events[0]));
+}
+
 static void keep_event(struct logger *l, const struct logger_line *line, uint64_t now_us)
 {
-    if (line->level <= LOG_NOTICE) {
-        struct surveyed_event *event = &l->events[l->event_count++ % LOGGER_EVENTS_MAX];
-        mem_free(event->line);
-        *event = (struct surveyed_event){.at_us = now_us, .level = line->level, .line = mem_zalloc(line->size + 1)};
-        memcpy(event->line, line->text, line->size);
+    if (line->level > LOG_NOTICE) {
+        return;
     }
+    if (l->event_count == LOGGER_EVENTS_MAX) {
+        drop_event(l);
+    }
+    struct kept_event *kept = &l->events[l->event_count++];
+    kept->event = (struct surveyed_event){.at_us = now_us, .level = line->level, .line = mem_zalloc(line->size + 1)};
+    memcpy(kept->event.line, line->text, line->size);
+    kept->kind = kind_of(kept->event.line);
+    l->kind_counts[kept->kind]++;
 }
 
 static void answer_survey(const struct logger *l, struct client_survey *m)
 {
     struct survey *s = m->survey;
     struct actor *asker = m->asker;
-    s->event_count = (size_t)MIN(l->event_count, LOGGER_EVENTS_MAX);
+    s->event_count = l->event_count;
     s->events = mem_alloc(s->event_count * sizeof(s->events[0]));
     for (size_t i = 0; i < s->event_count; i++) {
-        s->events[i] = l->events[(l->event_count - s->event_count + i) % LOGGER_EVENTS_MAX];
+        s->events[i] = l->events[i].event;
         s->events[i].line = mem_strdup(s->events[i].line);
     }
     m->base.kind = CLIENT_SURVEY;
@@ -250,8 +281,8 @@ static void logger_destroy(void *self)
     for (size_t i = 0; i < l->count; i++) {
         MSG_FREE(l->lines[l->first + i]);
     }
-    for (size_t i = 0; i < LOGGER_EVENTS_MAX; i++) {
-        mem_free(l->events[i].line);
+    for (size_t i = 0; i < l->event_count; i++) {
+        mem_free(l->events[i].event.line);
     }
     mem_free(l->lines);
     sink_free(l->sink);
