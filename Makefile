@@ -16,7 +16,7 @@ PKG_CONFIG ?= pkg-config
 PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
 # Only holdfastctl has these. It loads libcurl when it needs it (src/cli/archive/s3_http.c), so the build takes only its headers.
-CTL_PKGS     := libzstd expat
+CTL_PKGS     := libzstd expat libedit
 PKG_CFLAGS   += $(shell $(PKG_CONFIG) --cflags $(CTL_PKGS) libcurl 2>/dev/null)
 CTL_PKG_LIBS := $(shell $(PKG_CONFIG) --libs $(CTL_PKGS) 2>/dev/null)
 ifeq ($(shell $(PKG_CONFIG) --atleast-version=2 libjwt 2>/dev/null && echo newer),newer)

@@ -140,6 +140,8 @@ struct kv_writer;
 MUST_USE enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_writer **out,
                                  struct kv_meta *meta, struct problem *problem);
 void kv_writer_close(struct kv_writer **w);
+/* The same when the node stops. It leaves the files that sqlite3 needs if its user may only read. */
+void kv_writer_leave(struct kv_writer **w);
 /* Frees cached pages. */
 void kv_writer_release_idle(struct kv_writer *w);
 /* Writes history, current, applied_index and members in one transaction. ERR_IO, ERR_DISK_FULL; ERR_BUSY_FILE: another

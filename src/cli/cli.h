@@ -108,6 +108,8 @@ struct cli_arguments {
     const char *replace_group; /* check; NULL: not given */
 
     const char *separator; /* du */
+    const char *save_file; /* sql; NULL: not given */
+    bool csv;              /* sql */
 
     /* snapshot restore, undo */
     size_t prefix_at; /* words before --prefix */
@@ -187,6 +189,7 @@ int command_put(const struct cli_arguments *arguments);
 int command_get(const struct cli_arguments *arguments);
 int command_del(const struct cli_arguments *arguments);
 int command_du(const struct cli_arguments *arguments);
+int command_sql(const struct cli_arguments *arguments); /* offline */
 int command_txn(const struct cli_arguments *arguments);
 int command_watch(const struct cli_arguments *arguments);
 int command_lease_grant(const struct cli_arguments *arguments);
@@ -342,6 +345,7 @@ void table_print(struct table *t, FILE *out); /* also frees it */
 /* Print the rows so far; more may follow. A column has the width of its widest cell, or of table_widen if that is more. */
 void table_print_part(struct table *t, FILE *out);
 void table_widen(struct table *t, size_t column, size_t width);
+void table_print_rule(const size_t *widths, size_t columns, FILE *out); /* the line above and below the rows */
 
 void table_bytes(struct table *t, struct view v); /* text, or the number of bytes if it is not printable */
 

@@ -189,6 +189,11 @@ static const struct usage_option options[] = {
     NUMBER("seen-rev", seen_revision, "REVISION",
            "Leave alone what clients changed after this revision, which --plan prints"),
 
+    /* sql */
+    FLAG("csv", csv, "Print comma-separated values, with a line of titles"),
+    TEXT("save", USAGE_FILE, save_file, "FILE", NULL,
+         "Write all views into a new SQLite file, with the keys of one revision"),
+
     /* config */
     TEXT("cluster", USAGE_TEXT, cluster_name, "NAME", NULL, "Name of the cluster"),
     TEXT("nodes", USAGE_TEXT, cluster_nodes, "HOST,...", NULL, "Host names or IPv4 addresses of the machines"),
@@ -859,6 +864,21 @@ static const struct usage_command commands[] = {
      .text = "Delete a role, and take it from all users",
      .example = "holdfastctl role delete editor"},
 
+    {.group = TOOLS,
+     .name = "sql",
+     .arguments = "[QUERY]",
+     .run = command_sql,
+     .offline = true,
+     .text = "Query the files of the node on this machine, running or stopped",
+     .options = {"file=Configuration or data directory of the node, instead of /etc/holdfast/holdfast.conf", "csv",
+                 "save"},
+     .details = "The views keys, history, leases, members, partitions, users, roles, log and status cover all replicas "
+                "of the node. The query .tables lists their columns. Without QUERY, queries come from the terminal or "
+                "from standard input.\n\n"
+                "It only reads, and needs the right to read the data directory: root has it, and the group holdfast.",
+     .example = "holdfastctl sql \"SELECT key, size FROM keys ORDER BY size DESC LIMIT 10\"\n"
+                "holdfastctl sql --csv \"SELECT * FROM leases\"\n"
+                "holdfastctl sql --save node.db"},
     {.group = TOOLS,
      .name = "bench",
      .arguments = "put|get|txn|swap|grant|keep-alive|watch",

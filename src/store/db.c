@@ -437,14 +437,19 @@ enum err db_open(struct db *db, const struct db_settings *settings, bool *create
 
 int db_open_immutable(const char *path, sqlite3 **out)
 {
-    size_t size = 3 * strlen(path) + sizeof("file:?immutable=1");
+    return db_open_read_only(path, "immutable=1", out);
+}
+
+int db_open_read_only(const char *path, const char *parameter, sqlite3 **out)
+{
+    size_t size = 3 * strlen(path) + sizeof("file:?") + strlen(parameter);
     char *uri = mem_alloc(size);
     size_t at = (size_t)snprintf(uri, size, "file:");
     for (const char *c = path; *c != '\0'; c++) {
         bool special = *c == '%' || *c == '?' || *c == '#';
         at += (size_t)snprintf(uri + at, size - at, special ? "%%%02X" : "%c", special ? (unsigned char)*c : *c);
     }
-    (void)snprintf(uri + at, size - at, "?immutable=1");
+    (void)snprintf(uri + at, size - at, "?%s", parameter);
     int rc = sqlite3_open_v2(uri, out, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, NULL);
     mem_free(uri);
     return rc;
@@ -483,6 +488,12 @@ void db_release_idle(struct db *db)
 {
     (void)sqlite3_db_release_memory(db->handle);
     write_gather_free(&db->gather);
+}
+
+void db_keep_wal(struct db *db)
+{
+    int keep = 1;
+    (void)sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_PERSIST_WAL, &keep);
 }
 
 void db_close(struct db *db)

@@ -116,6 +116,8 @@ struct db {
  * ERR_NEWER_FORMAT, ERR_CORRUPT (also for a file that is not holdfast's), ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL.
  */
 MUST_USE enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem);
+/* Closing leaves an empty -wal, and the -shm. Without them, sqlite3 fails for a user who may not write into the folder. */
+void db_keep_wal(struct db *db);
 /* Closes; harmless on a zeroed struct. */
 void db_close(struct db *db);
 /* Sets the limit of the cache, and frees the unchanged pages beyond it. ERR_IO, ERR_CORRUPT. */
@@ -125,6 +127,8 @@ void db_release_idle(struct db *db);
 
 /* Opens a file without its WAL and without locks, for reading. Returns a result code of SQLite. Close *out also after an error. */
 int db_open_immutable(const char *path, sqlite3 **out);
+/* The same with another parameter of SQLite's URIs than immutable=1. */
+int db_open_read_only(const char *path, const char *parameter, sqlite3 **out);
 /* path + suffix, such as "-wal"; free with mem_free. */
 char *db_path_with(const char *path, const char *suffix);
 /* Removes a database that no process has open, with its -wal, -shm and -journal. A missing file is no error. ERR_IO. */

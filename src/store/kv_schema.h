@@ -206,6 +206,11 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
 /* The marks of src/kv/times.h. They are many, so system_readable leaves them out. */
 #define KV_IS_MARK "name > CAST('time/' AS BLOB) AND name < CAST('time0' AS BLOB)"
 #define KV_TIME_TEXT "strftime('%Y-%m-%d %H:%M:%S', CAST(value AS INTEGER) / 1000, 'unixepoch')"
+#define KV_TIME_OF(revision) \
+    "SELECT " KV_TIME_TEXT " FROM system" \
+    " WHERE name >= CAST(printf('time/%013d', " revision ") AS BLOB) AND name < CAST('time0' AS BLOB)" \
+    " AND " revision " > (SELECT revision FROM times_readable LIMIT 1)" \
+    " ORDER BY name LIMIT 1"
 #define KV_TIMES \
     "CREATE VIEW times_readable AS" \
     " SELECT CAST(substr(name, 6) AS INTEGER) AS revision," \
@@ -214,14 +219,65 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     " FROM system WHERE " KV_IS_MARK " ORDER BY name;" \
     \
     "CREATE VIEW history_times AS" \
-    " SELECT (SELECT " KV_TIME_TEXT " FROM system" \
-    "  WHERE name >= CAST(printf('time/%013d', h.revision) AS BLOB) AND name < CAST('time0' AS BLOB)" \
-    "  AND h.revision > (SELECT revision FROM times_readable LIMIT 1)" \
-    "  ORDER BY name LIMIT 1) AS time_utc, h.*" \
+    " SELECT (" KV_TIME_OF("h.revision") ") AS time_utc, h.*" \
     " FROM history_readable h;" \
     \
     "DROP VIEW IF EXISTS system_readable;" \
     KV_SYSTEM_READABLE(" AND NOT (" KV_IS_MARK ")")
+
+/* of_keys, of_history: further conditions. */
+#define KV_KEY_VIEWS(more_columns, of_keys, of_history) \
+    "CREATE VIEW kv_readable AS" \
+    " SELECT " SQL_PRINTABLE("c.key") " AS key," \
+    " " SQL_PRINTABLE("h.value") " AS value," \
+    " c.create_revision," \
+    " c.change >> 20 AS mod_revision," \
+    " c.version," \
+    " printf('%016x', c.lease) AS lease_hex" more_columns \
+    " FROM current c" \
+    " JOIN history h ON h.change = c.change" \
+    " WHERE c.deleted = 0" of_keys \
+    " ORDER BY c.key;" \
+    \
+    "CREATE VIEW history_readable AS" \
+    " SELECT change >> 20 AS revision," \
+    " change & 1048575 AS sub," \
+    " " SQL_PRINTABLE("key") " AS key," \
+    " CASE deleted WHEN 0 THEN 'put' ELSE 'delete' END AS event," \
+    " " SQL_PRINTABLE("value") " AS value," \
+    " create_revision," \
+    " version," \
+    " printf('%016x', lease) AS lease_hex," \
+    " change," \
+    " previous_change" more_columns \
+    " FROM history" of_history \
+    " ORDER BY change;"
+
+/* The rows of src/kv/group/ranges.h. During a split or merge a file also has rows of keys that its group does not serve. */
+#define KV_HAS_ROW(name) "EXISTS(SELECT 1 FROM system WHERE name = CAST(" name " AS BLOB))"
+#define KV_IS_RANGE      "name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)"
+#define KV_SERVES(key) \
+    "(NOT " KV_HAS_ROW("'ranges'") " OR EXISTS(SELECT 1 FROM system s WHERE " KV_IS_RANGE \
+    " AND " key " >= substr(name, 7) AND (s.value = x'' OR " key " < s.value)))"
+#define KV_NOTE ", CASE WHEN " KV_HAS_ROW("'ranges'") " THEN 'one group only; see holdfastctl sql' END AS note"
+
+/* Only group 0 knows the times of a lease, and its row lease/ID says that other groups may have keys (src/kv/group/group_lease.h). */
+#define KV_VIEWS_OF_A_GROUP \
+    "DROP VIEW IF EXISTS kv_readable;" \
+    "DROP VIEW IF EXISTS history_readable;" \
+    KV_KEY_VIEWS(KV_NOTE, " AND " KV_SERVES("c.key"), " WHERE " KV_SERVES("history.key")) \
+    \
+    "DROP VIEW IF EXISTS leases_readable;" \
+    "CREATE VIEW leases_readable AS" \
+    " SELECT printf('%016x', lease_id) AS lease_hex," \
+    " CASE WHEN has_times THEN ttl_s END AS ttl_s," \
+    " CASE WHEN has_times THEN max(0, deadline_us - cluster_time_us) / 1000000 END AS left_s," \
+    " CASE WHEN NOT " KV_HAS_ROW("printf('lease/%llu', lease_id)") " THEN (SELECT count(*) FROM current c" \
+    "  WHERE c.lease = lease_id AND c.lease <> 0 AND " KV_SERVES("c.key") ") END AS key_count" \
+    KV_NOTE \
+    " FROM leases, meta, (SELECT " KV_HAS_ROW("'map'") " OR NOT " KV_HAS_ROW("'ranges'") " AS has_times)" \
+    " WHERE has_times OR key_count > 0" \
+    " ORDER BY deadline_us;"
 
 /* From format 4 to 5, with feature level 3: rows have checksums, members have zones, revisions have times, and a permission
  * of a large role has a row of its own (auth_rows.c). */
@@ -242,6 +298,7 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     "ALTER TABLE meta ADD COLUMN checksum INTEGER;" \
     "UPDATE meta SET lacks_checksums = EXISTS(SELECT 1 FROM history) OR EXISTS(SELECT 1 FROM current);" \
     KV_RENEW_CHECKSUMS \
+    KV_VIEWS_OF_A_GROUP \
     KV_TIMES \
     "DROP VIEW IF EXISTS roles_readable;" \
     "CREATE VIEW roles_readable AS" \
@@ -305,31 +362,7 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     " jump_change INTEGER NOT NULL,"                                                             \
     " value BLOB NOT NULL);"                                                                     \
                                                                                                  \
-    "CREATE VIEW kv_readable AS"                                                                 \
-    " SELECT " SQL_PRINTABLE("c.key") " AS key,"                                                 \
-    " " SQL_PRINTABLE("h.value") " AS value,"                                                    \
-    " c.create_revision,"                                                                        \
-    " c.change >> 20 AS mod_revision,"                                                           \
-    " c.version,"                                                                                \
-    " printf('%016x', c.lease) AS lease_hex"                                                     \
-    " FROM current c"                                                                            \
-    " JOIN history h ON h.change = c.change"                                                     \
-    " WHERE c.deleted = 0"                                                                       \
-    " ORDER BY c.key;"                                                                           \
-                                                                                                 \
-    "CREATE VIEW history_readable AS"                                                            \
-    " SELECT change >> 20 AS revision,"                                                          \
-    " change & 1048575 AS sub,"                                                                  \
-    " " SQL_PRINTABLE("key") " AS key,"                                                          \
-    " CASE deleted WHEN 0 THEN 'put' ELSE 'delete' END AS event,"                                \
-    " " SQL_PRINTABLE("value") " AS value,"                                                      \
-    " create_revision,"                                                                          \
-    " version,"                                                                                  \
-    " printf('%016x', lease) AS lease_hex,"                                                      \
-    " change,"                                                                                   \
-    " previous_change"                                                                           \
-    " FROM history"                                                                              \
-    " ORDER BY change;"                                                                          \
+    KV_KEY_VIEWS("", "", "")                                                                     \
                                                                                                  \
     KV_MEMBERS_READABLE                                                                          \
                                                                                                  \

@@ -151,7 +151,10 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     if (error != OK) {
         goto out;
     }
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Woverlength-strings" /* gcc and clang have no limit of 4095 characters */
     static const char *const upgrades[] = {KV_UPGRADE_1, KV_UPGRADE_2, KV_UPGRADE_3, KV_UPGRADE_4};
+#pragma GCC diagnostic pop
     _Static_assert(KV_DB_FORMAT - 1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
     const struct db_settings settings = {
         .path = path,
@@ -205,6 +208,14 @@ out:
     }
     mem_free(path);
     return error;
+}
+
+void kv_writer_leave(struct kv_writer **w)
+{
+    if (*w != NULL) {
+        db_keep_wal(&(*w)->db);
+    }
+    kv_writer_close(w);
 }
 
 void kv_writer_close(struct kv_writer **w)

@@ -290,6 +290,7 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     if (error != OK) {
         goto out;
     }
+    db_keep_wal(&db->db);
     error = prepare_all(db);
     if (error == OK) {
         error = identity_read(db, &there, problem);

@@ -47,32 +47,62 @@ static inline uint64_t log_row_index(uint64_t id)
     " THEN CAST(" bytes " AS TEXT)"                                                                                  \
     " ELSE 'x''' || hex(" bytes ") || '''' END"
 
-/* key_at: where the key of a command begins. names: of operations beyond the first nine. */
-#define LOG_READABLE(key_at, names)                                                                           \
-    "CREATE VIEW log_readable AS"                                                                   \
-    " SELECT group_id,"                                                                             \
-    " idx,"                                                                                         \
-    " term,"                                                                                        \
-    " CASE type"                                                                                    \
-    "  WHEN 0 THEN 'noop'"                                                                          \
-    "  WHEN 1 THEN 'command'"                                                                       \
-    "  WHEN 2 THEN 'configuration'"                                                                 \
-    "  ELSE 'type ' || type END AS type,"                                                           \
-    " CASE WHEN type <> 1 THEN '' ELSE CASE op"                                                     \
-    "  WHEN 1 THEN 'put'"                                                                           \
-    "  WHEN 2 THEN 'delete_range'"                                                                  \
-    "  WHEN 3 THEN 'txn'"                                                                           \
-    "  WHEN 4 THEN 'compact'"                                                                       \
-    "  WHEN 5 THEN 'lease_grant'"                                                                   \
-    "  WHEN 6 THEN 'lease_revoke'"                                                                  \
-    "  WHEN 7 THEN 'lease_keepalive'"                                                               \
-    "  WHEN 8 THEN 'lease_expire'"                                                                  \
-    "  WHEN 9 THEN 'clock'"                                                                         \
-    names "  ELSE 'operation ' || op END END AS op,"                                                      \
+#define LOG_TYPE_NAME \
+    " CASE type" \
+    "  WHEN 0 THEN 'noop'" \
+    "  WHEN 1 THEN 'command'" \
+    "  WHEN 2 THEN 'configuration'" \
+    "  ELSE 'type ' || type END"
+
+/* names: of operations beyond the first nine. */
+#define LOG_OP_NAME(names) \
+    " CASE WHEN type <> 1 THEN '' ELSE CASE op" \
+    "  WHEN 1 THEN 'put'" \
+    "  WHEN 2 THEN 'delete_range'" \
+    "  WHEN 3 THEN 'txn'" \
+    "  WHEN 4 THEN 'compact'" \
+    "  WHEN 5 THEN 'lease_grant'" \
+    "  WHEN 6 THEN 'lease_revoke'" \
+    "  WHEN 7 THEN 'lease_keepalive'" \
+    "  WHEN 8 THEN 'lease_expire'" \
+    "  WHEN 9 THEN 'clock'" \
+    names "  ELSE 'operation ' || op END END"
+
+#define LOG_NAMES_0_2 \
+    "  WHEN 40 THEN 'auth'" \
+    "  WHEN 11 THEN 'map'" \
+    "  WHEN 12 THEN 'bound'" \
+    "  WHEN 13 THEN 'leader'"
+
+#define LOG_NAMES_0_3 \
+    "  WHEN 10 THEN 'at'" \
+    "  WHEN 14 THEN 'prepare'" \
+    "  WHEN 15 THEN 'decide'" \
+    "  WHEN 16 THEN 'finish'" \
+    "  WHEN 17 THEN 'resolve'" \
+    "  WHEN 18 THEN 'transfer'" \
+    "  WHEN 19 THEN 'lease_join'" \
+    "  WHEN 20 THEN 'lease_count'" \
+    "  WHEN 21 THEN 'done'" \
+    "  WHEN 22 THEN 'time'" \
+    "  WHEN 23 THEN 'backup'" \
+    "  WHEN 41 THEN 'checked'"
+
+/* An entry with operation 10 or 41 contains another command after its header of 20 bytes; op and key_size are those of that command. */
+#define LOG_KEY_AT "CASE substr(data, 2, 1) WHEN x'0a' THEN 41 WHEN x'29' THEN 41 ELSE 21 END"
+
+/* key_at: where the key of a command begins. */
+#define LOG_READABLE(key_at, names) \
+    "CREATE VIEW log_readable AS" \
+    " SELECT group_id," \
+    " idx," \
+    " term," \
+    LOG_TYPE_NAME " AS type," \
+    LOG_OP_NAME(names) " AS op," \
     " CASE WHEN type <> 1 THEN '' ELSE " SQL_PRINTABLE("substr(data, " key_at ", key_size)") " END AS key," \
-    " length(data) AS size,"                                                                        \
-    " printf('%016x', origin) AS origin_hex,"                                                       \
-    " printf('%016x', request_id) AS request_hex"                                                   \
+    " length(data) AS size," \
+    " printf('%016x', origin) AS origin_hex," \
+    " printf('%016x', request_id) AS request_hex" \
     " FROM log;"
 
 #define LOG_READABLE_VIEW LOG_READABLE("21", "")
@@ -85,18 +115,11 @@ static inline uint64_t log_row_index(uint64_t id)
 /* From format 2 to 3, with feature level 1: the tables stay as they are. */
 #define LOG_UPGRADE_2 ""
 
-/* From format 3 to 4, with feature level 2. An entry with operation 10 or 41 contains another command after
- * its header of 20 bytes; op and key_size are those of that command. */
-#define LOG_UPGRADE_3                                                           \
-    "DROP VIEW log_readable; "                                                  \
-    LOG_READABLE("CASE substr(data, 2, 1) WHEN x'0a' THEN 41 WHEN x'29' THEN 41 ELSE 21 END",      \
-                 "  WHEN 40 THEN 'auth'"                                        \
-                 "  WHEN 11 THEN 'map'"                                         \
-                 "  WHEN 12 THEN 'bound'"                                       \
-                 "  WHEN 13 THEN 'leader'")
+/* From format 3 to 4, with feature level 2. */
+#define LOG_UPGRADE_3 "DROP VIEW log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2)
 
-/* From format 4 to 5, with feature level 3: the tables stay as they are. */
-#define LOG_UPGRADE_4 ""
+/* From format 4 to 5, with feature level 3: every operation has a name. */
+#define LOG_UPGRADE_4 "DROP VIEW IF EXISTS log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2 LOG_NAMES_0_3)
 
 #define LOG_SCHEMA                                                                                  \
     "CREATE TABLE node("                                                                            \

@@ -20,7 +20,8 @@ def stop(node: e2e.Node, group: int = 0) -> str:
     """Stops the node, and returns the path of the table, which now has all its pages."""
     node.drop_client()
     assert node.terminate() == 0
-    assert not os.path.exists(table_of(node, group) + "-wal"), "a stop during a scan has left the write-ahead log"
+    wal = table_of(node, group) + "-wal"
+    assert not os.path.exists(wal) or os.path.getsize(wal) == 0, "a stop during a scan has left the write-ahead log"
     return table_of(node, group)
 
 

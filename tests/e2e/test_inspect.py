@@ -18,10 +18,10 @@ PARTITION_VIEWS = {"partitions_readable", "ranges_readable", "system_readable"}
 
 
 def commands():
-    """Lines that begin with sqlite3 inside the document's fenced blocks."""
+    """The document's commands for the single files. test_sql.py runs the others."""
     with open(DOCUMENT, encoding="utf-8") as file:
         blocks = re.findall(r"^```\w*\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL)
-    return [line for block in blocks for line in block.splitlines() if line.startswith("sqlite3 ")]
+    return [line for block in blocks for line in block.splitlines() if line.startswith("sqlite3 -readonly ")]
 
 
 def needs_partitions(command):
@@ -43,7 +43,7 @@ def sqlite(node, file, sql):
 def documented_tables():
     with open(DOCUMENT, encoding="utf-8") as file:
         text = file.read()
-    rows = re.findall(r"^\| `(\w+)` \| [^|]* \| (.*) \|$", text, re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)` \| [^|\n]* \| (.*) \|$", text, re.MULTILINE)
     documented = {}
     for table, columns in rows:
         without = re.sub(r"\([^)]*\)", "", columns.replace("\\|", "/"))

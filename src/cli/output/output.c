@@ -44,11 +44,11 @@ void table_cell(struct table *t, const char *format, ...)
     t->cells[t->cell_count++] = mem_strdup(text);
 }
 
-static void print_rule(const struct table *t, FILE *out)
+void table_print_rule(const size_t *widths, size_t columns, FILE *out)
 {
-    for (size_t c = 0; c < t->columns; c++) {
+    for (size_t c = 0; c < columns; c++) {
         fputs("+-", out);
-        for (size_t i = 0; i <= t->widths[c]; i++) {
+        for (size_t i = 0; i <= widths[c]; i++) {
             fputc('-', out);
         }
     }
@@ -69,9 +69,9 @@ void table_print_part(struct table *t, FILE *out)
         return;
     }
     if (!t->titles_printed) {
-        print_rule(t, out);
+        table_print_rule(t->widths, t->columns, out);
         print_row(t, out, t->titles);
-        print_rule(t, out);
+        table_print_rule(t->widths, t->columns, out);
         t->titles_printed = true;
     }
     for (; t->printed_count + t->columns <= t->cell_count; t->printed_count += t->columns) {
@@ -84,7 +84,7 @@ void table_print(struct table *t, FILE *out)
 {
     table_print_part(t, out);
     if (t->columns > 0) {
-        print_rule(t, out);
+        table_print_rule(t->widths, t->columns, out);
     }
     for (size_t i = 0; i < t->cell_count; i++) {
         mem_free(t->cells[i]);

@@ -371,7 +371,7 @@ static void destroy(void *self)
     }
     mem_free(a->waiting);
     MSG_FREE(a->install);
-    kv_writer_close(&a->writer);
+    kv_writer_leave(&a->writer);
     mem_free(a);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Runs every command of docs/inspect.md as it is written there, in the data directory of a node that has both files
+ * Runs every `sqlite3 -readonly` of docs/inspect.md as it is written there, in the data directory of a node that has both files
  * open. The node must not be disturbed.
  */
 #include "store_test.h"
@@ -8,7 +8,7 @@
 #include "command.h"
 #include "partition.h"
 
-#define COMMANDS_EXPECTED 19
+#define COMMANDS_EXPECTED 12
 
 static struct log_db *make_log(const char *folder)
 {
@@ -103,7 +103,7 @@ static void every_command_works(void)
     FILE *document = fopen("docs/inspect.md", "re");
     CU_ASSERT_PTR_NOT_NULL_FATAL(document);
     while (fgets(line, sizeof(line), document) != NULL) {
-        if (strncmp(line, "sqlite3 ", 8) != 0) {
+        if (strncmp(line, "sqlite3 -readonly ", strlen("sqlite3 -readonly ")) != 0) {
             continue;
         }
         commands++;

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * inspect.h: SQL over all files of a node, which may be running (docs/inspect.md, docs/decisions/0170). It is for another process
+ * than the node. It writes nothing into the data directory, and has files open only during a call.
+ */
+#ifndef HOLDFAST_INSPECT_H
+#define HOLDFAST_INSPECT_H
+
+#include "base.h"
+
+struct inspect;
+
+/*
+ * data_dir     borrowed until inspect_close
+ * interrupted  called often during a statement; true ends it with an error
+ *
+ * It opens no file yet. ERR_INVALID: this SQLite cannot create the views.
+ */
+MUST_USE enum err inspect_open(const char *data_dir, bool (*interrupted)(void), struct inspect **out,
+                               struct problem *problem);
+void inspect_close(struct inspect **inspect);
+/* What the files lacked during the last call, as lines for the operator; "": nothing. Borrowed until the next call. */
+const char *inspect_notes(const struct inspect *s);
+
+/* Whether the text ends with a whole statement and its semicolon. */
+bool inspect_is_complete(const char *sql);
+/* Runs the first statement of *sql to its end, keeps the answer, and moves *sql behind it. A large answer is kept in a temporary
+ * file. ERR_INVALID: the statement has failed, or would write. ERR_IO. */
+MUST_USE enum err inspect_run(struct inspect *s, const char **sql, struct problem *problem);
+
+enum cell_kind { CELL_NULL, CELL_NUMBER, CELL_TEXT, CELL_BLOB };
+struct inspect_cell {
+    enum cell_kind kind;
+    struct view bytes; /* a number as text. A text need not be UTF-8 */
+};
+
+/* Of the last answer. There are 0 after an empty statement. */
+size_t inspect_column_count(const struct inspect *s);
+const char *inspect_column_name(const struct inspect *s, size_t column);
+/* The next cell of that answer, row by row; borrowed until the next call. ERR_NOT_FOUND after the last; then it begins again.
+ * ERR_IO, also if it is interrupted. */
+MUST_USE enum err inspect_next_cell(struct inspect *s, struct inspect_cell *out);
+
+/* Writes all views as tables into an empty file. The keys and their history are those of *revision. ERR_INVALID, ERR_IO: the caller
+ * removes the file. */
+MUST_USE enum err inspect_save(struct inspect *s, const char *path, int64_t *revision, struct problem *problem);
+
+#endif

@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sql_command.c: `sql` finds the files of the node on this machine, and runs a query, a script or a dialogue on them (inspect.h). */
+#include "sql_output.h"
+
+#include "cli/cli.h"
+#include "cli/output/go_quote.h"
+
+#include <editline/readline.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <locale.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define BLANKS            " \t\r\n"
+#define HISTORY_LINES_MAX 1000
+
+static const char help[] = "End a query with a semicolon. Ctrl-C stops it.\n"
+                           "  .tables                 the views and their columns\n"
+                           "  .mode " SQL_FORMATS "    how answers are printed\n"
+                           "  .quit                   or Ctrl-D\n";
+static const char views[] =
+    "SELECT s.name AS view, (SELECT group_concat(name, ', ') FROM pragma_table_info(s.name)) AS columns"
+    " FROM sqlite_schema s WHERE s.name NOT GLOB '_*' ORDER BY 1";
+
+struct shell {
+    struct inspect *inspect;
+    enum sql_format format;
+    uint64_t notes_checksum; /* of those that were printed last */
+    bool ended;
+};
+
+static volatile sig_atomic_t interrupted;
+
+static void on_signal(int number)
+{
+    interrupted = number;
+}
+
+static bool is_interrupted(void)
+{
+    return interrupted != 0;
+}
+
+static void catch_signal(int number)
+{
+    (void)sigaction(number, &(struct sigaction){.sa_handler = on_signal}, NULL);
+}
+
+/* An error of SQLite may quote a key or a value. */
+static void say(struct view text)
+{
+    struct buffer shown = {0};
+    go_quote_if_needed(text, &shown);
+    buffer_u8(&shown, 0);
+    fprintf(stderr, "holdfastctl: %s\n", (const char *)shown.data);
+    buffer_free(&shown);
+}
+
+static void say_new_notes(struct shell *shell)
+{
+    const char *notes = inspect_notes(shell->inspect);
+    uint64_t checksum = checksum64(view_of_text(notes));
+    while (checksum != shell->notes_checksum && *notes != '\0') {
+        size_t size = strcspn(notes, "\n");
+        say(view_of(notes, size));
+        notes += size + 1;
+    }
+    shell->notes_checksum = checksum;
+}
+
+/* ---- queries ---------------------------------------------------------------------------------------- */
+
+static bool run_sql(struct shell *shell, const char *sql)
+{
+    struct problem problem = {""};
+    while (*sql != '\0') {
+        if (inspect_run(shell->inspect, &sql, &problem) != OK) {
+            say(view_of_text(problem.text));
+            if (strstr(problem.text, "no such table") != NULL || strstr(problem.text, "no such column") != NULL) {
+                fputs("  help: the query .tables lists the views and their columns\n", stderr);
+            }
+            return false;
+        }
+        if (sql_output_print(shell->inspect, shell->format) != OK) {
+            say(view_of_text(is_interrupted() ? "interrupted" : "the answer could not be printed to its end"));
+            clearerr(stdout);
+            return false;
+        }
+        say_new_notes(shell);
+    }
+    return true;
+}
+
+/* text: SQL, or a command that begins with a dot. */
+static bool run_text(struct shell *shell, const char *text)
+{
+    char command[16] = "", word[16] = "";
+    if (sscanf(text, " .%15[a-z] %15[a-z]", command, word) < 1) {
+        return run_sql(shell, text);
+    }
+    if (usage_choice(command, "tables|schema") >= 0) {
+        return run_sql(shell, views);
+    }
+    int format = usage_choice(word, SQL_FORMATS);
+    if (strcmp(command, "mode") == 0 && format >= 0) {
+        shell->format = (enum sql_format)format;
+    } else if (usage_choice(command, "quit|exit") >= 0) {
+        shell->ended = true;
+    } else if (strcmp(command, "help") == 0) {
+        fputs(help, stdout);
+    } else {
+        fprintf(stderr, "holdfastctl: cannot do \".%s%s%s\". %s", command, word[0] != '\0' ? " " : "", word, help);
+        return false;
+    }
+    return true;
+}
+
+/* Adds a line to the text that waits, and runs that if it is complete. */
+static bool take_line(struct shell *shell, struct buffer *waiting, const char *line)
+{
+    const char *start = line + strspn(line, BLANKS);
+    bool first = waiting->size == 0;
+    if (first && (*start == '\0' || strncmp(start, "--", 2) == 0)) {
+        return true;
+    }
+    waiting->size -= first ? 0 : 1;
+    buffer_append(waiting, line, strcspn(line, "\n"));
+    buffer_append(waiting, "\n", sizeof("\n"));
+    const char *text = (const char *)waiting->data;
+    if (!(first && *start == '.') && !inspect_is_complete(text)) {
+        return true;
+    }
+    waiting->size = 0;
+    return run_text(shell, text);
+}
+
+static bool run_script(struct shell *shell)
+{
+    struct buffer waiting = {0};
+    char *line = NULL;
+    size_t capacity = 0, number = 0;
+    bool good = true;
+    for (; good && !shell->ended && getline(&line, &capacity, stdin) >= 0; number++) {
+        good = take_line(shell, &waiting, line);
+    }
+    good = good && (waiting.size == 0 || run_text(shell, (const char *)waiting.data));
+    if (!good) {
+        fprintf(stderr, "holdfastctl: stopped at line %zu of the input\n", number);
+    }
+    free(line);
+    buffer_free(&waiting);
+    return good;
+}
+
+static bool run_dialogue(struct shell *shell, const char *data_dir)
+{
+    struct buffer waiting = {0};
+    struct problem problem = {""};
+    const char *probe = "SELECT 1";
+    if (inspect_run(shell->inspect, &probe, &problem) != OK) {
+        say(view_of_text(problem.text));
+        return false;
+    }
+    rl_outstream = stderr;
+    fprintf(stderr, "Reading %s. %s", data_dir, help);
+    say_new_notes(shell);
+    catch_signal(SIGINT);
+    using_history();
+    stifle_history(HISTORY_LINES_MAX);
+    rl_inhibit_completion = 1;
+    while (!shell->ended) {
+        interrupted = 0;
+        char *line = readline(waiting.size == 0 ? "sql> " : "...> ");
+        if (line == NULL) {
+            shell->ended = !is_interrupted();
+            waiting.size = 0;
+            fputc('\n', stderr);
+            continue;
+        }
+        if (line[0] != '\0') {
+            (void)add_history(line);
+        }
+        interrupted = 0;
+        (void)take_line(shell, &waiting, line);
+        free(line);
+    }
+    buffer_free(&waiting);
+    return true;
+}
+
+/* ---- --save ----------------------------------------------------------------------------------------- */
+
+/* It replaces no file, because the name may be that of a node's file. */
+static bool save(struct shell *shell, const char *path)
+{
+    struct problem problem = {""};
+    int64_t revision = 0;
+    catch_signal(SIGINT);
+    catch_signal(SIGTERM);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd < 0) {
+        fprintf(stderr, "holdfastctl: %s cannot be created: %s\n", path, strerror(errno));
+        return false;
+    }
+    (void)close(fd);
+    if (inspect_save(shell->inspect, path, &revision, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s was not saved: %s\n", path, problem.text);
+        (void)unlink(path);
+        return false;
+    }
+    say_new_notes(shell);
+    if (shell->format == SQL_JSON) {
+        printf("{\"revision\":%" PRId64 "}\n", revision);
+    } else {
+        printf("Saved revision %" PRId64 " as %s\n", revision, path);
+    }
+    return true;
+}
+
+/* ---- the command ------------------------------------------------------------------------------------ */
+
+static bool is_folder(const char *path)
+{
+    struct stat facts;
+    return stat(path, &facts) == 0 && S_ISDIR(facts.st_mode);
+}
+
+/* Free it with mem_free. NULL: the reason has been printed. */
+static char *find_data_dir(const struct cli_arguments *arguments)
+{
+    const char *named = arguments->file != NULL ? arguments->file : arguments->node_config;
+    if (named != NULL && is_folder(named)) {
+        return mem_strdup(named);
+    }
+    struct config *config = mem_zalloc(sizeof(*config));
+    struct problem problem = {""};
+    char *found = NULL;
+    /* Unlike config_load, this needs neither the network nor the environment of the service. */
+    if (config_load_declared(named != NULL ? named : CLI_CONFIG_DEFAULT, config, &problem) == OK) {
+        found = mem_strdup(config->data_dir[0] != '\0' ? config->data_dir : CONFIG_DATA_DIR);
+    } else {
+        fprintf(
+            stderr,
+            "holdfastctl: %s\n  help: sql reads a node on this machine; -f names its configuration or its data directory\n",
+            problem.text);
+    }
+    if (found != NULL && named == NULL && arguments->endpoints_given) {
+        fprintf(stderr, "holdfastctl: sql asks no endpoint; it reads %s\n", found);
+    }
+    config_free(config);
+    mem_free(config);
+    return found;
+}
+
+/* Each group has three files, and a shell usually allows 1024. */
+static void allow_many_files(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+static bool run(struct shell *shell, const struct cli_arguments *arguments, const char *data_dir)
+{
+    if (arguments->save_file != NULL) {
+        return save(shell, arguments->save_file);
+    }
+    if (arguments->word_count > 1) {
+        return run_text(shell, arguments->words[1]);
+    }
+    return isatty(STDIN_FILENO) ? run_dialogue(shell, data_dir) : run_script(shell);
+}
+
+int command_sql(const struct cli_arguments *arguments)
+{
+    if (arguments->save_file != NULL && (arguments->word_count > 1 || arguments->csv)) {
+        return cli_misuse(arguments, "--save writes all views into an SQLite file; expected no QUERY and no --csv");
+    }
+    if (arguments->csv && arguments->output != OUTPUT_SIMPLE) {
+        return cli_misuse(arguments, "expected --csv or --output, not both");
+    }
+    struct shell shell = {.format = arguments->csv ? SQL_CSV : arguments->output == OUTPUT_JSON ? SQL_JSON : SQL_TABLE};
+    struct problem problem = {""};
+    bool good = false;
+    char *data_dir = find_data_dir(arguments);
+    if (data_dir == NULL) {
+        return CLI_FAILED;
+    }
+    (void)setlocale(LC_CTYPE, "C.UTF-8"); /* for the line editor, and the widths of characters */
+    allow_many_files();
+    if (inspect_open(data_dir, is_interrupted, &shell.inspect, &problem) == OK) {
+        good = run(&shell, arguments, data_dir);
+        inspect_close(&shell.inspect);
+    } else {
+        say(view_of_text(problem.text));
+    }
+    mem_free(data_dir);
+    return good ? CLI_OK : CLI_FAILED;
+}

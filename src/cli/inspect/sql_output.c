@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sql_output.c: see sql_output.h. */
+#include "sql_output.h"
+
+#include "api/json/base64.h"
+#include "cli/cli.h"
+#include "cli/output/go_quote.h"
+#include "text.h"
+
+#include <jansson.h>
+#include <string.h>
+#include <unistd.h>
+#include <wchar.h>
+
+#define COLUMN_WIDTH_MAX 100 /* a wider cell does not widen the other rows */
+
+struct printer {
+    struct inspect *answer;
+    size_t columns;
+    size_t *widths;
+    struct buffer text; /* of the present cell */
+    bool escapes;       /* control characters must not reach the output */
+    bool has_rows;
+};
+
+typedef void cell_fn(struct printer *p, size_t column, struct inspect_cell cell);
+
+static void each_title(struct printer *p, cell_fn *visit)
+{
+    for (size_t i = 0; i < p->columns; i++) {
+        visit(p, i, (struct inspect_cell){CELL_TEXT, view_of_text(inspect_column_name(p->answer, i))});
+    }
+}
+
+static enum err each_cell(struct printer *p, cell_fn *visit)
+{
+    struct inspect_cell cell;
+    enum err error = OK;
+    for (size_t i = 0; (error = inspect_next_cell(p->answer, &cell)) == OK; i++) {
+        visit(p, i % p->columns, cell);
+    }
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+static bool is_binary(struct inspect_cell cell)
+{
+    return cell.kind == CELL_BLOB || !utf8_valid(cell.bytes);
+}
+
+static bool has_byte(struct view text, int byte)
+{
+    return text.size > 0 && memchr(text.data, byte, text.size) != NULL;
+}
+
+/* Borrowed until the next call. */
+static struct view text_of(struct printer *p, struct inspect_cell cell)
+{
+    static const uint8_t digits[] = "0123456789ABCDEF";
+    p->text.size = 0;
+    if (p->escapes && cell.kind != CELL_BLOB) {
+        go_quote_if_needed(cell.bytes, &p->text);
+    } else if (is_binary(cell) || has_byte(cell.bytes, 0)) {
+        buffer_append(&p->text, "x'", 2);
+        for (size_t i = 0; i < cell.bytes.size; i++) {
+            buffer_u8(&p->text, digits[cell.bytes.data[i] >> 4]);
+            buffer_u8(&p->text, digits[cell.bytes.data[i] & 15]);
+        }
+        buffer_u8(&p->text, '\'');
+    } else {
+        return cell.bytes;
+    }
+    return view_of(p->text.data, p->text.size);
+}
+
+/* ---- table ------------------------------------------------------------------------------------------ */
+
+/* text: valid UTF-8. */
+static size_t width_of(struct view text)
+{
+    size_t width = 0;
+    for (size_t at = 0; at < text.size && width < COLUMN_WIDTH_MAX;) {
+        uint32_t code = 0;
+        at += utf8_next(view_of(text.data + at, text.size - at), &code);
+        int places = wcwidth((wchar_t)code);
+        width += places >= 0 ? (size_t)places : 1;
+    }
+    return width;
+}
+
+static void measure(struct printer *p, size_t column, struct inspect_cell cell)
+{
+    p->widths[column] = MAX(p->widths[column], width_of(text_of(p, cell)));
+}
+
+static void print_padded(struct printer *p, size_t column, struct inspect_cell cell)
+{
+    struct view text = text_of(p, cell);
+    fputs("| ", stdout);
+    print_bytes(text);
+    printf("%*s %s", (int)(p->widths[column] - width_of(text)), "", column + 1 == p->columns ? "|\n" : "");
+}
+
+static enum err print_table(struct printer *p)
+{
+    each_title(p, measure);
+    enum err error = each_cell(p, measure);
+    if (error == OK) {
+        table_print_rule(p->widths, p->columns, stdout);
+        each_title(p, print_padded);
+        table_print_rule(p->widths, p->columns, stdout);
+        error = each_cell(p, print_padded);
+        table_print_rule(p->widths, p->columns, stdout);
+    }
+    return error;
+}
+
+/* ---- CSV (RFC 4180) and JSON ------------------------------------------------------------------------ */
+
+static void print_csv_field(struct printer *p, size_t column, struct inspect_cell cell)
+{
+    struct view text = text_of(p, cell);
+    if (has_byte(text, '"') || has_byte(text, ',') || has_byte(text, '\n') || has_byte(text, '\r') ||
+        (text.size == 0 && cell.kind != CELL_NULL)) {
+        putchar('"');
+        for (size_t i = 0; i < text.size; i++) {
+            if (text.data[i] == '"') {
+                putchar('"');
+            }
+            putchar(text.data[i]);
+        }
+        putchar('"');
+    } else {
+        print_bytes(text);
+    }
+    putchar(column + 1 == p->columns ? '\n' : ',');
+}
+
+/* text: valid UTF-8. */
+static void print_json_string(const struct printer *p, struct view text)
+{
+    json_t *string = json_stringn(text.size > 0 ? (const char *)text.data : "", text.size);
+    (void)json_dumpf(string, stdout, JSON_ENCODE_ANY | (p->escapes ? JSON_ENSURE_ASCII : 0));
+    json_decref(string);
+}
+
+static void print_json_field(struct printer *p, size_t column, struct inspect_cell cell)
+{
+    bool binary = is_binary(cell);
+    fputs(column > 0 ? "," : p->has_rows ? ",\n{" : "{", stdout);
+    p->has_rows = true;
+    p->text.size = 0;
+    go_quote_if_needed(view_of_text(inspect_column_name(p->answer, column)), &p->text);
+    buffer_append(&p->text, "_base64", binary ? strlen("_base64") : 0);
+    print_json_string(p, view_of(p->text.data, p->text.size));
+    putchar(':');
+    if (binary) {
+        p->text.size = 0;
+        base64_write(&p->text, cell.bytes);
+        print_json_string(p, view_of(p->text.data, p->text.size));
+    } else if (cell.kind == CELL_TEXT) {
+        print_json_string(p, cell.bytes);
+    } else {
+        print_bytes(cell.kind == CELL_NULL ? view_of_text("null") : cell.bytes);
+    }
+    fputs(column + 1 == p->columns ? "}" : "", stdout);
+}
+
+enum err sql_output_print(struct inspect *s, enum sql_format format)
+{
+    struct printer p = {
+        .answer = s, .columns = inspect_column_count(s), .escapes = format == SQL_TABLE || isatty(STDOUT_FILENO)};
+    enum err error = OK;
+    if (p.columns == 0) {
+        return OK;
+    }
+    p.widths = mem_zalloc(p.columns * sizeof(*p.widths));
+    switch (format) {
+    case SQL_TABLE:
+        error = print_table(&p);
+        break;
+    case SQL_JSON:
+        putchar('[');
+        error = each_cell(&p, print_json_field);
+        puts(error == OK ? "]" : "");
+        break;
+    case SQL_CSV:
+        each_title(&p, print_csv_field);
+        error = each_cell(&p, print_csv_field);
+        break;
+    }
+    buffer_free(&p.text);
+    mem_free(p.widths);
+    return fflush(stdout) != 0 || ferror(stdout) ? ERR_IO : error;
+}

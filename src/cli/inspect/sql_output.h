@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sql_output.h: prints the answer of an SQL statement. It holds one cell in memory, and cuts none off. */
+#ifndef HOLDFAST_CLI_SQL_OUTPUT_H
+#define HOLDFAST_CLI_SQL_OUTPUT_H
+
+#include "inspect.h"
+
+#define SQL_FORMATS "table|json|csv"
+enum sql_format { SQL_TABLE, SQL_JSON, SQL_CSV };
+
+/* After inspect_run. ERR_IO: the output is not complete. */
+MUST_USE enum err sql_output_print(struct inspect *s, enum sql_format format);
+
+#endif

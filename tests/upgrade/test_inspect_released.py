@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`holdfastctl sql` on the files of released versions, and `holdfastctl du` beside a member of 0.2."""
+import json
+import pathlib
+import sys
+import tarfile
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+
+import cluster as e2e  # noqa: E402
+import ctl  # noqa: E402
+import inspecting  # noqa: E402
+import released  # noqa: E402
+
+
+class Released(unittest.TestCase):
+    def test_sql_reads_their_files(self):
+        for name in ("three", "0.2-one", "0.2-partitions"):
+            with self.subTest(name):
+                cluster = e2e.Cluster(1)
+                self.addCleanup(cluster.close)
+                with tarfile.open(pathlib.Path(__file__).parent / "data" / f"{name}.tar.xz") as archive:
+                    archive.extractall(cluster.directory)
+                expected = json.loads(pathlib.Path(cluster.directory, "expected.json").read_text(encoding="utf-8"))["answers"]
+                node, copy = cluster["n1"], f"{cluster.directory}/copy.db"
+                before = inspecting.files(node)
+                revision = json.loads(inspecting.sql(node, "--save", copy, "-o", "json"))["revision"]
+                self.assertEqual(inspecting.plain(copy, "SELECT count(*) FROM keys"), [(len(expected["revisions"][str(revision)]),)])
+                self.assertEqual(inspecting.rows(node, "SELECT op FROM log WHERE op GLOB 'operation*'"), [])
+                self.assertEqual(inspecting.files(node), before)
+
+    def test_du_says_that_a_replica_is_too_old(self):
+        cluster = e2e.Cluster(2, extra='partitions = ({ name = "a"; to = "m"; }, { name = "z"; from = "m"; nodes = ["n2"]; voters = 1; });')
+        self.addCleanup(cluster.close)
+        new, old = cluster
+        old.program = str(released.programs(released.V0_2) / "holdfastd")
+        cluster.start()
+        for key in ("a", "z"):
+            new.client.put(key, "v")
+        self.assertEqual(inspecting.folders_by_du(new, "a"), [("a", 1, 2, 0, 0)])
+        self.assertIn("runs holdfast 0.2", ctl.ctl(new.client_address, "du")[2])
+        self.assertEqual(new.client.range("z").count, 1)
+
+
+if __name__ == "__main__":
+    e2e.main()
