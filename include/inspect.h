@@ -19,7 +19,7 @@ struct inspect;
 MUST_USE enum err inspect_open(const char *data_dir, bool (*interrupted)(void), struct inspect **out,
                                struct problem *problem);
 void inspect_close(struct inspect **inspect);
-/* What the files lacked during the last call, as lines for the operator; "": nothing. Borrowed until the next call. */
+/* Lines for the operator about data that the last call lacked; "": none. Borrowed until the next call. */
 const char *inspect_notes(const struct inspect *s);
 
 /* Whether the text ends with a whole statement and its semicolon. */

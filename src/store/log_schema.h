@@ -105,6 +105,30 @@ static inline uint64_t log_row_index(uint64_t id)
     " printf('%016x', request_id) AS request_hex" \
     " FROM log;"
 
+/* no_vote: further cases of may_not_vote. */
+#define LOG_STATUS(no_vote) \
+    "CREATE VIEW status AS" \
+    " SELECT h.group_id," \
+    " n.cluster," \
+    " n.name," \
+    " printf('%016x', n.member_id) AS member_id_hex," \
+    " printf('%016x', n.cluster_id) AS cluster_id_hex," \
+    " n.boot_number," \
+    " h.current_term," \
+    " printf('%016x', h.voted_for) AS voted_for_hex," \
+    " printf('%016x', h.leader) AS leader_id_hex," \
+    " h.leader = n.member_id AS is_leader," \
+    " h.trimmed_index + 1 AS first_index," \
+    " h.last_log_index," \
+    " h.last_log_term," \
+    " h.commit_index," \
+    " h.persist_seq," \
+    " CASE h.may_not_vote WHEN 0 THEN 'yes'" no_vote " ELSE 'no: damaged, not yet caught up' END AS may_vote," \
+    " g.kv_generation" \
+    " FROM hard_state h" \
+    " CROSS JOIN node n" \
+    " LEFT JOIN groups g USING(group_id);"
+
 #define LOG_READABLE_VIEW LOG_READABLE("21", "")
 
 /* From format 1 to 2. */
@@ -118,8 +142,11 @@ static inline uint64_t log_row_index(uint64_t id)
 /* From format 3 to 4, with feature level 2. */
 #define LOG_UPGRADE_3 "DROP VIEW log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2)
 
-/* From format 4 to 5, with feature level 3: every operation has a name. */
-#define LOG_UPGRADE_4 "DROP VIEW IF EXISTS log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2 LOG_NAMES_0_3)
+/* From format 4 to 5, with feature level 3: every operation has a name, and a former replica is not called damaged. */
+#define LOG_UPGRADE_4 \
+    "DROP VIEW IF EXISTS status; " \
+    LOG_STATUS(" WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'") \
+    "DROP VIEW IF EXISTS log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2 LOG_NAMES_0_3)
 
 #define LOG_SCHEMA                                                                                  \
     "CREATE TABLE node("                                                                            \
@@ -162,27 +189,7 @@ static inline uint64_t log_row_index(uint64_t id)
                                                                                                     \
     LOG_READABLE_VIEW                                                                               \
                                                                                                     \
-    "CREATE VIEW status AS"                                                                         \
-    " SELECT h.group_id,"                                                                           \
-    " n.cluster,"                                                                                   \
-    " n.name,"                                                                                      \
-    " printf('%016x', n.member_id) AS member_id_hex,"                                               \
-    " printf('%016x', n.cluster_id) AS cluster_id_hex,"                                             \
-    " n.boot_number,"                                                                               \
-    " h.current_term,"                                                                              \
-    " printf('%016x', h.voted_for) AS voted_for_hex,"                                               \
-    " printf('%016x', h.leader) AS leader_id_hex,"                                                  \
-    " h.leader = n.member_id AS is_leader,"                                                         \
-    " h.trimmed_index + 1 AS first_index,"                                                          \
-    " h.last_log_index,"                                                                            \
-    " h.last_log_term,"                                                                             \
-    " h.commit_index,"                                                                              \
-    " h.persist_seq,"                                                                               \
-    " CASE h.may_not_vote WHEN 0 THEN 'yes' ELSE 'no: damaged, not yet caught up' END AS may_vote," \
-    " g.kv_generation"                                                                              \
-    " FROM hard_state h"                                                                            \
-    " CROSS JOIN node n"                                                                            \
-    " LEFT JOIN groups g USING(group_id);"
+    LOG_STATUS("")
 
 /* clang-format on */
 

@@ -29,6 +29,11 @@ def wait_for_keys(node, count):
     e2e.wait_until(lambda: rows(node, "SELECT count(*) FROM keys") == [(count,)], f"the files have {count} keys")
 
 
+def wait_for_format(node, group):
+    """A new group takes the cluster's feature level a moment after its start."""
+    e2e.wait_until(lambda: plain(f"{node.data_dir}/group-{group}/kv.db", "PRAGMA user_version") >= [(5,)], "the group has format 5")
+
+
 def open_files(pid, node):
     return [path for path in pathlib.Path(f"/proc/{pid}/fd").iterdir() if node.data_dir in os.path.realpath(path)]
 
@@ -101,7 +106,8 @@ class Running(e2e.ClusterTest):
     def test_formats(self):
         query = "SELECT key, value, lease_hex AS l, version AS v FROM keys WHERE key >= 'text'"
         self.assertEqual(json.loads(sql(self.node, "-o", "json", query)),
-                         [{"key": "text", "value": AWKWARD, "l": None, "v": 1}, {"key_base64": "ev8=", "value_base64": "AAE=", "l": None, "v": 1}])
+                         [{"key": "text", "value": AWKWARD, "l": None, "v": 1},
+                          {"key_base64": "ev8=", "value_base64": "AAE=", "l": None, "v": 1}])
         self.assertEqual(list(csv.reader(io.StringIO(sql(self.node, "--csv", query)))),
                          [["key", "value", "l", "v"], ["text", AWKWARD, "", "1"], ["x'7AFF'", "x'0001'", "", "1"]])
         self.assertEqual(sql(self.node, query).splitlines()[3:5],
@@ -113,10 +119,14 @@ class Running(e2e.ClusterTest):
         for words, text in ((["SELEC 1"], '"SELEC": syntax error'), (["SELECT * FROM kv"], ".tables"), (["DELETE FROM keys"], "may not"),
                             (["DROP TABLE keys"], "only queries"), ([f"ATTACH '{new}' AS a"], "only queries"), ([".mode x"], "cannot do"),
                             ([f"VACUUM INTO '{new}'"], "only queries"), (["--save", f"{self.node.data_dir}/raft.db"], "File exists"),
-                            (["-f", new, "SELECT 1"], "-f names"), (["-f", self.cluster.directory, "--save", new], "raft.db cannot be read")):
+                            (["-f", new, "SELECT 1"], "-f names"), (["-f", self.cluster.directory, "--save", new], "raft.db cannot")):
             code, out, err = e2e.run(command(self.node, *words))
             self.assertEqual((code, out, os.path.exists(new)), (1, "", False), words)
             self.assertIn(text, err)
+
+    def test_a_variable_names_the_node(self):
+        environment = dict(os.environ, HOLDFASTCTL_NODE_CONFIG=self.node.config_path)
+        self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "sql", "--csv", "SELECT name FROM members"], env=environment), (0, "name\nn1\n", ""))
 
     def test_a_script_stops_at_its_first_error(self):
         code, out, err = e2e.run(command(self.node), "-- note\n.mode csv\nSELECT ';'\n AS a; SELECT 2 AS b;\nwrong;\nSELECT 3;")
@@ -158,6 +168,7 @@ class Running(e2e.ClusterTest):
             self.assertGreater(len(process.stdout.read()), 16000000)
 
     def test_a_single_file_shows_only_what_it_knows(self):
+        wait_for_format(self.node, 2)
         first, last = (f"{self.node.data_dir}/group-{group}/kv.db" for group in (0, 2))
         query = "SELECT lease_hex, ttl_s, left_s <= 3600, key_count FROM leases_readable"
         self.assertEqual(plain(first, query), [(LEASE_HEX, 3600, 1, None)])
@@ -178,6 +189,7 @@ class OwnNode(unittest.TestCase):
 
     def stopped(self):
         node = self.start()
+        wait_for_format(node, 1)
         self.assertEqual(node.terminate(), 0)
         return node
 
@@ -213,6 +225,17 @@ class OwnNode(unittest.TestCase):
             e2e.wait_until(lambda: node.client.range("z"), "the node serves")
         self.assertIn("member of the group holdfast", run(OTHER_ID, *query)[2])
 
+    def test_a_replica_that_has_moved_away_is_not_called_damaged(self):
+        cluster = e2e.Cluster(2, extra=groups.listed(["m"]))
+        self.addCleanup(cluster.close)
+        node = cluster.start()["n1"]
+        node.client.put("z", "v")
+        wait_for_keys(node, 1)
+        groups.change(node, action="MOVE", name="p1", nodes=["n2"], voters=1)
+        e2e.wait_until(lambda: rows(node, "SELECT group_id FROM status") == [(0,)], "the replica is gone")
+        self.assertEqual(plain(f"{node.data_dir}/raft.db", "SELECT may_vote FROM status ORDER BY group_id"),
+                         [("yes",), ("no: this node has no log of the group",)])
+
     def test_every_operation_has_its_name(self):
         """A new operation needs a line in src/store/log_schema.h."""
         header = pathlib.Path(e2e.ROOT, "include", "command.h").read_text(encoding="utf-8")
@@ -221,7 +244,8 @@ class OwnNode(unittest.TestCase):
         self.assertIn((19, "lease_join"), operations)
         node = self.stopped()
         log = f"{node.data_dir}/raft.db"
-        change_file(log, "DELETE FROM log;" + "".join(f"INSERT INTO log VALUES({op}, 1, 1, 0, 0, {op}, 0, 0, x'');" for op, _ in operations))
+        change_file(log, "DELETE FROM log")
+        change_file(log, "".join(f"INSERT INTO log VALUES({op}, 1, 1, 0, 0, {op}, 0, 0, x'');" for op, _ in operations))
         self.assertEqual(plain(log, "SELECT idx, op FROM log_readable"), sorted(operations))
         self.assertEqual(rows(node, "SELECT idx, op FROM log"), sorted(operations))
 

@@ -234,6 +234,9 @@ static bool is_folder(const char *path)
 static char *find_data_dir(const struct cli_arguments *arguments)
 {
     const char *named = arguments->file != NULL ? arguments->file : arguments->node_config;
+    const char *inherited =
+        getenv("HOLDFASTCTL_NODE_CONFIG"); /* the parser reads no variables for an offline command */
+    named = named == NULL && inherited != NULL && inherited[0] != '\0' ? inherited : named;
     if (named != NULL && is_folder(named)) {
         return mem_strdup(named);
     }

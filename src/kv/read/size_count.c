@@ -8,7 +8,8 @@
 
 #include <string.h>
 
-#define ANSWER_ROWS_MAX  8192 /* each may need a read from the disk, and the call has a deadline */
+#define SLICE_ROWS_MAX   UINT64_C(64) /* entries wait for a slice, and its rows lie on different pages */
+#define ANSWER_ROWS_MAX  8192         /* each may need a read from the disk, and the call has a deadline */
 #define ANSWER_BYTES_MAX ((size_t)128 << 10)
 
 struct size_count {
@@ -175,7 +176,7 @@ enum err size_count_step(struct size_count *c, struct kv *kv, uint64_t rows_max,
     if (goes_on_elsewhere) {
         range = (struct key_range){.start = range.start, .end = group_end};
     }
-    c->slice_end = c->rows + MIN(rows_max, ANSWER_ROWS_MAX - c->rows);
+    c->slice_end = c->rows + MIN(rows_max, SLICE_ROWS_MAX);
     enum err error = count_slice(c, kv, range);
     if (error == ERR_NOT_FOUND) {
         move_to(c, range.end, 0);

@@ -152,8 +152,7 @@ enum err inspect_run(struct inspect *s, const char **sql, struct problem *proble
     }
     /* ATTACH and BEGIN count as read-only, but have no columns. */
     if (!sqlite3_stmt_readonly(s->statement) || sqlite3_column_count(s->statement) == 0) {
-        problem_set(problem,
-                    "only queries are allowed, and each sees the files anew; --save makes a copy for other SQL");
+        problem_set(problem, "only queries are allowed; --save makes a copy for other SQL");
         return ERR_INVALID;
     }
     s->context.last_change = INT64_MAX;

@@ -9,11 +9,13 @@
 
 #include <dirent.h>
 #include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define FOLDER_PREFIX      "group-"
 #define NAMES_NOTED_MAX    10
+#define CACHE_KIB          ((size_t)32 << 10) /* of all groups together */
 #define RANK_MOVING        1
 #define RANK_SERVED        2 /* plus the version of the map */
 #define SYSTEM_VALUE(name) "(SELECT value FROM system WHERE name = CAST('" name "' AS BLOB))"
@@ -242,6 +244,15 @@ static int is_group_folder(const struct dirent *entry)
     return fnmatch(FOLDER_PREFIX "@(0|[1-9]*([0-9]))", entry->d_name, FNM_EXTMATCH) == 0;
 }
 
+static void share_cache(const struct node_files *f)
+{
+    for (size_t i = 0; i < f->group_count; i++) {
+        char pragma[64];
+        (void)snprintf(pragma, sizeof(pragma), "PRAGMA cache_size=-%zu", CACHE_KIB / f->group_count);
+        (void)sqlite3_exec(f->groups[i].file.handle, pragma, NULL, NULL, NULL);
+    }
+}
+
 enum err node_files_open(struct node_files *f, const char *data_dir, struct problem *problem)
 {
     struct dirent **folders = NULL;
@@ -263,6 +274,7 @@ enum err node_files_open(struct node_files *f, const char *data_dir, struct prob
         return ERR_IO;
     }
     node_files_allow_interrupt(f, f->log.handle);
+    share_cache(f);
     find_spans(f);
     note_missing(f);
     return OK;

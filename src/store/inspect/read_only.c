@@ -29,8 +29,7 @@ static int begin(struct read_only *file)
     if (rc == SQLITE_OK && !file->locked) {
         rc = sqlite3_exec(file->handle, "PRAGMA locking_mode=EXCLUSIVE", NULL, NULL, NULL);
     }
-    /* The cache is small, because hundreds of files may be open. */
-    return rc == SQLITE_OK ? sqlite3_exec(file->handle, "BEGIN; PRAGMA cache_size=64", NULL, NULL, NULL) : rc;
+    return rc == SQLITE_OK ? sqlite3_exec(file->handle, "BEGIN", NULL, NULL, NULL) : rc;
 }
 
 int read_only_ask(const struct read_only *file, const char *sql, sqlite3_stmt **statement)

@@ -8,7 +8,7 @@
 struct source_context {
     struct node_files files; /* open while a statement runs */
     int64_t last_change;     /* later changes of keys are not shown */
-    /* A key is text whatever its bytes are, so that all keys compare and match alike. Other programs refuse text that is not UTF-8, so
+    /* A key is always text, so that all keys compare and match alike. Other programs refuse text that is not UTF-8, so
      * for them such a key is a blob. */
     bool for_other_programs;
 };

@@ -35,8 +35,8 @@ const struct source views_sources[] = {
          {NUMBER("version", "h.version")},
          {TEXT("lease_hex", "CASE WHEN h.lease <> 0 THEN printf('%016x', h.lease) END"),
           .equal = "c.lease <> 0 AND c.lease = id_of(?)"},
-         {TEXT("partition", ":partition")},
-         {NUMBER("group_id", ":group")}}},
+         {TEXT("partition", ":partition"), .equal = ":partition = ?"},
+         {NUMBER("group_id", ":group"), .equal = ":group = ?"}}},
 
     {.name = "history",
      .scope = SCOPE_SPANS,
@@ -60,8 +60,8 @@ const struct source views_sources[] = {
          {NUMBER("create_revision", "h.create_revision")},
          {NUMBER("version", "h.version")},
          {TEXT("lease_hex", "CASE WHEN h.lease <> 0 THEN printf('%016x', h.lease) END")},
-         {TEXT("partition", ":partition")},
-         {NUMBER("group_id", ":group")}}},
+         {TEXT("partition", ":partition"), .equal = ":partition = ?"},
+         {NUMBER("group_id", ":group"), .equal = ":group = ?"}}},
 
     {.name = "members",
      .scope = SCOPE_GROUP_0,
@@ -165,6 +165,7 @@ const char views_joined[] =
     " (SELECT name FROM members WHERE member_id_hex = leader_id_hex) AS leader,"
     " current_term, may_vote, first_index, last_log_index, max(commit_index, coalesce(applied_index, 0)) AS commit_index,"
     " applied_index, revision, compact_revision, file_bytes"
-    " FROM _raft LEFT JOIN t USING(group_id);";
+    " FROM _raft LEFT JOIN t USING(group_id)"
+    " WHERE group_id = 0 OR last_log_index > 0 OR applied_index IS NOT NULL;"; /* a former replica keeps its term */
 
 /* clang-format on */

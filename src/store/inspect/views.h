@@ -17,7 +17,7 @@ enum source_scope {
 struct source_column {
     const char *name, *type;
     const char *value; /* an expression. A blob appears as text if it is text */
-    /* Conditions that use an index, for rows whose column is equal to, at least or at most the parameter `?`. They may let more rows
+    /* Conditions that save work, for rows whose column is equal to, at least or at most the parameter `?`. They may let more rows
      * pass. NULL: there is none. */
     const char *equal, *least, *most;
 };
