@@ -22,6 +22,7 @@
 
 #define MUST_USE                         __attribute__((warn_unused_result))
 #define PRINTF_LIKE(format_at, first_at) __attribute__((format(printf, format_at, first_at)))
+#define RARE                             __attribute__((noinline)) /* keeps a function out of a hot caller */
 #define NO_RETURN                        _Noreturn
 #define UNUSED(x)                        ((void)(x))
 #define ARRAY_COUNT(a)                   (sizeof(a) / sizeof((a)[0]))
@@ -346,6 +347,7 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
  */
 typedef void log_sink_fn(void *context, enum log_level level, const char *line, size_t size);
 void log_set_sink(log_sink_fn *sink, void *context);
+const char *log_level_text(enum log_level level);
 void log_set_level(enum log_level most_verbose);
 /* Ask this function for the level from now on. Any thread calls it. */
 void log_set_level_source(enum log_level (*source)(void));
