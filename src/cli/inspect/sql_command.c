@@ -3,7 +3,7 @@
 #include "sql_output.h"
 
 #include "cli/cli.h"
-#include "cli/output/go_quote.h"
+#include "base/go_quote.h"
 
 #include <editline/readline.h>
 #include <errno.h>

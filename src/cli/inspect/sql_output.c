@@ -4,7 +4,7 @@
 
 #include "api/json/base64.h"
 #include "cli/cli.h"
-#include "cli/output/go_quote.h"
+#include "base/go_quote.h"
 #include "text.h"
 
 #include <jansson.h>
