@@ -72,6 +72,7 @@ struct cli_arguments {
     bool once, lease_keys;                /* lease */
     uint32_t top_last_ms;
     bool listen;             /* elect */
+    bool csv;                /* sql */
     bool plan, force;        /* recover */
     bool offline;            /* partition plan */
     const char *file;        /* recover, cluster plan and apply, partition plan; NULL: the default;
@@ -110,7 +111,6 @@ struct cli_arguments {
 
     const char *separator; /* du */
     const char *save_file; /* sql; NULL: not given */
-    bool csv;              /* sql */
 
     /* snapshot restore, undo */
     size_t prefix_at; /* words before --prefix */
