@@ -390,10 +390,12 @@ void ports_create(struct cluster *c, size_t node)
         runner_keep_order(client);
         ports->real_ops = runner_replace_ops(client, &ports->ops);
         struct client_actor *a = runner_private_of(client);
-        ports->items[node][i] = (struct port){.facts = {.cluster = c, .node = node, .index = i},
-                                              .actor = a,
-                                              .connection = {.fd = -1, .shared = &a->shared},
-                                              .health_fd = -1};
+        struct party *address = party_take(&a->shared.parties, LOAD_ADDRESSES, view_of_text("simulator"));
+        ports->items[node][i] = (struct port){
+            .facts = {.cluster = c, .node = node, .index = i},
+            .actor = a,
+            .connection = {.fd = -1, .shared = &a->shared, .address = address, .party = party_keep(address)},
+            .health_fd = -1};
     }
     ports->ops = *ports->real_ops;
     ports->ops.handle = handle;
