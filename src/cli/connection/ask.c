@@ -19,6 +19,7 @@ struct lookup {
     char port[8];
     struct addrinfo hints;
     struct gaicb request;
+    struct lookup *next_dropped;
 };
 
 static void fail(struct cli_question *q, const char *why)
@@ -68,12 +69,25 @@ static void start_lookup(struct cli_question *q)
     }
 }
 
-/* Free a look-up, unless glibc still works on it; then the memory stays until the process ends. */
+/* Free a look-up. glibc may still work on it, even just after it has set the result. Then a later call frees it. */
 static void drop_lookup(struct cli_question *q)
 {
-    struct lookup *l = q->lookup;
-    q->lookup = NULL;
-    if (l != NULL && gai_cancel(&l->request) != EAI_NOTCANCELED) {
+    static struct lookup *dropped;
+    if (q->lookup != NULL) {
+        q->lookup->next_dropped = dropped;
+        dropped = q->lookup;
+        q->lookup = NULL;
+    }
+    for (struct lookup **at = &dropped; *at != NULL;) {
+        struct lookup *l = *at;
+        if (gai_cancel(&l->request) == EAI_NOTCANCELED) {
+            at = &l->next_dropped;
+            continue;
+        }
+        *at = l->next_dropped;
+        if (l->request.ar_result != NULL) {
+            freeaddrinfo(l->request.ar_result);
+        }
         mem_free(l);
     }
 }
@@ -104,6 +118,7 @@ static void finish_lookup(struct cli_question *q, uint32_t timeout_ms)
         return;
     }
     struct addrinfo *found = q->lookup->request.ar_result;
+    q->lookup->request.ar_result = NULL;
     drop_lookup(q);
     if (code != 0) {
         fail(q, gai_strerror(code));
