@@ -87,7 +87,7 @@ E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_
 E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease)
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade e2e)))
 # These need more than `all`: the released versions, or the programs with AddressSanitizer.
-E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -lE '^import (partitioned|conditions)' tests/*/test_*.py 2>/dev/null)
+E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -lE '^import (partitioned|conditions)' $(E2E_SCRIPTS) /dev/null)
 # End-to-end tests mostly wait for elections, so more of them run at a time than there are cores.
 TEST_JOBS    = $$(($(CORES) * 2 + 1))
 
