@@ -225,6 +225,7 @@ INSTALLED := 755:$(OUT)/holdfastd:bin/holdfastd 755:$(OUT)/holdfastctl:bin/holdf
 	644:systemd/holdfast-backup.service:lib/systemd/system/holdfast-backup.service \
 	644:systemd/holdfast.sysusers:lib/sysusers.d/holdfast.conf \
 	644:etc/holdfast.conf:share/doc/holdfast/holdfast.conf \
+	$(foreach file,alerts.yml dashboard.json,644:etc/monitoring/$(file):share/holdfast/monitoring/$(file)) \
 	$(foreach page,$(MAN_PAGES),644:$(OUT)/man/$(page):share/man/man$(lastword $(subst ., ,$(page)))/$(page)) \
 	$(foreach program,holdfastctl holdfastd,\
 	    644:$(OUT)/completions/$(program).bash:share/bash-completion/completions/$(program) \

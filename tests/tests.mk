@@ -83,7 +83,7 @@ ACTOR_ITEMS  = $(call unit_items,tsan,$(call tests_in,tests/stress) $(TSAN_ACTOR
 # `make test` leaves them out. The longest stand first, so that the halves of `make test-long` take a similar time.
 E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot crash groups_crash groups_limits \
     groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
-    upgrade/test_rolling upgrade/test_tls_fallback)
+    upgrade/test_rolling upgrade/test_tls_fallback e2e/test_flood)
 E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease)
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade e2e)))
 # These need more than `all`: the released versions, or the programs with AddressSanitizer.

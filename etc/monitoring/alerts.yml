@@ -240,13 +240,17 @@ groups:
              or (holdfast_backup_configured == 1 unless holdfast_backup_silent_seconds))
             * on (job, instance) group_left (cluster_name, member) holdfast_member_info
           )
+          and on (job, cluster_name) (
+            (holdfast_backup_configured == 1 or holdfast_backup_silent_seconds <= 2 * 86400)
+            * on (job, instance) group_left (cluster_name, member) holdfast_member_info
+          )
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "No backup service runs for {{ $labels.cluster_name }}."
           description: >-
             No service has reported for five minutes, or backup.to is set and none ever has. New changes are in no backup. Run
-            `systemctl enable --now holdfast-backup` on the nodes, and read its log.
+            `systemctl enable --now holdfast-backup` on the nodes, and read its log. If no node has backup.to, the alert ends after two days.
 
       - alert: HoldfastBackupFailing
         expr: |

@@ -70,13 +70,13 @@ struct cli_arguments {
     bool from_now, progress_notify, exec; /* watch */
     bool no_put, no_delete;               /* watch */
     bool once, lease_keys;                /* lease */
-    uint32_t top_last_ms;
-    bool listen;             /* elect */
-    bool csv;                /* sql */
-    bool plan, force;        /* recover */
-    bool offline;            /* partition plan */
-    const char *file;        /* recover, cluster plan and apply, partition plan; NULL: the default;
+    bool listen;                          /* elect */
+    bool csv;                             /* sql */
+    bool plan, force;                     /* recover */
+    bool offline;                         /* partition plan */
+    const char *file;                     /* recover, cluster plan and apply, partition plan; NULL: the default;
                                              bench: output for the times of calls */
+    uint32_t top_last_ms;
     uint32_t ttl_s, wait_ms; /* lock, elect; wait_ms 0: without limit */
 
     /* TLS and users; NULL: not given */

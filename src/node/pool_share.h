@@ -16,7 +16,7 @@
 #define POOL_RESERVE_CONNECTIONS 64
 /* The reserve of bytes has further steps. */
 #define POOL_RESERVE_ANSWERS 16 /* an answer that is being read leaves this; the apply actor knows no parties */
-#define POOL_RESERVE_SMALL   32 /* a connection that holds little leaves this, whatever its party holds */
+#define POOL_RESERVE_SMALL   32 /* a connection that holds little leaves this, even if its party holds much */
 #define POOL_RESERVE_VITAL   64 /* only for keepalives, probes and operators' calls */
 
 static inline uint64_t pool_with_reserve(uint64_t limit)

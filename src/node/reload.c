@@ -52,7 +52,8 @@ enum reload_result reload_node(const char *path, struct config *running, uint32_
     }
     actor_set_log_level(MAX(running->log_level, next.log_level)); /* the lines below show if either level has them */
     size_t changes = config_log_changes(running, &next);
-    if (changes > 0 || strcmp(running->restart_keys, next.restart_keys) != 0) {
+    if (changes > 0 || strcmp(running->restart_keys, next.restart_keys) != 0 ||
+        strcmp(running->backup.to, next.backup.to) != 0) {
         tell_all(actors, &next);
     }
     *running = next;

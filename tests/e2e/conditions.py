@@ -329,7 +329,7 @@ class Conditions(Examined):
         cluster.start()
         self.see("no_backups", "no backup service", severity="NOTE")
         n1.write_config(extra=settings)
-        restart(n1)
+        n1.signal(signal.SIGHUP)
         self.see("backup_stopped", "has ever run")
         cluster.start_service(n1)
         cluster.wait_archived()
@@ -346,6 +346,13 @@ class Conditions(Examined):
             machine.add(wall_s=600)
         self.see("backup_stopped", "for 1[01] minutes. The last one ran on n1")
         cluster.start_service(n1)
+        self.see()
+        cluster.stop_services()
+        for machine in self.machines.values():
+            machine.add(wall_s=3 * 86400)
+        self.see("backup_stopped", "for 3 days")
+        n1.write_config()
+        n1.signal(signal.SIGHUP)
 
     def test_a_replica_is_damaged_and_repaired(self) -> None:
         _, n2, _ = self.begin()

@@ -95,7 +95,7 @@ class Calls(unittest.TestCase):
     def test_one_service_is_active(self):
         self.start()
         self.assertFalse(call(self.client, "GetCluster").HasField("backup"))
-        self.assertEqual(metrics(self.node), {})
+        self.assertEqual(metrics(self.node), {"configured": 0})
         revision = self.client.range("a").header.revision
         self.assertFalse(call(self.client, "ReportBackup", service_id=1).HasField("report"))
         self.assertTrue(report(self.client, 1, node="one").active)

@@ -12,6 +12,7 @@ import unittest
 
 import cluster as e2e
 import groups
+import inspecting
 import watching
 import web
 from ctl import ctl
@@ -80,6 +81,9 @@ class Top(Shared):
         self.assertEqual([self.counted("users", "lister", figure) for figure in ("calls", "rows")], [10, 30000])
         self.assertEqual([self.counted("users", "writer", figure) for figure in ("calls", "rows")], [300, 300])
 
+        folders = inspecting.folders_by_du(self.cluster["n2"], "--limit", "200", *ROOT)
+        e2e.wait_until(lambda: folders == inspecting.folders_by_sql(self.node), "du agrees with sql")
+
         self.cluster["n3"].terminate()
         code, out, err = ctl(self.address, *ROOT, "top", "-o", "json")
         self.assertEqual((code, json.loads(out)["missing"]), (0, ["n3"]))
@@ -98,6 +102,9 @@ class Top(Shared):
         self.assertEqual([self.counted("users", "app", "events"), self.counted("prefixes", "app/", "events")], [20, 20])
         self.assertEqual([self.counted("keys", key, "calls") for key in ("app/k", "lock", "never")], [20, 0, 0])
         self.assertEqual(self.counted("users", "curl", "calls"), 1)
+        rows = self.counted("addresses", "127.0.0.1", "rows")
+        self.assertEqual(web.ask(self.address, "GET", "/metrics").status, 200)
+        self.assertEqual(self.counted("addresses", "127.0.0.1", "rows"), rows, "a scrape does not look like a list of all keys")
 
     def test_a_sample_gives_about_the_right_number(self):
         self.start(1)
@@ -145,7 +152,8 @@ class Clients(Shared):
         for i in range(12):
             self.root.put(f"deaf/{i}", bytes(1 << 20))
         deaf = self.enterContext(socket.create_connection(("127.0.0.1", self.node.client_port), e2e.LIMIT_S))
-        deaf.sendall(f"GET /kv/deaf/?prefix HTTP/1.1\r\nHost: localhost\r\nAuthorization: {basic('deaf')['Authorization']}\r\n\r\n".encode())
+        login = basic("deaf")["Authorization"]
+        deaf.sendall(f"GET /kv/deaf/?prefix HTTP/1.1\r\nHost: localhost\r\nAuthorization: {login}\r\n\r\n".encode())
         [found] = e2e.wait_until(lambda: [c for c in self.of("deaf") if c["unsent_bytes"] > 0], "an answer waits")
         self.assertEqual(found["address"], "%s:%d" % deaf.getsockname())
         self.assertRegex(self.run_ctl("clients", "--limit", "1"), r"\n3 of \d+ connections")

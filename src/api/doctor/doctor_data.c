@@ -6,6 +6,7 @@
 
 #define BACKUP_LATE_S    300
 #define UNVERIFIED_S     (2 * DAY_S)
+#define RETIRED_S        (2 * DAY_S) /* a service may also run on a machine that is no node */
 #define UNSCANNED_S      (7 * DAY_S)
 #define UNCOMPARED_S     1200
 #define GROWTH_BYTES_MAX (1 << 30) /* of one key in an hour */
@@ -21,7 +22,7 @@ static void check_backups(struct doctor *d)
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         configured = configured || (m->facts != NULL && m->facts->backup_configured);
     }
-    if (b == NULL || b->report == NULL) {
+    if (b == NULL || b->report == NULL || (!configured && b->silent_ms / 1000 > RETIRED_S)) {
         if (configured) {
             doctor_report(d, "backup_stopped", WARNING, NULL, start,
                           "backup.to is set, but no backup service has ever run.");

@@ -13,7 +13,7 @@
 struct client_actor;
 struct client_call;
 
-/* What a call waits for. */
+/* A call waits for one of these at a time. */
 enum call_phase {
     PHASE_CLIENT, /* to send its request, or to read a part of the answer */
     PHASE_ACCESS, /* the check of its user */

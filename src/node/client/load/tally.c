@@ -167,7 +167,7 @@ uint64_t tally_step(struct client_actor *a, struct client_call *call, const stru
 {
     struct tally *t = &a->shared.parties.tally;
     struct load load = {.bytes_in = call_step_bytes(call)};
-    if (result != NULL) {
+    if (result != NULL && !call->uncounted) {
         load.rows = rows_of(call, result);
         load.bytes_out = result->bytes;
     }
