@@ -353,6 +353,7 @@ class Conditions(Examined):
         self.see("backup_stopped", "for 3 days")
         n1.write_config()
         n1.signal(signal.SIGHUP)
+        self.ignored.add("no_backups")
 
     def test_a_replica_is_damaged_and_repaired(self) -> None:
         _, n2, _ = self.begin()
