@@ -293,6 +293,8 @@ void buffer_consume(struct buffer *b, size_t size);    /* removes bytes from the
 void buffer_free(struct buffer *b);
 /* Replaces the contents by the least key after this one: the key and a zero byte. The key must not lie in the buffer. */
 void buffer_key_after(struct buffer *b, struct view key);
+/* Appends the range_end of all keys with this prefix, as etcd writes it. */
+void buffer_prefix_end(struct buffer *b, struct view prefix);
 void buffer_u8(struct buffer *b, uint8_t value);
 void buffer_u16(struct buffer *b, uint16_t value); /* little-endian, like all following numbers */
 void buffer_u32(struct buffer *b, uint32_t value);

@@ -174,6 +174,10 @@ void txn_body_totals(const struct txn_body *body, size_t *compares, size_t *ops)
 struct view txn_body_first_key(const struct txn_body *body);
 /* No branch has a put or a delete range, so it is answered as a query, without a log entry. */
 bool txn_body_is_read_only(const struct txn_body *body);
+/* Visits all keys and ranges: those of the compares and of both branches, also in nested transactions. Ends as soon as `test`
+ * returns true, and returns whether it has. */
+typedef bool txn_keys_fn(void *context, struct view key, struct view range_end);
+bool txn_body_any_keys(const struct txn_body *body, txn_keys_fn *test, void *context);
 /* A branch has a put, so the transaction may need room. */
 bool txn_body_puts(const struct txn_body *body);
 /* Every operation of every branch is a serializable range, so it is answered without asking the leader. */

@@ -116,6 +116,19 @@ void buffer_free(struct buffer *b)
     *b = (struct buffer){.data = NULL, .size = 0, .capacity = 0};
 }
 
+void buffer_prefix_end(struct buffer *b, struct view prefix)
+{
+    while (prefix.size > 0 && prefix.data[prefix.size - 1] == UINT8_MAX) {
+        prefix.size--;
+    }
+    if (prefix.size == 0) {
+        buffer_u8(b, 0);
+        return;
+    }
+    buffer_append(b, prefix.data, prefix.size);
+    b->data[b->size - 1]++;
+}
+
 void buffer_key_after(struct buffer *b, struct view key)
 {
     b->size = 0;

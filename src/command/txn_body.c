@@ -372,6 +372,44 @@ struct view txn_body_first_key(const struct txn_body *body)
     return view_of(NULL, 0);
 }
 
+static bool any_compare(const struct txn_body *body, txn_keys_fn *test, void *context)
+{
+    bool found = false;
+    for (size_t i = 0; !found && i < body->compare_count; i++) {
+        found = test(context, body->compares[i].key, body->compares[i].range_end);
+    }
+    return found;
+}
+
+static bool any_of_op(const struct txn_op *op, txn_keys_fn *test, void *context)
+{
+    switch (op->kind) {
+    case TXN_RANGE:
+        return test(context, op->range.key, op->range.range_end);
+    case TXN_PUT:
+        return test(context, op->key, view_of(NULL, 0));
+    case TXN_DELETE_RANGE:
+        return test(context, op->key, op->range_end);
+    case TXN_TXN:
+        return any_compare(op->txn, test, context);
+    case TXN_NONE:
+        break;
+    }
+    return false;
+}
+
+bool txn_body_any_keys(const struct txn_body *body, txn_keys_fn *test, void *context)
+{
+    struct txn_walk walk;
+    const struct txn_op *op = NULL;
+    bool found = any_compare(body, test, context);
+    txn_walk_begin(&walk, body);
+    while (!found && (op = txn_walk_next(&walk)) != NULL) {
+        found = any_of_op(op, test, context);
+    }
+    return found;
+}
+
 bool txn_body_puts(const struct txn_body *body)
 {
     struct txn_walk walk;

@@ -14,10 +14,12 @@
 /* Each reserve is this fraction of its limit. */
 #define POOL_RESERVE             8
 #define POOL_RESERVE_CONNECTIONS 64
-/* The reserve of bytes has further steps. */
-#define POOL_RESERVE_ANSWERS 16 /* an answer that is being read leaves this; the apply actor knows no parties */
-#define POOL_RESERVE_SMALL   32 /* a connection that holds little leaves this, even if its party holds much */
-#define POOL_RESERVE_VITAL   64 /* only for keepalives, probes and operators' calls */
+/* The reserve of bytes has further steps. Each of these leaves that fraction of the limit, even if its party holds much. */
+#define POOL_RESERVE_SMALL   16 /* a connection that holds up to CONNECTION_SHARE_BYTES */
+#define POOL_RESERVE_ANSWERS 32 /* an answer that the apply actor is reading */
+#define POOL_RESERVE_VITAL   64 /* all but keepalives, probes and operators' calls */
+_Static_assert(POOL_RESERVE_SMALL < POOL_RESERVE_ANSWERS,
+               "the small connections of one party leave room for others' answers");
 
 static inline uint64_t pool_with_reserve(uint64_t limit)
 {

@@ -2,13 +2,16 @@
 """A client that holds all it can get of a pool leaves a reserve to the others. test_flood.py has the default limits."""
 import json
 import queue
+import re
 import socket
+import struct
 import unittest
 
 import cluster as e2e
 import watching
 import web
 from ctl import ctl
+from flood import DATA, HEADERS, PREFACE, SETTINGS, h2_frame, h2_header
 from users import User, password, refusal
 
 ROOT = ("--user", "root:" + password("root"))
@@ -90,6 +93,43 @@ class Pools(Shared):
         self.assertIn(sum(is_served() for _ in range(600)), range(495, 505))
         self.node.wait_log(f"connections are refused remote={OTHER_ADDRESS}:")
         self.ok("status")
+
+    def test_answers_that_are_not_read_leave_bytes_for_another_address(self):
+        def ask_unread(path, request, count):
+            channel = self.enterContext(socket.create_connection(("127.0.0.1", self.node.client_port), e2e.LIMIT_S, (OTHER_ADDRESS, 0)))
+            message = struct.pack(">BI", 0, len(request)) + request
+            channel.sendall(PREFACE + h2_frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0)) + b"".join(
+                h2_frame(HEADERS, 4, stream, h2_header(path)) + h2_frame(DATA, 1, stream, message) for stream in range(1, 2 * count, 2)))
+
+        def wait_for_refusal(method):
+            line = rf'grpc_server_handled_total(?=.*"{method}")(?=.*ResourceExhausted).* [1-9]'
+            e2e.wait_until(lambda: re.search(line, e2e.http_get(self.address, "/metrics")[1]), f"the node refuses a {method}")
+
+        self.start(extra="client = { bytes_in_flight_max = 16777216; };", with_users=False)
+        self.polite.put("small", bytes(50_000))
+        self.polite.put("large", bytes(100_000))
+        self.polite.put("name" * 10_000, "")
+        for _ in range(400):
+            ask_unread(b"/etcdserverpb.KV/Range", self.polite.rpc.RangeRequest(key=b"small").SerializeToString(), 1)
+        wait_for_refusal("Range")
+        self.assertEqual(len(self.polite.range("large").kvs[0].value), 100_000)
+        ask_unread(b"/holdfast.v1.Cluster/GetSizes", b"", 3)
+        wait_for_refusal("GetSizes")
+
+
+class Outage(Shared):
+    def test_lists_of_a_partition_that_is_down_hold_up_no_others(self):
+        self.start(3, 'client = { request_timeout_ms = 600000; }; partitions = ({ name = "a"; to = "b"; },'
+                      '{ name = "b"; from = "b"; to = "c"; }, { name = "c"; from = "c"; nodes = ["n3"]; });', with_users=False)
+        for key in "abc":
+            self.greedy.put(key, "v")
+        self.cluster["n3"].kill9()
+        types = self.greedy.rpc
+        calls = [self.greedy.begin("/etcdserverpb.KV/Range", types.RangeRequest(key=key, range_end=b"d", serializable=serializable),
+                                   types.RangeResponse) for key in (b"b", b"c") for serializable in (False, True) for _ in range(100)]
+        for end, count in (("b", 1), ("c", 2)):
+            self.assertEqual(e2e.wait_until(lambda end=end: self.greedy.range("a", end), "a list").count, count)
+        self.assertFalse(all(call.done() for call in calls))
 
 
 if __name__ == "__main__":

@@ -4,19 +4,6 @@
 
 #include "sizes.h"
 
-static void append_prefix_end(struct view prefix, struct buffer *out)
-{
-    while (prefix.size > 0 && prefix.data[prefix.size - 1] == UINT8_MAX) {
-        prefix.size--;
-    }
-    if (prefix.size == 0) {
-        buffer_u8(out, 0);
-        return;
-    }
-    buffer_append(out, prefix.data, prefix.size);
-    out->data[out->size - 1]++;
-}
-
 enum err rpc_get_sizes_decode(struct view in, struct query **out)
 {
     Holdfast__V1__GetSizesRequest *request = holdfast__v1__get_sizes_request__unpack(NULL, in.size, in.data);
@@ -34,7 +21,7 @@ enum err rpc_get_sizes_decode(struct view in, struct query **out)
         if (key.size == 0) {
             buffer_u8(&key, 0);
         }
-        append_prefix_end(prefix, &end);
+        buffer_prefix_end(&end, prefix);
         *out = query_create(&(struct query){.kind = QUERY_SIZES,
                                             .key = view_of(key.data, key.size),
                                             .next_change = next_change,

@@ -253,6 +253,13 @@ static enum err read_body(struct builder *b, struct unread from)
     return good && !r.failed ? OK : ERR_MALFORMED;
 }
 
+static bool is_range(void *context, struct view key, struct view range_end)
+{
+    UNUSED(context);
+    UNUSED(key);
+    return range_end.size > 0;
+}
+
 enum err rpc_txn_decode(struct view in, size_t ops_max, size_t request_bytes_max, struct txn_request *out)
 {
     struct builder b = {.total_left = RPC_TXN_TOTAL_FACTOR * ops_max};
@@ -273,6 +280,7 @@ enum err rpc_txn_decode(struct view in, size_t ops_max, size_t request_bytes_max
         .body = {.data = encoded.data, .size = encoded.size},
         .first_key = txn_body_first_key(body),
         .read_only = txn_body_is_read_only(body),
+        .has_ranges = txn_body_any_keys(body, is_range, NULL),
         .serializable = txn_body_is_serializable(body),
     };
     struct command command = {.op = COMMAND_TXN, .key = request.first_key, .body = bytes_view(&request.body)};

@@ -176,19 +176,10 @@ static int parse_parameter(struct rest_request *r, const struct allowed *allowed
 /* Set the end of the range of all keys with this prefix. */
 static void set_prefix_end(struct rest_request *r)
 {
-    size_t size = r->key.size;
-    while (size > 0 && r->key.data[size - 1] == 0xff) {
-        size--;
-    }
+    buffer_prefix_end(&r->range_end, view_of(r->key.data, r->key.size));
     if (r->key.size == 0) {
         buffer_u8(&r->key, 0);
     }
-    if (size == 0) {
-        buffer_u8(&r->range_end, 0); /* there is no larger prefix: to the last key */
-        return;
-    }
-    buffer_append(&r->range_end, r->key.data, size);
-    r->range_end.data[size - 1]++;
 }
 
 /* Does the rest of the query have this name again? */

@@ -162,6 +162,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     a->now_us = now_us;
     switch ((enum client_kind)m->kind) {
     case CLIENT_REPLY:
+        if (a->left_turns.count > 0) {
+            turns_take_late_reply(a, ((const struct client_reply *)m)->request_id);
+        }
         requester_take_reply(&a->requester, (struct client_reply *)m);
         break;
     case CLIENT_STATUS:
@@ -210,6 +213,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case CLIENT_UNKNOWN:
     case CLIENT_BARRIER:
+        turns_forget_left(a); /* lost writes get no reply */
         requester_take_barrier(&a->requester, (const struct client_barrier *)m);
         break;
     case CLIENT_READ_IS_LONG:
@@ -320,6 +324,7 @@ static void destroy(void *self)
     /* Normally nothing is left after a stop. After a crash in the simulator or a failed start there may be calls. */
     ASSERT(a->shared.count == 0);
     calls_free(a);
+    turns_forget_left(a);
     keepalives_free(a->keepalives);
     watches_free(a);
     for (size_t i = 0; i < a->early_count; i++) {

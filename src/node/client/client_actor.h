@@ -171,9 +171,9 @@ struct client_call {
     /* for load/ */
     struct party *party; /* NULL: internal */
     struct turn turn;
+    bool has_ranges; /* its transaction or deletion may visit many keys */
     struct call_costs costs;
-    struct bytes
-        key; /* the beginning of that of its last step; kept only if the call is slow, or has an answer in parts */
+    struct bytes key; /* of an earlier step, cut short; only for a slow call or an answer in parts */
     uint64_t watchers;
 
     /* for access/ */
@@ -234,6 +234,7 @@ struct client_actor {
 
     /* for load/ */
     struct lane lanes[LANES];
+    struct id_map left_turns; /* by the id of the step */
     struct slow_log slow_log;
 
     /* for access/ */
@@ -285,7 +286,8 @@ void call_fail_with(struct client_actor *a, struct client_call *call, enum err e
  * unknown. */
 bool call_leader_hint(const struct client_actor *a, struct rpc_error error, struct view *out);
 
-/* Answer with one message and finish: with `*message`, which is freed, or with only a header. */
+/* Answer with one message and finish: with `*message`, which is freed, or with only a header. If the call changes nothing,
+ * a long answer for which there are no credits is replaced by an error. */
 void call_answer_encoded(struct client_actor *a, struct client_call *call, uint8_t **message, size_t size);
 void call_answer_bare(struct client_actor *a, struct client_call *call, int64_t revision);
 /* For ops->reply: answer with only a header, which has the result's revision. */
@@ -443,7 +445,8 @@ static inline uint64_t call_step_bytes(const struct client_call *call)
 struct view call_step_key(const struct client_call *call);
 /* Send the current step again under a new id. Only for one that certainly had no effect. */
 void call_send_again(struct client_actor *a, struct client_call *call);
-/* The call was admitted without a proven user, and this user has passed its first check. */
+/* The call was admitted without a proven user, and this user has passed its first check. A call that has a turn or
+ * watchers by then stays with its address. */
 void call_set_user(struct client_actor *a, struct client_call *call, const char *user);
 /* The call has so many watchers now. */
 void call_set_watchers(struct client_call *call, uint64_t count);

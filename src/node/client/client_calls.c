@@ -289,7 +289,8 @@ static bool is_vital(const struct call_request *request)
     if (request->method == NULL) {
         return request->ops->open || request->ops->metrics != NULL;
     }
-    return request->ops->long_lived ? request->method->rule == RULE_RENEW : request->method->rule != RULE_STEPS;
+    const struct method *m = request->method;
+    return request->ops->long_lived ? m->rule == RULE_RENEW : m->rule != RULE_STEPS && m->kind != METHOD_COMPACT;
 }
 
 /* The other open calls, for the files of the console, read nothing. */
@@ -645,6 +646,7 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
     bool did_without_leader = calls_do_without_leader(a);
     a->state = *state;
     a->state.base = base;
+    turns_follow_outages(a);
     if (!did_without_leader && calls_do_without_leader(a)) {
         calls_go_without_leader(a);
     }
@@ -746,10 +748,16 @@ void calls_release_idle(struct client_actor *a)
 
 void call_answer_encoded(struct client_actor *a, struct client_call *call, uint8_t **message, size_t size)
 {
-    call_send(a, call, view_of(*message, size));
-    mem_free(*message);
+    bool changes = call->costs.writes || call->method->rule == RULE_CLUSTER || call->method->rule == RULE_LEADER;
+    uint8_t *room = changes ? call_reserve(a, call, size) : call_reserve_or_fail(a, call, size);
+    uint8_t *moved = *message;
     *message = NULL;
-    call_finish(a, call);
+    if (room != NULL) {
+        (void)view_put(&room, view_of(moved, size));
+        call_commit(a, call);
+        call_finish(a, call);
+    }
+    mem_free(moved);
 }
 
 void call_answer_bare(struct client_actor *a, struct client_call *call, int64_t revision)

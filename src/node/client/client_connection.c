@@ -12,6 +12,7 @@
 
 #define SNIFF_BYTES 4 /* "PRI " starts only HTTP/2; no HTTP/1.1 method begins like that */
 
+#define ONE_CALL_BYTES  2048 /* enough for a small call */
 #define REASON_EVERY_US UINT64_C(60000000)
 
 _Static_assert(CONNECTION_INPUT_BYTES == TLS_READ_BYTES, "tls_read fills the input, and tls_accept takes all of it");
@@ -228,9 +229,12 @@ void connection_set_user(struct client_connection *c, const char *user)
 static bool may_charge(const struct client_connection *c, uint64_t bytes, bool vital)
 {
     uint64_t left = credits_left(c->shared->bytes), all = c->shared->bytes_max;
-    bool small = c->charged_bytes + bytes <= CONNECTION_SHARE_BYTES;
-    if (small && (vital || left >= bytes + all / POOL_RESERVE_SMALL)) {
+    uint64_t charged = c->charged_bytes + bytes;
+    if (charged <= CONNECTION_SHARE_BYTES && left >= bytes + all / POOL_RESERVE_SMALL) {
         return true;
+    }
+    if (charged <= ONE_CALL_BYTES || (vital && bytes <= ONE_CALL_BYTES && charged <= CONNECTION_SHARE_BYTES)) {
+        return vital || left >= bytes + all / POOL_RESERVE_VITAL;
     }
     return left >= bytes + all / POOL_RESERVE_VITAL && pool_allows(left, all, c->charged_bytes, bytes) &&
            (vital || pool_allows(left, all / POOL_RESERVE, c->party->bytes, bytes));

@@ -67,7 +67,7 @@ static void drop_command(const struct client_actor *a, struct client_call *call)
 void call_forget_step(struct client_actor *a, struct client_call *call)
 {
     if (call->step.id != 0) {
-        turn_end(a, call);
+        turn_leave(a, call);
         request_forget(&a->requester, &call->step);
         if (call->step_is_write) {
             access_audit_write(a, call, ERR_TIMEOUT);
@@ -153,14 +153,14 @@ static bool step_routed(struct client_actor *a, struct client_call *call, const 
 {
     call->map_version = a->routes.map->version;
     call->waits_for_map = to == NULL;
-    bool goes = to != NULL && turn_take(a, call, to->group);
+    bool goes = to != NULL && turn_take(a, call, to);
     call_costs_enter(&call->costs, goes ? PHASE_STORE : PHASE_TURN, a->now_us);
     if (to == NULL) {
         turn_end(a, call);
-    } else if (!goes &&
-               call->turn.lane == LANE_LISTS) { /* the request timeout does not limit the lists before it either */
+    } else if (!goes && call->turn.lane == LANE_LISTS) {
+        /* The lists before this one may well take longer than the request timeout. */
         call->unhurried = true;
-        call->step_until_us = UINT64_MAX;
+        call->step_until_us = a->now_us + MAX(a->request_timeout_us, TURN_LIST_WAIT_US);
         call_arm_deadline(a, call);
     }
     return goes;
@@ -193,6 +193,7 @@ void call_propose(struct client_actor *a, struct client_call *call, const struct
     ASSERT(!call->step_is_write && call->step.id == 0);
     call->command = command_bytes(command);
     call->step_is_write = call->costs.writes = true;
+    call->has_ranges = call->has_ranges || (command->op == COMMAND_DELETE_RANGE && command->range_end.size > 0);
     call->step_grows = a->state.low_space && command_grows(command);
     send_proposal(a, call);
 }

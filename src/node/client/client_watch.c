@@ -68,6 +68,7 @@ static void send_create(struct client_actor *a, const struct client_call *call, 
     struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
     m->group = GROUP_DEFAULT;
     m->stream = w->stream;
+    /* Earlier requests without an answer may add watchers, too. */
     m->held = call->party != NULL ? call->party->watchers + w->requests - 1 : 0;
     m->watch_id = request->watch_id;
     m->key = bytes_copy(request->key);

@@ -2,7 +2,6 @@
 /* routes.c: see routes.h. */
 #include "routes.h"
 
-#include "command/txn_walk.h"
 #include "node/group_links.h"
 
 uint32_t route_of_range(const struct partition_map *map, struct view key, struct view range_end)
@@ -22,41 +21,15 @@ struct common {
     uint32_t group;
 };
 
-static void common_add(struct common *c, struct view key, struct view range_end)
+static bool has_several_groups(void *context, struct view key, struct view range_end)
 {
+    struct common *c = context;
     uint32_t group = route_of_range(c->map, key, range_end);
     c->group = c->any && c->group != group ? ROUTE_MULTI : group;
     c->any = true;
+    return c->group == ROUTE_MULTI;
 }
 
-static void add_compares(struct common *c, const struct txn_body *body)
-{
-    for (size_t i = 0; i < body->compare_count; i++) {
-        common_add(c, body->compares[i].key, body->compares[i].range_end);
-    }
-}
-
-static void add_op(struct common *c, const struct txn_op *op)
-{
-    switch (op->kind) {
-    case TXN_RANGE:
-        common_add(c, op->range.key, op->range.range_end);
-        break;
-    case TXN_PUT:
-        common_add(c, op->key, view_of(NULL, 0));
-        break;
-    case TXN_DELETE_RANGE:
-        common_add(c, op->key, op->range_end);
-        break;
-    case TXN_TXN:
-        add_compares(c, op->txn);
-        break;
-    case TXN_NONE:
-        break;
-    }
-}
-
-/* All keys of a transaction: those of its compares and of both branches, also in nested transactions. */
 static uint32_t route_of_txn(const struct partition_map *map, struct view body)
 {
     struct common c = {.map = map, .group = GROUP_DEFAULT};
@@ -64,13 +37,7 @@ static uint32_t route_of_txn(const struct partition_map *map, struct view body)
     if (txn_body_decode(body, &tree) != OK) {
         return GROUP_DEFAULT; /* the state machine refuses it */
     }
-    struct txn_walk walk;
-    const struct txn_op *op = NULL;
-    add_compares(&c, tree);
-    txn_walk_begin(&walk, tree);
-    while (c.group != ROUTE_MULTI && (op = txn_walk_next(&walk)) != NULL) {
-        add_op(&c, op);
-    }
+    (void)txn_body_any_keys(tree, has_several_groups, &c);
     mem_free(tree);
     return c.group;
 }

@@ -158,7 +158,7 @@ static uint64_t rows_of(const struct client_call *call, const struct result *res
     uint64_t rows = op == COMMAND_PUT ? 1 : result->kv_count + result->lease_count;
     for (size_t i = 0; i < result->response_count; i++) {
         const struct result_response *r = &result->responses[i];
-        rows += r->kind == TXN_DELETE_RANGE ? (uint64_t)r->result->count : MAX(r->result->kv_count, 1);
+        rows += (uint64_t)MAX(r->result->count, 1);
     }
     return rows;
 }
@@ -180,7 +180,8 @@ uint64_t tally_step(struct client_actor *a, struct client_call *call, const stru
     if (times > 0) {
         count_keys(t, call, result, load, times);
     }
-    return load.rows * LOAD_ROW_WEIGHT + load.bytes_out;
+    /* The answer to GetSizes does not show how many rows it has read. */
+    return call->uncounted ? CALL_PART_BYTES : load.rows * LOAD_ROW_WEIGHT + load.bytes_out;
 }
 
 void tally_events(struct client_actor *a, const struct client_call *call, const struct watch_batch *batch,

@@ -20,12 +20,16 @@
 
 struct client_actor;
 struct client_call;
+struct group_actors;
+
+#define TURN_LIST_WAIT_US UINT64_C(60000000)
 
 enum lane_kind {
     LANE_GETS,
     LANE_LISTS, /* all reads that may visit many keys */
     LANE_WRITES,
-    LANE_NO_LEADER, /* steps that wait for an election must not hold up those for other partitions */
+    LANE_RANGE_WRITES, /* writes that may visit many keys */
+    LANE_NO_LEADER,    /* steps that wait for an election must not hold up those for other partitions */
     LANES,
 };
 
@@ -57,13 +61,20 @@ void turns_init(struct client_actor *a);
 void turns_init_party(struct party_lane lanes[LANES]);
 
 /* Whether the call's read or write may go to this group now. False: it waits, and turns_flush sends it. */
-MUST_USE bool turn_take(struct client_actor *a, struct client_call *call, uint32_t group);
+MUST_USE bool turn_take(struct client_actor *a, struct client_call *call, const struct group_actors *to);
 /* For a further part of an answer. It never waits, so that few answers are begun at a time. */
 void turn_take_now(struct client_actor *a, struct client_call *call);
 /* The step has an answer of this weight. */
 void turn_answered(struct client_call *call, uint64_t weight);
-/* The step has ended, or is given up. Harmless if it has no turn. */
+/* The step has ended. Harmless if it has no turn. */
 void turn_end(struct client_actor *a, struct client_call *call);
+/* The call gives its step up. A group may still work on it, so the party keeps the turn until the reply or the step's deadline. */
+void turn_leave(struct client_actor *a, struct client_call *call);
+void turns_take_late_reply(struct client_actor *a, uint64_t id);
+/* Ends all turns that turn_leave has kept. */
+void turns_forget_left(struct client_actor *a);
+/* a->state has changed. Steps whose group has lost its leader move to LANE_NO_LEADER. */
+void turns_follow_outages(struct client_actor *a);
 /* At the end of each round: sends the steps whose turn has come. */
 void turns_flush(struct client_actor *a);
 

@@ -96,6 +96,7 @@ static void txn_message(struct client_actor *a, struct client_call *call, struct
         call_fail_with(a, call, error);
         return;
     }
+    call->has_ranges = request.has_ranges;
     if (request.read_only) {
         struct query query = {
             .kind = QUERY_TXN, .serializable = request.serializable, .body = bytes_view(&request.body)};

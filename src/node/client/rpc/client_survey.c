@@ -109,12 +109,7 @@ void calls_take_survey(struct client_actor *a, struct client_survey *m)
         struct response_header header = call_header(a, 0);
         size_t size = 0;
         uint8_t *message = rpc_survey_encode(&header, m->survey, a->wall_offset_us, &size);
-        if (call_charge_answer(a, call, size)) {
-            call_answer_encoded(a, call, &message, size);
-        } else {
-            mem_free(message);
-            fail(a, call, ERR_OVERLOAD);
-        }
+        call_answer_encoded(a, call, &message, size);
     }
     MSG_FREE(m);
 }

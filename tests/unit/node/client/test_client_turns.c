@@ -11,6 +11,7 @@
 #define KEY               VIEW("\x0a\x01k")
 #define LIST              VIEW("\x0a\x01k\x12\x01z")
 #define SERIALIZABLE_LIST VIEW("\x0a\x01k\x12\x01z\x38\x01")
+#define LIST_AND_PUT      VIEW("\x12\x08\x0a\x06\x0a\x01k\x12\x01z\x12\x05\x12\x03\x0a\x01k")
 #define FIRST_LISTS       32 /* that fill the lane while their size is not known */
 #define SENT_MAX          256
 
@@ -88,7 +89,6 @@ static void the_party_with_the_most_waits_first(void)
     port_refuse(&p, sent[0], ERR_COMPACTED);
     CU_ASSERT_EQUAL(take(RAFT_READ), 1);
     caller_close(&polite);
-    CU_ASSERT_EQUAL(take(RAFT_READ), 1);
     end();
 }
 
@@ -152,6 +152,7 @@ static void a_write_whose_turn_comes_too_late_is_refused(void)
 static void steps_without_a_leader_hold_up_no_others(void)
 {
     begin();
+    (void)ask(&greedy, 100, RANGE, LIST);
     port_set_leader(&p, 0);
     (void)ask(&greedy, 100, RANGE, LIST);
     (void)ask(&greedy, 1, RANGE, SERIALIZABLE_LIST);
@@ -159,6 +160,36 @@ static void steps_without_a_leader_hold_up_no_others(void)
     end();
 }
 
-SUITE("node client turns", TEST(the_party_with_the_most_waits_first), TEST(gets_and_puts_do_not_wait_behind_lists),
-      TEST(many_lists_are_under_way_if_they_are_small), TEST(a_list_waits_longer_than_the_request_timeout),
-      TEST(a_write_whose_turn_comes_too_late_is_refused), TEST(steps_without_a_leader_hold_up_no_others))
+static void a_client_that_leaves_keeps_its_turns(void)
+{
+    begin();
+    (void)ask(&greedy, FIRST_LISTS, RANGE, LIST);
+    caller_close(&greedy);
+    greedy = caller_open(&p);
+    port_wait(&p, p.now_us + SECOND);
+    (void)ask(&greedy, 10, RANGE, LIST);
+    CU_ASSERT_EQUAL(take(RAFT_READ), FIRST_LISTS);
+    port_reply(&p, sent[0], result_create());
+    CU_ASSERT_EQUAL(take(RAFT_READ), 1);
+    port_wait(&p, p.now_us + 6 * SECOND); /* the group has dropped the others by now */
+    CU_ASSERT_EQUAL(take(RAFT_READ), 9);
+    end();
+}
+
+static void a_write_with_a_range_costs_as_much_as_a_list(void)
+{
+    port_prepare(&p);
+    port_start(&p);
+    greedy = caller_open(&p);
+    (void)ask(&greedy, 100, "/etcdserverpb.KV/Txn", LIST_AND_PUT);
+    CU_ASSERT_EQUAL(take(RAFT_PROPOSE), FIRST_LISTS / 2);
+    (void)ask(&greedy, 100, PUT, KEY);
+    CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 100);
+    end();
+}
+
+SUITE("node client turns", TEST(a_client_that_leaves_keeps_its_turns),
+      TEST(a_write_with_a_range_costs_as_much_as_a_list), TEST(the_party_with_the_most_waits_first),
+      TEST(gets_and_puts_do_not_wait_behind_lists), TEST(many_lists_are_under_way_if_they_are_small),
+      TEST(a_list_waits_longer_than_the_request_timeout), TEST(a_write_whose_turn_comes_too_late_is_refused),
+      TEST(steps_without_a_leader_hold_up_no_others))
