@@ -124,7 +124,8 @@ class Top(Shared):
             top.terminate()
         os.close(ours)
         self.assertIn(rb'"odd\x1b[2J\n\"\xff"', shown)
-        self.assertIn(b"longlo... ", shown)
+        self.assertLess(len(shown.splitlines()[1]), 60, "the figures leave room for names")
+        self.assertIn(b"longlo...\r\n", shown)
 
     def test_only_root_may_ask(self):
         self.start(1, "app")

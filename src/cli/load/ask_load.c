@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#define TIMEOUT_SHARE 2 /* a member that hangs delays the answer by this fraction of --timeout */
+
 enum cli_exit ask_load_failure(const struct asked_member *m)
 {
     return m->status == GRPC_UNAVAILABLE ? cli_unreachable(m->problem) : cli_refused(m->name, m->status, m->problem);
@@ -17,6 +19,7 @@ enum cli_exit ask_load(struct each_member *all, enum method_kind method, const P
     if (all->count == 0) {
         return cli_unreachable("no member has a client address");
     }
+    all->timeout_ms = MAX(all->timeout_ms / TIMEOUT_SHARE, 1u);
     if (each_member_ask(all, method, request) > 0) {
         return CLI_OK;
     }

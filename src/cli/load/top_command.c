@@ -3,6 +3,7 @@
 #include "ask_load.h"
 
 #include "api/load_table.h"
+#include "cli/output/wall_time.h"
 #include "holdfast.pb-c.h"
 
 #include <string.h>
@@ -11,7 +12,9 @@
 #define ROWS_DEFAULT 5
 #define REFRESH_S    2
 #define RATE_S       1000 /* the sums are for so many seconds, so that a low rate keeps its fraction */
-#define CLEAR_SCREEN "\033[H\033[2J"
+#define TEXT_COLUMNS 2    /* the last ones */
+#define SCREEN_BEGIN "\033[H\033[2J\033[?7l" /* clears it, and cuts long lines */
+#define SCREEN_END   "\033[?7h"
 
 struct sums {
     struct load total;
@@ -57,15 +60,15 @@ static void list_rate(struct listing *l, const char *name, const char *column, u
 static void list_row(struct listing *l, const char *by, const struct load_row *row)
 {
     listing_row(l);
+    list_rate(l, "calls", "CALLS", row->load.calls);
+    listing_size(l, "bytes_in", "IN", row->load.bytes_in / RATE_S);
+    listing_size(l, "bytes_out", "OUT", row->load.bytes_out / RATE_S);
+    list_rate(l, "rows", "ROWS", row->load.rows);
+    list_rate(l, "events", "EVENTS", row->load.events);
+    list_rate(l, "refused", "REFUSED", row->load.refused);
     listing_text(l, "by", "BY", by);
     ask_load_name(l, "name", "NAME", load_row_name(row), row->is_cut ? "..." : "");
     listing_flag(l, "name_is_cut", NULL, row->is_cut);
-    list_rate(l, "calls", "CALLS/S", row->load.calls);
-    listing_size(l, "bytes_in", "IN/S", row->load.bytes_in / RATE_S);
-    listing_size(l, "bytes_out", "OUT/S", row->load.bytes_out / RATE_S);
-    list_rate(l, "rows", "ROWS/S", row->load.rows);
-    list_rate(l, "events", "EVENTS/S", row->load.events);
-    list_rate(l, "refused", "REFUSED/S", row->load.refused);
     listing_close(l);
 }
 
@@ -76,6 +79,21 @@ static bool says_nothing_new(const struct load_table *t, size_t at)
     return at + 1 < t->count && memcmp(&row[0].load, &row[1].load, sizeof(row->load)) == 0 && row->name_size > 0 &&
            row->name[row->name_size - 1] == '/' &&
            view_shared(load_row_name(&row[0]), load_row_name(&row[1])) == row->name_size;
+}
+
+/* This fits into a terminal of 80 by 24. It leaves a table without columns, which prints nothing more. */
+static void print_without_rules(struct table *t)
+{
+    for (size_t i = 0; i < t->columns + t->cell_count; i++) {
+        size_t column = i % t->columns;
+        const char *text = i < t->columns ? t->titles[i] : t->cells[i - t->columns];
+        if (column + 1 == t->columns) {
+            puts(text);
+        } else {
+            printf(column + TEXT_COLUMNS < t->columns ? "%*s " : " %-*s ", (int)t->widths[column], text);
+        }
+    }
+    t->columns = 0;
 }
 
 static void print_sums(const struct cli_arguments *arguments, const struct each_member *all)
@@ -104,6 +122,9 @@ static void print_sums(const struct cli_arguments *arguments, const struct each_
         load_table_free(t);
     }
     listing_close(&l);
+    if (arguments->output == OUTPUT_SIMPLE) {
+        print_without_rules(&l.table);
+    }
     ask_load_end(&l, all);
 }
 
@@ -118,8 +139,12 @@ static enum cli_exit look(const struct cli_arguments *arguments, bool is_live)
     }
     code = ask_load(&all, METHOD_GET_LOAD, &request.base);
     if (code == CLI_OK) {
-        fputs(is_live ? CLEAR_SCREEN : "", stdout);
+        if (is_live) {
+            printf(SCREEN_BEGIN "%s, per second. Ctrl-C ends.\n", wall_time_text(wall_time_now_ms()).text);
+        }
         print_sums(arguments, &all);
+        fputs(is_live ? SCREEN_END : "", stdout);
+        (void)fflush(stdout);
     }
     each_member_close(&all);
     return code;

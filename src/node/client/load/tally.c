@@ -176,7 +176,7 @@ uint64_t tally_step(struct client_actor *a, struct client_call *call, const stru
     call->costs.bytes_in += load.bytes_in;
     call->costs.bytes_out += load.bytes_out;
     load.calls = call->in_parts ? 0 : 1;
-    unsigned times = call->vital ? 0 : sample(t, &load);
+    unsigned times = call->vital || call->uncounted ? 0 : sample(t, &load);
     if (times > 0) {
         count_keys(t, call, result, load, times);
     }
