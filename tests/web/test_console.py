@@ -182,6 +182,19 @@ class Console(ConsoleTest, e2e.ClusterTest):
                 const [{parseTime}, {moment}] = [await import("/ui/lib/time.js"), await import("/ui/lib/format.js")];
                 try { return moment(parseTime(arguments[0], Date.parse("2026-12-28T01:00Z"))); } catch (e) { return e.message; }""", text))
 
+    def test_only_a_long_time_without_a_leader_is_an_event(self):
+        def events(*lines):
+            return self.browser.execute_script("""
+                const {mergeEvents} = await import("/ui/data/events.js");
+                return mergeEvents(arguments[0].map(([name, time_ms, leader]) => ({member: {name},
+                    answer: {events: [{time_ms, event: "follower", details: btoa(`term=2 leader=${leader}`)}]}}))).map(e => e.text);
+                """, lines)
+        self.go("events")
+        lost = ("n1", 0, "none")
+        self.assertEqual(events(lost), ["no leader"])
+        self.assertEqual(events(lost, ("n1", 500, "n2"), ("n3", 501, "none"), ("n3", 502, "n2")), ["n2 is the leader"])
+        self.assertEqual(events(lost, ("n2", 60000, "none"), ("n1", 60001, "n2")), ["n2 is the leader", "no leader"])
+
     def test_undo_of_a_folder(self):
         b = self.browser
         markup = "back/<img src=x>"

@@ -319,6 +319,10 @@ class Insight(ConsoleTest):
         b.press("Events")
         b.wait_text(f"Nothing from {old.name}", "main .note")
         self.check_looks("events")
+        self.assertNotRegex("".join(self.lines("#events tbody tr")), "sum of all limits|connected to peer")
+        b.wait_text("starting", "#events")
+        b.press("routine")
+        b.wait_text("connected to peer", "#events")
         b.press("elections")
         others = ", ".join(node.name for node in cluster.running())
         e2e.wait_until(lambda: re.search(rf"{cluster.leader().name} is the leader term=\d+ elections {others} ",

@@ -14,16 +14,24 @@ const UNNAMED = "another node is the leader";
 /** Figures in which the reports of one event differ. */
 const OWN_FIGURES = /(^| )(last_log_index|commit_index|after_ms)=\d+/g;
 
+/** Lines that a sound cluster writes often, or that accompany another line. A browser's spare connections cause failed handshakes. */
+const ROUTINE = ["sum of all limits", "fewer clients can connect", "connected to peer", "connection from peer closed",
+    "TLS handshake with a client failed", "database file upgraded", "all rows have checksums", "leadership handed over", "stopped$"];
+
 /** The first pattern that matches the text of a line gives its kind. */
 export const KINDS = Object.entries({
+    routine: new RegExp(`^(${ROUTINE.join("|")})`),
     partitions: /partition|split|another group|group changes|replica ends/,
     elections: /leader|follower|candidate|majority/,
     repairs: /damage|repair|differ|snapshot|for a copy|checksums|broken|missing|lost writes/,
     disks: /disk|space|stalled|continues|apply waits|\.db|database|write-ahead/,
-    settings: /configuration|certificate|encryption|restart|is plain|limits|fewer clients/,
+    settings: /configuration|certificate|encryption|restart|is plain/,
     members: /member|peer|autopilot|admitted|node refused|cluster|join|starting|stopping/,
     other: /^/,
 });
+
+/** @param {Event} event */
+export const isImportant = event => event.kind !== "routine";
 
 /**
  * The log has the ids of members and the numbers of groups in some places where a reader wants names.
@@ -67,10 +75,15 @@ export function mergeEvents(replies, partitions = []) {
         /** @type {Line[]} */ (answer?.events ?? []).map(line => ({...line, ms: Number(line.time_ms), node: nameOf(member)})));
     /** @type {Map<string | undefined, Event>} */
     const latest = new Map();
-    const events = [];
+    /** @type {Set<Event>} */
+    const events = new Set();
     for (const {ms, level, node, ...line} of lines.sort((a, b) => a.ms - b.ms)) {
         const {key, text, details, ends} = wordsOf(line.event, detailsOf(line.details ?? "", partitions));
-        const same = latest.get(key);
+        const same = latest.get(key), gap = latest.get(ends);
+        if (gap && ms - gap.ms < JOIN_MS) { // a short time without a leader is part of the election
+            events.delete(gap);
+        }
+        latest.delete(ends);
         // A term has one leader, however late a node hears of it. Another line that one node repeats is a new event.
         if (same && (ends || ms - same.ms < JOIN_MS) && (ROLE.test(line.event) || !same.nodes.includes(node))) {
             same.nodes = [...new Set([...same.nodes, node])].sort();
@@ -78,8 +91,8 @@ export function mergeEvents(replies, partitions = []) {
             continue;
         }
         const event = {ms, level, text, details, kind: KINDS.find(([, pattern]) => pattern.test(line.event))?.[0] ?? "", nodes: [node]};
-        events.push(event);
-        latest.set(key, event).delete(ends);
+        events.add(event);
+        latest.set(key, event);
     }
-    return events.reverse();
+    return [...events].reverse();
 }

@@ -2,7 +2,7 @@
 // #/events?kind=&node=&find=&skip=: what has happened in the cluster, from the logs of its nodes.
 
 import {nameOf} from "../data/cluster.js";
-import {KINDS, mergeEvents} from "../data/events.js";
+import {KINDS, isImportant, mergeEvents} from "../data/events.js";
 import {rootLoader} from "../data/loader.js";
 import {askAll, originOfMember} from "../data/nodes.js";
 import {partitionsLoader} from "../data/partitions.js";
@@ -21,13 +21,14 @@ export function events({parameters, signal, draw}) {
     const node = parameters.get("node");
     const loaded = rootLoader(signal, draw, () => askAll("cluster/events", {}, signal, node), RELOAD_MS);
     const map = partitionsLoader(signal, draw, NAMES_RELOAD_MS);
-    const kinds = filter("Kind", parameters, "kind", ["all", "warnings", ...KINDS.map(([kind]) => kind)].map(kind => [kind, kind]));
+    const kinds = filter("Kind", parameters, "kind",
+        ["important", "all", "warnings", ...KINDS.map(([kind]) => kind)].map(kind => [kind, kind]));
     const pages = paging(parameters);
     const commands = () => (loaded.value ?? []).map(({member}) =>
         ({title: `Events of ${nameOf(member)}`, path: "/v3/cluster/events", body: {}, origin: originOfMember(member)}));
     return () => [heading(node ? `Events of ${node}` : "Events", loaded.value && commandButton(commands)), whenLoaded(loaded, replies => {
         const found = mergeEvents(replies, map.value).filter(event => isFound(parameters, event.text, event.details) &&
-            ["all", event.kind, event.level !== "notice" && "warnings"].includes(kinds.chosen));
+            ["all", event.kind, isImportant(event) && "important", event.level !== "notice" && "warnings"].includes(kinds.chosen));
         return [finder("Text", parameters), kinds.render(), missingNote(replies), found.length === 0 ? empty("No such events.") :
             card("events", count(found.length, "event"), quiet("A node keeps its newest events until it stops."),
                 eventsTable(pages.cut(found)), pages.links(found.length))];

@@ -3,7 +3,7 @@
 
 import {write} from "../data/api.js";
 import {cluster, feedOf, members, nameOf, onStatus} from "../data/cluster.js";
-import {mergeEvents} from "../data/events.js";
+import {isImportant, mergeEvents} from "../data/events.js";
 import {diskDelay, perSecond, sum} from "../data/figures.js";
 import {rootLoader} from "../data/loader.js";
 import {askAll, originOfMember} from "../data/nodes.js";
@@ -156,7 +156,8 @@ export function node({parameters, signal, draw}) {
             feed && certificatesCard(feed.recent[0].cluster),
             details.value === null && h("p.quiet", {}, "Checks, events, clients and settings need the role root."),
             events?.answer?.events &&
-                card("events", "Newest events", linkToAll("events"), eventsTable(mergeEvents([events], map.value).slice(0, ROWS_SHOWN))),
+                card("events", "Newest events", linkToAll("events"),
+                    eventsTable(mergeEvents([events], map.value).filter(isImportant).slice(0, ROWS_SHOWN))),
             clients?.answer?.clients && card("clients", "Busiest clients", linkToAll("clients"), clientsTable(clientsOf([clients]))),
             config?.answer && settingsCard(config.answer),
         ];
