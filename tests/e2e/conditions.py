@@ -158,6 +158,7 @@ class Conditions(Examined):
         for name in ("p1", "p2"):
             self.ctl("partition", "move", name, "--to", "n3", "--voters", "1")
         self.see("node_loss_not_survived", "partition p1 and 1 more")
+        self.assertRegex(self.findings()["node_loss_not_survived"]["advice"], "^Give each partition")
         n3.kill9()
         self.see("partition_down", "partition p1 .* More partitions are down. n3 does not", severity="CRITICAL",
                  more_alerts=["member_down"])
@@ -299,7 +300,7 @@ class Conditions(Examined):
         cluster.start()
         self.see()
         cluster.openssl("/CN=n1", cluster.ca, days=10).copy_to(files)
-        self.see("certificate_expires", "client certificate of n1 expires in (9|10) days", n1)
+        self.see("certificate_expires", "^The certificate for the client port of n1 expires in (9|10) days.$", n1)
         cluster.openssl("/CN=n1", cluster.ca, days=1).copy_to(files)
         self.see("certificate_expires", "expires in 2[34] hours", n1, "CRITICAL")
         cluster.files(n1).copy_to(files)

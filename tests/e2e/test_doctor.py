@@ -9,6 +9,7 @@ import conditions
 
 import cluster as e2e
 import rpc
+import secured
 import users
 import web
 
@@ -58,6 +59,50 @@ class Calls(conditions.Examined):
         self.see("no_leader", "n2 and n3 do not answer", severity="CRITICAL")
         conditions.restart(n1)
         self.see("no_leader", "n2 and n3 do not answer", severity="CRITICAL")
+
+    def test_a_standby_outlives_the_voters(self):
+        """It remembers the last leader, so a log-in waits there."""
+        cluster = self.prepare(secured.Cluster(4))
+        *voters, n4 = cluster
+        for node in voters:
+            cluster.configure(node, client_certificates="accept", members=voters)
+        cluster.configure(n4, client_certificates="accept", members=[n4], join=voters)
+        cluster.start()
+        self.options = cluster.root.options
+        self.ctl("user", "add", "root", "--new-user-password", "secret")
+        self.ctl("auth", "enable")
+        self.options = ["--cacert", cluster.ca.cert, "--user", "root:secret"]
+        self.see()
+        for node in voters[1:]:
+            node.kill9()
+        self.see("no_leader", "n2 and n3 do not answer. n4 is connected", severity="CRITICAL")
+        voters[0].kill9()
+        self.see("no_leader", "n4 runs, but waits for a leader", severity="CRITICAL")
+        self.options = cluster.root.options
+        self.see("no_leader", "n1, n2 and n3 do not answer.$", severity="CRITICAL")
+
+    def test_advice_on_credentials_while_a_member_is_down(self):
+        n1, _, _ = self.begin(extra="auth = { bcrypt_cost = 4; };")
+        with users.User(n1.client_address) as root:
+            root.enable()
+        n1.kill9()
+        self.cluster.wait_healthy()
+        for options, advice in ([], "Log in as"), (["--user", "root:wrong"], "Check the user's name and password"):
+            code, out, _ = self.run_ctl(*options, "doctor")
+            self.assertEqual(code, 3, out)
+            self.assertIn(advice, out)
+        for option in "--password-file", "--cacert":
+            code, _, err = self.run_ctl("--user", "root", option, n1.config_path + ".missing", "doctor")
+            self.assertEqual((code, ".missing" in err), (64, True), err)
+
+    def test_all_certificates_that_expire_are_named(self):
+        (node,) = self.prepare(e2e.Cluster(1)).start()
+        member = self.examine(node)
+        left_s = {"client": 600, "client_ca": 10 ** 8, "peer": 600, "peer_ca": -1}
+        member["facts"]["cluster"]["certificates"] = [{"name": name, "remaining_s": s} for name, s in left_s.items()]
+        self.assertEqual(self.diagnose(member)["certificate_expires"],
+                         "The certificate for the client port of n1 expires in 10 minutes. "
+                         "The certificate for the peer port of n1 expires in 10 minutes. The CA for the peer port of n1 has expired.")
 
     def test_the_console_gets_the_same_findings(self):
         n1, n2, n3 = self.begin()

@@ -152,6 +152,24 @@ static Holdfast__V1__Finding *message_of(const struct doctor_finding *f)
     return out;
 }
 
+/* A refusal says more than the error of a member that is down. The texts are those of etcd. */
+static void report_no_facts(struct doctor *d, Holdfast__V1__Examination *const *asked, size_t count)
+{
+    const char *error = count > 0 ? asked[0]->error : "";
+    const char *advice =
+        "The members must run holdfast 0.3 or later, and their client addresses must be reachable from here.";
+    for (size_t i = 0; i < count; i++) {
+        bool wrong = strstr(asked[i]->error, "authentication failed") != NULL;
+        if (wrong || strstr(asked[i]->error, "user name is empty") != NULL ||
+            strstr(asked[i]->error, "permission denied") != NULL) {
+            error = asked[i]->error;
+            advice = wrong ? "Check the user's name and password." : "Log in as a user of the cluster.";
+        }
+    }
+    doctor_report(d, "not_checked", WARNING, NULL, advice, "No member could be examined%s%s.",
+                  error[0] != '\0' ? ": " : "", error);
+}
+
 void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagnosis *out)
 {
     struct doctor *d = mem_zalloc(sizeof(*d));
@@ -162,12 +180,7 @@ void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagno
         doctor_check_cluster(d);
         doctor_check_data(d);
     } else {
-        const char *error = count > 0 ? request->members[0]->error : "";
-        doctor_report(
-            d, "not_checked", WARNING, NULL,
-            "The members must run holdfast 0.3 or later, and their client addresses must be reachable from here. "
-            "Log in if the cluster has users.",
-            "No member could be examined%s%s.", error[0] != '\0' ? ": " : "", error);
+        report_no_facts(d, request->members, count);
     }
     for (int severity = CRITICAL; severity >= NOTE; severity--) {
         for (size_t i = 0; i < d->finding_count; i++) {
@@ -177,6 +190,15 @@ void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagno
         }
     }
     mem_free(d);
+}
+
+void doctor_diagnose_outage(const char *waiting, struct diagnosis *out)
+{
+    struct doctor_finding f = {.name = "no_leader", .severity = CRITICAL, .advice = NO_LEADER_ADVICE};
+    (void)snprintf(f.text, sizeof(f.text),
+                   "The voters do not answer or have no leader. %s runs, but waits for a leader to check rights.",
+                   waiting);
+    *out = (struct diagnosis){.count = 1, .findings = {message_of(&f)}};
 }
 
 void doctor_free(struct diagnosis *diagnosis)

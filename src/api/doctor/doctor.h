@@ -25,6 +25,8 @@ struct diagnosis {
 
 /* request: borrowed. Free the result with doctor_free. */
 void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagnosis *out);
+/* In place of doctor_diagnose, if no member gives facts, no voter knows a leader, and the member `waiting` runs. */
+void doctor_diagnose_outage(const char *waiting, struct diagnosis *out);
 void doctor_free(struct diagnosis *diagnosis);
 
 #endif

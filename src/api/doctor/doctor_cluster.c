@@ -44,19 +44,40 @@ static void check_replicas(struct doctor *d)
     }
 }
 
+/* A standby remembers the last leader while there is none. So its word counts only while it is connected to a majority of the voters. */
+static bool has_leader(const struct doctor *d)
+{
+    size_t voters = 0, working = 0;
+    bool from_voter = false;
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        voters += doctor_votes(m->seen);
+        working += doctor_votes(m->seen) && !m->down;
+        from_voter = from_voter || (doctor_votes(m->seen) && m->facts == d->view);
+    }
+    return d->cluster->leader_id != 0 && (from_voter || 2 * working > voters);
+}
+
 /* " n2 and n3 do not answer.", or nothing. */
 static struct phrase missing_members(const struct doctor *d)
 {
-    const struct doctor_member *missing[DOCTOR_MEMBERS_MAX];
+    const struct doctor_member *missing[DOCTOR_MEMBERS_MAX], *connected[DOCTOR_MEMBERS_MAX];
     struct phrase p = {0};
-    size_t count = 0;
+    size_t count = 0, connected_count = 0;
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
-        if (m->down || (d->cluster->leader_id == 0 && m->facts == NULL && !is_old(m))) {
+        if (m->down) {
             missing[count++] = m;
+        } else if (m->facts == NULL && !is_old(m)) {
+            connected[connected_count++] = m;
         }
     }
     if (count > 0) {
         phrase_add(&p, " %s %s not answer.", phrase_of_members(missing, count).text, count == 1 ? "does" : "do");
+    }
+    if (connected_count > 0 && !has_leader(d)) {
+        phrase_add(
+            &p,
+            " %s %s connected, but could not be examined. Such a node may hang, or wait for a leader to check rights.",
+            phrase_of_members(connected, connected_count).text, connected_count == 1 ? "is" : "are");
     }
     return p;
 }
@@ -117,9 +138,12 @@ static void check_survival(struct doctor *d, const char *risk)
         }
     }
     if (risk[0] != '\0') {
+        const char *advice =
+            strcmp(risk, "the cluster") == 0
+                ? "Give the cluster at least three voters with `holdfastctl cluster scale`."
+                : "Give each partition at least three nodes and voters with `holdfastctl partition move`.";
         doctor_report(d, "node_loss_not_survived", d->count == 1 ? NOTE : WARNING, NULL,
-                      "Run at least three nodes. `holdfastctl cluster scale` sets the voters of the cluster, and "
-                      "`holdfastctl partition move` those of a partition.",
+                      d->count < 3 ? "Run at least three nodes." : advice,
                       "The loss of one node can stop %s: there are too few working voters.", risk);
         return;
     }
@@ -180,9 +204,8 @@ void doctor_check_cluster(struct doctor *d)
     check_replicas(d);
     check_upgrade(d);
     check_maintenance(d);
-    if (d->cluster->leader_id == 0) {
-        doctor_report(d, "no_leader", CRITICAL, NULL,
-                      "Start a majority of the voters, and let them reach each other. If they run, read their logs.",
+    if (!has_leader(d)) {
+        doctor_report(d, "no_leader", CRITICAL, NULL, NO_LEADER_ADVICE,
                       "The members that answered have no leader, so they take no writes.%s", missing_members(d).text);
         return;
     }

@@ -12,6 +12,8 @@
 #define WARNING  HOLDFAST__V1__FINDING__SEVERITY__WARNING
 #define CRITICAL HOLDFAST__V1__FINDING__SEVERITY__CRITICAL
 
+#define NO_LEADER_ADVICE "Start a majority of the voters, and let them reach each other. If they run, read their logs."
+
 struct doctor_member {
     const char *name;
     const Holdfast__V1__Member *seen;           /* in doctor.cluster */

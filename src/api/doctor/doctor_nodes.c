@@ -57,16 +57,24 @@ static void check_files(struct doctor *d, const struct doctor_member *m)
 static void check_certificates(struct doctor *d, const struct doctor_member *m)
 {
     const Holdfast__V1__GetClusterResponse *own = m->facts->cluster;
-    const Holdfast__V1__Certificate *first = NULL;
+    struct phrase expiring = {0};
+    bool urgent = false;
     for (size_t i = 0; i < own->n_certificates && i < CERTIFICATES_MAX; i++) {
-        first = first == NULL || own->certificates[i]->remaining_s < first->remaining_s ? own->certificates[i] : first;
+        const Holdfast__V1__Certificate *c = own->certificates[i];
+        bool valid = c->remaining_s > 0;
+        urgent = urgent || c->remaining_s < CERTIFICATE_CRITICAL_S;
+        if (c->remaining_s < CERTIFICATE_WARNING_S) {
+            phrase_add(
+                &expiring, " The %s for the %s port of %s %s%s.", strstr(c->name, "_ca") != NULL ? "CA" : "certificate",
+                strstr(c->name, "peer") != NULL ? "peer" : "client", m->name, valid ? "expires in " : "has expired",
+                valid ? phrase_of_seconds((uint64_t)c->remaining_s).text : "");
+        }
     }
-    if (first != NULL && first->remaining_s < CERTIFICATE_WARNING_S) {
-        bool valid = first->remaining_s > 0;
-        doctor_report(d, "certificate_expires", first->remaining_s < CERTIFICATE_CRITICAL_S ? CRITICAL : WARNING, m,
-                      "Renew it, for example with `holdfastctl certs renew`, and copy the files. No restart is needed.",
-                      "The %s certificate of %s %s%s.", first->name, m->name, valid ? "expires in " : "has expired",
-                      valid ? phrase_of_seconds((uint64_t)first->remaining_s).text : "");
+    if (expiring.text[0] != '\0') {
+        doctor_report(
+            d, "certificate_expires", urgent ? CRITICAL : WARNING, m,
+            "Renew each, for example with `holdfastctl certs renew`, and copy the files. No restart is needed.", "%s",
+            expiring.text + 1);
     }
     if (own->certificate_files_invalid) {
         doctor_report(d, "certificate_files_invalid", WARNING, m,

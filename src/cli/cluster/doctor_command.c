@@ -7,9 +7,10 @@
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
 #include "each_member.h"
+#include "net/grpc.h"
 
-#define STEPS \
-    3 /* the list of members, Examine and GetLoad. They share --timeout, because a monitor ends a slow check */
+/* The list of members, Examine, and GetLoad or Status. They share --timeout, because a monitor ends a slow check. */
+#define STEPS 3
 
 /* The first three have the numbers of the severities. */
 enum state { STATE_OK, STATE_WARNING, STATE_CRITICAL, STATE_UNKNOWN };
@@ -17,12 +18,35 @@ enum state { STATE_OK, STATE_WARNING, STATE_CRITICAL, STATE_UNKNOWN };
 static const char *const states[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
 static const char *const severities[] = {"NOTE", "WARNING", "CRITICAL"};
 
+/*
+ * A log-in or a check of rights may wait for a leader, but Status needs neither. Call this after Examine has failed at all members.
+ * Returns the name of a member that answers only Status. NULL: there is none, or a voter knows a leader.
+ */
+static const char *find_waiting(struct each_member *all)
+{
+    bool unanswered[MEMBERS_MAX] = {false};
+    const char *waiting = NULL;
+    for (size_t i = 0; i < all->count; i++) {
+        unanswered[i] = all->members[i].status == GRPC_UNAVAILABLE;
+        all->members[i].skipped = false;
+    }
+    (void)each_member_ask(all, METHOD_STATUS, NULL);
+    for (size_t i = 0; i < all->count; i++) {
+        const Etcdserverpb__StatusResponse *status = all->members[i].response;
+        if (status != NULL && status->leader != 0 && !status->islearner) {
+            return NULL;
+        }
+        waiting = status != NULL && unanswered[i] ? all->members[i].name : waiting;
+    }
+    return waiting;
+}
+
 static void examine(struct each_member *all, struct diagnosis *out)
 {
     Holdfast__V1__Examination members[MEMBERS_MAX], *list[MEMBERS_MAX];
     Holdfast__V1__DiagnoseRequest request = HOLDFAST__V1__DIAGNOSE_REQUEST__INIT;
     int64_t asked_ms = wall_time_now_ms();
-    (void)each_member_ask(all, METHOD_EXAMINE, NULL);
+    size_t answers = each_member_ask(all, METHOD_EXAMINE, NULL);
     request.members = list;
     request.n_members = all->count;
     for (size_t i = 0; i < request.n_members; i++) {
@@ -47,6 +71,11 @@ static void examine(struct each_member *all, struct diagnosis *out)
     doctor_diagnose(&request, out);
     for (size_t i = 0; i < request.n_members; i++) {
         cli_free(members[i].facts);
+    }
+    const char *waiting = answers == 0 ? find_waiting(all) : NULL;
+    if (waiting != NULL) {
+        doctor_free(out);
+        doctor_diagnose_outage(waiting, out);
     }
 }
 
@@ -100,7 +129,8 @@ int command_doctor(const struct cli_arguments *arguments)
         examine(&all, &d);
         each_member_close(&all);
     }
-    enum state state = d.examined == 0 ? STATE_UNKNOWN : d.count == 0 ? STATE_OK : (enum state)d.findings[0]->severity;
+    enum state state = d.count == 0 ? STATE_OK : (enum state)d.findings[0]->severity;
+    state = d.examined == 0 && state != STATE_CRITICAL ? STATE_UNKNOWN : state;
     if (arguments->output == OUTPUT_JSON) {
         print_json(state, &d, member_count);
     } else {
