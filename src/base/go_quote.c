@@ -12,6 +12,13 @@ static void append_text(struct buffer *out, const char *text)
     buffer_append(out, text, strlen(text));
 }
 
+/* Marks that change the direction of text, break the line, or cannot be seen. Words and emoji need U+200C and U+200D. */
+static bool is_layout_mark(uint32_t code)
+{
+    return code == 0x61c || code == 0x200b || code == 0x200e || code == 0x200f || (code >= 0x2028 && code <= 0x202e) ||
+           (code >= 0x2060 && code <= 0x206f) || code == 0xfeff;
+}
+
 void go_quote(struct view bytes, struct buffer *out)
 {
     static const char plain[] = "\a\b\f\n\r\t\v\\\"";
@@ -29,7 +36,7 @@ void go_quote(struct view bytes, struct buffer *out)
         } else if (special != NULL) {
             buffer_u8(out, '\\');
             buffer_u8(out, (uint8_t)letters[special - plain]);
-        } else if ((code >= 0x80 && code <= 0xa0) || code == 0xad) {
+        } else if ((code >= 0x80 && code <= 0xa0) || code == 0xad || is_layout_mark(code)) {
             (void)snprintf(text, sizeof(text), "\\u%04x", (unsigned)code);
             append_text(out, text);
         } else {
@@ -45,7 +52,7 @@ void go_quote_if_needed(struct view bytes, struct buffer *out)
     for (size_t at = 0; at < bytes.size;) {
         uint32_t code = 0;
         size_t size = utf8_next(view_of(bytes.data + at, bytes.size - at), &code);
-        if (size == 0 || code < 0x20 || (code >= 0x7f && code < 0xa0)) {
+        if (size == 0 || code < 0x20 || (code >= 0x7f && code < 0xa0) || is_layout_mark(code)) {
             go_quote(bytes, out);
             return;
         }

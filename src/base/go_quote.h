@@ -11,7 +11,7 @@
 /*
  * Append `bytes` in double quotes: printable UTF-8 unchanged, control characters and invalid UTF-8 as escapes.
  * Go also escapes some rare characters that it considers unprintable. Of those, this function escapes only U+0080 to
- * U+00A0 and U+00AD.
+ * U+00A0, U+00AD, and marks that change the layout, such as U+202E.
  */
 void go_quote(struct view bytes, struct buffer *out);
 /* The same for bytes that a terminal cannot show in one line. Other text is appended unchanged. */

@@ -357,6 +357,8 @@ void print_bytes(struct view v); /* unchanged, to stdout */
 void print_kvs(const struct cli_arguments *arguments, Mvccpb__KeyValue *const *kvs, size_t count);
 void print_kvs_lines(Mvccpb__KeyValue *const *kvs, size_t count, bool keys, bool values);
 
+/* The columns that the text takes in a terminal. */
+size_t text_width(struct view text);
 /* UTF-8 without control characters. */
 bool text_is_printable(struct view v);
 void print_json_text(FILE *out, const char *name, struct view v); /* "name":"..." or "name_base64":"..." */

@@ -10,7 +10,6 @@
 #include <jansson.h>
 #include <string.h>
 #include <unistd.h>
-#include <wchar.h>
 
 #define COLUMN_WIDTH_MAX 100 /* a wider cell does not widen the other rows */
 
@@ -74,17 +73,10 @@ static struct view text_of(struct printer *p, struct inspect_cell cell)
 
 /* ---- table ------------------------------------------------------------------------------------------ */
 
-/* text: valid UTF-8. */
 static size_t width_of(struct view text)
 {
-    size_t width = 0;
-    for (size_t at = 0; at < text.size && width < COLUMN_WIDTH_MAX;) {
-        uint32_t code = 0;
-        at += utf8_next(view_of(text.data + at, text.size - at), &code);
-        int places = wcwidth((wchar_t)code);
-        width += places >= 0 ? (size_t)places : 1;
-    }
-    return width;
+    size_t width = text_width(text);
+    return MIN(width, COLUMN_WIDTH_MAX);
 }
 
 static void measure(struct printer *p, size_t column, struct inspect_cell cell)

@@ -6,11 +6,38 @@
 #include "text.h"
 
 #include <jansson.h>
+#include <locale.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <wchar.h>
 
 #define CELL_TEXT_MAX 512
+
+/* The output is UTF-8 in every locale of the user. */
+static size_t character_width(uint32_t code)
+{
+    static locale_t utf8;
+    if (utf8 == NULL) {
+        utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    }
+    locale_t before = uselocale(utf8);
+    int width = wcwidth((wchar_t)code);
+    (void)uselocale(before);
+    return width >= 0 ? (size_t)width : 1;
+}
+
+size_t text_width(struct view text)
+{
+    size_t width = 0;
+    for (size_t at = 0; at < text.size;) {
+        uint32_t code = 0;
+        size_t size = utf8_next(view_of(text.data + at, text.size - at), &code);
+        width += size > 1 ? character_width(code) : 1;
+        at += size > 1 ? size : 1;
+    }
+    return width;
+}
 
 void table_start(struct table *t, size_t columns, const char *const *titles)
 {
@@ -40,7 +67,7 @@ void table_cell(struct table *t, const char *format, ...)
     (void)vsnprintf(text, sizeof(text), format, values);
     va_end(values);
     ARRAY_RESERVE(t->cells, t->capacity, t->cell_count + 1);
-    table_widen(t, t->cell_count % t->columns, strlen(text));
+    table_widen(t, t->cell_count % t->columns, text_width(view_of_text(text)));
     t->cells[t->cell_count++] = mem_strdup(text);
 }
 
@@ -58,7 +85,7 @@ void table_print_rule(const size_t *widths, size_t columns, FILE *out)
 static void print_row(const struct table *t, FILE *out, const char *const *cells)
 {
     for (size_t c = 0; c < t->columns; c++) {
-        fprintf(out, "| %-*s ", (int)t->widths[c], cells[c]);
+        fprintf(out, "| %s%*s ", cells[c], (int)(t->widths[c] - text_width(view_of_text(cells[c]))), "");
     }
     fputs("|\n", out);
 }

@@ -19,6 +19,7 @@ static void as_go_writes_them(void)
         {"\xed\xa0\x80", "\"\\xed\\xa0\\x80\""}, /* a surrogate */
         {"\xc2\xa0\xc2\x85\xc2\xad", "\"\\u00a0\\u0085\\u00ad\""},
         {"\xf4\x90\x80\x80", "\"\\xf4\\x90\\x80\\x80\""}, /* beyond Unicode */
+        {"\xe2\x80\xae-\xe2\x80\xac\xd8\x9c", "\"\\u202e-\\u202c\\u061c\""},
     };
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         struct buffer out = {0};
