@@ -253,6 +253,16 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     " FROM history" of_history \
     " ORDER BY change;"
 
+#define KV_STATUS(more_columns) \
+    "CREATE VIEW status AS" \
+    " SELECT printf('%016x', cluster_id) AS cluster_id_hex," \
+    " applied_index," \
+    " applied_term," \
+    " revision," \
+    " compact_revision," \
+    " (SELECT count(*) FROM members) AS member_count" more_columns \
+    " FROM meta;"
+
 /* The rows of src/kv/group/ranges.h. During a split or merge a file also has rows of keys that its group does not serve. */
 #define KV_HAS_ROW(name) "EXISTS(SELECT 1 FROM system WHERE name = CAST(" name " AS BLOB))"
 #define KV_IS_RANGE      "name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)"
@@ -261,8 +271,12 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     " AND " key " >= substr(name, 7) AND (s.value = x'' OR " key " < s.value)))"
 #define KV_NOTE ", CASE WHEN " KV_HAS_ROW("'ranges'") " THEN 'one group only; see holdfastctl sql' END AS note"
 
-/* Only group 0 knows the times of a lease, and its row lease/ID says that other groups may have keys (src/kv/group/group_lease.h). */
+/* Only group 0 knows the times of a lease, and its row lease/ID says that other groups may have keys (src/kv/group/group_lease.h).
+ * A row only for the note would count as a key. So `status` has the note, too, for a group without keys. */
 #define KV_VIEWS_OF_A_GROUP \
+    "DROP VIEW IF EXISTS status;" \
+    KV_STATUS(KV_NOTE) \
+    \
     "DROP VIEW IF EXISTS kv_readable;" \
     "DROP VIEW IF EXISTS history_readable;" \
     KV_KEY_VIEWS(KV_NOTE, " AND " KV_SERVES("c.key"), " WHERE " KV_SERVES("history.key")) \
@@ -366,14 +380,7 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
                                                                                                  \
     KV_MEMBERS_READABLE                                                                          \
                                                                                                  \
-    "CREATE VIEW status AS"                                                                      \
-    " SELECT printf('%016x', cluster_id) AS cluster_id_hex,"                                     \
-    " applied_index,"                                                                            \
-    " applied_term,"                                                                             \
-    " revision,"                                                                                 \
-    " compact_revision,"                                                                         \
-    " (SELECT count(*) FROM members) AS member_count"                                            \
-    " FROM meta;"                                                                                \
+    KV_STATUS("")                                                                                \
                                                                                                  \
     KV_LEASES
 

@@ -103,6 +103,27 @@ class Running(e2e.ClusterTest):
                 self.assertEqual(rows(self.node, query), db.execute(query).fetchall(), query)
             self.assertEqual(db.execute("SELECT max(key) FROM keys").fetchall(), [(b"z\xff",)])
 
+    def test_roles_can_be_compared_with_keys(self):
+        with users.User(self.node.client_address) as client:
+            for role in ("web", "without"):
+                client.auth("RoleAdd", name=role)
+            client.grant("web", "app/")
+            for key, end in ((b"z\xfe", b"z\xff\xff"), (AWKWARD.encode(), b""), (b"[1]", b"\0")):
+                client.auth("RoleGrantPermission", name="web", perm={"key": key, "range_end": end})
+        e2e.wait_until(lambda: len(rows(self.node, "SELECT 1 FROM roles WHERE name = 'web'")) == 4, "the file has the permissions")
+        self.assertEqual(rows(self.node, "SELECT key, range_end FROM roles WHERE name > 'w' ORDER BY key LIMIT 4"),
+                         [(None, None), ("[1]", "\0"), (AWKWARD, ""), ("app/", "app0")])
+        self.assertEqual(rows(self.node, "SELECT k.key FROM roles r JOIN keys k ON k.key >= r.key AND k.key < r.range_end ORDER BY 1"),
+                         [("app/colour",), ("app/lock",), ("ev8=",)])
+
+    def test_options_that_do_not_fit_are_explained(self):
+        for words, expected, text in ((["--save", "-"], 64, "standard output"),
+                                      (["-f", f"{self.node.data_dir}/raft.db", "SELECT 1"], 1, "is a single SQLite file"),
+                                      (["-e", self.node.client_address, "SELECT 1"], 0, "asks no endpoint")):
+            code, _, err = e2e.run(["env", "-C", self.cluster.directory, *command(self.node, *words)])
+            self.assertEqual(code, expected, err)
+            self.assertIn(text, err)
+
     def test_formats(self):
         query = "SELECT key, value, lease_hex AS l, version AS v FROM keys WHERE key >= 'text'"
         self.assertEqual(json.loads(sql(self.node, "-o", "json", query)),
@@ -133,7 +154,7 @@ class Running(e2e.ClusterTest):
         self.assertEqual((code, out), (1, "a\n;\nb\n2\n"))
         self.assertIn("line 5", err)
 
-    def test_a_dialogue_has_no_file_open_at_its_prompt(self):
+    def dialogue(self):
         terminal, other_end = pty.openpty()
         self.addCleanup(os.close, terminal)
         process = e2e.start_process(["setsid", "--ctty", *command(self.node)], stdin=other_end, stdout=other_end, stderr=other_end)
@@ -148,6 +169,18 @@ class Running(e2e.ClusterTest):
                 seen += os.read(terminal, 4096)
 
         say("", "sql> ")
+        return process, say
+
+    def test_ways_out_of_a_dialogue(self):
+        for *before, last in (["exit"], [" quit; "], ["SELECT 1 AS", "exit", ".quit"], ["SELECT 'open", ".exit"]):
+            process, say = self.dialogue()
+            for line in before:
+                say(line + "\n", r"\.\.\.> ")
+            say(last + "\n", "")
+            self.assertEqual(process.wait(e2e.LIMIT_S), 0)
+
+    def test_a_dialogue_has_no_file_open_at_its_prompt(self):
+        process, say = self.dialogue()
         say("wrong;\n", "syntax error.*sql> ")
         say("SELECT value\n", r"\.\.\.> ")
         say("FROM keys;\n", "green.*sql> ")
@@ -179,7 +212,7 @@ class Running(e2e.ClusterTest):
 
 class OwnNode(unittest.TestCase):
     def start(self, bounds=("m",)):
-        cluster = e2e.Cluster(1, extra=groups.listed(bounds))
+        cluster = e2e.Cluster(1, extra=groups.listed(bounds) if bounds else "")
         self.addCleanup(cluster.close)
         node = cluster.start()["n1"]
         node.client.put("a", "1")
@@ -192,6 +225,16 @@ class OwnNode(unittest.TestCase):
         wait_for_format(node, 1)
         self.assertEqual(node.terminate(), 0)
         return node
+
+    def test_without_partitions_one_row_has_all_keys(self):
+        query = "SELECT name, first_key, end_key, here, file_bytes > 0 FROM partitions LEFT JOIN status USING(group_id)"
+        self.assertEqual(rows(self.start([]), query), [(None, "", "", 1, 1)])
+
+    def test_a_file_without_keys_has_the_note_and_counts_none(self):
+        node = self.start(["0"])
+        wait_for_format(node, 0)
+        self.assertEqual(plain(f"{node.data_dir}/group-0/kv.db", "SELECT note, (SELECT count(*) FROM kv_readable) FROM status"),
+                         [("one group only; see holdfastctl sql", 0)])
 
     def test_reading_changes_no_file(self):
         node = self.start()

@@ -157,6 +157,14 @@ static bool run_script(struct shell *shell)
     return good;
 }
 
+/* Within a query only the forms with a dot count, because `exit` may be a name there. */
+static bool asks_to_quit(const char *line, bool in_query)
+{
+    char word[8] = "", more[2];
+    return sscanf(line, " %7[^; \t]%*[; \t]%1s", word, more) == 1 &&
+           usage_choice(word, in_query ? ".quit|.exit" : ".quit|.exit|quit|exit") >= 0;
+}
+
 static bool run_dialogue(struct shell *shell, const char *data_dir)
 {
     struct buffer waiting = {0};
@@ -186,7 +194,11 @@ static bool run_dialogue(struct shell *shell, const char *data_dir)
             (void)add_history(line);
         }
         interrupted = 0;
-        (void)take_line(shell, &waiting, line);
+        if (asks_to_quit(line, waiting.size > 0)) {
+            shell->ended = true;
+        } else {
+            (void)take_line(shell, &waiting, line);
+        }
         free(line);
     }
     buffer_free(&waiting);
@@ -230,6 +242,19 @@ static bool is_folder(const char *path)
     return stat(path, &facts) == 0 && S_ISDIR(facts.st_mode);
 }
 
+static bool is_database(const char *path)
+{
+    static const char magic[] = "SQLite format 3";
+    char head[sizeof(magic)];
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    bool found = pread(fd, head, sizeof(head), 0) == (ssize_t)sizeof(head) && memcmp(head, magic, sizeof(head)) == 0;
+    (void)close(fd);
+    return found;
+}
+
 /* Free it with mem_free. NULL: the reason has been printed. */
 static char *find_data_dir(const struct cli_arguments *arguments)
 {
@@ -246,13 +271,18 @@ static char *find_data_dir(const struct cli_arguments *arguments)
     /* Unlike config_load, this needs neither the network nor the environment of the service. */
     if (config_load_declared(named != NULL ? named : CLI_CONFIG_DEFAULT, config, &problem) == OK) {
         found = mem_strdup(config->data_dir[0] != '\0' ? config->data_dir : CONFIG_DATA_DIR);
+    } else if (named != NULL && is_database(named)) {
+        fprintf(stderr,
+                "holdfastctl: %s is a single SQLite file; expected a data directory or a configuration\n"
+                "  help: name the folder that has raft.db, or open this file with sqlite3 -readonly\n",
+                named);
     } else {
         fprintf(
             stderr,
             "holdfastctl: %s\n  help: sql reads a node on this machine; -f names its configuration or its data directory\n",
             problem.text);
     }
-    if (found != NULL && named == NULL && arguments->endpoints_given) {
+    if (found != NULL && arguments->endpoints_given) {
         fprintf(stderr, "holdfastctl: sql asks no endpoint; it reads %s\n", found);
     }
     config_free(config);
@@ -286,6 +316,9 @@ int command_sql(const struct cli_arguments *arguments)
     if (arguments->save_file != NULL && (arguments->word_count > 1 || arguments->csv)) {
         return cli_misuse(arguments, "--save writes all views into an SQLite file; expected no QUERY and no --csv");
     }
+    if (arguments->save_file != NULL && strcmp(arguments->save_file, "-") == 0) {
+        return cli_misuse(arguments, "--save cannot write to standard output; expected the name of a new file");
+    }
     if (arguments->csv && arguments->output != OUTPUT_SIMPLE) {
         return cli_misuse(arguments, "expected --csv or --output, not both");
     }
@@ -296,7 +329,7 @@ int command_sql(const struct cli_arguments *arguments)
     if (data_dir == NULL) {
         return CLI_FAILED;
     }
-    (void)setlocale(LC_CTYPE, "C.UTF-8"); /* for the line editor, and the widths of characters */
+    (void)setlocale(LC_CTYPE, "C.UTF-8"); /* for the line editor */
     allow_many_files();
     if (inspect_open(data_dir, is_interrupted, &shell.inspect, &problem) == OK) {
         good = run(&shell, arguments, data_dir);

@@ -194,6 +194,7 @@ static enum err copy_views(struct inspect *s, int64_t revision, struct problem *
                                         "roles",  "leases", "keys",    "history"};
     s->context.last_change = (int64_t)change_id(revision, (uint32_t)CHANGE_SUB_MAX);
     s->context.for_other_programs = true;
+    node_files_note_missing_keys(&s->context.files);
     int rc = execute_made(
         s->handle,
         sqlite3_mprintf("CREATE TABLE copy.saved AS SELECT %lld AS revision, datetime() AS time_utc, %Q AS notes",

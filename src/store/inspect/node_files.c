@@ -9,6 +9,7 @@
 
 #include <dirent.h>
 #include <fnmatch.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,6 +65,24 @@ static void id_of(sqlite3_context *context, int count, sqlite3_value **values)
     sqlite3_result_int64(context, hex != NULL ? (int64_t)strtoull(hex, NULL, 16) : 0);
 }
 
+/* A key of a permission is a JSON string, or a list of bytes (auth_rows.c). */
+static void key_of(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    json_t *json = json_loads((const char *)sqlite3_value_text(values[0]), JSON_DECODE_ANY, NULL);
+    struct buffer key = {0};
+    UNUSED(count);
+    for (size_t i = 0; i < json_array_size(json); i++) {
+        buffer_u8(&key, (uint8_t)json_integer_value(json_array_get(json, i)));
+    }
+    if (key.size > 0) {
+        sqlite3_result_blob(context, key.data, (int)key.size, SQLITE_TRANSIENT);
+    } else if (json_is_string(json)) {
+        sqlite3_result_text(context, json_string_value(json), -1, SQLITE_TRANSIENT);
+    }
+    buffer_free(&key);
+    json_decref(json);
+}
+
 /* src/kv/group writes these rows. Returns SQLITE_ROW or an error. */
 static int read_system(struct node_files *f, struct group_file *g, sqlite3_stmt **row)
 {
@@ -111,6 +130,7 @@ static enum err read_state(struct node_files *f, struct group_file *g, struct pr
     }
     (void)sqlite3_finalize(row);
     rc = rc == SQLITE_ROW ? sqlite3_create_function(handle, "time_of", 1, SQLITE_UTF8, f, time_of, NULL, NULL) : rc;
+    rc = rc == SQLITE_OK ? sqlite3_create_function(handle, "key_of", 1, SQLITE_UTF8, NULL, key_of, NULL, NULL) : rc;
     rc = rc == SQLITE_OK
              ? sqlite3_create_function(handle, "id_of", 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, id_of, NULL, NULL)
              : rc;
@@ -212,8 +232,12 @@ bool node_files_have(const struct node_files *f, struct view from, struct view t
     return false;
 }
 
-static void note_missing(struct node_files *f)
+void node_files_note_missing_keys(struct node_files *f)
 {
+    if (f->missing_keys_noted) {
+        return;
+    }
+    f->missing_keys_noted = true;
     struct buffer names = {0};
     size_t count = 0;
     for (size_t i = 0; i < f->map.count; i++) {
@@ -229,10 +253,6 @@ static void note_missing(struct node_files *f)
                     count, f->map.count, (int)names.size, (const char *)names.data,
                     count > NAMES_NOTED_MAX ? ", ..." : "");
         node_files_note(f, note.text);
-    }
-    if (f->group_count == 0 || f->groups[0].group != GROUP_DEFAULT || f->groups[0].applied_index == 0) {
-        node_files_note(
-            f, "this node has no data of group 0 now, so members, leases, partitions and perhaps keys are missing");
     }
     buffer_free(&names);
 }
@@ -276,7 +296,10 @@ enum err node_files_open(struct node_files *f, const char *data_dir, struct prob
     node_files_allow_interrupt(f, f->log.handle);
     share_cache(f);
     find_spans(f);
-    note_missing(f);
+    if (f->group_count == 0 || f->groups[0].group != GROUP_DEFAULT || f->groups[0].applied_index == 0) {
+        node_files_note(
+            f, "this node has no data of group 0 now, so members, leases, partitions and perhaps keys are missing");
+    }
     return OK;
 }
 

@@ -45,14 +45,15 @@ struct node_files {
     size_t span_count;
     struct partition_map map;
     sqlite3_stmt *time_of; /* in group 0; NULL: it has no times */
+    bool missing_keys_noted;
 
     /* These outlast node_files_close. */
     bool (*interrupted)(void);
     struct buffer notes; /* a text with its zero byte: see inspect_notes */
 };
 
-/* The connections of the groups have the SQL functions time_of(revision) and id_of(hex).
- * A missing or damaged replica is a note. ERR_IO: a file cannot be read. Call node_files_close in any case. */
+/* The connections of the groups have the SQL functions time_of(revision), id_of(hex) and key_of(json).
+ * A damaged replica, or none of group 0, is a note. ERR_IO: a file cannot be read. Call node_files_close in any case. */
 MUST_USE enum err node_files_open(struct node_files *f, const char *data_dir, struct problem *problem);
 void node_files_close(struct node_files *f);
 /* ERR_IO: see read_only_is_spoiled. */
@@ -60,6 +61,8 @@ MUST_USE enum err node_files_check(const struct node_files *f, struct problem *p
 /* Whether the files have all keys between these bounds. */
 bool node_files_have(const struct node_files *f, struct view from, struct view to);
 void node_files_note(struct node_files *f, const char *line);
+/* For a statement that reads keys: notes once which partitions the node lacks. */
+void node_files_note_missing_keys(struct node_files *f);
 /* Lets f->interrupted end the statements of this connection. */
 void node_files_allow_interrupt(struct node_files *f, sqlite3 *handle);
 

@@ -21,7 +21,7 @@ enum comparison { OTHER = 0, EQUAL = '=', LEAST = '>', MOST = '<' };
 struct source_table {
     sqlite3_vtab base;
     const struct source *source;
-    const struct source_context *context;
+    struct source_context *context;
 };
 
 struct cursor {
@@ -151,6 +151,9 @@ static int cursor_open(sqlite3_vtab *base, sqlite3_vtab_cursor **out)
 {
     struct cursor *c = mem_zalloc(sizeof(*c));
     c->table = CONTAINER_OF(base, struct source_table, base);
+    if (c->table->source->scope == SCOPE_SPANS) {
+        node_files_note_missing_keys(&c->table->context->files);
+    }
     c->part_count = part_count(&c->table->context->files, c->table->source->scope);
     c->statements = mem_zalloc(c->part_count * sizeof(*c->statements));
     *out = &c->base;
@@ -357,7 +360,9 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *result, int
     sqlite3_stmt *row = c->statements[c->part];
     if (sqlite3_column_type(row, column) == SQLITE_BLOB) {
         struct view bytes = db_column_view(row, column);
-        bool always_text = is_key(c->table->source, column) && !c->table->context->for_other_programs;
+        const struct source *source = c->table->source;
+        bool always_text =
+            (is_key(source, column) || source->columns[column].is_bound) && !c->table->context->for_other_programs;
         if (always_text || bytes.size == 0 || (memchr(bytes.data, 0, bytes.size) == NULL && utf8_valid(bytes))) {
             sqlite3_result_text(result, bytes.size > 0 ? (const char *)bytes.data : "", (int)bytes.size,
                                 SQLITE_TRANSIENT);

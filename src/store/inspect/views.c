@@ -78,7 +78,11 @@ const struct source views_sources[] = {
      .scope = SCOPE_GROUP_0,
      .feature_level = FEATURE_LEVEL_PARTITIONS,
      .rows = "roles_readable WHERE true",
-     .columns = {{SAME_TEXT("name")}, {SAME_TEXT("access")}, {SAME_TEXT("key")}, {SAME_TEXT("range_end")}}},
+     .columns = {
+         {SAME_TEXT("name")},
+         {SAME_TEXT("access")},
+         {TEXT("key", "key_of(key)"), .is_bound = true},
+         {TEXT("range_end", "key_of(range_end)"), .is_bound = true}}},
 
     {.name = "log",
      .scope = SCOPE_LOG,
@@ -115,8 +119,8 @@ const struct source views_sources[] = {
      .columns = {
          {SAME_TEXT("name")},
          {SAME_NUMBER("group_id")},
-         {SAME_TEXT("first_key")},
-         {SAME_TEXT("end_key")},
+         {SAME_TEXT("first_key"), .is_bound = true},
+         {SAME_TEXT("end_key"), .is_bound = true},
          {NUMBER("voters", "nullif(voters, 0)")},
          {TEXT("nodes", "nullif(nodes, '')")}}},
 
@@ -157,7 +161,9 @@ const char views_joined[] =
     " SELECT * FROM all_rows;"
 
     "CREATE VIEW partitions AS WITH all_rows AS MATERIALIZED ("
-    " SELECT *, node_has(first_key, end_key) AS here FROM _partitions)"
+    " SELECT *, node_has(first_key, end_key) AS here FROM _partitions"
+    " UNION ALL SELECT NULL, 0, '', '', NULL, NULL, 1" /* without partitions, as in `partition list` */
+    " FROM _tables WHERE group_id = 0 AND node_has('', '') AND NOT EXISTS(SELECT 1 FROM _partitions))"
     " SELECT * FROM all_rows;"
 
     "CREATE VIEW status AS WITH t AS MATERIALIZED (SELECT * FROM _tables)"

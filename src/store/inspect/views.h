@@ -20,6 +20,7 @@ struct source_column {
     /* Conditions that save work, for rows whose column is equal to, at least or at most the parameter `?`. They may let more rows
      * pass. NULL: there is none. */
     const char *equal, *least, *most;
+    bool is_bound; /* of a range of keys. It has the type that a key has, so that they can be compared */
 };
 
 /* The SQL may use :group, :partition and :last_change (later changes are not shown). */

@@ -8,7 +8,7 @@
 #include "command.h"
 #include "partition.h"
 
-#define COMMANDS_EXPECTED 12
+#define COMMANDS_EXPECTED 13
 
 static struct log_db *make_log(const char *folder)
 {
