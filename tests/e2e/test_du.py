@@ -47,6 +47,34 @@ class Sizes(unittest.TestCase):
         e2e.wait_until(lambda: inspecting.rows(n1, "SELECT name, here FROM partitions") == [("all", 1), ("far", 0)], "n1 has the map")
         self.assertIn("no replica of 1 of 2 partitions, so their keys are missing: far",
                       e2e.run(inspecting.command(n1, "SELECT * FROM keys"))[2])
+        self.assertEqual(e2e.run(inspecting.command(n1, "SELECT * FROM members, users"))[2], "")
+        copy = f"{n1.cluster.directory}/copy.db"
+        inspecting.sql(n1, "--save", copy)
+        self.assertIn("missing: far", inspecting.plain(copy, "SELECT notes FROM saved")[0][0])
+
+    def test_a_partition_that_is_down_is_named(self):
+        n1, n2, n3 = self.start(3, 'partitions = ({ name = "near"; to = "m"; nodes = ["n1"]; voters = 1; },'
+                                   '{ name = "far"; from = "m"; nodes = ["n3"]; voters = 1; });')
+        for key in ("a", "z"):
+            n1.client.put(key, "v")
+        e2e.wait_until(lambda: [p.replicas for p in groups.ask(n1).partitions] == [["n1"], ["n3"]], "each partition has one replica")
+        n3.kill9()
+        e2e.wait_until(lambda: n1.client.range("a"), "the other partition serves")
+        code, out, err = ctl.ctl(n1.client_address, "du")
+        self.assertEqual((code, out), (1, ""))
+        self.assertRegex(err, "partition far .* has no leader")
+        self.assertEqual(inspecting.folders_by_du(n1, "a"), [("a", 1, 2, 0, 0)])
+        n2.kill9()
+        e2e.wait_until(lambda: "all partitions need) has no leader" in ctl.ctl(n1.client_address, "du", "a")[2], "du names group 0")
+
+    def test_tables_align_all_scripts_and_escape_direction_marks(self):
+        (node,) = self.start()
+        for key in ("日本語/", "Zoë", "Zoe\u0308", "a\u202eb"):
+            node.client.put(key, "v")
+        self.agree(node, node)
+        for table in (self.ctl(node, "du"), inspecting.sql(node, "SELECT key FROM keys")):
+            for cell in (r'| "a\u202eb" |', "| 日本語/    |", "| Zoë        |", "| Zoe\u0308        |"):
+                self.assertIn(cell, table)
 
     def test_many_keys_in_one_folder_and_their_deletion(self):
         (node,) = self.start()

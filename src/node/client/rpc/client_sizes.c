@@ -4,6 +4,10 @@
 
 #include "api/rpc/rpc_sizes.h"
 
+#include <stdio.h>
+
+#define OUTAGE_CHECK_US 500000 /* while the read waits */
+
 static const struct rpc_error bad_resume = {GRPC_INVALID_ARGUMENT,
                                             "holdfast: resume must be empty, or that of the answer before"};
 static const struct rpc_error old_replica = {
@@ -20,9 +24,39 @@ static void sizes_message(struct client_actor *a, struct client_call *call, stru
         call_fail_with(a, call, error);
     } else {
         call->uncounted = true;
+        call_set_timer(a, call, a->now_us + OUTAGE_CHECK_US);
         call_query(a, call, query);
         mem_free(query);
     }
+}
+
+/* The outage of the partition that the call reads, or of group 0, which each read needs. NULL: this node knows none. */
+static const struct outage *awaited_outage(const struct client_actor *a, const struct client_call *call)
+{
+    const struct partition_map *map = a->routes.map;
+    if (call->kept == NULL || !routes_have_map(&a->routes)) {
+        return NULL;
+    }
+    uint32_t group = map->items[partition_map_find(map, call->kept->query->key)].group;
+    const struct outage *outage = outages_find(&a->state.outages, group);
+    if (a->state.leader_id == 0) {
+        return outage != NULL ? outage : outages_find(&a->state.outages, GROUP_DEFAULT);
+    }
+    return outage != NULL && outage->cause != GROUP_DEFAULT ? outage : NULL; /* leader_id is newer than the list */
+}
+
+/* The client cannot tell which partition it waits for, so the error names it. */
+static void sizes_timer(struct client_actor *a, struct client_call *call)
+{
+    const struct outage *outage = awaited_outage(a, call);
+    char reason[PARTITION_OUTAGE_TEXT_MAX], text[sizeof("holdfast: ") + sizeof(reason)];
+    if (outage == NULL) {
+        call_set_timer(a, call, a->now_us + OUTAGE_CHECK_US);
+        return;
+    }
+    (void)snprintf(text, sizeof(text), "holdfast: %s",
+                   partition_outage_text(a->routes.map, outage->group, outage->cause, reason));
+    call_fail(a, call, (struct rpc_error){.code = GRPC_UNAVAILABLE, .text = text});
 }
 
 static void sizes_reply(struct client_actor *a, struct client_call *call, const struct result *result)
@@ -42,4 +76,5 @@ static void sizes_refused(struct client_actor *a, struct client_call *call, enum
     }
 }
 
-const struct call_ops client_get_sizes_ops = {.message = sizes_message, .reply = sizes_reply, .refused = sizes_refused};
+const struct call_ops client_get_sizes_ops = {
+    .message = sizes_message, .reply = sizes_reply, .refused = sizes_refused, .timer = sizes_timer};
