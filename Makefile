@@ -16,7 +16,7 @@ PKG_CONFIG ?= pkg-config
 PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
 # Only holdfastctl has these. It loads libcurl when it needs it (src/cli/archive/s3_http.c), so the build takes only its headers.
-CTL_PKGS     := libzstd expat
+CTL_PKGS     := libzstd expat libedit
 PKG_CFLAGS   += $(shell $(PKG_CONFIG) --cflags $(CTL_PKGS) libcurl 2>/dev/null)
 CTL_PKG_LIBS := $(shell $(PKG_CONFIG) --libs $(CTL_PKGS) 2>/dev/null)
 ifeq ($(shell $(PKG_CONFIG) --atleast-version=2 libjwt 2>/dev/null && echo newer),newer)
@@ -225,6 +225,7 @@ INSTALLED := 755:$(OUT)/holdfastd:bin/holdfastd 755:$(OUT)/holdfastctl:bin/holdf
 	644:systemd/holdfast-backup.service:lib/systemd/system/holdfast-backup.service \
 	644:systemd/holdfast.sysusers:lib/sysusers.d/holdfast.conf \
 	644:etc/holdfast.conf:share/doc/holdfast/holdfast.conf \
+	$(foreach file,alerts.yml dashboard.json,644:etc/monitoring/$(file):share/holdfast/monitoring/$(file)) \
 	$(foreach page,$(MAN_PAGES),644:$(OUT)/man/$(page):share/man/man$(lastword $(subst ., ,$(page)))/$(page)) \
 	$(foreach program,holdfastctl holdfastd,\
 	    644:$(OUT)/completions/$(program).bash:share/bash-completion/completions/$(program) \

@@ -22,6 +22,7 @@
 
 #define MUST_USE                         __attribute__((warn_unused_result))
 #define PRINTF_LIKE(format_at, first_at) __attribute__((format(printf, format_at, first_at)))
+#define RARE                             __attribute__((noinline)) /* keeps a function out of a hot caller */
 #define NO_RETURN                        _Noreturn
 #define UNUSED(x)                        ((void)(x))
 #define ARRAY_COUNT(a)                   (sizeof(a) / sizeof((a)[0]))
@@ -292,6 +293,8 @@ void buffer_consume(struct buffer *b, size_t size);    /* removes bytes from the
 void buffer_free(struct buffer *b);
 /* Replaces the contents by the least key after this one: the key and a zero byte. The key must not lie in the buffer. */
 void buffer_key_after(struct buffer *b, struct view key);
+/* Appends the range_end of all keys with this prefix, as etcd writes it. */
+void buffer_prefix_end(struct buffer *b, struct view prefix);
 void buffer_u8(struct buffer *b, uint8_t value);
 void buffer_u16(struct buffer *b, uint16_t value); /* little-endian, like all following numbers */
 void buffer_u32(struct buffer *b, uint32_t value);
@@ -346,6 +349,7 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
  */
 typedef void log_sink_fn(void *context, enum log_level level, const char *line, size_t size);
 void log_set_sink(log_sink_fn *sink, void *context);
+const char *log_level_text(enum log_level level);
 void log_set_level(enum log_level most_verbose);
 /* Ask this function for the level from now on. Any thread calls it. */
 void log_set_level_source(enum log_level (*source)(void));

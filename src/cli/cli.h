@@ -71,11 +71,13 @@ struct cli_arguments {
     bool no_put, no_delete;               /* watch */
     bool once, lease_keys;                /* lease */
     bool listen;                          /* elect */
+    bool csv;                             /* sql */
     bool plan, force;                     /* recover */
     bool offline;                         /* partition plan */
     const char *file;                     /* recover, cluster plan and apply, partition plan; NULL: the default;
                                              bench: output for the times of calls */
-    uint32_t ttl_s, wait_ms;              /* lock, elect; wait_ms 0: without limit */
+    uint32_t top_last_ms;
+    uint32_t ttl_s, wait_ms; /* lock, elect; wait_ms 0: without limit */
 
     /* TLS and users; NULL: not given */
     const char *ca_file, *cert_file, *key_file;
@@ -106,6 +108,9 @@ struct cli_arguments {
 
     const char *cluster_id;    /* backup list and restore; NULL: not given */
     const char *replace_group; /* check; NULL: not given */
+
+    const char *separator; /* du */
+    const char *save_file; /* sql; NULL: not given */
 
     /* snapshot restore, undo */
     size_t prefix_at; /* words before --prefix */
@@ -184,6 +189,8 @@ void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level);
 int command_put(const struct cli_arguments *arguments);
 int command_get(const struct cli_arguments *arguments);
 int command_del(const struct cli_arguments *arguments);
+int command_du(const struct cli_arguments *arguments);
+int command_sql(const struct cli_arguments *arguments); /* offline */
 int command_txn(const struct cli_arguments *arguments);
 int command_watch(const struct cli_arguments *arguments);
 int command_lease_grant(const struct cli_arguments *arguments);
@@ -195,6 +202,8 @@ int command_lock(const struct cli_arguments *arguments);
 int command_elect(const struct cli_arguments *arguments);
 int command_elect_listen(const struct cli_arguments *arguments); /* elect --listen */
 int command_status(const struct cli_arguments *arguments);
+int command_top(const struct cli_arguments *arguments);
+int command_clients(const struct cli_arguments *arguments);
 int command_member_list(const struct cli_arguments *arguments);
 int command_cluster_status(const struct cli_arguments *arguments);
 int command_cluster_scale(const struct cli_arguments *arguments);
@@ -227,6 +236,7 @@ int command_backup_verify(const struct cli_arguments *arguments);
 int command_backup_restore(const struct cli_arguments *arguments);
 int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
+int command_doctor(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);
 int command_check_files(const struct cli_arguments *arguments); /* offline: check with -f */
 int command_config_new(const struct cli_arguments *arguments);  /* offline */
@@ -339,6 +349,7 @@ void table_print(struct table *t, FILE *out); /* also frees it */
 /* Print the rows so far; more may follow. A column has the width of its widest cell, or of table_widen if that is more. */
 void table_print_part(struct table *t, FILE *out);
 void table_widen(struct table *t, size_t column, size_t width);
+void table_print_rule(const size_t *widths, size_t columns, FILE *out); /* the line above and below the rows */
 
 void table_bytes(struct table *t, struct view v); /* text, or the number of bytes if it is not printable */
 
@@ -346,6 +357,8 @@ void print_bytes(struct view v); /* unchanged, to stdout */
 void print_kvs(const struct cli_arguments *arguments, Mvccpb__KeyValue *const *kvs, size_t count);
 void print_kvs_lines(Mvccpb__KeyValue *const *kvs, size_t count, bool keys, bool values);
 
+/* The columns that the text takes in a terminal. */
+size_t text_width(struct view text);
 /* UTF-8 without control characters. */
 bool text_is_printable(struct view v);
 void print_json_text(FILE *out, const char *name, struct view v); /* "name":"..." or "name_base64":"..." */

@@ -6,6 +6,7 @@
  */
 #include "cli.h"
 
+#include "api/rpc/rpc_survey.h"
 #include "usage/usage.h"
 
 #include <string.h>
@@ -124,6 +125,16 @@ static const struct usage_option options[] = {
     FLAG("ignore-value", ignore_value, "Keep the key's value"),
     FLAG("ignore-lease", ignore_lease, "Keep the key's lease"),
     FLAG("physical", physical, "Wait until the history is gone from the disk"),
+    TEXT("separator", USAGE_TEXT, separator, "TEXT", "/", "What ends the name of a folder"),
+
+    /* top */
+    {.name = "last",
+     .kind = USAGE_TIME,
+     .offset = FIELD(uint32_t, top_last_ms),
+     .value = "TIME",
+     .most = SURVEY_SECONDS_MAX * 1000,
+     .fallback = "5s",
+     .text = "Take the mean of this time, at most 5m"},
 
     /* txn */
     FLAG("json", json_request, "Read a TxnRequest as etcd's JSON (keys and values in base64)"),
@@ -187,6 +198,11 @@ static const struct usage_option options[] = {
     FLAG("exact", exact, "With --prefix: also delete the keys that FILE does not have"),
     NUMBER("seen-rev", seen_revision, "REVISION",
            "Leave alone what clients changed after this revision, which --plan prints"),
+
+    /* sql */
+    FLAG("csv", csv, "Print comma-separated values, with a line of titles"),
+    TEXT("save", USAGE_FILE, save_file, "FILE", NULL,
+         "Write all views into a new SQLite file, with the keys of one revision"),
 
     /* config */
     TEXT("cluster", USAGE_TEXT, cluster_name, "NAME", NULL, "Name of the cluster"),
@@ -286,6 +302,17 @@ static const struct usage_command commands[] = {
      .options = {"prefix", "from-key", "prev-kv"},
      .example = "holdfastctl del config/ --prefix --prev-kv"},
     {.group = KEYS,
+     .name = "du",
+     .arguments = "[PREFIX]",
+     .run = command_du,
+     .text = "Print keys, live bytes and bytes of history by folder",
+     .options = {"limit=Print the N largest folders and keys instead of 50", "separator"},
+     .details =
+         "The bytes are those of keys and values, in one replica. History is older versions and deletions, which "
+         "compaction removes. The user must have the right to read all keys with PREFIX.",
+     .example = "holdfastctl du\n"
+                "holdfastctl du config/ --limit 10"},
+    {.group = KEYS,
      .name = "txn",
      .arguments = "",
      .run = command_txn,
@@ -383,6 +410,25 @@ static const struct usage_command commands[] = {
      .details = "Members are asked side by side; those that take longer than a second are printed last. LAG counts the "
                 "entries that a member has not applied yet. The exit code is 1 if no member knows a leader.",
      .example = "holdfastctl status"},
+    {.group = CLUSTER,
+     .name = "top",
+     .arguments = "",
+     .run = command_top,
+     .text = "Show the busiest users, addresses, prefixes and keys",
+     .options = {"last", "limit=Show N of each kind instead of 5", "once=Print once, also on a terminal"},
+     .details =
+         "On a terminal the table is renewed until Ctrl-C. All figures are per second, for the whole cluster. It needs the role root.",
+     .example = "holdfastctl top\n"
+                "holdfastctl top --once --last 5m --limit 20"},
+    {.group = CLUSTER,
+     .name = "clients",
+     .arguments = "[close] [NODE/ID]",
+     .run = command_clients,
+     .text = "Print the connections of clients at all nodes, or close one",
+     .options = {"limit=Print the N connections with the most bytes at each node"},
+     .details = "Most clients connect again at once. It needs the role root.",
+     .example = "holdfastctl clients --limit 10\n"
+                "holdfastctl clients close n1/17"},
     {.group = CLUSTER,
      .name = "member list",
      .arguments = "",
@@ -655,6 +701,13 @@ static const struct usage_command commands[] = {
      .details = "The exit code is 1 if the members differ.",
      .example = "holdfastctl hash"},
     {.group = STORE,
+     .name = "doctor",
+     .arguments = "",
+     .run = command_doctor,
+     .text = "Say what is wrong or risky in the cluster, and what to do",
+     .details = "The exit code is that of a monitoring plugin: 0 healthy, 1 warning, 2 critical, 3 unknown.",
+     .example = "holdfastctl doctor"},
+    {.group = STORE,
      .name = "check",
      .arguments = "",
      .run = command_check,
@@ -847,6 +900,21 @@ static const struct usage_command commands[] = {
      .text = "Delete a role, and take it from all users",
      .example = "holdfastctl role delete editor"},
 
+    {.group = TOOLS,
+     .name = "sql",
+     .arguments = "[QUERY]",
+     .run = command_sql,
+     .offline = true,
+     .text = "Query the files of the node on this machine, running or stopped",
+     .options = {"file=Configuration or data directory of the node, instead of /etc/holdfast/holdfast.conf", "csv",
+                 "save"},
+     .details = "The views keys, history, leases, members, partitions, users, roles, log and status cover all replicas "
+                "of the node. The query .tables lists their columns. Without QUERY, queries come from the terminal or "
+                "from standard input.\n\n"
+                "It only reads, and needs the right to read the data directory: root has it, and the group holdfast.",
+     .example = "holdfastctl sql \"SELECT key, size FROM keys ORDER BY size DESC LIMIT 10\"\n"
+                "holdfastctl sql --csv \"SELECT * FROM leases\"\n"
+                "holdfastctl sql --save node.db"},
     {.group = TOOLS,
      .name = "bench",
      .arguments = "put|get|txn|swap|grant|keep-alive|watch",

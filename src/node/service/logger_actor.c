@@ -17,6 +17,7 @@
  */
 #include "logger_actor.h"
 
+#include "api/rpc/rpc_survey.h"
 #include "node/message.h"
 
 #include <poll.h>
@@ -40,12 +41,19 @@ struct logger_sink_message {
     struct logger_sink *sink; /* moved */
 };
 
+struct kept_event {
+    struct surveyed_event event;
+    uint8_t kind;
+};
+
 struct logger {
     struct logger_sink *sink; /* NULL until installed */
     struct logger_line **lines;
     size_t first, count; /* lines[first .. first + count) wait to be written */
     size_t capacity;
     uint64_t drops_reported;
+    struct kept_event events[LOGGER_EVENTS_MAX]; /* the oldest first */
+    size_t event_count, kind_counts[UINT8_MAX + 1];
     bool stopping, stopped;
     uint64_t give_up_us; /* while stopping */
 };
@@ -154,14 +162,69 @@ static bool write_drops(struct logger *l, bool *waited)
     return true;
 }
 
+/* ---- events ------------------------------------------------------------------------------------ */
+
+/* Lines have the same kind if they differ only in their thread and their values. Some other ones share a kind by chance. */
+static uint8_t kind_of(const char *line)
+{
+    size_t end = strcspn(line, "="), thread = strcspn(line, ":");
+    size_t begin = thread < end ? thread : 0;
+    return (uint8_t)checksum32(view_of(line + begin, end - begin));
+}
+
+/* Drops the oldest event of the most frequent kind. So the elections of 500 partitions do not push out a repair. */
+static void drop_event(struct logger *l)
+{
+    size_t at = 0;
+    for (size_t i = 1; i < l->event_count; i++) {
+        at = l->kind_counts[l->events[i].kind] > l->kind_counts[l->events[at].kind] ? i : at;
+    }
+    l->kind_counts[l->events[at].kind]--;
+    mem_free(l->events[at].event.line);
+    l->event_count--;
+    memmove(&l->events[at], &l->events[at + 1], (l->event_count - at) * sizeof(l->events[0]));
+}
+
+static void keep_event(struct logger *l, const struct logger_line *line, uint64_t now_us)
+{
+    if (line->level > LOG_NOTICE) {
+        return;
+    }
+    if (l->event_count == LOGGER_EVENTS_MAX) {
+        drop_event(l);
+    }
+    struct kept_event *kept = &l->events[l->event_count++];
+    kept->event = (struct surveyed_event){.at_us = now_us, .level = line->level, .line = mem_zalloc(line->size + 1)};
+    memcpy(kept->event.line, line->text, line->size);
+    kept->kind = kind_of(kept->event.line);
+    l->kind_counts[kept->kind]++;
+}
+
+static void answer_survey(const struct logger *l, struct client_survey *m)
+{
+    struct survey *s = m->survey;
+    struct actor *asker = m->asker;
+    s->event_count = l->event_count;
+    s->events = mem_alloc(s->event_count * sizeof(s->events[0]));
+    for (size_t i = 0; i < s->event_count; i++) {
+        s->events[i] = l->events[i].event;
+        s->events[i].line = mem_strdup(s->events[i].line);
+    }
+    m->base.kind = CLIENT_SURVEY;
+    ACTOR_SEND(asker, m);
+}
+
 /* ---- handlers ---------------------------------------------------------------------------------- */
 
 static void logger_handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct logger *l = self;
-    UNUSED(now_us);
     switch ((enum logger_kind)m->kind) {
+    case LOGGER_SURVEY:
+        answer_survey(l, (struct client_survey *)m);
+        return;
     case LOGGER_LINE:
+        keep_event(l, (const struct logger_line *)m, now_us);
         if (l->first > 0 && l->first + l->count == l->capacity) {
             memmove(l->lines, l->lines + l->first, l->count * sizeof(l->lines[0]));
             l->first = 0;
@@ -217,6 +280,9 @@ static void logger_destroy(void *self)
     struct logger *l = self;
     for (size_t i = 0; i < l->count; i++) {
         MSG_FREE(l->lines[l->first + i]);
+    }
+    for (size_t i = 0; i < l->event_count; i++) {
+        mem_free(l->events[i].event.line);
     }
     mem_free(l->lines);
     sink_free(l->sink);
