@@ -54,8 +54,9 @@ refresh() { # tree
     done
 }
 
+# A mutant may leave a variable unused, so warnings are no errors here.
 build() { # tree, log
-    make -s -j"$workers" -C "$1" BUILD=build LTO= CFLAGS=-g0 LDFLAGS="-s $linker" "$sim" >"$2" 2>&1
+    make -s -j"$workers" -C "$1" BUILD=build LTO= WERROR= CFLAGS=-g0 LDFLAGS="-s $linker" "$sim" >"$2" 2>&1
 }
 
 report() { # name, result, remark
