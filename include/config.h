@@ -19,6 +19,9 @@ struct partition_map;
 #define CONFIG_JOIN_MAX  8
 #define CONFIG_ADMIT_MAX 15
 
+#define CONFIG_LISTEN_MAX      8 /* addresses in each of listen_client, listen_peer and listen_metrics */
+#define CONFIG_SOCKET_PATH_MAX 107
+
 #define CONFIG_CLIENT_PORT 2379
 #define CONFIG_PEER_PORT   2380
 #define CONFIG_DATA_DIR    "/var/lib/holdfast"
@@ -60,6 +63,8 @@ struct config_tls {
                      1]; /* only peer_tls: a certificate with this name may be that of any node; "": none */
     char client_certificates_word[CONFIG_MODE_MAX + 1]; /* only client_tls */
     enum tls_mode client_certificates;
+    bool name_is_user; /* only client_tls: the common name of a certificate is a user */
+    bool by_host;      /* only peer_tls: a certificate may name the host of a member's peer address */
 };
 
 #define CONFIG_S3_SCHEME     "s3://"
@@ -87,10 +92,8 @@ struct config {
     char cluster[MEMBER_NAME_MAX + 1];
     char node[MEMBER_NAME_MAX + 1];
     char data_dir[PATH_TEXT_MAX + 1];
-    char listen_client[MEMBER_ADDRESS_MAX + 1];
-    char listen_peer[MEMBER_ADDRESS_MAX + 1];
-    char listen_metrics[MEMBER_ADDRESS_MAX + 1];  /* "": none */
-    char listen_loopback[MEMBER_ADDRESS_MAX + 1]; /* no key: a second address for clients (config_node.c); "": none */
+    /* Lists for config_listen_next. listen_metrics may be empty. */
+    char listen_client[CONFIG_WORDS_MAX + 1], listen_peer[CONFIG_WORDS_MAX + 1], listen_metrics[CONFIG_WORDS_MAX + 1];
     size_t member_count;
     struct config_member members[MEMBERS_MAX]; /* in the file's order */
     size_t node_index;                         /* this process in `members` */
@@ -284,5 +287,19 @@ MUST_USE enum err address_split(const char *text, char *host, size_t host_size, 
 bool address_join(char out[MEMBER_ADDRESS_MAX + 1], const char *host, uint16_t port);
 /* Whether the address stands for all interfaces. Only a listener can use it. */
 bool address_is_unspecified(const char *address);
+/* The PATH of "unix://PATH" or "unixs://PATH". NULL: the address has another form, or no socket can have that path. */
+const char *address_socket_path(const char *address);
+/* Whether the address begins with "http://" or "unix://". */
+bool address_is_plain(const char *address);
+
+struct listen_address {
+    char text[MEMBER_ADDRESS_MAX + 1]; /* host:port, or a Unix socket with its scheme */
+    bool plain;                        /* it speaks plain text, whatever client_tls says */
+};
+
+/* The next address of listen_client, listen_peer or listen_metrics. *list advances. False: there is none. */
+bool config_listen_next(const char **list, struct listen_address *out);
+/* The first address of such a list that has a port. Its text is "" if there is none. */
+struct listen_address config_listen_first(const char *list);
 
 #endif

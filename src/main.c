@@ -129,7 +129,7 @@ struct daemon {
     uint32_t connections_max; /* as in the file */
     struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
-    int client_fd, peer_fd, metrics_fd, loopback_fd;
+    struct listener_sockets sockets;
     uint64_t boot_id;
     bool accept_damaged_log;
     const char *config_path;
@@ -193,10 +193,10 @@ static void create_peers(struct daemon *d)
             .election_timeout_ms = d->config.raft.election_timeout_ms,
             .window_bytes = d->config.raft.window_bytes,
             .tls_mode = d->config.peer_tls.mode,
+            .rules = peer_certificate_rules_of(&d->config.peer_tls),
             .seed = random_id(),
             .actors = &d->actors,
         };
-        memcpy(settings.shared_name, d->config.peer_tls.shared_name, sizeof(settings.shared_name));
         if (i < d->config.member_count) {
             memcpy(settings.name, d->config.members[i].name, sizeof(settings.name));
             memcpy(settings.address, d->config.members[i].peer, sizeof(settings.address));
@@ -268,20 +268,15 @@ static void build(struct daemon *d)
     struct discovery_actor_settings discovery = {.config = &d->config, .actors = &d->actors};
     d->actors.discovery = discovery_actor_create(&discovery);
     struct listener_actor_settings listener = {
-        .client_fd = d->client_fd,
-        .peer_fd = d->peer_fd,
-        .has_metrics_port = d->metrics_fd >= 0,
-        .metrics_fd = d->metrics_fd,
-        .has_loopback_port = d->loopback_fd >= 0,
-        .loopback_fd = d->loopback_fd,
+        .sockets = d->sockets,
         .tls_mode = d->config.peer_tls.mode,
+        .rules = peer_certificate_rules_of(&d->config.peer_tls),
         .tls = d->certificates.ports[TLS_PEER_PORT],
         .hello = d->hello,
         .configuration = d->configuration,
         .connections = d->connections,
         .actors = &d->actors,
     };
-    memcpy(listener.shared_name, d->config.peer_tls.shared_name, sizeof(listener.shared_name));
     d->actors.listener = listener_actor_create(&listener);
     if (d->config.client_tls.mode != TLS_OFF || d->config.peer_tls.mode != TLS_OFF) {
         d->actors.certificates = certificates_actor_create(&d->config, &d->certificates);
@@ -634,6 +629,27 @@ static enum exit_code listen_on(const char *address, const sigset_t *stopping, i
     }
 }
 
+/* Listen on all addresses, or on none. EXIT_CODE_OK without sockets: a signal came. */
+static enum exit_code listen_on_all(const struct config *c, const sigset_t *stopping, struct listener_sockets *out)
+{
+    const char *lists[] = {
+        [LISTEN_CLIENTS] = c->listen_client, [LISTEN_METRICS] = c->listen_metrics, [LISTEN_PEERS] = c->listen_peer};
+    for (size_t use = 0; use < ARRAY_COUNT(lists); use++) {
+        for (struct listen_address address; config_listen_next(&lists[use], &address);) {
+            int fd = -1;
+            enum exit_code code = listen_on(address.text, stopping, &fd);
+            if (fd < 0) {
+                while (out->count > 0) {
+                    socket_unlisten(out->items[--out->count].fd);
+                }
+                return code;
+            }
+            out->items[out->count++] = (struct listener_socket){fd, (enum listener_use)use, address.plain};
+        }
+    }
+    return EXIT_CODE_OK;
+}
+
 /*
  * Open the databases. On a full disk the reserve file is given up for that. If there is still no room, other programs
  * use the disk: wait until there is. EXIT_CODE_OK without databases: a signal came.
@@ -684,7 +700,6 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
         fprintf(stderr, "holdfastd: %s\n", problem.text);
         return EXIT_CODE_CONFIG;
     }
-    d->client_fd = d->peer_fd = d->metrics_fd = d->loopback_fd = -1;
     enum exit_code code = open_stores(d, stopping, &problem);
     if (code != EXIT_CODE_OK) {
         fprintf(stderr, "holdfastd: %s\n", problem.text);
@@ -706,17 +721,8 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
         node_stores_close(&d->stores);
         return code;
     }
-    const char *const addresses[] = {d->config.listen_client, d->config.listen_loopback, d->config.listen_metrics,
-                                     d->config.listen_peer};
-    int *const fds[] = {&d->client_fd, &d->loopback_fd, &d->metrics_fd, &d->peer_fd};
-    bool listens = true;
-    for (size_t i = 0; listens && i < ARRAY_COUNT(fds); i++) {
-        if (addresses[i][0] != '\0') {
-            code = listen_on(addresses[i], stopping, fds[i]);
-            listens = code == EXIT_CODE_OK && *fds[i] >= 0;
-        }
-    }
-    if (code != EXIT_CODE_OK || d->peer_fd < 0) {
+    code = listen_on_all(&d->config, stopping, &d->sockets);
+    if (d->sockets.count == 0) {
         node_stores_close(&d->stores);
     }
     return code;
@@ -727,7 +733,7 @@ static enum exit_code run(struct daemon *d)
     sigset_t stopping;
     block_signals(&stopping);
     enum exit_code code = open_everything(d, &stopping);
-    if (code != EXIT_CODE_OK || d->peer_fd < 0) {
+    if (code != EXIT_CODE_OK || d->sockets.count == 0) {
         return code;
     }
     d->actors.logger = logger_actor_create();

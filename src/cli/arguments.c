@@ -34,7 +34,7 @@ bool cli_take_lease(const char *value, void *values, char *problem)
 #define ENDPOINT_BLANKS " \t\r\n"
 
 /*
- * Parse one endpoint: "host:port", "http://host:port/" or "https://host:port/", with optional blanks around it. On error return false and write
+ * Parse one endpoint: "host:port", "http://host:port/", "https://host:port/", "unix://PATH" or "unixs://PATH". On error return false and write
  * what is wrong to `problem`.
  */
 static bool take_endpoint(const char *text, size_t size, char *out, enum endpoint_scheme *scheme, char *problem)
@@ -65,7 +65,9 @@ static bool take_endpoint(const char *text, size_t size, char *out, enum endpoin
         memcpy(out, text, size);
         out[size] = '\0';
     }
-    if (size > MEMBER_ADDRESS_MAX || address_split(out, host, sizeof(host), &port) != OK) {
+    if (size <= MEMBER_ADDRESS_MAX && *scheme == SCHEME_NONE && address_socket_path(out) != NULL) {
+        *scheme = address_is_plain(out) ? SCHEME_HTTP : SCHEME_HTTPS;
+    } else if (size > MEMBER_ADDRESS_MAX || address_split(out, host, sizeof(host), &port) != OK) {
         (void)snprintf(problem, USAGE_PROBLEM_MAX, "has \"%.*s\", which is no address; expected host:port,host:port",
                        whole_size, whole);
         return false;

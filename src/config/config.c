@@ -80,7 +80,8 @@ const char *config_level_word(uint64_t level)
 static bool is_text(const struct config_key *key)
 {
     return key->type == CONFIG_NAME || key->type == CONFIG_PATH || key->type == CONFIG_ADDRESS ||
-           key->type == CONFIG_WORDS || key->type == CONFIG_BOUND || key->type == CONFIG_HEX;
+           key->type == CONFIG_LISTEN || key->type == CONFIG_WORDS || key->type == CONFIG_BOUND ||
+           key->type == CONFIG_HEX;
 }
 
 /* Such a key is empty if the file does not have it, until it gets its default. */
@@ -158,22 +159,19 @@ static enum err read_number(const struct config_key *key, const config_setting_t
     return OK;
 }
 
-/* NULL if the text is valid for the type, else a description of what was expected. */
-static const char *text_fault(enum config_type type, const char *text)
+/* NULL if the text is valid for the key, else a description of what was expected. An address may get its port. */
+static const char *text_fault(const struct config_key *key, char *text)
 {
-    char host[MEMBER_ADDRESS_MAX + 1];
-    uint16_t port;
-    switch (type) {
+    switch (key->type) {
     case CONFIG_NAME:
         return text_is_name(text) ? NULL : "letters, digits, '.', '_' and '-' only";
     case CONFIG_ADDRESS:
-        return address_split(text, host, sizeof(host), &port) == OK
-                   ? NULL
-                   : "host:port or [IPv6]:port with a port of 1 to 65535";
+        return address_complete(text, (uint16_t)key->fallback) ? NULL : CONFIG_ADDRESS_FORM;
+    case CONFIG_LISTEN:
     case CONFIG_PATH:
         for (const char *byte = text; *byte != '\0'; byte++) {
             if ((unsigned char)*byte < 0x20 || *byte == 0x7f) {
-                return "a path without control characters";
+                return key->type == CONFIG_PATH ? "a path without control characters" : "no control characters";
             }
         }
         return NULL;
@@ -217,23 +215,14 @@ static enum err read_text(const struct config_key *key, const config_setting_t *
     if (strlen(text) > key->most) {
         return config_refuse(at, line, "%s has %zu bytes; expected %" PRIu64 " at most", name, strlen(text), key->most);
     }
-    const char *fault = text[0] != '\0' ? text_fault(key->type, text) : NULL;
-    char with_port[MEMBER_ADDRESS_MAX + 1];
-    if (fault != NULL && key->type == CONFIG_ADDRESS && key->fallback != 0 &&
-        text[strspn(text, "0123456789")] != '\0' &&
-        snprintf(with_port, sizeof(with_port), "%s:%" PRIu64, text, key->fallback) <= MEMBER_ADDRESS_MAX &&
-        text_fault(key->type, with_port) == NULL) {
-        text = with_port;
-        fault = NULL;
-    }
+    char *field = (char *)owner + key->offset;
+    memset(field, 0, key->size);
+    text_copy(field, key->size, text);
+    const char *fault = text[0] != '\0' ? text_fault(key, field) : NULL;
     if (fault != NULL) {
         return config_refuse(at, line, "%s \"%s\" is malformed; expected %s", name, text, fault);
     }
-    ASSERT(strlen(text) < key->size);
-    char *field = (char *)owner + key->offset;
-    memset(field, 0, key->size);
-    memcpy(field, text, strlen(text) + 1);
-    return OK;
+    return key->type == CONFIG_LISTEN ? config_listen_read(key, text, memset(field, 0, key->size), line, at) : OK;
 }
 
 static enum err read_level(const struct config_key *key, const config_setting_t *setting, void *owner,

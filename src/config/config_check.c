@@ -34,6 +34,17 @@ bool address_is_unspecified(const char *address)
            (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0);
 }
 
+/* The member's client address; "" if it is only the default for another node. That node announces its real one. */
+static const char *known_client(const struct config *c, const struct config_member *m)
+{
+    char host[MEMBER_ADDRESS_MAX + 1], usual[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port;
+    bool is_other = c->node[0] != '\0' && strcmp(m->name, c->node) != 0;
+    bool is_default = address_split(m->peer, host, sizeof(host), &port) == OK &&
+                      address_join(usual, host, CONFIG_CLIENT_PORT) && strcmp(usual, m->client) == 0;
+    return is_other && is_default ? "" : m->client;
+}
+
 static enum err check_member(const struct config *c, size_t at, const struct config_lines *lines,
                              const struct config_problem *problem)
 {
@@ -44,7 +55,7 @@ static enum err check_member(const struct config *c, size_t at, const struct con
                              "member \"%s\" has an address for all interfaces; expected one that others can dial",
                              m->name);
     }
-    if (strcmp(m->peer, m->client) == 0) {
+    if (strcmp(m->peer, known_client(c, m)) == 0) {
         return config_refuse(problem, line, "member \"%s\" has peer and client address \"%s\"; expected two ports",
                              m->name, m->peer);
     }
@@ -53,9 +64,9 @@ static enum err check_member(const struct config *c, size_t at, const struct con
         if (strcmp(m->name, other->name) == 0) {
             return config_refuse(problem, line, "member name \"%s\" is there twice; expected each name once", m->name);
         }
-        const char *own[] = {m->peer, m->client};
-        for (size_t k = 0; k < ARRAY_COUNT(own); k++) {
-            if (strcmp(own[k], other->peer) == 0 || strcmp(own[k], other->client) == 0) {
+        const char *own[] = {m->peer, known_client(c, m)};
+        for (size_t k = 0; k < ARRAY_COUNT(own) && own[k][0] != '\0'; k++) {
+            if (strcmp(own[k], other->peer) == 0 || strcmp(own[k], known_client(c, other)) == 0) {
                 return config_refuse(problem, line,
                                      "address \"%s\" of member \"%s\" is that of member \"%s\" too; "
                                      "expected each address once",
@@ -424,13 +435,23 @@ static enum err check_heartbeats(const struct config *c, const struct config_lin
 enum err config_check_listen(const struct config *c, const struct config_lines *lines,
                              const struct config_problem *problem)
 {
-    if (strcmp(c->listen_client, c->listen_peer) == 0) {
-        return config_refuse(problem, line_of(lines, "", "listen_peer"),
-                             "listen_peer is the address of listen_client; expected another port");
-    }
-    if (strcmp(c->listen_metrics, c->listen_client) == 0 || strcmp(c->listen_metrics, c->listen_peer) == 0) {
-        return config_refuse(problem, line_of(lines, "", "listen_metrics"),
-                             "listen_metrics is the address of listen_client or listen_peer; expected another port");
+    const char *const keys[] = {"listen_client", "listen_peer", "listen_metrics"};
+    const char *lists[] = {c->listen_client, c->listen_peer, c->listen_metrics};
+    struct {
+        struct listen_address address;
+        const char *key;
+    } seen[ARRAY_COUNT(keys) * CONFIG_LISTEN_MAX + 1];
+    for (size_t i = 0, count = 0; i < ARRAY_COUNT(keys); i++) {
+        for (; config_listen_next(&lists[i], &seen[count].address); count++) {
+            seen[count].key = keys[i];
+            for (size_t k = 0; k < count; k++) {
+                if (strcmp(seen[k].address.text, seen[count].address.text) == 0) {
+                    return config_refuse(problem, line_of(lines, "", keys[i]),
+                                         "%s has \"%s\", which %s has already; expected another port", keys[i],
+                                         seen[k].address.text, seen[k].key);
+                }
+            }
+        }
     }
     return OK;
 }

@@ -13,6 +13,7 @@ enum config_type {
     CONFIG_NAME,    /* letters, digits, '.', '_' and '-' */
     CONFIG_PATH,    /* any text without control characters */
     CONFIG_ADDRESS, /* host:port */
+    CONFIG_LISTEN,  /* addresses, separated by blanks or commas (config_listen.c) */
     CONFIG_WORDS,   /* words separated by blanks or commas; may be missing or empty */
     CONFIG_FLAG,    /* true or false */
     CONFIG_U32,
@@ -102,6 +103,12 @@ struct config_lines {
 MUST_USE enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *at);
 /* The part of that which compares sizes. */
 MUST_USE enum err config_check_sizes(const struct config *c, const struct config_lines *lines,
+                                     const struct config_problem *at);
+#define CONFIG_ADDRESS_FORM "host:port or [IPv6]:port with a port of 1 to 65535"
+/* Gives a host without a port this one, unless it is 0. False: the text is no address, and is unchanged. */
+bool address_complete(char address[MEMBER_ADDRESS_MAX + 1], uint16_t port);
+/* Checks the value of a CONFIG_LISTEN key, and writes it to the key's zeroed field, with all ports and without blanks. */
+MUST_USE enum err config_listen_read(const struct config_key *key, const char *text, char *out, unsigned line,
                                      const struct config_problem *at);
 /* Checks that the listen addresses differ, when config_node_complete has set them. */
 MUST_USE enum err config_check_listen(const struct config *c, const struct config_lines *lines,

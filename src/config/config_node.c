@@ -52,6 +52,22 @@ bool address_join(char out[MEMBER_ADDRESS_MAX + 1], const char *host, uint16_t p
     return size <= MEMBER_ADDRESS_MAX;
 }
 
+bool address_complete(char address[MEMBER_ADDRESS_MAX + 1], uint16_t port)
+{
+    char host[HOST_SIZE], with_port[MEMBER_ADDRESS_MAX + 1];
+    uint16_t found = 0;
+    if (address_split(address, host, sizeof(host), &found) == OK) {
+        return true;
+    }
+    bool is_number = address[strspn(address, "0123456789")] == '\0';
+    if (is_number || snprintf(with_port, sizeof(with_port), "%s:%u", address, port) > MEMBER_ADDRESS_MAX ||
+        address_split(with_port, host, sizeof(host), &found) != OK) {
+        return false;
+    }
+    text_copy(address, MEMBER_ADDRESS_MAX + 1, with_port);
+    return true;
+}
+
 static bool is_ip_address(const char *host)
 {
     struct in_addr v4;
@@ -284,10 +300,12 @@ static enum err choose_listen(struct config *c, bool peers, unsigned line, const
                           "expected %s, or the machine's real address for that name in /etc/hosts",
                           address, peers ? "listen_peer" : "listen_client"));
     }
-    if (route == ROUTE_FOUND && !peers) {
-        text_copy(c->listen_loopback, sizeof(c->listen_loopback), address);
-    }
     (void)address_join(listen, host, port);
+    if (route == ROUTE_FOUND && !peers) {
+        size_t used = strlen(listen);
+        listen[used++] = ',';
+        text_copy(listen + used, sizeof(c->listen_client) - used, address);
+    }
     return OK;
 }
 
@@ -329,12 +347,14 @@ static bool find_own_host(const struct config *c, char host[HOST_SIZE])
     return count > 0;
 }
 
-/* Sets the address that others dial, from the one on which the node listens. False: the machine has none yet. */
-static bool advertise(const struct config *c, const char *listen, uint16_t port, char out[MEMBER_ADDRESS_MAX + 1])
+/* Sets the address that others dial, from the first one on which the node listens. False: the machine has none yet. */
+static bool advertise(const struct config *c, const char *list, uint16_t port, char out[MEMBER_ADDRESS_MAX + 1])
 {
+    const struct listen_address first = config_listen_first(list), peer = config_listen_first(c->listen_peer);
+    const char *listen = first.text;
     char host[HOST_SIZE];
     port = listen[0] != '\0' ? host_of(listen, host) : port;
-    const char *bound = listen[0] != '\0' && !address_is_unspecified(listen) ? listen : c->listen_peer;
+    const char *bound = listen[0] != '\0' && !address_is_unspecified(listen) ? listen : peer.text;
     bool any = bound[0] == '\0' || address_is_unspecified(bound);
     if (!any) {
         (void)host_of(bound, host);

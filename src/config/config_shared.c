@@ -15,6 +15,7 @@ static const size_t shared[] = {
     FIELD(admit),
     FIELD(client_tls.mode_word),
     FIELD(client_tls.client_certificates_word),
+    FIELD(client_tls.name_is_user),
     FIELD(peer_tls.mode_word),
     FIELD(raft.election_timeout_ms),
     FIELD(raft.heartbeat_ms),

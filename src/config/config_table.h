@@ -42,12 +42,12 @@
       "name of this node, one of the members")                                                                         \
     X("", "data_dir", RESTART, CONFIG_PATH, struct config, data_dir, "", 1, PATH_TEXT_MAX, DERIVED,                    \
       "directory of this node's databases")                                                                            \
-    X("", "listen_client", RESTART, CONFIG_ADDRESS, struct config, listen_client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
-      CONFIG_CLIENT_PORT, "address to accept clients on")                                                              \
-    X("", "listen_peer", RESTART, CONFIG_ADDRESS, struct config, listen_peer, "host:port", 3, MEMBER_ADDRESS_MAX,      \
-      CONFIG_PEER_PORT, "address to accept other nodes on")                                                            \
-    X("", "listen_metrics", RESTART, CONFIG_ADDRESS, struct config, listen_metrics, "host:port", 0,                    \
-      MEMBER_ADDRESS_MAX, 0, "address for health, version and metrics in plain HTTP; empty: none")                     \
+    X("", "listen_client", RESTART, CONFIG_LISTEN, struct config, listen_client, "host:port", 3, CONFIG_WORDS_MAX,     \
+      CONFIG_CLIENT_PORT, "addresses to accept clients on")                                                            \
+    X("", "listen_peer", RESTART, CONFIG_LISTEN, struct config, listen_peer, "host:port", 3, CONFIG_WORDS_MAX,         \
+      CONFIG_PEER_PORT, "addresses to accept other nodes on")                                                          \
+    X("", "listen_metrics", RESTART, CONFIG_LISTEN, struct config, listen_metrics, "host:port", 0, CONFIG_WORDS_MAX,   \
+      0, "addresses for health, version and metrics in plain HTTP; empty: none")                                       \
                                                                                                                        \
     X("", "bootstrap", RESTART, CONFIG_FLAG, struct config, bootstrap, "", 0, 1, 0,                                    \
       "true: an empty node creates the cluster alone, and others join it")                                             \
@@ -116,6 +116,8 @@
     X("client_tls", "client_certificates", RESTART, CONFIG_WORDS, struct config, client_tls.client_certificates_word,  \
       "", 0, CONFIG_MODE_MAX, 0,                                                                                       \
       "certificates of clients: off, accept or require; empty: require if there is a ca_file")                         \
+    X("client_tls", "name_is_user", RESTART, CONFIG_FLAG, struct config, client_tls.name_is_user, "", 0, 1, 1,         \
+      "true: the common name of a client's certificate is its user")                                                   \
                                                                                                                        \
     X("peer_tls", "mode", RESTART, CONFIG_WORDS, struct config, peer_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,         \
       "TLS with other nodes: off, accept or require; empty: require if there is a certificate")                        \
@@ -129,6 +131,8 @@
       "file with lists of revoked certificates of other nodes")                                                        \
     X("peer_tls", "shared_name", RESTART, CONFIG_NAME, struct config, peer_tls.shared_name, "", 0, MEMBER_ADDRESS_MAX, \
       0, "name in a certificate that any node may use; empty: a certificate must name its node")                       \
+    X("peer_tls", "by_host", RESTART, CONFIG_FLAG, struct config, peer_tls.by_host, "", 0, 1, 0,                       \
+      "true: a certificate may name the host of a member's peer address instead of the member")                        \
                                                                                                                        \
     X("raft", "election_timeout_ms", RESTART, CONFIG_U32, struct config, raft.election_timeout_ms, "ms", 50, 60000,    \
       1000, "silence of the leader after which a follower starts an election")                                         \

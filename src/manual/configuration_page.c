@@ -119,6 +119,7 @@ static void facts_of(const struct config_key *key, char *out, size_t size)
         (void)snprintf(out, size, "1, 3, 5, 7 or \"auto\"; default \"\"");
         break;
     case CONFIG_ADDRESS:
+    case CONFIG_LISTEN:
         (void)snprintf(out, size, key->fallback != 0 ? "host:port, or a host with the port %" PRIu64 : "host:port",
                        key->fallback);
         break;

@@ -49,12 +49,13 @@ enum err peer_handshake_check_mode(enum tls_mode mode, bool tls, const char *own
     return OK;
 }
 
-void peer_handshake_wrong_certificate(const char *own, const char *other, const char *subject, struct peer_refusal *why)
+void peer_handshake_wrong_certificate(const char *own, const char *other, const char *address, const char *subject,
+                                      struct peer_refusal *why)
 {
     (void)refuse(why, ERR_IDENTITY,
-                 "node '%s' expected a certificate that names '%s', but got '%s'; "
+                 "node '%s' expected a certificate that names '%s'%s%s, but got '%s'; "
                  "give each node its own certificate, and check the addresses in 'members'",
-                 own, other, subject);
+                 own, other, address[0] != '\0' ? " or the host of " : "", address, subject);
 }
 
 static bool name_listed(const struct handshake_facts *facts, const char *name)

@@ -82,7 +82,7 @@ bool peer_handshake_dials_tls(enum tls_mode mode, bool unanswered);
 /* Does node `own` accept a connection with or without TLS? OK, or ERR_PROTOCOL with `why` filled. */
 MUST_USE enum err peer_handshake_check_mode(enum tls_mode mode, bool tls, const char *own, struct peer_refusal *why);
 /* Fill `why`: node `own` expected a certificate of node `other`, and got one with this subject. */
-void peer_handshake_wrong_certificate(const char *own, const char *other, const char *subject,
+void peer_handshake_wrong_certificate(const char *own, const char *other, const char *address, const char *subject,
                                       struct peer_refusal *why);
 
 /* The log level of a refusal. That there is no cluster to join yet is normal at a first start. */

@@ -5,6 +5,7 @@
 #include "socket.h"
 
 #include "config.h" /* address_split */
+#include "text.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -14,9 +15,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define HOST_TEXT_MAX 255
+
+#define SOCKET_FILE_MODE 0660
 
 /* A client may be idle for long: probe after a minute, give up after three more. */
 #define CLIENT_KEEPALIVE_IDLE_S     60
@@ -82,13 +87,35 @@ bool socket_address_equal(const struct socket_address *a, const struct socket_ad
     }
 }
 
+/* False: it is no Unix socket. */
+static bool local_path(int fd, struct sockaddr_un *out)
+{
+    socklen_t size = sizeof(*out);
+    *out = (struct sockaddr_un){0};
+    return getsockname(fd, (struct sockaddr *)out, &size) == 0 && out->sun_family == AF_UNIX;
+}
+
+static struct sockaddr_un address_of_path(const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    _Static_assert(sizeof(address.sun_path) == CONFIG_SOCKET_PATH_MAX + 1, "address_socket_path checks the length");
+    text_copy(address.sun_path, sizeof(address.sun_path), path);
+    return address;
+}
+
 void socket_remote_text(int fd, char *out, size_t out_size)
 {
     struct socket_address address;
-    if (!socket_remote_address(fd, &address)) {
-        address.any.sa_family = AF_UNSPEC;
+    struct sockaddr_un own;
+    struct ucred process;
+    socklen_t size = sizeof(process);
+    if (socket_remote_address(fd, &address)) {
+        socket_address_text(&address, out, out_size);
+    } else if (local_path(fd, &own) && getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &process, &size) == 0) {
+        (void)snprintf(out, out_size, "unix:%d", (int)process.pid);
+    } else {
+        (void)snprintf(out, out_size, "?");
     }
-    socket_address_text(&address, out, out_size);
 }
 
 /* ---- listening --------------------------------------------------------------------------------- */
@@ -119,8 +146,53 @@ static int listen_on(const struct addrinfo *at)
     return fd;
 }
 
+static enum err refuse_listening(const char *address, int error_number, struct problem *problem)
+{
+    problem_set(problem, "cannot listen on '%s': %s%s", address, strerrordesc_np(error_number),
+                error_number == EADDRINUSE ? "; is another holdfastd running?" : "");
+    return ERR_ADDRESS;
+}
+
+static enum err listen_on_path(const char *path, int *out, struct problem *problem)
+{
+    struct stat file;
+    int fd = -1;
+    if (lstat(path, &file) == 0 && !S_ISSOCK(file.st_mode)) {
+        return refuse_listening(path, EEXIST, problem);
+    }
+    if (socket_connect_path(path, &fd) == OK) {
+        (void)close(fd);
+    } else if (errno == ECONNREFUSED) { /* left by a process that was killed */
+        (void)unlink(path);
+    }
+    struct sockaddr_un address = address_of_path(path);
+    const struct addrinfo at = {
+        .ai_family = AF_UNIX, .ai_addr = (struct sockaddr *)&address, .ai_addrlen = sizeof(address)};
+    mode_t mask = umask(~(mode_t)SOCKET_FILE_MODE); /* no other thread runs yet */
+    fd = listen_on(&at);
+    (void)umask(mask);
+    if (fd < 0) {
+        return refuse_listening(path, errno, problem);
+    }
+    *out = fd;
+    return OK;
+}
+
+void socket_unlisten(int listening_fd)
+{
+    struct sockaddr_un own;
+    if (local_path(listening_fd, &own)) {
+        (void)unlink(own.sun_path);
+    }
+    (void)close(listening_fd);
+}
+
 enum err socket_listen(const char *address, int *out, struct problem *problem)
 {
+    const char *path = address_socket_path(address);
+    if (path != NULL) {
+        return listen_on_path(path, out, problem);
+    }
     enum err error = ERR_ADDRESS;
     char host[HOST_TEXT_MAX + 1];
     char service[8];
@@ -150,8 +222,7 @@ enum err socket_listen(const char *address, int *out, struct problem *problem)
         }
         last_error = errno;
     }
-    problem_set(problem, "cannot listen on '%s': %s%s", address, strerrordesc_np(last_error),
-                last_error == EADDRINUSE ? "; is another holdfastd running?" : "");
+    error = refuse_listening(address, last_error, problem);
 out:
     if (found != NULL) {
         freeaddrinfo(found);
@@ -184,7 +255,10 @@ enum socket_accepted socket_accept(int listening_fd, int *out)
 
 void socket_pause(int listening_fd)
 {
-    (void)shutdown(listening_fd, SHUT_RD); /* on Linux the socket is then as before listen() */
+    struct sockaddr_un own;
+    if (!local_path(listening_fd, &own)) {
+        (void)shutdown(listening_fd, SHUT_RD); /* on Linux the socket is then as before listen() */
+    }
 }
 
 bool socket_resume(int listening_fd)
@@ -227,13 +301,13 @@ void socket_tune_peer(int fd, uint32_t timeout_ms)
 
 /* ---- connecting -------------------------------------------------------------------------------- */
 
-enum err socket_connect_start(const struct socket_address *address, int *out)
+static enum err connect_to(const struct sockaddr *address, socklen_t size, int *out)
 {
-    int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return ERR_ADDRESS;
     }
-    if (connect(fd, &address->any, address->size) != 0 && errno != EINPROGRESS && errno != EINTR) {
+    if (connect(fd, address, size) != 0 && errno != EINPROGRESS && errno != EINTR) {
         int error_number = errno;
         (void)close(fd);
         errno = error_number;
@@ -241,6 +315,17 @@ enum err socket_connect_start(const struct socket_address *address, int *out)
     }
     *out = fd;
     return OK;
+}
+
+enum err socket_connect_start(const struct socket_address *address, int *out)
+{
+    return connect_to(&address->any, address->size, out);
+}
+
+enum err socket_connect_path(const char *path, int *out)
+{
+    const struct sockaddr_un address = address_of_path(path);
+    return connect_to((const struct sockaddr *)&address, sizeof(address), out);
 }
 
 enum socket_connected socket_connect_finish(int fd, int *error_number)

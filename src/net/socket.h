@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * socket.h: TCP sockets: listen, accept, connect, read, write. Every descriptor made here is non-blocking and
+ * socket.h: TCP and Unix sockets: listen, accept, connect, read, write. Every descriptor made here is non-blocking and
  * close-on-exec.
  *
  * Invariants
@@ -36,19 +36,23 @@ void socket_address_text(const struct socket_address *address, char *out, size_t
 MUST_USE bool socket_remote_address(int fd, struct socket_address *out);
 /* Address and port are equal. */
 MUST_USE bool socket_address_equal(const struct socket_address *a, const struct socket_address *b);
-/* socket_address_text of the other end. */
+/* socket_address_text of the other end, or "unix:PID" for a process at a Unix socket. */
 void socket_remote_text(int fd, char *out, size_t out_size);
 
 /*
  * Listen on "host:port" or "[v6]:port". If a host has several addresses, the first that works is used. "[::]" includes
  * IPv4.
  *
- *   out      the descriptor; the caller closes it
+ * Or listen on a Unix socket (address_socket_path), for its owner and group. It replaces only a socket on which no process listens.
+ *
+ *   out      the descriptor, for socket_unlisten
  *   problem  on error: one sentence that names the address
  *
  * ERR_ADDRESS. ERR_NOT_FOUND: the host is a name, and name servers do not answer now.
  */
 MUST_USE enum err socket_listen(const char *address, int *out, struct problem *problem);
+/* Close a listening socket, and remove its file if it has one. */
+void socket_unlisten(int listening_fd);
 
 enum socket_accepted {
     SOCKET_ACCEPTED,  /* *out is a connection */
@@ -60,7 +64,8 @@ enum socket_accepted socket_accept(int listening_fd, int *out);
 
 /*
  * Accept no connections for a while: those that wait are reset and new ones are refused, so that clients go to another
- * node at once. The socket keeps its port and stays readable: do not watch it meanwhile.
+ * node at once. The socket keeps its port and stays readable: do not watch it meanwhile. At a Unix socket connections wait instead,
+ * because it could not listen again.
  */
 void socket_pause(int listening_fd);
 /* Listen again. False: another process listens there, or there is no memory. */
@@ -76,6 +81,8 @@ void socket_tune_peer(int fd, uint32_t timeout_ms);
 
 /* Start to connect without waiting. The socket is writable when that has ended. ERR_ADDRESS with errno set. */
 MUST_USE enum err socket_connect_start(const struct socket_address *address, int *out);
+/* The same for the path of a Unix socket. */
+MUST_USE enum err socket_connect_path(const char *path, int *out);
 
 enum socket_connected {
     SOCKET_CONNECTED,

@@ -399,6 +399,12 @@ bool tls_fits_node(const struct tls *t, const char *node, const char *address)
     return t->established && certificate != NULL && x509_fits_node(certificate, node, address);
 }
 
+bool tls_names_host(const struct tls *t, const char *address)
+{
+    X509 *certificate = SSL_get0_peer_certificate(t->ssl);
+    return t->established && certificate != NULL && x509_names_host(certificate, address);
+}
+
 bool tls_must_end(const struct tls *t, const struct tls_context *context)
 {
     if (t == NULL || !context->revokes || SSL_get_SSL_CTX(t->ssl) == context->ssl) {

@@ -65,6 +65,8 @@ const char *tls_reason(const struct tls *t);
 const char *tls_common_name(const struct tls *t);
 /* Does the other side's verified certificate name this node? */
 bool tls_names_node(const struct tls *t, const char *node);
+/* Does it name the host of "host:port" (x509_names_host)? */
+bool tls_names_host(const struct tls *t, const char *address);
 /* Is it valid for that node as a host (x509_fits_node)? */
 bool tls_fits_node(const struct tls *t, const char *node, const char *address);
 /*

@@ -334,11 +334,13 @@ enum err tls_context_check(const struct tls_context *context, const struct tls_f
     if (!good) {
         problem_set(problem, "%s: %s", path, why);
     } else if (peers && !x509_names_node(own, node->name) && !x509_fits_node(own, node->name, node->peer) &&
-               (shared[0] == '\0' || !x509_names_node(own, shared))) {
+               (shared[0] == '\0' || !x509_names_node(own, shared)) &&
+               !(config->peer_tls.by_host && x509_names_host(own, node->peer))) {
         x509_subject(own, why, sizeof(why));
         problem_set(problem,
-                    "%s: certificate '%s' does not name this node; expected '%s' as its common name or as a DNS name",
-                    path, why, shared[0] != '\0' ? shared : node->name);
+                    "%s: certificate '%s' does not name this node; expected '%s' as its common name or as a DNS name, "
+                    "or with peer_tls.by_host the host of %s",
+                    path, why, shared[0] != '\0' ? shared : node->name, node->peer);
     } else if (context->expires_s <= x509_seconds(NULL)) {
         problem_set(problem, "%s: an intermediate CA expired on %s", path, x509_date(context->expires_s, why));
     } else if (context->ca_expires_s != 0 && context->ca_expires_s < x509_seconds(NULL)) {
@@ -352,9 +354,7 @@ enum err tls_context_check(const struct tls_context *context, const struct tls_f
 
 bool tls_context_has_host(const struct tls_context *context, const char *host)
 {
-    X509 *own = SSL_CTX_get0_certificate(context->ssl);
-    return X509_check_ip_asc(own, host, 0) == 1 ||
-           X509_check_host(own, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+    return x509_has_host(SSL_CTX_get0_certificate(context->ssl), host);
 }
 
 void tls_context_copy(struct tls_context *to, const struct tls_context *from)

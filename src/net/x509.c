@@ -230,6 +230,22 @@ bool x509_fits_node(X509 *certificate, const char *node, const char *address)
     return fits_host(certificate, node) || (qualified && fits_host(certificate, host));
 }
 
+bool x509_has_host(X509 *certificate, const char *host)
+{
+    /* To OpenSSL a dot at the start means any host of that domain. */
+    return X509_check_ip_asc(certificate, host, 0) == 1 ||
+           (host[0] != '.' &&
+            X509_check_host(certificate, host, 0,
+                            X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1);
+}
+
+bool x509_names_host(X509 *certificate, const char *address)
+{
+    char host[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port = 0;
+    return address_split(address, host, sizeof(host), &port) == OK && x509_has_host(certificate, host);
+}
+
 static void name_text(const X509_NAME *name, char *out, size_t out_size)
 {
     if (X509_NAME_oneline(name, out, (int)out_size) == NULL) { /* writes bytes outside of printable ASCII as \xNN */

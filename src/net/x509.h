@@ -36,6 +36,10 @@ bool x509_hosts_name_node(const GENERAL_NAMES *hosts, const char *node);
  * host is the node's name, or the host of its peer address if that is the name with a domain: "n1.example.org:2380" for n1.
  */
 bool x509_fits_node(X509 *certificate, const char *node, const char *address);
+/* Is the host, a DNS name or an IP address, among the alternative names? Wildcards count. */
+bool x509_has_host(X509 *certificate, const char *host);
+/* The same for the host of "host:port". */
+bool x509_names_host(X509 *certificate, const char *address);
 /* The subject, for messages: "/CN=n1". It has no double quotes and no control characters. */
 void x509_subject(const X509 *certificate, char *out, size_t out_size);
 /* Say why OpenSSL did not accept a certificate. error: X509_V_ERR_... */

@@ -4,11 +4,24 @@
 
 #include "api/web/web_policy.h"
 
+/* Can other machines reach an address of the list? only_plain: count only addresses that never use TLS. */
+static bool is_public(const char *list, bool only_plain)
+{
+    for (struct listen_address address; config_listen_next(&list, &address);) {
+        if ((address.plain || !only_plain) && address_socket_path(address.text) == NULL &&
+            !web_is_loopback(address.text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void warn_of_ports(const struct config *c)
 {
-    if (c->client_tls.mode != TLS_REQUIRE && !web_is_loopback(c->listen_client)) {
+    if (is_public(c->listen_client, c->client_tls.mode == TLS_REQUIRE)) {
         log_event(LOG_WARNING, "clients are served without encryption beyond this machine",
-                  "client=%s next=\"trust the network, or set client_tls.mode to require\"", c->listen_client);
+                  "client=%s next=\"trust the network, or set client_tls.mode to require and list no http:// address\"",
+                  c->listen_client);
     }
     if (c->peer_tls.mode == TLS_ACCEPT) {
         log_event(LOG_WARNING, "nodes without a certificate are accepted",
@@ -30,15 +43,16 @@ void exposure_warn(const struct config *config, enum exposure_moment moment)
     if (first) {
         warn_of_ports(config);
     }
-    bool known_at_start = client->mode != TLS_OFF || !web_is_loopback(config->listen_peer);
+    bool known_at_start = client->mode != TLS_OFF || is_public(config->listen_peer, false);
     bool matters = known_at_start ? first : moment == EXPOSURE_AUTH_ON || (checks && expects_users(config));
     if (config->peer_tls.mode == TLS_OFF && matters) {
         log_event(LOG_WARNING,
                   "the peer port is plain: every program that reaches it can join and read all data, without a user",
                   "peer=%s next=\"set up peer_tls, or let only members reach the port\"", config->listen_peer);
     }
-    bool optional =
-        client->mode == TLS_ACCEPT || (client->mode == TLS_REQUIRE && client->client_certificates != TLS_REQUIRE);
+    bool optional = client->mode == TLS_ACCEPT ||
+                    (client->mode == TLS_REQUIRE &&
+                     (client->client_certificates != TLS_REQUIRE || is_public(config->listen_client, true)));
     if (optional && (checks || moment == EXPOSURE_AUTH_OFF)) {
         log_event(
             LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",

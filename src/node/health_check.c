@@ -29,6 +29,12 @@ static bool wait_for(int fd, short events)
 /* Linux connects to this machine if the address is that of all interfaces. -1: *why says why. */
 static int dial(const char *address, const char **why)
 {
+    int fd = -1;
+    const char *path = address_socket_path(address);
+    if (path != NULL) {
+        *why = socket_connect_path(path, &fd) == OK ? NULL : strerrordesc_np(errno);
+        return fd;
+    }
     char host[MEMBER_ADDRESS_MAX + 1];
     char service[8];
     uint16_t port = 0;
@@ -42,7 +48,6 @@ static int dial(const char *address, const char **why)
         *why = gai_strerror(code);
         return -1;
     }
-    int fd = -1;
     for (const struct addrinfo *info = found; fd < 0 && info != NULL; info = info->ai_next) {
         struct socket_address to = {.size = info->ai_addrlen};
         memcpy(&to.any, info->ai_addr, info->ai_addrlen);
@@ -90,9 +95,11 @@ bool health_check(const struct config *config, struct problem *said)
 {
     const struct config_tls *port = &config->client_tls;
     bool has_metrics_port = config->listen_metrics[0] != '\0';
-    const char *address = has_metrics_port ? config->listen_metrics : config->listen_client;
+    const char *list = has_metrics_port ? config->listen_metrics : config->listen_client;
+    struct listen_address address = {.text = ""};
+    (void)config_listen_next(&list, &address);
     struct tls_context context = {0};
-    if (!has_metrics_port && port->mode == TLS_REQUIRE) {
+    if (!has_metrics_port && !address.plain && port->mode == TLS_REQUIRE) {
         /* The node goes on with its old certificate while the files are invalid. Then the check shows none. */
         struct tls_files own = {.paths = {port->cert_file, port->key_file}}, none = {0};
         bool made = (port->client_certificates == TLS_REQUIRE && tls_files_read(&own, said) == OK &&
@@ -104,7 +111,7 @@ bool health_check(const struct config *config, struct problem *said)
         }
     }
     const char *why = NULL;
-    int fd = dial(address, &why);
+    int fd = dial(address.text, &why);
     if (fd >= 0) {
         struct tls *tls = context.ssl != NULL ? tls_connect(&context, NULL) : NULL;
         why = ask(tls, fd);
@@ -112,6 +119,6 @@ bool health_check(const struct config *config, struct problem *said)
         (void)close(fd);
     }
     tls_context_free(&context);
-    problem_set(said, "%s: %s", address, why != NULL ? why : "alive");
+    problem_set(said, "%s: %s", address.text, why != NULL ? why : "alive");
     return why == NULL;
 }

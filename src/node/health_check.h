@@ -6,7 +6,8 @@
 #include "config.h"
 
 /*
- * Ask the node of this configuration for /livez: at listen_metrics, or else at listen_client. It waits for the answer.
+ * Ask the node of this configuration for /livez: at the first address of listen_metrics, or else of listen_client.
+ * It waits for the answer.
  *
  * said  gets the finding
  */

@@ -70,6 +70,16 @@ static bool is_host_of(struct view host, const char *address)
     return same_name(bare_host(view_of_text(address)), host);
 }
 
+static bool is_listened_on(struct view host, const char *list)
+{
+    for (struct listen_address address; config_listen_next(&list, &address);) {
+        if (address_socket_path(address.text) == NULL && is_host_of(host, address.text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Does the host match a word of web.hosts: a name, "*.domain" or "*"? */
 static bool is_of_word(struct view host, struct view word, bool star_counts)
 {
@@ -90,8 +100,8 @@ static bool is_known_host(const struct config *config, struct view host, bool st
     if (name.size == 0) {
         return false;
     }
-    if (same_text(name, "localhost") || is_address(name) || is_host_of(name, config->listen_client) ||
-        is_host_of(name, config->listen_peer) || same_text(name, config->discovery_dns) ||
+    if (same_text(name, "localhost") || is_address(name) || is_listened_on(name, config->listen_client) ||
+        is_listened_on(name, config->listen_peer) || same_text(name, config->discovery_dns) ||
         same_text(name, config->peer_tls.shared_name)) {
         return true;
     }

@@ -156,7 +156,12 @@ void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, si
         ASSERT(looked_up_fd >= 0);
     }
     for (size_t i = 0; i < count; i++) {
-        start_lookup(&questions[i]);
+        struct cli_question *q = &questions[i];
+        if (address_socket_path(q->address) == NULL) {
+            start_lookup(q);
+        } else if (grpc_channel_start(q->address, timeout_ms, &q->channel) == OK) {
+            grpc_channel_call(q->channel, q->method, q->request, take_answer, q);
+        }
     }
 }
 

@@ -104,7 +104,10 @@ static void dial_listener(const struct config *node, char out[MEMBER_ADDRESS_MAX
 {
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port = 0;
-    memcpy(out, node->listen_client, sizeof(node->listen_client));
+    const char *list = node->listen_client;
+    struct listen_address first = {.text = ""};
+    (void)config_listen_next(&list, &first);
+    memcpy(out, first.text, sizeof(first.text));
     if (address_is_unspecified(out) && address_split(out, host, sizeof(host), &port) == OK) {
         (void)snprintf(out, MEMBER_ADDRESS_MAX + 1, "127.0.0.1:%u", port);
     }
@@ -188,7 +191,7 @@ static enum cli_exit load_tls(const struct cli_arguments *a)
     bool used = false;
     for (size_t i = 0; i < a->endpoint_count; i++) {
         used = used || a->schemes[i] == SCHEME_HTTPS || (wanted && a->schemes[i] == SCHEME_NONE);
-        if (wanted && a->schemes[i] == SCHEME_HTTP) {
+        if (wanted && a->schemes[i] == SCHEME_HTTP && address_socket_path(a->endpoints[i]) == NULL) {
             fprintf(
                 stderr,
                 "holdfastctl: http://%s is not encrypted, and uses neither --cacert nor --cert; write https:// for TLS\n",

@@ -336,6 +336,12 @@ static enum err connect_next(struct grpc_channel *channel, const char *why)
     return break_off(channel, why);
 }
 
+/* As host:port. The server at a Unix socket is on this machine. */
+static const char *authority_of(const struct grpc_channel *channel)
+{
+    return address_socket_path(channel->address) != NULL ? "localhost:2379" : channel->address;
+}
+
 static void start_tls(struct grpc_channel *channel)
 {
     char host[MEMBER_ADDRESS_MAX + 1];
@@ -343,7 +349,7 @@ static void start_tls(struct grpc_channel *channel)
     credentials_refresh();
     const struct tls_context *context = credentials_tls(channel->address);
     if (context != NULL) {
-        enum err error = address_split(channel->address, host, sizeof(host), &port);
+        enum err error = address_split(authority_of(channel), host, sizeof(host), &port);
         ASSERT(error == OK); /* it has been resolved */
         channel->tls = tls_connect(context, credentials_server_name() != NULL ? credentials_server_name() : host);
     }
@@ -431,6 +437,11 @@ enum err grpc_channel_start(const char *address, uint32_t timeout_ms, struct grp
     char host[MEMBER_ADDRESS_MAX + 1];
     char port_text[8];
     uint16_t port = 0;
+    const char *path = address_socket_path(address);
+    if (path != NULL) {
+        *out = create(address, timeout_ms);
+        return socket_connect_path(path, &(*out)->fd) == OK ? OK : break_off(*out, strerror(errno));
+    }
     if (address_split(address, host, sizeof(host), &port) != OK) {
         *out = create(address, timeout_ms);
         (void)snprintf((*out)->problem, sizeof((*out)->problem), "\"%s\" is not host:port", address);
@@ -562,7 +573,7 @@ static void open_stream(struct grpc_call *call, const char *token)
         header(":method", "POST"),
         header(":scheme", credentials_tls(channel->address) != NULL ? "https" : "http"),
         header(":path", call->method->path),
-        header(":authority", channel->address),
+        header(":authority", authority_of(channel)),
         header("te", "trailers"),
         header("content-type", "application/grpc"),
         header("user-agent", "holdfastctl/" HOLDFAST_VERSION),

@@ -87,6 +87,7 @@ static void open_connection(struct client_actor *a, struct client_socket *socket
     struct client_connection *c = connection_open(&a->shared, socket->fd, now_us);
     socket->fd = -1;
     c->metrics_port = socket->metrics_port;
+    c->tls_mode = socket->plain ? TLS_OFF : a->config.client_tls.mode;
     c->id = a->connections_opened++ * a->links->checking_count + a->index + 1;
     /* The listener has taken the credit already. */
     uint64_t reserve = a->config.client_connections_max / POOL_RESERVE_CONNECTIONS;
@@ -391,7 +392,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
         .bytes_max = settings->config.client_bytes_in_flight_max,
         .input = mem_alloc(CONNECTION_INPUT_BYTES),
         .probes_only = settings->state.port != PORT_SERVES,
-        .tls_mode = settings->config.client_tls.mode,
+        .name_is_user = settings->config.client_tls.name_is_user,
     };
     take_config(a, &settings->config);
     turns_init(a);

@@ -409,7 +409,7 @@ static enum err read_handshake(struct client_connection *c, size_t *done, uint64
         bool resumed = tls_was_resumed(c->tls);
         shared->tls_counts.resumed_handshakes += resumed;
         shared->tls_counts.full_handshakes += !resumed;
-        c->common_name = tls_common_name(c->tls);
+        c->common_name = shared->name_is_user ? tls_common_name(c->tls) : NULL;
         c->partial_until_us = now_us + CONNECTION_REQUEST_US;
     } else if (error == ERR_PROTOCOL) {
         note_failed_handshake(c, tls_reason(c->tls), now_us);
@@ -434,19 +434,19 @@ static enum err read_input(struct client_connection *c, size_t *done, uint64_t n
         return error;
     }
     bool wants_tls = tls_sniff(view_of(shared->input, 1)); /* no HTTP method begins with that byte */
-    if (wants_tls && shared->tls_mode != TLS_OFF) {
+    if (wants_tls && c->tls_mode != TLS_OFF) {
         c->tls = tls_accept(&shared->certificates.ports[TLS_CLIENT_PORT], view_of(shared->input, *done),
                             shared->probes_only);
         c->partial_until_us = now_us + CONNECTION_HANDSHAKE_US;
         look_at(c, c->partial_until_us);
         return read_handshake(c, done, now_us);
     }
-    if (shared->tls_mode == TLS_REQUIRE) {
+    if (c->tls_mode == TLS_REQUIRE) {
         return refuse_plain(c, now_us);
     }
     if (wants_tls) {
         log_refusal(c, "a client uses TLS, which this port does not support",
-                    "client_tls is off; set it up, or write http:// in the client's endpoints", now_us);
+                    "client_tls is off at this address; set it up, or write http:// in the client's endpoints", now_us);
     }
     c->plain = true;
     shared->tls_counts.plain_connections++;

@@ -92,7 +92,7 @@ struct connection_shared {
     size_t count;
     struct parties parties;
 
-    enum tls_mode tls_mode;
+    bool name_is_user; /* of client_tls */
     struct certificates certificates;
     struct metrics_tls tls_counts;
     uint64_t reasons[CONNECTION_REASONS_MAX]; /* checksums of those that were logged in this minute */
@@ -107,9 +107,10 @@ struct client_connection {
     bool draining;  /* no new requests; close when those under way are answered */
     bool lingering; /* all output is sent; input is discarded until the client closes */
     bool input_ended;
-    bool has_free_call[2]; /* an ordinary and a long-lived one that has taken no credits (client_calls.c) */
-    bool metrics_port;     /* it came to listen_metrics: plain HTTP/1, and only health, version and metrics */
-    bool plain;            /* its first byte has come, and it is served without TLS */
+    bool has_free_call[2];  /* an ordinary and a long-lived one that has taken no credits (client_calls.c) */
+    enum tls_mode tls_mode; /* of the address that it came to */
+    bool metrics_port;      /* it came to listen_metrics: plain HTTP/1, and only health, version and metrics */
+    bool plain;             /* its first byte has come, and it is served without TLS */
     enum connection_protocol protocol;
     int fd; /* -1: closed */
     uint32_t watched;

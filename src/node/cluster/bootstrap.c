@@ -122,7 +122,7 @@ struct bootstrap_decision bootstrap_decide_by_dns(const struct peer_hello *own, 
 
 /* ---- the first configuration ------------------------------------------------------------------------- */
 
-/* listed: its entry in the configuration file, whose addresses count; NULL: it has none. The cluster begins at the level that
+/* listed: its entry in the configuration file, whose peer address counts; NULL: it has none. The cluster begins at the level that
  * all its founders understand, because there is no older version that they could go back to. */
 static void add_founder(struct configuration *c, const struct peer_hello *hello, const struct config_member *listed)
 {
@@ -130,7 +130,7 @@ static void add_founder(struct configuration *c, const struct peer_hello *hello,
     *m = (struct member){.id = hello->member_id, .preference = hello->preference};
     memcpy(m->name, listed != NULL ? listed->name : hello->name, sizeof(m->name));
     memcpy(m->peer, listed != NULL ? listed->peer : hello->peer, sizeof(m->peer));
-    memcpy(m->client, listed != NULL ? listed->client : hello->client, sizeof(m->client));
+    memcpy(m->client, hello->client, sizeof(m->client));
     memcpy(m->zone, hello->zone, sizeof(m->zone));
     c->feature_level = MIN(hello->feature_level, c->feature_level);
 }

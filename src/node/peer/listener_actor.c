@@ -17,7 +17,7 @@
  *  3. Each client connection holds one credit of `connections`. The client actor returns it.
  *  4. Unknown nodes and clients cause a limited number of log lines in each LOG_PERIOD_US.
  *  5. A connection that cannot be served is refused and not left waiting. Without a free place or descriptor the port
- *     pauses.
+ *     pauses. Only at a Unix socket do connections wait meanwhile.
  */
 #include "listener_actor.h"
 
@@ -25,7 +25,6 @@
 #include "net/peer_wire.h"
 #include "net/socket.h"
 #include "node/service/certificates_actor.h"
-#include "peer_certificate.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -53,6 +52,8 @@
 
 struct port {
     int fd; /* -1: closed */
+    enum listener_use use;
+    bool plain;
     bool watched;
     bool paused;       /* it refuses connections, because there is no place or no descriptor */
     uint64_t again_us; /* if paused: when to try again; else, if `logged`: when a new pause is logged again */
@@ -79,7 +80,8 @@ struct listener {
     struct node_actors actors; /* a copy, made in `started` */
     struct peer_hello own;
     struct configuration configuration;
-    struct port clients, loopback, peers, metrics;
+    size_t port_count;
+    struct port ports[LISTENER_SOCKETS_MAX];
     struct tls_context tls;
     size_t peer_count;
     char peer_names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1]; /* by the actor's place; "": no target */
@@ -174,21 +176,19 @@ static void forget_tls_failures(struct listener *l)
 
 /* ---- ports -------------------------------------------------------------------------------------- */
 
-static const char *port_name(const struct listener *l, const struct port *d)
+static const char *port_name(const struct port *d)
 {
-    return d == &l->metrics ? "metrics" : d == &l->peers ? "peer" : "client";
+    return d->use == LISTEN_METRICS ? "metrics" : d->use == LISTEN_PEERS ? "peer" : "client";
 }
 
 static void port_open(struct port *d)
 {
-    if (d->fd >= 0) {
-        actor_watch(actor_self(), d->fd, EPOLLIN, d);
-        d->watched = true;
-    }
+    actor_watch(actor_self(), d->fd, EPOLLIN, d);
+    d->watched = true;
 }
 
 /* Refuse connections until there is room for another. */
-static void port_pause(struct listener *l, struct port *d, const char *reason, uint64_t now_us)
+static void port_pause(struct port *d, const char *reason, uint64_t now_us)
 {
     actor_unwatch(actor_self(), d->fd);
     socket_pause(d->fd);
@@ -197,7 +197,7 @@ static void port_pause(struct listener *l, struct port *d, const char *reason, u
     d->again_us = now_us + PAUSE_LOOK_US;
     if (!d->logged) {
         d->logged = true;
-        log_event(LOG_ERROR, "connections are refused", "port=%s reason=\"%s\"", port_name(l, d), reason);
+        log_event(LOG_ERROR, "connections are refused", "port=%s reason=\"%s\"", port_name(d), reason);
     }
 }
 
@@ -209,10 +209,10 @@ static void port_look(struct listener *l, struct port *d, uint64_t now_us)
     }
     if (!d->paused) {
         d->logged = false;
-        log_event(LOG_NOTICE, "connections are accepted again", "port=%s", port_name(l, d));
+        log_event(LOG_NOTICE, "connections are accepted again", "port=%s", port_name(d));
         return;
     }
-    bool place = d == &l->peers || credits_left(l->settings.connections) > 0;
+    bool place = d->use == LISTEN_PEERS || credits_left(l->settings.connections) > 0;
     if (place && socket_descriptor_is_free(d->fd) && socket_resume(d->fd)) {
         d->paused = false;
         d->again_us = now_us + PAUSE_OVER_US;
@@ -231,12 +231,12 @@ static void port_close(struct port *d)
         actor_unwatch(actor_self(), d->fd);
         d->watched = false;
     }
-    (void)close(d->fd);
+    socket_unlisten(d->fd);
     d->fd = -1;
 }
 
 /* Accept one connection. False: there is none, or it cannot be accepted and the port pauses. */
-static bool port_accept(struct listener *l, struct port *d, uint64_t now_us, int *fd)
+static bool port_accept(struct port *d, uint64_t now_us, int *fd)
 {
     switch (socket_accept(d->fd, fd)) {
     case SOCKET_ACCEPTED:
@@ -246,7 +246,7 @@ static bool port_accept(struct listener *l, struct port *d, uint64_t now_us, int
     case SOCKET_EXHAUSTED:
         break;
     }
-    port_pause(l, d, "out of file descriptors or memory; raise LimitNOFILE or lower client.connections_max", now_us);
+    port_pause(d, "out of file descriptors or memory; raise LimitNOFILE or lower client.connections_max", now_us);
     return false;
 }
 
@@ -255,17 +255,18 @@ static void accept_clients(struct listener *l, struct port *d, uint64_t now_us)
     int fd = -1;
     for (int i = 0; i < ACCEPT_BATCH_MAX; i++) {
         if (!credits_take(l->settings.connections, 1)) { /* pause before another connection comes */
-            port_pause(l, d, "client.connections_max is reached", now_us);
+            port_pause(d, "client.connections_max is reached", now_us);
             return;
         }
-        if (!port_accept(l, d, now_us, &fd)) {
+        if (!port_accept(d, now_us, &fd)) {
             credits_give(l->settings.connections, 1);
             return;
         }
         socket_tune_client(fd);
         struct client_socket *m = MSG_NEW(struct client_socket, CLIENT_SOCKET, release_client_socket);
         m->fd = fd;
-        m->metrics_port = d == &l->metrics;
+        m->metrics_port = d->use == LISTEN_METRICS;
+        m->plain = d->plain;
         struct actor *client = l->actors.clients[l->client_next % l->client_count];
         l->client_next++;
         ACTOR_SEND(client, m);
@@ -311,10 +312,10 @@ static struct greeting *greeting_place(struct listener *l, uint64_t now_us)
     return oldest;
 }
 
-static void accept_peers(struct listener *l, uint64_t now_us)
+static void accept_peers(struct listener *l, struct port *d, uint64_t now_us)
 {
     int fd = -1;
-    for (int i = 0; i < ACCEPT_BATCH_MAX && port_accept(l, &l->peers, now_us, &fd); i++) {
+    for (int i = 0; i < ACCEPT_BATCH_MAX && port_accept(d, now_us, &fd); i++) {
         struct greeting *g = greeting_place(l, now_us);
         g->fd = fd;
         g->deadline_us = now_us + HELLO_TIMEOUT_US;
@@ -414,7 +415,7 @@ static void greeting_judge(struct listener *l, struct greeting *g, const struct 
     uint16_t version = 0;
     struct peer_refusal why;
     if (peer_handshake_check_mode(l->settings.tls_mode, g->tls != NULL, l->own.name, &why) != OK ||
-        !peer_certificate_names(g->tls, l->settings.shared_name, &l->configuration, l->own.name, greeting->hello.name,
+        !peer_certificate_names(g->tls, &l->settings.rules, &l->configuration, l->own.name, greeting->hello.name,
                                 greeting->hello.peer, &why) ||
         peer_handshake_check(&facts, greeting, &version, &why) != OK) {
         log_refusal(l, g, greeting, &why, now_us);
@@ -535,12 +536,11 @@ static void listener_started(void *self, uint64_t now_us)
     l->peer_count = l->actors.peer_count;
     memcpy(l->peer_names, l->actors.peer_names, sizeof(l->actors.peer_names));
     l->client_count = l->actors.client_count - (l->actors.multi != NULL ? 1 : 0) - (l->actors.relay != NULL ? 1 : 0);
-    ASSERT(l->client_count > 0 || l->clients.fd < 0);
     certificates_subscribe(&l->actors, LISTENER_CERTIFICATES);
-    port_open(&l->clients);
-    port_open(&l->loopback);
-    port_open(&l->peers);
-    port_open(&l->metrics);
+    for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        ASSERT(l->client_count > 0 || d->use == LISTEN_PEERS);
+        port_open(d);
+    }
 }
 
 static void listener_handle(void *self, struct msg *m, uint64_t now_us)
@@ -572,10 +572,10 @@ static void listener_handle(void *self, struct msg *m, uint64_t now_us)
         msg_free_base(&m);
         return;
     case LISTENER_STATE:
-        if (((const struct client_state *)m)->port == PORT_CLOSED) {
-            port_close(&l->clients);
-            port_close(&l->loopback);
-            port_close(&l->metrics);
+        for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+            if (d->use != LISTEN_PEERS && ((const struct client_state *)m)->port == PORT_CLOSED) {
+                port_close(d);
+            }
         }
         msg_free_base(&m);
         return;
@@ -588,18 +588,18 @@ static void listener_ready(void *self, int fd, void *tag, uint32_t events, uint6
     struct listener *l = self;
     UNUSED(fd);
     UNUSED(events);
-    if (tag == &l->clients || tag == &l->loopback || tag == &l->metrics) {
-        accept_clients(l, tag, now_us);
-    } else if (tag == &l->peers) {
-        accept_peers(l, now_us);
-    } else {
-        struct greeting *g = tag;
-        ASSERT(g->fd == fd);
-        if (g->lingering) {
-            greeting_linger(g);
-        } else {
-            greeting_read(l, g, now_us);
+    for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        if (tag == d) {
+            (d->use == LISTEN_PEERS ? accept_peers : accept_clients)(l, d, now_us);
+            return;
         }
+    }
+    struct greeting *g = tag;
+    ASSERT(g->fd == fd);
+    if (g->lingering) {
+        greeting_linger(g);
+    } else {
+        greeting_read(l, g, now_us);
     }
 }
 
@@ -619,10 +619,9 @@ static void listener_expired(void *self, uint64_t now_us)
             }
         }
     }
-    port_look(l, &l->clients, now_us);
-    port_look(l, &l->loopback, now_us);
-    port_look(l, &l->peers, now_us);
-    port_look(l, &l->metrics, now_us);
+    for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        port_look(l, d, now_us);
+    }
 }
 
 static void listener_flush(void *self, uint64_t now_us)
@@ -630,10 +629,9 @@ static void listener_flush(void *self, uint64_t now_us)
     struct listener *l = self;
     UNUSED(now_us);
     uint64_t at_us = UINT64_MAX;
-    const struct port *ports[] = {&l->clients, &l->loopback, &l->peers, &l->metrics};
-    for (size_t i = 0; i < ARRAY_COUNT(ports); i++) {
-        if (ports[i]->fd >= 0 && ports[i]->logged && ports[i]->again_us < at_us) {
-            at_us = ports[i]->again_us;
+    for (const struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        if (d->fd >= 0 && d->logged) {
+            at_us = MIN(d->again_us, at_us);
         }
     }
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
@@ -648,10 +646,9 @@ static void listener_stop(void *self, uint64_t now_us)
 {
     struct listener *l = self;
     UNUSED(now_us);
-    port_close(&l->clients);
-    port_close(&l->loopback);
-    port_close(&l->peers);
-    port_close(&l->metrics);
+    for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        port_close(d);
+    }
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
         if (l->greetings[i].fd >= 0) {
             greeting_close(&l->greetings[i]);
@@ -664,10 +661,9 @@ static void listener_stop(void *self, uint64_t now_us)
 static void listener_destroy(void *self)
 {
     struct listener *l = self;
-    const struct port *ports[] = {&l->clients, &l->loopback, &l->peers, &l->metrics};
-    for (size_t i = 0; i < ARRAY_COUNT(ports); i++) {
-        if (ports[i]->fd >= 0) {
-            (void)close(ports[i]->fd);
+    for (const struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        if (d->fd >= 0) {
+            socket_unlisten(d->fd);
         }
     }
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
@@ -697,10 +693,11 @@ struct actor *listener_actor_create(const struct listener_actor_settings *settin
     l->own = settings->hello;
     tls_context_copy(&l->tls, &settings->tls);
     l->configuration = settings->configuration;
-    l->clients.fd = settings->client_fd;
-    l->loopback.fd = settings->has_loopback_port ? settings->loopback_fd : -1;
-    l->peers.fd = settings->peer_fd;
-    l->metrics.fd = settings->has_metrics_port ? settings->metrics_fd : -1;
+    l->port_count = settings->sockets.count;
+    for (size_t i = 0; i < l->port_count; i++) {
+        const struct listener_socket *s = &settings->sockets.items[i];
+        l->ports[i] = (struct port){.fd = s->fd, .use = s->use, .plain = s->plain};
+    }
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
         l->greetings[i].fd = -1;
     }

@@ -14,14 +14,26 @@
 
 #include "net/tls_context.h"
 #include "node/node_actors.h"
+#include "peer_certificate.h"
+
+#define LISTENER_SOCKETS_MAX (3 * CONFIG_LISTEN_MAX)
+
+enum listener_use { LISTEN_CLIENTS, LISTEN_METRICS, LISTEN_PEERS };
+
+struct listener_sockets {
+    size_t count;
+    struct listener_socket {
+        int fd;
+        enum listener_use use;
+        bool plain; /* as in struct listen_address */
+    } items[LISTENER_SOCKETS_MAX];
+};
 
 struct listener_actor_settings {
-    int client_fd, peer_fd; /* listening sockets, moved in */
-    bool has_metrics_port, has_loopback_port;
-    int metrics_fd, loopback_fd;              /* the same, for listen_metrics and listen_loopback */
-    enum tls_mode tls_mode;                   /* of the peer port */
-    char shared_name[MEMBER_ADDRESS_MAX + 1]; /* of peer_tls */
-    struct tls_context tls;                   /* copied */
+    struct listener_sockets sockets; /* moved in */
+    enum tls_mode tls_mode;          /* of the peer port */
+    struct peer_certificate_rules rules;
+    struct tls_context tls; /* copied */
     struct peer_hello hello;
     struct configuration configuration;
     struct credits *connections; /* limits client connections; the client actor gives a credit back when one ends */

@@ -14,6 +14,7 @@
 
 #include "config.h"
 #include "node/node_actors.h"
+#include "peer_certificate.h"
 
 /* A peer that takes no byte for this many election timeouts, and at least for the minimum, is disconnected. */
 #define PEER_STALL_TIMEOUTS 4
@@ -36,7 +37,7 @@ struct peer_actor_settings {
     const struct configuration *configuration; /* copied; NULL: no members are known before PEER_IDENTITY */
     struct member_starts starts;               /* of other members, as stored in raft.db */
     enum tls_mode tls_mode;
-    char shared_name[MEMBER_ADDRESS_MAX + 1]; /* of peer_tls */
+    struct peer_certificate_rules rules;
     uint32_t heartbeat_ms, election_timeout_ms;
     uint64_t window_bytes;    /* what the core keeps in flight to one peer; limits the output buffer */
     uint64_t seed;            /* for the random part of pauses between dials */

@@ -8,6 +8,19 @@
 
 #include <string.h>
 
+/* The keys of peer_tls that let a certificate have another name than that of its node. */
+struct peer_certificate_rules {
+    char shared_name[MEMBER_ADDRESS_MAX + 1];
+    bool by_host;
+};
+
+static inline struct peer_certificate_rules peer_certificate_rules_of(const struct config_tls *tls)
+{
+    struct peer_certificate_rules rules = {.by_host = tls->by_host};
+    memcpy(rules.shared_name, tls->shared_name, sizeof(rules.shared_name));
+    return rules;
+}
+
 /*
  * May a certificate that is valid for many hosts be that of node `other`? Not if its common name is another member: then the
  * wildcard is only there for clients.
@@ -16,32 +29,30 @@ static inline bool peer_certificate_fits(const struct tls *tls, const struct con
                                          const char *other, const char *address)
 {
     const char *common_name = tls_common_name(tls) != NULL ? tls_common_name(tls) : "";
-    bool of_another = strcmp(common_name, own) == 0;
-    for (const struct member *m = members->members; m < members->members + members->count; m++) {
-        of_another = of_another || (common_name[0] != '\0' && strcmp(m->name, common_name) == 0);
-        address = strcmp(m->name, other) == 0 ? m->peer : address;
-    }
+    bool of_another = strcmp(common_name, own) == 0 || configuration_find_name(members, common_name) >= 0;
     return !of_another && tls_fits_node(tls, other, address);
 }
 
 /*
  * May the other side of the connection be node `other`? Always true without TLS.
  *
- * shared   peer_tls.shared_name
  * own      this node's name
  * address  the peer address of `other`, in case that it is not among the members
  */
-static inline bool peer_certificate_names(const struct tls *tls, const char *shared,
+static inline bool peer_certificate_names(const struct tls *tls, const struct peer_certificate_rules *rules,
                                           const struct configuration *members, const char *own, const char *other,
                                           const char *address, struct peer_refusal *why)
 {
     char subject[2 * MEMBER_NAME_MAX];
-    if (tls == NULL || tls_names_node(tls, other) || (shared[0] != '\0' && tls_names_node(tls, shared)) ||
-        peer_certificate_fits(tls, members, own, other, address)) {
+    int member = configuration_find_name(members, other);
+    address = member >= 0 ? members->members[member].peer : address;
+    if (tls == NULL || tls_names_node(tls, other) ||
+        (rules->shared_name[0] != '\0' && tls_names_node(tls, rules->shared_name)) ||
+        (rules->by_host && tls_names_host(tls, address)) || peer_certificate_fits(tls, members, own, other, address)) {
         return true;
     }
     tls_subject(tls, subject, sizeof(subject));
-    peer_handshake_wrong_certificate(own, other, subject, why);
+    peer_handshake_wrong_certificate(own, other, rules->by_host ? address : "", subject, why);
     return false;
 }
 

@@ -392,7 +392,7 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
 {
     struct outbound *out = &p->out;
     struct peer_refusal why;
-    if (!peer_certificate_names(out->tls, p->settings.shared_name, p->configuration, p->own.name, greeting->hello.name,
+    if (!peer_certificate_names(out->tls, &p->settings.rules, p->configuration, p->own.name, greeting->hello.name,
                                 greeting->hello.peer, &why) ||
         !peer_judge(p, greeting, &why) || peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
         outbound_refuse(p, now_us, &why);
@@ -442,7 +442,7 @@ static void outbound_secured(struct peer *p, uint64_t now_us)
 {
     struct peer_refusal why;
     if (p->settings.name[0] != '\0' &&
-        !peer_certificate_names(p->out.tls, p->settings.shared_name, p->configuration, p->own.name, p->settings.name,
+        !peer_certificate_names(p->out.tls, &p->settings.rules, p->configuration, p->own.name, p->settings.name,
                                 p->settings.address, &why)) {
         outbound_refuse(p, now_us, &why);
         return;

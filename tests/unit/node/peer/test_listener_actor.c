@@ -42,13 +42,14 @@ static void set_up(struct rig *rig, uint64_t connections)
     strcpy(rig->actors.peer_names[0], "n2");
     strcpy(rig->actors.peer_names[1], "n3");
     rig->connections = credits_create(connections);
-    struct listener_actor_settings settings = {.client_fd = raw_listen("127.0.0.1", 0),
-                                               .peer_fd = raw_listen("127.0.0.1", 0),
+    struct listener_actor_settings settings = {.sockets = {2,
+                                                           {{.fd = raw_listen("127.0.0.1", 0), .use = LISTEN_CLIENTS},
+                                                            {.fd = raw_listen("127.0.0.1", 0), .use = LISTEN_PEERS}}},
                                                .hello = raw_hello(1),
                                                .connections = rig->connections,
                                                .actors = &rig->actors};
-    rig->client_port = socket_local_port(settings.client_fd);
-    rig->peer_port = socket_local_port(settings.peer_fd);
+    rig->client_port = socket_local_port(settings.sockets.items[0].fd);
+    rig->peer_port = socket_local_port(settings.sockets.items[1].fd);
     rig->listener = listener_actor_create(&settings);
     actor_start(rig->listener);
 }
@@ -507,11 +508,12 @@ static void stop_closes_the_doors(void)
 static void never_started(void)
 {
     struct node_actors actors = {0};
-    struct listener_actor_settings settings = {.client_fd = raw_listen("127.0.0.1", 0),
-                                               .peer_fd = raw_listen("127.0.0.1", 0),
+    struct listener_actor_settings settings = {.sockets = {2,
+                                                           {{.fd = raw_listen("127.0.0.1", 0), .use = LISTEN_CLIENTS},
+                                                            {.fd = raw_listen("127.0.0.1", 0), .use = LISTEN_PEERS}}},
                                                .hello = raw_hello(1),
                                                .actors = &actors};
-    uint16_t port = socket_local_port(settings.client_fd);
+    uint16_t port = socket_local_port(settings.sockets.items[0].fd);
     actor_destroy(listener_actor_create(&settings));
     struct socket_address address = raw_address("127.0.0.1", port);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);

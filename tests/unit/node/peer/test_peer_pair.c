@@ -55,11 +55,12 @@ static void side_create(struct side *s, int peer_fd, const char *other, uint16_t
     struct group_told *told = MSG_NEW(struct group_told, PEER_GROUP, NULL);
     told->actors = (struct group_actors){.group = GROUP, .raft = s->group_raft.actor};
     ACTOR_SEND(s->peer, told);
-    struct listener_actor_settings listener = {.client_fd = raw_listen("127.0.0.1", 0),
-                                               .peer_fd = peer_fd,
-                                               .hello = s->hello,
-                                               .connections = s->connections,
-                                               .actors = &s->actors};
+    struct listener_actor_settings listener = {
+        .sockets = {2,
+                    {{.fd = raw_listen("127.0.0.1", 0), .use = LISTEN_CLIENTS}, {.fd = peer_fd, .use = LISTEN_PEERS}}},
+        .hello = s->hello,
+        .connections = s->connections,
+        .actors = &s->actors};
     s->port = socket_local_port(peer_fd);
     s->listener = listener_actor_create(&listener);
 }

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* config_listen.c: the lists of addresses in listen_client, listen_peer and listen_metrics. */
+#include "config_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define PLAIN_SCHEME    "http://"
+#define UNIX_SCHEME     "unix://"
+#define UNIX_TLS_SCHEME "unixs://"
+#define SEPARATORS      " ,"
+
+/* The rest of the text; NULL: it does not begin with the scheme. */
+static const char *after(const char *scheme, const char *text)
+{
+    return strncmp(text, scheme, strlen(scheme)) == 0 ? text + strlen(scheme) : NULL;
+}
+
+const char *address_socket_path(const char *address)
+{
+    const char *path = after(UNIX_SCHEME, address);
+    path = path != NULL ? path : after(UNIX_TLS_SCHEME, address);
+    return path != NULL && path[0] != '\0' && strlen(path) <= CONFIG_SOCKET_PATH_MAX ? path : NULL;
+}
+
+bool address_is_plain(const char *address)
+{
+    return after(PLAIN_SCHEME, address) != NULL || after(UNIX_SCHEME, address) != NULL;
+}
+
+bool config_listen_next(const char **list, struct listen_address *out)
+{
+    const char *word = *list + strspn(*list, SEPARATORS);
+    if (word[0] == '\0') {
+        return false;
+    }
+    out->plain = address_is_plain(word);
+    word += after(PLAIN_SCHEME, word) != NULL ? strlen(PLAIN_SCHEME) : 0;
+    size_t size = strcspn(word, SEPARATORS);
+    (void)snprintf(out->text, sizeof(out->text), "%.*s", (int)size, word);
+    *list = word + size;
+    return true;
+}
+
+struct listen_address config_listen_first(const char *list)
+{
+    for (struct listen_address address; config_listen_next(&list, &address);) {
+        if (address_socket_path(address.text) == NULL) {
+            return address;
+        }
+    }
+    return (struct listen_address){.text = ""};
+}
+
+enum err config_listen_read(const struct config_key *key, const char *text, char *out, unsigned line,
+                            const struct config_problem *at)
+{
+    bool clients = key->offset == offsetof(struct config, listen_client);
+    size_t count = 0, used = 0;
+    for (struct listen_address address; config_listen_next(&text, &address); count++) {
+        bool socket = address_socket_path(address.text) != NULL;
+        const char *scheme = address.plain && !socket ? PLAIN_SCHEME : "";
+        if ((!clients && (socket || address.plain)) ||
+            (!socket && !address_complete(address.text, (uint16_t)key->fallback))) {
+            return config_refuse(at, line, "%s \"%s%s\" is malformed; expected " CONFIG_ADDRESS_FORM "%s", key->key,
+                                 scheme, address.text,
+                                 clients ? ", http://host:port, or unix://PATH with up to 107 bytes" : "");
+        }
+        used += (size_t)snprintf(out + used, key->size - used, "%s%s%s", count > 0 ? "," : "", scheme, address.text);
+        if (count == CONFIG_LISTEN_MAX || used >= key->size) {
+            return config_refuse(at, line, "%s is too long; expected at most %d addresses and %" PRIu64 " bytes",
+                                 key->key, CONFIG_LISTEN_MAX, key->most);
+        }
+    }
+    return count > 0 || key->least == 0 ? OK
+                                        : config_refuse(at, line, "%s is empty; expected the %s", key->key, key->text);
+}
