@@ -180,7 +180,7 @@ NO_RETURN void actor_fatal(enum exit_code code, const char *event, const char *d
  * a crash and a restart. If actor_set_program was not called, the process ends with EXIT_CODE_FAILURE, and its
  * supervisor starts it again. In the simulator the node restarts. Does not return.
  */
-NO_RETURN void actor_start_again(const char *event, const char *detail);
+NO_RETURN void actor_start_again(enum log_level level, const char *event, const char *detail);
 /* The arguments of main, for actor_start_again; borrowed for the life of the process. */
 void actor_set_program(char *const *arguments);
 

@@ -165,9 +165,9 @@ MUST_USE enum err log_db_sync_mark(struct log_db *db);
 MUST_USE enum err log_db_member_starts(struct log_db *db, struct member_starts *out);
 /* Durable at return; not in a transaction. ERR_IO, ERR_DISK_FULL */
 MUST_USE enum err log_db_set_member_starts(struct log_db *db, const struct member_starts *starts);
-/* Gives the node a new member id, durably, because the disk may have lost votes and acknowledgements. Not in a
+/* Gives the node a new member id, durably: given_id, or if that is 0 one that is drawn from the seed. Not in a
  * transaction; afterwards the handle can only be closed. ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL */
-MUST_USE enum err log_db_renew(struct log_db *db, uint64_t seed);
+MUST_USE enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t seed);
 
 void log_db_figures(struct log_db *db, struct db_figures *out);
 

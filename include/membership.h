@@ -15,6 +15,7 @@
  * The configuration also contains the operator's policy (struct membership_policy): how many members should vote, and
  * after how much silence a voter is replaced. The autopilot (pilot.h) changes the configuration to match the policy. It
  * also lists declared members, which an operator has added by their peer address and which have not connected yet.
+ * The node that connects from there takes the declared id (docs/decisions/0182-what-installers-expect.md).
  */
 #ifndef HOLDFAST_MEMBERSHIP_H
 #define HOLDFAST_MEMBERSHIP_H
@@ -39,9 +40,12 @@ struct member {
     char client[MEMBER_ADDRESS_MAX + 1]; /* host:port that clients connect to */
     bool voter_incoming;
     bool voter_outgoing;
-    bool leaving;      /* joint: an outgoing voter that is not in the new configuration */
-    bool draining;     /* an operator wants it neither to vote nor to lead; from FEATURE_LEVEL_0_2 on */
-    uint64_t added_as; /* the id under which it was declared before it connected with its own; 0: it was not declared */
+    bool leaving;  /* joint: an outgoing voter that is not in the new configuration */
+    bool draining; /* an operator wants it neither to vote nor to lead; from FEATURE_LEVEL_0_2 on */
+    uint64_t
+        added_as; /* the id under which it was declared; 0: it was not. It is `id`, unless it joined below FEATURE_LEVEL_0_3 */
+    uint64_t
+        joined_as; /* the id with which the node of a declared member called; only that node may take `id`. 0: none */
     /* The next two are as its node announces them, from FEATURE_LEVEL_0_3 on. */
     char zone[MEMBER_NAME_MAX + 1]; /* "": it shares a zone with no other member */
     int8_t preference;              /* its leader priority minus LEADER_PRIORITY_DEFAULT */
@@ -103,6 +107,8 @@ bool member_shares_zone(const struct member *a, const struct member *b);
 int configuration_find(const struct configuration *c, uint64_t id);
 /* If two members have this name, one is leaving and the other replaces it. Then the other one is found. */
 int configuration_find_name(const struct configuration *c, const char *name);
+/* Index of the member whose joined_as is this id, or -1. */
+int configuration_find_joined(const struct configuration *c, uint64_t id);
 /* Index of the id in declared, or -1. */
 int configuration_find_declared(const struct configuration *c, uint64_t id);
 /* How many members the configuration may have at its feature level. */

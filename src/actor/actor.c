@@ -59,7 +59,7 @@ static char *const *program; /* written before any thread is started */
 
 static void wake_receivers(struct actor *a);
 
-static void say_last_words(const char *consequence, const char *event, const char *detail)
+static void say_last_words(enum log_level level, const char *consequence, const char *event, const char *detail)
 {
     if (current_actor != NULL) {
         wake_receivers(current_actor); /* the logger may have lines to write */
@@ -73,7 +73,7 @@ static void say_last_words(const char *consequence, const char *event, const cha
                               current_actor != NULL ? current_actor->figures.name : "main", event, consequence,
                               detail != NULL ? detail : "");
         size_t size = length < 0 ? 0 : (size_t)length;
-        log_write_stderr(LOG_ERROR, line, size < sizeof(line) ? size : sizeof(line) - 1);
+        log_write_stderr(level, line, size < sizeof(line) ? size : sizeof(line) - 1);
     }
 }
 
@@ -81,7 +81,7 @@ void actor_fatal(enum exit_code code, const char *event, const char *detail)
 {
     char consequence[32];
     (void)snprintf(consequence, sizeof(consequence), "exit_code=%d", (int)code);
-    say_last_words(consequence, event, detail);
+    say_last_words(LOG_ERROR, consequence, event, detail);
     _exit((int)code);
 }
 
@@ -90,9 +90,9 @@ void actor_set_program(char *const *arguments)
     program = arguments;
 }
 
-void actor_start_again(const char *event, const char *detail)
+void actor_start_again(enum log_level level, const char *event, const char *detail)
 {
-    say_last_words("starts_again=true", event, detail);
+    say_last_words(level, "starts_again=true", event, detail);
     if (program != NULL) {
         (void)execv("/proc/self/exe", program); /* all descriptors are close-on-exec */
     }

@@ -26,7 +26,7 @@ static enum err refuse(struct peer_refusal *why, enum err error, const char *for
 
 enum log_level peer_refusal_level(const struct peer_refusal *why)
 {
-    return why->error == ERR_NO_CLUSTER ? LOG_DEBUG : LOG_WARNING;
+    return why->error == ERR_NO_CLUSTER || why->given_id != 0 ? LOG_DEBUG : LOG_WARNING;
 }
 
 bool peer_handshake_dials_tls(enum tls_mode mode, bool unanswered)
@@ -186,6 +186,12 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
                       "the name of node '%s' (id %016" PRIx64 ") is in use: the member of that name is connected (id "
                       "%016" PRIx64 "); give each node its own name in 'node'",
                       other->name, other->member_id, bound_id);
+    }
+    if (bound >= 0 && bound == configuration_find_joined(facts->configuration, other->member_id)) {
+        (void)refuse(why, ERR_IDENTITY, "node '%s' was added with the id %016" PRIx64 "; it returns with that id",
+                     other->name, bound_id);
+        why->given_id = bound_id;
+        return why->error;
     }
     if (configuration_was_removed(facts->configuration, other->member_id)) {
         if (bound >= 0) {

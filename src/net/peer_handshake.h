@@ -20,6 +20,8 @@
  *     cluster id known, never the reverse.
  *  3. Boot numbers of a member never fall. A node with an older number has lost promises that it made since. It is
  *     refused with ERR_OLDER_FILES and must join again as a new member.
+ *  4. A node with the `joined_as` of a member is refused, and gets the id of that member. A node with an emptied disk has
+ *     drawn another id, so it never gets the id under which it may have voted.
  */
 #ifndef HOLDFAST_NET_PEER_HANDSHAKE_H
 #define HOLDFAST_NET_PEER_HANDSHAKE_H
@@ -81,7 +83,8 @@ MUST_USE enum err peer_handshake_note(struct peer_hello *known, const struct pee
 bool peer_handshake_dials_tls(enum tls_mode mode, bool unanswered);
 /* Does node `own` accept a connection with or without TLS? OK, or ERR_PROTOCOL with `why` filled. */
 MUST_USE enum err peer_handshake_check_mode(enum tls_mode mode, bool tls, const char *own, struct peer_refusal *why);
-/* Fill `why`: node `own` expected a certificate of node `other`, and got one with this subject. */
+/* Fill `why`: node `own` expected a certificate of node `other`, and got one with this subject.
+ * address: the peer address whose host would have served too; "": none. */
 void peer_handshake_wrong_certificate(const char *own, const char *other, const char *address, const char *subject,
                                       struct peer_refusal *why);
 

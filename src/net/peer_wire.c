@@ -132,6 +132,9 @@ void peer_refusal_encode(const struct peer_refusal *refusal, struct buffer *out)
     size_t begin = peer_frame_begin(out, PEER_FRAME_REFUSED, 0);
     buffer_u32(out, refusal_code_wire(refusal->error));
     buffer_view(out, view_of_text(refusal->sentence));
+    if (refusal->given_id != 0) {
+        buffer_u64(out, refusal->given_id);
+    }
     enum err error = peer_frame_end(out, begin);
     ASSERT(error == OK);
 }
@@ -228,6 +231,7 @@ enum err peer_refusal_decode(struct view body, struct peer_refusal *out)
     size_t size = MIN(sentence.size, PEER_SENTENCE_MAX);
     memset(out, 0, sizeof(*out));
     out->error = refusal_code_error(code);
+    out->given_id = in.size >= sizeof(out->given_id) ? reader_u64(&in) : 0;
     for (size_t i = 0; i < size; i++) {
         /* A quotation mark would end the quoted value of a log line. */
         bool harmless = !is_control(sentence.data[i]) && sentence.data[i] != '"';

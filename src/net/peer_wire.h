@@ -76,6 +76,7 @@ struct peer_greeting {
 struct peer_refusal {
     enum err error;
     char sentence[PEER_SENTENCE_MAX + 1];
+    uint64_t given_id; /* the refused node is a member under this id, and must take it; 0: no */
 };
 
 /* ---- writing ----------------------------------------------------------------------------------- */

@@ -12,7 +12,7 @@ void table_is_damaged(uint32_t group, enum err marked, const char *reason)
     char detail[DAMAGE_TEXT_MAX + 96];
     if (marked == OK) {
         (void)snprintf(detail, sizeof(detail), "group %" PRIu32 ": %s", group, reason);
-        actor_start_again("kv.db is damaged", detail);
+        actor_start_again(LOG_ERROR, "kv.db is damaged", detail);
     }
     (void)snprintf(detail, sizeof(detail), "group %" PRIu32 ": %s; this cannot be noted on the disk: %s", group, reason,
                    err_text(marked));

@@ -137,7 +137,7 @@ enum raft_kind {
     RAFT_CHUNK_TAKEN,
     RAFT_INSTALLED,
     RAFT_REMOVED,
-    RAFT_OLDER_FILES,
+    RAFT_RENEW,
     RAFT_GROUP,
     RAFT_SEQUENCER_STATE,
     RAFT_IDENTITY,
@@ -268,9 +268,10 @@ struct raft_peer_down {
 /* RAFT_REMOVED carries nothing, peer -> raft: a member refused the connection because this node was removed. */
 
 /* peer -> raft: the other node knows a later start of this data directory, so its files were put back from an old
- * copy. */
-struct raft_older_files {
+ * copy. Or this node was admitted under the id that MemberAdd returned. */
+struct raft_renew {
     struct msg base;
+    uint64_t given_id; /* that id; 0: the files are old */
     char told_by[MEMBER_NAME_MAX + 1];
 };
 
@@ -434,10 +435,10 @@ struct log_member_starts {
     struct member_starts starts;
 };
 
-/* raft -> log: the files are an old copy, so this node may have forgotten votes and acknowledgements. Give it a new
- * member id and restart the process. The old id is not used again. */
+/* raft -> log: after RAFT_RENEW. Give this node a new member id and restart the process. The old id is not used again. */
 struct log_renew {
     struct msg base;
+    uint64_t given_id; /* 0: draw one from the seed */
     uint64_t seed;
     char told_by[MEMBER_NAME_MAX + 1];
 };

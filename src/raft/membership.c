@@ -40,6 +40,16 @@ int configuration_find_name(const struct configuration *c, const char *name)
     return found;
 }
 
+int configuration_find_joined(const struct configuration *c, uint64_t id)
+{
+    for (size_t i = 0; id != 0 && i < c->count; i++) {
+        if (c->members[i].joined_as == id) {
+            return (int)i;
+        }
+    }
+    return -1;
+}
+
 int configuration_find_declared(const struct configuration *c, uint64_t id)
 {
     for (size_t i = 0; i < c->declared_count; i++) {
@@ -195,7 +205,7 @@ uint64_t configuration_quorum_value(const struct configuration *c, uint64_t (*va
  * and the declared members: their number, and for each its id, flags and a text.
  * Format 3 adds a flag for members that are being drained, and the feature level. Members that announce no level cannot
  * read it, so it is written only from level 1 on.
- * Format 4, from level 3 on, ends with remove_after_s, and with the zone and the leader priority of each member.
+ * Format 4, from level 3 on, ends with remove_after_s, and with the zone, the leader priority and joined_as of each member.
  */
 
 enum {
@@ -225,6 +235,7 @@ static void encode_zones(const struct configuration *c, struct buffer *out)
     for (size_t i = 0; i < c->count; i++) {
         buffer_view(out, view_of_text(c->members[i].zone));
         buffer_u8(out, (uint8_t)(c->members[i].preference + LEADER_PRIORITY_DEFAULT));
+        buffer_u64(out, c->members[i].joined_as);
     }
 }
 
@@ -393,6 +404,7 @@ static enum err decode_zones(struct reader *in, struct configuration *c)
         uint8_t priority = reader_u8(in);
         good = good && priority <= LEADER_PRIORITY_MAX;
         c->members[i].preference = (int8_t)(good ? priority - LEADER_PRIORITY_DEFAULT : 0);
+        c->members[i].joined_as = reader_u64(in);
     }
     if (in->failed) {
         return ERR_TRUNCATED;

@@ -132,8 +132,8 @@ static enum err read_zones(struct db *db, struct configuration *out)
 {
     sqlite3_stmt *s = NULL;
     bool row = false;
-    enum err error =
-        db_prepare(db, "SELECT zone, leader_priority, remove_after_s FROM members, wish ORDER BY position", &s);
+    enum err error = db_prepare(
+        db, "SELECT zone, leader_priority, remove_after_s, joined_as FROM members, wish ORDER BY position", &s);
     if (error != OK) {
         return error;
     }
@@ -144,6 +144,7 @@ static enum err read_zones(struct db *db, struct configuration *out)
             error = ERR_CORRUPT;
         } else if (error == OK) {
             m->preference = (int8_t)(sqlite3_column_int(s, 1) - LEADER_PRIORITY_DEFAULT);
+            m->joined_as = db_column_u64(s, 3);
             out->policy.remove_after_s = (uint32_t)db_column_u64(s, 2);
         }
     }
@@ -180,6 +181,7 @@ uint32_t kv_members_checksum(const struct configuration *c)
         buffer_u64(&all, m->added_as);
         buffer_view(&all, view_of_text(m->zone));
         buffer_u8(&all, (uint8_t)m->preference);
+        buffer_u64(&all, m->joined_as);
     }
     buffer_u64(&all, c->removed_count);
     for (size_t i = 0; i < c->removed_count; i++) {

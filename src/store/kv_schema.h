@@ -298,6 +298,7 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
 #define KV_UPGRADE_4 \
     "ALTER TABLE members ADD COLUMN zone TEXT NOT NULL DEFAULT '';" \
     "ALTER TABLE members ADD COLUMN leader_priority INTEGER NOT NULL DEFAULT 1;" \
+    "ALTER TABLE members ADD COLUMN joined_as INTEGER NOT NULL DEFAULT 0;" \
     "ALTER TABLE wish ADD COLUMN remove_after_s INTEGER NOT NULL DEFAULT 0;" \
     "ALTER TABLE partitions ADD COLUMN replicas INTEGER NOT NULL DEFAULT 0;" \
     "ALTER TABLE history ADD COLUMN checksum INTEGER;" \

@@ -296,13 +296,15 @@ static enum err write_zones(struct kv_writer *w, const struct configuration *c)
         error = db_run(&w->db, w->removal_write);
     }
     if (error == OK) {
-        error = db_prepare_once(&w->db, "UPDATE members SET zone = ?2, leader_priority = ?3 WHERE position = ?1",
-                                &w->zone_write);
+        error = db_prepare_once(
+            &w->db, "UPDATE members SET zone = ?2, leader_priority = ?3, joined_as = ?4 WHERE position = ?1",
+            &w->zone_write);
     }
     for (size_t i = 0; error == OK && i < c->count; i++) {
         db_bind_u64(w->zone_write, 1, i + 1);
         db_bind_text(w->zone_write, 2, c->members[i].zone);
         db_bind_u64(w->zone_write, 3, (uint8_t)(c->members[i].preference + LEADER_PRIORITY_DEFAULT));
+        db_bind_u64(w->zone_write, 4, c->members[i].joined_as);
         error = db_run(&w->db, w->zone_write);
     }
     return error;

@@ -142,9 +142,9 @@ enum err log_identity_check_table(struct log_db *db, uint32_t group, const struc
     return error;
 }
 
-enum err log_db_renew(struct log_db *db, uint64_t seed)
+enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t seed)
 {
-    db->identity.member_id = log_draw_member_id(seed);
+    db->identity.member_id = given_id != 0 ? given_id : log_draw_member_id(seed);
     db->identity.boot_number = 0;
     enum err error = db_begin(&db->db);
     if (error != OK) {

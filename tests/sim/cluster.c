@@ -191,7 +191,7 @@ static void on_fatal(void *context, size_t path_node, enum exit_code code, const
         cluster_restart_later(c, node, 1000);
         return;
     }
-    if (code == EXIT_CODE_OK) { /* the other nodes told it that its files are older */
+    if (code == EXIT_CODE_OK) { /* the other nodes told it that its files are older, or gave it its declared id */
         c->figures.renewed++;
         disk_cut(c->disk, path_node, DISK_CUT_PROCESS);
         node_is_down(c, node, DISK_CUT_PROCESS);

@@ -44,15 +44,16 @@ static void report_down(struct sim_peer *p)
 }
 
 /* As peer_report_refused of src/node/peer. */
-static void report_refused(struct sim_peer *p, enum err refusal)
+static void report_refused(struct sim_peer *p, const struct peer_refusal *why)
 {
     struct msg *m = NULL;
-    if (refusal == ERR_REMOVED) {
+    if (why->error == ERR_REMOVED) {
         m = MSG_NEW(struct msg, RAFT_REMOVED, NULL);
-    } else if (refusal == ERR_OLDER_FILES) {
-        struct raft_older_files *older = MSG_NEW(struct raft_older_files, RAFT_OLDER_FILES, NULL);
-        memcpy(older->told_by, p->settings.name, sizeof(older->told_by));
-        m = &older->base;
+    } else if (why->error == ERR_OLDER_FILES || why->given_id != 0) {
+        struct raft_renew *renew = MSG_NEW(struct raft_renew, RAFT_RENEW, NULL);
+        memcpy(renew->told_by, p->settings.name, sizeof(renew->told_by));
+        renew->given_id = why->given_id;
+        m = &renew->base;
     }
     if (m != NULL) {
         runner_send_as(p->net->runner, p->actor, p->raft, &m, 5);
@@ -135,7 +136,7 @@ static struct peer_greeting greeting_of(const struct sim_peer *p)
 }
 
 /* OK if `judge` accepts the identity of `other`. */
-static enum err welcome(const struct sim_peer *judge, const struct peer_greeting *other)
+static enum err welcome(const struct sim_peer *judge, const struct peer_greeting *other, struct peer_refusal *why)
 {
     struct handshake_facts facts = {.own = &judge->own,
                                     .configuration = &judge->configuration,
@@ -144,20 +145,18 @@ static enum err welcome(const struct sim_peer *judge, const struct peer_greeting
                                     .expected = judge->settings.name,
                                     .starts = &judge->settings.starts};
     uint16_t version = 0;
-    struct peer_refusal why;
-    enum err error = peer_handshake_check(&facts, other, &version, &why);
+    enum err error = peer_handshake_check(&facts, other, &version, why);
     if (error != OK) {
-        log_event(LOG_INFO, "handshake refused", "reason=\"%s\"", why.sentence);
+        log_event(LOG_INFO, "handshake refused", "reason=\"%s\"", why->sentence);
     }
     return error;
 }
 
 /* Merge a hello that arrived on a connection that the other node dialed. */
-static enum err note_inbound(struct sim_peer *p, const struct peer_hello *hello)
+static enum err note_inbound(struct sim_peer *p, const struct peer_hello *hello, struct peer_refusal *why)
 {
     bool news = false;
-    struct peer_refusal why;
-    enum err error = peer_handshake_note(&p->known, hello, &news, &why);
+    enum err error = peer_handshake_note(&p->known, hello, &news, why);
     if (error != OK) {
         return error;
     }
@@ -189,7 +188,7 @@ static void dial_stranger(struct sim_peer *p, const struct sim_listener *listene
     struct peer_refusal why;
     p->connection = ++p->net->connection_last;
     net_listener_hand_over(listener, p);
-    if (welcome(p, &answer) != OK || peer_handshake_note(&p->known, &listener->own, &news, &why) != OK) {
+    if (welcome(p, &answer, &why) != OK || peer_handshake_note(&p->known, &listener->own, &news, &why) != OK) {
         p->connection = 0;
         dial_later(p, NET_REFUSED_RETRY_US);
         return;
@@ -233,15 +232,16 @@ static void dial(struct sim_peer *p)
         return;
     }
     struct peer_greeting hello = greeting_of(p);
-    enum err refusal = listener != NULL ? net_listener_check(listener, &hello) : OK;
+    struct peer_refusal why;
+    enum err refusal = listener != NULL ? net_listener_check(listener, &hello, &why) : OK;
     if (refusal == OK && other != NULL) {
-        refusal = welcome(other, &hello);
+        refusal = welcome(other, &hello, &why);
     }
     if (refusal == OK && other != NULL) {
-        refusal = note_inbound(other, &p->own);
+        refusal = note_inbound(other, &p->own, &why);
     }
     if (refusal != OK) {
-        report_refused(p, refusal);
+        report_refused(p, &why);
         dial_later(p, NET_REFUSED_RETRY_US);
         return;
     }
@@ -251,13 +251,12 @@ static void dial(struct sim_peer *p)
     }
     struct peer_greeting answer = greeting_of(other);
     bool news = false;
-    struct peer_refusal why;
-    refusal = welcome(p, &answer);
+    refusal = welcome(p, &answer, &why);
     if (refusal == OK) {
         refusal = peer_handshake_note(&p->known, &other->own, &news, &why);
     }
     if (refusal != OK) {
-        report_refused(other, refusal);
+        report_refused(other, &why);
         dial_later(p, NET_REFUSED_RETRY_US);
         return;
     }
@@ -299,7 +298,8 @@ static void receive_hello(struct sim_peer *to, const struct frame *f)
     struct peer_greeting g = {.version_min = PEER_VERSION_MIN, .version_max = PEER_VERSION_MAX, .hello = f->hello_body};
     memcpy(g.target, to->own.name, sizeof(g.target));
     struct sim_peer *from = to->net->slots[f->from][f->from_slot];
-    if (welcome(to, &g) != OK || note_inbound(to, &f->hello_body) != OK) {
+    struct peer_refusal why;
+    if (welcome(to, &g, &why) != OK || note_inbound(to, &f->hello_body, &why) != OK) {
         if (from != NULL && from->connection == f->connection) {
             connection_break(from, NET_REFUSED_RETRY_US);
         }
@@ -466,7 +466,8 @@ static void judge_again(struct sim_peer *p)
 {
     struct peer_greeting g = {.version_min = PEER_VERSION_MIN, .version_max = PEER_VERSION_MAX, .hello = p->known};
     memcpy(g.target, p->own.name, sizeof(g.target));
-    if (p->peer == SIZE_MAX || p->known.member_id == 0 || welcome(p, &g) == OK) {
+    struct peer_refusal why;
+    if (p->peer == SIZE_MAX || p->known.member_id == 0 || welcome(p, &g, &why) == OK) {
         return;
     }
     connection_close(p, NET_REFUSED_RETRY_US);
@@ -496,7 +497,8 @@ static void take_socket(struct sim_peer *p, struct sim_socket *socket)
     struct peer_greeting g = {
         .version_min = PEER_VERSION_MIN, .version_max = PEER_VERSION_MAX, .hello = socket->base.hello};
     memcpy(g.target, p->own.name, sizeof(g.target));
-    socket->taken = welcome(p, &g) == OK && note_inbound(p, &socket->base.hello) == OK;
+    struct peer_refusal why;
+    socket->taken = welcome(p, &g, &why) == OK && note_inbound(p, &socket->base.hello, &why) == OK;
 }
 
 static void peer_handle(void *self, struct msg *m, uint64_t now_us)

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-enum err net_listener_check(const struct sim_listener *l, const struct peer_greeting *hello)
+enum err net_listener_check(const struct sim_listener *l, const struct peer_greeting *hello, struct peer_refusal *why)
 {
     char names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1] = {{0}};
     for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
@@ -22,11 +22,10 @@ enum err net_listener_check(const struct sim_listener *l, const struct peer_gree
                                     .name_count = PEER_SLOTS_MAX,
                                     .names = (const char(*)[MEMBER_NAME_MAX + 1]) names};
     uint16_t version = 0;
-    struct peer_refusal why;
-    enum err error = peer_handshake_check(&facts, hello, &version, &why);
+    enum err error = peer_handshake_check(&facts, hello, &version, why);
     if (error != OK) {
         log_event(LOG_INFO, "peer refused", "by=n%zu peer=%s reason=\"%s\"", l->node + 1, hello->hello.name,
-                  why.sentence);
+                  why->sentence);
     }
     return error;
 }

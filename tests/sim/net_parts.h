@@ -84,7 +84,7 @@ struct net {
 };
 
 /* OK if the listener accepts the node. */
-enum err net_listener_check(const struct sim_listener *l, const struct peer_greeting *hello);
+enum err net_listener_check(const struct sim_listener *l, const struct peer_greeting *hello, struct peer_refusal *why);
 /* Pass a connection that p just dialed on to the raft actor of the listener's node. */
 void net_listener_hand_over(const struct sim_listener *l, const struct sim_peer *p);
 /* A connection breaks: node, slot << 8, connection << 16. */

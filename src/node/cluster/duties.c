@@ -17,6 +17,7 @@ void duties_start(struct raft_actor *a, uint64_t now_us)
     d->port = PORT_PROBES;
     d->port_confirm_by_us = now_us + (uint64_t)a->config.raft.election_timeout_ms * 1000;
     duty_peers_init(&d->peers, &a->peers, &d->groups, &a->config, &a->own, raft_configuration(a->core));
+    duty_identity_hide_uncommitted(a, &a->peers.configuration);
     group_links_init(&d->groups, &a->to);
 }
 
@@ -194,7 +195,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_CHUNK_TAKEN:
     case RAFT_INSTALLED:
     case RAFT_REMOVED:
-    case RAFT_OLDER_FILES:
+    case RAFT_RENEW:
     case RAFT_IDENTITY:
     case RAFT_PLACEMENT:
     case RAFT_ENDS:

@@ -129,6 +129,8 @@ struct cluster_duties {
 
 /* Give the peer actors and the listener the identity of this node and the members, which they announce to other nodes. */
 void duty_identity_announce(struct raft_actor *a);
+/* For a list that handshakes use: clear joined_as where the admission is not committed. Another node may still get that id. */
+void duty_identity_hide_uncommitted(const struct raft_actor *a, struct configuration *c);
 /* Log it if this node is not among the members. */
 void duty_identity_log(const struct raft_actor *a, const struct configuration *members);
 /* Keep the start of another member, so that this node recognises older files of that member, even after its own

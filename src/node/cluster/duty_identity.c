@@ -54,6 +54,14 @@ void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello
     ACTOR_SEND(a->to.log, starts);
 }
 
+void duty_identity_hide_uncommitted(const struct raft_actor *a, struct configuration *c)
+{
+    const struct configuration *settled = raft_settled_configuration(a->core);
+    for (struct member *m = c->members; m < c->members + c->count; m++) {
+        m->joined_as = configuration_find(settled, m->id) >= 0 ? m->joined_as : 0;
+    }
+}
+
 /* The peer actors and the listener announce the committed members, so that a member that is being removed hears of it
  * first. The feature level is that of the configuration in force: as soon as our log needs it, a node that does not
  * understand it must get nothing from us. */
@@ -63,6 +71,7 @@ void duty_identity_announce(struct raft_actor *a)
     const struct configuration *settled = raft_settled_configuration(a->core);
     struct configuration *announced = mem_dup(settled->count > 0 ? settled : current, sizeof(*announced));
     announced->feature_level = current->feature_level;
+    duty_identity_hide_uncommitted(a, announced);
     a->duties->announced_feature_level = announced->feature_level;
     duty_peers_identity(&a->duties->peers, &a->own, announced);
     duty_groups_identity(a);

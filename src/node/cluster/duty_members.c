@@ -118,7 +118,8 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
         return ERR_NOT_AGREED;
     }
     const struct configuration *present = raft_configuration(a->core);
-    bool is_new = request->action == MEMBER_ADMIT && configuration_find(present, request->id) < 0;
+    bool is_new = request->action == MEMBER_ADMIT && configuration_find(present, request->id) < 0 &&
+                  configuration_find_joined(present, request->id) < 0;
     if (is_new && configuration_find_name(present, request->name) < 0 &&
         duty_removal_free_address(a, request->peer, now_us)) {
         return ERR_CHANGE_PENDING;
@@ -138,14 +139,14 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
         error = event.change.error;
         *index = event.change.index;
     }
+    if (is_new && error == OK) {
+        log_event(LOG_NOTICE, "node admitted", "peer=%s member_id=%016" PRIx64 " address=%s as=standby", request->name,
+                  target->members[target->count - 1].id, request->peer);
+    }
     mem_free(view);
     mem_free(target);
     if (is_new && (error == ERR_TOO_MANY_MEMBERS || error == ERR_TOO_LARGE) && duty_removal_free_place(a, now_us)) {
         return ERR_CHANGE_PENDING;
-    }
-    if (is_new && error == OK) {
-        log_event(LOG_NOTICE, "node admitted", "peer=%s member_id=%016" PRIx64 " address=%s as=standby", request->name,
-                  request->id, request->peer);
     }
     bool later =
         error == ERR_LEADER_CHANGED || error == ERR_CHANGED_SINCE || error == ERR_NOT_LEADER || error == ERR_NO_LEADER;

@@ -139,7 +139,7 @@ static enum err succeed(const struct pilot_view *view, const struct member_reque
 
 static enum err admit(const struct pilot_view *view, const struct member_request *request, struct configuration *c)
 {
-    if (configuration_find(c, request->id) >= 0) {
+    if (configuration_find(c, request->id) >= 0 || configuration_find_joined(c, request->id) >= 0) {
         return OK;
     }
     /* Nodes draw their ids at random, so a node with an id that is in use is not what it says. */
@@ -173,6 +173,10 @@ static enum err admit(const struct pilot_view *view, const struct member_request
     for (size_t i = 0; i < c->declared_count; i++) {
         if (strcmp(c->declared[i].peer, request->peer) == 0) {
             m->added_as = c->declared[i].id;
+            if (c->feature_level >= FEATURE_LEVEL_0_3) { /* rule 6 */
+                m->joined_as = request->id;
+                m->id = m->added_as;
+            }
             drop_declared(c, i);
             break;
         }

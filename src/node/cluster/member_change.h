@@ -16,6 +16,8 @@
  *     autopilot would undo what the operator just did.
  *  5. A node with the name and the address of a voter takes the voter's place once the voter has been silent for two
  *     election timeouts. From another address it has to wait as long as for the replacement of any silent voter.
+ *  6. A node with the address of a declared member is admitted under the declared id. It learns that id in its next
+ *     handshake (net/peer_handshake.h).
  */
 #ifndef HOLDFAST_MEMBER_CHANGE_H
 #define HOLDFAST_MEMBER_CHANGE_H

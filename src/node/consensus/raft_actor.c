@@ -380,8 +380,8 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         event.low_space = ((const struct raft_space *)m)->usage.low;
         raft_actor_step(a, &event);
         break;
-    case RAFT_OLDER_FILES:
-        raft_actor_renew(a, ((const struct raft_older_files *)m)->told_by);
+    case RAFT_RENEW:
+        raft_actor_renew(a, ((const struct raft_renew *)m)->told_by, ((const struct raft_renew *)m)->given_id);
         break;
     case RAFT_PROBE:
         m->kind = LOG_PROBE;

@@ -61,7 +61,7 @@ void raft_status_changed(struct raft_actor *a, const struct raft_status *status)
 {
     log_changes(a, status);
     if (status->older_files) {
-        raft_actor_renew(a, raft_actor_member_name(a, status->leader));
+        raft_actor_renew(a, raft_actor_member_name(a, status->leader), 0);
     }
     if (status->leader != 0 && status->leader != a->seen.leader) {
         a->leader_changes++;

@@ -85,7 +85,7 @@ static void fail(enum err error, const char *what)
 static void renew(struct log_actor *a, uint64_t now_us)
 {
     char detail[256];
-    enum err error = log_db_renew(a->db, a->renewal->seed);
+    enum err error = log_db_renew(a->db, a->renewal->given_id, a->renewal->seed);
     if (error == ERR_BUSY_FILE || error == ERR_DISK_FULL) {
         a->retry_at_us = now_us + LOG_FULL_RETRY_US;
         return;
@@ -93,11 +93,15 @@ static void renew(struct log_actor *a, uint64_t now_us)
     if (error != OK) {
         fail(error, "renew");
     }
+    if (a->renewal->given_id != 0) {
+        (void)snprintf(detail, sizeof(detail), "the node is member %016" PRIx64, a->renewal->given_id);
+        actor_start_again(LOG_NOTICE, "taking the id that member add returned", detail);
+    }
     (void)snprintf(
         detail, sizeof(detail),
         "%s has seen newer ones; the node returns as a new member of its name, and votes when it has caught up",
         a->renewal->told_by);
-    actor_start_again("files were put back from an older copy", detail);
+    actor_start_again(LOG_ERROR, "files were put back from an older copy", detail);
 }
 
 static void started(void *self, uint64_t now_us)

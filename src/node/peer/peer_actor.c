@@ -72,8 +72,9 @@ void peer_report_refused(struct peer *p, const struct peer_refusal *why)
     if (why->error == ERR_REMOVED) {
         struct msg *m = MSG_NEW(struct msg, RAFT_REMOVED, NULL);
         actor_send_base(p->raft, &m);
-    } else if (why->error == ERR_OLDER_FILES) {
-        struct raft_older_files *m = MSG_NEW(struct raft_older_files, RAFT_OLDER_FILES, NULL);
+    } else if (why->error == ERR_OLDER_FILES || why->given_id != 0) {
+        struct raft_renew *m = MSG_NEW(struct raft_renew, RAFT_RENEW, NULL);
+        m->given_id = why->given_id;
         memcpy(m->told_by, p->settings.name, sizeof(m->told_by));
         ACTOR_SEND(p->raft, m);
     }

@@ -240,7 +240,7 @@ static void a_renewed_node_is_another_member(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(db);
     CU_ASSERT_EQUAL_FATAL(log_db_recover(db, 0, &kv, &found), OK);
     log_recovered_free(&found);
-    CU_ASSERT_EQUAL(log_db_renew(db, 4711), OK);
+    CU_ASSERT_EQUAL(log_db_renew(db, 0, 4711), OK);
     log_db_close(&db);
 
     struct node_identity now = {0};

@@ -76,7 +76,7 @@ static void member_add_message(struct client_actor *a, struct client_call *call,
     enum err error = rpc_member_add_decode(message, &request);
     if (error == OK) {
         do {
-            request.id = random_next(&a->random);
+            request.id = random_next(&a->random) >> 1; /* sqlite3 would show the top bit as a sign */
         } while (request.id == 0);
         call->state = mem_dup(&request, sizeof request);
     }
