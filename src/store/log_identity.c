@@ -158,7 +158,8 @@ enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t seed)
         db_rollback(&db->db);
         return error;
     }
-    return db_commit(&db->db);
+    error = db_commit(&db->db);
+    return error == OK ? log_mark_start(db) : error;
 }
 
 enum err log_db_member_starts(struct log_db *db, struct member_starts *out)

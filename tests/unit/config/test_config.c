@@ -714,15 +714,32 @@ static void bad_names_are_refused(void)
 
 static void bad_addresses_are_refused(void)
 {
-    static const char *const bad[] = {"",        "2379",      "host:",    ":2379",      "host:0",     "host:65536",
-                                      "host:-1", "host:http", "::1:2379", "::1",        "[::1]:",     "[host]:2379",
-                                      "[:2379",  "a b:2379",  "h/x:2379", "host:2379 ", "host: 2379", "host:123456"};
+    static const char *const bad[] = {
+        "",        "2379",      "host:",       ":2379",   "host:0",           "host:65536",
+        "host:-1", "host:http", "::1:2379",    "::1",     "[::1]:",           "[host]:2379",
+        "[:2379",  "a%b:2379",  "h/x:2379",    " , ",     "host: 2379",       "host:123456",
+        "a:1,b:",  "unix://",   "https://a:1", "http://", "a,b,c,d,e,f,g,h,i"};
     for (size_t i = 0; i < ARRAY_COUNT(bad); i++) {
         char text[512];
         snprintf(text, sizeof(text), "cluster = \"x\"; node = \"n\"; data_dir = \"d\";\n\nlisten_client = \"%s\";\n",
                  bad[i]);
         CU_ASSERT_TRUE(refused(text, 3, "listen_client"));
     }
+}
+
+static void listen_keys_take_lists(void)
+{
+    struct config c;
+    CU_ASSERT_EQUAL_FATAL(load(UNLISTED "bootstrap = true; listen_client = \"unix:///s, http://h [::1]:5\";", &c), OK);
+    CU_ASSERT_STRING_EQUAL(c.listen_client, "unix:///s,http://h:2379,[::1]:5");
+    CU_ASSERT_STRING_EQUAL(c.members[0].client, "h:2379");
+    CU_ASSERT_TRUE(refused(UNLISTED "bootstrap = true; listen_client = \"h, http://h\";", 4, "has already"));
+    CU_ASSERT_TRUE(
+        refused(UNLISTED "bootstrap = true; listen_metrics = \"h:1, 10.0.0.2:7\";", 4, "listen_peer has already"));
+    CU_ASSERT_TRUE(refused(UNLISTED "bootstrap = true; listen_metrics = \"unix:///s\";", 4, "is malformed"));
+    char text[512];
+    snprintf(text, sizeof(text), UNLISTED "listen_client = \"unix://%0*d\";", CONFIG_SOCKET_PATH_MAX + 1, 0);
+    CU_ASSERT_TRUE(refused(text, 4, "107 bytes"));
 }
 
 static void relations_are_refused(void)
@@ -940,10 +957,10 @@ SUITE("base config", TEST(least_file_gets_the_defaults), TEST(members_may_leave_
       TEST(characters_that_only_look_right_are_named), TEST(zero_byte_is_refused),
       TEST(unknown_keys_are_refused_at_every_depth), TEST(missing_keys_are_refused), TEST(wrong_types_are_refused),
       TEST(numbers_out_of_range_are_refused), TEST(bad_names_are_refused), TEST(bad_addresses_are_refused),
-      TEST(relations_are_refused), TEST(sizes_that_contradict_are_refused), TEST(too_many_members_are_refused),
-      TEST(bounds_that_would_become_other_keys_are_refused), TEST(addresses_are_taken_apart), TEST(words_are_read),
-      TEST(discovery_srv_is_the_name_of_a_service), TEST(a_node_without_a_list_is_its_only_entry),
-      TEST(ways_to_find_others_must_fit_together), TEST(the_environment_counts_where_the_file_is_silent),
-      TEST(with_replicas_group_0_has_no_keys), TEST(partitions_are_read_in_any_order),
-      TEST(partitions_with_mistakes_are_refused), TEST(the_archive_is_checked),
+      TEST(listen_keys_take_lists), TEST(relations_are_refused), TEST(sizes_that_contradict_are_refused),
+      TEST(too_many_members_are_refused), TEST(bounds_that_would_become_other_keys_are_refused),
+      TEST(addresses_are_taken_apart), TEST(words_are_read), TEST(discovery_srv_is_the_name_of_a_service),
+      TEST(a_node_without_a_list_is_its_only_entry), TEST(ways_to_find_others_must_fit_together),
+      TEST(the_environment_counts_where_the_file_is_silent), TEST(with_replicas_group_0_has_no_keys),
+      TEST(partitions_are_read_in_any_order), TEST(partitions_with_mistakes_are_refused), TEST(the_archive_is_checked),
       TEST(keys_of_the_backup_service_need_no_restart_of_the_node))

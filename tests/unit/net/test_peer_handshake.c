@@ -196,6 +196,19 @@ static void a_wiped_member_may_come(void)
     assert_refused(ERR_IDENTITY, "under another id");
 }
 
+/* Invariant 4: another empty disk of that name is a new member. */
+static void only_the_admitted_disk_gets_the_declared_id(void)
+{
+    set_up();
+    struct member *m = &configuration.members[configuration_find_name(&configuration, greeting.hello.name)];
+    greeting.hello.empty = true;
+    greeting.hello.member_id = m->joined_as = 23;
+    assert_refused(ERR_IDENTITY, "was added with the id");
+    CU_ASSERT_EQUAL(why.given_id, m->id);
+    greeting.hello.member_id = 24;
+    CU_ASSERT_EQUAL(check(NULL), OK);
+}
+
 /* While this node was away, another node replaced the member of that name. It is accepted, because its log has the
  * change. */
 static void who_took_a_place_meanwhile_may_come(void)
@@ -363,7 +376,7 @@ static void knowledge_only_grows(void)
 SUITE("peer handshake", TEST(welcome), TEST(a_version_that_is_too_old_stays_out), TEST(highest_common_version),
       TEST(no_common_version), TEST(other_cluster_name), TEST(other_cluster_id), TEST(wrong_target),
       TEST(wrong_answerer), TEST(unknown_name), TEST(joins_before_the_founding), TEST(id_of_another_member),
-      TEST(own_name_twice), TEST(other_incarnation), TEST(who_took_a_place_meanwhile_may_come),
-      TEST(sentence_is_bounded), TEST(a_wiped_member_may_come), TEST(removed_members_stay_out), TEST(strangers_join),
-      TEST(newer_boot_is_news), TEST(older_boot_is_refused), TEST(remembered_starts_count),
-      TEST(copied_data_directory_is_refused), TEST(knowledge_only_grows))
+      TEST(own_name_twice), TEST(other_incarnation), TEST(only_the_admitted_disk_gets_the_declared_id),
+      TEST(who_took_a_place_meanwhile_may_come), TEST(sentence_is_bounded), TEST(a_wiped_member_may_come),
+      TEST(removed_members_stay_out), TEST(strangers_join), TEST(newer_boot_is_news), TEST(older_boot_is_refused),
+      TEST(remembered_starts_count), TEST(copied_data_directory_is_refused), TEST(knowledge_only_grows))

@@ -86,8 +86,9 @@ NO_RETURN void actor_fatal(enum exit_code code, const char *event, const char *d
     abort();
 }
 
-NO_RETURN void actor_start_again(const char *event, const char *detail)
+NO_RETURN void actor_start_again(enum log_level level, const char *event, const char *detail)
 {
+    UNUSED(level);
     actor_fatal(EXIT_CODE_OK, event, detail);
 }
 

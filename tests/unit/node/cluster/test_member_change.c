@@ -92,6 +92,22 @@ static void nobody_comes_under_a_declared_id(void)
     CU_ASSERT_EQUAL(ask(&w, admission(52, "n8", "h8:1")), ERR_ID_REUSED);
 }
 
+/* Rule 6. Nodes of 0.2 cannot take another id. A repeated request changes nothing. */
+static void a_declared_member_keeps_its_id(void)
+{
+    struct world w;
+    make(&w, 3, 3);
+    w.c.declared[w.c.declared_count++] = (struct declared_member){.id = 52, .peer = "h9:1"};
+    CU_ASSERT_EQUAL(ask(&w, admission(53, "n9", "h9:1")), OK);
+    CU_ASSERT_TRUE(after.members[3].id == 53 && after.members[3].joined_as == 0);
+    w.c.feature_level = FEATURE_LEVEL_0_3;
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT_EQUAL(ask(&w, admission(53, "n9", "h9:1")), OK);
+        CU_ASSERT_TRUE(after.count == 4 && after.members[3].id == 52 && after.members[3].joined_as == 53);
+        w.c = after;
+    }
+}
+
 static void silent_for(struct world *w, uint64_t id, uint64_t us)
 {
     silence(w, id);
@@ -358,8 +374,9 @@ static void replies_travel(void)
 }
 
 SUITE("node: member change", TEST(a_new_node_comes_as_a_learner), TEST(nobody_comes_under_a_declared_id),
-      TEST(a_wiped_voter_is_succeeded), TEST(a_wiped_node_and_standbys), TEST(there_is_room_for_so_many),
-      TEST(what_was_added_is_bound_when_it_comes), TEST(a_learner_added_raises_no_voters), TEST(removing_a_voter),
-      TEST(a_member_is_replaced_by_name), TEST(what_was_removed_before_is_fine_only_again),
-      TEST(promotion_needs_a_member_in_sync), TEST(addresses_are_one_members), TEST(the_policy_changes_by_parts),
-      TEST(a_member_is_drained_and_taken_back), TEST(requests_travel), TEST(replies_travel))
+      TEST(a_declared_member_keeps_its_id), TEST(a_wiped_voter_is_succeeded), TEST(a_wiped_node_and_standbys),
+      TEST(there_is_room_for_so_many), TEST(what_was_added_is_bound_when_it_comes),
+      TEST(a_learner_added_raises_no_voters), TEST(removing_a_voter), TEST(a_member_is_replaced_by_name),
+      TEST(what_was_removed_before_is_fine_only_again), TEST(promotion_needs_a_member_in_sync),
+      TEST(addresses_are_one_members), TEST(the_policy_changes_by_parts), TEST(a_member_is_drained_and_taken_back),
+      TEST(requests_travel), TEST(replies_travel))
