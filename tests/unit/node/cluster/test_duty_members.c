@@ -633,6 +633,20 @@ static void the_declared_only(void)
     raft_harness_destroy(&h);
 }
 
+/* After a restart, handshakes use the newest list in the log. Another leader may still give its ids to other nodes. */
+static void an_uncommitted_admission_gives_no_id(void)
+{
+    struct raft_harness h;
+    raft_harness_lead(&h, 2, 1);
+    struct configuration newest = *raft_harness_members(&h);
+    newest.members[1].joined_as = 54;
+    newest.members[newest.count++] = (struct member){.id = 55, .joined_as = 56};
+    duty_identity_hide_uncommitted(h.raft, &newest);
+    CU_ASSERT_EQUAL(configuration_find_joined(&newest, 54), 1);
+    CU_ASSERT_EQUAL(configuration_find_joined(&newest, 56), -1);
+    raft_harness_destroy(&h);
+}
+
 /* A node calls a follower. The follower tells the leader at every look, and expects no answer. */
 static void a_follower_speaks_for_who_calls_it(void)
 {
@@ -765,6 +779,7 @@ SUITE("node: requests about members", TEST(who_asked_is_told_when_it_is_committe
       TEST(a_forward_that_comes_again_is_done_once), TEST(a_forward_to_a_follower_is_sent_back),
       TEST(what_cannot_be_read_is_dropped), TEST(a_node_that_calls_becomes_a_learner),
       TEST(only_who_belongs_here_is_taken_in), TEST(a_member_changes_its_client_address),
-      TEST(a_wiped_voter_and_a_removed_member), TEST(the_declared_only), TEST(a_follower_speaks_for_who_calls_it),
-      TEST(a_transfer_is_done_when_another_leads), TEST(a_transfer_that_comes_to_nothing_is_said),
-      TEST(who_cannot_take_over_is_not_asked_to), TEST(no_change_during_a_transfer))
+      TEST(a_wiped_voter_and_a_removed_member), TEST(the_declared_only), TEST(an_uncommitted_admission_gives_no_id),
+      TEST(a_follower_speaks_for_who_calls_it), TEST(a_transfer_is_done_when_another_leads),
+      TEST(a_transfer_that_comes_to_nothing_is_said), TEST(who_cannot_take_over_is_not_asked_to),
+      TEST(no_change_during_a_transfer))
