@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_writer.h: makes a backup file (restore.h) from single keys and changes. The file has the newest state of each key, and no
- * history. Offline, in holdfastctl.
+ * backup_writer.h: makes a backup file (restore.h) from single keys and changes. Offline, in holdfastctl.
  *
  * Nothing is synced, because the file is temporary. After an error, only close the writer. Errors: ERR_DISK_FULL, ERR_IO.
  */
 #ifndef HOLDFAST_BACKUP_WRITER_H
 #define HOLDFAST_BACKUP_WRITER_H
 
-#include "command.h"
+#include "backup_sink.h"
 
 #define BACKUP_WRITER_FILE "group-0/kv-0.db" /* in the folder. So kv_hasher_open reads it as group 0, generation 0 */
 
 struct backup_writer;
 
-/* folder: exists and is empty. cluster_id: of the cluster that the keys come from. */
+/* folder: exists and has no files. cluster_id: of the cluster that the keys come from. */
 MUST_USE enum err backup_writer_open(const char *folder, uint64_t cluster_id, struct backup_writer **out,
                                      struct problem *problem);
 void backup_writer_close(struct backup_writer **w); /* NULL is fine */
@@ -38,5 +37,13 @@ MUST_USE enum err backup_writer_forget_state(struct backup_writer *w);
 
 /* Completes the file. A key whose lease was not given gets one that ends a second after the restore. */
 MUST_USE enum err backup_writer_finish(struct backup_writer *w, int64_t revision);
+
+/* ---- a file with history. Use these in place of fill, put, delete and finish, which keep only the newest state of each key. */
+
+/* Changes must ascend, and fit into a change id (kv_table.h). A put with version 0 gets the next version of its key. */
+MUST_USE enum err backup_writer_change(struct backup_writer *w, const struct backup_change *change);
+/* Adds the leases that keys have and that were not given. Call it after the last change and lease. */
+MUST_USE enum err backup_writer_missing_leases(struct backup_writer *w, int64_t ttl_s, uint64_t *count);
+MUST_USE enum err backup_writer_finish_history(struct backup_writer *w, int64_t revision, int64_t compact_revision);
 
 #endif

@@ -18,6 +18,7 @@
 #ifndef HOLDFAST_RESTORE_H
 #define HOLDFAST_RESTORE_H
 
+#include "backup_sink.h"
 #include "log_db.h"
 #include "partition.h"
 
@@ -68,6 +69,12 @@ MUST_USE enum err backup_scan_start(struct backup *b, struct view prefix);
 MUST_USE enum err backup_scan_next(struct backup *b, struct backup_key *out);
 /* How long a lease lasted without a keepalive. ERR_NOT_FOUND. */
 MUST_USE enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s);
+
+/*
+ * Gives users, leases and all changes that clients can read to the sink. Leases are ordered by their ids as unsigned numbers.
+ * ERR_INVALID: it is one group of a cluster with partitions. ERR_CORRUPT. Other errors of the sink are returned without a `problem`.
+ */
+MUST_USE enum err backup_contents(struct backup *b, struct backup_sink *sink, struct problem *problem);
 
 /* ---- restoring ----------------------------------------------------------------------------------- */
 

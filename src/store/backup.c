@@ -44,10 +44,7 @@ static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES],
     static const char sqlite_magic[] = "SQLite format 3"; /* with its NUL */
     static const uint8_t bolt_magic[] = {0xed, 0xda, 0x0c, 0xed};
     if (memcmp(header + BOLT_MAGIC_AT, bolt_magic, sizeof(bolt_magic)) == 0) {
-        problem_set(problem,
-                    "%s is a snapshot of etcd, which holdfast cannot read; restore it with etcdutl, and copy its "
-                    "keys with etcdctl make-mirror",
-                    b->path);
+        problem_set(problem, "%s is a snapshot of etcd; expected one of holdfast", b->path);
         return ERR_INVALID;
     }
     if (size < HEADER_BYTES || memcmp(header, sqlite_magic, sizeof(sqlite_magic)) != 0) {
@@ -420,6 +417,20 @@ void backup_close(struct backup **b)
 const struct backup_facts *backup_facts(const struct backup *b)
 {
     return &b->facts;
+}
+
+/* A store with a range of keys is one group of a cluster with partitions. Alone it lacks the keys of the others, and it would
+ * give out their revisions again. */
+enum err backup_check_whole(const struct backup *b, struct problem *problem)
+{
+    if (!backup_facts(b)->partial) {
+        return OK;
+    }
+    problem_set(problem,
+                "%s has one group of a cluster with partitions; it lacks the keys of the others. "
+                "Expected a file of holdfastctl snapshot save",
+                b->path);
+    return ERR_INVALID;
 }
 
 /* ---- its keys ------------------------------------------------------------------------------------ */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup.h: the raw bytes of a backup, for restore.c. The rest is in restore.h. */
+/* backup.h: the raw bytes and rows of a backup. The rest is in restore.h. */
 #ifndef HOLDFAST_STORE_BACKUP_H
 #define HOLDFAST_STORE_BACKUP_H
 
@@ -25,5 +25,12 @@ typedef enum err backup_piece_fn(void *context, uint64_t offset, struct view byt
  * unless the file is from backup_open_own. piece may be NULL; an error that it returns ends the reading. */
 MUST_USE enum err backup_read_all(const struct backup *b, backup_piece_fn *piece, void *context,
                                   uint8_t sha256[SHA256_BYTES]);
+
+/* ERR_INVALID: it is one group of a cluster with partitions. */
+MUST_USE enum err backup_check_whole(const struct backup *b, struct problem *problem);
+
+typedef enum err backup_row_fn(sqlite3_stmt *row, struct backup_sink *sink);
+/* Calls `take` for each row, and returns its error. ?1 is the sink's compact_revision. ERR_CORRUPT: the connection has the reason. */
+MUST_USE enum err backup_each_row(sqlite3 *db, const char *sql, backup_row_fn *take, struct backup_sink *sink);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup_writer.c: see backup_writer.h. The file is like a snapshot of a cluster with partitions (kv_snapshot_fill). */
+/* backup_writer.c: see backup_writer.h. Without history, the file is like a snapshot of a cluster with partitions (kv_snapshot_fill). */
 #include "backup_writer.h"
 
 #include "feature.h"
@@ -9,10 +9,28 @@
 
 #include <byteswap.h>
 #include <errno.h>
+#include <stdio.h>
 
-#define CACHE "PRAGMA cache_size=-16384;" /* KiB; a sort takes as much again */
+#define CACHE                "PRAGMA cache_size=-16384;" /* KiB; a sort takes as much again */
+#define HISTORY_CACHE        "PRAGMA cache_size=-98304"  /* KiB; changes reach the table `current` in any order */
+#define WITH_CHECKSUM(cells) " VALUES(" cells ", checksum(" cells "))"
 
-enum statement { DROP_VALUE, DROP_KEY, ADD_VALUE, ADD_KEY, DROP_LEASE, ADD_LEASE, DROP_ROW, ADD_ROW, STATEMENTS };
+enum statement {
+    DROP_VALUE,
+    DROP_KEY,
+    ADD_VALUE,
+    ADD_KEY,
+    DROP_LEASE,
+    ADD_LEASE,
+    DROP_ROW,
+    ADD_ROW,
+    FIND_KEY,
+    FIND_JUMP,
+    ADD_CHANGE,
+    SET_KEY,
+    MISSING_LEASES,
+    STATEMENTS
+};
 
 static const char *const texts[STATEMENTS] = {
     [DROP_VALUE] = "DELETE FROM history WHERE change = (SELECT change FROM current WHERE key = ?2)",
@@ -23,11 +41,18 @@ static const char *const texts[STATEMENTS] = {
     [ADD_LEASE] = "REPLACE INTO leases(lease_id, ttl_s, deadline_us, granted_us) VALUES(?1, ?2, 0, 0)",
     [DROP_ROW] = "DELETE FROM system WHERE name = ?1",
     [ADD_ROW] = "REPLACE INTO system(name, value) VALUES(?1, ?2)",
+    [FIND_KEY] = "SELECT change, depth, version FROM current WHERE key = ?1",
+    [FIND_JUMP] = "SELECT jump_change FROM history WHERE change = (SELECT jump_change FROM history WHERE change = ?1)",
+    [ADD_CHANGE] = "INSERT INTO history" WITH_CHECKSUM("?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9"),
+    [SET_KEY] = "REPLACE INTO current" WITH_CHECKSUM("?2, ?1, ?3, ?4, ?5, ?7, ?6"),
+    [MISSING_LEASES] = ("INSERT OR IGNORE INTO leases(lease_id, ttl_s, deadline_us, granted_us)"
+                        " SELECT DISTINCT lease, ?1, 0, 0 FROM current WHERE lease <> 0"),
 };
 
 struct backup_writer {
     sqlite3 *db;
     sqlite3_stmt *statements[STATEMENTS];
+    bool has_history;
 };
 
 static enum err run(struct backup_writer *w, enum statement which)
@@ -67,7 +92,9 @@ enum err backup_writer_open(const char *folder, uint64_t cluster_id, struct back
 {
     struct backup_writer *w = mem_zalloc(sizeof(*w));
     char *path = NULL;
+    log_set_level(LOG_WARNING); /* a new table reports the upgrade of its format */
     enum err error = make_table(folder, cluster_id, problem);
+    log_set_level(LOG_INFO);
     error = error == OK ? kv_path(folder, 0, 0, &path) : error;
     error = error == OK ? vfs_error(sqlite3_open_v2(path, &w->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL))
                         : error;
@@ -230,15 +257,89 @@ enum err backup_writer_forget_state(struct backup_writer *w)
     return execute(w, "DELETE FROM leases; DELETE FROM system");
 }
 
-enum err backup_writer_finish(struct backup_writer *w, int64_t revision)
+/* ---- history ------------------------------------------------------------------------------------- */
+
+/* Reads the numbers of a statement's only row. Without a row they stay as they are. */
+static enum err find(sqlite3_stmt *s, uint64_t *const *numbers, int count)
 {
-    char *sql = sqlite3_mprintf("INSERT OR IGNORE INTO leases(lease_id, ttl_s, deadline_us, granted_us)"
-                                " SELECT DISTINCT lease, 1, 0, 0 FROM current WHERE lease <> 0;"
-                                "REPLACE INTO system(name, value) VALUES(CAST('" KV_EVENTS_FROM_ROW
-                                "' AS BLOB), CAST('%lld' AS BLOB));"
-                                "UPDATE meta SET revision = %lld, compact_revision = %lld;" KV_RENEW_CHECKSUMS "COMMIT",
-                                (long long)revision + 1, (long long)revision, (long long)revision);
+    errno = 0;
+    if (sqlite3_step(s) == SQLITE_ROW) {
+        for (int i = 0; i < count; i++) {
+            *numbers[i] = db_column_u64(s, i);
+        }
+    }
+    return vfs_error(sqlite3_reset(s));
+}
+
+/* The jumps are skew-binary (docs/decisions/0010): a row jumps to its parent if its depth, as a sum of terms 2^k - 1, ends with 1. */
+static bool jumps_to_parent(uint64_t depth)
+{
+    while (depth > 1) {
+        depth -= (UINT64_C(1) << (63 - __builtin_clzll(depth + 1))) - 1;
+    }
+    return depth == 1;
+}
+
+static void bind_change(sqlite3_stmt *s, const struct backup_change *c, uint64_t version_before)
+{
+    db_bind_u64(s, 1, change_id(c->pair.mod_revision, (uint32_t)c->sub));
+    db_bind_blob(s, 2, c->pair.key);
+    db_bind_i64(s, 3, c->pair.create_revision);
+    db_bind_i64(s, 4, c->deleted || c->pair.version != 0 ? c->pair.version : (int64_t)version_before + 1);
+    db_bind_i64(s, 5, c->pair.lease);
+    db_bind_i64(s, 6, c->deleted);
+}
+
+enum err backup_writer_change(struct backup_writer *w, const struct backup_change *change)
+{
+    sqlite3_stmt **s = w->statements;
+    uint64_t parent = 0, depth = 0, version = 0, jump = 0;
+    enum err error = w->has_history ? OK : execute(w, HISTORY_CACHE);
+    w->has_history = true;
+    db_bind_blob(s[FIND_KEY], 1, change->pair.key);
+    error = error == OK ? find(s[FIND_KEY], (uint64_t *[]){&parent, &depth, &version}, 3) : error;
+    if (jumps_to_parent(depth + 1)) {
+        jump = parent;
+    } else if (error == OK) {
+        db_bind_u64(s[FIND_JUMP], 1, parent);
+        error = find(s[FIND_JUMP], (uint64_t *[]){&jump}, 1);
+    }
+    bind_change(s[ADD_CHANGE], change, version);
+    db_bind_u64(s[ADD_CHANGE], 7, parent);
+    db_bind_u64(s[ADD_CHANGE], 8, jump);
+    db_bind_blob(s[ADD_CHANGE], 9, change->pair.value);
+    bind_change(s[SET_KEY], change, version);
+    db_bind_u64(s[SET_KEY], 7, depth + 1);
+    error = error == OK ? run(w, ADD_CHANGE) : error;
+    return error == OK ? run(w, SET_KEY) : error;
+}
+
+/* ---- the end ------------------------------------------------------------------------------------- */
+
+enum err backup_writer_missing_leases(struct backup_writer *w, int64_t ttl_s, uint64_t *count)
+{
+    db_bind_i64(w->statements[MISSING_LEASES], 1, ttl_s);
+    enum err error = run(w, MISSING_LEASES);
+    *count = (uint64_t)sqlite3_changes(w->db);
+    return error;
+}
+
+enum err backup_writer_finish_history(struct backup_writer *w, int64_t revision, int64_t compact_revision)
+{
+    char *sql = sqlite3_mprintf("UPDATE meta SET revision = %lld, compact_revision = %lld;" KV_RENEW_CHECKSUMS "COMMIT",
+                                (long long)revision, (long long)compact_revision);
     enum err error = execute(w, sql);
     sqlite3_free(sql);
     return error;
+}
+
+enum err backup_writer_finish(struct backup_writer *w, int64_t revision)
+{
+    char text[sizeof("-9223372036854775808")];
+    uint64_t count = 0;
+    (void)snprintf(text, sizeof(text), "%" PRId64, revision + 1);
+    const struct view events_from = view_of_text(text);
+    enum err error = backup_writer_missing_leases(w, 1, &count);
+    error = error == OK ? backup_writer_row(w, view_of_text(KV_EVENTS_FROM_ROW), &events_from) : error;
+    return error == OK ? backup_writer_finish_history(w, revision, revision) : error;
 }

@@ -216,20 +216,6 @@ enum err restore_check_bump(const struct backup *b, int64_t bump_revision, struc
     return ERR_INVALID;
 }
 
-/* A store with a range of keys is one group of a cluster with partitions. Alone it lacks the keys of the others, and it would
- * give out their revisions again. */
-static enum err check_whole(const struct backup *b, struct problem *problem)
-{
-    if (!backup_facts(b)->partial) {
-        return OK;
-    }
-    problem_set(problem,
-                "%s has one group of a cluster with partitions; it lacks the keys of the others. "
-                "Expected a file of holdfastctl snapshot save",
-                b->path);
-    return ERR_INVALID;
-}
-
 static enum err check_room(const struct backup *b, const char *data_dir, struct problem *problem)
 {
     uint64_t free_bytes = 0;
@@ -281,7 +267,7 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
     problem->text[0] = '\0';
     enum err error = restore_check_bump(b, settings->bump_revision, problem);
     if (error == OK) {
-        error = check_whole(b, problem);
+        error = backup_check_whole(b, problem);
     }
     if (error == OK) {
         error = restore_look(data_dir, problem);

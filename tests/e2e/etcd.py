@@ -12,6 +12,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from typing import Any
 
 import cluster as e2e
@@ -30,27 +31,41 @@ def with_error_field(body: Any) -> Any:
     return {"error": body["message"], **body} if isinstance(body, dict) and set(body) == {"code", "message"} else body
 
 
-class Etcd:
-    """One etcd, started and healthy."""
+def snapshot_tool(programs: str | None, *words: str) -> str:
+    """The output of `etcdutl snapshot` from that folder, or of Debian's `etcdctl snapshot`."""
+    code, out, err = e2e.run([os.path.join(programs, "etcdutl") if programs else "etcdctl", "snapshot", *words])
+    assert code == 0, err
+    return out
 
-    def __init__(self, name: str = "default") -> None:
+
+class Etcd:
+    """One etcd, started and healthy. `programs` is a folder with etcd and etcdutl of another version. It may begin with a snapshot."""
+
+    def __init__(self, name: str = "default", programs: str | None = None, snapshot: str | None = None,
+                 flags: Sequence[str] = (), restore_flags: Sequence[str] = ()) -> None:
         if ETCD is None:
             raise SystemExit("etcd is missing; install the Debian package etcd-server")
         self.directory = tempfile.mkdtemp(prefix="holdfast-etcd-")
-        self.process = None
+        self.data_dir = os.path.join(self.directory, "data")
+        self.process: subprocess.Popen[bytes] | None = None
         atexit.register(self.close)
-        client_port, peer_port = e2e.free_port(), e2e.free_port()
-        self.address = f"127.0.0.1:{client_port}"
-        with open(os.path.join(self.directory, "log"), "wb") as log:
-            self.process = e2e.start_process(
-                [ETCD, "--name", name, "--data-dir", os.path.join(self.directory, "data"),
-                 "--listen-client-urls", f"http://{self.address}",
-                 "--advertise-client-urls", f"http://{self.address}",
-                 "--listen-peer-urls", f"http://127.0.0.1:{peer_port}",
-                 "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer_port}",
-                 "--initial-cluster", f"{name}=http://127.0.0.1:{peer_port}"],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
+        self.address = f"127.0.0.1:{e2e.free_port()}"
+        peer = f"http://127.0.0.1:{e2e.free_port()}"
+        member = ["--name", name, "--data-dir", self.data_dir, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"{name}={peer}"]
+        self.words = [os.path.join(programs, "etcd") if programs else ETCD, *member, "--listen-peer-urls", peer,
+                      "--listen-client-urls", f"http://{self.address}", "--advertise-client-urls", f"http://{self.address}", *flags]
+        if snapshot is not None:
+            snapshot_tool(programs, "restore", snapshot, *member, *restore_flags)
+        self.start()
+
+    def start(self) -> None:
+        with open(os.path.join(self.directory, "log"), "ab") as log:
+            self.process = e2e.start_process(self.words, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
         e2e.wait_until(self.healthy, "etcd is healthy")
+
+    def stop(self, number: int = signal.SIGTERM) -> None:
+        self.process.send_signal(number)
+        self.process.wait(e2e.LIMIT_S)
 
     def alive(self) -> bool:
         return self.process is not None and self.process.poll() is None

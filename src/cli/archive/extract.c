@@ -7,7 +7,6 @@
 #include "kv_snapshot.h"
 #include "scratch.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -165,9 +164,7 @@ static enum err write_file(struct extraction *x, const struct extracted *out)
     struct progress sorting = {.what = "sorting the keys",
                                .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
     struct record r = {0};
-    log_set_level(LOG_WARNING); /* a new table reports the upgrade of its format */
     enum err error = backup_writer_open(out->folder, out->cluster_id, &x->writer, x->problem);
-    log_set_level(LOG_INFO);
     if (error != OK) {
         return error == ERR_DISK_FULL ? error : ERR_IO;
     }
@@ -207,15 +204,14 @@ static enum err hash_file(struct extraction *x, const char *folder, struct kv_ha
 /* ERR_CORRUPT: the file of x->entry is damaged, missing or foreign. */
 static enum err make_file(struct extraction *x, struct extracted *out)
 {
-    char path[PATH_MAX + sizeof(BACKUP_WRITER_FILE)];
     struct kv_hash hash = {0};
     enum err error = scratch_make(&out->folder, x->problem);
     error = error == OK ? write_file(x, out) : error;
     if (error == OK) {
-        (void)snprintf(path, sizeof(path), "%s/" BACKUP_WRITER_FILE, out->folder);
-        error = hash_file(x, out->folder, &hash) == OK && backup_open_own(path, &out->backup, x->problem) == OK
-                    ? OK
-                    : ERR_IO;
+        error =
+            hash_file(x, out->folder, &hash) == OK && backup_open_own(scratch_file(), &out->backup, x->problem) == OK
+                ? OK
+                : ERR_IO;
     }
     out->hash = hash.hash;
     /* The hash reads only the table of values. */

@@ -21,10 +21,10 @@
 #define SHRINK_BYTES (2 << 20)
 #define YOUNG_S      60 /* a folder is locked only after it is made */
 
-static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
 
 static struct {
-    char path[PATH_MAX];
+    char path[PATH_MAX], file[PATH_MAX + sizeof("/" BACKUP_WRITER_FILE)];
     int fd;
     struct sigaction before[ARRAY_COUNT(signals)];
 } own = {.fd = -1};
@@ -32,8 +32,9 @@ static struct {
 /* It may run in a signal handler. */
 static void empty(int folder)
 {
-    static const char *const files[] = {BACKUP_WRITER_FILE, BACKUP_WRITER_FILE "-wal", BACKUP_WRITER_FILE "-shm",
-                                        BACKUP_WRITER_FILE "-journal", "group-0/kv.db"};
+    static const char *const files[] = {BACKUP_WRITER_FILE,         BACKUP_WRITER_FILE "-wal",
+                                        BACKUP_WRITER_FILE "-shm",  BACKUP_WRITER_FILE "-journal",
+                                        BACKUP_WRITER_FILE ".part", "group-0/kv.db"};
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
         (void)unlinkat(folder, files[i], 0);
     }
@@ -91,8 +92,15 @@ enum err scratch_make(const char **out, struct problem *problem)
             (void)sigaction(signals[i], &action, NULL);
         }
     }
+    (void)mkdirat(own.fd, "group-0", S_IRWXU); /* a failure shows when the file is created */
+    (void)snprintf(own.file, sizeof(own.file), "%s/" BACKUP_WRITER_FILE, own.path);
     *out = own.path;
     return OK;
+}
+
+const char *scratch_file(void)
+{
+    return own.file;
 }
 
 /* Freeing a large file at once would hold up the syncs of a node on the same disk. */

@@ -29,7 +29,12 @@ static struct membership_policy policy_of(const struct config *config)
     return policy;
 }
 
-void restore_print_backup(const char *path, const struct backup_facts *f)
+static bool is_foreign(const struct source *file)
+{
+    return file != NULL && file->kind != SOURCE_HOLDFAST;
+}
+
+void restore_print_backup(const char *path, const struct backup_facts *f, const struct source *file)
 {
     printf("backup         %s: %" PRIu64 " keys, %" PRIu64 " leases, revision %" PRId64 "\n", path, f->key_count,
            f->lease_count, f->revision);
@@ -37,7 +42,11 @@ void restore_print_backup(const char *path, const struct backup_facts *f)
         printf("               of the cluster with the id %016" PRIx64 "%s%s\n", f->cluster_id,
                f->members[0] != '\0' ? " and the members " : "", f->members);
     }
-    if (f->own) {
+    if (is_foreign(file)) {
+        printf("checked        %s\n", file->checked);
+        return;
+    }
+    if (file == NULL) {
         printf("checked        the SHA-256 of each file of the archive that was needed\n");
         return;
     }
@@ -80,6 +89,9 @@ static void print_partitions(const struct partition_map *map, const struct confi
         printf(
             "partitions     %zu, as in the backup; they begin on this node, and move to their nodes when these join\n",
             map->count);
+    } else if (config->partitions != NULL) {
+        printf(
+            "partitions     none, as in the backup; when the cluster runs, 'holdfastctl partition apply' makes those of the configuration\n");
     }
     for (const struct partition *p = map->items; map->count > 0 && p < map->items + map->count; p++) {
         if (p->node_count > 0 && !p->automatic && !lists_a_node(config, p)) {
@@ -124,8 +136,8 @@ static void print_json(const struct config *config, const struct restore_source 
     listing_value(&l, "backup_revision", NULL, "%" PRId64, f->revision);
     listing_value(&l, "revision", NULL, "%" PRId64, f->revision + bump);
     listing_value(&l, "compact_revision", NULL, "%" PRId64, bump > 0 ? f->revision + bump : f->compact_revision);
-    listing_flag(&l, "sha256", NULL, f->has_digest || f->own);
-    if (f->own) {
+    listing_flag(&l, "sha256", NULL, source->file == NULL || source->file->has_digest || f->has_digest);
+    if (source->file == NULL) {
         listing_value(&l, "hash", NULL, "%" PRIu32, source->hash);
     }
     listing_flag(&l, "done", NULL, done != NULL);
@@ -169,7 +181,7 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     bool json = arguments->output == OUTPUT_JSON;
     enum err error = restore_check_bump(b, bump, &problem);
     if (error == OK && !json) {
-        restore_print_backup(source->name, backup_facts(b));
+        restore_print_backup(source->name, backup_facts(b), source->file);
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
         print_partitions(&backup_facts(b)->partitions, config);
         print_revisions(backup_facts(b), bump);
@@ -198,16 +210,18 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
 {
     struct config *config = mem_zalloc(sizeof(*config));
     struct problem problem = {""};
-    struct restore_source source = {.name = path, .bump = arguments->bump_revision};
+    struct source file = {0};
     enum cli_exit code = CLI_FAILED;
     /* The directory comes first, because checking the backup may take long. */
     if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
-        restore_look(config->data_dir, &problem) == OK && backup_open(path, &source.backup, &problem) == OK) {
+        restore_look(config->data_dir, &problem) == OK && source_open(path, arguments->force, &file, &problem) == OK) {
+        const struct restore_source source = {
+            .backup = file.backup, .file = &file, .name = path, .bump = arguments->bump_revision};
         code = restore_node(arguments, config, &source);
     } else {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }
-    backup_close(&source.backup);
+    source_close(&file);
     config_free(config);
     mem_free(config);
     return code;

@@ -5,7 +5,7 @@
 
 #include "cli/cli.h"
 
-#include "restore.h"
+#include "source.h"
 
 /* Write the keys of a backup that begin with a prefix into the running cluster. */
 enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix);
@@ -13,15 +13,16 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
 /* All pointers are borrowed. */
 struct restore_source {
     struct backup *backup;
-    const char *name; /* for messages */
-    int64_t bump;     /* see restore.h */
-    uint32_t hash;    /* of its keys, if it was made from an archive */
+    const struct source *file; /* that it is from; NULL: an archive */
+    const char *name;          /* for messages */
+    int64_t bump;              /* see restore.h */
+    uint32_t hash;             /* of its keys, if it was made from an archive */
 };
 /* Make the node's data directory from a backup, or with --plan only say what that would do. */
 enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,
                            const struct restore_source *source);
 
-/* Print the contents of the backup and the checks that it passed. */
-void restore_print_backup(const char *path, const struct backup_facts *f);
+/* Print the contents of the backup and the checks that it passed. file: as above. */
+void restore_print_backup(const char *path, const struct backup_facts *f, const struct source *file);
 
 #endif

@@ -439,12 +439,15 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
                               .seen_revision = arguments->revision,
                               .deletes = arguments->exact,
                               .keys = l.json && !arguments->plan ? NULL : &l};
-    if (backup_open(path, &job.backup, &problem) != OK) {
+    struct source file;
+    if (source_open(path, arguments->force, &file, &problem) != OK) {
+        source_close(&file);
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
         return CLI_FAILED;
     }
+    job.backup = file.backup;
     if (!l.json) {
-        restore_print_backup(path, backup_facts(job.backup));
+        restore_print_backup(path, backup_facts(job.backup), &file);
     } else if (arguments->plan) {
         listing_object(&l, NULL);
         listing_array(&l, "changes");
@@ -458,6 +461,6 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
                 " for the others\n",
                 job.written, job.seen_revision);
     }
-    backup_close(&job.backup);
+    source_close(&file);
     return code;
 }

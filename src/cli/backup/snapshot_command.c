@@ -9,12 +9,14 @@
  * A node copies its whole store before it sends the first byte. Until then save waits for as long as the node answers the
  * pings of the channel. Afterwards --timeout limits each pause.
  */
+#include "snapshot_command.h"
+
 #include "backup_file.h"
 #include "cli/connection/loop.h"
 
 #include "base/sha256.h"
 #include "net/grpc.h"
-#include "restore.h"
+#include "source.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -208,12 +210,8 @@ static void print_saved(const struct save *save, const char *path)
     }
 }
 
-int command_snapshot_save(const struct cli_arguments *arguments)
+static enum cli_exit save_to(const struct cli_arguments *arguments, const char *path, bool prints)
 {
-    const char *path = arguments->words[2];
-    if (path[0] == '\0') {
-        return cli_misuse(arguments, "FILE is empty");
-    }
     static const struct cli_loop_user loop_user = {
         .up = on_up, .down = on_down, .signal = on_signal, .due_ms = on_due, .tick = on_tick};
     struct save save = {.arguments = arguments};
@@ -224,7 +222,7 @@ int command_snapshot_save(const struct cli_arguments *arguments)
     if (code == CLI_OK && !backup_file_finish(&save.file)) {
         code = CLI_FAILED;
     }
-    if (code == CLI_OK) {
+    if (code == CLI_OK && prints) {
         print_saved(&save, path);
     }
     backup_file_close(&save.file);
@@ -233,17 +231,24 @@ int command_snapshot_save(const struct cli_arguments *arguments)
     return code;
 }
 
+enum cli_exit snapshot_fetch(const struct cli_arguments *arguments, const char *path)
+{
+    return save_to(arguments, path, false);
+}
+
+int command_snapshot_save(const struct cli_arguments *arguments)
+{
+    const char *path = arguments->words[2];
+    return path[0] == '\0' ? cli_misuse(arguments, "FILE is empty") : (int)save_to(arguments, path, true);
+}
+
 /* ---- status ---------------------------------------------------------------------------------------- */
 
 static const char *kind_of(const uint8_t *start, size_t size)
 {
-    static const uint8_t bolt_magic[] = {0xed, 0xda, 0x0c, 0xed};
     static const char sqlite_magic[] = "SQLite format 3"; /* with its NUL */
     if (size >= sizeof(sqlite_magic) && memcmp(start, sqlite_magic, sizeof(sqlite_magic)) == 0) {
         return "holdfast (SQLite)";
-    }
-    if (size >= 16 + sizeof(bolt_magic) && memcmp(start + 16, bolt_magic, sizeof(bolt_magic)) == 0) {
-        return "etcd (bbolt)";
     }
     return "unknown";
 }
@@ -287,33 +292,41 @@ static void print_status(const struct cli_arguments *arguments, const char *kind
                store->lease_count);
     }
     printf("\n");
-    if (store != NULL && !store->has_checksums) {
+    if (store != NULL && !store->own && !store->has_checksums) {
         fprintf(
             stderr,
             "holdfastctl: note: rows from before holdfast 0.3 have no checksums, so their values were not checked\n");
     }
 }
 
-int command_snapshot_status(const struct cli_arguments *arguments)
+/* A snapshot of etcd with the right SHA-256 is a good backup of etcd, even if holdfast cannot restore it here. */
+static enum cli_exit status_of_foreign(const struct cli_arguments *arguments, const struct source *s, enum err error,
+                                       const struct problem *problem)
 {
-    const char *path = arguments->words[2];
-    struct problem problem = {""};
-    const char *kind = NULL;
+    bool sound = error == OK || (s->digest_right && error != ERR_CORRUPT && error != ERR_IO);
+    print_status(arguments, s->kind == SOURCE_ETCD ? "etcd (bbolt)" : "kine (SQLite)", s->bytes,
+                 s->digest_right ? "right"
+                 : s->has_digest ? "wrong"
+                                 : "none",
+                 error == OK ? backup_facts(s->backup) : NULL);
+    if (error != OK) {
+        fprintf(stderr, "holdfastctl: %s%s\n", sound ? "warning: " : "", problem->text);
+    }
+    return sound ? CLI_OK : CLI_FAILED;
+}
+
+static enum cli_exit status_of_backup(const struct cli_arguments *arguments, const struct source *s, enum err error,
+                                      const struct problem *problem)
+{
+    const char *path = s->path, *kind = NULL;
+    const struct backup *store = s->backup; /* NULL if the file is not from holdfast */
     struct tail_digest digest = {0};
-    struct backup *store = NULL; /* NULL if the file is not from holdfast */
-    if (path[0] == '\0') {
-        return cli_misuse(arguments, "FILE is empty");
-    }
-    if (!backup_file_check_source(path)) {
-        return CLI_FAILED;
-    }
     tail_start(&digest);
     enum cli_exit code = read_whole(path, &digest, &kind);
     bool right = tail_is_right(&digest);
     if (code != CLI_OK) {
         return code;
     }
-    enum err error = backup_open(path, &store, &problem);
     bool has_digest = error == ERR_INVALID || (digest.summed_bytes + SHA256_BYTES) % SQLITE_PAGE_BYTES != 0;
     if (error == OK && !right) { /* a copy made by SQLite has no digest */
         print_status(arguments, kind, backup_facts(store)->bytes, "none", backup_facts(store));
@@ -325,7 +338,7 @@ int command_snapshot_status(const struct cli_arguments *arguments)
                      error == OK ? backup_facts(store) : NULL);
     }
     if (error != OK && error != ERR_INVALID) {
-        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+        fprintf(stderr, "holdfastctl: %s\n", problem->text);
         code = CLI_FAILED;
     } else if (error != OK && !right) {
         fprintf(stderr,
@@ -333,6 +346,23 @@ int command_snapshot_status(const struct cli_arguments *arguments)
                 path);
         code = CLI_FAILED;
     }
-    backup_close(&store);
+    return code;
+}
+
+int command_snapshot_status(const struct cli_arguments *arguments)
+{
+    const char *path = arguments->words[2];
+    struct problem problem = {""};
+    struct source source;
+    if (path[0] == '\0') {
+        return cli_misuse(arguments, "FILE is empty");
+    }
+    if (!backup_file_check_source(path)) {
+        return CLI_FAILED;
+    }
+    enum err error = source_open(path, arguments->force, &source, &problem);
+    enum cli_exit code = source.kind == SOURCE_HOLDFAST ? status_of_backup(arguments, &source, error, &problem)
+                                                        : status_of_foreign(arguments, &source, error, &problem);
+    source_close(&source);
     return code;
 }

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * etcd_log.c: see etcd_log.h. A file is a series of frames, and then zeros. A frame is a little-endian u64 with the size in its lower
+ * 56 bits, a record, and padding to a multiple of 8 bytes. These are the protobuf messages:
+ *
+ *   record    {1 type, 2 CRC, 3 an entry or a snapshot, among others}
+ *   entry     {1 type, 2 term, 3 index, 4 request}. It replaces the entries from its index on
+ *   snapshot  {1 index}
+ *   request   {100 header, and one field whose number is the operation}. Requests of the v2 API have no header
+ */
+#include "etcd_log.h"
+
+#include "api/rpc/proto.h"
+#include "fields.h"
+
+#include <dirent.h>
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define RECORD_BYTES_MAX (UINT64_C(64) << 20)
+#define SIZE_MASK        ((UINT64_C(1) << 56) - 1)
+#define RECORD_ENTRY     2
+#define RECORD_SNAPSHOT  5
+#define ENTRY_NORMAL     0
+#define REQUEST_HEADER   100
+
+static bool is_write(struct view request)
+{
+    /* clang-format off */
+    static const uint32_t writes[] = {
+        4, 5, 6,                      /* put, delete, txn */
+        8, 9,                         /* grant and revoke a lease */
+        1000, 1011,                   /* turn authentication on and off */
+        1100, 1101, 1103, 1104, 1105, /* change a user */
+        1200, 1201, 1203, 1204,       /* change a role */
+    };
+    /* clang-format on */
+    struct proto_reader r = proto_reader_of(request);
+    bool has_header = false, has_write = false;
+    while (proto_next(&r)) {
+        has_header = has_header || r.field == REQUEST_HEADER;
+        for (size_t i = 0; i < ARRAY_COUNT(writes); i++) {
+            has_write = has_write || r.field == writes[i];
+        }
+    }
+    return r.failed || (has_header && has_write);
+}
+
+static void note_write(struct etcd_log *log, uint64_t index)
+{
+    if (index > log->applied_index && log->missing_index == 0) {
+        log->missing_index = index;
+    }
+}
+
+static bool take_record(struct etcd_log *log, struct view bytes)
+{
+    struct fields record, f;
+    if (!fields_read(bytes, "nnb", &record)) {
+        return false;
+    }
+    if (record.numbers[1] == RECORD_SNAPSHOT) { /* the leader may have sent a database that is not in place yet */
+        if (!fields_read(record.bytes[3], "n", &f)) {
+            return false;
+        }
+        note_write(log, (uint64_t)f.numbers[1]);
+    } else if (record.numbers[1] == RECORD_ENTRY) {
+        if (!fields_read(record.bytes[3], "nnnb", &f)) {
+            return false;
+        }
+        if ((uint64_t)f.numbers[3] <= log->missing_index) {
+            log->missing_index = 0;
+        }
+        if (f.numbers[1] == ENTRY_NORMAL && is_write(f.bytes[4])) {
+            note_write(log, (uint64_t)f.numbers[3]);
+        }
+    }
+    return true;
+}
+
+enum err etcd_log_read_file(int fd, struct etcd_log *log)
+{
+    struct buffer record = {0};
+    uint64_t head = 0;
+    ssize_t count = 0;
+    bool good = true;
+    for (off_t at = 0; good && (count = pread(fd, &head, sizeof(head), at)) > 0 && head != 0;) {
+        uint64_t size = le64toh(head) & SIZE_MASK;
+        at += (off_t)sizeof(head);
+        record.size = 0;
+        good = size > 0 && size <= RECORD_BYTES_MAX &&
+               pread(fd, buffer_extend(&record, size), size, at) == (ssize_t)size &&
+               take_record(log, view_of(record.data, record.size));
+        at += (off_t)((size + 7) / 8 * 8);
+    }
+    buffer_free(&record);
+    return count < 0 ? ERR_IO : good ? OK : ERR_CORRUPT;
+}
+
+static int is_log_file(const struct dirent *entry)
+{
+    return fnmatch("*.wal", entry->d_name, FNM_PERIOD) == 0;
+}
+
+static enum err read_named(const char *folder, const char *name, struct etcd_log *log)
+{
+    char path[PATH_MAX + NAME_MAX + 1];
+    (void)snprintf(path, sizeof(path), "%s/%s", folder, name);
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) {
+        return ERR_IO;
+    }
+    enum err error = etcd_log_read_file(fd, log);
+    (void)close(fd);
+    return error;
+}
+
+enum err etcd_log_read(const char *folder, struct etcd_log *log)
+{
+    struct dirent **files = NULL;
+    int count = scandir(folder, &files, is_log_file, alphasort);
+    enum err error = count > 0 ? OK : count == 0 || errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
+    for (int i = 0; i < count; i++) {
+        error = error == OK ? read_named(folder, files[i]->d_name, log) : error;
+        free(files[i]);
+    }
+    free(files);
+    return error;
+}

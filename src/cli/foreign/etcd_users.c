@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* etcd_users.c: see etcd_users.h. It applies the changes that a client would send, so the same rules and limits hold. */
+#include "etcd_users.h"
+
+#include "api/rpc/proto.h"
+#include "auth/password.h"
+#include "config.h"
+#include "fields.h"
+
+static void write_row(void *context, struct view name, struct view value)
+{
+    struct etcd_users *u = context;
+    u->sink_error = u->sink_error == OK ? u->sink->row(u->sink, name, value) : u->sink_error;
+}
+
+/* Each change gets etcd's last revision. So a JSON Web Token that etcd has outdated does not become valid again. */
+static enum err apply(struct etcd_users *u, struct auth_change *c, bool writes)
+{
+    const struct auth_writer writer = {write_row, u};
+    c->form_0_3 = true;
+    u->auth->revision = u->revision - 1;
+    enum err error =
+        auth_change_fits(u->auth, c) ? auth_change_apply(u->auth, c, writes ? &writer : NULL) : ERR_AUTH_FULL;
+    if (error == ERR_AUTH_MANAGEMENT && c->kind == AUTH_ROLE_GRANT) { /* older versions of etcd accept such a range */
+        struct problem warning;
+        problem_set(&warning, "a permission of the role %s is left out, because its range from %s has no keys",
+                    fields_show(view_of_text(c->role)).text, fields_show(c->key).text);
+        u->sink->warn(u->sink, warning.text);
+    } else if (error != OK) {
+        bool user = c->user[0] != '\0';
+        problem_set(u->problem, "holdfast cannot hold the %s %s: %s", user ? "user" : "role",
+                    fields_show(view_of_text(user ? c->user : c->role)).text, err_text(error));
+        return ERR_INVALID;
+    }
+    return u->sink_error;
+}
+
+static enum err copy_name(struct etcd_users *u, const char *kind, struct view name, char out[AUTH_NAME_MAX + 1])
+{
+    if (auth_name_copy(name, out)) {
+        return OK;
+    }
+    problem_set(
+        u->problem,
+        "holdfast cannot hold the %s %s: a name is UTF-8 of at most %d bytes, without a zero byte; replace it in etcd",
+        kind, fields_show(name).text, AUTH_NAME_MAX);
+    return ERR_INVALID;
+}
+
+/* etcd may list the same keys twice, and then both permissions count. Its list is ordered by key, so the search begins at the end. */
+static unsigned access_so_far(const struct auth_role *role, struct view key, struct view range_end)
+{
+    for (size_t i = role->count; i > 0 && view_compare(bytes_view(&role->permissions[i - 1].key), key) >= 0; i--) {
+        const struct auth_permission *p = &role->permissions[i - 1];
+        if (view_equal(bytes_view(&p->key), key) && view_equal(bytes_view(&p->range_end), range_end)) {
+            return p->access;
+        }
+    }
+    return 0;
+}
+
+enum err etcd_users_add_role(struct etcd_users *u, struct view name, struct view message)
+{
+    struct auth_change c = {.kind = AUTH_ROLE_ADD};
+    struct proto_reader r = proto_reader_of(message);
+    enum err error = copy_name(u, "role", name, c.role);
+    error = error == OK ? apply(u, &c, true) : error;
+    if (strcmp(c.role, AUTH_BACKUP) == 0) {
+        u->sink->warn(u->sink, "in holdfast the role " AUTH_BACKUP " may read all keys and make backups");
+    }
+    c.kind = AUTH_ROLE_GRANT;
+    while (error == OK && proto_next(&r)) {
+        struct fields f;
+        if (r.field != 2) {
+            continue;
+        }
+        if (!fields_read(proto_bytes(&r), "nbb", &f) || f.numbers[1] < 0 || f.numbers[1] >= AUTH_READ_WRITE) {
+            return ERR_MALFORMED;
+        }
+        c.key = f.bytes[2];
+        c.range_end = f.bytes[3];
+        c.access = (enum auth_access)((unsigned)(f.numbers[1] + 1) |
+                                      access_so_far(auth_role(u->auth, c.role), c.key, c.range_end));
+        error = apply(u, &c, true);
+    }
+    return r.failed ? ERR_MALFORMED : error;
+}
+
+static enum err copy_hash(struct etcd_users *u, struct view hash, struct auth_change *c)
+{
+    if (hash.size == AUTH_HASH_SIZE) {
+        memcpy(c->hash, hash.data, hash.size);
+    }
+    if (hash.size == 0 || password_is_hash(c->hash)) {
+        return OK;
+    }
+    problem_set(u->problem,
+                "holdfast cannot hold the password of the user %s: expected bcrypt with a cost of at most %d; "
+                "set it again in etcd, with such a --bcrypt-cost",
+                fields_show(view_of_text(c->user)).text, CONFIG_BCRYPT_COST_MAX);
+    return ERR_INVALID;
+}
+
+enum err etcd_users_add_user(struct etcd_users *u, struct view name, struct view message)
+{
+    struct auth_change c = {.kind = AUTH_USER_ADD};
+    struct proto_reader r = proto_reader_of(message);
+    struct fields f, options;
+    if (!fields_read(message, "bbbb", &f) || !fields_read(f.bytes[4], "n", &options)) {
+        return ERR_MALFORMED;
+    }
+    enum err error = copy_name(u, "user", name, c.user);
+    error = error == OK && options.numbers[1] == 0 ? copy_hash(u, f.bytes[2], &c) : error;
+    error = error == OK ? apply(u, &c, false) : error;
+    c.kind = AUTH_USER_GRANT;
+    while (error == OK && proto_next(&r)) {
+        if (r.field == 3) {
+            error = copy_name(u, "role", r.bytes, c.role);
+            error = error == OK ? apply(u, &c, false) : error;
+        }
+    }
+    c.kind = AUTH_USER_PASSWORD; /* changes nothing, but writes the user's row: once, and not for each role */
+    return error == OK ? apply(u, &c, true) : error;
+}
+
+enum err etcd_users_finish(struct etcd_users *u)
+{
+    struct auth_change c = {.kind = u->enabled ? AUTH_ENABLE : AUTH_DISABLE, .user = AUTH_ROOT};
+    u->auth->enabled = !u->enabled; /* so the change writes the revision, also if all users were deleted */
+    return u->enabled || u->revision > AUTH_FIRST_REVISION ? apply(u, &c, true) : OK;
+}

@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""
+Files of a real etcd go to holdfast, and back. `make test-etcd-files` runs the same with etcd 3.5 to 3.7.
+SEED=n chooses other random histories.
+"""
+import json
+import os
+import pathlib
+import random
+import shutil
+import signal
+import subprocess
+
+import bolt
+import cluster as e2e
+import ctl
+import etcd
+import moving
+import users
+import watching
+
+SEED = int(os.environ.get("SEED", "1"))
+PARTITIONS = ('partitions = ({ name = "low"; to = "b"; }, { name = "middle"; from = "b"; to = "m"; nodes = ("n1"); },'
+              ' { name = "high"; from = "m"; });')
+
+
+class RoundTrip(moving.MoveTest):
+    def round_trip(self, seed, secured, count):
+        chance = random.Random(seed)
+        old = self.client(self.etcd().address)
+        moving.add_users(old, chance, "app")
+        if secured:
+            old.enable()
+        moving.write_history(old, chance, 100)
+        wanted = moving.everything(old)
+        file = self.save(old)
+        status = self.status(file)
+        self.assertEqual((status["sha256"], status["revision"], status["keys"]), ("right", wanted["revision"], len(wanted["keys"])))
+
+        node = self.holdfast(file, count=count)
+        ours = self.client(node.client_address, secured)
+        self.same(moving.everything(ours), wanted)
+        self.same(moving.everything(self.client(self.etcd(self.export(ours)).address, secured)), wanted)
+
+        moving.add_users(ours, chance, "later")
+        moving.write_history(ours, chance, 60)
+        server = self.etcd(self.export(ours))
+        back = self.client(server.address, secured)
+        self.same(moving.everything(back), moving.everything(ours))
+        for client in (ours, back):
+            moving.write_history(client, random.Random(f"{seed} again"), 40)
+            moving.compact(client, client.put(moving.LAST, "").header.revision)
+        back.close()
+        server.stop()
+        server.start()
+        self.same(moving.everything(self.client(server.address, secured)), moving.everything(ours))
+        node.cluster.check_logs()
+
+    def test_with_authentication_on_three_nodes(self):
+        """E1: the revisions go on. A node that has joined answers."""
+        self.round_trip(2 * SEED, True, 3)
+
+    def test_without_authentication(self):
+        self.round_trip(2 * SEED + 1, False, 1)
+
+    def test_the_revision_stays_without_any_key(self):
+        old = self.client(self.etcd().address)
+        for revision in (1, 3):
+            ours = self.client(self.holdfast(self.save(old)).client_address)
+            back = self.client(self.etcd(self.export(ours)).address)
+            for client in (ours, back, old):
+                self.assertEqual((moving.pairs(client), client.put("a", "").header.revision), ([], revision + 1))
+            moving.compact(old, old.delete("a").header.revision)
+
+    def test_large_pages_in_and_a_deep_tree_out(self):
+        """etcd keeps the page size of a file. A compaction then shrinks the exported tree of three levels to one leaf."""
+        pathlib.Path(self.path("db")).write_bytes(bolt.database(65536, key={}, meta={}, members={}, members_removed={}))
+        old = self.client(self.etcd(self.path("db"), restore_flags=["--skip-hash-check"]).address)
+        for i in range(10):
+            old.ask("KV", "Txn", success=[{"request_put": {"key": b"%d/%d" % (k, i), "value": b"v" * 1500}} for k in range(100)])
+        file = self.save(old)
+        self.assertEqual(pathlib.Path(file).read_bytes()[24:28], (65536).to_bytes(4, "little"))
+        self.snapshot("export", "--etcd", self.path("out"), "--from", file)
+        back = self.client(self.etcd(self.path("out")).address)
+        self.same(moving.present(back), moving.present(old))
+        back.delete(b"\0", b"\0")
+        moving.compact(back, back.put("a", "").header.revision)
+        self.assertEqual(self.status(self.save(back))["keys"], 1)
+
+    def test_partitions(self):
+        """`partition apply` keeps the history. The export has none, and says so to a watch that would miss the last deletion."""
+        old = self.client(self.etcd().address)
+        moving.add_users(old, random.Random(SEED), "app")
+        moving.write_history(old, random.Random(SEED), 60)
+        cluster = self.cluster(2, PARTITIONS)
+        self.assertIn("partition apply", self.snapshot("restore", self.save(old), "-f", cluster["n1"].config_path))
+        code, _, said = ctl.ctl(cluster.start().endpoints, "partition", "apply", "-f", cluster["n1"].config_path)
+        self.assertEqual(code, 0, said)
+        ours = self.client(cluster["n2"].client_address)
+        self.same(moving.everything(ours) | {"revision": 0}, moving.everything(old) | {"revision": 0})
+
+        deleted = ours.enable().delete(moving.LAST).header.revision
+        back = self.client(self.etcd(self.export(ours)).address, True)
+        self.same(moving.present(back), moving.present(ours))
+        stream = watching.Stream(back, back.metadata)
+        self.addCleanup(stream.close)
+        stream.create(moving.LAST, start_revision=deleted)
+        self.assertGreater(stream.take().compact_revision, deleted)
+
+        cluster["n1"].terminate()
+        shutil.copy(os.path.join(cluster["n1"].group_dir, "kv.db"), self.path("group"))
+        self.assertIn("one group of a cluster", self.snapshot("export", "--etcd", self.path("out"), "--from", self.path("group"), code=1))
+
+
+class Options(moving.MoveTest):
+    def setUp(self):
+        super().setUp()
+        self.server = self.etcd(flags=["--backend-batch-interval", "1h"])
+        self.old = self.client(self.server.address)
+        for key in ("a/1", "a/1", "b/1"):
+            self.old.put(key, "old")
+        self.file = self.save(self.old)
+
+    def test_plan_bump_and_prefix(self):
+        node = self.cluster()["n1"]
+        self.assertIn("a snapshot of etcd: its SHA-256", self.snapshot("restore", self.file, "-f", node.config_path, "--plan"))
+        self.assertFalse(os.path.exists(node.group_dir))
+        ours = self.client(self.holdfast(self.file, "--bump-revision", "1000").client_address)
+        self.assertIn("compacted", users.refusal(ours.range, "a/1", revision=4))
+        exported = self.export(ours)
+        self.assertEqual(json.loads(etcd.snapshot_tool(moving.PROGRAMS, "status", exported, "-w", "json"))["revision"], 1004)
+        bump = ["--bump-revision", "1000", "--mark-compacted"] if moving.PROGRAMS else []  # etcd 3.4.23 lacks these
+        back = self.client(self.etcd(exported, restore_flags=bump).address)
+        status = self.status(self.save(back))
+        self.assertEqual((status["revision"], status["keys"]), (2004 if bump else 1004, 2))
+        moving.compact(back, back.put("c", "").header.revision)
+
+        ours.delete(b"\0", b"\0")
+        self.snapshot("restore", self.file, "--prefix", "a/", "--endpoints", ours.address)
+        self.assertEqual([pair[:2] for pair in moving.pairs(ours)], [(b"a/1", b"old")])
+
+    def test_a_data_directory_of_an_etcd_that_runs_was_killed_or_has_stopped(self):
+        data, database = self.server.data_dir, self.server.data_dir + "/member/snap/db"
+        config = self.cluster()["n1"].config_path
+        self.assertIn("etcd is running", self.snapshot("restore", data, "-f", config, "--force", code=1))
+        self.old.put("only in the log", "")
+        wanted = moving.pairs(self.old)
+        self.old.close()
+        self.server.stop(signal.SIGKILL)
+        for path in (data, data + "/member", database):
+            self.assertIn("may lack the writes", self.snapshot("restore", path, "-f", config, code=1))
+        self.assertRegex(self.snapshot("restore", data, "-f", config, "--force"), "(?s): 2 keys.*warning: .*may lack the writes")
+        self.assertIn("if etcd was killed", self.snapshot("status", shutil.copy(database, self.path("copy"))))
+
+        self.server.start()
+        self.server.stop()
+        self.assertNotIn("warning", self.snapshot("status", data))
+        self.assertEqual(moving.pairs(self.client(self.holdfast(data).client_address)), wanted)
+        next(pathlib.Path(data).glob("member/wal/*.wal")).write_bytes(b"damaged log")
+        self.assertIn("cannot be read", self.snapshot("status", data, code=1))
+
+    def test_the_exported_file_is_private_and_whole(self):
+        ours = self.client(self.holdfast(self.file).client_address)
+        ours.add("app")
+        out = pathlib.Path(self.export(ours.enable()))
+        whole, backup = out.read_bytes(), self.save(ours)
+        self.assertEqual(out.stat().st_mode & 0o777, 0o600)
+        offline = [e2e.HOLDFASTCTL, "snapshot", "export", "--from", backup, "--etcd"]
+        self.assertEqual(subprocess.run([*offline, "-"], capture_output=True, check=True).stdout, whole)
+        self.assertIn("cannot be written", e2e.run(["sh", "-c", 'trap "" XFSZ; ulimit -f 8; exec "$@"', "sh", *offline, str(out)])[2])
+        for code, text, *words in ((1, "permission denied", "--endpoints", ours.address, "--user", "app:" + users.password("app")),
+                                   (1, "is a snapshot of etcd", "--endpoints", self.old.address),
+                                   (1, "cannot be opened", "--from", self.path("none")), (64, "the same file", "--from", str(out))):
+            self.assertIn(text, self.snapshot("export", "--etcd", str(out), *words, code=code))
+        self.assertEqual((out.read_bytes(), os.path.exists(f"{out}.part")), (whole, False))
+        self.assertIn("expected --etcd FILE", self.snapshot("export", code=64))
+
+
+if __name__ == "__main__":
+    e2e.main()
