@@ -54,7 +54,7 @@ struct backup;
  * ERR_CORRUPT: damaged. ERR_NEWER_FORMAT.
  */
 MUST_USE enum err backup_open(const char *path, struct backup **out, struct problem *problem);
-/* The same for a file that this process has just written (backup_writer.h). It leaves out the checks that read all rows. */
+/* The same for a file that this process has just written or received. It leaves out the checks that read all rows. */
 MUST_USE enum err backup_open_own(const char *path, struct backup **out, struct problem *problem);
 void backup_close(struct backup **b); /* NULL is fine */
 const struct backup_facts *backup_facts(const struct backup *b);

@@ -85,9 +85,9 @@ def present(client: users.User) -> dict[str, Any]:
     return seen
 
 
-def everything(client: users.User) -> dict[str, Any]:
-    """The present, and a read and a watch for each revision up to the write of LAST."""
-    seen = present(client)
+def history(client: users.User) -> dict[str, Any]:
+    """A read and a watch for each revision up to the write of LAST."""
+    seen: dict[str, Any] = {}
     answer = client.range(LAST)
     seen["revision"], last = answer.header.revision, answer.kvs[0].mod_revision
     stream = watching.Stream(client, client.metadata)
@@ -103,6 +103,10 @@ def everything(client: users.User) -> dict[str, Any]:
             waiting.discard(answer.watch_id)
     stream.close()
     return seen
+
+
+def everything(client: users.User) -> dict[str, Any]:
+    return present(client) | history(client)
 
 
 class MoveTest(unittest.TestCase):

@@ -85,7 +85,8 @@ static enum cli_exit open_source(const struct cli_arguments *arguments, struct s
                                                                                                          : CLI_FAILED;
     }
     enum cli_exit code = scratch_make(&folder, problem) == OK ? snapshot_fetch(arguments, scratch_file()) : CLI_FAILED;
-    return code == CLI_OK && backup_open(scratch_file(), &out->backup, problem) != OK ? CLI_FAILED : code;
+    /* The node has checked the rows of its copy, and snapshot_fetch the SHA-256. */
+    return code == CLI_OK && backup_open_own(scratch_file(), &out->backup, problem) != OK ? CLI_FAILED : code;
 }
 
 static bool is_same_file(const char *one, const char *other)

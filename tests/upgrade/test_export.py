@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A running node of a released version, and its backup, become a snapshot of etcd."""
+import filecmp
+import os
+import random
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
+import cluster as e2e  # noqa: E402
+import moving  # noqa: E402
+import released  # noqa: E402
+
+
+class Export(moving.MoveTest):
+    def export_from(self, release, secured):
+        cluster = e2e.Cluster(1)
+        self.addCleanup(cluster.close)
+        cluster["n1"].program = str(released.programs(release) / "holdfastd")
+        old = self.client(cluster.start().endpoints)
+        moving.write_history(old, random.Random(1), 60)
+        if secured:
+            moving.add_users(old.enable(), random.Random(1), "app")
+        self.snapshot("export", "--etcd", self.path("out"), "--from", self.save(old))
+        self.assertTrue(filecmp.cmp(self.path("out"), self.export(old), shallow=False))
+        back = self.client(self.etcd(self.path("out")).address, secured)
+        self.same(moving.history(back), moving.history(old))
+        if secured:
+            self.same(moving.present(back), moving.present(old))
+
+    def test_0_1(self):
+        self.export_from(released.V0_1, False)
+
+    def test_0_2(self):
+        self.export_from(released.V0_2, True)
+
+
+if __name__ == "__main__":
+    e2e.main()
