@@ -6,7 +6,7 @@
 #include "kv_table.h"
 
 /* clang-format off */
-/* Another store cannot serve reads at a revision and refuse watches from it. So a revision with incomplete events counts as compacted. */
+/* etcd serves watches from each revision that it can read. So a revision with incomplete events counts as compacted. */
 #define EVENTS_FROM "SELECT CAST(value AS INTEGER) FROM system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"
 #define AUTH_ROWS \
     "SELECT name, value FROM system" \

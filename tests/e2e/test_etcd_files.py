@@ -139,6 +139,17 @@ class Options(moving.MoveTest):
         self.snapshot("restore", self.file, "--prefix", "a/", "--endpoints", ours.address)
         self.assertEqual([pair[:2] for pair in moving.pairs(ours)], [(b"a/1", b"old")])
 
+    def test_a_restore_on_every_member_gives_one_cluster(self):
+        cluster = self.cluster(3)
+        one, two, three = cluster
+        self.snapshot("restore", self.file, "-f", one.config_path)
+        three.write_config(bootstrap=True)
+        self.snapshot("restore", self.file, "-f", three.config_path, "--plan")
+        three.write_config(members=[three, two, one])
+        for node in (two, three):
+            self.assertIn("only on n1", self.snapshot("restore", self.file, "-f", node.config_path, code=1))
+        self.assertEqual([node.client.put("c", "").header.revision for node in cluster.start()], [5, 6, 7])
+
     def test_a_data_directory_of_an_etcd_that_runs_was_killed_or_has_stopped(self):
         data, database = self.server.data_dir, self.server.data_dir + "/member/snap/db"
         config = self.cluster()["n1"].config_path

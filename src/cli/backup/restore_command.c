@@ -206,6 +206,24 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     return error == OK ? CLI_OK : CLI_FAILED;
 }
 
+/* etcd's operators restore a snapshot on every member. Here each would become a cluster, so only one of the listed members accepts it. */
+static enum err check_founder(const struct config *config, const struct source *file, struct problem *problem)
+{
+    const char *first = config->node;
+    for (size_t i = 0; i < config->member_count; i++) {
+        first = strcmp(config->members[i].name, first) < 0 ? config->members[i].name : first;
+    }
+    if (file->kind != SOURCE_ETCD || !file->has_digest || config->bootstrap || first == config->node) {
+        return OK;
+    }
+    problem_set(problem,
+                "restore a snapshot of etcd only on %s, because each restore makes a cluster of its own. "
+                "Then start %s with an empty data directory: it joins, and receives the data. "
+                "To restore here instead, set bootstrap = true",
+                first, config->node);
+    return ERR_INVALID;
+}
+
 static enum cli_exit restore_file(const struct cli_arguments *arguments, const char *path)
 {
     struct config *config = mem_zalloc(sizeof(*config));
@@ -214,7 +232,8 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
     enum cli_exit code = CLI_FAILED;
     /* The directory comes first, because checking the backup may take long. */
     if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
-        restore_look(config->data_dir, &problem) == OK && source_open(path, arguments->force, &file, &problem) == OK) {
+        restore_look(config->data_dir, &problem) == OK && source_open(path, arguments->force, &file, &problem) == OK &&
+        check_founder(config, &file, &problem) == OK) {
         const struct restore_source source = {
             .backup = file.backup, .file = &file, .name = path, .bump = arguments->bump_revision};
         code = restore_node(arguments, config, &source);
