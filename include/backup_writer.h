@@ -40,7 +40,8 @@ MUST_USE enum err backup_writer_finish(struct backup_writer *w, int64_t revision
 
 /* ---- a file with history. Use these in place of fill, put, delete and finish, which keep only the newest state of each key. */
 
-/* Changes must ascend, and fit into a change id (kv_table.h). A put with version 0 gets the next version of its key. */
+/* Changes must ascend, and fit into a change id (kv_table.h). A put with version 0 gets the next version of its key.
+ * ERR_INVALID: it deletes or updates a key that is deleted. */
 MUST_USE enum err backup_writer_change(struct backup_writer *w, const struct backup_change *change);
 /* Adds the leases that keys have and that were not given. Call it after the last change and lease. */
 MUST_USE enum err backup_writer_missing_leases(struct backup_writer *w, int64_t ttl_s, uint64_t *count);

@@ -298,6 +298,9 @@ enum err backup_writer_change(struct backup_writer *w, const struct backup_chang
     w->has_history = true;
     db_bind_blob(s[FIND_KEY], 1, change->pair.key);
     error = error == OK ? find(s[FIND_KEY], (uint64_t *[]){&parent, &depth, &version}, 3) : error;
+    if (parent != 0 && version == 0 && (change->deleted || change->pair.version > 1)) {
+        return ERR_INVALID; /* after a compaction, a node would miss the put before it (kv_scan.c) */
+    }
     if (jumps_to_parent(depth + 1)) {
         jump = parent;
     } else if (error == OK) {

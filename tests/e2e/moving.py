@@ -17,7 +17,7 @@ import watching
 
 PROGRAMS = os.environ.get("ETCD_PROGRAMS")  # a folder with etcd and etcdutl, in place of Debian's
 ETCD_FLAGS = ("--bcrypt-cost", "4", "--heartbeat-interval", "20", "--election-timeout", "200")
-KEYS = [b"\0", b"\xff\xfe", "k/größe".encode(), b"long" * 2000] + [b"%s/%d" % (folder, i) for folder in (b"a", b"k", b"z") for i in range(6)]
+KEYS = [b"\0", b"\xff\xfe", "k/größe".encode(), b"long" * 2000] + [b"%s/%d" % (stem, i) for stem in (b"a", b"k", b"z") for i in range(6)]
 LAST = b"last"  # the last write of a history, at which watches end
 
 

@@ -24,6 +24,12 @@ PARTITIONS = ('partitions = ({ name = "low"; to = "b"; }, { name = "middle"; fro
               ' { name = "high"; from = "m"; });')
 
 
+def apart_from_partitions(client):
+    """Partitions use up revisions, and change the order of the events within one revision."""
+    seen = moving.everything(client) | {"revision": 0}
+    return {name: sorted(value) if name.startswith("watch") else value for name, value in seen.items()}
+
+
 class RoundTrip(moving.MoveTest):
     def round_trip(self, seed, secured, count):
         chance = random.Random(seed)
@@ -97,7 +103,7 @@ class RoundTrip(moving.MoveTest):
         code, _, said = ctl.ctl(cluster.start().endpoints, "partition", "apply", "-f", cluster["n1"].config_path)
         self.assertEqual(code, 0, said)
         ours = self.client(cluster["n2"].client_address)
-        self.same(moving.everything(ours) | {"revision": 0}, moving.everything(old) | {"revision": 0})
+        self.same(apart_from_partitions(ours), apart_from_partitions(old))
 
         deleted = ours.enable().delete(moving.LAST).header.revision
         back = self.client(self.etcd(self.export(ours)).address, True)

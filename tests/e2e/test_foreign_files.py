@@ -108,6 +108,8 @@ class Etcd(ForeignTest):
                      ("out of order", tree(lambda f: f.branch({revision(3): f.leaf(put(2, b"a"))}))),
                      ("is impossible", database(key=put(2, b"a") | delete(2, b"a"))), ("is impossible", database(key=put(2, b""))),
                      ("is impossible", database(key=put(2, b"a", created=3))),
+                     ("revision 3 is impossible", database(key=delete(2, b"a") | delete(3, b"a"))),
+                     ("revision 3 is impossible", database(key=delete(2, b"a") | put(3, b"a", version=2))),
                      ('bucket "key" cannot be read', database(key={revision(2): b"\x0a\x7f"})),
                      ('bucket "auth" cannot be read', database(auth={b"authEnabled": b"\3"})))
 
@@ -139,6 +141,11 @@ class Kine(ForeignTest):
         self.assertIn("compacted", users.refusal(moving.pairs, ours, 2))
         answer = ours.range("gap-6", revision=6)
         self.assertEqual((answer.count, answer.header.revision), (1, 8))
+
+    def test_the_log_of_an_empty_file_stays(self):
+        wal = shutil.copy(self.path("state.db-wal"), self.path("db-wal"))
+        self.refused(("it is empty", b""))
+        self.assertTrue(os.path.exists(wal))
 
     def test_damage(self):
         def after(script):

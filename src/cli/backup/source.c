@@ -157,7 +157,7 @@ static enum err open_foreign(int fd, bool force, struct source *s, struct proble
         s->kind = SOURCE_ETCD;
         return open_etcd(fd, force, s, problem);
     }
-    if (kine_is_file(real_path)) {
+    if (s->bytes >= SECTOR_BYTES && kine_is_file(real_path)) { /* SQLite would remove the -wal of an empty file */
         s->kind = SOURCE_KINE;
         return open_kine(fd, real_path, s, problem);
     }

@@ -67,15 +67,17 @@ static enum err take_change(struct backup_sink *sink, const struct backup_change
     uint64_t change = change_id(p->mod_revision, (uint32_t)c->sub);
     bool sound_put = p->create_revision >= 1 && p->create_revision <= p->mod_revision && p->version >= 0 &&
                      p->version <= REVISION_MAX;
-    if (p->key.size == 0 || p->mod_revision < 1 || p->mod_revision > sink->revision || change <= im->last_change ||
-        !(c->deleted || sound_put)) {
+    bool in_order = p->mod_revision >= 1 && p->mod_revision <= sink->revision && change > im->last_change;
+    error =
+        p->key.size > 0 && in_order && (c->deleted || sound_put) ? backup_writer_change(im->writer, c) : ERR_INVALID;
+    if (error == ERR_INVALID) {
         problem_set(im->problem, "it is damaged: the change of the key %s at revision %" PRId64 " is impossible",
                     fields_show(p->key).text, p->mod_revision);
         return ERR_CORRUPT;
     }
     im->last_change = change;
     progress_add(&im->progress, p->key.size + p->value.size);
-    return written(im, backup_writer_change(im->writer, c));
+    return written(im, error);
 }
 
 static enum err count_leases(struct import *im, uint64_t more)
