@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static struct {
+struct credentials {
     const struct cli_arguments *arguments;
     struct config *node; /* of --node-config, or NULL */
     char *user_paths[4]; /* of the CA, the certificate and the key from --config, and the server name; or NULL */
@@ -20,7 +20,16 @@ static struct {
     uint64_t problem_checksum; /* of the last problem that was printed about them */
     char *user, *password, *token;
     uint64_t logins;
-} own;
+};
+
+static struct credentials sets[CREDENTIALS_SETS];
+static struct credentials *own = &sets[0];
+
+void credentials_select(size_t set)
+{
+    ASSERT(set < CREDENTIALS_SETS);
+    own = &sets[set];
+}
 
 /* Lets *option name a file of the user's configuration, unless it is given. A relative path begins at that configuration. */
 static void take_user_path(const char **option, const char *config_path, const char *path, char **kept)
@@ -89,11 +98,11 @@ static enum cli_exit load_user_config(struct cli_arguments *a)
         a->endpoints_given = cli_take_endpoints(file.endpoints, a, why);
     }
     if (take_schemes(a, &listed) || named) {
-        take_user_path(&a->ca_file, path, file.cacert, &own.user_paths[0]);
-        take_user_path(&a->server_name, "", file.server_name, &own.user_paths[3]);
+        take_user_path(&a->ca_file, path, file.cacert, &own->user_paths[0]);
+        take_user_path(&a->server_name, "", file.server_name, &own->user_paths[3]);
         if (a->cert_file == NULL && a->key_file == NULL) {
-            take_user_path(&a->cert_file, path, file.cert, &own.user_paths[1]);
-            take_user_path(&a->key_file, path, file.key, &own.user_paths[2]);
+            take_user_path(&a->cert_file, path, file.cert, &own->user_paths[1]);
+            take_user_path(&a->key_file, path, file.key, &own->user_paths[2]);
         }
     }
     return CLI_OK;
@@ -118,18 +127,18 @@ static enum cli_exit load_node(struct cli_arguments *a)
     if (!named && (a->endpoints_given || access(CLI_CONFIG_DEFAULT, R_OK) != 0)) {
         return CLI_OK;
     }
-    own.node = mem_zalloc(sizeof(*own.node));
-    if (config_load(named ? a->node_config : CLI_CONFIG_DEFAULT, own.node, &problem) != OK) {
+    own->node = mem_zalloc(sizeof(*own->node));
+    if (config_load(named ? a->node_config : CLI_CONFIG_DEFAULT, own->node, &problem) != OK) {
         if (!named) {
             fprintf(stderr, "holdfastctl: asking %s, because of %s\n", a->endpoints[0], problem.text);
         }
         return named ? (enum cli_exit)cli_misuse(a, problem.text) : CLI_OK;
     }
-    const struct config_tls *tls = &own.node->client_tls;
+    const struct config_tls *tls = &own->node->client_tls;
     if (!a->endpoints_given && (named || tls->mode == TLS_REQUIRE)) {
-        memcpy(a->endpoints[0], own.node->members[own.node->node_index].client, sizeof(a->endpoints[0]));
+        memcpy(a->endpoints[0], own->node->members[own->node->node_index].client, sizeof(a->endpoints[0]));
     } else if (!a->endpoints_given) {
-        dial_listener(own.node, a->endpoints[0]);
+        dial_listener(own->node, a->endpoints[0]);
     }
     if (tls->mode != TLS_REQUIRE) {
         return CLI_OK;
@@ -137,13 +146,13 @@ static enum cli_exit load_node(struct cli_arguments *a)
     for (size_t i = 0; i < a->endpoint_count; i++) {
         a->schemes[i] = a->schemes[i] == SCHEME_NONE ? SCHEME_HTTPS : a->schemes[i];
     }
-    const char *ca_file = tls->ca_file[0] != '\0' ? tls->ca_file : own.node->peer_tls.ca_file;
+    const char *ca_file = tls->ca_file[0] != '\0' ? tls->ca_file : own->node->peer_tls.ca_file;
     if (a->ca_file == NULL && ca_file[0] != '\0') {
         a->ca_file = ca_file;
     }
-    if (a->server_name == NULL && own.node->peer_tls.shared_name[0] != '\0' &&
-        strcmp(tls->cert_file, own.node->peer_tls.cert_file) == 0) {
-        a->server_name = own.node->peer_tls.shared_name;
+    if (a->server_name == NULL && own->node->peer_tls.shared_name[0] != '\0' &&
+        strcmp(tls->cert_file, own->node->peer_tls.cert_file) == 0) {
+        a->server_name = own->node->peer_tls.shared_name;
     }
     bool shows = tls->client_certificates == TLS_REQUIRE || (tls->client_certificates == TLS_ACCEPT && a->user == NULL);
     if (a->cert_file == NULL && a->key_file == NULL && shows && access(tls->key_file, R_OK) == 0) {
@@ -156,17 +165,17 @@ static enum cli_exit load_node(struct cli_arguments *a)
 /* Make a context, unless the files are those of the present one. */
 static bool read_tls(struct problem *problem)
 {
-    const struct cli_arguments *a = own.arguments;
+    const struct cli_arguments *a = own->arguments;
     struct tls_files files = {.paths = {a->cert_file, a->key_file, a->ca_file}};
     struct tls_context context = {0};
     bool good = tls_files_read(&files, problem) == OK;
-    if (good && (own.tls.ssl == NULL || tls_files_checksum(&files) != own.files_checksum)) {
+    if (good && (own->tls.ssl == NULL || tls_files_checksum(&files) != own->files_checksum)) {
         good = tls_context_create(&files, TLS_FOR_CALLING, TLS_OFF, &context, problem) == OK;
     }
     if (context.ssl != NULL) {
-        tls_context_free(&own.tls);
-        own.tls = context;
-        own.files_checksum = tls_files_checksum(&files);
+        tls_context_free(&own->tls);
+        own->tls = context;
+        own->files_checksum = tls_files_checksum(&files);
     }
     tls_files_free(&files);
     return good;
@@ -175,11 +184,11 @@ static bool read_tls(struct problem *problem)
 void credentials_refresh(void)
 {
     struct problem problem = {""};
-    uint64_t checksum = own.tls.ssl == NULL || read_tls(&problem) ? 0 : checksum64(view_of_text(problem.text));
-    if (checksum != 0 && checksum != own.problem_checksum) {
+    uint64_t checksum = own->tls.ssl == NULL || read_tls(&problem) ? 0 : checksum64(view_of_text(problem.text));
+    if (checksum != 0 && checksum != own->problem_checksum) {
         fprintf(stderr, "holdfastctl: %s; the files stay in use as they were\n", problem.text);
     }
-    own.problem_checksum = checksum;
+    own->problem_checksum = checksum;
 }
 
 static enum cli_exit load_tls(const struct cli_arguments *a)
@@ -212,24 +221,24 @@ static enum cli_exit load_user(const struct cli_arguments *a)
         bool stray = a->password != NULL || a->password_file != NULL;
         return stray ? cli_misuse(a, "a password is given, but no user; expected --user NAME") : CLI_OK;
     }
-    own.user = mem_strdup(a->user);
-    own.user[strcspn(own.user, a->user_is_name ? "" : ":")] = '\0';
+    own->user = mem_strdup(a->user);
+    own->user[strcspn(own->user, a->user_is_name ? "" : ":")] = '\0';
     if (a->password != NULL) {
-        own.password = mem_strdup(a->password);
+        own->password = mem_strdup(a->password);
     } else if (a->password_file != NULL) {
-        own.password = password_from_file(a->password_file);
+        own->password = password_from_file(a->password_file);
     } else {
-        own.password = password_ask("Password of", own.user);
-        if (own.password == NULL) {
+        own->password = password_ask("Password of", own->user);
+        if (own->password == NULL) {
             return cli_misuse(a, "the password is missing; expected --password-file FILE or HOLDFASTCTL_PASSWORD");
         }
     }
-    return own.password != NULL ? CLI_OK : CLI_USAGE;
+    return own->password != NULL ? CLI_OK : CLI_USAGE;
 }
 
 enum cli_exit credentials_begin(struct cli_arguments *arguments)
 {
-    own.arguments = arguments;
+    own->arguments = arguments;
     enum cli_exit code = load_user_config(arguments);
     code = code == CLI_OK ? load_node(arguments) : code;
     code = code == CLI_OK ? load_tls(arguments) : code;
@@ -238,66 +247,71 @@ enum cli_exit credentials_begin(struct cli_arguments *arguments)
 
 void credentials_end(void)
 {
-    tls_context_free(&own.tls);
-    password_free(&own.password);
-    password_free(&own.token);
-    mem_free(own.user);
-    own.user = NULL;
-    for (size_t i = 0; i < ARRAY_COUNT(own.user_paths); i++) {
-        mem_free(own.user_paths[i]);
-        own.user_paths[i] = NULL;
+    tls_context_free(&own->tls);
+    password_free(&own->password);
+    password_free(&own->token);
+    mem_free(own->user);
+    own->user = NULL;
+    for (size_t i = 0; i < ARRAY_COUNT(own->user_paths); i++) {
+        mem_free(own->user_paths[i]);
+        own->user_paths[i] = NULL;
     }
-    if (own.node != NULL) {
-        config_free(own.node);
-        mem_free(own.node);
-        own.node = NULL;
+    if (own->node != NULL) {
+        config_free(own->node);
+        mem_free(own->node);
+        own->node = NULL;
     }
 }
 
 const struct tls_context *credentials_tls(const char *address)
 {
-    if (own.tls.ssl == NULL) {
+    if (own->tls.ssl == NULL) {
         return NULL;
     }
-    for (size_t i = 0; i < own.arguments->endpoint_count; i++) {
-        if (strcmp(own.arguments->endpoints[i], address) == 0) {
-            return own.arguments->schemes[i] == SCHEME_HTTP ? NULL : &own.tls;
+    for (size_t i = 0; i < own->arguments->endpoint_count; i++) {
+        if (strcmp(own->arguments->endpoints[i], address) == 0) {
+            return own->arguments->schemes[i] == SCHEME_HTTP ? NULL : &own->tls;
         }
     }
-    return &own.tls;
+    return &own->tls;
 }
 
 const char *credentials_node_name(void)
 {
-    return own.node != NULL && own.node->node[0] != '\0' ? own.node->node : NULL;
+    return own->node != NULL && own->node->node[0] != '\0' ? own->node->node : NULL;
 }
 
 const char *credentials_server_name(void)
 {
-    return own.arguments != NULL ? own.arguments->server_name : NULL;
+    return own->arguments != NULL ? own->arguments->server_name : NULL;
 }
 
 const char *credentials_token(void)
 {
-    return own.user != NULL ? own.token : "";
+    return own->user != NULL ? own->token : "";
+}
+
+char *credentials_password(void)
+{
+    return own->password;
 }
 
 bool credentials_have_user(void)
 {
-    return own.user != NULL;
+    return own->user != NULL;
 }
 
 /* The password in a file may have changed since the last log-in. Standard input and pipes can be read only once. */
 static void refresh_password(void)
 {
     struct stat facts;
-    const char *path = own.arguments->password == NULL ? own.arguments->password_file : NULL;
-    if (own.logins++ > 0 && path != NULL && strcmp(path, "-") != 0 && stat(path, &facts) == 0 &&
+    const char *path = own->arguments->password == NULL ? own->arguments->password_file : NULL;
+    if (own->logins++ > 0 && path != NULL && strcmp(path, "-") != 0 && stat(path, &facts) == 0 &&
         S_ISREG(facts.st_mode)) {
         char *password = password_from_file(path);
         if (password != NULL) {
-            password_free(&own.password);
-            own.password = password;
+            password_free(&own->password);
+            own->password = password;
         }
     }
 }
@@ -307,8 +321,8 @@ void credentials_request(struct buffer *out)
     refresh_password();
     Etcdserverpb__AuthenticateRequest request;
     etcdserverpb__authenticate_request__init(&request);
-    request.name = own.user;
-    request.password = own.password;
+    request.name = own->user;
+    request.password = own->password;
     cli_pack(&request.base, out);
 }
 
@@ -320,8 +334,8 @@ bool credentials_take_answer(const struct grpc_answer *answer)
     if (response == NULL && !off) {
         return false;
     }
-    password_free(&own.token);
-    own.token = mem_strdup(response != NULL ? response->token : "");
+    password_free(&own->token);
+    own->token = mem_strdup(response != NULL ? response->token : "");
     cli_free(response);
     return true;
 }
@@ -331,9 +345,9 @@ bool credentials_expire(const char *error)
     /* A server answers "user name is empty" if authentication was enabled after the log-in. */
     static const char *const texts[] = {"invalid auth token", "revision of auth store is old",
                                         "revision in header is old", "user name is empty"};
-    for (size_t i = 0; own.user != NULL && i < ARRAY_COUNT(texts); i++) {
+    for (size_t i = 0; own->user != NULL && i < ARRAY_COUNT(texts); i++) {
         if (strstr(error, texts[i]) != NULL) {
-            password_free(&own.token);
+            password_free(&own->token);
             return true;
         }
     }

@@ -10,6 +10,11 @@
 
 #include "net/tls_context.h"
 
+#define CREDENTIALS_SETS 2
+
+/* For a command that calls two clusters: all functions below use this set from now on. Select a channel's set before each use of it. */
+void credentials_select(size_t set);
+
 /*
  * Read the files and the password. `arguments` is borrowed until credentials_end, and gets what --config and --node-config add. An error
  * has been printed.
@@ -30,6 +35,8 @@ const char *credentials_server_name(void);
 /* The token for calls. "": they need none. NULL: log in first. */
 const char *credentials_token(void);
 bool credentials_have_user(void);
+/* Borrowed until a log-in reads the password file again. NULL without a user. */
+char *credentials_password(void);
 /* Append an AuthenticateRequest. */
 void credentials_request(struct buffer *out);
 /* Take its answer. False: the log-in has failed. */

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* side.c: see side.h. */
+#include "side.h"
+
+#include "cli/connection/credentials.h"
+
+#include <string.h>
+
+_Static_assert(SIDES <= CREDENTIALS_SETS, "each side has its own credentials");
+
+static bool is_plain(const struct cli_arguments *a)
+{
+    for (size_t i = 0; i < a->endpoint_count; i++) {
+        if (a->schemes[i] != SCHEME_HTTP) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The word is [USER@]ENDPOINTS or [USER@]FILE. Endpoints have a colon. */
+static enum cli_exit take_word(struct side *side, const char *word)
+{
+    struct cli_arguments *a = &side->arguments;
+    const char *at = memrchr(word, '@', strcspn(word, "/"));
+    if (at != NULL) {
+        a->user = side->user = mem_strdup(word);
+        side->user[at - word] = '\0';
+        if (at == word || strchr(side->user, ':') != NULL) {
+            return cli_misuse(a, "expected only the name of a user before @; give the password with --password-file");
+        }
+        word = at + 1;
+    }
+    char why[USAGE_PROBLEM_MAX];
+    bool is_file = word[0] != '\0' && strchr(word, ':') == NULL;
+    if (!is_file && !cli_take_endpoints(word, a, why)) {
+        struct problem problem;
+        problem_set(&problem, "%c %s", "AB"[side->number], why);
+        return cli_misuse(a, problem.text);
+    }
+    a->endpoints_given = !is_file;
+    if (is_file || is_plain(a)) { /* the options for TLS are meant for the other side */
+        a->ca_file = a->cert_file = a->key_file = a->server_name = a->node_config = NULL;
+        a->user_config = is_file ? word : NULL;
+    }
+    return CLI_OK;
+}
+
+enum cli_exit side_begin_both(struct side sides[SIDES], const struct cli_arguments *arguments)
+{
+    enum cli_exit code = CLI_OK;
+    for (size_t i = 0; i < SIDES; i++) {
+        sides[i].number = i;
+        sides[i].arguments = *arguments;
+        sides[i].session.arguments = &sides[i].arguments;
+        code = code == CLI_OK ? take_word(&sides[i], arguments->words[1 + i]) : code;
+    }
+    bool share_user = sides[0].user == NULL && sides[1].user == NULL;
+    for (size_t i = 0; code == CLI_OK && i < SIDES; i++) {
+        struct cli_arguments *a = &sides[i].arguments;
+        if (share_user && i > 0) { /* a terminal or a pipe gives the password only once */
+            a->password = credentials_password();
+        } else if (!share_user && a->user == NULL) {
+            a->password_file = a->password = NULL;
+        }
+        credentials_select(i);
+        code = credentials_begin(a);
+    }
+    return code;
+}
+
+void side_end(struct side *side)
+{
+    credentials_select(side->number);
+    cli_session_close(&side->session);
+    credentials_end();
+    mem_free(side->user);
+}
+
+bool side_try(struct side *side, enum method_kind method, const ProtobufCMessage *request, const char *expected,
+              void *response)
+{
+    credentials_select(side->number);
+    side->session.expected_refusal = expected;
+    return cli_call(&side->session, method, request, CLI_READ, response) == CLI_OK;
+}
+
+bool side_call(struct side *side, enum method_kind method, const ProtobufCMessage *request, void *response)
+{
+    return side_try(side, method, request, NULL, response);
+}
+
+bool side_greet(struct side *side)
+{
+    Etcdserverpb__RangeRequest request;
+    Etcdserverpb__RangeResponse *response = NULL;
+    etcdserverpb__range_request__init(&request);
+    request.key = cli_binary(view_of_text("/")); /* every version of kine can count this range */
+    request.range_end = cli_binary(view_of_text("0"));
+    request.count_only = true;
+    if (!side_call(side, METHOD_RANGE, &request.base, &response)) {
+        return false;
+    }
+    side->revision = cli_revision_of(response->header);
+    side->cluster_id = response->header != NULL ? response->header->cluster_id : 0;
+    cli_free(response);
+    if (side->revision <= 0) {
+        (void)cli_unreadable();
+        return false;
+    }
+    side->is_kine = side->cluster_id == 0 && !side_try(side, METHOD_LEASE_LEASES, NULL, "", NULL) &&
+                    strstr(side->session.answer.message, "is not supported") != NULL;
+    return true;
+}
+
+/* A checksum of the client addresses of all members, in any order. 0: unknown. */
+static uint64_t addresses_checksum(struct side *side)
+{
+    Etcdserverpb__MemberListResponse *list = NULL;
+    uint64_t sum = 0;
+    if (side_try(side, METHOD_MEMBER_LIST, NULL, "", &list)) {
+        for (size_t i = 0; i < list->n_members; i++) {
+            for (size_t k = 0; k < list->members[i]->n_clienturls; k++) {
+                sum += checksum64(view_of_text(list->members[i]->clienturls[k]));
+            }
+        }
+    }
+    cli_free(list);
+    return sum;
+}
+
+/* The id alone does not tell: etcd computes it from its flags, so all stores with the default peer address have the same one. */
+bool side_is_one_cluster(struct side sides[SIDES])
+{
+    if (sides[0].cluster_id != sides[1].cluster_id) {
+        return false;
+    }
+    uint64_t a = addresses_checksum(&sides[0]), b = addresses_checksum(&sides[1]);
+    return a == b || a == 0 || b == 0;
+}
