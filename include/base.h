@@ -137,6 +137,7 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
     X(ERR_TOKEN_INVALID, "invalid auth token")                                            \
     X(ERR_TOKEN_OLD, "revision of auth store is old")                                     \
     X(ERR_NO_PASSWORD, "the user has no password")                                        \
+    X(ERR_NO_SIGNING_KEY, "this node has only a public key, and makes no tokens")         \
     X(ERR_AUTH_NAME, "invalid name of a user or role")                                    \
     X(ERR_PASSWORD_FORM, "invalid password")                                              \
     X(ERR_HASH_FORM, "invalid hash of a password")                                        \

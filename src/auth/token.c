@@ -131,16 +131,13 @@ static bool read_simple(const struct auth *auth, const char *token, struct auth_
 
 /* ---- JSON Web Tokens ------------------------------------------------------------------------------ */
 
-static const jwt_alg_t algorithms[] = {
-    [TOKEN_RS256] = JWT_ALG_RS256, [TOKEN_ES256] = JWT_ALG_ES256, [TOKEN_HS256] = JWT_ALG_HS256};
-
 static char *make_jwt(const struct token_keys *keys, const struct auth_login *claims)
 {
     jwt_t *jwt = NULL;
     bool built = jwt_new(&jwt) == 0 && jwt_add_grant(jwt, "username", claims->user) == 0 &&
                  jwt_add_grant_int(jwt, "revision", (long)claims->revision) == 0 &&
                  jwt_add_grant_int(jwt, "exp", (long)claims->expires_s + 1) == 0 &&
-                 jwt_set_alg(jwt, algorithms[keys->kind], keys->signing, (int)keys->signing_size) == 0;
+                 jwt_set_alg(jwt, jwt_str_alg(keys->algorithm), keys->signing, (int)keys->signing_size) == 0;
     char *text = built ? jwt_encode_str(jwt) : NULL;
     ASSERT(text != NULL); /* token_keys_load has checked the key */
     char *token = mem_strdup(text);
@@ -196,7 +193,7 @@ static bool read_claims(const json_t *claims, struct auth_login *out)
 static bool read_jwt(const struct token_keys *keys, const char *token, struct auth_login *out)
 {
     jwt_t *jwt = NULL;
-    if (!names_algorithm(token, algorithms[keys->kind]) ||
+    if (!names_algorithm(token, jwt_str_alg(keys->algorithm)) ||
         jwt_decode(&jwt, token, keys->checking, (int)keys->checking_size) != 0) {
         return false;
     }

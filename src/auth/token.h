@@ -18,11 +18,13 @@
 #define TOKEN_MAX     4096
 #define TOKEN_KEY_MAX 8192 /* enough for an RSA key of 8192 bits in PEM */
 
-enum token_kind { TOKEN_SIMPLE, TOKEN_RS256, TOKEN_ES256, TOKEN_HS256 };
+enum token_kind { TOKEN_SIMPLE, TOKEN_RSA, TOKEN_ECDSA, TOKEN_HMAC };
 
 /* Has no pointers, so each actor keeps a copy. Zero-initialised: simple tokens with a fixed key, for tests. */
 struct token_keys {
     enum token_kind kind;
+    char algorithm[sizeof("RS256")]; /* of JSON Web Tokens */
+    bool only_checks;                /* the key is a public one */
     size_t signing_size, checking_size;
     uint8_t signing[TOKEN_KEY_MAX], checking[TOKEN_KEY_MAX];
 };
@@ -31,14 +33,14 @@ struct token_keys {
  * Reads the key for a kind of tokens, or draws one for simple tokens.
  *
  * kind     as in the configuration; "" is "simple"
- * path     a private key in PEM, or the secret of HS256; "" for simple tokens
+ * path     a private key, public key or certificate in PEM, or the secret of an HMAC; "" for simple tokens
  * problem  on ERR_CONFIG: what is wrong, and what is expected
  */
 MUST_USE enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, struct problem *problem);
 
 /* The public key that checks the simple tokens of these keys. */
 void token_signer(const struct token_keys *keys, uint8_t out[AUTH_SIGNER_BYTES]);
-/* hash: of the user's password. Free the token with mem_free. */
+/* Not for keys with only_checks. hash: of the user's password. Free the token with mem_free. */
 char *token_make(const struct token_keys *keys, const struct auth_login *claims, const char *hash);
 /* True if the signature is right. The caller checks the revision and the times. */
 MUST_USE bool token_read(const struct token_keys *keys, const struct auth *auth, struct view token,

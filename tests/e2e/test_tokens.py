@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """JSON Web Tokens as another library sees them, wrong keys in the configuration, and the audit log."""
+import hmac
 import json
 import os
+import time
 import unittest
 
 import jwt
@@ -9,12 +11,17 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 import cluster as e2e
+import secured
 import web
 from users import BAD_TOKEN, User, basic, refusal
 
 
 def pem(key):
     return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+
+
+def public_pem(key, form=serialization.PublicFormat.SubjectPublicKeyInfo):
+    return key.public_key().public_bytes(serialization.Encoding.PEM, form)
 
 
 class OneNode(unittest.TestCase):
@@ -79,11 +86,59 @@ class Tokens(OneNode):
     def test_hs256(self):
         self.check("HS256", b"s" * 32, b"s" * 32)
 
+    def test_longer_hashes(self):
+        key = rsa.generate_private_key(65537, 2048)
+        pairs = {"RS384": key, "RS512": key, "ES384": ec.generate_private_key(ec.SECP384R1()),
+                 "ES512": ec.generate_private_key(ec.SECP521R1())}
+        for kind, private, public in [*[(kind, pem(key), key.public_key()) for kind, key in pairs.items()],
+                                      ("HS384", b"s" * 48, b"s" * 48), ("HS512", b"s" * 64, b"s" * 64)]:
+            with self.subTest(kind):
+                self.setUp()
+                self.check(kind, private, public)
+
+    def check_public(self, kind, key, public):
+        """Returns a client and the claims of a valid token."""
+        self.configure(kind, public, 0o644)
+        self.cluster.start()
+        root = self.enterContext(User(self.node.client_address))
+        self.assertEqual(refusal(root.enable), "auth: token signing attempted with verify-only key")
+        self.assertIn("authentication failed", refusal(root.auth, "Authenticate", name="root", password="wrong"))
+        claims = {"username": "root", "revision": root.auth("AuthStatus").authRevision, "exp": int(time.time()) + 3600}
+        text = jwt.encode(claims, "x", "HS256").rpartition(".")[0]
+        with_public_key = text + "." + jwt.utils.base64url_encode(hmac.digest(public, text.encode(), "sha256")).decode()
+        for root.token in (with_public_key, jwt.encode(claims, None, "none"), jwt.encode(claims, key, kind[:2] + "512")):
+            self.assertEqual(refusal(root.put, "k", "v"), BAD_TOKEN)
+        root.token = jwt.encode(claims, key, kind)
+        root.put("k", "v")
+        self.assertEqual(web.ask(self.node.client_address, "GET", "/kv/k", headers=basic("root")).status, 200)
+        return root, claims
+
+    def test_a_public_key_checks_tokens_also_after_a_reload(self):
+        key = rsa.generate_private_key(65537, 2048)
+        root, claims = self.check_public("RS256", key, public_pem(key))
+        secured.must(e2e.HOLDFASTD, "--reload", str(self.node.pid))
+        for signer, expected in (key, None), (rsa.generate_private_key(65537, 2048), BAD_TOKEN):
+            root.token = jwt.encode({**claims, "nbf": 1}, signer, "RS256")
+            self.assertEqual(refusal(root.put, "k", "v"), expected)
+
+    def test_a_public_key_in_pkcs1(self):
+        key = rsa.generate_private_key(65537, 2048)
+        self.check_public("RS256", key, public_pem(key, serialization.PublicFormat.PKCS1))
+
+    def test_a_public_key_in_a_certificate(self):
+        key = ec.generate_private_key(ec.SECP256R1())
+        self.configure("ES256", pem(key))
+        self.check_public("ES256", key, secured.must("openssl", "req", "-x509", "-key", self.path, "-subj", "/CN=issuer").encode())
+
     def test_wrong_keys_are_named(self):
         p384 = pem(ec.generate_private_key(ec.SECP384R1()))
+        public = public_pem(ec.generate_private_key(ec.SECP256R1()))
         for kind, key, mode, text in [("HS256", b"short", 0o600, "at least 32 bytes"), ("HS256", b"s" * 32, 0o644, "chmod o="),
                                       ("RS256", p384, 0o600, "an RSA key"), ("ES256", p384, 0o600, "P-256"),
                                       ("ES256", b"text", 0o600, "in PEM"), ("jwt", b"", 0o600, "expected simple, RS256"),
+                                      ("HS256", public, 0o600, "no secret"), ("RS256", public, 0o644, "an RSA key"),
+                                      ("ES256", public, 0o646, "chmod o="), ("ES384", public + p384, 0o644, "chmod o="),
+                                      ("ES256", public[:60], 0o644, "in PEM"), ("HS512", b"s" * 63, 0o600, "at least 64 bytes"),
                                       ("simple", b"", 0o600, "use no key")]:
             self.configure(kind, key, mode)
             code, _, err = e2e.run([e2e.HOLDFASTD, "--check-config", self.node.config_path])

@@ -17,7 +17,8 @@ static void load_row(void *context, struct view name, struct view value)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct token_keys simple;
-    static const struct token_keys jwt = {.kind = TOKEN_HS256, .checking_size = 32, .checking = "a secret"};
+    static const struct token_keys jwt = {
+        .kind = TOKEN_HMAC, .algorithm = "HS256", .checking_size = 32, .checking = "a secret"};
     static const char *const rows[] = {"auth", "auth/user/b", "auth/role/b"};
     const struct auth_writer writer = {.write = load_row};
     struct auth_request request;

@@ -182,6 +182,8 @@ struct rpc_error rpc_error_of(enum err error)
         return (struct rpc_error){CODE_INVALID, "etcdserver: revision of auth store is old"};
     case ERR_NO_PASSWORD:
         return (struct rpc_error){CODE_UNKNOWN, "auth: authentication failed, password was given for no password user"};
+    case ERR_NO_SIGNING_KEY:
+        return (struct rpc_error){CODE_UNKNOWN, "auth: token signing attempted with verify-only key"};
     case ERR_AUTH_NAME:
         return (struct rpc_error){CODE_INVALID,
                                   "holdfast: a name of a user or role is UTF-8 text of at most 255 bytes"};

@@ -57,8 +57,8 @@ static void digest_of(const struct password_job *job, uint8_t digest[SHA256_BYTE
 
 static void answer(const struct password_actor *a, struct password_job *job, enum err error)
 {
-    job->error = error;
-    if (error == OK && job->want_token) {
+    job->error = error == OK && job->want_token && a->keys.only_checks ? ERR_NO_SIGNING_KEY : error;
+    if (job->error == OK && job->want_token) {
         job->token = token_make(&a->keys, &job->login, job->hash);
     }
     job->base.kind = CLIENT_PASSWORD;

@@ -177,7 +177,7 @@ static enum err read_token(struct client_actor *a, struct caller *caller, const 
         sessions_put(s, digest, &caller->login);
         return OK;
     }
-    if (a->token_keys.kind == TOKEN_RS256 || a->token_keys.kind == TOKEN_ES256) {
+    if (a->token_keys.kind == TOKEN_RSA || a->token_keys.kind == TOKEN_ECDSA) {
         s->wrong_count++;
         sessions_put(s, digest, &(struct auth_login){0});
     }

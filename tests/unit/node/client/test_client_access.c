@@ -190,7 +190,7 @@ static void calls_without_a_user_get_a_share_of_the_bytes(void)
 
 static void wrong_signatures_are_checked_once_and_only_some_in_a_second(void)
 {
-    begin(TOKEN_ES256);
+    begin(TOKEN_ECDSA);
     int32_t id = call("/etcdserverpb.Auth/Authenticate", VIEW("\x0a\x01u"));
     answer(p.actors.raft, QUERY_REVISION, NULL);
     struct password_job *job = (struct password_job *)harness_take(p.actors.password);
