@@ -116,6 +116,15 @@ class Sides(Compare):
             self.assertEqual(report["a"]["keys"], node.range("\0", "\0").count)
         self.assertIn("A and B are one cluster", self.compare(TROUBLE, nodes[0].address, nodes[1].address)[-2])
 
+    def test_a_proxy_and_its_store_are_one_cluster(self):
+        store, = self.holdfast()
+        address = f"127.0.0.1:{e2e.free_port()}"
+        proxy = ctl.Running([etcd.ETCD, "grpc-proxy", "start", "--endpoints", store.address, "--listen-addr", address,
+                             "--advertise-client-url", address])
+        self.addCleanup(proxy.close)
+        self.enterContext(User(address)).put("k", "v")
+        self.assertIn("A and B are one cluster", self.compare(TROUBLE, address, store.address)[-2])
+
     def test_wrong_sides_are_named(self):
         down = f"127.0.0.1:{e2e.free_port()}"
         for side, text in [("", "B names no address"), ("127.0.0.1:port", "B has"), ("no-such.conf", "no-such.conf"),
@@ -142,7 +151,7 @@ class Listed(ctl.Fake):
         yield b""
 
     def members(self, *_):
-        yield rpc.proto("rpc").MemberListResponse(members=[{"clientURLs": [self.address]}]).SerializeToString()
+        yield rpc.proto("rpc").MemberListResponse(members=[{"ID": 1, "clientURLs": [self.address]}]).SerializeToString()
 
     def range(self, requests, context):
         request = rpc.proto("rpc").RangeRequest.FromString(next(requests))

@@ -120,7 +120,8 @@ static uint64_t addresses_checksum(struct side *side)
     uint64_t sum = 0;
     if (side_try(side, METHOD_MEMBER_LIST, NULL, "", &list)) {
         for (size_t i = 0; i < list->n_members; i++) {
-            for (size_t k = 0; k < list->members[i]->n_clienturls; k++) {
+            bool is_proxy = list->members[i]->id == 0 && !side->is_kine; /* etcd's grpc-proxy lists only itself */
+            for (size_t k = 0; !is_proxy && k < list->members[i]->n_clienturls; k++) {
                 sum += checksum64(view_of_text(list->members[i]->clienturls[k]));
             }
         }
