@@ -11,7 +11,7 @@ OUT     := $(BUILD)/$(MODE)
 PREFIX  ?= /usr
 VERSION := $(shell sed -n '1p' VERSION 2>/dev/null || echo 0.0.0)
 
-PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd libxxhash libssl libcrypto libxcrypt libjwt zlib
+PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd libxxhash libssl libcrypto libxcrypt libjwt zlib yaml-0.1
 PKG_CONFIG ?= pkg-config
 PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
@@ -49,7 +49,7 @@ LDFLAGS_NODE := $(LDFLAGS_ALL) $(or $(LTO),$(NO_LTO))
 LDFLAGS_ALL += $(NO_LTO)
 
 # The folders of src/ that become libraries. A library uses only those to its right; the linker checks that (`layers`).
-LIBRARIES := node api net pilot kv store auth raft config partition command actor usage base
+LIBRARIES := dropin node api net pilot kv store auth raft config partition command actor usage base
 LIBRARY_FILES := $(foreach name,$(LIBRARIES),$(OUT)/lib$(name).a)
 
 PROTOS    := $(wildcard src/api/proto/*.proto)
@@ -72,7 +72,7 @@ Q := $(if $(V),,@)
 say = @printf '  %-4s %s\n' $(1) $(2)
 
 .PHONY: all clean
-all: $(OUT)/holdfastd $(OUT)/holdfastctl texts
+all: $(OUT)/holdfastd $(OUT)/holdfastctl $(OUT)/holdfast-etcd texts
 
 define library_rule
 $(OUT)/lib$(1).a: $(call folder_objects,$(1)) $(if $(filter api,$(1)),$(PROTO_O) $(OUT)/gen/web_files.o) $(call folders_of,src/$(1))
@@ -105,8 +105,12 @@ $(OUT)/holdfastctl: $(call folder_objects,cli) $(CTL_LIBS) $(call folders_of,src
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(call folder_objects,cli) $(CTL_LIBS) $(PKG_LIBS) $(CTL_PKG_LIBS)
 
+$(OUT)/holdfast-etcd: $(OUT)/src/holdfast_etcd.o $(CTL_LIBS)
+	$(call say,LD,$@)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS)
+
 # Manual pages and completions, from the tables of the command lines and of the configuration.
-MAN_PAGES   := holdfastctl.1 holdfastd.8 holdfast.conf.5
+MAN_PAGES   := holdfastctl.1 holdfastd.8 holdfast-etcd.8 holdfast.conf.5
 COMPLETIONS := $(foreach shell,bash zsh fish,holdfastctl.$(shell) holdfastd.$(shell))
 .PHONY: texts
 texts: $(addprefix $(OUT)/man/,$(MAN_PAGES)) $(addprefix $(OUT)/completions/,$(COMPLETIONS))
@@ -219,7 +223,7 @@ prove-five:
 # Debian's zsh has its own folder below /usr; below /usr/local all zsh use the same one.
 ZSH_FOLDER := $(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
 # Everything that is installed: RIGHTS:FILE:PLACE below PREFIX
-INSTALLED := 755:$(OUT)/holdfastd:bin/holdfastd 755:$(OUT)/holdfastctl:bin/holdfastctl \
+INSTALLED := 755:$(OUT)/holdfastd:bin/holdfastd 755:$(OUT)/holdfastctl:bin/holdfastctl 755:$(OUT)/holdfast-etcd:bin/holdfast-etcd \
 	644:systemd/holdfastd.service:lib/systemd/system/holdfastd.service \
 	644:systemd/holdfastd@.service:lib/systemd/system/holdfastd@.service \
 	644:systemd/holdfast-backup.service:lib/systemd/system/holdfast-backup.service \

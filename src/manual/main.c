@@ -3,6 +3,7 @@
 #include "manual/pages.h"
 
 #include "cli/cli.h"
+#include "dropin/dropin.h"
 #include "usage/holdfastd.h"
 
 #include <string.h>
@@ -15,6 +16,8 @@ int main(int argc, char **argv)
         page_program(&cli_program, stdout);
     } else if (strcmp(page, "holdfastd.8") == 0) {
         page_program(&daemon_program, stdout);
+    } else if (strcmp(page, "holdfast-etcd.8") == 0) {
+        page_program(&dropin_program, stdout);
     } else if (strcmp(page, "holdfast.conf.5") == 0 && argc == 3 && (sample = fopen(argv[2], "re")) != NULL) {
         page_configuration(sample, stdout);
         (void)fclose(sample);

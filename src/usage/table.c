@@ -4,13 +4,13 @@
 
 #include <string.h>
 
-#define USER_COMMAND "[-- COMMAND...]"
+#define USER_COMMAND "[-- " /* as in "[-- COMMAND...]" */
 
 bool usage_argument_next(const char **text, struct usage_argument *out)
 {
     *text += strspn(*text, " ");
     size_t size = strcspn(*text, " ");
-    if (size == 0 || strcmp(*text, USER_COMMAND) == 0) {
+    if (size == 0 || strncmp(*text, USER_COMMAND, strlen(USER_COMMAND)) == 0) {
         return false;
     }
     const char *from = *text;

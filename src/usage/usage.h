@@ -13,6 +13,7 @@
  *   --plan|--force  required options: shown here, checked by the command
  *   [-- COMMAND...] a command to run follows "--"; for commands without this, arguments that begin with "-" may
  *                   follow "--"
+ *   [-- FLAG...]    the same for the flags of another program
  */
 #ifndef HOLDFAST_USAGE_H
 #define HOLDFAST_USAGE_H

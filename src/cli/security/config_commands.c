@@ -15,6 +15,7 @@
  */
 #include "certs_commands.h"
 #include "certs_files.h"
+#include "dropin/dropin.h"
 #include "holdfast.pb-c.h"
 #include "net/tls_context.h"
 #include "text.h"
@@ -377,5 +378,29 @@ int command_config_show(const struct cli_arguments *arguments)
         print_bytes(cli_view(&answer->text));
     }
     cli_free(answer);
+    return code;
+}
+
+int command_config_from_etcd(const struct cli_arguments *arguments)
+{
+    char *const none[] = {NULL};
+    char *const *flags = arguments->command != NULL ? arguments->command : none;
+    flags += flags[0] != NULL && strcmp(basename(flags[0]), "etcd") == 0; /* a whole command line was pasted */
+    struct dropin *d = dropin_create("holdfastctl");
+    enum dropin_request request = DROPIN_START;
+    const char *config = NULL;
+    int code = CLI_OK;
+    if (!dropin_read_flags(d, flags, &request)) {
+        code = CLI_USAGE;
+    } else if (request != DROPIN_START) {
+        dropin_print_flags(stdout);
+    } else if (dropin_read_rest(d, arguments->word_count > 2 ? arguments->words[2] : NULL) &&
+               dropin_translate(d, &config)) {
+        dropin_report(d, true);
+        fputs(config, stdout);
+    } else {
+        code = CLI_FAILED;
+    }
+    dropin_free(d);
     return code;
 }

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * dropin_internal.h: shared by the files of this folder. All texts live until dropin_free. After dropin_refuse the work may go on
+ * with what it has: only the first mistake is printed, and the entrances of dropin.h return false.
+ */
+#ifndef HOLDFAST_DROPIN_INTERNAL_H
+#define HOLDFAST_DROPIN_INTERNAL_H
+
+#include "dropin/dropin.h"
+#include "dropin/flags.h"
+
+#define OWN_PREFIX "HOLDFAST_SET_" /* of variables that set a key of holdfast */
+#define BLANKS     " \t\r\n"
+
+struct texts {
+    const char **items;
+    size_t count, capacity;
+};
+
+/* The value of one flag of etcd, or of a variable with OWN_PREFIX. */
+struct setting {
+    const struct flag *flag; /* NULL for such a variable */
+    bool given;
+    const char *source;  /* as the operator wrote it: "--name", "ETCD_NAME", "name (etcd.yml:3)" */
+    const char *value;   /* or etcd's default, or ""; a boolean is "true" or "" */
+    const char *outcome; /* for the report; NULL: it has set no key */
+    const char *warning; /* how it differs from etcd, or NULL */
+};
+
+/* The value of one key of holdfast. */
+struct choice {
+    const char *value;    /* in the syntax of libconfig; NULL: the key keeps its default */
+    struct setting *from; /* NULL: etcd always behaves so */
+};
+
+struct dropin {
+    const char *program;
+    bool failed;
+    struct texts owned;
+    struct setting *settings;         /* indexed as flag_table */
+    struct setting *own;              /* indexed as config_keys */
+    struct choice *choices;           /* the same; the key members.name stands for the whole list */
+    struct texts unknown, overridden; /* sources that etcd ignores, too */
+    struct texts other_peers;         /* addresses of the other listed members */
+    bool client_tls, peer_tls;
+};
+
+/* ---- dropin.c: texts and mistakes ----------------------------------------------------------------------- */
+
+char *dropin_format(struct dropin *d, const char *format, ...) PRINTF_LIKE(2, 3);
+void texts_add(struct texts *list, const char *text);
+bool texts_have(const struct texts *list, const char *text);
+const char *texts_join(struct dropin *d, const struct texts *list, const char *between);
+/* Takes the next part of a list from *rest, without the blanks around it. Skips empty parts. NULL at the end. */
+char *dropin_next(struct dropin *d, const char **rest, const char *separators);
+char *dropin_lower(struct dropin *d, const char *text);
+/* The text after the prefix; NULL: it begins otherwise. */
+const char *dropin_after(const char *text, const char *prefix);
+/* Writes control characters and broken UTF-8 as \xNN, and a backslash before each character of `special`. */
+const char *dropin_escape(struct dropin *d, const char *text, const char *special);
+/* A relative path begins at the working directory. */
+const char *dropin_absolute(struct dropin *d, const char *path);
+/* The whole text of a small file. NULL: it is refused. */
+const char *dropin_read_file(struct dropin *d, const char *path);
+/* Prints "PROGRAM: SUBJECT: TEXT" to standard error, escaped. */
+void dropin_say(struct dropin *d, const char *subject, const char *text);
+void dropin_refuse(struct dropin *d, const char *source, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/* ---- settings*.c ---------------------------------------------------------------------------------------- */
+
+/* The flag must be in the table. */
+struct setting *settings_get(struct dropin *d, const char *name);
+/* An empty value brings back the default. */
+void settings_put(struct dropin *d, const struct flag *flag, const char *source, const char *value);
+void settings_reset(struct dropin *d);
+bool setting_is_default(const struct setting *s);
+/* Adds NAME=VALUE for each variable of the file. */
+void settings_read_variables(struct dropin *d, const char *path, struct texts *out);
+void settings_read_yaml(struct dropin *d, const char *path);
+
+/* ---- translate*.c --------------------------------------------------------------------------------------- */
+
+/* Sets the keys of addresses and members, and d->client_tls and d->peer_tls, which translate_security needs. */
+void translate_addresses(struct dropin *d);
+/* Makes an empty node join the other listed members, and never create a cluster. */
+void translate_join(struct dropin *d);
+void translate_security(struct dropin *d);
+/* These return 0 if they refuse the text. */
+uint64_t translate_number(struct dropin *d, const struct setting *s);
+uint64_t translate_duration_ms(struct dropin *d, const struct setting *s, const char *text);
+
+/* ---- output.c ------------------------------------------------------------------------------------------- */
+
+/* The place of "group.key" in config_keys. The key must exist. */
+size_t output_find(const char *key);
+/* A text in the syntax of libconfig. */
+const char *output_quote(struct dropin *d, const char *text);
+/* These choose the value of a key; see struct choice. A later call replaces the value. */
+void output_set(struct dropin *d, const char *key, struct setting *from, const char *value);
+void output_text(struct dropin *d, const char *key, struct setting *from, const char *text);
+void output_number(struct dropin *d, const char *key, struct setting *from, uint64_t number);
+/* The text of the configuration. Refuses the setting behind a key that holdfastd would refuse. */
+const char *output_config(struct dropin *d);
+
+#endif

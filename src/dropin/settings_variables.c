@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * settings_variables.c: reads a file such as /etc/default/etcd, as systemd reads an EnvironmentFile. A line may also begin with
+ * "export". Nothing is run or expanded. Where a shell would read another value than systemd, the line is refused.
+ */
+#include "dropin/dropin_internal.h"
+
+#include <string.h>
+
+#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+
+/* Appends the value at *text, and moves *text to the end of its last line. Returns what is wrong, or NULL. */
+static const char *read_value(const char **text, struct buffer *out)
+{
+    const char *at = *text + strspn(*text, " \t");
+    char quote = '\0';
+    size_t kept = out->size; /* without blanks at the end */
+    for (; *at != '\0' && (*at != '\n' || quote != '\0'); at++) {
+        if (*at == quote) {
+            quote = '\0';
+        } else if (quote == '\0' && (*at == '"' || *at == '\'')) {
+            quote = *at;
+        } else if (*at == '\\' && at[1] != '\0' &&
+                   (quote == '\0' || (quote == '"' && strchr("\"\\$`\n", at[1]) != NULL))) {
+            at++;
+            buffer_append(out, at, *at != '\n' ? 1 : 0);
+            kept = out->size;
+        } else if (quote != '\'' && (*at == '$' || *at == '`')) {
+            return "a shell would expand this value, and systemd would not; expected the value itself, or single quotes";
+        } else if (quote == '\0' && *at == '#' && strchr(BLANKS, at[-1]) != NULL) {
+            return "systemd takes a comment after a value as a part of it; expected the comment on a line of its own";
+        } else {
+            buffer_append(out, at, 1);
+            kept = quote != '\0' || strchr(BLANKS, *at) == NULL ? out->size : kept;
+        }
+    }
+    out->size = kept;
+    *text = at;
+    return quote != '\0' ? "a quote is not closed" : NULL;
+}
+
+/* The same for NAME=VALUE. */
+static const char *read_assignment(const char **text, struct buffer *out)
+{
+    const char *exported = dropin_after(*text, "export ");
+    const char *name = exported != NULL ? exported + strspn(exported, " \t") : *text;
+    size_t size = strspn(name, NAME_CHARACTERS);
+    const char *equals = name + size + strspn(name + size, " \t");
+    if (size == 0 || *equals != '=') {
+        return "expected NAME=VALUE; give a YAML file as -- --config-file FILE";
+    }
+    buffer_append(out, name, size);
+    buffer_u8(out, '=');
+    *text = equals + 1;
+    return read_value(text, out);
+}
+
+void settings_read_variables(struct dropin *d, const char *path, struct texts *out)
+{
+    const char *at = dropin_read_file(d, path), *counted = at;
+    unsigned line = 1;
+    while (!d->failed && *(at += strspn(at, BLANKS)) != '\0') {
+        for (; counted < at; counted++) {
+            line += *counted == '\n';
+        }
+        if (*at == '#' || *at == ';') {
+            at += strcspn(at, "\n");
+            continue;
+        }
+        struct buffer variable = {0};
+        const char *mistake = read_assignment(&at, &variable);
+        if (mistake != NULL) {
+            dropin_refuse(d, dropin_format(d, "%s:%u", path, line), "%s", mistake);
+        } else {
+            buffer_u8(&variable, 0);
+            texts_add(out, dropin_format(d, "%s", (const char *)variable.data));
+        }
+        buffer_free(&variable);
+    }
+}

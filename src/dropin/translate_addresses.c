@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* translate_addresses.c: etcd's names and URLs become the listen addresses, the members, and the rules for membership. */
+#include "dropin/dropin_internal.h"
+
+#include "config.h"
+#include "text.h"
+
+#include <string.h>
+
+#define NAME_KEPT_MAX (MEMBER_NAME_MAX - 9) /* leaves room for a dash and a checksum */
+
+struct url {
+    bool tls, is_socket;
+    const char *address; /* host:port, or the whole URL of a Unix socket */
+};
+
+/* etcd takes any text as a name or token. The checksum keeps different texts apart. Stored names depend on this rule. */
+static const char *name_for(struct dropin *d, const char *text)
+{
+    if (text_is_name(text) && strlen(text) <= MEMBER_NAME_MAX) {
+        return text;
+    }
+    char *name = dropin_format(d, "%.*s-%08" PRIx32, NAME_KEPT_MAX, text, checksum32(view_of_text(text)));
+    for (char *at = name; *at != '\0'; at++) {
+        if (!text_is_name((char[]){*at, '\0'})) {
+            *at = '_';
+        }
+    }
+    return name;
+}
+
+static const char *translate_name(struct dropin *d, const char *flag)
+{
+    struct setting *s = settings_get(d, flag);
+    const char *name = name_for(d, s->value);
+    if (name != s->value) {
+        s->warning = dropin_format(d, "becomes %s, because a name has up to %d letters, digits, '.', '_' and '-'", name,
+                                   MEMBER_NAME_MAX);
+    }
+    output_text(d, s->flag->text, s, name);
+    return name;
+}
+
+/* ---- URLs ----------------------------------------------------------------------------------------------- */
+
+static struct url read_url(struct dropin *d, const struct setting *s, const char *text)
+{
+    int size = (int)strcspn(text, ":");
+    int scheme = usage_choice(dropin_lower(d, dropin_format(d, "%.*s", size, text)), "http|https|unix|unixs");
+    struct url url = {.tls = scheme % 2 == 1, .is_socket = scheme >= 2, .address = text};
+    const char *rest = dropin_after(text + size, "://");
+    char host[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port = 0;
+    if (rest != NULL && !url.is_socket) {
+        url.address = rest[0] == ':' ? dropin_format(d, "0.0.0.0%s", rest) : rest;
+    }
+    if (scheme < 0 || rest == NULL || (!url.is_socket && address_split(url.address, host, sizeof(host), &port) != OK)) {
+        dropin_refuse(
+            d, s->source,
+            "\"%s\" is malformed; expected http://HOST:PORT or https://HOST:PORT, with a port of 1 to 65535 and no path",
+            text);
+    }
+    return url;
+}
+
+/* Takes the next URL of the setting from *rest. False at the end, and after a mistake. */
+static bool next_url(struct dropin *d, const struct setting *s, const char **rest, struct url *out)
+{
+    bool first = *rest == s->value;
+    const char *text = dropin_next(d, rest, ",");
+    if (text == NULL && !(first && s->given)) {
+        return false;
+    }
+    *out = read_url(d, s, text != NULL ? text : s->value);
+    return !d->failed;
+}
+
+static bool has_tls(struct dropin *d, const struct setting *s)
+{
+    struct url url;
+    for (const char *rest = s->value; next_url(d, s, &rest, &url);) {
+        if (url.tls) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* etcd lets a member advertise 0.0.0.0. A program that dials it reaches its own machine. */
+static const char *dialled(struct dropin *d, const char *address)
+{
+    return address_is_unspecified(address) ? dropin_format(d, "127.0.0.1%s", strrchr(address, ':')) : address;
+}
+
+static void check_peer_url(struct dropin *d, const struct setting *s, const struct url *url)
+{
+    if (url->is_socket) {
+        dropin_refuse(d, s->source, "peers cannot use a Unix socket; expected HOST:PORT");
+    } else if (s->given && url->tls != d->peer_tls) {
+        dropin_refuse(d, s->source, "has %s, and --listen-peer-urls has %s; expected one scheme for all peers",
+                      url->tls ? "https" : "http", url->tls ? "http" : "https");
+    }
+}
+
+/* ---- listeners ------------------------------------------------------------------------------------------ */
+
+enum port { CLIENT_PORT, PEER_PORT, METRICS_PORT };
+
+static void add_listeners(struct dropin *d, struct setting *s, enum port port, struct texts *out)
+{
+    struct url url;
+    for (const char *rest = s->value; next_url(d, s, &rest, &url);) {
+        const char *local_port = dropin_after(url.address, "localhost:"); /* Go listens on its IPv4 address */
+        const char *address = local_port != NULL ? dropin_format(d, "127.0.0.1:%s", local_port) : url.address;
+        if (port == PEER_PORT) {
+            check_peer_url(d, s, &url);
+        } else if (port == METRICS_PORT && (url.tls || url.is_socket)) {
+            dropin_refuse(
+                d, s->source,
+                "is refused: the port for metrics speaks only plain HTTP; expected http://HOST:PORT. The client port has /metrics with TLS");
+        } else if (port == CLIENT_PORT && d->client_tls && !url.tls) {
+            address = url.is_socket ? address : dropin_format(d, "http://%s", address);
+            s->warning = dropin_format(d, "clients need no certificate at %s, as with etcd", address);
+        }
+        if (!texts_have(out, address)) {
+            texts_add(out, address);
+        }
+    }
+}
+
+static void translate_listeners(struct dropin *d, const char *flag, const char *key, enum port port)
+{
+    struct setting *s = settings_get(d, flag);
+    struct texts addresses = {0};
+    add_listeners(d, s, port, &addresses);
+    if (port == CLIENT_PORT) {
+        struct setting *http = settings_get(d, "listen-client-http-urls");
+        add_listeners(d, http, port, &addresses);
+        http->outcome = "in listen_client; all its addresses serve both gRPC and HTTP";
+    }
+    if (addresses.count > 0) {
+        output_text(d, key, s, texts_join(d, &addresses, ", "));
+    }
+    mem_free(addresses.items);
+}
+
+/* ---- members -------------------------------------------------------------------------------------------- */
+
+/* A member has one client address, and its scheme follows client_tls. NULL: the setting has no such URL. */
+static const char *client_address_in(struct dropin *d, const struct setting *s)
+{
+    const char *address = NULL;
+    struct url url;
+    for (const char *rest = s->value; next_url(d, s, &rest, &url);) {
+        if (address == NULL && !url.is_socket && url.tls == d->client_tls) {
+            address = dialled(d, url.address);
+        }
+    }
+    return address;
+}
+
+static const char *own_client_address(struct dropin *d)
+{
+    struct setting *s = settings_get(d, "advertise-client-urls");
+    const char *address = client_address_in(d, s);
+    bool differs = s->given && (address == NULL || strchr(s->value, ',') != NULL);
+    address = address != NULL ? address : client_address_in(d, settings_get(d, "listen-client-urls"));
+    address = address != NULL ? address : "localhost:2379";
+    s->outcome = dropin_format(d, "client = \"%s\" in members", address);
+    if (differs) {
+        s->warning = dropin_format(d, "the member advertises only %s://%s", d->client_tls ? "https" : "http", address);
+    }
+    return address;
+}
+
+struct member_list {
+    struct setting *from;
+    const char *node;
+    struct texts names, entries;
+};
+
+static void add_member(struct dropin *d, struct member_list *list, const char *name, const struct url *url)
+{
+    check_peer_url(d, list->from, url);
+    if (texts_have(&list->names, name)) {
+        list->from->warning = "only the first peer URL of a member is used";
+        return;
+    }
+    const char *peer = dialled(d, url->address), *client = "";
+    if (strcmp(name, list->node) == 0) {
+        client = dropin_format(d, " client = %s;", output_quote(d, own_client_address(d)));
+    } else {
+        texts_add(&d->other_peers, peer);
+    }
+    texts_add(&list->names, name);
+    texts_add(&list->entries, dropin_format(d, "{ name = \"%s\"; peer = %s;%s }", name, output_quote(d, peer), client));
+}
+
+static void translate_members(struct dropin *d, const char *node)
+{
+    struct setting *cluster = settings_get(d, "initial-cluster"), *own = settings_get(d, "initial-advertise-peer-urls");
+    /* etcd replaces its default list even if the operator has written it down. */
+    bool listed = cluster->given && strcmp(cluster->value, "default=http://localhost:2380") != 0;
+    struct member_list list = {.from = listed ? cluster : own, .node = node};
+    struct url url;
+    for (const char *rest = own->value; next_url(d, own, &rest, &url);) {
+        if (listed) {
+            check_peer_url(d, own, &url);
+            own->outcome = dropin_format(d, "the member's address in %s counts", cluster->source);
+        } else {
+            add_member(d, &list, node, &url);
+        }
+    }
+    const char *rest = listed ? cluster->value : "";
+    for (char *entry; !d->failed && (entry = dropin_next(d, &rest, ",")) != NULL;) {
+        char *equals = strchr(entry, '=');
+        if (equals == NULL) {
+            dropin_refuse(d, cluster->source, "\"%s\" is malformed; expected NAME=URL", entry);
+        } else if (equals != entry) { /* `member add` prints no name for other members that have not started yet */
+            *equals = '\0';
+            url = read_url(d, cluster, equals + 1);
+            add_member(d, &list, name_for(d, entry), &url);
+        }
+    }
+    if (!texts_have(&list.names, node)) {
+        const struct setting *name = settings_get(d, "name");
+        dropin_refuse(d, cluster->source, "has no member \"%s\"; expected the value of %s among the names", name->value,
+                      name->source);
+    }
+    output_set(d, "members.name", list.from, dropin_format(d, "(\n    %s\n)", texts_join(d, &list.entries, ",\n    ")));
+    list.from->outcome = dropin_format(d, "members %s", texts_join(d, &list.names, ", "));
+    mem_free(list.names.items);
+    mem_free(list.entries.items);
+}
+
+void translate_join(struct dropin *d)
+{
+    struct texts first = d->other_peers;
+    first.count = MIN(first.count, (size_t)CONFIG_JOIN_MAX);
+    if (first.count > 0) {
+        output_text(d, "join", settings_get(d, "initial-cluster-state"), texts_join(d, &first, ", "));
+    }
+}
+
+static void translate_discovery(struct dropin *d, bool joins)
+{
+    struct setting *domain = settings_get(d, "discovery-srv"), *suffix = settings_get(d, "discovery-srv-name");
+    if (domain->given && !joins) {
+        dropin_refuse(
+            d, domain->source,
+            "serves only to join; expected --initial-cluster-state=existing, or --initial-cluster for a new cluster");
+    } else if (domain->given) {
+        output_text(d, "discovery_srv", domain,
+                    dropin_format(d, "_etcd-server%s%s%s._tcp.%s", d->peer_tls ? "-ssl" : "", suffix->given ? "-" : "",
+                                  suffix->value, domain->value));
+        suffix->outcome = "in discovery_srv";
+    }
+}
+
+/* In etcd only the operator changes members. `member add` and `member promote` raise a fixed number of voters. */
+static void translate_membership(struct dropin *d)
+{
+    const struct setting *state = settings_get(d, "initial-cluster-state");
+    bool joins = strcmp(state->value, "existing") == 0;
+    if (joins) {
+        translate_join(d);
+    } else if (!setting_is_default(state)) {
+        dropin_refuse(d, state->source, "\"%s\" is no state; expected new or existing", state->value);
+    }
+    translate_discovery(d, joins);
+    if (joins || d->other_peers.count == 0) { /* here the default would be "auto", which promotes learners */
+        size_t odd = d->other_peers.count / 2 * 2 + 1;
+        output_number(d, "membership.voters", NULL, MIN(odd, (size_t)POLICY_VOTERS_MAX));
+    }
+    output_number(d, "membership.heal_after_s", NULL, POLICY_HEAL_NEVER);
+    output_number(d, "membership.remove_after_s", NULL, POLICY_REMOVE_IF_FULL);
+    output_text(d, "membership.admit", NULL, "declared");
+}
+
+void translate_addresses(struct dropin *d)
+{
+    d->client_tls =
+        has_tls(d, settings_get(d, "listen-client-urls")) || has_tls(d, settings_get(d, "listen-client-http-urls"));
+    d->peer_tls = has_tls(d, settings_get(d, "listen-peer-urls"));
+    translate_listeners(d, "listen-client-urls", "listen_client", CLIENT_PORT);
+    translate_listeners(d, "listen-peer-urls", "listen_peer", PEER_PORT);
+    translate_listeners(d, "listen-metrics-urls", "listen_metrics", METRICS_PORT);
+    (void)translate_name(d, "initial-cluster-token");
+    translate_members(d, translate_name(d, "name"));
+    translate_membership(d);
+}
