@@ -171,7 +171,7 @@ static bool file_equals(const char *path, const char *text)
 }
 
 /* An unchanged file is not written, so a node also restarts on a full disk. Each start repairs a file that a crash has cut off. */
-static void write_config(struct dropin *d, const char *path, const char *text)
+static void write_file(struct dropin *d, const char *path, const char *text)
 {
     if (file_equals(path, text)) {
         return;
@@ -207,6 +207,9 @@ enum exit_code dropin_install(struct dropin *d, const char **path)
         return taken == ERR_BUSY_FILE ? EXIT_CODE_IN_USE : EXIT_CODE_FAILURE;
     }
     *path = in_data_dir(d, DROPIN_CONFIG_NAME);
-    write_config(d, *path, text);
+    write_file(d, *path, text);
+    (void)rmdir(in_data_dir(d, "member")); /* an etcd that has failed at its first start leaves it empty */
+    write_file(d, in_data_dir(d, "member"),
+               "This directory has data of holdfast. This file keeps etcd from serving an empty store here.\n");
     return d->failed ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }

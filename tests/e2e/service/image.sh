@@ -8,7 +8,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 source_tree=$(cd "$here/../../.." && pwd)
 # shellcheck source=tests/e2e/service/base.sh
 . "$here/base.sh"
-need debootstrap podman runc git tar iptables
+need debootstrap podman runc git tar iptables openssl
 
 WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/holdfast-image-XXXXXX")
 network=holdfast-$$
@@ -35,7 +35,7 @@ export CONTAINERS_REGISTRIES_CONF=$WORK/registries.conf
 
 
 finish() {
-    for i in n1 n2 n3 squatter; do podman rm -f -t 0 "$network-$i" >/dev/null 2>&1 || true; done
+    for i in n1 n2 n3 squatter etcd; do podman rm -f -t 0 "$network-$i" >/dev/null 2>&1 || true; done
     for i in 1 2 3; do podman volume rm -f "$network-n$i" >/dev/null 2>&1 || true; done
     podman network rm -f "$network" >/dev/null 2>&1 || true
     podman rmi -af >/dev/null 2>&1 || true
@@ -81,7 +81,7 @@ ctl() { # ctl N words...: the tool of container N, asking its own node
     shift
     podman exec "$network-n$inside" holdfastctl --endpoints 127.0.0.1:2379 "$@"
 }
-logs() { for i in 1 2 3; do podman logs --tail 30 "$network-n$i" 2>&1 | sed "s/^/n$i: /"; done >&2; }
+logs() { for i in n1 n2 n3 etcd; do podman logs --tail 30 "$network-$i" 2>&1 | sed "s/^/$i: /" || true; done >&2; }
 eventually() { # bounded polling; there is no event to wait for from outside
     local left=$(($1 * 5)) what=$2
     shift 2
@@ -149,4 +149,30 @@ eventually 90 "n3, connected again, is back" gets 3 after-cut 1
 for i in 1 2 3; do podman rm -f -t 30 "$network-n$i" >/dev/null; done
 for i in 1 2 3; do start $i; done
 eventually 60 "all containers replaced on their old volumes: everything is there" gets 1 image works
+
+# ---- in the place of etcd's image
+as_etcd() { # as_etcd WHAT "etcdctl's options" podman's words...
+    local options
+    read -ra options <<<"$2"
+    podman run -d --health-interval=disable --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 --network "$network" \
+        --name "$network-etcd" "${@:3}" >/dev/null
+    eventually 60 "$1: etcdctl finds it healthy" podman exec "$network-etcd" etcdctl "${options[@]}" endpoint health
+    check "$1: so does the image's check" podman healthcheck run "$network-etcd"
+    podman stop -t 30 "$network-etcd" >/dev/null
+    check "$1: it stops in order" test "$(podman inspect -f '{{.State.ExitCode}}' "$network-etcd")" = 0
+    podman rm -v "$network-etcd" >/dev/null
+}
+as_etcd "Milvus" "" -e ETCD_AUTO_COMPACTION_MODE=revision -e ETCD_AUTO_COMPACTION_RETENTION=1000 localhost/holdfast \
+    etcd -advertise-client-urls=http://127.0.0.1:2379 -listen-client-urls http://0.0.0.0:2379 --data-dir /etcd
+as_etcd "only variables" "" --read-only -e ETCD_NAME=one localhost/holdfast
+
+podman build --format docker --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 --pull=never -q --build-arg RUN_AS=root \
+    -t localhost/holdfast-root "$WORK/context" >/dev/null
+mkdir -m 0700 "$WORK/pki" "$WORK/etcd"
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=cp1 -addext subjectAltName=IP:127.0.0.1 -keyout "$WORK/pki/key" -out "$WORK/pki/crt" 2>/dev/null
+as_etcd "a static pod" "--endpoints https://127.0.0.1:2379 --cacert /pki/crt --cert /pki/crt --key /pki/key" \
+    --read-only -v "$WORK/pki:/pki:ro" -v "$WORK/etcd:/var/lib/etcd" --entrypoint etcd localhost/holdfast-root \
+    --name=cp1 --data-dir=/var/lib/etcd --{listen,advertise}-client-urls=https://127.0.0.1:2379 \
+    --{listen,initial-advertise}-peer-urls=https://127.0.0.1:2380 --listen-metrics-urls=http://127.0.0.1:2381 \
+    --{,peer-}{cert,trusted-ca}-file=/pki/crt --{,peer-}key-file=/pki/key --{,peer-}client-cert-auth=true
 say "passed"

@@ -49,7 +49,7 @@ check "its data is closed to others" bash -c '[ "$(stat -c "%U %a" /var/lib/hold
 # ---- upgrade
 echo '# edited here' >>"$config"
 before=$(systemctl show -P MainPID holdfastd)
-check "upgrade" apt-get install -y /packages/next/*.deb
+check "upgrade" apt-get install -y /packages/next/holdfast_*.deb /packages/next/holdfast-client_*.deb
 check "to the later version" bash -c '[[ $(dpkg-query -W -f "\${Version}" holdfast) == *+next ]]'
 check "the configuration keeps what was edited" grep -q '^# edited here$' "$config"
 check "the node was started again" bash -c "[ \"\$(systemctl show -P MainPID holdfastd)\" != $before ]"
@@ -77,4 +77,23 @@ check "the data is not" test -f /var/lib/holdfast/n1/raft.db
 rm -r /var/lib/holdfast
 check "a new start" apt-get install -y /packages/holdfast_*.deb --allow-downgrades
 eventually "is an empty store" bash -c '[ "$(holdfastctl get "" --prefix --count-only)" = 0 ]'
+
+# ---- in the place of Debian's etcd
+is_holdfast() { etcd --version | grep -q holdfast; }
+check "etcd-server instead" bash -c 'apt-get purge -y holdfast && apt-get install -y --no-install-recommends etcd-server'
+eventually "etcd takes a write" holdfastctl put from etcd
+check "apt install ./holdfast-etcd_*.deb" apt-get install -y /packages/holdfast-etcd_*.deb
+check "the name etcd is holdfast's" is_holdfast
+check "the running etcd goes on" has from etcd
+check "a restart on etcd's data is refused" not systemctl restart etcd
+journalctl --sync
+check "the commands in the journal convert it" bash -ec "$(journalctl -t etcd -o cat | grep -E '^ *(mkdir|env) ' || echo false)"
+check "etcd's unit starts holdfast" systemctl start etcd
+eventually "with etcd's data" has from etcd
+check "upgrade" apt-get install -y /packages/next/holdfast-etcd_*.deb
+check "the name is still holdfast's" is_holdfast
+check "purge" apt-get purge -y holdfast-etcd
+check "the name is etcd's again" bash -c 'etcd --version | grep "Go Version"'
+check "the data stays" test -f /var/lib/etcd/default/raft.db
+check "and etcd serves no empty store there" not systemctl restart etcd
 echo "ALL DONE"

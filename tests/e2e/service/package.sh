@@ -24,7 +24,7 @@ fi
 
 make_base "$root"
 mkdir -p "$root/packages/next"
-cp "$debs"/holdfast_*.deb "$debs"/holdfast-client_*.deb "$root/packages/"
+cp "$debs"/holdfast_*.deb "$debs"/holdfast-etcd_*.deb "$debs"/holdfast-client_*.deb "$root/packages/"
 for package in "$root"/packages/*.deb; do # the same again as a later version
     dpkg-deb -R "$package" "$WORK/next"
     sed -i 's/^Version: .*/&+next/' "$WORK/next/DEBIAN/control"
@@ -36,7 +36,7 @@ say "installing systemd into the root; what the packages depend on is only downl
 chroot "$root" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
     apt-get update -qq &&
     apt-get install -y -qq --no-install-recommends systemd systemd-sysv dbus iproute2 &&
-    apt-get install -y -qq --download-only /packages/*.deb' >"$WORK/apt.log" 2>&1 ||
+    apt-get install -y -qq --download-only /packages/*.deb etcd-server' >"$WORK/apt.log" 2>&1 ||
     { tail -n 20 "$WORK/apt.log" >&2; fail "apt-get in the root"; }
 
 boot_and_check "$root" "$here/package-check.sh"

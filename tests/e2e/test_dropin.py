@@ -1,0 +1,267 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""holdfast-etcd in the place of etcd: the ways in which installers start it, its life as holdfastd, and etcd's data directory."""
+import json
+import os
+import pathlib
+import shutil
+import signal
+import socket
+import subprocess
+import unittest
+
+import cluster as e2e
+import damage
+import etcd
+import netns
+from secured import Files, must
+
+STAND_IN = f"{e2e.BIN}/holdfast-etcd"
+EXIT_DATA = 65
+
+
+def start(node, words, program=STAND_IN, **variables):
+    node.drop_client()
+    with open(node.log_path, "wb") as log:
+        node.process = e2e.start_process([program, *words], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                         cwd=node.cluster.directory, env=os.environ | variables)
+
+
+def etcdctl(node, *words):
+    return must("etcdctl", "--endpoints", node.client_address, "--dial-timeout=30s", "--command-timeout=30s",
+                *(node.tls.options if node.tls else ()), *words)
+
+
+def members(node):
+    return {m["ID"]: m for m in json.loads(etcdctl(node, "member", "list", "-w", "json"))["members"]}
+
+
+def voters(node):
+    return sum(not m.get("isLearner") for m in members(node).values())
+
+
+def flags(node, listed, scheme="http"):
+    client, peer = f"{scheme}://{node.client_address}", f"{scheme}://{node.peer_address}"
+    return [f"--name={node.name}", f"--data-dir={node.data_dir}", f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
+            f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+            "--initial-cluster=" + ",".join(f"{n.name}={scheme}://{n.peer_address}" for n in listed)]
+
+
+def contents(folder):
+    return {path: path.stat().st_mtime_ns for path in (pathlib.Path(folder), *pathlib.Path(folder).rglob("*"))}
+
+
+class Case(unittest.TestCase):
+    def nodes(self, count):
+        self.cluster = e2e.Cluster(count)
+        self.addCleanup(self.cluster.close)
+        return list(self.cluster)
+
+    def serves(self):
+        self.cluster.wait_healthy()
+        running = self.cluster.running()
+        etcdctl(running[0], "put", "key", "a value to find")
+        for node in running:
+            self.assertEqual(etcdctl(node, "get", "key"), "key\na value to find\n")
+
+    def certificate(self, stem, name, hosts):
+        folder = self.cluster.directory
+        files = Files(folder, stem)
+        request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes"]
+        if not os.path.exists(files.ca):
+            must(*request, "-subj", "/CN=etcd-ca", "-keyout", f"{folder}/ca.key", "-out", files.ca, "-addext", "keyUsage=keyCertSign")
+        must(*request, "-subj", f"/CN={name}", "-keyout", files.key, "-out", files.cert, "-CA", files.ca, "-CAkey", f"{folder}/ca.key",
+             "-addext", "basicConstraints=CA:FALSE", "-addext", "extendedKeyUsage=serverAuth,clientAuth",
+             "-addext", f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:127.0.0.2,{hosts}")
+        return files
+
+
+class Installers(Case):
+    def start_as_kubeadm(self, node, listed, *more):
+        server, peer = (self.certificate(f"{node.name}-{use}", node.name, f"DNS:{node.name}") for use in ("server", "peer"))
+        node.tls, probes = server, f"127.0.0.1:{e2e.free_port()}"
+        start(node, [*flags(node, listed, "https"), f"--listen-client-urls=https://127.0.0.2:{node.client_port},https://{node.client_address}",
+                     f"--listen-metrics-urls=http://{probes}", "--snapshot-count=10000", "--feature-gates=InitialCorruptCheck=true",
+                     f"--cert-file={server.cert}", f"--key-file={server.key}", f"--trusted-ca-file={server.ca}", "--client-cert-auth=true",
+                     f"--peer-cert-file={peer.cert}", f"--peer-key-file={peer.key}", f"--peer-trusted-ca-file={peer.ca}",
+                     "--peer-client-cert-auth=true", "--watch-progress-notify-interval=5s", *more])
+        node.wait_healthy()
+        for path in ("/livez", "/readyz", "/health?exclude=NOSPACE&serializable=true", "/health?serializable=false"):
+            if path != "/readyz" or len(listed) == 1:  # a learner need not be ready
+                self.assertEqual(e2e.http_get(probes, path)[0], 200, path)
+        return probes
+
+    def test_kubeadm_init_and_join(self):
+        first, *_ = nodes = self.nodes(3)
+        self.start_as_kubeadm(first, [first], "--experimental-initial-corrupt-check=true")
+        for count, node in enumerate(nodes[1:], 2):
+            added = etcdctl(first, "member", "add", node.name, "--learner", f"--peer-urls=https://{node.peer_address}", "-w", "json")
+            member_id = json.loads(added)["member"]["ID"]
+            probes = self.start_as_kubeadm(node, nodes[:count], "--initial-cluster-state=existing")
+            self.assertEqual(members(first)[member_id]["name"], node.name)
+            self.assertEqual(voters(first), count - 1)
+            self.assertIn(f"voters: {count - 1};", must(e2e.HOLDFASTCTL, "-e", first.client_address, *first.tls.options, "cluster", "status"))
+            e2e.wait_until(lambda: etcdctl(first, "member", "promote", f"{member_id:x}"), "the learner is promoted")
+            e2e.wait_until(lambda: e2e.http_get(probes, "/readyz")[0] == 200, "it is ready")
+        self.assertEqual(voters(first), 3)
+        self.assertNotEqual(e2e.run(["curl", "--noproxy", "*", "--cacert", first.tls.ca, f"https://{first.client_address}/version"])[0], 0)
+        self.assertEqual(first.terminate(), 0)
+        self.serves()
+
+    def test_kubespray(self):
+        """Its certificates name all hosts and no member. It restarts the members with the state `existing`."""
+        nodes = self.nodes(3)
+        for node in nodes:
+            node.tls = self.certificate(node.name, f"etcd-member-host-{node.name}", ",".join(f"DNS:host-{n.name}" for n in nodes))
+        for state in ("new", "existing"):
+            for node in nodes:
+                settings = dict(flag[2:].split("=", 1) for flag in flags(node, nodes, "https"))
+                settings["listen-client-urls"] += f",https://127.0.0.2:{node.client_port}"
+                settings |= {"initial-cluster-state": state, "initial-cluster-token": "k8s_etcd", "metrics": "basic", "proxy": "off",
+                             "election-timeout": "5000", "heartbeat-interval": "250", "auto-compaction-retention": "8", "enable-v2": "true",
+                             "snapshot-count": "100000", "quota-backend-bytes": "2147483648", "max-request-bytes": "1572864",
+                             "log-level": "info", "max-snapshots": "5", "max-wals": "5", "experimental-initial-corrupt-check": "True"}
+                for port in ("", "peer-"):
+                    settings |= {port + "cert-file": node.tls.cert, port + "key-file": node.tls.key, port + "trusted-ca-file": node.tls.ca,
+                                 port + "client-cert-auth": "True"}
+                if node.alive():
+                    self.assertEqual(node.terminate(), 0)
+                start(node, [], **{"ETCD_" + name.upper().replace("-", "_"): value for name, value in settings.items()})
+            self.serves()
+        self.assertEqual({m["name"]: m["clientURLs"] for m in members(nodes[0]).values()},
+                         {n.name: [f"https://{n.client_address}"] for n in nodes})
+
+    def node_on_default_ports(self):
+        if reason := netns.why_not():
+            self.skipTest(reason)
+        self.addCleanup(netns.Network().close)
+        node, = self.nodes(1)
+        node.client_port = netns.CLIENT_PORT
+        return node
+
+    def test_debians_unit(self):
+        """Type=notify accepts READY only from the process that systemd has started."""
+        node = self.node_on_default_ports()
+        link = f"{self.cluster.directory}/etcd"
+        os.symlink(STAND_IN, link)
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            systemd.bind(f"{self.cluster.directory}/notify")
+            systemd.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+            systemd.settimeout(e2e.LIMIT_S)
+            start(node, [], link, DAEMON_ARGS="", ETCD_NAME="host.example.org", ETCD_DATA_DIR=f"{node.data_dir}/etcd/default",
+                  NOTIFY_SOCKET=systemd.getsockname())
+            text = b""
+            while b"READY=1" not in text:
+                text, sender, _, _ = systemd.recvmsg(4096, 64)
+            self.assertEqual(memoryview(sender[0][2]).cast("i")[0], node.pid)
+        self.serves()
+
+    def test_milvus_compose_file(self):
+        node = self.node_on_default_ports()
+        start(node, ["-advertise-client-urls=http://etcd:2379", "-listen-client-urls", "http://0.0.0.0:2379", "--data-dir", node.data_dir],
+              ETCD_AUTO_COMPACTION_MODE="revision", ETCD_AUTO_COMPACTION_RETENTION="1000", ETCD_QUOTA_BACKEND_BYTES="4294967296",
+              ETCD_SNAPSHOT_COUNT="50000")
+        self.serves()
+        must("etcdctl", "endpoint", "health", "--endpoints", f"{netns.SERVER}:2379")
+        self.assertEqual([line for line in node.log_text().splitlines() if line.startswith("holdfast-etcd")],
+                         ["holdfast-etcd: ignored: ETCD_QUOTA_BACKEND_BYTES, ETCD_SNAPSHOT_COUNT"])
+
+
+class Running(Case):
+    def test_the_node_restarts_itself_after_damage_and_reloads(self):
+        node, *_ = nodes = self.nodes(3)
+        for each in nodes:
+            start(each, flags(each, nodes))
+        self.serves()
+        damage.flip(damage.stop(node), b"a value to find")
+        start(node, flags(node, nodes))
+        node.wait_log("starts_again=true")
+        e2e.wait_until(lambda: "a value to find" in etcdctl(node, "get", "key"), "the node has a sound copy")
+        node.signal(signal.SIGHUP)
+        node.wait_log("configuration reloaded")
+        self.serves()
+
+    def test_only_an_announced_member_joins(self):
+        first, second = nodes = self.nodes(2)
+        start(first, flags(first, [first]))
+        start(second, [*flags(second, nodes), "--initial-cluster-state=existing"])
+        first.wait_log("not admitted")
+        self.assertEqual(len(members(first)), 1)
+        etcdctl(first, "member", "add", second.name, f"--peer-urls=http://{second.peer_address}")
+        self.serves()
+
+    def test_a_second_start_leaves_the_configuration_alone(self):
+        node, = self.nodes(1)
+        start(node, flags(node, [node]))
+        node.wait_healthy()
+        self.assertEqual(e2e.run([STAND_IN, *flags(node, [node]), "--debug"])[0], e2e.EXIT_IN_USE)
+        self.assertNotIn("debug", pathlib.Path(node.data_dir, "from-etcd.conf").read_text())
+
+    def test_a_refused_start_names_the_flag_and_creates_nothing(self):
+        node, = self.nodes(1)
+        pathlib.Path(self.cluster.directory, "0-0.wal").touch()
+        for expected, *more in ((e2e.EXIT_USAGE, "--nmae=a"), (EXIT_DATA, "--initial-cluster-state=existing"),
+                                (EXIT_DATA, f"--wal-dir={self.cluster.directory}"),
+                                (e2e.EXIT_CONFIG, "--cert-file=none", "--key-file=none", f"--listen-client-urls=https://{node.client_address}")):
+            code, _, said = e2e.run([STAND_IN, *flags(node, [node]), *more])
+            self.assertEqual((code, said.split(": ")[1]), (expected, more[0].split("=")[0]))
+            self.assertFalse(os.path.exists(node.data_dir))
+
+
+class EtcdsData(Case):
+    def refused(self, node, words):
+        """The commands that the refusal prints."""
+        before = contents(node.data_dir)
+        start(node, words)
+        self.assertEqual(node.wait(), EXIT_DATA)
+        self.assertEqual(contents(node.data_dir), before)
+        return [line for line in node.log_text().splitlines() if line.startswith("    ")]
+
+    def paste(self, command):
+        must("env", f"PATH={e2e.BIN}:{os.environ['PATH']}", "ETCD_NAME=other", "sh", "-c", command)
+
+    def run_etcd(self, words):
+        for node in words:
+            start(node, words[node], etcd.ETCD)
+        self.serves()
+        for node in words:
+            node.terminate()
+
+    def test_one_member_with_odd_names_and_a_wal_dir(self):
+        node, = self.nodes(1)
+        node.data_dir += " it's $(odd)"
+        words = [*flags(node, [node]), "--wal-dir=wal", "--initial-cluster-token=a b;c"]
+        self.run_etcd({node: words})
+        aside, restore = self.refused(node, words)
+        self.paste(aside)
+        self.assertEqual(self.refused(node, words), [restore])
+        self.paste(restore)
+        start(node, words)
+        node.wait_healthy()
+        self.assertIn("a value to find", etcdctl(node, "get", "key"))
+        self.assertEqual(node.terminate(), 0)
+
+        shutil.rmtree(f"{self.cluster.directory}/wal")
+        start(node, words, etcd.ETCD)
+        self.assertNotEqual(node.wait(), 0, "etcd must not serve an empty store beside holdfast's data")
+
+    def test_three_members(self):
+        nodes = self.nodes(3)
+        self.run_etcd({node: flags(node, nodes) for node in nodes})
+        for node in nodes:
+            aside, restore = self.refused(node, flags(node, nodes))
+            self.paste(aside)
+        for node in nodes[:-1]:
+            start(node, flags(node, nodes))
+            node.wait_log("notice starting")
+            self.assertIn("join = ", pathlib.Path(node.data_dir, "from-etcd.conf").read_text())
+        self.paste(restore)
+        start(nodes[-1], flags(nodes[-1], nodes))
+        self.cluster.wait_healthy()
+        for node in nodes:
+            self.assertIn("a value to find", etcdctl(node, "get", "key"))
+        e2e.wait_until(lambda: voters(nodes[0]) == 3, "all members vote")
+
+
+if __name__ == "__main__":
+    e2e.main()
