@@ -123,7 +123,6 @@ static void check_origin(struct dropin *d)
         fprintf(stderr, "    %s\n", restore_command(d));
     } else if (has(d, KEPT)) {
         dropin_say(d, in_data_dir(d, KEPT), "this node waits for the member that has converted etcd's data");
-        translate_join(d);
     } else if (has_separate_wal(d)) {
         dropin_refuse(
             d, settings_get(d, "wal-dir")->source,
@@ -193,6 +192,9 @@ enum exit_code dropin_install(struct dropin *d, const char **path)
     check_origin(d);
     if (d->failed) {
         return EXIT_CODE_DATA_FORMAT;
+    }
+    if (has(d, KEPT)) { /* also beside a raft.db: a node that still waits has one */
+        translate_join(d);
     }
     check_files(d);
     const char *text = dropin_format(d, "# holdfast-etcd replaces this file at each start.\n%s", output_config(d));

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <yaml.h>
 
+#define DEPTH_MAX 16
 /* Aliases can repeat long texts and whole groups, so the size of the file does not limit the work. */
 #define KEYS_MAX        1024
 #define KEY_BYTES_MAX   128
@@ -155,17 +156,42 @@ static bool read_document(struct yaml_file *f, yaml_parser_t *parser, bool first
     return found;
 }
 
+static void open_parser(yaml_parser_t *parser, const char *text)
+{
+    int made = yaml_parser_initialize(parser);
+    ASSERT(made);
+    yaml_parser_set_input_string(parser, (const unsigned char *)text, strlen(text));
+}
+
+/* libyaml's time grows with the square of the depth. read_document reports other mistakes. */
+static bool is_too_deep(const char *text)
+{
+    yaml_parser_t parser;
+    yaml_event_t event;
+    int depth = 0;
+    open_parser(&parser, text);
+    while (depth <= DEPTH_MAX && yaml_parser_parse(&parser, &event) && event.type != YAML_STREAM_END_EVENT) {
+        depth += event.type == YAML_SEQUENCE_START_EVENT || event.type == YAML_MAPPING_START_EVENT;
+        depth -= event.type == YAML_SEQUENCE_END_EVENT || event.type == YAML_MAPPING_END_EVENT;
+        yaml_event_delete(&event);
+    }
+    yaml_parser_delete(&parser);
+    return depth > DEPTH_MAX;
+}
+
 void settings_read_yaml(struct dropin *d, const char *path)
 {
     const char *text = dropin_read_file(d, path);
     if (text == NULL) {
         return;
     }
+    if (is_too_deep(text)) {
+        dropin_refuse(d, path, "is nested too deeply; expected %d levels at most", DEPTH_MAX);
+        return;
+    }
     struct yaml_file file = {.d = d, .path = path};
     yaml_parser_t parser;
-    int made = yaml_parser_initialize(&parser);
-    ASSERT(made);
-    yaml_parser_set_input_string(&parser, (const unsigned char *)text, strlen(text));
+    open_parser(&parser, text);
     bool first = true;
     while (read_document(&file, &parser, first)) {
         first = false;

@@ -251,10 +251,12 @@ class EtcdsData(Case):
         for node in nodes:
             aside, restore = self.refused(node, flags(node, nodes))
             self.paste(aside)
-        for node in nodes[:-1]:
+        for node in nodes * 2:  # the operator forgets the restore, and restarts the members
+            node.close()
             start(node, flags(node, nodes))
             node.wait_log("notice starting")
             self.assertIn("join = ", pathlib.Path(node.data_dir, "from-etcd.conf").read_text())
+        self.assertEqual(nodes[-1].terminate(), 0)
         self.paste(restore)
         start(nodes[-1], flags(nodes[-1], nodes))
         self.cluster.wait_healthy()

@@ -164,7 +164,7 @@ class Settings(unittest.TestCase):
             "client-transport-securty (file:1)": "client-transport-securty: {client-cert-auth: true}",
             "peer-transport-security (file:1)": "peer-transport-security: true",
             "name (file:1)": "name: &a [*a]", "name (file:2)": "name: a\nname: b", "cors (file:1)": 'cors: "a\\0b"',
-            "file:1": "ETCD_NAME=a", "file:2": "name: a\n\tb: c", "file:3": "name: a\n---\nname: b",
+            "file": "[" * 100000, "file:1": "ETCD_NAME=a", "file:2": "name: a\n\tb: c", "file:3": "name: a\n---\nname: b",
         }.items():
             self.refuses(source, YAML, text)
 
