@@ -85,15 +85,19 @@ static const char *restore_command(struct dropin *d)
 
 static void print_move(struct dropin *d)
 {
-    const char *kept = shell_word(d, in_data_dir(d, KEPT));
+    const char *kept = shell_word(d, in_data_dir(d, KEPT)), *link = "";
+    if (has_separate_wal(d) && !has(d, "member/wal")) { /* the restore looks there for writes that the database lacks */
+        link = dropin_format(d, " && ln -s %s %s/member/wal",
+                             shell_word(d, dropin_absolute(d, settings_get(d, "wal-dir")->value)), kept);
+    }
     fprintf(
         stderr,
         "To move the data, stop the clients, and then etcd on all members. On each member, put etcd's files aside:\n"
-        "    mkdir %s && mv %s %s\n"
+        "    mkdir %s && mv %s %s%s\n"
         "On ONE member, which was up to date, convert them:\n"
         "    %s\n"
         "Then start all members. The others get the data from that one. --initial-cluster must list all members, on each of them.\n",
-        kept, shell_word(d, in_data_dir(d, "member")), kept, restore_command(d));
+        kept, shell_word(d, in_data_dir(d, "member")), kept, link, restore_command(d));
 }
 
 /* Refuses a start that would hide etcd's data behind an empty store. */

@@ -80,27 +80,29 @@ class Installers(Case):
     def start_as_kubeadm(self, node, listed, *more):
         server, peer = (self.certificate(f"{node.name}-{use}", node.name, f"DNS:{node.name}") for use in ("server", "peer"))
         node.tls, probes = server, f"127.0.0.1:{e2e.free_port()}"
-        start(node, [*flags(node, listed, "https"), f"--listen-client-urls=https://127.0.0.2:{node.client_port},https://{node.client_address}",
+        start(node, [*flags(node, listed, "https"),
+                     f"--listen-client-urls=https://127.0.0.2:{node.client_port},https://{node.client_address}",
                      f"--listen-metrics-urls=http://{probes}", "--snapshot-count=10000", "--feature-gates=InitialCorruptCheck=true",
                      f"--cert-file={server.cert}", f"--key-file={server.key}", f"--trusted-ca-file={server.ca}", "--client-cert-auth=true",
                      f"--peer-cert-file={peer.cert}", f"--peer-key-file={peer.key}", f"--peer-trusted-ca-file={peer.ca}",
                      "--peer-client-cert-auth=true", "--watch-progress-notify-interval=5s", *more])
         node.wait_healthy()
-        for path in ("/livez", "/readyz", "/health?exclude=NOSPACE&serializable=true", "/health?serializable=false"):
-            if path != "/readyz" or len(listed) == 1:  # a learner need not be ready
-                self.assertEqual(e2e.http_get(probes, path)[0], 200, path)
+        for path in ("/livez", "/health?exclude=NOSPACE&serializable=true", "/health?serializable=false"):
+            self.assertEqual(e2e.http_get(probes, path)[0], 200, path)
         return probes
 
     def test_kubeadm_init_and_join(self):
         first, *_ = nodes = self.nodes(3)
-        self.start_as_kubeadm(first, [first], "--experimental-initial-corrupt-check=true")
+        probes = self.start_as_kubeadm(first, [first], "--experimental-initial-corrupt-check=true")
+        self.assertEqual(e2e.http_get(probes, "/readyz")[0], 200)
         for count, node in enumerate(nodes[1:], 2):
             added = etcdctl(first, "member", "add", node.name, "--learner", f"--peer-urls=https://{node.peer_address}", "-w", "json")
             member_id = json.loads(added)["member"]["ID"]
             probes = self.start_as_kubeadm(node, nodes[:count], "--initial-cluster-state=existing")
             self.assertEqual(members(first)[member_id]["name"], node.name)
             self.assertEqual(voters(first), count - 1)
-            self.assertIn(f"voters: {count - 1};", must(e2e.HOLDFASTCTL, "-e", first.client_address, *first.tls.options, "cluster", "status"))
+            status = must(e2e.HOLDFASTCTL, "-e", first.client_address, *first.tls.options, "cluster", "status")
+            self.assertIn(f"voters: {count - 1};", status, "the autopilot has no reason to promote it")
             e2e.wait_until(lambda: etcdctl(first, "member", "promote", f"{member_id:x}"), "the learner is promoted")
             e2e.wait_until(lambda: e2e.http_get(probes, "/readyz")[0] == 200, "it is ready")
         self.assertEqual(voters(first), 3)
@@ -202,7 +204,8 @@ class Running(Case):
         pathlib.Path(self.cluster.directory, "0-0.wal").touch()
         for expected, *more in ((e2e.EXIT_USAGE, "--nmae=a"), (EXIT_DATA, "--initial-cluster-state=existing"),
                                 (EXIT_DATA, f"--wal-dir={self.cluster.directory}"),
-                                (e2e.EXIT_CONFIG, "--cert-file=none", "--key-file=none", f"--listen-client-urls=https://{node.client_address}")):
+                                (e2e.EXIT_CONFIG, "--cert-file=none", "--key-file=none",
+                                 f"--listen-client-urls=https://{node.client_address}")):
             code, _, said = e2e.run([STAND_IN, *flags(node, [node]), *more])
             self.assertEqual((code, said.split(": ")[1]), (expected, more[0].split("=")[0]))
             self.assertFalse(os.path.exists(node.data_dir))
@@ -234,6 +237,7 @@ class EtcdsData(Case):
         self.run_etcd({node: words})
         aside, restore = self.refused(node, words)
         self.paste(aside)
+        self.assertTrue(os.listdir(f"{node.data_dir}/etcd-before-move/member/wal"))
         self.assertEqual(self.refused(node, words), [restore])
         self.paste(restore)
         start(node, words)

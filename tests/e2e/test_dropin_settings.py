@@ -75,7 +75,8 @@ class Settings(unittest.TestCase):
         suites = ",".join(f"TLS_ECDHE_{key}_WITH_{cipher}" for key in ("RSA", "ECDSA")
                           for cipher in ("AES_128_GCM_SHA256", "AES_256_GCM_SHA384", "CHACHA20_POLY1305_SHA256"))
         for flags, expected in {
-            "/usr/bin/etcd -name a --name=b -debug=T -heartbeat-interval 0x10": {"node": "b", "log.level": "debug", "raft.heartbeat_ms": "16"},
+            "/usr/bin/etcd -name a --name=b -debug=T -heartbeat-interval 0x10":
+                {"node": "b", "log.level": "debug", "raft.heartbeat_ms": "16"},
             "--log-level=warn --force-new-cluster=0 --proxy off --discovery=": {"log.level": "warning"},
             "--auto-compaction-retention 8": {"compaction.keep_s": "28800"},
             "--auto-compaction-retention 1h0.5m": {"compaction.keep_s": "3630"},
@@ -85,7 +86,8 @@ class Settings(unittest.TestCase):
             "--listen-client-urls=http://localhost:1,http://127.0.0.1:1,http://[::1]:1": {"listen_client": "127.0.0.1:1, [::1]:1"},
             "--name s --initial-cluster s=http://0.0.0.0:2 --advertise-client-urls http://0.0.0.0:1": {"node": "s"},
             "--name a --initial-cluster a=http://a:2,b=http://b:2,b=http://c:2 --initial-cluster-state existing": {"join": "b:2"},
-            "--discovery-srv x.test --discovery-srv-name k --initial-cluster-state existing": {"discovery_srv": "_etcd-server-k._tcp.x.test"},
+            "--discovery-srv x.test --discovery-srv-name k --initial-cluster-state existing":
+                {"discovery_srv": "_etcd-server-k._tcp.x.test"},
             "--auth-token jwt,pub-key=/p,priv-key=/s,sign-method=RS256,ttl=10m": {"auth.jwt_key": "/s", "auth.token_ttl_s": "600"},
             "--auth-token jwt,pub-key=/p,sign-method=ES256": {"auth.token": "ES256", "auth.jwt_key": "/p"},
             "--cors https://a.test --host-whitelist a.test": {"web.origins": "https://a.test", "web.hosts": "a.test"},
@@ -115,7 +117,8 @@ class Settings(unittest.TestCase):
         for flag in ("--nmae=a", "--name", "grpc-proxy", "--debug=yes", "--debug=", "--election-timeout=1s", "--election-timeout=200",
                      "--heartbeat-interval=-1", "--heartbeat-interval=" + "9" * 19, "--max-txn-ops=0", "--log-level=loud",
                      "--auto-compaction-mode=x", "--auto-compaction-retention=1d", "--watch-progress-notify-interval=5",
-                     "--listen-client-urls=a:1", "--listen-client-urls=,", "--listen-client-urls=http://a:1/x", "--listen-client-urls=https://a:1",
+                     "--listen-client-urls=a:1", "--listen-client-urls=,", "--listen-client-urls=http://a:1/x",
+                     "--listen-client-urls=https://a:1",
                      "--listen-peer-urls=http://127.0.0.1:2379", "--listen-peer-urls=unix://a:1", "--advertise-client-urls=http://a",
                      "--initial-cluster=a", "--initial-cluster=a=http://a:1", "--initial-cluster=default=", "--initial-cluster-state=old",
                      "--initial-cluster=default=http://a:1,b=http://a:1", "--initial-cluster=default=http://a:1," + many,
@@ -135,8 +138,8 @@ class Settings(unittest.TestCase):
         self.gives({"node": "c", "log.level": None}, "--name b --debug", "name: c", ETCD_NAME="a", ETCD_CONFIG_FILE="file")
 
     def test_a_file_of_variables(self):
-        self.gives({"node": "b", "data_dir": "/a $b", "listen_client": "a:1, b:1", "client.txn_ops_max": "7", "log.level": "debug"}, ["file"],
-                   "\ufeff# it's a comment\nETCD_NAME=a\nexport ETCD_NAME = b \r\n\nETCD_DATA_DIR='/a $b'\n"
+        self.gives({"node": "b", "data_dir": "/a $b", "listen_client": "a:1, b:1", "client.txn_ops_max": "7", "log.level": "debug"},
+                   ["file"], "\ufeff# it's a comment\nETCD_NAME=a\nexport ETCD_NAME = b \r\n\nETCD_DATA_DIR='/a $b'\n"
                    'ETCD_LISTEN_CLIENT_URLS="http://a:1,\\\nhttp://b:1"\nDAEMON_ARGS="--max-txn-ops 7 --debug"', ETCD_NAME="unit")
         for line in ("name: a", "ETCD_NAME='a", "ETCD_NAME=$(hostname)", "ETCD_NAME=a # first"):
             self.refuses("file:2", ["file"], "\n" + line)
@@ -145,7 +148,8 @@ class Settings(unittest.TestCase):
             self.refuses(path, [path])
 
     def test_a_yaml_file(self):
-        self.gives({"node": "7", "client_tls.name_is_user": "true", "peer_tls.ca_file": "/ca", "watch.progress_interval_ms": "5000"}, YAML, """
+        self.gives({"node": "7", "client_tls.name_is_user": "true", "peer_tls.ca_file": "/ca", "watch.progress_interval_ms": "5000"},
+                   YAML, """
             Name: 7
             wal-dir:
             cors: ~
