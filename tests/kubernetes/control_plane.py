@@ -17,7 +17,7 @@ import subprocess
 import tempfile
 from typing import Any
 
-import yaml
+import yaml  # type: ignore  # Debian has its types only in a large package
 
 import cluster as e2e
 
@@ -54,12 +54,13 @@ class Host:
         members = ",".join(f"{host.name}=https://{host.address}:2380" for host in [*earlier, self])
         joining = [{"name": "initial-cluster", "value": members}, {"name": "initial-cluster-state", "value": "existing"}]
         config = self.root / "kubeadm.yaml"
-        config.write_text(yaml.safe_dump_all({"apiVersion": "kubeadm.k8s.io/v1beta4", **part} for part in (
+        parts: list[dict[str, Any]] = [
             {"kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": self.address},
              "nodeRegistration": {"name": self.name, "criSocket": f"unix://{self.root}/none"}},
             {"kind": "ClusterConfiguration", "kubernetesVersion": must("kubeadm", "version", "-o", "short").strip(),
              "certificatesDir": f"{self.etc}/pki", "apiServer": {"certSANs": ["127.0.0.1"]},
-             "etcd": {"local": {"extraArgs": joining if earlier else []}}})))
+             "etcd": {"local": {"extraArgs": joining if earlier else []}}}]
+        config.write_text(yaml.safe_dump_all({"apiVersion": "kubeadm.k8s.io/v1beta4", **part} for part in parts))
         for phase in (["certs", "all"], ["kubeconfig", "all", f"--kubeconfig-dir={self.etc}"],
                       ["etcd", "local", "--dry-run"], ["control-plane", "all", "--dry-run"]):
             must("kubeadm", "init", "phase", *phase, f"--config={config}",

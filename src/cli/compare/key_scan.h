@@ -6,7 +6,7 @@
  * time. So the scan asks for one window after the other. A window has the keys that begin with the same bits.
  *  - If a window has many more pages, it shrinks to a prefix of the last key that was read.
  *  - When a window is finished, the next one is the largest that begins there: after "k1" come "k2" to "k3", then "k4" to "k7".
- * So the server counts a key about once for each halving of the store. The windows leave no gaps, whatever the keys are.
+ * So the server counts a key about once for each halving of the store. The windows leave no gaps.
  */
 #ifndef HOLDFAST_CLI_KEY_SCAN_H
 #define HOLDFAST_CLI_KEY_SCAN_H
