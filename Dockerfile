@@ -11,7 +11,8 @@ COPY . /source
 RUN make -C /source -j2 BUILD=/tmp/build install DESTDIR=/image PREFIX=/usr && \
     strip /image/usr/bin/*
 
-FROM debian:bookworm-slim
+# etcd's image runs as root. So kubeadm's keys, and most directories that are mounted for etcd, need --target as-root.
+FROM debian:bookworm-slim AS as-root
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
     libsqlite3-0 sqlite3 libconfig9 libnghttp2-14 libhttp-parser2.9 libprotobuf-c1 libjansson4 \
     libc-ares2 libsystemd0 libxxhash0 libssl3 libjwt0 zlib1g \
@@ -22,12 +23,12 @@ RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
 COPY --from=build /image/usr/bin/ /usr/bin/
 COPY etc/holdfast.conf /usr/share/doc/holdfast/holdfast.conf
 COPY etc/image/ /usr/libexec/holdfast/
-# etcd's image runs as root. So kubeadm's keys, and most directories that are mounted for etcd, need --build-arg RUN_AS=root.
-ARG RUN_AS=holdfast
-USER $RUN_AS
 VOLUME /var/lib/holdfast
 EXPOSE 2379 2380
 # A node is healthy if it answers, also without a leader. Otherwise a supervisor would restart the surviving nodes, and
 # nodes that wait for the first start.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=10s CMD ["/usr/libexec/holdfast/health"]
 ENTRYPOINT ["/usr/libexec/holdfast/start"]
+
+FROM as-root
+USER holdfast

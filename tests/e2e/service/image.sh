@@ -166,7 +166,7 @@ as_etcd "Milvus" "" -e ETCD_AUTO_COMPACTION_MODE=revision -e ETCD_AUTO_COMPACTIO
     etcd -advertise-client-urls=http://127.0.0.1:2379 -listen-client-urls http://0.0.0.0:2379 --data-dir /etcd
 as_etcd "only variables" "" --read-only -e ETCD_NAME=one localhost/holdfast
 
-podman build --format docker --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 --pull=never -q --build-arg RUN_AS=root \
+podman build --format docker --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 --pull=never -q --target as-root \
     -t localhost/holdfast-root "$WORK/context" >/dev/null
 mkdir -m 0700 "$WORK/pki" "$WORK/etcd"
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=cp1 -addext subjectAltName=IP:127.0.0.1 -keyout "$WORK/pki/key" -out "$WORK/pki/crt" 2>/dev/null
