@@ -24,6 +24,12 @@ PARTITIONS = ('partitions = ({ name = "low"; to = "b"; }, { name = "middle"; fro
               ' { name = "high"; from = "m"; });')
 
 
+def apart_from_partitions(client):
+    """Partitions use up revisions, and change the order of the events within one revision."""
+    seen = moving.everything(client) | {"revision": 0}
+    return {name: sorted(value) if name.startswith("watch") else value for name, value in seen.items()}
+
+
 class RoundTrip(moving.MoveTest):
     def round_trip(self, seed, secured, count):
         chance = random.Random(seed)
@@ -97,7 +103,7 @@ class RoundTrip(moving.MoveTest):
         code, _, said = ctl.ctl(cluster.start().endpoints, "partition", "apply", "-f", cluster["n1"].config_path)
         self.assertEqual(code, 0, said)
         ours = self.client(cluster["n2"].client_address)
-        self.same(moving.everything(ours) | {"revision": 0}, moving.everything(old) | {"revision": 0})
+        self.same(apart_from_partitions(ours), apart_from_partitions(old))
 
         deleted = ours.enable().delete(moving.LAST).header.revision
         back = self.client(self.etcd(self.export(ours)).address, True)
@@ -138,6 +144,17 @@ class Options(moving.MoveTest):
         ours.delete(b"\0", b"\0")
         self.snapshot("restore", self.file, "--prefix", "a/", "--endpoints", ours.address)
         self.assertEqual([pair[:2] for pair in moving.pairs(ours)], [(b"a/1", b"old")])
+
+    def test_a_restore_on_every_member_gives_one_cluster(self):
+        cluster = self.cluster(3)
+        one, two, three = cluster
+        self.snapshot("restore", self.file, "-f", one.config_path)
+        three.write_config(bootstrap=True)
+        self.snapshot("restore", self.file, "-f", three.config_path, "--plan")
+        three.write_config(members=[three, two, one])
+        for node in (two, three):
+            self.assertIn("only on n1", self.snapshot("restore", self.file, "-f", node.config_path, code=1))
+        self.assertEqual([node.client.put("c", "").header.revision for node in cluster.start()], [5, 6, 7])
 
     def test_a_data_directory_of_an_etcd_that_runs_was_killed_or_has_stopped(self):
         data, database = self.server.data_dir, self.server.data_dir + "/member/snap/db"

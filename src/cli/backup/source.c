@@ -80,7 +80,7 @@ static enum err check_log(struct source *s, struct etcd_log *log, bool force, st
     }
     problem_set(
         problem,
-        "%s. Start etcd again, and use the file of etcdctl snapshot save; or add --force to do without these writes",
+        "%s. Start etcd again, and use the file of etcdctl snapshot save. --force takes the database as it is. That is safe after a clean stop of a healthy etcd 3.4, which does not record all entries that it has applied",
         doubt.text);
     return ERR_TOO_FAR_BEHIND;
 }
@@ -157,7 +157,7 @@ static enum err open_foreign(int fd, bool force, struct source *s, struct proble
         s->kind = SOURCE_ETCD;
         return open_etcd(fd, force, s, problem);
     }
-    if (kine_is_file(real_path)) {
+    if (s->bytes >= SECTOR_BYTES && kine_is_file(real_path)) { /* SQLite would remove the -wal of an empty file */
         s->kind = SOURCE_KINE;
         return open_kine(fd, real_path, s, problem);
     }
