@@ -4,6 +4,7 @@
  *
  * The commands for the move put etcd's files into the folder KEPT of the data directory, which may be a mount point. While
  * that folder exists, an empty node creates no cluster. So a forgotten or failed restore cannot end in an empty store that serves.
+ * In turn, a plain file in the place of etcd's folder `member` keeps etcd from starting.
  */
 #include "dropin/dropin_internal.h"
 
@@ -85,7 +86,8 @@ static const char *restore_command(struct dropin *d)
 
 static void print_move(struct dropin *d)
 {
-    const char *kept = shell_word(d, in_data_dir(d, KEPT)), *link = "";
+    const char *kept = shell_word(d, in_data_dir(d, KEPT)), *member = shell_word(d, in_data_dir(d, "member")),
+               *link = "";
     if (has_separate_wal(d) && !has(d, "member/wal")) { /* the restore looks there for writes that the database lacks */
         link = dropin_format(d, " && ln -s %s %s/member/wal",
                              shell_word(d, dropin_absolute(d, settings_get(d, "wal-dir")->value)), kept);
@@ -93,11 +95,12 @@ static void print_move(struct dropin *d)
     fprintf(
         stderr,
         "To move the data, stop the clients, and then etcd on all members. On each member, put etcd's files aside:\n"
-        "    mkdir %s && mv %s %s%s\n"
+        "    mkdir -p %s && mv %s %s && touch %s%s\n"
         "On ONE member, which was up to date, convert them:\n"
         "    %s\n"
-        "Then start all members. The others get the data from that one. --initial-cluster must list all members, on each of them.\n",
-        kept, shell_word(d, in_data_dir(d, "member")), kept, link, restore_command(d));
+        "Then start all members. The others get the data from that one. --initial-cluster must list all members, on each of them.\n"
+        "If the conversion fails, etcd can start again after: rm %s && mv %s/member %s\n",
+        kept, member, kept, member, link, restore_command(d), member, kept, member);
 }
 
 /* Refuses a start that would hide etcd's data behind an empty store. */

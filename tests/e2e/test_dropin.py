@@ -235,6 +235,9 @@ class EtcdsData(Case):
         node.data_dir += " it's $(odd)"
         words = [*flags(node, [node]), "--wal-dir=wal", "--initial-cluster-token=a b;c"]
         self.run_etcd({node: words})
+        self.paste(self.refused(node, words)[0])
+        self.paste(node.log_text().split("etcd can start again after: ")[1])
+        self.run_etcd({node: words})
         aside, restore = self.refused(node, words)
         self.paste(aside)
         self.assertTrue(os.listdir(f"{node.data_dir}/etcd-before-move/member/wal"))
