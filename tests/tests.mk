@@ -83,7 +83,7 @@ ACTOR_ITEMS  = $(call unit_items,tsan,$(call tests_in,tests/stress) $(TSAN_ACTOR
 # `make test` leaves them out. The longest stand first, so that the halves of `make test-long` take a similar time.
 E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot crash groups_crash groups_limits \
     groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
-    upgrade/test_rolling upgrade/test_tls_fallback e2e/test_flood)
+    upgrade/test_rolling upgrade/test_tls_fallback upgrade/test_export e2e/test_flood)
 E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease)
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade e2e)))
 # These need more than `all`: the released versions, or the programs with AddressSanitizer.
@@ -95,7 +95,7 @@ TEST_JOBS    = $$(($(CORES) * 2 + 1))
 unit-programs: $(addprefix $(OUT)/,$(addsuffix /all,$(UNIT_FOLDERS)) $(SINGLE_TESTS))
 stress-programs: $(addprefix $(OUT)/,tests/stress/all $(TSAN_ACTOR))
 thread-programs: $(addprefix $(OUT)/,$(TSAN_NODE))
-both-programs: $(OUT)/holdfastd $(OUT)/holdfastctl
+both-programs: $(OUT)/holdfastd $(OUT)/holdfastctl $(OUT)/holdfast-etcd
 test-programs: released-programs asan-programs tsan-programs $(SIM)
 asan-programs:
 	@$(MAKE) MODE=asan unit-programs both-programs
@@ -169,6 +169,18 @@ test-apps:
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,$(wildcard tests/apps/test_*.py))
 
+# Kubernetes moves from etcd to holdfast and back. KUBERNETES=FOLDER has its programs; otherwise micromamba installs them from conda-forge.
+# kubeadm's flags need a newer etcd than Debian's, which Go builds.
+KUBERNETES ?= $(BUILD)/kubernetes/bin
+.PHONY: test-kubernetes
+test-kubernetes:
+	@.ci/deps build test
+	@test -x $(KUBERNETES)/kubeadm || micromamba create -y -q -p $(abspath $(BUILD))/kubernetes --override-channels -c conda-forge \
+	    kubernetes-server=1.34 kubernetes-client=1.34
+	@tests/etcd_files/build.sh $(GO_PROGRAMS)
+	@$(MAKE) -j$(CORES) all
+	@tests/run $(call script_items,tests/kubernetes/test_move.py,PROGRAMS=$(abspath $(KUBERNETES)):$(GO_PROGRAMS)/etcd-3.6)
+
 # Backups in a real S3 server. WEED=PROGRAM names SeaweedFS; otherwise micromamba installs it from conda-forge.
 WEED ?= $(BUILD)/seaweedfs/bin/weed
 .PHONY: test-s3
@@ -177,6 +189,20 @@ test-s3:
 	@command -v $(WEED) >/dev/null || micromamba create -y -q -p $(abspath $(BUILD))/seaweedfs --override-channels -c conda-forge seaweedfs
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,tests/s3/test_seaweedfs.py,WEED=$(WEED))
+
+# Files of etcd 3.5 to 3.7 and of kine. It needs Go, which builds these programs in GO_PROGRAMS.
+GO_PROGRAMS ?= $(abspath $(BUILD))/go
+.PHONY: test-etcd-files bench-etcd-files
+test-etcd-files:
+	@.ci/deps build test
+	@tests/etcd_files/build.sh $(GO_PROGRAMS)
+	@$(MAKE) -j$(CORES) all
+	@tests/run $(call script_items,tests/etcd_files/test_kine.py,KINE=$(GO_PROGRAMS)/kine) \
+	    $(foreach etcd,etcd-3.5 etcd-3.6 etcd-3.7,$(foreach t,test_etcd_files test_foreign_files,\
+	        "$(etcd)/$(t)=ETCD_PROGRAMS=$(GO_PROGRAMS)/$(etcd) /usr/bin/python3 tests/e2e/$(t).py"))
+
+bench-etcd-files: all
+	@/usr/bin/python3 tests/bench/etcd_files.py $(BENCH)
 
 # Both programs for arm64, and a node under qemu. It adds that architecture to dpkg, so a chroot or a container suits it best.
 .PHONY: test-arm64
@@ -194,7 +220,8 @@ FUZZ_INPUTS  ?= 200000
 FUZZ_SEED    ?= 1
 $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -o $@ $< $(LIBRARY_FILES) $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -o $@ $(filter %.o,$^) $(LIBRARY_FILES) $(PKG_LIBS)
+$(OUT)/tests/fuzz/fuzz_etcd_file: $(filter-out %/import.o,$(call folder_objects,cli/foreign))
 
 fuzz-programs: $(addprefix $(OUT)/tests/,$(FUZZ_SOURCES))
 

@@ -112,6 +112,8 @@ struct cli_arguments {
     const char *separator; /* du */
     const char *save_file; /* sql; NULL: not given */
 
+    const char *etcd_file, *from_file; /* snapshot export; NULL: not given */
+
     /* snapshot restore, undo */
     size_t prefix_at; /* words before --prefix */
     bool exact;
@@ -227,6 +229,7 @@ int command_partition_cancel(const struct cli_arguments *arguments);
 int command_recover(const struct cli_arguments *arguments); /* offline */
 int command_snapshot_salvage(const struct cli_arguments *arguments);
 int command_snapshot_save(const struct cli_arguments *arguments);
+int command_snapshot_export(const struct cli_arguments *arguments);
 int command_snapshot_status(const struct cli_arguments *arguments);  /* offline */
 int command_snapshot_restore(const struct cli_arguments *arguments); /* offline, except with --prefix */
 int command_undo(const struct cli_arguments *arguments);
@@ -236,11 +239,13 @@ int command_backup_verify(const struct cli_arguments *arguments);
 int command_backup_restore(const struct cli_arguments *arguments);
 int command_compact(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
+int command_compare(const struct cli_arguments *arguments); /* calls credentials_begin itself */
 int command_doctor(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);
 int command_check_files(const struct cli_arguments *arguments); /* offline: check with -f */
 int command_config_new(const struct cli_arguments *arguments);  /* offline */
 int command_config_bundle(const struct cli_arguments *arguments);
+int command_config_from_etcd(const struct cli_arguments *arguments);
 int command_config_show(const struct cli_arguments *arguments);
 int command_certs_create(const struct cli_arguments *arguments); /* offline */
 int command_certs_client(const struct cli_arguments *arguments); /* offline */

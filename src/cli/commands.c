@@ -195,6 +195,8 @@ static const struct usage_option options[] = {
     FLAG("offline", offline, "Ask no node: print what a new cluster would have"),
     NUMBER("bump-revision", bump_revision, "N",
            "Add N to the revision and mark all before as compacted, so that watchers and caches notice"),
+    TEXT("etcd", USAGE_FILE, etcd_file, "FILE", NULL, "Write a snapshot of etcd into this file"),
+    TEXT("from", USAGE_FILE, from_file, "BACKUP", NULL, "Convert this backup, and ask no node"),
     FLAG("exact", exact, "With --prefix: also delete the keys that FILE does not have"),
     NUMBER("seen-rev", seen_revision, "REVISION",
            "Leave alone what clients changed after this revision, which --plan prints"),
@@ -596,6 +598,16 @@ static const struct usage_command commands[] = {
          "Standard output (-), a pipe or a device gets the bytes as they come; trust them only after exit code 0.",
      .example = "holdfastctl snapshot save backup.db"},
     {.group = STORE,
+     .name = "snapshot export",
+     .arguments = "",
+     .run = command_snapshot_export,
+     .text = "With --etcd FILE: write a snapshot that etcd can restore",
+     .options = {"etcd", "from", "force=Take the database of etcd even if its log may have later writes"},
+     .details =
+         "It has keys, history, leases, users and roles. With partitions it has no history. FILE is written as by snapshot save.",
+     .example = "holdfastctl snapshot export --etcd etcd.db\n"
+                "holdfastctl snapshot export --etcd etcd.db --from backup.db"},
+    {.group = STORE,
      .name = "snapshot salvage",
      .arguments = "FILE",
      .run = command_snapshot_salvage,
@@ -611,7 +623,8 @@ static const struct usage_command commands[] = {
      .arguments = "FILE",
      .run = command_snapshot_status,
      .offline = true,
-     .text = "Check a snapshot, and print its revision and how many keys it has",
+     .text = "Check a snapshot of holdfast, etcd or kine, and print its revision and how many keys it has",
+     .options = {"force=Take the database of etcd even if its log may have later writes"},
      .example = "holdfastctl snapshot status backup.db"},
     {.group = STORE,
      .name = "snapshot restore",
@@ -621,8 +634,10 @@ static const struct usage_command commands[] = {
      .options = {"plan=Check FILE and print what would change; change nothing",
                  "file=Configuration of the node that gets the data", "bump-revision",
                  "prefix=Restore only the keys that begin with PREFIX, into the running cluster",
-                 "rev=With --prefix: leave alone what clients changed after this revision", "exact"},
+                 "rev=With --prefix: leave alone what clients changed after this revision", "exact",
+                 "force=Take the database of etcd even if its log may have later writes"},
      .details =
+         "FILE may also be a snapshot of etcd, the data directory of a stopped etcd, or the SQLite file of kine.\n\n"
          "Without --prefix the data directory that the configuration (" CLI_CONFIG_DEFAULT
          ", or --file) names must be empty. The node becomes the only member of a new "
          "cluster. The other nodes join it when they start with empty data directories, and receive the data.\n\n"
@@ -701,6 +716,19 @@ static const struct usage_command commands[] = {
      .details = "The exit code is 1 if the members differ.",
      .example = "holdfastctl hash"},
     {.group = STORE,
+     .name = "compare",
+     .arguments = "A B",
+     .run = command_compare,
+     .offline = true,
+     .text = "Print the differences between two stores: holdfast, etcd or kine",
+     .options = {"limit=Print the first N differences instead of 100"},
+     .details =
+         "It compares revisions, keys, leases, users and roles, and prints no values. The exit code is 0 without "
+         "differences, 1 with differences, and 2 if something could not be read.\n\n"
+         "A and B are endpoints, or files as for --config, which bring their own TLS files. USER@ before a side "
+         "names its user. With --password-file -, each side then reads one line.",
+     .example = "holdfastctl compare 10.0.0.1:2379 10.0.1.1:2379"},
+    {.group = STORE,
      .name = "doctor",
      .arguments = "",
      .run = command_doctor,
@@ -737,6 +765,18 @@ static const struct usage_command commands[] = {
      .offline = true,
      .text = "Write the bundles of config new again, from DIR/holdfast.conf and the present certificates",
      .example = "holdfastctl config bundle prod"},
+    {.group = CERTS,
+     .name = "config from-etcd",
+     .arguments = "[FILE] [-- FLAG...]",
+     .run = command_config_from_etcd,
+     .offline = true,
+     .text = "Print a configuration for etcd's flags, ETCD_* variables or YAML file",
+     .details =
+         "FILE has variables, as /etc/default/etcd does. They take precedence over those of the environment. Standard error says "
+         "what became of each setting. holdfast-etcd(8) starts a node from the same settings.",
+     .example = "holdfastctl config from-etcd /etc/default/etcd\n"
+                "holdfastctl config from-etcd -- --name n1 --data-dir /var/lib/holdfast\n"
+                "holdfastctl config from-etcd -- --config-file etcd.yml"},
     {.group = CERTS,
      .name = "config show",
      .arguments = "",

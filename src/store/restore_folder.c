@@ -136,12 +136,15 @@ enum err restore_folder_check_empty(const char *data_dir, struct problem *proble
         return ERR_IO;
     }
     for (const struct dirent *e = readdir(dir); error == OK && e != NULL; e = readdir(dir)) {
-        static const char *const harmless[] = {".", "..", LOCK, "reserve", "lost+found"};
+        static const char *const harmless[] = {
+            ".", "..", LOCK, "reserve", "lost+found", "from-etcd.conf", "etcd-before-move"};
         bool fine = is_made(e->d_name) ? interrupted || blank
                                        : interrupted && fnmatch("group-+([0-9])", e->d_name, FNM_EXTMATCH) == 0;
         for (size_t i = 0; i < ARRAY_COUNT(harmless); i++) {
             fine = fine || strcmp(e->d_name, harmless[i]) == 0;
         }
+        /* holdfast-etcd makes a file of this name (src/dropin/directory.c). etcd makes a folder. */
+        fine = fine || (strcmp(e->d_name, "member") == 0 && !is_there(data_dir, "member/."));
         if (!fine) {
             problem_set(problem,
                         "data_dir %s is not empty: it has %s; a restore makes a new data directory, so move what is in "
