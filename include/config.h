@@ -294,7 +294,7 @@ bool address_is_plain(const char *address);
 
 struct listen_address {
     char text[MEMBER_ADDRESS_MAX + 1]; /* host:port, or a Unix socket with its scheme */
-    bool plain;                        /* it speaks plain text, whatever client_tls says */
+    bool plain;                        /* it speaks plain text, also with client_tls */
 };
 
 /* The next address of listen_client, listen_peer or listen_metrics. *list advances. False: there is none. */

@@ -237,9 +237,9 @@
       "true: the node refuses changes that come from the web console")                                                 \
                                                                                                                        \
     X("auth", "token", RESTART, CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,              \
-      "kind of the tokens that users get: simple, RS256, ES256 or HS256")                                              \
+      "kind of the tokens that users get: simple, RS256, ES256 or HS256, or these with 384 or 512")                    \
     X("auth", "jwt_key", RESTART, CONFIG_PATH, struct config, auth.jwt_key, "", 0, PATH_TEXT_MAX, 0,                   \
-      "private key or secret that signs JSON Web Tokens, the same on all nodes")                                       \
+      "key or secret of JSON Web Tokens, the same on all nodes; a public key only checks them")                        \
     X("auth", "token_ttl_s", RELOAD, CONFIG_U32, struct config, auth.token_ttl_s, "s", 1, 31536000, 300,               \
       "life of a token; of a simple token, after its last use")                                                        \
     X("auth", "bcrypt_cost", RESTART, CONFIG_U32, struct config, auth.bcrypt_cost, "", CONFIG_BCRYPT_COST_MIN,         \

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#define PUBLIC_METHODS "RS256|RS384|RS512|ES256|ES384|ES512"
+
 /* The names of the flags of one port. */
 struct port_flags {
     const char *urls, *cert, *key, *ca, *crl, *cert_auth, *auto_tls;
@@ -124,11 +126,11 @@ static void translate_token(struct dropin *d)
     }
     const char *key = options[options[PRIVATE_KEY][0] != '\0' ? PRIVATE_KEY : PUBLIC_KEY];
     /* A public key must never become the secret of HS256. */
-    const char *methods = options[PRIVATE_KEY][0] != '\0' ? "RS256|ES256|HS256" : "RS256|ES256";
+    const char *methods = options[PRIVATE_KEY][0] != '\0' ? PUBLIC_METHODS "|HS256|HS384|HS512" : PUBLIC_METHODS;
     if (!good || key[0] == '\0' || usage_choice(options[METHOD], methods) < 0) {
         dropin_refuse(
             d, s->source,
-            "expected simple, or jwt,sign-method=RS256|ES256|HS256,priv-key=FILE with an optional ttl=TIME; for RS256 and ES256, pub-key=FILE is enough to check tokens");
+            "expected simple, or jwt,sign-method=RS256|ES256|HS256,priv-key=FILE with an optional ttl=TIME; for RS256 and ES256, pub-key=FILE is enough to check tokens. The methods also exist with 384 and 512");
     }
     output_text(d, "auth.token", s, options[METHOD]);
     output_text(d, "auth.jwt_key", s, dropin_absolute(d, key));

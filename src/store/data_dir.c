@@ -46,7 +46,7 @@ enum err data_dir_check_origin(const char *data_dir, struct problem *problem)
         problem_set(
             problem,
             "data_dir %s is a data directory of etcd (it has %s), which holdfast cannot open. Give holdfast an empty "
-            "data_dir, and copy the keys from the running etcd: see \"Moving from etcd\" in install.md",
+            "data_dir, and convert this one with holdfastctl snapshot restore: see from-etcd.md",
             data_dir, of_etcd[i]);
         return ERR_INVALID;
     }

@@ -30,7 +30,7 @@ ROWS = []
 # Commands that there are and that no test runs, with the reason.
 LEFT_OUT = [
     ("etcdctl 3.4", "check perf, check datascale", "a minute of load each; the benchmark measures"),
-    ("etcdctl 3.4", "snapshot status, snapshot restore", "they read bbolt files; holdfast's snapshot is an SQLite file"),
+    ("etcdctl 3.4", "snapshot status, snapshot restore", "they read only the files of `holdfastctl snapshot export --etcd`"),
     ("etcdctl 3.4", "migrate", "reads the files of an etcd of version 2"),
 ]
 

@@ -88,6 +88,7 @@ class Settings(unittest.TestCase):
             "--name a --initial-cluster a=http://a:2,b=http://b:2,b=http://c:2 --initial-cluster-state existing": {"join": "b:2"},
             "--discovery-srv x.test --discovery-srv-name k --initial-cluster-state existing":
                 {"discovery_srv": "_etcd-server-k._tcp.x.test"},
+            "--auth-token jwt,pub-key=/p,sign-method=RS512": {"auth.token": "RS512"},
             "--auth-token jwt,pub-key=/p,priv-key=/s,sign-method=RS256,ttl=10m": {"auth.jwt_key": "/s", "auth.token_ttl_s": "600"},
             "--auth-token jwt,pub-key=/p,sign-method=ES256": {"auth.token": "ES256", "auth.jwt_key": "/p"},
             "--cors https://a.test --host-whitelist a.test": {"web.origins": "https://a.test", "web.hosts": "a.test"},

@@ -261,8 +261,8 @@ static enum err promote(const struct pilot_view *view, const struct member_reque
         return configuration_find_declared(c, request->id) >= 0 ? ERR_LEARNER_NOT_READY : ERR_MEMBER_NOT_FOUND;
     }
     struct member *m = &c->members[at];
-    if (m->voter_incoming) {
-        return request->again ? OK : ERR_NOT_A_LEARNER;
+    if (m->voter_incoming) { /* the autopilot may have been faster than the installer that added the member */
+        return request->again || m->added_as != 0 ? OK : ERR_NOT_A_LEARNER;
     }
     if (!is_sound(view, m->id)) {
         return ERR_LEARNER_NOT_READY;

@@ -167,7 +167,7 @@ static void endpoints_as_they_are_typed(void)
         const char *text, *message;
     } wrong[] = {
         {"", "expected host:port"},        {" , ", "expected host:port"},  {"a", "\"a\""},
-        {"a:2379;b:2379", "host:port"},    {"a:2379 b:2379", "host:port"}, {"unix://a:2379", "host:port"},
+        {"a:2379;b:2379", "host:port"},    {"a:2379 b:2379", "host:port"}, {"unix://", "host:port"},
         {"http://a:2379/v3", "host:port"}, {"a:99999", "host:port"},       {"a\u00a0:2379", "no-break space"},
     };
     struct cli_arguments *a = mem_zalloc(sizeof(*a));

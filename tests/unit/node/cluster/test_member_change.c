@@ -260,6 +260,8 @@ static void promotion_needs_a_member_in_sync(void)
     struct world w;
     make(&w, 4, 3);
     CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_PROMOTE, 3, "")), ERR_NOT_A_LEARNER);
+    w.c.members[2].added_as = 3; /* the autopilot has promoted a learner of kubeadm */
+    CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_PROMOTE, 3, "")), OK);
     CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_PROMOTE, 5, "")), ERR_MEMBER_NOT_FOUND);
     CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_PROMOTE, 4, "")), OK);
     CU_ASSERT_TRUE(configuration_is_voter(&after, 4));
