@@ -54,7 +54,7 @@ class Machine(unittest.TestCase):
         self.assertIn("is a data directory of etcd", self.check(e2e.EXIT_CONFIG))
         self.node.start()
         self.assertEqual((self.node.wait(), os.listdir(self.data)), (65, ["member"]))
-        self.assertIn("Moving from etcd", self.node.log_text())
+        self.assertIn("holdfastctl snapshot restore", self.node.log_text())
 
     @unittest.skipUnless(os.geteuid() == 0, "needs root")
     def test_a_restore_by_root_belongs_to_the_owner_of_the_parent(self):

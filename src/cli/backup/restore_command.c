@@ -59,12 +59,18 @@ void restore_print_backup(const char *path, const struct backup_facts *f, const 
 
 /* ---- offline ------------------------------------------------------------------------------------- */
 
-static void print_revisions(const struct backup_facts *f, int64_t bump)
+static void print_revisions(const struct backup_facts *f, int64_t bump, bool moves)
 {
     if (bump > 0) {
         printf("revision       %" PRId64 ", raised by %" PRId64
                "; older ones are marked as compacted, so that watchers and caches read everything again\n",
                f->revision + bump, bump);
+        return;
+    }
+    if (moves) {
+        printf("revision       %" PRId64
+               ", as in the file. Only if the old store took later writes, add --bump-revision %s\n",
+               f->revision, BUMP_ADVICE);
         return;
     }
     printf("revision       %" PRId64
@@ -101,8 +107,8 @@ static void print_partitions(const struct partition_map *map, const struct confi
     }
 }
 
-/* Print how the other nodes join again. */
-static void print_next(const struct config *config)
+/* Print how the other nodes join again. moves: their directories may have the files of etcd, which must stay. */
+static void print_next(const struct config *config, bool moves)
 {
     const struct config_member *own = &config->members[config->node_index];
     if (config_discovers(config)) {
@@ -112,6 +118,10 @@ static void print_next(const struct config *config)
     if (config->member_count == 1) {
         printf("next           start holdfastd; other nodes join with empty data directories and join = \"%s\"\n",
                own->peer);
+        return;
+    }
+    if (moves) {
+        printf("next           start all members; the others need no restore, they join and receive the data\n");
         return;
     }
     printf("next           stop holdfastd and empty the data directory on ");
@@ -184,7 +194,7 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
         restore_print_backup(source->name, backup_facts(b), source->file);
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
         print_partitions(&backup_facts(b)->partitions, config);
-        print_revisions(backup_facts(b), bump);
+        print_revisions(backup_facts(b), bump, is_foreign(source->file));
         (void)fflush(stdout);
     }
     if (error == OK && !arguments->plan) {
@@ -200,7 +210,7 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     } else {
         printf("done           %s is the only member of a new cluster with the id %016" PRIx64 "\n", config->node,
                done->identity.cluster_id);
-        print_next(config);
+        print_next(config, is_foreign(source->file));
     }
     mem_free(done);
     return error == OK ? CLI_OK : CLI_FAILED;
