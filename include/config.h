@@ -128,6 +128,7 @@ struct config {
     enum log_level log_level;
 
     bool web_console, web_console_read_only;
+    bool web_hosts_only;
     char web_hosts[CONFIG_WORDS_MAX + 1];   /* words separated by blanks or commas */
     char web_origins[CONFIG_WORDS_MAX + 1]; /* the same */
 

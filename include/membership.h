@@ -42,10 +42,10 @@ struct member {
     bool voter_outgoing;
     bool leaving;  /* joint: an outgoing voter that is not in the new configuration */
     bool draining; /* an operator wants it neither to vote nor to lead; from FEATURE_LEVEL_0_2 on */
-    uint64_t
-        added_as; /* the id under which it was declared; 0: it was not. It is `id`, unless it joined below FEATURE_LEVEL_0_3 */
-    uint64_t
-        joined_as; /* the id with which the node of a declared member called; only that node may take `id`. 0: none */
+    /* The id under which it was declared; 0: it was not. It equals `id`, unless the member joined below FEATURE_LEVEL_0_3. */
+    uint64_t added_as;
+    /* The id with which the node of a declared member called; 0: none. Only that node may take `id`. */
+    uint64_t joined_as;
     /* The next two are as its node announces them, from FEATURE_LEVEL_0_3 on. */
     char zone[MEMBER_NAME_MAX + 1]; /* "": it shares a zone with no other member */
     int8_t preference;              /* its leader priority minus LEADER_PRIORITY_DEFAULT */

@@ -229,6 +229,8 @@
                                                                                                                        \
     X("web", "hosts", RELOAD, CONFIG_WORDS, struct config, web_hosts, "", 0, CONFIG_WORDS_MAX, 0,                      \
       "names beside those of the members under which browsers reach this node")                                        \
+    X("web", "hosts_only", RESTART, CONFIG_FLAG, struct config, web_hosts_only, "", 0, 1, 0,                           \
+      "true: every HTTP request without TLS must name one of web.hosts")                                               \
     X("web", "origins", RELOAD, CONFIG_WORDS, struct config, web_origins, "", 0, CONFIG_WORDS_MAX, 0,                  \
       "web pages (their scheme and host) that may talk to this node")                                                  \
     X("web", "console", RELOAD, CONFIG_FLAG, struct config, web_console, "", 0, 1, 1,                                  \

@@ -94,13 +94,26 @@ static void print_move(struct dropin *d)
     }
     fprintf(
         stderr,
-        "To move the data, stop the clients, and then etcd on all members. On each member, put etcd's files aside:\n"
-        "    mkdir -p %s && mv %s %s && touch %s%s\n"
-        "On ONE member, which was up to date, convert them:\n"
-        "    %s\n"
-        "Then start all members. The others get the data from that one. --initial-cluster must list all members, on each of them.\n"
-        "If the conversion fails, etcd can start again after: rm %s && mv %s/member %s\n",
-        kept, member, kept, member, link, restore_command(d), member, kept, member);
+        "To move the data, stop the clients, and then etcd on ALL members. Let --initial-cluster list all members, on each of them.\n"
+        "If you had to change it, start again to get the right commands. On each member, put etcd's files aside:\n"
+        "    mkdir -p %s && mv -T %s %s/member && touch %s%s\n",
+        kept, member, kept, member, link);
+    if (d->other_peers.count > 0) {
+        fprintf(
+            stderr,
+            "On each member, look at the revision. If one is higher than that of %s, convert a copy of that member's files instead:\n"
+            "    holdfastctl snapshot status %s\n",
+            d->first_name, kept);
+    }
+    if (d->is_first) {
+        fprintf(stderr, "On this member, convert the files:\n    %s\n", restore_command(d));
+    } else {
+        fprintf(stderr, "On %s, convert the files with the command that it prints.\n", d->first_name);
+    }
+    fprintf(stderr,
+            "Then start all members. They get the data from %s.\n"
+            "Until holdfast has taken writes, etcd can start again after: rm %s && mv %s/member %s\n",
+            d->first_name, member, kept, member);
 }
 
 /* Refuses a start that would hide etcd's data behind an empty store. */
@@ -111,9 +124,10 @@ static void check_origin(struct dropin *d)
     bool has_etcd = has(d, "member/snap") || has(d, "member/wal"), empty = !has(d, "raft.db");
     struct problem problem = {""};
     if (has_etcd && !empty) {
-        dropin_refuse(d, directory->source,
-                      "%s has data of both etcd (the folder member) and holdfast; move the outdated data away",
-                      directory->value);
+        dropin_refuse(
+            d, directory->source,
+            "%s has data of both etcd (the folder member) and holdfast; move the outdated data away. holdfast's is all but member",
+            directory->value);
     } else if (has_etcd) {
         dropin_refuse(d, directory->source, "%s has the data of etcd, which holdfast cannot open. Nothing was changed",
                       directory->value);

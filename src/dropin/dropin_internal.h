@@ -42,6 +42,9 @@ struct dropin {
     struct choice *choices;           /* the same; the key members.name stands for the whole list */
     struct texts unknown, overridden; /* sources that etcd ignores, too */
     struct texts other_peers;         /* addresses of the other listed members */
+    const char *first_name;           /* of the listed members; only this one converts etcd's data */
+    bool is_first;                    /* it is this member */
+    bool peer_is_local;               /* no other machine can reach this member */
     bool client_tls, peer_tls;
 };
 

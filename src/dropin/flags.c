@@ -56,7 +56,7 @@ const struct flag flag_table[] = {
     {"auth-token-ttl", FLAG_TEXT, FLAG_GUARD, NULL, "auth.token_ttl_s"},
     {"bcrypt-cost", FLAG_TEXT, FLAG_GUARD, NULL, "auth.bcrypt_cost"},
     {"cors", FLAG_TEXT, FLAG_GUARD, NULL, "web.origins"},
-    {"host-whitelist", FLAG_TEXT, FLAG_GUARD, NULL, "web.hosts"},
+    {"host-whitelist", FLAG_TEXT, FLAG_GUARD, NULL, "web.hosts, web.hosts_only"},
 
     {"client-cert-allowed-hostname", FLAG_TEXT, FLAG_REFUSED, NULL, NO_NAMES},
     {"peer-cert-allowed-cn", FLAG_TEXT, FLAG_REFUSED, NULL, NO_NAMES},

@@ -64,8 +64,9 @@ void settings_reset(struct dropin *d)
 static size_t read_flag(struct dropin *d, const char *word, const char *next, enum dropin_request *request)
 {
     if (word[0] != '-') {
-        dropin_refuse(d, word,
-                      "is no flag; holdfast has none of etcd's subcommands, and a boolean is written as --FLAG=false");
+        dropin_refuse(
+            d, word,
+            "is not a flag; holdfast has none of etcd's subcommands, and a boolean is written as --FLAG=false");
         return 1;
     }
     word += word[1] == '-' ? 2 : 1;
@@ -77,7 +78,7 @@ static size_t read_flag(struct dropin *d, const char *word, const char *next, en
     } else if (usage_choice(source, "--V|--version") >= 0) {
         *request = equals == NULL || read_bool(d, source, equals + 1)[0] != '\0' ? DROPIN_VERSION : *request;
     } else if (flag == NULL) {
-        dropin_refuse(d, source, "is no flag of etcd 3.4 to 3.7; holdfast-etcd --help lists them");
+        dropin_refuse(d, source, "is not a flag of etcd 3.4 to 3.7; holdfast-etcd --help lists them");
     } else if (equals != NULL && (equals[1] != '\0' || flag->type != FLAG_BOOL)) {
         settings_put(d, flag, source, equals + 1);
     } else if (equals == NULL && flag->type == FLAG_BOOL) {
@@ -176,6 +177,14 @@ static const char *read_variables(struct dropin *d, const char *path)
     for (size_t i = inherited; i < all.count; i++) {
         const char *value = dropin_after(all.items[i], "DAEMON_ARGS=");
         daemon_args = value != NULL ? value : daemon_args;
+        const char *equals = strchr(all.items[i], '='), *start = equals + 1 + strspn(equals + 1, BLANKS);
+        bool has_flag =
+            start[0] == '-' && flag_find(dropin_next(d, &(const char *){start}, "= ") + strspn(start, "-")) != NULL;
+        if (value == NULL && (has_flag || dropin_after(start, "ETCD_") != NULL)) {
+            dropin_refuse(
+                d, dropin_format(d, "%.*s", (int)(equals - all.items[i]), all.items[i]),
+                "has settings in its value; expected each variable on a line of its own, and flags in DAEMON_ARGS");
+        }
     }
     read_daemon_args(d, daemon_args);
     for (size_t i = all.count; i-- > 0;) { /* the last value of a name counts */

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#define LINE_ENDS       "\r\n"
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
 /* Appends the value at *text, and moves *text to the end of its last line. Returns what is wrong, or NULL. */
@@ -15,7 +16,7 @@ static const char *read_value(const char **text, struct buffer *out)
     const char *at = *text + strspn(*text, " \t");
     char quote = '\0';
     size_t kept = out->size; /* without blanks at the end */
-    for (; *at != '\0' && (*at != '\n' || quote != '\0'); at++) {
+    for (; *at != '\0' && (strchr(LINE_ENDS, *at) == NULL || quote != '\0'); at++) {
         if (*at == quote) {
             quote = '\0';
         } else if (quote == '\0' && (*at == '"' || *at == '\'')) {
@@ -64,7 +65,7 @@ void settings_read_variables(struct dropin *d, const char *path, struct texts *o
             line += *counted == '\n';
         }
         if (*at == '#' || *at == ';') {
-            at += strcspn(at, "\n");
+            at += strcspn(at, LINE_ENDS);
             continue;
         }
         struct buffer variable = {0};

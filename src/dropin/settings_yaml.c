@@ -137,7 +137,7 @@ static bool read_document(struct yaml_file *f, yaml_parser_t *parser, bool first
 {
     struct dropin *d = f->d;
     if (!yaml_parser_load(parser, &f->document)) {
-        dropin_refuse(d, dropin_format(d, "%s:%zu", f->path, parser->problem_mark.line + 1), "is no YAML: %s",
+        dropin_refuse(d, dropin_format(d, "%s:%zu", f->path, parser->problem_mark.line + 1), "is not YAML: %s",
                       parser->problem != NULL ? parser->problem : "out of memory");
         return false;
     }

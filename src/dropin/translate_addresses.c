@@ -60,6 +60,9 @@ static struct url read_url(struct dropin *d, const struct setting *s, const char
             "\"%s\" is malformed; expected http://HOST:PORT or https://HOST:PORT, with a port of 1 to 65535 and no path",
             text);
     }
+    if (strpbrk(text, BLANKS) != NULL) { /* it would separate two addresses in listen_client */
+        dropin_refuse(d, s->source, "\"%s\" has a blank; expected a path without one", text);
+    }
     return url;
 }
 
@@ -189,9 +192,11 @@ static void add_member(struct dropin *d, struct member_list *list, const char *n
     const char *peer = dialled(d, url->address), *client = "";
     if (strcmp(name, list->node) == 0) {
         client = dropin_format(d, " client = %s;", output_quote(d, own_client_address(d)));
+        d->peer_is_local = dropin_after(peer, "localhost:") != NULL || dropin_after(peer, "127.0.0.1:") != NULL;
     } else {
         texts_add(&d->other_peers, peer);
     }
+    d->first_name = d->first_name == NULL || strcmp(name, d->first_name) < 0 ? name : d->first_name;
     texts_add(&list->names, name);
     texts_add(&list->entries, dropin_format(d, "{ name = \"%s\"; peer = %s;%s }", name, output_quote(d, peer), client));
 }
@@ -228,6 +233,7 @@ static void translate_members(struct dropin *d, const char *node)
                       name->source);
     }
     output_set(d, "members.name", list.from, dropin_format(d, "(\n    %s\n)", texts_join(d, &list.entries, ",\n    ")));
+    d->is_first = d->first_name != NULL && strcmp(d->first_name, node) == 0;
     list.from->outcome = dropin_format(d, "members %s", texts_join(d, &list.names, ", "));
     mem_free(list.names.items);
     mem_free(list.entries.items);
@@ -271,6 +277,10 @@ static void translate_membership(struct dropin *d)
     if (joins || d->other_peers.count == 0) { /* here the default would be "auto", which promotes learners */
         size_t odd = d->other_peers.count / 2 * 2 + 1;
         output_number(d, "membership.voters", NULL, MIN(odd, (size_t)POLICY_VOTERS_MAX));
+    }
+    /* The first member of a cluster that has grown still lists only itself. After a lost disk it must wait for a call of the others. */
+    if (!joins && d->other_peers.count == 0 && !d->peer_is_local) {
+        output_set(d, "bootstrap", NULL, "true");
     }
     output_number(d, "membership.heal_after_s", NULL, POLICY_HEAL_NEVER);
     output_number(d, "membership.remove_after_s", NULL, POLICY_REMOVE_IF_FULL);

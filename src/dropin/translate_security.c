@@ -145,10 +145,8 @@ static void translate_browsers(struct dropin *d)
         output_text(d, origins->flag->text, origins, origins->value);
     }
     if (hosts->given) {
-        output_text(d, hosts->flag->text, hosts, hosts->value);
-        if (strcmp(hosts->value, "*") != 0) {
-            hosts->warning = "holds for browsers, which may also use IP addresses, localhost and the hosts of members";
-        }
+        output_text(d, "web.hosts", hosts, hosts->value);
+        output_set(d, "web.hosts_only", hosts, "true");
     }
 }
 

@@ -10,6 +10,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -20,8 +21,6 @@
 #include <unistd.h>
 
 #define HOST_TEXT_MAX 255
-
-#define SOCKET_FILE_MODE 0660
 
 /* A client may be idle for long: probe after a minute, give up after three more. */
 #define CLIENT_KEEPALIVE_IDLE_S     60
@@ -153,6 +152,16 @@ static enum err refuse_listening(const char *address, int error_number, struct p
     return ERR_ADDRESS;
 }
 
+/* A group that may replace the socket may also use it. */
+static mode_t mode_of_socket(const char *path)
+{
+    struct sockaddr_un copy = address_of_path(path);
+    struct stat folder;
+    bool shared = stat(dirname(copy.sun_path), &folder) == 0 && (folder.st_mode & (S_IWGRP | S_ISVTX)) == S_IWGRP &&
+                  (folder.st_gid == getegid() || (folder.st_mode & S_ISGID) != 0);
+    return S_IRUSR | S_IWUSR | (shared ? S_IRGRP | S_IWGRP : 0);
+}
+
 static enum err listen_on_path(const char *path, int *out, struct problem *problem)
 {
     struct stat file;
@@ -168,7 +177,7 @@ static enum err listen_on_path(const char *path, int *out, struct problem *probl
     struct sockaddr_un address = address_of_path(path);
     const struct addrinfo at = {
         .ai_family = AF_UNIX, .ai_addr = (struct sockaddr *)&address, .ai_addrlen = sizeof(address)};
-    mode_t mask = umask(~(mode_t)SOCKET_FILE_MODE); /* no other thread runs yet */
+    mode_t mask = umask(~mode_of_socket(path)); /* no other thread runs yet */
     fd = listen_on(&at);
     (void)umask(mask);
     if (fd < 0) {

@@ -43,7 +43,8 @@ void socket_remote_text(int fd, char *out, size_t out_size);
  * Listen on "host:port" or "[v6]:port". If a host has several addresses, the first that works is used. "[::]" includes
  * IPv4.
  *
- * Or listen on a Unix socket (address_socket_path), for its owner and group. It replaces only a socket on which no process listens.
+ * Or listen on a Unix socket (address_socket_path), for its owner, and for its group if that may write the folder.
+ * It replaces only a socket on which no process listens.
  *
  *   out      the descriptor, for socket_unlisten
  *   problem  on error: one sentence that names the address

@@ -12,6 +12,7 @@
 
 #include "backup.h"
 #include "vfs_file.h"
+#include "wal_scan.h"
 
 #define ROW_BYTES_MAX (32 << 20)
 
@@ -25,6 +26,8 @@
     " FROM kine NOT INDEXED" \
     " WHERE name IS NOT 'compact_rev_key' AND NOT (deleted IS 1 AND name IS 'gap-' || id) ORDER BY id"
 /* clang-format on */
+/* A generated column could compute for hours. */
+#define COLUMNS   "SELECT iif(hidden, '', 'ok') FROM pragma_table_xinfo('kine')"
 #define LEASES    "SELECT DISTINCT CAST(lease AS INTEGER) AS ttl FROM kine WHERE ttl > 0"
 #define REVISIONS "SELECT max(id), (SELECT max(prev_revision) FROM kine WHERE name = 'compact_rev_key') FROM kine"
 
@@ -41,8 +44,10 @@ static int connect_to(const char *path, sqlite3 **db)
         return rc;
     }
     (void)sqlite3_limit(*db, SQLITE_LIMIT_LENGTH, ROW_BYTES_MAX);
-    return sqlite3_exec(*db, "PRAGMA locking_mode=EXCLUSIVE; PRAGMA trusted_schema=OFF; PRAGMA cell_size_check=ON",
-                        NULL, NULL, NULL);
+    return sqlite3_exec(
+        *db,
+        "PRAGMA locking_mode=EXCLUSIVE; PRAGMA trusted_schema=OFF; PRAGMA cell_size_check=ON; PRAGMA ignore_check_constraints=ON",
+        NULL, NULL, NULL);
 }
 
 bool kine_is_file(const char *path)
@@ -87,18 +92,38 @@ static enum err take_change(sqlite3_stmt *row, struct backup_sink *sink)
     return sink->change(sink, &c);
 }
 
+/* SQLite would silently end at a damaged frame. */
+static enum err check_wal(const char *path, struct problem *problem)
+{
+    struct wal_scan scan;
+    char *wal = db_path_with(path, "-wal");
+    enum err error = wal_scan_file(wal, &scan);
+    mem_free(wal);
+    if (error != OK) {
+        problem_set(problem, "its -wal file cannot be read");
+    } else if (scan.damaged) {
+        problem_set(problem,
+                    "its -wal file is damaged at frame %" PRIu64 ", and %" PRIu64 " later transactions are lost. "
+                    "To go on without them, run sqlite3 FILE VACUUM on a copy of both files",
+                    scan.spoiled_frame, scan.lost_commits);
+    }
+    return error == OK && !scan.damaged ? OK : ERR_CORRUPT;
+}
+
 enum err kine_read(const char *path, struct backup_sink *sink, struct problem *problem)
 {
     sqlite3 *db = NULL;
     problem->text[0] = '\0';
-    enum err error = connect_to(path, &db) == SQLITE_OK ? OK : ERR_CORRUPT;
-    error = error == OK ? backup_each_row(db, "PRAGMA quick_check(1)", take_check, sink) : error;
+    enum err error = check_wal(path, problem) == OK && connect_to(path, &db) == SQLITE_OK ? OK : ERR_CORRUPT;
+    error = error == OK ? backup_each_row(db, COLUMNS, take_check, sink) : error;
+    error = error == OK ? backup_each_row(db, "PRAGMA quick_check(kine)", take_check, sink) : error;
     error = error == OK ? backup_each_row(db, REVISIONS, take_revisions, sink) : error;
     error = error == OK ? backup_each_row(db, LEASES, take_lease, sink) : error;
     error = error == OK ? backup_each_row(db, CHANGES, take_change, sink) : error;
     if (error == ERR_CORRUPT && problem->text[0] == '\0') {
         problem_set(problem, "it is damaged: %s",
-                    sqlite3_errcode(db) != SQLITE_OK ? sqlite3_errmsg(db) : "PRAGMA quick_check fails");
+                    sqlite3_errcode(db) != SQLITE_OK ? sqlite3_errmsg(db)
+                                                     : "its table has a generated column, or fails PRAGMA quick_check");
         db_make_printable(problem->text);
     }
     (void)sqlite3_close(db);

@@ -51,6 +51,13 @@ class EtcdAndHoldfast(Compare):
             "A: revision 37, 4502 keys, 1 lease, 1 user, 1 role", "B: revision 37, 4502 keys, 1 lease, 1 user, 1 role",
             "not compared: passwords (no store shows them)", "no differences in what was compared"])
 
+    def test_the_endpoints_of_a_side_must_be_one_cluster(self):
+        other, = self.holdfast()
+        self.compare(TROUBLE, self.a.address, f"{self.b.address},{other.address}")
+        self.assertIn(f"{other.address} belongs to another cluster", self.err)
+        self.compare(SAME, self.a.address, f"{self.b.address},127.0.0.1:{e2e.free_port()}")
+        self.assertIn("does not tell to which cluster", self.err)
+
     def test_each_difference_is_named_without_values(self):
         for store, value, ttl in (self.a, "secret 1", 3600), (self.b, "secret 2", 7200):
             store.put("value", value)

@@ -91,6 +91,33 @@ class Installers(Case):
             self.assertEqual(e2e.http_get(probes, path)[0], 200, path)
         return probes
 
+    def test_the_first_member_of_a_grown_cluster_returns_after_a_lost_disk(self):
+        first, *_ = nodes = self.nodes(3)
+
+        def begin(node, listed, *more):
+            start(node, [word.replace(first.peer_address, f"127.0.0.2:{first.peer_port}") for word in (*flags(node, listed), *more)])
+            node.wait_healthy()
+
+        begin(first, [first])
+        for count, node in enumerate(nodes[1:], 2):
+            etcdctl(first, "member", "add", node.name, f"--peer-urls=http://{node.peer_address}")
+            begin(node, nodes[:count], "--initial-cluster-state=existing")
+        e2e.wait_until(lambda: voters(first) == 3, "all members vote")
+        self.serves()
+        first.kill9()
+        first.wipe()
+        begin(first, [first])
+        self.assertIn("a value to find", etcdctl(first, "get", "key"))
+
+    def test_a_host_whitelist_holds_for_all_http_clients(self):
+        node, = self.nodes(1)
+        start(node, [*flags(node, [node]), "--host-whitelist=127.0.0.1,a.test"])
+        self.serves()
+        for host, path, code in (("a.test", "kv/key", "200"), ("b.test", "kv/key", "421"), ("localhost", "metrics", "421"),
+                                 ("b.test", "livez", "200")):
+            self.assertEqual(must("curl", "-so/dev/null", "--noproxy", "*", "-w%{http_code}", f"-HHost:{host}",
+                                  f"http://{node.client_address}/{path}"), code)
+
     def test_kubeadm_init_and_join(self):
         first, *_ = nodes = self.nodes(3)
         probes = self.start_as_kubeadm(first, [first], "--experimental-initial-corrupt-check=true")
@@ -255,17 +282,22 @@ class EtcdsData(Case):
     def test_three_members(self):
         nodes = self.nodes(3)
         self.run_etcd({node: flags(node, nodes) for node in nodes})
-        for node in nodes:
-            aside, restore = self.refused(node, flags(node, nodes))
+        for node in reversed(nodes):
+            aside, status, *restore = self.refused(node, flags(node, nodes))
+            self.assertEqual(len(restore), node is nodes[0])
             self.paste(aside)
+            self.paste(status)
         for node in nodes * 2:  # the operator forgets the restore, and restarts the members
             node.close()
             start(node, flags(node, nodes))
             node.wait_log("notice starting")
             self.assertIn("join = ", pathlib.Path(node.data_dir, "from-etcd.conf").read_text())
-        self.assertEqual(nodes[-1].terminate(), 0)
-        self.paste(restore)
-        start(nodes[-1], flags(nodes[-1], nodes))
+        self.assertEqual([node.terminate() for node in nodes], [0] * 3)
+        with self.assertRaisesRegex(AssertionError, "only on n1"):
+            self.paste(f"cd {nodes[1].data_dir} && holdfastctl snapshot restore etcd-before-move -f from-etcd.conf")
+        self.paste(*restore)
+        for node in nodes:
+            start(node, flags(node, nodes))
         self.cluster.wait_healthy()
         for node in nodes:
             self.assertIn("a value to find", etcdctl(node, "get", "key"))

@@ -144,6 +144,10 @@ class Settings(unittest.TestCase):
                    'ETCD_LISTEN_CLIENT_URLS="http://a:1,\\\nhttp://b:1"\nDAEMON_ARGS="--max-txn-ops 7 --debug"', ETCD_NAME="unit")
         for line in ("name: a", "ETCD_NAME='a", "ETCD_NAME=$(hostname)", "ETCD_NAME=a # first"):
             self.refuses("file:2", ["file"], "\n" + line)
+        for line in ('Environment="ETCD_TRUSTED_CA_FILE=/ca"', 'ETCD_OPTS="--client-crl-file /crl"'):
+            self.refuses(line.split("=")[0], ["file"], line)
+        self.gives({"node": "a", "data_dir": "/d"}, ["file"], "# old line ends\rETCD_NAME=a\rETCD_DATA_DIR=/d\rNICE=-5")
+        self.refuses("ETCD_LISTEN_CLIENT_URLS", ["file"], "ETCD_LISTEN_CLIENT_URLS='unix:///a b'")
         self.refuses("file", ["file"], "#" * 200000)
         for path in ("missing", "."):
             self.refuses(path, [path])

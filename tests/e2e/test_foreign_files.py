@@ -142,6 +142,15 @@ class Kine(ForeignTest):
         answer = ours.range("gap-6", revision=6)
         self.assertEqual((answer.count, answer.header.revision), (1, 8))
 
+    def test_a_damaged_log_loses_no_writes_silently(self):
+        self.db.executescript("".join(f"INSERT INTO kine VALUES ({i}, '/{i}', 1, 0, 0, 0, 0, '');" for i in range(9, 19)))
+        wal = bytearray(pathlib.Path(self.path("state.db-wal")).read_bytes())
+        wal[-20000] ^= 1
+        pathlib.Path(self.path("db-wal")).write_bytes(wal)
+        self.refused(("later transactions are lost", pathlib.Path(self.path("state.db")).read_bytes()))
+        e2e.run(["sqlite3", self.path("db"), "VACUUM"])
+        self.snapshot("status", self.path("db"))
+
     def test_the_log_of_an_empty_file_stays(self):
         wal = shutil.copy(self.path("state.db-wal"), self.path("db-wal"))
         self.refused(("it is empty", b""))
@@ -155,6 +164,7 @@ class Kine(ForeignTest):
         self.refused(("it is damaged", after("")[:4096]), ("it is damaged", after("")[:4096] + bytes(4096)),
                      ("at revision 2 is impossible", after("UPDATE kine SET name = NULL WHERE id = 2")),
                      ("no such column: lease", after("ALTER TABLE kine DROP COLUMN lease")),
+                     ("generated column", after("ALTER TABLE kine ADD COLUMN lease AS (0)")),
                      ("another program", after("DROP TABLE kine; CREATE VIEW kine AS SELECT 1")))
 
 

@@ -66,12 +66,13 @@ class Listen(unittest.TestCase):
         self.assertIn(f"cannot listen on '{self.path}': File exists", node.log_text())
         self.assertEqual(pathlib.Path(self.path).read_text(), "precious")
         os.unlink(self.path)
-        for _ in range(2):
+        for folder, mode in ((0o755, 0o600), (0o1770, 0o600), (0o770, 0o660)):
+            os.chmod(node.cluster.directory, folder)
             node.kill9()
             self.assertNotEqual(self.health(node), 0)
             node.start()
             e2e.wait_until(lambda: self.health(node) == 0, "the node is alive")
-        self.assertEqual(stat.S_IMODE(os.stat(self.path).st_mode), 0o660)
+            self.assertEqual(stat.S_IMODE(os.stat(self.path).st_mode), mode)
         other.start()
         self.assertEqual(other.wait(), 1)
         self.assertIn("is another holdfastd running?", other.log_text())

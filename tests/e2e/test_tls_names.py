@@ -39,14 +39,25 @@ class ByHost(unittest.TestCase):
 
 
 class NameIsUser(unittest.TestCase):
-    def test_a_certificate_only_admits(self):
+    def with_root(self, tls, more=""):
         cluster = secured.Cluster(1)
         self.addCleanup(cluster.close)
         node = cluster["n1"]
-        node.write_config(extra=cluster.files(node).group("client_tls", "require", "name_is_user = false;"))
+        node.write_config(extra=cluster.files(node).group("client_tls", "require", tls) + more)
         cluster.start()
         for words in (["user", "add", "root:secret"], ["user", "grant-role", "root", "root"], ["auth", "enable"]):
             secured.must("etcdctl", "--endpoints", "https://" + node.client_address, *cluster.root.options, *words)
+        return cluster
+
+    def test_holdfastctl_logs_in_if_its_certificate_names_no_user(self):
+        cluster = self.with_root("", "auth = { status = true; };")
+        files = cluster.client_files("stranger")
+        for words in (["status"], ["member", "list"], ["hash"]):
+            self.assertIn("permission denied", cluster.ctl(*words, files=files)[2])
+            self.assertEqual(cluster.ctl("--user", "root:secret", *words, files=files)[0], 0)
+
+    def test_a_certificate_only_admits(self):
+        cluster = self.with_root("name_is_user = false;")
         self.assertIn("user name is empty", cluster.ctl("put", "a", "b")[2])
         self.assertEqual(cluster.ctl("--user", "root:secret", "put", "a", "b")[0], 0)
 

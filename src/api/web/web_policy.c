@@ -94,6 +94,18 @@ static bool is_of_word(struct view host, struct view word, bool star_counts)
     return same_name(bare_host(word), host);
 }
 
+static bool is_listed(const struct config *config, struct view name, bool star_counts)
+{
+    const char *list = config->web_hosts;
+    struct view word;
+    while (next_word(&list, &word)) {
+        if (is_of_word(name, word, star_counts)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_known_host(const struct config *config, struct view host, bool star_counts)
 {
     struct view name = bare_host(host);
@@ -111,14 +123,12 @@ static bool is_known_host(const struct config *config, struct view host, bool st
             return true;
         }
     }
-    const char *list = config->web_hosts;
-    struct view word;
-    while (next_word(&list, &word)) {
-        if (is_of_word(name, word, star_counts)) {
-            return true;
-        }
-    }
-    return false;
+    return is_listed(config, name, star_counts);
+}
+
+bool web_host_listed(const struct config *config, struct view host)
+{
+    return host.size > 0 && is_listed(config, bare_host(host), true);
 }
 
 bool web_host_allowed(const struct config *config, struct view host)

@@ -19,6 +19,8 @@
 
 /* host: the field Host or :authority, with its port; empty: absent, which never happens with a browser. */
 bool web_host_allowed(const struct config *config, struct view host);
+/* Does web.hosts itself have the host? */
+bool web_host_listed(const struct config *config, struct view host);
 
 /* origin: the field Origin; empty: absent. */
 bool web_origin_allowed(const struct config *config, struct view origin);

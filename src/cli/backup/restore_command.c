@@ -216,19 +216,19 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     return error == OK ? CLI_OK : CLI_FAILED;
 }
 
-/* etcd's operators restore a snapshot on every member. Here each would become a cluster, so only one of the listed members accepts it. */
+/* etcd's operators restore on every member. Here each would become a cluster, so only one of the listed members accepts it. */
 static enum err check_founder(const struct config *config, const struct source *file, struct problem *problem)
 {
     const char *first = config->node;
     for (size_t i = 0; i < config->member_count; i++) {
         first = strcmp(config->members[i].name, first) < 0 ? config->members[i].name : first;
     }
-    if (file->kind != SOURCE_ETCD || !file->has_digest || config->bootstrap || first == config->node) {
+    if (file->kind != SOURCE_ETCD || config->bootstrap || first == config->node) {
         return OK;
     }
     problem_set(problem,
-                "restore a snapshot of etcd only on %s, because each restore makes a cluster of its own. "
-                "Then start %s with an empty data directory: it joins, and receives the data. "
+                "restore the data of etcd only on %s, because each restore makes a cluster of its own. "
+                "Then start %s without a restore: it joins, and receives the data. "
                 "To restore here instead, set bootstrap = true",
                 first, config->node);
     return ERR_INVALID;

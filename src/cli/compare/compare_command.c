@@ -263,7 +263,7 @@ static void print_summary(const struct comparison *c)
         printf("and %" PRId64 " more; raise --limit to see them\n", c->differences - c->printed_max);
     }
     for (size_t i = 0; i < SIDES && c->sides[i].revision > 0; i++) {
-        printf("%c: revision %" PRId64, "AB"[i], c -> sides[i].revision);
+        printf("%c: revision %" PRId64, i == 0 ? 'A' : 'B', c->sides[i].revision);
         for (enum part part = PART_KEYS; part <= PART_ROLES; part++) {
             if (c->compared[part]) {
                 printf(", %" PRId64 " %s", c->counts[part][i],

@@ -3,6 +3,7 @@
 #include "side.h"
 
 #include "cli/connection/credentials.h"
+#include "net/grpc.h"
 
 #include <string.h>
 
@@ -90,6 +91,28 @@ bool side_call(struct side *side, enum method_kind method, const ProtobufCMessag
     return side_try(side, method, request, NULL, response);
 }
 
+/* A restore on several nodes makes several clusters. An endpoint that does not answer is no mistake. */
+static bool endpoints_agree(const struct side *side, const ProtobufCMessage *range)
+{
+    const struct cli_arguments *a = &side->arguments;
+    bool agree = true;
+    for (size_t i = side->session.at + 1; agree && i < a->endpoint_count; i++) {
+        struct cli_answer answer = cli_call_quietly(a->endpoints[i], METHOD_RANGE, range, a->timeout_ms);
+        Etcdserverpb__RangeResponse *r =
+            answer.status == GRPC_OK ? cli_unpack(METHOD_RANGE, bytes_view(&answer.body)) : NULL;
+        if (r == NULL || r->header == NULL) {
+            fprintf(stderr, "holdfastctl: warning: %s does not tell to which cluster it belongs\n", a->endpoints[i]);
+        } else if (r->header->cluster_id != side->cluster_id) {
+            fprintf(stderr, "holdfastctl: %s belongs to another cluster than %s\n", a->endpoints[i],
+                    a->endpoints[side->session.at]);
+            agree = false;
+        }
+        cli_free(r);
+        bytes_free(&answer.body);
+    }
+    return agree;
+}
+
 bool side_greet(struct side *side)
 {
     Etcdserverpb__RangeRequest request;
@@ -110,7 +133,7 @@ bool side_greet(struct side *side)
     }
     side->is_kine = side->cluster_id == 0 && !side_try(side, METHOD_LEASE_LEASES, NULL, "", NULL) &&
                     strstr(side->session.answer.message, "is not supported") != NULL;
-    return true;
+    return endpoints_agree(side, &request.base);
 }
 
 /* A checksum of the client addresses of all members, in any order. 0: unknown. */

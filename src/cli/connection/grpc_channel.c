@@ -45,6 +45,7 @@ struct grpc_call {
     uint32_t max_staleness_ms;
     bool waits_for_token; /* it is submitted after the log-in */
     bool repeatable;      /* there is a user, and no answer has come: `request` keeps what was sent */
+    bool skipped_login;   /* it was sent without a token, although there is a user */
     unsigned logins;
     struct buffer request;
     size_t request_sent;
@@ -227,8 +228,10 @@ static void end_call(struct grpc_channel *channel, struct grpc_call *call)
 /* True: the server has refused the call's token, and the call is sent again with a new one. */
 static bool repeat_with_new_token(struct grpc_call *call)
 {
+    /* Without a token, the server has taken the name in the certificate for the user. */
+    bool lacked_token = call->skipped_login && call->status == GRPC_PERMISSION_DENIED;
     if (call->done == NULL || call->status <= GRPC_OK || call->logins == CALL_LOGINS_MAX ||
-        !credentials_expire(call->text)) {
+        !(lacked_token || credentials_expire(call->text))) {
         return false;
     }
     if (!call->repeatable) {
@@ -636,7 +639,8 @@ static void submit(struct grpc_call *call)
 {
     struct grpc_channel *channel = call->channel;
     const char *token = credentials_token();
-    if (token == NULL && call->logins == 0 && may_need_no_user(call)) {
+    call->skipped_login = token == NULL && call->logins == 0 && may_need_no_user(call);
+    if (call->skipped_login) {
         token = "";
     }
     if (token != NULL) {

@@ -275,8 +275,12 @@ void duty_peers_stranger(struct duty_peers *p, struct peer_socket *m)
         return;
     }
     /* This node must know of the caller before the caller accepts it: a member of a cluster may refuse this node, which
-     * must then not create another cluster. */
-    *raft_peers_at(p->peers, at) = (struct heard_peer){.heard = true, .hello = m->hello};
+     * must then not create another cluster. But a hello of the same start that a peer actor has reported may be newer, and
+     * that actor reports only changes. */
+    struct heard_peer *known = raft_peers_at(p->peers, at);
+    if (!known->heard || known->hello.boot_id != m->hello.boot_id || known->hello.cluster_id == 0) {
+        *known = (struct heard_peer){.heard = true, .hello = m->hello};
+    }
     m->base.kind = PEER_SOCKET;
     ACTOR_SEND(p->to->peers[at], m);
 }

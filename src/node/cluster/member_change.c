@@ -206,12 +206,14 @@ static enum err add(const struct member_request *request, struct configuration *
     struct declared_member *d = &c->declared[c->declared_count++];
     *d = (struct declared_member){.id = request->id, .learner = request->learner};
     text_copy(d->peer, sizeof(d->peer), request->peer);
-    size_t voters = configuration_voter_count(c);
+    size_t declared = 0;
     for (size_t i = 0; i < c->declared_count; i++) {
-        voters += c->declared[i].learner ? 0 : 1;
+        declared += c->declared[i].learner ? 0 : 1;
     }
     if (!request->learner) {
-        raise_voters(c, voters);
+        /* A member that was added just before may still wait for its vote. */
+        size_t with_waiting = MIN((size_t)c->policy.voters + 1, c->count + declared);
+        raise_voters(c, MAX(configuration_voter_count(c) + declared, with_waiting));
     }
     return OK;
 }

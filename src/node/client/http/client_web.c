@@ -93,6 +93,13 @@ static bool is_turned_away(const struct client_actor *a, const struct web_reques
         web_answer_request(request, &answer);
         return true;
     }
+    const struct client_connection *c = request->connection;
+    if (a->config.web_hosts_only && c->tls == NULL && !c->metrics_port && !web_host_listed(&a->config, host) &&
+        !view_equal(request->target.path, view_of_text("/livez"))) {
+        answer = web_text(421, "421 this host name is not allowed: see web.hosts in the node's configuration\n");
+        web_answer_request(request, &answer);
+        return true;
+    }
     if (!web_host_allowed(&a->config, host) && shows_a_browser(request->fields)) {
         answer = web_text(421, "421 browsers may not use this host name: see web.hosts in the node's configuration\n");
         web_answer_request(request, &answer);

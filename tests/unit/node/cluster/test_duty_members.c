@@ -633,6 +633,22 @@ static void the_declared_only(void)
     raft_harness_destroy(&h);
 }
 
+/* A node that both lists a member and joins by it calls twice. The second hello may arrive after a newer one. */
+static void a_late_hello_does_not_keep_a_node_out(void)
+{
+    struct raft_harness h;
+    raft_harness_lead(&h, 1, 1);
+    raft_harness_up(&h, 2);
+    struct peer_socket *late = MSG_NEW(struct peer_socket, RAFT_STRANGER, release_peer_socket);
+    late->fd = -1;
+    late->hello = raft_harness_hello(2);
+    late->hello.cluster_id = 0;
+    ACTOR_SEND(h.actor, late);
+    raft_harness_run(&h, 3 * HARNESS_SECOND);
+    CU_ASSERT_TRUE(place_of(&h, 2) >= 0);
+    raft_harness_destroy(&h);
+}
+
 /* After a restart, handshakes use the newest list in the log. Another leader may still give its ids to other nodes. */
 static void an_uncommitted_admission_gives_no_id(void)
 {
@@ -779,7 +795,7 @@ SUITE("node: requests about members", TEST(who_asked_is_told_when_it_is_committe
       TEST(a_forward_that_comes_again_is_done_once), TEST(a_forward_to_a_follower_is_sent_back),
       TEST(what_cannot_be_read_is_dropped), TEST(a_node_that_calls_becomes_a_learner),
       TEST(only_who_belongs_here_is_taken_in), TEST(a_member_changes_its_client_address),
-      TEST(a_wiped_voter_and_a_removed_member), TEST(the_declared_only), TEST(an_uncommitted_admission_gives_no_id),
-      TEST(a_follower_speaks_for_who_calls_it), TEST(a_transfer_is_done_when_another_leads),
-      TEST(a_transfer_that_comes_to_nothing_is_said), TEST(who_cannot_take_over_is_not_asked_to),
-      TEST(no_change_during_a_transfer))
+      TEST(a_wiped_voter_and_a_removed_member), TEST(the_declared_only), TEST(a_late_hello_does_not_keep_a_node_out),
+      TEST(an_uncommitted_admission_gives_no_id), TEST(a_follower_speaks_for_who_calls_it),
+      TEST(a_transfer_is_done_when_another_leads), TEST(a_transfer_that_comes_to_nothing_is_said),
+      TEST(who_cannot_take_over_is_not_asked_to), TEST(no_change_during_a_transfer))

@@ -108,6 +108,16 @@ static void a_declared_member_keeps_its_id(void)
     }
 }
 
+/* Rule 4: an installer adds the third member before the second one has its vote. */
+static void voters_that_are_added_in_a_row_all_count(void)
+{
+    struct world w;
+    make(&w, 2, 1);
+    w.c.policy.voters = 2;
+    CU_ASSERT_EQUAL(ask(&w, (struct member_request){.action = MEMBER_ADD, .id = 52, .peer = "h9:1"}), OK);
+    CU_ASSERT_EQUAL(after.policy.voters, 3);
+}
+
 static void silent_for(struct world *w, uint64_t id, uint64_t us)
 {
     silence(w, id);
@@ -376,9 +386,9 @@ static void replies_travel(void)
 }
 
 SUITE("node: member change", TEST(a_new_node_comes_as_a_learner), TEST(nobody_comes_under_a_declared_id),
-      TEST(a_declared_member_keeps_its_id), TEST(a_wiped_voter_is_succeeded), TEST(a_wiped_node_and_standbys),
-      TEST(there_is_room_for_so_many), TEST(what_was_added_is_bound_when_it_comes),
-      TEST(a_learner_added_raises_no_voters), TEST(removing_a_voter), TEST(a_member_is_replaced_by_name),
-      TEST(what_was_removed_before_is_fine_only_again), TEST(promotion_needs_a_member_in_sync),
-      TEST(addresses_are_one_members), TEST(the_policy_changes_by_parts), TEST(a_member_is_drained_and_taken_back),
-      TEST(requests_travel), TEST(replies_travel))
+      TEST(a_declared_member_keeps_its_id), TEST(voters_that_are_added_in_a_row_all_count),
+      TEST(a_wiped_voter_is_succeeded), TEST(a_wiped_node_and_standbys), TEST(there_is_room_for_so_many),
+      TEST(what_was_added_is_bound_when_it_comes), TEST(a_learner_added_raises_no_voters), TEST(removing_a_voter),
+      TEST(a_member_is_replaced_by_name), TEST(what_was_removed_before_is_fine_only_again),
+      TEST(promotion_needs_a_member_in_sync), TEST(addresses_are_one_members), TEST(the_policy_changes_by_parts),
+      TEST(a_member_is_drained_and_taken_back), TEST(requests_travel), TEST(replies_travel))
