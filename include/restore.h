@@ -67,6 +67,8 @@ struct backup_key {
 MUST_USE enum err backup_scan_start(struct backup *b, struct view prefix);
 /* ERR_NOT_FOUND at the end, ERR_CORRUPT. */
 MUST_USE enum err backup_scan_next(struct backup *b, struct backup_key *out);
+/* The least key that is not before `from`, borrowed until the next call. ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err backup_first_key(struct backup *b, struct view from, struct key_value *out);
 /* How long a lease lasted without a keepalive. ERR_NOT_FOUND. */
 MUST_USE enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s);
 
@@ -75,6 +77,18 @@ MUST_USE enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl
  * ERR_INVALID: it is one group of a cluster with partitions. ERR_CORRUPT. Other errors of the sink are returned without a `problem`.
  */
 MUST_USE enum err backup_contents(struct backup *b, struct backup_sink *sink, struct problem *problem);
+
+/*
+ * Replaces the history that backup_contents gives, from backup_history_end on. The file stays as it is. Add the changes from the
+ * compacted revision on in their order, and the older keys in any order. After an error, only close the backup.
+ *
+ * ERR_IO: of a temporary file. ERR_CORRUPT: the changes do not lead to the backup's keys.
+ */
+MUST_USE enum err backup_history_begin(struct backup *b, struct problem *problem);
+MUST_USE enum err backup_history_add(struct backup *b, const struct key_value *pair, bool deleted,
+                                     struct problem *problem);
+MUST_USE enum err backup_history_end(struct backup *b, int64_t revision, int64_t compact_revision,
+                                     struct problem *problem);
 
 /* ---- restoring ----------------------------------------------------------------------------------- */
 

@@ -604,7 +604,7 @@ static const struct usage_command commands[] = {
      .text = "With --etcd FILE: write a snapshot that etcd can restore",
      .options = {"etcd", "from", "force=Take the database of etcd even if its log may have later writes"},
      .details =
-         "It has keys, history, leases, users and roles. With partitions it has no history. FILE is written as by snapshot save.",
+         "It has keys, history, leases, users and roles. A backup of a cluster with partitions has no history. FILE is written as by snapshot save.",
      .example = "holdfastctl snapshot export --etcd etcd.db\n"
                 "holdfastctl snapshot export --etcd etcd.db --from backup.db"},
     {.group = STORE,

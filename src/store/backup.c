@@ -407,6 +407,8 @@ void backup_close(struct backup **b)
     }
     (void)sqlite3_finalize(freed->scan);
     (void)sqlite3_finalize(freed->lease);
+    (void)sqlite3_finalize(freed->first);
+    (void)sqlite3_finalize(freed->add);
     db_close(&freed->db);
     vfs_file_close(&freed->file);
     partition_map_free(&freed->facts.partitions);
@@ -462,6 +464,27 @@ enum err backup_scan_next(struct backup *b, struct backup_key *out)
     bool below = out->key.size >= b->prefix.size &&
                  (b->prefix.size == 0 || memcmp(out->key.data, b->prefix.data, b->prefix.size) == 0);
     return below ? OK : ERR_NOT_FOUND;
+}
+
+enum err backup_first_key(struct backup *b, struct view from, struct key_value *out)
+{
+    static const char sql[] =
+        "SELECT c.key, h.value, c.create_revision, c.change >> 20, c.version, c.lease"
+        " FROM current c JOIN history h USING (change) WHERE c.key >= ?1 AND c.deleted = 0 ORDER BY c.key";
+    int rc = b->first == NULL ? sqlite3_prepare_v2(b->db.handle, sql, -1, &b->first, NULL) : sqlite3_reset(b->first);
+    if (rc == SQLITE_OK) {
+        db_bind_blob(b->first, 1, from);
+        rc = sqlite3_step(b->first);
+    }
+    if (rc == SQLITE_ROW) {
+        *out = (struct key_value){.key = db_column_view(b->first, 0),
+                                  .value = db_column_view(b->first, 1),
+                                  .create_revision = sqlite3_column_int64(b->first, 2),
+                                  .mod_revision = sqlite3_column_int64(b->first, 3),
+                                  .version = sqlite3_column_int64(b->first, 4),
+                                  .lease = sqlite3_column_int64(b->first, 5)};
+    }
+    return rc == SQLITE_DONE ? ERR_NOT_FOUND : error_of(rc);
 }
 
 enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s)

@@ -13,7 +13,8 @@ struct backup {
     char *path; /* in full, links resolved */
     struct vfs_file *file;
     struct db db; /* not from db_open */
-    sqlite3_stmt *scan, *lease;
+    sqlite3_stmt *scan, *lease, *first, *add;
+    bool has_added;               /* the table of backup_history.c replaces the history of the file */
     struct view prefix;           /* of the scan */
     uint8_t sha256[SHA256_BYTES]; /* of the database, as computed when the backup was checked */
     struct backup_facts facts;

@@ -14,9 +14,12 @@
 #define LEASES "SELECT lease_id, ttl_s FROM leases ORDER BY lease_id < 0, lease_id"
 /* Without the rows that a compaction has still to remove (kv_compact.h). */
 #define CHANGES \
-    "SELECT change, deleted, key, value, create_revision, version, lease FROM history" \
+    "SELECT change >> 20, deleted, key, value, create_revision, version, lease, change & 1048575 FROM history" \
     " WHERE change NOT IN (SELECT previous_change FROM history WHERE change < (?1 + 1) << 20 AND previous_change <> 0)" \
     " AND NOT (deleted AND change < ?1 << 20) ORDER BY change"
+/* Of backup_history.c. The numbers within a revision need only ascend. */
+#define ADDED_CHANGES \
+    "SELECT revision, deleted, key, value, create_revision, version, lease, rowid FROM temp.added ORDER BY revision, rowid"
 /* clang-format on */
 
 enum err backup_each_row(sqlite3 *db, const char *sql, backup_row_fn *take, struct backup_sink *sink)
@@ -50,9 +53,9 @@ static enum err take_lease(sqlite3_stmt *row, struct backup_sink *sink)
 
 static enum err take_change(sqlite3_stmt *row, struct backup_sink *sink)
 {
-    const struct backup_change c = {.sub = (int64_t)(db_column_u64(row, 0) & CHANGE_SUB_MAX),
+    const struct backup_change c = {.sub = sqlite3_column_int64(row, 7),
                                     .deleted = db_column_u64(row, 1) != 0,
-                                    .pair = {.mod_revision = change_revision(db_column_u64(row, 0)),
+                                    .pair = {.mod_revision = sqlite3_column_int64(row, 0),
                                              .key = db_column_view(row, 2),
                                              .value = db_column_view(row, 3),
                                              .create_revision = sqlite3_column_int64(row, 4),
@@ -68,10 +71,11 @@ enum err backup_contents(struct backup *b, struct backup_sink *sink, struct prob
     sink->revision = b->facts.revision;
     sink->compact_revision = b->facts.compact_revision;
     enum err error = backup_check_whole(b, problem);
-    error = error == OK && has_system ? backup_each_row(db, EVENTS_FROM, take_events_from, sink) : error;
+    error =
+        error == OK && has_system && !b->has_added ? backup_each_row(db, EVENTS_FROM, take_events_from, sink) : error;
     error = error == OK && has_system ? backup_each_row(db, AUTH_ROWS, take_auth_row, sink) : error;
     error = error == OK ? backup_each_row(db, LEASES, take_lease, sink) : error;
-    error = error == OK ? backup_each_row(db, CHANGES, take_change, sink) : error;
+    error = error == OK ? backup_each_row(db, b->has_added ? ADDED_CHANGES : CHANGES, take_change, sink) : error;
     if (error == ERR_CORRUPT) {
         problem_set(problem, "%s cannot be read: %s", b->path,
                     sqlite3_errcode(db) != SQLITE_OK ? sqlite3_errmsg(db) : "a row is damaged");

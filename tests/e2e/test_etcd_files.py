@@ -3,6 +3,7 @@
 Files of a real etcd go to holdfast, and back. `make test-etcd-files` runs the same with etcd 3.5 to 3.7.
 SEED=n chooses other random histories.
 """
+import functools
 import json
 import os
 import pathlib
@@ -16,6 +17,7 @@ import cluster as e2e
 import ctl
 import etcd
 import moving
+import secured as tls
 import users
 import watching
 
@@ -93,8 +95,25 @@ class RoundTrip(moving.MoveTest):
         moving.compact(back, back.put("a", "").header.revision)
         self.assertEqual(self.status(self.save(back))["keys"], 1)
 
-    def test_partitions(self):
-        """`partition apply` keeps the history. The export has none, and says so to a watch that would miss the last deletion."""
+
+class Partitions(moving.MoveTest):
+    def there_and_same(self, ours):
+        server = self.etcd(self.export(ours))
+        back = self.client(server.address, bool(ours.token))
+        self.same(moving.everything(back), moving.everything(ours))
+        login = ["--user", "root:" + users.password("root")] if ours.token else []
+        code, out, err = e2e.run([e2e.HOLDFASTCTL, "compare", ours.address, back.address, *login])
+        self.assertEqual(code, 0, out + err)
+        return back
+
+    def first_answer(self, client, revision):
+        stream = watching.Stream(client, client.metadata)
+        self.addCleanup(stream.close)
+        stream.create(b"\0", b"\0", start_revision=revision)
+        return stream.take()
+
+    def test_round_trip(self):
+        """`partition apply` keeps the history, and so does an export. n2 lacks a replica."""
         old = self.client(self.etcd().address)
         moving.add_users(old, random.Random(SEED), "app")
         moving.write_history(old, random.Random(SEED), 60)
@@ -105,17 +124,176 @@ class RoundTrip(moving.MoveTest):
         ours = self.client(cluster["n2"].client_address)
         self.same(apart_from_partitions(ours), apart_from_partitions(old))
 
-        deleted = ours.enable().delete(moving.LAST).header.revision
+        self.there_and_same(ours)
+        moving.write_history(ours.enable(), random.Random(f"{SEED} later"), 80)
+        self.there_and_same(ours)
+
+        deleted = ours.delete(b"\0", b"\0").header.revision
+        moving.compact(ours, deleted)
         back = self.client(self.etcd(self.export(ours)).address, True)
-        self.same(moving.present(back), moving.present(ours))
-        stream = watching.Stream(back, back.metadata)
-        self.addCleanup(stream.close)
-        stream.create(moving.LAST, start_revision=deleted)
-        self.assertGreater(stream.take().compact_revision, deleted)
+        self.assertEqual(list(self.first_answer(back, deleted).events), list(self.first_answer(ours, deleted).events))
 
         cluster["n1"].terminate()
         shutil.copy(os.path.join(cluster["n1"].group_dir, "kv.db"), self.path("group"))
         self.assertIn("one group of a cluster", self.snapshot("export", "--etcd", self.path("out"), "--from", self.path("group"), code=1))
+
+    def test_a_last_revision_without_events(self):
+        cluster = self.cluster(2, PARTITIONS).start()
+        ours = self.client(cluster["n2"].client_address)
+        written = ours.put(moving.LAST, "").header.revision
+        self.assertEqual(ctl.ctl(cluster.endpoints, "partition", "split", "x", "--name", "top")[0], 0)
+        revision = ours.range("a").header.revision
+        self.assertGreater(revision, written)
+        back = self.there_and_same(ours)
+        self.assertEqual(back.put("a", "").header.revision, revision + 1)
+        self.assertEqual([event.kv.key for event in self.first_answer(back, written + 1).events], [b"a"])
+        moving.compact(back, revision + 1)
+
+    def test_a_backup_and_a_cluster_without_history(self):
+        """They lack the last deletion, so the export must cancel a watch that would miss it."""
+        ours = self.client(self.cluster(2, PARTITIONS).start()["n2"].client_address)
+        moving.write_history(ours, random.Random(SEED), 20)
+        deleted, backup = ours.delete(moving.LAST).header.revision, self.save(ours)
+        self.snapshot("export", "--etcd", self.path("out"), "--from", backup)
+        restored = self.client(self.holdfast(backup).client_address)
+        for file in (self.path("out"), self.export(restored)):
+            back = self.client(self.etcd(file).address)
+            self.same(moving.present(back), moving.present(ours))
+            self.assertGreater(self.first_answer(back, deleted).compact_revision, deleted)
+        written = restored.put("a", "").header.revision
+        back = self.client(self.etcd(self.export(restored)).address)
+        self.assertEqual(back.range("a").header.revision, written)
+        self.assertEqual([event.kv.key for event in self.first_answer(back, written).events], [b"a"])
+
+    def test_the_backup_role_with_tls_and_an_endpoint_that_is_down(self):
+        cluster = tls.Cluster(2, extra=PARTITIONS)
+        self.addCleanup(cluster.close)
+        root = self.enterContext(users.User(cluster.start()["n1"].client_address, credentials=cluster.root.credentials()))
+        moving.write_history(root, random.Random(SEED), 40)
+        root.add("holdfast-backup")
+        root.enable()
+        down = f"127.0.0.1:{e2e.free_port()}"
+        self.snapshot("export", "--etcd", self.path("out"), "-e", f"{down},{cluster['n2'].client_address}",
+                      *cluster.client_files("holdfast-backup").options)
+        self.same(moving.history(self.client(self.etcd(self.path("out")).address, True)), moving.history(root))
+
+    def test_writes_compactions_and_a_wrong_history_during_an_export(self):
+        ours = self.client(self.cluster(2, PARTITIONS).start()["n2"].client_address)
+        moving.write_history(ours, random.Random(SEED), 20)
+
+        def export(before, change=lambda request: request, code=0):
+            """Through a relay. `before` has a list of actions for some methods, and each call takes one."""
+            def relay(path, requests, context):
+                actions = before.get(path.split("/")[-1])
+                if actions:
+                    actions.pop(0)()
+                try:
+                    yield from ours.channel.stream_stream(path)(map(change, requests) if "Watch" in path else requests)
+                except users.grpc.RpcError as error:
+                    context.abort(error.code(), error.details())
+            paths = ["/etcdserverpb." + name for name in ("KV/Range", "Watch/Watch", "Maintenance/Snapshot")]
+            fake = ctl.Fake({path: functools.partial(relay, path) for path in paths})
+            self.addCleanup(fake.close)
+            return self.snapshot("export", "--etcd", self.path("out"), "-e", fake.address, code=code)
+
+        def write():
+            return ours.put(moving.LAST, "").header.revision
+
+        def compact():
+            moving.compact(ours, write())
+
+        def without_puts(message):
+            request = ours.rpc.WatchRequest.FromString(message)
+            if request.HasField("create_request"):
+                request.create_request.filters.append(request.create_request.NOPUT)
+            return request.SerializeToString()
+
+        self.assertIn("try 4 of 4: the cluster was compacted", export({"Watch": [compact] * 4}, code=1))
+        self.assertIn("does not lead to the keys", export({}, without_puts, code=1))
+        self.assertFalse(os.path.exists(self.path("out")))
+        for before in ({"Watch": [write, compact]}, {"Range": [write, compact]}):
+            self.assertIn("try 1 of 4", export(before))
+            self.same(moving.history(self.client(self.etcd(self.path("out")).address)), moving.history(ours))
+        wanted = moving.history(ours)
+        export({"Watch": [write, write]})
+        self.same(moving.history(self.client(self.etcd(self.path("out")).address)), wanted)
+
+
+class Endings(moving.MoveTest):
+    """The last requests before etcd stops. The database from before them, beside the newer log, is what a killed etcd leaves."""
+
+    def setUp(self):
+        super().setUp()
+        self.server = self.etcd()
+        with users.User(self.server.address) as client:
+            for name in ("app", "root"):
+                client.add(name)
+            self.grant(client, 1)
+            client.put("k", "first")
+            client.put("k", "v", lease=1)
+        self.server.stop()
+        shutil.copytree(self.server.data_dir, self.path("before"), copy_function=self.copy_sparse)
+
+    @staticmethod
+    def copy_sparse(source, target):
+        subprocess.run(["cp", "--sparse=always", source, target], check=True)
+
+    @staticmethod
+    def grant(client, lease):
+        client.ask("Lease", "LeaseGrant", ID=lease, TTL=3600)
+
+    @staticmethod
+    def revoke(client, lease):
+        client.ask("Lease", "LeaseRevoke", ID=lease)
+
+    def end_with(self, writes, *requests):
+        data = self.server.data_dir
+        shutil.rmtree(data)
+        shutil.copytree(self.path("before"), data, copy_function=self.copy_sparse)
+        self.server.start()
+        with users.User(self.server.address) as client:
+            for request in requests:
+                users.refusal(request, client)
+        self.server.stop()
+        self.assertNotIn("warning", self.snapshot("status", data))
+        shutil.copy(self.path("before/member/snap/db"), data + "/member/snap/db")
+        self.assertEqual("may lack the writes" in self.snapshot("status", data, code=int(writes)), writes)
+
+    def test_leases(self):
+        grant, revoke = functools.partial(self.grant, lease=2), functools.partial(self.revoke, lease=2)
+        self.end_with(False, grant, revoke, revoke, lambda c: self.grant(c, 1), lambda c: c.put("k", "", lease=2))
+        self.end_with(True, grant)
+        self.end_with(True, grant, lambda c: c.put("k", "", lease=2), revoke)
+        self.end_with(True, lambda c: self.revoke(c, 1), lambda c: self.grant(c, 1))
+
+    def test_deletions(self):
+        self.end_with(False, lambda c: c.delete("j"), lambda c: c.delete("a", "k"), lambda c: c.delete("l", b"\0"))
+        for bounds in (["k"], ["a", "l"], ["a", b"\0"]):
+            self.end_with(True, lambda c: c.delete(*bounds))
+
+    def test_transactions(self):
+        def txn(branch, *compare, operation=None):
+            return lambda c: c.ask("KV", "Txn", compare=compare, **{branch: [operation or {"request_put": {"key": b"new"}}]})
+        fields = [("version", 2), ("create_revision", 2), ("mod_revision", 3), ("value", b"v"), ("lease", 1)]
+        true = [{"key": b"k", "target": target, name: value} for target, (name, value) in enumerate(fields)]
+        false = [c | {"result": result} for c in true for result in ("GREATER", "LESS", "NOT_EQUAL")] + [{"key": b"j", "target": "VALUE"}]
+        true += [{"key": b"j", "version": 0}, {"key": b"k", "result": "GREATER", "version": 1}, {"key": b"k", "result": "LESS", "version": 3}]
+        self.end_with(False, txn("failure", *true), *(txn("success", c, true[0]) for c in false))
+        self.end_with(True, txn("success", *true))
+        self.end_with(True, txn("failure", false[0], operation={"request_delete_range": {"key": b"k"}}))
+        self.end_with(True, txn("success", {"key": b"a", "range_end": b"z", "version": 2}))
+        self.end_with(True, txn("success", operation={"request_txn": {"success": [{"request_put": {"key": b"new"}}]}}))
+
+    def test_users(self):
+        self.end_with(False, lambda c: c.add("app"), lambda c: c.auth("RoleAdd", name="app"))
+        self.end_with(True, lambda c: c.auth("UserAdd", name="new", password="new"))
+        self.end_with(True, lambda c: c.auth("RoleAdd", name="new"))
+        self.end_with(True, lambda c: c.auth("AuthEnable"))
+        self.server.start()
+        self.server.stop()
+        shutil.copytree(self.server.data_dir, self.path("before"), copy_function=self.copy_sparse, dirs_exist_ok=True)
+        self.end_with(False, lambda c: c.put("k", ""), lambda c: c.log_in("app").put("k", ""))
+        self.end_with(True, lambda c: c.log_in("app").put("app/k", ""))
 
 
 class Options(moving.MoveTest):
@@ -191,6 +369,13 @@ class Options(moving.MoveTest):
             self.assertIn(text, self.snapshot("export", "--etcd", str(out), *words, code=code))
         self.assertEqual((out.read_bytes(), os.path.exists(f"{out}.part")), (whole, False))
         self.assertIn("expected --etcd FILE", self.snapshot("export", code=64))
+
+    def test_the_backup_role_exports_a_compacted_cluster(self):
+        ours = self.client(self.holdfast(self.file).client_address)
+        ours.add("holdfast-backup")
+        moving.compact(ours.enable(), 4)
+        self.assertIn("revision 4,", self.snapshot("export", "--etcd", self.path("out"), "-e", ours.address,
+                                                   "--user", "holdfast-backup:" + users.password("holdfast-backup")))
 
 
 if __name__ == "__main__":

@@ -17,6 +17,21 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* The database for a log has the key "k", and the leases with odd ids. */
+static enum err first_key(void *context, struct view from, struct key_value *out)
+{
+    UNUSED(context);
+    *out = (struct key_value){.key = view_of_text("k"), .create_revision = 2, .mod_revision = 2, .version = 1};
+    return view_compare(from, out->key) <= 0 ? OK : ERR_NOT_FOUND;
+}
+
+static enum err lease_ttl(void *context, int64_t id, int64_t *ttl_s)
+{
+    UNUSED(context);
+    *ttl_s = 1;
+    return id % 2 != 0 ? OK : ERR_NOT_FOUND;
+}
+
 struct checker {
     struct backup_sink sink;
     int64_t revision;
@@ -78,19 +93,22 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct checker c = {.sink = {.change = take_change, .lease = take_lease, .row = take_row, .warn = check_text},
                         .bytes_left = size};
-    struct etcd_log log = {.applied_index = 3};
+    struct auth *auth = auth_create();
+    struct etcd_log log = {.state = {.auth = auth, .first_key = first_key, .lease_ttl = lease_ttl}, .applied_index = 3};
     struct problem problem = {""};
     int fd = memfd_create("input", 0);
     ASSERT(write(fd, data, size) == (ssize_t)size);
     if (bolt_begins(view_of(data, size))) {
         mend_checksums(fd, view_of(data, size));
-        if (etcd_read(fd, size, &c.sink, &log.applied_index, &problem) != OK) {
+        if (etcd_read(fd, size, &c.sink, &log.applied_index, auth, &problem) != OK) {
             check_text(NULL, problem.text);
         }
     } else {
+        auth->enabled = size % 2 != 0;
         ASSERT(etcd_log_read_file(fd, &log) != ERR_IO);
         ASSERT(log.missing_index == 0 || log.missing_index > log.applied_index);
     }
+    auth_free(&auth);
     (void)close(fd);
     return 0;
 }

@@ -37,13 +37,20 @@ static void take_events(struct change_feed *f, const Etcdserverpb__WatchResponse
             return;
         }
         revision = kv->mod_revision;
-        if (response->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__PUT) {
+        if (f->take != NULL) {
+            f->error = f->take(f, response->events[i], &f->problem);
+            if (f->error != OK) {
+                grpc_call_cancel(&f->call);
+                return;
+            }
+        } else if (response->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__PUT) {
             record_append_pair(&f->records, kv);
         } else {
             record_append(&f->records,
                           &(struct record){.kind = RECORD_DELETE, .numbers = {revision}, .name = cli_view(&kv->key)});
         }
     }
+    f->in_fragments = response->fragment;
     if (!response->fragment) {
         f->through = revision;
         f->whole_bytes = f->records.size;
@@ -59,6 +66,7 @@ static void on_message(void *context, struct view message)
     } else if (response->header != NULL && response->header->cluster_id != f->cluster_id) {
         fail(f, ERR_CLUSTER_MISMATCH, "the node now belongs to another cluster");
     } else if (response->compact_revision > 0) {
+        f->compact_revision = response->compact_revision;
         fail(f, ERR_COMPACTED, err_text(ERR_COMPACTED));
     } else if (response->canceled) {
         (void)credentials_expire(response->cancel_reason);
@@ -67,7 +75,7 @@ static void on_message(void *context, struct view message)
         f->created = true;
     } else if (response->n_events > 0) {
         take_events(f, response);
-    } else if (f->whole_bytes == f->records.size) {
+    } else if (!f->in_fragments) {
         f->through = MAX(f->through, cli_revision_of(response->header));
     }
     cli_free(response);
@@ -82,7 +90,7 @@ static void on_done(void *context, const struct grpc_answer *answer)
 
 static void begin(struct change_feed *f)
 {
-    if (grpc_channel_open(f->arguments->endpoints[0], f->arguments->timeout_ms, &f->channel) != OK) {
+    if (grpc_channel_open(f->arguments->endpoints[f->endpoint], f->arguments->timeout_ms, &f->channel) != OK) {
         fail(f, ERR_CLOSED, grpc_channel_problem(f->channel));
         return;
     }
@@ -112,7 +120,7 @@ static void end(struct change_feed *f)
     grpc_call_cancel(&f->call);
     grpc_channel_close(&f->channel);
     f->records.size = f->whole_bytes;
-    f->created = false;
+    f->created = f->in_fragments = false;
     f->error = OK;
 }
 

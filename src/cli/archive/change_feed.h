@@ -14,15 +14,19 @@
 
 struct change_feed {
     const struct cli_arguments *arguments;
+    size_t endpoint; /* of the arguments */
     uint64_t cluster_id;
+    /* If set, it gets each event in place of `records`, also of a revision that a break leaves incomplete. Its error ends the run. */
+    enum err (*take)(struct change_feed *f, const Mvccpb__Event *event, struct problem *problem);
     struct buffer records;
     size_t whole_bytes;
     int64_t through;
+    int64_t compact_revision; /* after ERR_COMPACTED */
 
     /* private to change_feed.c */
     struct grpc_channel *channel;
     struct grpc_call *call;
-    bool created;
+    bool created, in_fragments;
     enum err error;
     struct problem problem;
 };

@@ -4,12 +4,14 @@
 #include "cli/archive/scratch.h"
 #include "cli/foreign/etcd_file.h"
 #include "cli/output/progress.h"
+#include "live_history.h"
 #include "snapshot_command.h"
 #include "source.h"
 
 #include <sys/stat.h>
 
 #define ETCD_QUOTA_BYTES (UINT64_C(2) << 30) /* etcd's default */
+#define TRIES_MAX        4
 
 struct target {
     struct backup_file file;
@@ -77,16 +79,41 @@ static enum cli_exit convert(const struct cli_arguments *arguments, struct backu
     return done ? CLI_OK : CLI_FAILED;
 }
 
+static enum cli_exit open_cluster(const struct cli_arguments *arguments, struct source *out, struct problem *problem)
+{
+    for (unsigned tries = 1;; tries++) {
+        const char *folder = NULL;
+        problem->text[0] = '\0';
+        enum cli_exit code =
+            scratch_make(&folder, problem) == OK ? snapshot_fetch(arguments, scratch_file()) : CLI_FAILED;
+        if (code != CLI_OK) {
+            return code;
+        }
+        /* The node has checked the rows of its copy, and snapshot_fetch the SHA-256. */
+        enum err error = backup_open_own(scratch_file(), &out->backup, problem);
+        error = error == OK ? live_history_add(arguments, out->backup, problem) : error;
+        if (error != ERR_COMPACTED && error != ERR_CLOSED) {
+            return error == OK ? CLI_OK : CLI_FAILED;
+        }
+        fprintf(stderr, "holdfastctl: try %u of %d: %s\n", tries, TRIES_MAX, problem->text);
+        if (tries == TRIES_MAX) {
+            problem_set(
+                problem,
+                "nothing saved. Try again later, or give up the history: export the file of snapshot save with --from");
+            return CLI_FAILED;
+        }
+        source_close(out);
+    }
+}
+
 static enum cli_exit open_source(const struct cli_arguments *arguments, struct source *out, struct problem *problem)
 {
-    const char *from = arguments->from_file, *folder = NULL;
-    if (from != NULL) {
-        return backup_file_check_source(from) && source_open(from, arguments->force, out, problem) == OK ? CLI_OK
-                                                                                                         : CLI_FAILED;
+    const char *from = arguments->from_file;
+    if (from == NULL) {
+        return open_cluster(arguments, out, problem);
     }
-    enum cli_exit code = scratch_make(&folder, problem) == OK ? snapshot_fetch(arguments, scratch_file()) : CLI_FAILED;
-    /* The node has checked the rows of its copy, and snapshot_fetch the SHA-256. */
-    return code == CLI_OK && backup_open_own(scratch_file(), &out->backup, problem) != OK ? CLI_FAILED : code;
+    return backup_file_check_source(from) && source_open(from, arguments->force, out, problem) == OK ? CLI_OK
+                                                                                                     : CLI_FAILED;
 }
 
 static bool is_same_file(const char *one, const char *other)

@@ -48,6 +48,16 @@ static enum err check_digest(int fd, struct source *s, struct problem *problem)
     return s->digest_right ? OK : ERR_CHECKSUM;
 }
 
+static enum err first_key(void *backup, struct view from, struct key_value *out)
+{
+    return backup_first_key(backup, from, out);
+}
+
+static enum err lease_ttl(void *backup, int64_t id, int64_t *ttl_s)
+{
+    return backup_lease_ttl(backup, id, ttl_s);
+}
+
 /* The log is member/wal, beside member/snap/db. */
 static enum err read_log(const struct source *s, struct etcd_log *log)
 {
@@ -102,10 +112,17 @@ static enum err open_etcd(int fd, bool force, struct source *s, struct problem *
     if (error != OK) {
         return error;
     }
+    struct auth *auth = auth_create();
     error = import_begin(&im, problem);
-    error = error == OK ? etcd_read(fd, s->bytes, &im.sink, &log.applied_index, problem) : error;
+    error = error == OK ? etcd_read(fd, s->bytes, &im.sink, &log.applied_index, auth, problem) : error;
+    error = import_end(&im, error, &s->backup);
+    log.state = (struct etcd_state){.auth = auth, .first_key = first_key, .lease_ttl = lease_ttl, .context = s->backup};
     error = error == OK && !s->has_digest ? check_log(s, &log, force, problem) : error;
-    return import_end(&im, error, &s->backup);
+    if (error != OK) {
+        backup_close(&s->backup);
+    }
+    auth_free(&auth);
+    return error;
 }
 
 /* ---- kine ------------------------------------------------------------------------------------------ */

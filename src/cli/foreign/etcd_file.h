@@ -16,6 +16,7 @@
 #ifndef HOLDFAST_CLI_ETCD_FILE_H
 #define HOLDFAST_CLI_ETCD_FILE_H
 
+#include "auth.h"
 #include "restore.h"
 
 /* In the order of their names. */
@@ -36,11 +37,12 @@ extern const char *const etcd_bucket_names[ETCD_BUCKETS];
 
 /*
  * Gives the contents of the first `size` bytes to the sink. *applied_index: of the last entry of etcd's log that the database has.
+ * auth: from auth_create; it gets the users and roles too.
  *
  * ERR_CORRUPT, ERR_IO; ERR_INVALID, ERR_TOO_LARGE: holdfast cannot hold something. `problem` says why, without the path. Errors of the
  * sink are returned.
  */
-MUST_USE enum err etcd_read(int fd, uint64_t size, struct backup_sink *sink, uint64_t *applied_index,
+MUST_USE enum err etcd_read(int fd, uint64_t size, struct backup_sink *sink, uint64_t *applied_index, struct auth *auth,
                             struct problem *problem);
 
 struct etcd_output {

@@ -6,11 +6,9 @@
  *   record    {1 type, 2 CRC, 3 an entry or a snapshot, among others}
  *   entry     {1 type, 2 term, 3 index, 4 request}. It replaces the entries from its index on
  *   snapshot  {1 index}
- *   request   {100 header, and one field whose number is the operation}. Requests of the v2 API have no header
  */
 #include "etcd_log.h"
 
-#include "api/rpc/proto.h"
 #include "fields.h"
 
 #include <dirent.h>
@@ -28,34 +26,44 @@
 #define RECORD_ENTRY     2
 #define RECORD_SNAPSHOT  5
 #define ENTRY_NORMAL     0
-#define REQUEST_HEADER   100
-
-static bool is_write(struct view request)
-{
-    /* clang-format off */
-    static const uint32_t writes[] = {
-        4, 5, 6,                      /* put, delete, txn */
-        8, 9,                         /* grant and revoke a lease */
-        1000, 1011,                   /* turn authentication on and off */
-        1100, 1101, 1103, 1104, 1105, /* change a user */
-        1200, 1201, 1203, 1204,       /* change a role */
-    };
-    /* clang-format on */
-    struct proto_reader r = proto_reader_of(request);
-    bool has_header = false, has_write = false;
-    while (proto_next(&r)) {
-        has_header = has_header || r.field == REQUEST_HEADER;
-        for (size_t i = 0; i < ARRAY_COUNT(writes); i++) {
-            has_write = has_write || r.field == writes[i];
-        }
-    }
-    return r.failed || (has_header && has_write);
-}
 
 static void note_write(struct etcd_log *log, uint64_t index)
 {
     if (index > log->applied_index && log->missing_index == 0) {
         log->missing_index = index;
+    }
+}
+
+static void take_request(struct etcd_log *log, uint64_t index, struct view request)
+{
+    int64_t lease = 0;
+    enum etcd_effect effect = etcd_request_effect(&log->state, request, &lease);
+    size_t at = 0;
+    while (at < log->grant_count && log->grants[at] != lease) {
+        at++;
+    }
+    bool granted = at < log->grant_count;
+    if (effect == ETCD_MAY_WRITE || (effect == ETCD_NEEDS_LEASE && granted) || at == ETCD_LOG_GRANTS_MAX) {
+        note_write(log, index);
+    } else if (effect == ETCD_GRANTS && !granted) {
+        log->grants[log->grant_count++] = lease;
+    } else if (effect == ETCD_REVOKES && granted) {
+        log->grants[at] = log->grants[--log->grant_count];
+        log->revoke_index = index;
+    }
+}
+
+static void take_entry(struct etcd_log *log, uint64_t index, struct view request)
+{
+    if (index <= log->applied_index + 1) { /* it replaces all entries that were judged */
+        log->missing_index = log->revoke_index = log->grant_count = 0;
+    } else if (index <= log->revoke_index) { /* that lease may exist after all */
+        log->missing_index = log->applied_index + 1;
+    } else if (index <= log->missing_index) {
+        log->missing_index = 0;
+    }
+    if (index > log->applied_index && log->missing_index == 0) {
+        take_request(log, index, request);
     }
 }
 
@@ -74,12 +82,7 @@ static bool take_record(struct etcd_log *log, struct view bytes)
         if (!fields_read(record.bytes[3], "nnnb", &f)) {
             return false;
         }
-        if ((uint64_t)f.numbers[3] <= log->missing_index) {
-            log->missing_index = 0;
-        }
-        if (f.numbers[1] == ENTRY_NORMAL && is_write(f.bytes[4])) {
-            note_write(log, (uint64_t)f.numbers[3]);
-        }
+        take_entry(log, (uint64_t)f.numbers[3], f.numbers[1] == ENTRY_NORMAL ? f.bytes[4] : (struct view){0});
     }
     return true;
 }
@@ -131,5 +134,8 @@ enum err etcd_log_read(const char *folder, struct etcd_log *log)
         free(files[i]);
     }
     free(files);
+    if (log->grant_count > 0) {
+        log->missing_index = log->applied_index + 1;
+    }
     return error;
 }

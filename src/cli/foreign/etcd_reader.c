@@ -167,19 +167,18 @@ static enum err take_pair(void *context, struct view bucket, struct view key, st
     return ERR_CORRUPT;
 }
 
-enum err etcd_read(int fd, uint64_t size, struct backup_sink *sink, uint64_t *applied_index, struct problem *problem)
+enum err etcd_read(int fd, uint64_t size, struct backup_sink *sink, uint64_t *applied_index, struct auth *auth,
+                   struct problem *problem)
 {
-    struct reading r = {
-        .sink = sink,
-        .problem = problem,
-        .users = {.sink = sink, .problem = problem, .auth = auth_create(), .revision = AUTH_FIRST_REVISION}};
+    struct reading r = {.sink = sink,
+                        .problem = problem,
+                        .users = {.sink = sink, .problem = problem, .auth = auth, .revision = AUTH_FIRST_REVISION}};
     enum err error = bolt_read(fd, size, take_pair, &r, problem);
     if (error == OK && !r.has_rows) {
         problem_set(problem, "it is no database of etcd: it is empty");
         error = ERR_INVALID;
     }
     error = error == OK ? etcd_users_finish(&r.users) : error;
-    auth_free(&r.users.auth);
     *applied_index = r.applied_index;
     return error;
 }

@@ -126,6 +126,9 @@ enum err etcd_users_add_user(struct etcd_users *u, struct view name, struct view
 enum err etcd_users_finish(struct etcd_users *u)
 {
     struct auth_change c = {.kind = u->enabled ? AUTH_ENABLE : AUTH_DISABLE, .user = AUTH_ROOT};
+    if (!u->enabled && u->revision <= AUTH_FIRST_REVISION) {
+        return OK;
+    }
     u->auth->enabled = !u->enabled; /* so the change writes the revision, also if all users were deleted */
-    return u->enabled || u->revision > AUTH_FIRST_REVISION ? apply(u, &c, true) : OK;
+    return apply(u, &c, true);
 }

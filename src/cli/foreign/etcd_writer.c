@@ -25,7 +25,7 @@ struct writing {
     struct bolt_tree trees[ETCD_BUCKETS];
     struct buffer key, value; /* of the next row */
     struct auth *auth;
-    int64_t last_revision;
+    int64_t last_revision, next_sub;
 };
 
 static void flush(struct stream *s, bool last)
@@ -94,8 +94,9 @@ static void add_row(struct writing *w, enum etcd_bucket bucket, const char *text
 static enum err take_change(struct backup_sink *sink, const struct backup_change *c)
 {
     struct writing *w = CONTAINER_OF(sink, struct writing, sink);
+    w->next_sub = c->pair.mod_revision == w->last_revision ? w->next_sub : 0; /* etcd counts from 0 */
     w->last_revision = c->pair.mod_revision;
-    put_revision(&w->key, c->pair.mod_revision, c->sub);
+    put_revision(&w->key, c->pair.mod_revision, w->next_sub++);
     put_bytes(&w->value, 1, c->pair.key);
     if (!c->deleted) {
         put_number(&w->value, 2, c->pair.create_revision);

@@ -5,7 +5,7 @@
 
 #include "base.h"
 
-#define FIELDS_MAX      6
+#define FIELDS_MAX      8
 #define SHOWN_BYTES_MAX ((size_t)200)
 
 /* The last value of each field, by its number. */

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* live_history.c: see live_history.h. */
+#include "live_history.h"
+
+#include "cli/archive/change_feed.h"
+#include "cli/compare/key_scan.h"
+#include "cli/output/progress.h"
+#include "holdfast.pb-c.h"
+#include "net/grpc.h"
+
+#define SILENCE_MS UINT32_C(30000) /* at least; a node collects all events of a revision before it sends the first */
+
+struct fetch {
+    struct backup *backup;
+    struct side side;
+    struct change_feed feed;
+    struct progress progress;
+    int64_t revision, compact_revision; /* of the export */
+    struct problem *problem;
+};
+
+static enum err add(struct fetch *f, const Mvccpb__KeyValue *kv, bool deleted, struct problem *problem)
+{
+    const struct key_value pair = {.key = cli_view(&kv->key),
+                                   .value = cli_view(&kv->value),
+                                   .create_revision = kv->create_revision,
+                                   .mod_revision = kv->mod_revision,
+                                   .version = kv->version,
+                                   .lease = kv->lease};
+    progress_add(&f->progress, pair.key.size + pair.value.size);
+    return backup_history_add(f->backup, &pair, deleted, problem);
+}
+
+static enum err take_event(struct change_feed *feed, const Mvccpb__Event *event, struct problem *problem)
+{
+    struct fetch *f = CONTAINER_OF(feed, struct fetch, feed);
+    bool is_later = event->kv->mod_revision > f->revision;
+    return is_later ? OK : add(f, event->kv, event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE, problem);
+}
+
+static enum err read_events(struct fetch *f)
+{
+    uint32_t silence_ms = MAX(f->side.arguments.timeout_ms, SILENCE_MS);
+    enum err error = OK;
+    f->feed.through = MAX(f->compact_revision - 1, INT64_C(0));
+    while (error == OK && f->feed.through < f->revision) {
+        uint64_t bytes = f->progress.bytes;
+        error = change_feed_run(&f->feed, f->revision, grpc_channel_clock_ms() + silence_ms, f->problem);
+        if (error == OK && f->feed.through < f->revision && f->progress.bytes == bytes) {
+            problem_set(f->problem, "the watch does not get beyond revision %" PRId64, f->feed.through);
+            error = ERR_CLOSED;
+        }
+    }
+    change_feed_reset(&f->feed, 0);
+    return error;
+}
+
+static enum err read_older_keys(struct fetch *f)
+{
+    struct key_scan scan;
+    const Mvccpb__KeyValue *kv = NULL;
+    enum err error = OK;
+    f->side.revision = f->compact_revision;
+    key_scan_begin(&scan, &f->side, false);
+    while (error == OK && (kv = key_scan_next(&scan)) != NULL) {
+        error = kv->mod_revision < f->compact_revision ? add(f, kv, false, f->problem) : OK;
+    }
+    if (scan.failed) {
+        problem_set(f->problem, "the keys of revision %" PRId64 " cannot be read", f->compact_revision);
+        error = f->side.session.answer.status == GRPC_OUT_OF_RANGE ? ERR_COMPACTED : ERR_CLOSED;
+    }
+    key_scan_end(&scan);
+    return error;
+}
+
+/* Finds an endpoint that answers, and the cluster's revision. */
+static enum err greet(struct fetch *f)
+{
+    if (!side_greet(&f->side)) {
+        problem_set(f->problem, "the history cannot be read");
+        return ERR_CLOSED;
+    }
+    f->feed.endpoint = f->side.session.at;
+    cli_session_close(&f->side.session); /* it would be idle during the watch */
+    return OK;
+}
+
+static enum err read_all(struct fetch *f)
+{
+    enum err error = greet(f);
+    error = error == OK ? backup_history_begin(f->backup, f->problem) : error;
+    error = error == OK ? read_events(f) : error;
+    if (error == ERR_COMPACTED && f->progress.bytes == 0) {
+        f->compact_revision = f->feed.compact_revision;
+        if (f->compact_revision > f->revision) {
+            /* No compaction is ahead of the cluster's revision. Such a cluster was restored without history, and has none yet. */
+            error = greet(f);
+            return error == OK && f->compact_revision <= f->side.revision ? ERR_COMPACTED : error;
+        }
+        error = read_events(f);
+        error = error == OK ? read_older_keys(f) : error;
+    }
+    return error == OK ? backup_history_end(f->backup, f->revision, f->compact_revision, f->problem) : error;
+}
+
+/* Sets f->revision if the backup is of a cluster with partitions. That of holdfast 0.2 lacks their map, and claims the next revision. */
+static enum err find_revision(struct fetch *f)
+{
+    const struct backup_facts *facts = backup_facts(f->backup);
+    const struct cli_answer *answer = &f->side.session.answer;
+    Holdfast__V1__GetPartitionsResponse *map = NULL;
+    if (facts->compact_revision < facts->revision) {
+        return OK;
+    }
+    if (facts->partitions.count > 0) {
+        f->revision = facts->revision;
+    } else if (side_try(&f->side, METHOD_GET_PARTITIONS, NULL, "", &map)) {
+        f->revision = map->version != 0 ? facts->revision - 1 : 0;
+        cli_free(map);
+    } else if (answer->status != GRPC_UNIMPLEMENTED) { /* by holdfast 0.1 */
+        problem_set(f->problem, "the partitions cannot be listed: %s",
+                    answer->status != GRPC_OK ? answer->message : "no answer");
+        return ERR_CLOSED;
+    }
+    return OK;
+}
+
+enum err live_history_add(const struct cli_arguments *arguments, struct backup *backup, struct problem *problem)
+{
+    struct fetch f = {
+        .backup = backup,
+        .side = {.arguments = *arguments, .session.arguments = arguments},
+        .feed = {.arguments = arguments, .cluster_id = backup_facts(backup)->cluster_id, .take = take_event},
+        .progress.what = "reading the history",
+        .problem = problem};
+    enum err error = find_revision(&f);
+    error = error == OK && f.revision != 0 ? read_all(&f) : error;
+    cli_session_close(&f.side.session);
+    if (error == ERR_COMPACTED) {
+        problem_set(problem, "the cluster was compacted while its history was read");
+    } else if (error == OK) {
+        problem->text[0] = '\0';
+    }
+    return error;
+}
