@@ -277,7 +277,8 @@ class Endings(moving.MoveTest):
         fields = [("version", 2), ("create_revision", 2), ("mod_revision", 3), ("value", b"v"), ("lease", 1)]
         true = [{"key": b"k", "target": target, name: value} for target, (name, value) in enumerate(fields)]
         false = [c | {"result": result} for c in true for result in ("GREATER", "LESS", "NOT_EQUAL")] + [{"key": b"j", "target": "VALUE"}]
-        true += [{"key": b"j", "version": 0}, {"key": b"k", "result": "GREATER", "version": 1}, {"key": b"k", "result": "LESS", "version": 3}]
+        true += [{"key": b"j", "version": 0}, {"key": b"k", "result": "GREATER", "version": 1},
+                 {"key": b"k", "result": "LESS", "version": 3}]
         self.end_with(False, txn("failure", *true), *(txn("success", c, true[0]) for c in false))
         self.end_with(True, txn("success", *true))
         self.end_with(True, txn("failure", false[0], operation={"request_delete_range": {"key": b"k"}}))
