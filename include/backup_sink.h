@@ -16,11 +16,12 @@ struct backup_sink {
     enum err (*change)(struct backup_sink *sink, const struct backup_change *change); /* the oldest comes first */
     enum err (*lease)(struct backup_sink *sink, int64_t id, int64_t ttl_s);
     enum err (*row)(struct backup_sink *sink, struct view name, struct view value); /* of users and roles (auth.h) */
-    void (*warn)(struct backup_sink *sink,
-                 const char *text); /* for the operator; only the reader of etcd's files calls it */
+    /* For the operator. Only the reader of etcd's files calls it. */
+    void (*warn)(struct backup_sink *sink, const char *text);
 
     /* The reader sets these. The store's revision is the greatest of both and 1. */
     int64_t revision, compact_revision;
+    uint64_t members; /* of etcd's cluster */
 };
 
 #endif

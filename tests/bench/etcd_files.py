@@ -46,6 +46,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--keys", type=int, default=1000000)
     parser.add_argument("--value-bytes", type=int, default=256)
+    parser.add_argument("--split", action="store_true", help="also export from two partitions")
     options = parser.parse_args()
     limit_s = 30 * max(1, options.keys / 1e6)
     cluster = e2e.Cluster(1)
@@ -54,6 +55,9 @@ def main() -> int:
     good = measure("restore", limit_s, "restore", file, "-f", cluster["n1"].config_path)
     good &= measure("export", limit_s, "export", "--etcd", file, "--endpoints", cluster.start().endpoints)
     print("hash, revision, rows, size:", etcd.snapshot_tool(None, "status", file), end="")
+    if options.split:
+        subprocess.run([e2e.HOLDFASTCTL, "-e", cluster.endpoints, "partition", "split", "default", "/registry/pods/default/8"], check=True)
+        good &= measure("two partitions", limit_s, "export", "--etcd", file, "--endpoints", cluster.endpoints)
     cluster.close()
     return 0 if good else 1
 

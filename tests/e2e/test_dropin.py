@@ -295,6 +295,9 @@ class EtcdsData(Case):
         self.assertEqual([node.terminate() for node in nodes], [0] * 3)
         with self.assertRaisesRegex(AssertionError, "only on n1"):
             self.paste(f"cd {nodes[1].data_dir} && holdfastctl snapshot restore etcd-before-move -f from-etcd.conf")
+        alone = must(e2e.HOLDFASTCTL, "config", "from-etcd", "--", *flags(nodes[0], nodes[:1]))
+        plan = [e2e.HOLDFASTCTL, "snapshot", "restore", f"{nodes[0].data_dir}/etcd-before-move", "--plan", "-f", "/dev/stdin"]
+        self.assertIn("etcd had 3 members, but only 1 will vote", e2e.run(plan, alone)[2])
         self.paste(*restore)
         for node in nodes:
             start(node, flags(node, nodes))

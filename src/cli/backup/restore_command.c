@@ -216,6 +216,18 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     return error == OK ? CLI_OK : CLI_FAILED;
 }
 
+/* The flags of a cluster that has grown do not list its later members. */
+static void warn_of_fewer_voters(const struct config *config, const struct source *file)
+{
+    uint32_t voters = policy_of(config).voters;
+    if (voters != POLICY_VOTERS_AUTO && voters < file->members) {
+        fprintf(stderr,
+                "holdfastctl: warning: etcd had %" PRIu64 " members, but only %" PRIu32 " will vote here. "
+                "List all members, and when they run, use holdfastctl cluster scale or etcdctl member promote\n",
+                file->members, voters);
+    }
+}
+
 /* etcd's operators restore on every member. Here each would become a cluster, so only one of the listed members accepts it. */
 static enum err check_founder(const struct config *config, const struct source *file, struct problem *problem)
 {
@@ -244,6 +256,7 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
     if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
         restore_look(config->data_dir, &problem) == OK && source_open(path, arguments->force, &file, &problem) == OK &&
         check_founder(config, &file, &problem) == OK) {
+        warn_of_fewer_voters(config, &file);
         const struct restore_source source = {
             .backup = file.backup, .file = &file, .name = path, .bump = arguments->bump_revision};
         code = restore_node(arguments, config, &source);

@@ -116,6 +116,7 @@ static enum err open_etcd(int fd, bool force, struct source *s, struct problem *
     error = import_begin(&im, problem);
     error = error == OK ? etcd_read(fd, s->bytes, &im.sink, &log.applied_index, auth, problem) : error;
     error = import_end(&im, error, &s->backup);
+    s->members = im.sink.members;
     log.state = (struct etcd_state){.auth = auth, .first_key = first_key, .lease_ttl = lease_ttl, .context = s->backup};
     error = error == OK && !s->has_digest ? check_log(s, &log, force, problem) : error;
     if (error != OK) {

@@ -18,7 +18,8 @@ struct source {
     enum source_kind kind;
 
     /* Only of etcd and kine. */
-    uint64_t bytes; /* without the digest */
+    uint64_t bytes;   /* without the digest */
+    uint64_t members; /* of etcd's cluster */
     bool has_digest, digest_right;
     const char *checked; /* for the operator: what the file is, and the checks that it passed */
 };

@@ -143,8 +143,10 @@ static enum err take_row(struct reading *r, struct view bucket, struct view key,
         return take_lease(r, key, value);
     case ETCD_META:
         return take_meta(r, key, value);
-    case ETCD_CLUSTER:
     case ETCD_MEMBERS:
+        r->sink->members++;
+        return OK;
+    case ETCD_CLUSTER:
     case ETCD_REMOVED:
         return OK;
     case ETCD_BUCKETS:
