@@ -300,7 +300,8 @@ static enum err choose_listen(struct config *c, bool peers, unsigned line, const
                           "expected %s, or the machine's real address for that name in /etc/hosts",
                           address, peers ? "listen_peer" : "listen_client"));
     }
-    (void)address_join(listen, host, port);
+    bool fits = address_join(listen, host, port);
+    ASSERT(fits); /* the host is that of the address, or an IP address */
     if (route == ROUTE_FOUND && !peers) {
         size_t used = strlen(listen);
         listen[used++] = ',';

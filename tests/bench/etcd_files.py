@@ -56,7 +56,8 @@ def main() -> int:
     good &= measure("export", limit_s, "export", "--etcd", file, "--endpoints", cluster.start().endpoints)
     print("hash, revision, rows, size:", etcd.snapshot_tool(None, "status", file), end="")
     if options.split:
-        subprocess.run([e2e.HOLDFASTCTL, "-e", cluster.endpoints, "partition", "split", "default", "/registry/pods/default/8"], check=True)
+        split = ["partition", "split", "/registry/pods/default/8", "--name", "rest"]
+        subprocess.run([e2e.HOLDFASTCTL, "-e", cluster.endpoints, *split], check=True)
         good &= measure("two partitions", limit_s, "export", "--etcd", file, "--endpoints", cluster.endpoints)
     cluster.close()
     return 0 if good else 1
