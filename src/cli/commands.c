@@ -727,7 +727,7 @@ static const struct usage_command commands[] = {
          "differences, 1 with differences, and 2 if something could not be read.\n\n"
          "A and B are endpoints, or files as for --config, which bring their own TLS files. USER@ before a side "
          "names its user. With --password-file -, each side then reads one line.",
-     .example = "holdfastctl compare 10.0.0.1:2379 10.0.1.1:2379"},
+     .example = "holdfastctl compare etcd1:2379 host1:2379"},
     {.group = STORE,
      .name = "doctor",
      .arguments = "",

@@ -116,9 +116,8 @@ class Tools(WithCluster):
 
     def health(self):
         """The image's own command."""
-        words = json.loads(re.search(r"CMD (\[.*--check-health.*\])", pathlib.Path(e2e.ROOT, "Dockerfile").read_text())[1])
-        ours = {"/usr/bin/holdfastd": e2e.HOLDFASTD, "/etc/holdfast/holdfast.conf": self.node.config_path}
-        return e2e.run([ours.get(word, word) for word in words])[0]
+        command = pathlib.Path(e2e.ROOT, "etc/image/health").read_text().splitlines()[-1]
+        return e2e.run(["env", f"PATH={e2e.BIN}", f"made={self.node.config_path}", "/bin/sh", "-c", command])[0]
 
     def test_a_watch_takes_renewed_files_and_says_why_it_waits(self):
         self.cluster.start()

@@ -962,13 +962,13 @@ static void child_starts_again(void)
     static char *const arguments[] = {name, NULL};
     (void)setenv(STARTED_AGAIN, "1", 1);
     actor_set_program(arguments);
-    actor_start_again("files are older", "n1 has seen newer ones");
+    actor_start_again(LOG_ERROR, "files are older", "n1 has seen newer ones");
 }
 
 static void child_has_no_program(void)
 {
     actor_set_program(NULL);
-    actor_start_again("files are older", "n1 has seen newer ones");
+    actor_start_again(LOG_ERROR, "files are older", "n1 has seen newer ones");
 }
 
 static void a_process_starts_again(void)
