@@ -21,6 +21,7 @@ class Page(unittest.TestCase):
             text = "\n".join(line for line in lines if line != START)
             for theirs, ours in self.names.items():
                 text = text.replace(theirs, ours)
+            self.assertNotRegex(text, r":23(79|80)\b", "each address of the page becomes one of this test")
             code, out, err = e2e.run(["env", "-C", self.cluster.directory, f"PATH={e2e.BIN}:{os.environ['PATH']}", "bash", "-ec", text])
             self.assertEqual(code, 0, text + out + err)
             printed += out
@@ -34,7 +35,8 @@ class Page(unittest.TestCase):
         self.addCleanup(old.close)
         self.addCleanup(self.cluster.close)
         first, peer = self.cluster["n1"], f"127.0.0.1:{e2e.free_port()}"
-        self.names = {"etcd1:2379": old.address, "etcd1:2380": peer, "host1:2379": first.client_address,
+        self.names = {"etcd1:2379": old.address, "etcd1:2380": peer,
+                      **{f"host{i}:2379": node.client_address for i, node in enumerate(self.cluster, 1)},
                       "/etc/holdfast/holdfast.conf": first.config_path, "/var/lib/etcd": self.cluster.directory,
                       "etcdutl": shutil.which("etcdutl") or "etcdctl"}
         with User(old.address) as client:
