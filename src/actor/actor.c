@@ -56,6 +56,8 @@ void actor_figures(struct actor *a, struct actor_figures *out)
 /* ---- fatal -------------------------------------------------------------------------------------- */
 
 static char *const *program; /* written before any thread is started */
+/* Held to start a thread, and to start the program again: Linux refuses a new thread while another one is in exec. */
+static pthread_mutex_t launch_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static void wake_receivers(struct actor *a);
 
@@ -94,6 +96,7 @@ void actor_start_again(enum log_level level, const char *event, const char *deta
 {
     say_last_words(level, "starts_again=true", event, detail);
     if (program != NULL) {
+        pthread_mutex_lock(&launch_lock);
         (void)execv("/proc/self/exe", program); /* all descriptors are close-on-exec */
     }
     _exit(EXIT_CODE_FAILURE);
@@ -159,13 +162,12 @@ static void start_thread(pthread_t *thread, void *(*run)(void *argument), void *
 
 void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *argument), void *argument)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&launch_lock);
     if (!*launched) {
         *launched = true;
         start_thread(thread, run, argument);
     }
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&launch_lock);
 }
 
 static void *actor_run(void *argument);

@@ -9,6 +9,7 @@
 #include "suite.h"
 
 #include "actor.h"
+#include "actor/actor_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -965,6 +966,27 @@ static void child_starts_again(void)
     actor_start_again(LOG_ERROR, "files are older", "n1 has seen newer ones");
 }
 
+static void *start_again(void *unused)
+{
+    child_starts_again();
+    return unused;
+}
+
+static void *do_nothing(void *unused)
+{
+    return unused;
+}
+
+static void child_starts_again_and_starts_threads(void)
+{
+    pthread_t thread;
+    actor_launch_thread(&(bool){false}, &thread, start_again, NULL);
+    for (;;) {
+        actor_launch_thread(&(bool){false}, &thread, do_nothing, NULL);
+        pthread_join(thread, NULL);
+    }
+}
+
 static void child_has_no_program(void)
 {
     actor_set_program(NULL);
@@ -977,6 +999,10 @@ static void a_process_starts_again(void)
     int status = status_of_child(child_starts_again, silent);
     CU_ASSERT_TRUE(WIFEXITED(status));
     CU_ASSERT_EQUAL(WEXITSTATUS(status), STARTED_AGAIN_CODE);
+    for (int i = 0; i < 50; i++) { /* Linux refuses a new thread while another one is in exec */
+        status = status_of_child(child_starts_again_and_starts_threads, silent);
+        CU_ASSERT_EQUAL(WEXITSTATUS(status), STARTED_AGAIN_CODE);
+    }
     status = status_of_child(child_has_no_program, silent);
     CU_ASSERT_TRUE(WIFEXITED(status));
     CU_ASSERT_EQUAL(WEXITSTATUS(status), EXIT_CODE_FAILURE); /* its supervisor starts it */
