@@ -67,7 +67,7 @@ static void add_lines(struct page *page, const char *lines, const struct setting
 static const char *comment_for(struct dropin *d, const struct setting *from)
 {
     if (from == NULL) {
-        return "as in etcd";
+        return "for a node in the place of etcd";
     }
     return dropin_format(d, "%s%s", from->given ? "" : "without ", dropin_escape(d, from->source, ""));
 }

@@ -999,13 +999,20 @@ static void a_process_starts_again(void)
     int status = status_of_child(child_starts_again, silent);
     CU_ASSERT_TRUE(WIFEXITED(status));
     CU_ASSERT_EQUAL(WEXITSTATUS(status), STARTED_AGAIN_CODE);
-    for (int i = 0; i < 50; i++) { /* Linux refuses a new thread while another one is in exec */
-        status = status_of_child(child_starts_again_and_starts_threads, silent);
-        CU_ASSERT_EQUAL(WEXITSTATUS(status), STARTED_AGAIN_CODE);
-    }
     status = status_of_child(child_has_no_program, silent);
     CU_ASSERT_TRUE(WIFEXITED(status));
     CU_ASSERT_EQUAL(WEXITSTATUS(status), EXIT_CODE_FAILURE); /* its supervisor starts it */
+    close(silent);
+}
+
+/* Linux refuses a new thread while another one is in exec. ThreadSanitizer needs a parent with one thread for this test. */
+static void a_new_thread_does_not_end_a_second_start(void)
+{
+    int silent = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    for (int i = 0; i < 50; i++) {
+        int status = status_of_child(child_starts_again_and_starts_threads, silent);
+        CU_ASSERT_EQUAL(WEXITSTATUS(status), STARTED_AGAIN_CODE);
+    }
     close(silent);
 }
 
@@ -1075,4 +1082,4 @@ static void all_of_it_on_a_shared_thread(void)
     shared_thread = NULL;
 }
 
-SUITE("actor", TESTS, TEST(all_of_it_on_a_shared_thread))
+SUITE("actor", TEST(a_new_thread_does_not_end_a_second_start), TESTS, TEST(all_of_it_on_a_shared_thread))
