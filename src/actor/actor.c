@@ -56,10 +56,12 @@ void actor_figures(struct actor *a, struct actor_figures *out)
 /* ---- fatal -------------------------------------------------------------------------------------- */
 
 static char *const *program; /* written before any thread is started */
+/* Held to start a thread, and to start the program again: Linux refuses a new thread while another one is in exec. */
+static pthread_mutex_t launch_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static void wake_receivers(struct actor *a);
 
-static void say_last_words(const char *consequence, const char *event, const char *detail)
+static void say_last_words(enum log_level level, const char *consequence, const char *event, const char *detail)
 {
     if (current_actor != NULL) {
         wake_receivers(current_actor); /* the logger may have lines to write */
@@ -73,7 +75,7 @@ static void say_last_words(const char *consequence, const char *event, const cha
                               current_actor != NULL ? current_actor->figures.name : "main", event, consequence,
                               detail != NULL ? detail : "");
         size_t size = length < 0 ? 0 : (size_t)length;
-        log_write_stderr(LOG_ERROR, line, size < sizeof(line) ? size : sizeof(line) - 1);
+        log_write_stderr(level, line, size < sizeof(line) ? size : sizeof(line) - 1);
     }
 }
 
@@ -81,7 +83,7 @@ void actor_fatal(enum exit_code code, const char *event, const char *detail)
 {
     char consequence[32];
     (void)snprintf(consequence, sizeof(consequence), "exit_code=%d", (int)code);
-    say_last_words(consequence, event, detail);
+    say_last_words(LOG_ERROR, consequence, event, detail);
     _exit((int)code);
 }
 
@@ -90,10 +92,11 @@ void actor_set_program(char *const *arguments)
     program = arguments;
 }
 
-void actor_start_again(const char *event, const char *detail)
+void actor_start_again(enum log_level level, const char *event, const char *detail)
 {
-    say_last_words("starts_again=true", event, detail);
+    say_last_words(level, "starts_again=true", event, detail);
     if (program != NULL) {
+        pthread_mutex_lock(&launch_lock);
         (void)execv("/proc/self/exe", program); /* all descriptors are close-on-exec */
     }
     _exit(EXIT_CODE_FAILURE);
@@ -159,13 +162,12 @@ static void start_thread(pthread_t *thread, void *(*run)(void *argument), void *
 
 void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *argument), void *argument)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&launch_lock);
     if (!*launched) {
         *launched = true;
         start_thread(thread, run, argument);
     }
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&launch_lock);
 }
 
 static void *actor_run(void *argument);

@@ -44,10 +44,7 @@ static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES],
     static const char sqlite_magic[] = "SQLite format 3"; /* with its NUL */
     static const uint8_t bolt_magic[] = {0xed, 0xda, 0x0c, 0xed};
     if (memcmp(header + BOLT_MAGIC_AT, bolt_magic, sizeof(bolt_magic)) == 0) {
-        problem_set(problem,
-                    "%s is a snapshot of etcd, which holdfast cannot read; restore it with etcdutl, and copy its "
-                    "keys with etcdctl make-mirror",
-                    b->path);
+        problem_set(problem, "%s is a snapshot of etcd; expected one of holdfast", b->path);
         return ERR_INVALID;
     }
     if (size < HEADER_BYTES || memcmp(header, sqlite_magic, sizeof(sqlite_magic)) != 0) {
@@ -410,6 +407,8 @@ void backup_close(struct backup **b)
     }
     (void)sqlite3_finalize(freed->scan);
     (void)sqlite3_finalize(freed->lease);
+    (void)sqlite3_finalize(freed->first);
+    (void)sqlite3_finalize(freed->add);
     db_close(&freed->db);
     vfs_file_close(&freed->file);
     partition_map_free(&freed->facts.partitions);
@@ -420,6 +419,20 @@ void backup_close(struct backup **b)
 const struct backup_facts *backup_facts(const struct backup *b)
 {
     return &b->facts;
+}
+
+/* A store with a range of keys is one group of a cluster with partitions. Alone it lacks the keys of the others, and it would
+ * give out their revisions again. */
+enum err backup_check_whole(const struct backup *b, struct problem *problem)
+{
+    if (!backup_facts(b)->partial) {
+        return OK;
+    }
+    problem_set(problem,
+                "%s has one group of a cluster with partitions; it lacks the keys of the others. "
+                "Expected a file of holdfastctl snapshot save",
+                b->path);
+    return ERR_INVALID;
 }
 
 /* ---- its keys ------------------------------------------------------------------------------------ */
@@ -451,6 +464,27 @@ enum err backup_scan_next(struct backup *b, struct backup_key *out)
     bool below = out->key.size >= b->prefix.size &&
                  (b->prefix.size == 0 || memcmp(out->key.data, b->prefix.data, b->prefix.size) == 0);
     return below ? OK : ERR_NOT_FOUND;
+}
+
+enum err backup_first_key(struct backup *b, struct view from, struct key_value *out)
+{
+    static const char sql[] =
+        "SELECT c.key, h.value, c.create_revision, c.change >> 20, c.version, c.lease"
+        " FROM current c JOIN history h USING (change) WHERE c.key >= ?1 AND c.deleted = 0 ORDER BY c.key";
+    int rc = b->first == NULL ? sqlite3_prepare_v2(b->db.handle, sql, -1, &b->first, NULL) : sqlite3_reset(b->first);
+    if (rc == SQLITE_OK) {
+        db_bind_blob(b->first, 1, from);
+        rc = sqlite3_step(b->first);
+    }
+    if (rc == SQLITE_ROW) {
+        *out = (struct key_value){.key = db_column_view(b->first, 0),
+                                  .value = db_column_view(b->first, 1),
+                                  .create_revision = sqlite3_column_int64(b->first, 2),
+                                  .mod_revision = sqlite3_column_int64(b->first, 3),
+                                  .version = sqlite3_column_int64(b->first, 4),
+                                  .lease = sqlite3_column_int64(b->first, 5)};
+    }
+    return rc == SQLITE_DONE ? ERR_NOT_FOUND : error_of(rc);
 }
 
 enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s)

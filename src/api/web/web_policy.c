@@ -70,6 +70,16 @@ static bool is_host_of(struct view host, const char *address)
     return same_name(bare_host(view_of_text(address)), host);
 }
 
+static bool is_listened_on(struct view host, const char *list)
+{
+    for (struct listen_address address; config_listen_next(&list, &address);) {
+        if (address_socket_path(address.text) == NULL && is_host_of(host, address.text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Does the host match a word of web.hosts: a name, "*.domain" or "*"? */
 static bool is_of_word(struct view host, struct view word, bool star_counts)
 {
@@ -84,14 +94,26 @@ static bool is_of_word(struct view host, struct view word, bool star_counts)
     return same_name(bare_host(word), host);
 }
 
+static bool is_listed(const struct config *config, struct view name, bool star_counts)
+{
+    const char *list = config->web_hosts;
+    struct view word;
+    while (next_word(&list, &word)) {
+        if (is_of_word(name, word, star_counts)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_known_host(const struct config *config, struct view host, bool star_counts)
 {
     struct view name = bare_host(host);
     if (name.size == 0) {
         return false;
     }
-    if (same_text(name, "localhost") || is_address(name) || is_host_of(name, config->listen_client) ||
-        is_host_of(name, config->listen_peer) || same_text(name, config->discovery_dns) ||
+    if (same_text(name, "localhost") || is_address(name) || is_listened_on(name, config->listen_client) ||
+        is_listened_on(name, config->listen_peer) || same_text(name, config->discovery_dns) ||
         same_text(name, config->peer_tls.shared_name)) {
         return true;
     }
@@ -101,14 +123,12 @@ static bool is_known_host(const struct config *config, struct view host, bool st
             return true;
         }
     }
-    const char *list = config->web_hosts;
-    struct view word;
-    while (next_word(&list, &word)) {
-        if (is_of_word(name, word, star_counts)) {
-            return true;
-        }
-    }
-    return false;
+    return is_listed(config, name, star_counts);
+}
+
+bool web_host_listed(const struct config *config, struct view host)
+{
+    return host.size > 0 && is_listed(config, bare_host(host), true);
 }
 
 bool web_host_allowed(const struct config *config, struct view host)

@@ -29,7 +29,12 @@ static struct membership_policy policy_of(const struct config *config)
     return policy;
 }
 
-void restore_print_backup(const char *path, const struct backup_facts *f)
+static bool is_foreign(const struct source *file)
+{
+    return file != NULL && file->kind != SOURCE_HOLDFAST;
+}
+
+void restore_print_backup(const char *path, const struct backup_facts *f, const struct source *file)
 {
     printf("backup         %s: %" PRIu64 " keys, %" PRIu64 " leases, revision %" PRId64 "\n", path, f->key_count,
            f->lease_count, f->revision);
@@ -37,7 +42,11 @@ void restore_print_backup(const char *path, const struct backup_facts *f)
         printf("               of the cluster with the id %016" PRIx64 "%s%s\n", f->cluster_id,
                f->members[0] != '\0' ? " and the members " : "", f->members);
     }
-    if (f->own) {
+    if (is_foreign(file)) {
+        printf("checked        %s\n", file->checked);
+        return;
+    }
+    if (file == NULL) {
         printf("checked        the SHA-256 of each file of the archive that was needed\n");
         return;
     }
@@ -50,12 +59,18 @@ void restore_print_backup(const char *path, const struct backup_facts *f)
 
 /* ---- offline ------------------------------------------------------------------------------------- */
 
-static void print_revisions(const struct backup_facts *f, int64_t bump)
+static void print_revisions(const struct backup_facts *f, int64_t bump, bool moves)
 {
     if (bump > 0) {
         printf("revision       %" PRId64 ", raised by %" PRId64
                "; older ones are marked as compacted, so that watchers and caches read everything again\n",
                f->revision + bump, bump);
+        return;
+    }
+    if (moves) {
+        printf("revision       %" PRId64
+               ", as in the file. Only if the old store took later writes, add --bump-revision %s\n",
+               f->revision, BUMP_ADVICE);
         return;
     }
     printf("revision       %" PRId64
@@ -80,6 +95,9 @@ static void print_partitions(const struct partition_map *map, const struct confi
         printf(
             "partitions     %zu, as in the backup; they begin on this node, and move to their nodes when these join\n",
             map->count);
+    } else if (config->partitions != NULL) {
+        printf(
+            "partitions     none, as in the backup; when the cluster runs, 'holdfastctl partition apply' makes those of the configuration\n");
     }
     for (const struct partition *p = map->items; map->count > 0 && p < map->items + map->count; p++) {
         if (p->node_count > 0 && !p->automatic && !lists_a_node(config, p)) {
@@ -89,8 +107,8 @@ static void print_partitions(const struct partition_map *map, const struct confi
     }
 }
 
-/* Print how the other nodes join again. */
-static void print_next(const struct config *config)
+/* Print how the other nodes join again. moves: their directories may have the files of etcd, which must stay. */
+static void print_next(const struct config *config, bool moves)
 {
     const struct config_member *own = &config->members[config->node_index];
     if (config_discovers(config)) {
@@ -100,6 +118,10 @@ static void print_next(const struct config *config)
     if (config->member_count == 1) {
         printf("next           start holdfastd; other nodes join with empty data directories and join = \"%s\"\n",
                own->peer);
+        return;
+    }
+    if (moves) {
+        printf("next           start all members; the others need no restore, they join and receive the data\n");
         return;
     }
     printf("next           stop holdfastd and empty the data directory on ");
@@ -124,8 +146,8 @@ static void print_json(const struct config *config, const struct restore_source 
     listing_value(&l, "backup_revision", NULL, "%" PRId64, f->revision);
     listing_value(&l, "revision", NULL, "%" PRId64, f->revision + bump);
     listing_value(&l, "compact_revision", NULL, "%" PRId64, bump > 0 ? f->revision + bump : f->compact_revision);
-    listing_flag(&l, "sha256", NULL, f->has_digest || f->own);
-    if (f->own) {
+    listing_flag(&l, "sha256", NULL, source->file == NULL || source->file->has_digest || f->has_digest);
+    if (source->file == NULL) {
         listing_value(&l, "hash", NULL, "%" PRIu32, source->hash);
     }
     listing_flag(&l, "done", NULL, done != NULL);
@@ -169,10 +191,10 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     bool json = arguments->output == OUTPUT_JSON;
     enum err error = restore_check_bump(b, bump, &problem);
     if (error == OK && !json) {
-        restore_print_backup(source->name, backup_facts(b));
+        restore_print_backup(source->name, backup_facts(b), source->file);
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
         print_partitions(&backup_facts(b)->partitions, config);
-        print_revisions(backup_facts(b), bump);
+        print_revisions(backup_facts(b), bump, is_foreign(source->file));
         (void)fflush(stdout);
     }
     if (error == OK && !arguments->plan) {
@@ -188,26 +210,60 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     } else {
         printf("done           %s is the only member of a new cluster with the id %016" PRIx64 "\n", config->node,
                done->identity.cluster_id);
-        print_next(config);
+        print_next(config, is_foreign(source->file));
     }
     mem_free(done);
     return error == OK ? CLI_OK : CLI_FAILED;
+}
+
+/* The flags of a cluster that has grown do not list its later members. */
+static void warn_of_fewer_voters(const struct config *config, const struct source *file)
+{
+    uint32_t voters = policy_of(config).voters;
+    if (voters != POLICY_VOTERS_AUTO && voters < file->members) {
+        fprintf(stderr,
+                "holdfastctl: warning: etcd had %" PRIu64 " members, but only %" PRIu32 " will vote here. "
+                "List all members, and when they run, use holdfastctl cluster scale or etcdctl member promote\n",
+                file->members, voters);
+    }
+}
+
+/* etcd's operators restore on every member. Here each would become a cluster, so only one of the listed members accepts it. */
+static enum err check_founder(const struct config *config, const struct source *file, struct problem *problem)
+{
+    const char *first = config->node;
+    for (size_t i = 0; i < config->member_count; i++) {
+        first = strcmp(config->members[i].name, first) < 0 ? config->members[i].name : first;
+    }
+    if (file->kind != SOURCE_ETCD || config->bootstrap || first == config->node) {
+        return OK;
+    }
+    problem_set(problem,
+                "restore the data of etcd only on %s, because each restore makes a cluster of its own. "
+                "Then start %s without a restore: it joins, and receives the data. "
+                "To restore here instead, set bootstrap = true",
+                first, config->node);
+    return ERR_INVALID;
 }
 
 static enum cli_exit restore_file(const struct cli_arguments *arguments, const char *path)
 {
     struct config *config = mem_zalloc(sizeof(*config));
     struct problem problem = {""};
-    struct restore_source source = {.name = path, .bump = arguments->bump_revision};
+    struct source file = {0};
     enum cli_exit code = CLI_FAILED;
     /* The directory comes first, because checking the backup may take long. */
     if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
-        restore_look(config->data_dir, &problem) == OK && backup_open(path, &source.backup, &problem) == OK) {
+        restore_look(config->data_dir, &problem) == OK && source_open(path, arguments->force, &file, &problem) == OK &&
+        check_founder(config, &file, &problem) == OK) {
+        warn_of_fewer_voters(config, &file);
+        const struct restore_source source = {
+            .backup = file.backup, .file = &file, .name = path, .bump = arguments->bump_revision};
         code = restore_node(arguments, config, &source);
     } else {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }
-    backup_close(&source.backup);
+    source_close(&file);
     config_free(config);
     mem_free(config);
     return code;

@@ -139,7 +139,7 @@ static enum err succeed(const struct pilot_view *view, const struct member_reque
 
 static enum err admit(const struct pilot_view *view, const struct member_request *request, struct configuration *c)
 {
-    if (configuration_find(c, request->id) >= 0) {
+    if (configuration_find(c, request->id) >= 0 || configuration_find_joined(c, request->id) >= 0) {
         return OK;
     }
     /* Nodes draw their ids at random, so a node with an id that is in use is not what it says. */
@@ -173,6 +173,10 @@ static enum err admit(const struct pilot_view *view, const struct member_request
     for (size_t i = 0; i < c->declared_count; i++) {
         if (strcmp(c->declared[i].peer, request->peer) == 0) {
             m->added_as = c->declared[i].id;
+            if (c->feature_level >= FEATURE_LEVEL_0_3) { /* rule 6 */
+                m->joined_as = request->id;
+                m->id = m->added_as;
+            }
             drop_declared(c, i);
             break;
         }
@@ -202,12 +206,14 @@ static enum err add(const struct member_request *request, struct configuration *
     struct declared_member *d = &c->declared[c->declared_count++];
     *d = (struct declared_member){.id = request->id, .learner = request->learner};
     text_copy(d->peer, sizeof(d->peer), request->peer);
-    size_t voters = configuration_voter_count(c);
+    size_t declared = 0;
     for (size_t i = 0; i < c->declared_count; i++) {
-        voters += c->declared[i].learner ? 0 : 1;
+        declared += c->declared[i].learner ? 0 : 1;
     }
     if (!request->learner) {
-        raise_voters(c, voters);
+        /* A member that was added just before may still wait for its vote. */
+        size_t with_waiting = MIN((size_t)c->policy.voters + 1, c->count + declared);
+        raise_voters(c, MAX(configuration_voter_count(c) + declared, with_waiting));
     }
     return OK;
 }
@@ -257,8 +263,8 @@ static enum err promote(const struct pilot_view *view, const struct member_reque
         return configuration_find_declared(c, request->id) >= 0 ? ERR_LEARNER_NOT_READY : ERR_MEMBER_NOT_FOUND;
     }
     struct member *m = &c->members[at];
-    if (m->voter_incoming) {
-        return request->again ? OK : ERR_NOT_A_LEARNER;
+    if (m->voter_incoming) { /* the autopilot may have been faster than the installer that added the member */
+        return request->again || m->added_as != 0 ? OK : ERR_NOT_A_LEARNER;
     }
     if (!is_sound(view, m->id)) {
         return ERR_LEARNER_NOT_READY;

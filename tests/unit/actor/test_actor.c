@@ -9,6 +9,7 @@
 #include "suite.h"
 
 #include "actor.h"
+#include "actor/actor_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -962,13 +963,34 @@ static void child_starts_again(void)
     static char *const arguments[] = {name, NULL};
     (void)setenv(STARTED_AGAIN, "1", 1);
     actor_set_program(arguments);
-    actor_start_again("files are older", "n1 has seen newer ones");
+    actor_start_again(LOG_ERROR, "files are older", "n1 has seen newer ones");
+}
+
+static void *start_again(void *unused)
+{
+    child_starts_again();
+    return unused;
+}
+
+static void *do_nothing(void *unused)
+{
+    return unused;
+}
+
+static void child_starts_again_and_starts_threads(void)
+{
+    pthread_t thread;
+    actor_launch_thread(&(bool){false}, &thread, start_again, NULL);
+    for (;;) {
+        actor_launch_thread(&(bool){false}, &thread, do_nothing, NULL);
+        pthread_join(thread, NULL);
+    }
 }
 
 static void child_has_no_program(void)
 {
     actor_set_program(NULL);
-    actor_start_again("files are older", "n1 has seen newer ones");
+    actor_start_again(LOG_ERROR, "files are older", "n1 has seen newer ones");
 }
 
 static void a_process_starts_again(void)
@@ -980,6 +1002,17 @@ static void a_process_starts_again(void)
     status = status_of_child(child_has_no_program, silent);
     CU_ASSERT_TRUE(WIFEXITED(status));
     CU_ASSERT_EQUAL(WEXITSTATUS(status), EXIT_CODE_FAILURE); /* its supervisor starts it */
+    close(silent);
+}
+
+/* Linux refuses a new thread while another one is in exec. ThreadSanitizer needs a parent with one thread for this test. */
+static void a_new_thread_does_not_end_a_second_start(void)
+{
+    int silent = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    for (int i = 0; i < 50; i++) {
+        int status = status_of_child(child_starts_again_and_starts_threads, silent);
+        CU_ASSERT_EQUAL(WEXITSTATUS(status), STARTED_AGAIN_CODE);
+    }
     close(silent);
 }
 
@@ -1049,4 +1082,4 @@ static void all_of_it_on_a_shared_thread(void)
     shared_thread = NULL;
 }
 
-SUITE("actor", TESTS, TEST(all_of_it_on_a_shared_thread))
+SUITE("actor", TEST(a_new_thread_does_not_end_a_second_start), TESTS, TEST(all_of_it_on_a_shared_thread))

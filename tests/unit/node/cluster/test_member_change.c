@@ -92,6 +92,32 @@ static void nobody_comes_under_a_declared_id(void)
     CU_ASSERT_EQUAL(ask(&w, admission(52, "n8", "h8:1")), ERR_ID_REUSED);
 }
 
+/* Rule 6. Nodes of 0.2 cannot take another id. A repeated request changes nothing. */
+static void a_declared_member_keeps_its_id(void)
+{
+    struct world w;
+    make(&w, 3, 3);
+    w.c.declared[w.c.declared_count++] = (struct declared_member){.id = 52, .peer = "h9:1"};
+    CU_ASSERT_EQUAL(ask(&w, admission(53, "n9", "h9:1")), OK);
+    CU_ASSERT_TRUE(after.members[3].id == 53 && after.members[3].joined_as == 0);
+    w.c.feature_level = FEATURE_LEVEL_0_3;
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT_EQUAL(ask(&w, admission(53, "n9", "h9:1")), OK);
+        CU_ASSERT_TRUE(after.count == 4 && after.members[3].id == 52 && after.members[3].joined_as == 53);
+        w.c = after;
+    }
+}
+
+/* Rule 4: an installer adds the third member before the second one has its vote. */
+static void voters_that_are_added_in_a_row_all_count(void)
+{
+    struct world w;
+    make(&w, 2, 1);
+    w.c.policy.voters = 2;
+    CU_ASSERT_EQUAL(ask(&w, (struct member_request){.action = MEMBER_ADD, .id = 52, .peer = "h9:1"}), OK);
+    CU_ASSERT_EQUAL(after.policy.voters, 3);
+}
+
 static void silent_for(struct world *w, uint64_t id, uint64_t us)
 {
     silence(w, id);
@@ -244,6 +270,8 @@ static void promotion_needs_a_member_in_sync(void)
     struct world w;
     make(&w, 4, 3);
     CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_PROMOTE, 3, "")), ERR_NOT_A_LEARNER);
+    w.c.members[2].added_as = 3; /* the autopilot has promoted a learner of kubeadm */
+    CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_PROMOTE, 3, "")), OK);
     CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_PROMOTE, 5, "")), ERR_MEMBER_NOT_FOUND);
     CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_PROMOTE, 4, "")), OK);
     CU_ASSERT_TRUE(configuration_is_voter(&after, 4));
@@ -358,6 +386,7 @@ static void replies_travel(void)
 }
 
 SUITE("node: member change", TEST(a_new_node_comes_as_a_learner), TEST(nobody_comes_under_a_declared_id),
+      TEST(a_declared_member_keeps_its_id), TEST(voters_that_are_added_in_a_row_all_count),
       TEST(a_wiped_voter_is_succeeded), TEST(a_wiped_node_and_standbys), TEST(there_is_room_for_so_many),
       TEST(what_was_added_is_bound_when_it_comes), TEST(a_learner_added_raises_no_voters), TEST(removing_a_voter),
       TEST(a_member_is_replaced_by_name), TEST(what_was_removed_before_is_fine_only_again),
