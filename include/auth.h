@@ -90,6 +90,8 @@ void auth_free(struct auth **auth);
 /* Borrowed until the next change. NULL: there is none. */
 struct auth_user *auth_user(const struct auth *auth, const char *name);
 struct auth_role *auth_role(const struct auth *auth, const char *name);
+/* The permission for exactly these keys. NULL: there is none. Borrowed until the role changes. */
+struct auth_permission *auth_role_find(const struct auth_role *role, struct view key, struct view range_end);
 bool auth_has_role(const struct auth_user *user, const char *role);
 /* The key of the signer that begins with these bytes. NULL: there is none. */
 const uint8_t *auth_signer(const struct auth *auth, struct view start);

@@ -26,6 +26,22 @@ static inline int64_t change_revision(uint64_t id)
     return (int64_t)(id >> CHANGE_SUB_BITS);
 }
 
+/* How far the row at this depth jumps back (src/kv/history.h). `depth` is written greedily as a sum of numbers 2^k - 1, and the width is
+ * the least term. depth > 0. */
+static inline uint64_t history_jump_width(uint64_t depth)
+{
+    ASSERT(depth > 0);
+    ASSERT(depth < (UINT64_C(1) << 62));
+    uint64_t rest = depth;
+    uint64_t term = 0;
+    while (rest > 0) {
+        /* The greatest 2^k - 1 <= rest, since rest + 1 >= 2^k. */
+        term = (UINT64_C(1) << (63 - (unsigned)__builtin_clzll(rest + 1))) - 1;
+        rest -= term;
+    }
+    return term;
+}
+
 /* The newest state of a key: a row of the small table `current`. */
 struct kv_current {
     struct view key;

@@ -20,6 +20,10 @@
 
 #include "log_db.h"
 
+/* What holdfast-etcd keeps in a data directory. A restore leaves both alone. */
+#define DROPIN_CONFIG_NAME "from-etcd.conf"
+#define DROPIN_KEPT        "etcd-before-move"
+
 struct recover;
 
 struct recover_found {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* text.h: copies text, and checks text that users wrote: UTF-8, byte-order marks, and characters that only look like ASCII. */
+/* text.h: copies and splits text, and checks text that users wrote: UTF-8, byte-order marks, and characters that only look like ASCII. */
 #ifndef HOLDFAST_TEXT_H
 #define HOLDFAST_TEXT_H
 
@@ -9,6 +9,10 @@
 
 /* Copy a text that fits into `size` bytes with its end. A longer one is a mistake of the caller. */
 void text_copy(char *to, size_t size, const char *from);
+/* The text after the prefix; NULL: it begins otherwise. */
+const char *text_after(const char *text, const char *prefix);
+/* The next word of a list whose separators are blanks and commas. *list advances. False: there is none. */
+bool text_next_word(const char **list, struct view *word);
 
 /* The size of the first character, with *code set, or 0 if it is invalid (RFC 3629: no surrogates, no overlong forms).
  * v must not be empty. */

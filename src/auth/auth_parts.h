@@ -16,8 +16,6 @@ void auth_user_grant(struct auth *auth, struct auth_user *user, const char *role
 void auth_user_revoke(struct auth *auth, struct auth_user *user, const char *role);
 struct auth_role *auth_role_add(struct auth *auth, const char *name);
 void auth_role_remove(struct auth *auth, const char *name);
-/* The permission for exactly these keys. NULL: there is none. Borrowed until the role changes. */
-struct auth_permission *auth_role_find(const struct auth_role *role, struct view key, struct view range_end);
 /* Replaces a permission for exactly these keys, and returns it. */
 struct auth_permission *auth_role_grant(struct auth *auth, struct auth_role *role, enum auth_access access,
                                         struct view key, struct view range_end);

@@ -12,6 +12,20 @@ void text_copy(char *to, size_t size, const char *from)
     ASSERT((size_t)written < size);
 }
 
+const char *text_after(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+bool text_next_word(const char **list, struct view *word)
+{
+    *list += strspn(*list, " ,");
+    size_t size = strcspn(*list, " ,");
+    *word = view_of(*list, size);
+    *list += size;
+    return size > 0;
+}
+
 size_t utf8_next(struct view v, uint32_t *code)
 {
     static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};

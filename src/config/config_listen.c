@@ -2,43 +2,37 @@
 /* config_listen.c: the lists of addresses in listen_client, listen_peer and listen_metrics. */
 #include "config_internal.h"
 
+#include "text.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #define PLAIN_SCHEME    "http://"
 #define UNIX_SCHEME     "unix://"
 #define UNIX_TLS_SCHEME "unixs://"
-#define SEPARATORS      " ,"
-
-/* The rest of the text; NULL: it does not begin with the scheme. */
-static const char *after(const char *scheme, const char *text)
-{
-    return strncmp(text, scheme, strlen(scheme)) == 0 ? text + strlen(scheme) : NULL;
-}
 
 const char *address_socket_path(const char *address)
 {
-    const char *path = after(UNIX_SCHEME, address);
-    path = path != NULL ? path : after(UNIX_TLS_SCHEME, address);
+    const char *path = text_after(address, UNIX_SCHEME);
+    path = path != NULL ? path : text_after(address, UNIX_TLS_SCHEME);
     return path != NULL && path[0] != '\0' && strlen(path) <= CONFIG_SOCKET_PATH_MAX ? path : NULL;
 }
 
 bool address_is_plain(const char *address)
 {
-    return after(PLAIN_SCHEME, address) != NULL || after(UNIX_SCHEME, address) != NULL;
+    return text_after(address, PLAIN_SCHEME) != NULL || text_after(address, UNIX_SCHEME) != NULL;
 }
 
 bool config_listen_next(const char **list, struct listen_address *out)
 {
-    const char *word = *list + strspn(*list, SEPARATORS);
-    if (word[0] == '\0') {
+    struct view word;
+    if (!text_next_word(list, &word)) {
         return false;
     }
-    out->plain = address_is_plain(word);
-    word += after(PLAIN_SCHEME, word) != NULL ? strlen(PLAIN_SCHEME) : 0;
-    size_t size = strcspn(word, SEPARATORS);
-    (void)snprintf(out->text, sizeof(out->text), "%.*s", (int)size, word);
-    *list = word + size;
+    const char *text = (const char *)word.data;
+    size_t scheme = text_after(text, PLAIN_SCHEME) != NULL ? strlen(PLAIN_SCHEME) : 0;
+    out->plain = address_is_plain(text);
+    (void)snprintf(out->text, sizeof(out->text), "%.*s", (int)(word.size - scheme), text + scheme);
     return true;
 }
 

@@ -2,7 +2,7 @@
 /*
  * directory.c: holdfast-etcd's work in the data directory. It refuses etcd's data, or writes the configuration there.
  *
- * The commands for the move put etcd's files into the folder KEPT of the data directory, which may be a mount point. While
+ * The commands for the move put etcd's files into the folder DROPIN_KEPT of the data directory, which may be a mount point. While
  * that folder exists, an empty node creates no cluster. So a forgotten or failed restore cannot end in an empty store that serves.
  * In turn, a plain file in the place of etcd's folder `member` keeps etcd from starting.
  */
@@ -18,7 +18,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define KEPT        "etcd-before-move"
 #define SHELL_PLAIN "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-.,:/="
 
 static const char *in_data_dir(struct dropin *d, const char *name)
@@ -78,7 +77,7 @@ static const char *restore_command(struct dropin *d)
         }
     }
     texts_add(&words, "| holdfastctl snapshot restore -f /dev/stdin");
-    texts_add(&words, shell_word(d, in_data_dir(d, KEPT)));
+    texts_add(&words, shell_word(d, in_data_dir(d, DROPIN_KEPT)));
     const char *command = texts_join(d, &words, " ");
     mem_free(words.items);
     return command;
@@ -86,7 +85,7 @@ static const char *restore_command(struct dropin *d)
 
 static void print_move(struct dropin *d)
 {
-    const char *kept = shell_word(d, in_data_dir(d, KEPT)), *member = shell_word(d, in_data_dir(d, "member")),
+    const char *kept = shell_word(d, in_data_dir(d, DROPIN_KEPT)), *member = shell_word(d, in_data_dir(d, "member")),
                *link = "";
     if (has_separate_wal(d) && !has(d, "member/wal")) { /* the restore looks there for writes that the database lacks */
         link = dropin_format(d, " && ln -s %s %s/member/wal",
@@ -136,14 +135,14 @@ static void check_origin(struct dropin *d)
         return;
     } else if (data_dir_check_origin(directory->value, &problem) != OK) {
         dropin_refuse(d, directory->source, "%s", problem.text);
-    } else if (has(d, KEPT) && alone) {
+    } else if (has(d, DROPIN_KEPT) && alone) {
         dropin_refuse(
             d, directory->source,
             "the data in %s is not converted yet. If another member has converted its data, list all members in --initial-cluster. Otherwise run:",
-            in_data_dir(d, KEPT));
+            in_data_dir(d, DROPIN_KEPT));
         fprintf(stderr, "    %s\n", restore_command(d));
-    } else if (has(d, KEPT)) {
-        dropin_say(d, in_data_dir(d, KEPT), "this node waits for the member that has converted etcd's data");
+    } else if (has(d, DROPIN_KEPT)) {
+        dropin_say(d, in_data_dir(d, DROPIN_KEPT), "this node waits for the member that has converted etcd's data");
     } else if (has_separate_wal(d)) {
         dropin_refuse(
             d, settings_get(d, "wal-dir")->source,
@@ -214,7 +213,7 @@ enum exit_code dropin_install(struct dropin *d, const char **path)
     if (d->failed) {
         return EXIT_CODE_DATA_FORMAT;
     }
-    if (has(d, KEPT)) { /* also beside a raft.db: a node that still waits has one */
+    if (has(d, DROPIN_KEPT)) { /* also beside a raft.db: a node that still waits has one */
         translate_join(d);
     }
     check_files(d);

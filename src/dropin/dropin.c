@@ -3,7 +3,6 @@
 #include "dropin/dropin_internal.h"
 
 #include "config/config_internal.h"
-#include "text.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -110,11 +109,6 @@ char *dropin_lower(struct dropin *d, const char *text)
         *at = (char)tolower((unsigned char)*at);
     }
     return lower;
-}
-
-const char *dropin_after(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
 }
 
 const char *dropin_escape(struct dropin *d, const char *text, const char *special)

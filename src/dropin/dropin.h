@@ -17,8 +17,6 @@
 #include "base.h"
 #include "usage/usage.h"
 
-#define DROPIN_CONFIG_NAME "from-etcd.conf" /* in the data directory */
-
 struct dropin;
 
 enum dropin_request { DROPIN_START, DROPIN_HELP, DROPIN_VERSION };

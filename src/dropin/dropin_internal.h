@@ -8,6 +8,7 @@
 
 #include "dropin/dropin.h"
 #include "dropin/flags.h"
+#include "text.h"
 
 #define OWN_PREFIX "HOLDFAST_SET_" /* of variables that set a key of holdfast */
 #define BLANKS     " \t\r\n"
@@ -57,8 +58,6 @@ const char *texts_join(struct dropin *d, const struct texts *list, const char *b
 /* Takes the next part of a list from *rest, without the blanks around it. Skips empty parts. NULL at the end. */
 char *dropin_next(struct dropin *d, const char **rest, const char *separators);
 char *dropin_lower(struct dropin *d, const char *text);
-/* The text after the prefix; NULL: it begins otherwise. */
-const char *dropin_after(const char *text, const char *prefix);
 /* Writes control characters and broken UTF-8 as \xNN, and a backslash before each character of `special`. */
 const char *dropin_escape(struct dropin *d, const char *text, const char *special);
 /* A relative path begins at the working directory. */

@@ -175,12 +175,12 @@ static const char *read_variables(struct dropin *d, const char *path)
         settings_read_variables(d, path, &all);
     }
     for (size_t i = inherited; i < all.count; i++) {
-        const char *value = dropin_after(all.items[i], "DAEMON_ARGS=");
+        const char *value = text_after(all.items[i], "DAEMON_ARGS=");
         daemon_args = value != NULL ? value : daemon_args;
         const char *equals = strchr(all.items[i], '='), *start = equals + 1 + strspn(equals + 1, BLANKS);
         bool has_flag =
             start[0] == '-' && flag_find(dropin_next(d, &(const char *){start}, "= ") + strspn(start, "-")) != NULL;
-        if (value == NULL && (has_flag || dropin_after(start, "ETCD_") != NULL)) {
+        if (value == NULL && (has_flag || text_after(start, "ETCD_") != NULL)) {
             dropin_refuse(
                 d, dropin_format(d, "%.*s", (int)(equals - all.items[i]), all.items[i]),
                 "has settings in its value; expected each variable on a line of its own, and flags in DAEMON_ARGS");
@@ -192,9 +192,9 @@ static const char *read_variables(struct dropin *d, const char *path)
         const char *equals = strchr(all.items[i], '=');
         bool counts = equals != NULL && equals[1] != '\0' && !texts_have(&seen, name);
         texts_add(&seen, name);
-        if (counts && dropin_after(name, OWN_PREFIX) != NULL) {
+        if (counts && text_after(name, OWN_PREFIX) != NULL) {
             read_own_variable(d, name, equals + 1);
-        } else if (counts && dropin_after(name, "ETCD_") != NULL && !read_etcd_variable(d, name, equals + 1)) {
+        } else if (counts && text_after(name, "ETCD_") != NULL && !read_etcd_variable(d, name, equals + 1)) {
             conflict = name;
         }
     }

@@ -43,7 +43,7 @@ static const char *read_value(const char **text, struct buffer *out)
 /* The same for NAME=VALUE. */
 static const char *read_assignment(const char **text, struct buffer *out)
 {
-    const char *exported = dropin_after(*text, "export ");
+    const char *exported = text_after(*text, "export ");
     const char *name = exported != NULL ? exported + strspn(exported, " \t") : *text;
     size_t size = strspn(name, NAME_CHARACTERS);
     const char *equals = name + size + strspn(name + size, " \t");

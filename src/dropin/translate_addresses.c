@@ -3,7 +3,6 @@
 #include "dropin/dropin_internal.h"
 
 #include "config.h"
-#include "text.h"
 
 #include <string.h>
 
@@ -48,7 +47,7 @@ static struct url read_url(struct dropin *d, const struct setting *s, const char
     int size = (int)strcspn(text, ":");
     int scheme = usage_choice(dropin_lower(d, dropin_format(d, "%.*s", size, text)), "http|https|unix|unixs");
     struct url url = {.tls = scheme % 2 == 1, .is_socket = scheme >= 2, .address = text};
-    const char *rest = dropin_after(text + size, "://");
+    const char *rest = text_after(text + size, "://");
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port = 0;
     if (rest != NULL && !url.is_socket) {
@@ -113,7 +112,7 @@ static void add_listeners(struct dropin *d, struct setting *s, enum port port, s
 {
     struct url url;
     for (const char *rest = s->value; next_url(d, s, &rest, &url);) {
-        const char *local_port = dropin_after(url.address, "localhost:"); /* Go listens on its IPv4 address */
+        const char *local_port = text_after(url.address, "localhost:"); /* Go listens on its IPv4 address */
         const char *address = local_port != NULL ? dropin_format(d, "127.0.0.1:%s", local_port) : url.address;
         if (port == PEER_PORT) {
             check_peer_url(d, s, &url);
@@ -192,7 +191,7 @@ static void add_member(struct dropin *d, struct member_list *list, const char *n
     const char *peer = dialled(d, url->address), *client = "";
     if (strcmp(name, list->node) == 0) {
         client = dropin_format(d, " client = %s;", output_quote(d, own_client_address(d)));
-        d->peer_is_local = dropin_after(peer, "localhost:") != NULL || dropin_after(peer, "127.0.0.1:") != NULL;
+        d->peer_is_local = text_after(peer, "localhost:") != NULL || text_after(peer, "127.0.0.1:") != NULL;
     } else {
         texts_add(&d->other_peers, peer);
     }

@@ -112,7 +112,7 @@ static void translate_token(struct dropin *d)
     enum { METHOD, PRIVATE_KEY, PUBLIC_KEY, TTL };
     const char *options[] = {[METHOD] = "", [PRIVATE_KEY] = "", [PUBLIC_KEY] = "", [TTL] = "5m"};
     struct setting *s = settings_get(d, "auth-token");
-    const char *rest = dropin_after(s->value, "jwt,");
+    const char *rest = text_after(s->value, "jwt,");
     if (setting_is_default(s)) {
         return;
     }

@@ -20,20 +20,6 @@ struct history_step {
     uint64_t change, previous_change, jump_change;
 };
 
-uint64_t history_jump_width(uint64_t depth)
-{
-    ASSERT(depth > 0);
-    ASSERT(depth < (UINT64_C(1) << 62));
-    uint64_t rest = depth;
-    uint64_t term = 0;
-    while (rest > 0) {
-        /* The greatest 2^k - 1 <= rest, since rest + 1 >= 2^k. */
-        term = (UINT64_C(1) << (63 - (unsigned)__builtin_clzll(rest + 1))) - 1;
-        rest -= term;
-    }
-    return term;
-}
-
 static void row_from_overlay(const struct overlay_row *row, struct kv_history *out)
 {
     *out = (struct kv_history){

@@ -21,10 +21,6 @@
 
 #include "state.h"
 
-/* How far the row at this depth jumps back. `depth` is written greedily as a sum of numbers 2^k - 1, and the width is
- * the least term. depth > 0. */
-uint64_t history_jump_width(uint64_t depth);
-
 /* The row of this change, which must be a change of `key`. Views are valid until the next call of the reader.
  * ERR_CORRUPT if the row is missing or belongs to another key; the reader's errors. */
 MUST_USE enum err history_row(struct kv *kv, struct view key, uint64_t change, struct kv_history *out);

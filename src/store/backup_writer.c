@@ -271,15 +271,6 @@ static enum err find(sqlite3_stmt *s, uint64_t *const *numbers, int count)
     return vfs_error(sqlite3_reset(s));
 }
 
-/* The jumps are skew-binary (docs/decisions/0010): a row jumps to its parent if its depth, as a sum of terms 2^k - 1, ends with 1. */
-static bool jumps_to_parent(uint64_t depth)
-{
-    while (depth > 1) {
-        depth -= (UINT64_C(1) << (63 - __builtin_clzll(depth + 1))) - 1;
-    }
-    return depth == 1;
-}
-
 static void bind_change(sqlite3_stmt *s, const struct backup_change *c, uint64_t version_before)
 {
     db_bind_u64(s, 1, change_id(c->pair.mod_revision, (uint32_t)c->sub));
@@ -301,7 +292,7 @@ enum err backup_writer_change(struct backup_writer *w, const struct backup_chang
     if (parent != 0 && version == 0 && (change->deleted || change->pair.version > 1)) {
         return ERR_INVALID; /* after a compaction, a node would miss the put before it (kv_scan.c) */
     }
-    if (jumps_to_parent(depth + 1)) {
+    if (history_jump_width(depth + 1) == 1) {
         jump = parent;
     } else if (error == OK) {
         db_bind_u64(s[FIND_JUMP], 1, parent);

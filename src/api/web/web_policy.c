@@ -4,6 +4,7 @@
  */
 #include "web_policy.h"
 
+#include "text.h"
 #include "web_target.h"
 
 #include <arpa/inet.h>
@@ -15,16 +16,6 @@
 static bool same_text(struct view v, const char *text)
 {
     return v.size == strlen(text) && strncasecmp((const char *)v.data, text, v.size) == 0;
-}
-
-/* The next word of a list whose separators are blanks and commas. *list advances. */
-static bool next_word(const char **list, struct view *word)
-{
-    *list += strspn(*list, " ,");
-    size_t size = strcspn(*list, " ,");
-    *word = view_of(*list, size);
-    *list += size;
-    return size > 0;
 }
 
 /* The host without port, brackets and a dot at the end. */
@@ -98,7 +89,7 @@ static bool is_listed(const struct config *config, struct view name, bool star_c
 {
     const char *list = config->web_hosts;
     struct view word;
-    while (next_word(&list, &word)) {
+    while (text_next_word(&list, &word)) {
         if (is_of_word(name, word, star_counts)) {
             return true;
         }
@@ -163,7 +154,7 @@ bool web_origin_is_listed(const struct config *config, struct view origin)
 {
     const char *list = config->web_origins;
     struct view word;
-    while (next_word(&list, &word)) {
+    while (text_next_word(&list, &word)) {
         if (same_name(usual_form(word), usual_form(origin))) {
             return true;
         }

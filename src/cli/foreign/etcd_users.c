@@ -47,18 +47,6 @@ static enum err copy_name(struct etcd_users *u, const char *kind, struct view na
     return ERR_INVALID;
 }
 
-/* etcd may list the same keys twice, and then both permissions count. Its list is ordered by key, so the search begins at the end. */
-static unsigned access_so_far(const struct auth_role *role, struct view key, struct view range_end)
-{
-    for (size_t i = role->count; i > 0 && view_compare(bytes_view(&role->permissions[i - 1].key), key) >= 0; i--) {
-        const struct auth_permission *p = &role->permissions[i - 1];
-        if (view_equal(bytes_view(&p->key), key) && view_equal(bytes_view(&p->range_end), range_end)) {
-            return p->access;
-        }
-    }
-    return 0;
-}
-
 enum err etcd_users_add_role(struct etcd_users *u, struct view name, struct view message)
 {
     struct auth_change c = {.kind = AUTH_ROLE_ADD};
@@ -79,8 +67,9 @@ enum err etcd_users_add_role(struct etcd_users *u, struct view name, struct view
         }
         c.key = f.bytes[2];
         c.range_end = f.bytes[3];
-        c.access = (enum auth_access)((unsigned)(f.numbers[1] + 1) |
-                                      access_so_far(auth_role(u->auth, c.role), c.key, c.range_end));
+        /* etcd may list the same keys twice, and then both permissions count. */
+        const struct auth_permission *earlier = auth_role_find(auth_role(u->auth, c.role), c.key, c.range_end);
+        c.access = (enum auth_access)((unsigned)(f.numbers[1] + 1) | (earlier != NULL ? earlier->access : 0));
         error = apply(u, &c, true);
     }
     return r.failed ? ERR_MALFORMED : error;
