@@ -145,6 +145,9 @@ class Changes(ConsoleTest):
         self.node = cluster["n2"]
         e2e.wait_until(lambda: web.post(self.node.client_address, "/v3/cluster/replace", {"name": "n1"}).status in (200, 404), "n1 goes")
         b.wait_text("no longer a member", "#outage")
+        # A node refuses the page before it has joined, and after the page's node has left. The browser logs each refusal.
+        b.get("about:blank")
+        self.assertEqual([error for error in b.errors() if "blocked by CORS policy" not in error], [])
 
     def test_a_partition_that_is_down_has_a_banner(self):
         cluster = self.new_cluster(3, extra='partitions = ({name = "a"; to = "m";}, {name = "m"; from = "m"; nodes = ("n3");});').start()
