@@ -7,6 +7,9 @@
 #include "base.h"
 
 #include <xxhash.h>
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h> /* the same sums, with the widest vectors that the processor has */
+#endif
 
 uint64_t checksum64(struct view data)
 {
