@@ -45,6 +45,8 @@
 
 #define READ_RETRY_US                  UINT64_C(20000) /* a question not answered by then is asked again, at the earliest */
 #define LEASE_PARTS                    3               /* a lease is this many quarters of what was promised */
+#define LOG_TRIM_SLACK_BYTES           (1 << 20)       /* of large entries, fewer are kept and fewer are worth a trim */
+#define LOG_MEAN_ENTRIES               16              /* about so many count for raft_log.mean_bytes */
 #define LOG_KEEP_MARKS                 16              /* log_keep_bytes is kept to a sixteenth */
 #define LOG_KEEP_FACTOR                4 /* of log_keep_bytes may lie behind a snapshot that is on its way */
 #define PROGRESS_MAX                   (2 * MEMBERS_MAX) /* members, and former ones that do not know it yet */
@@ -92,6 +94,7 @@ struct raft_log {
     /* One mark for each keep_bytes / LOG_KEEP_MARKS bytes appended. From them follows how many entries at the end of
      * the log are how many bytes. */
     uint64_t keep_bytes;                                  /* 0: no marks are made */
+    uint64_t mean_bytes;                                  /* of the newest entries */
     uint64_t mark_bytes;                                  /* appended since the last mark */
     uint64_t marks[LOG_KEEP_FACTOR * LOG_KEEP_MARKS + 1]; /* indexes, ascending: a ring */
     size_t mark_start, mark_count;

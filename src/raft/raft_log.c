@@ -199,6 +199,7 @@ static uint64_t *mark_at(struct raft_log *log, size_t i)
 /* The last entry adds this many bytes to the log. */
 static void mark(struct raft_log *log, uint64_t bytes)
 {
+    log->mean_bytes = (log->mean_bytes * (LOG_MEAN_ENTRIES - 1) + bytes) / LOG_MEAN_ENTRIES;
     log->mark_bytes += bytes;
     if (log->keep_bytes == 0 || log->mark_bytes < log->keep_bytes / LOG_KEEP_MARKS) {
         return;

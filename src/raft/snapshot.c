@@ -89,10 +89,16 @@ static uint64_t own_safe_index(const struct raft *r)
     return raft_min(safe, r->log.durable_index);
 }
 
+/* So many entries, or fewer if the entries are large. */
+static uint64_t few_of(const struct raft *r, uint64_t entries)
+{
+    return raft_min(entries, 1 + LOG_TRIM_SLACK_BYTES / (1 + r->log.mean_bytes));
+}
+
 /* Some entries that no member needs stay for a while, if there is space on the disk and within log_keep_bytes. */
 static uint64_t slack_of(const struct raft *r)
 {
-    return r->disk.low_space ? 0 : r->trim_slack_entries;
+    return r->disk.low_space ? 0 : few_of(r, r->trim_slack_entries);
 }
 
 void snapshot_trim_flush(struct raft *r, struct raft_effects *out)
@@ -113,7 +119,7 @@ void snapshot_trim_flush(struct raft *r, struct raft_effects *out)
     uint64_t too_much = raft_min(go, raft_log_keep_after(&r->log, 1));
     go = raft_max(go - raft_min(go, slack_of(r)), too_much);
     bool few_will_do = r->disk.low_space || too_much > r->log.trimmed_index;
-    if (go < r->log.trimmed_index + (few_will_do ? 1 : r->trim_step_entries)) {
+    if (go < r->log.trimmed_index + (few_will_do ? 1 : few_of(r, r->trim_step_entries))) {
         return;
     }
     out->trim_index = go;
