@@ -63,8 +63,8 @@ MUST_USE enum err log_db_open(const char *data_dir, const char *cluster, const c
                               struct log_db **out, struct problem *problem);
 /* Syncs the mark and closes. NULL is fine. */
 void log_db_close(struct log_db **db);
-/* Frees cached pages. */
-void log_db_release_idle(struct log_db *db);
+/* Frees cached pages, and empties a long WAL. Errors as log_db_maintain. */
+MUST_USE enum err log_db_release_idle(struct log_db *db);
 /* The node's identity. log_db_recover may change it: if raft.db was lost, the identity comes from the KV table. */
 void log_db_identity(const struct log_db *db, struct node_identity *out);
 /* Call before log_db_recover. has_others: other members can supply what this disk lacks. Without them, a log that
@@ -145,15 +145,15 @@ MUST_USE enum err log_db_persist(struct log_db *db, uint32_t group, const struct
  * Callable at any time. */
 void log_db_observe(struct log_db *db, uint32_t group, uint64_t leader_id, uint64_t commit_index);
 MUST_USE enum err log_db_set_cluster_id(struct log_db *db, uint64_t cluster_id);
-/* Deletes at most rows_max entries up to and including through_index. *more: some are left (trap 23). */
+/* Trims the log up to and including through_index, but deletes at most rows_max rows. *more: some are left (trap 23). */
 MUST_USE enum err log_db_trim(struct log_db *db, uint32_t group, uint64_t through_index, uint32_t rows_max, bool *more);
 /* Runs COMMIT with synchronous=FULL, then writes the mark, with an fdatasync only when term or vote changed. Every
  * error but ERR_DISK_FULL is final. ERR_DISK_FULL is final too if it came from the mark; then the next log_db_begin
  * fails. */
 MUST_USE enum err log_db_commit(struct log_db *db);
 /* Call between transactions. Runs at most one checkpoint: when the WAL is past the soft limit and `idle`, or
- * past the hard limit. */
-MUST_USE enum err log_db_maintain(struct log_db *db, bool idle);
+ * past the hard limit. Unless room on the disk is `scarce`, both limits grow with the recent entries. */
+MUST_USE enum err log_db_maintain(struct log_db *db, bool idle, bool scarce);
 /* Call between transactions. Gives a slice of raft.db's free pages back to the file system. scarce: the disk is short
  * of room. *more: call again soon. ERR_BUSY_FILE, ERR_DISK_FULL: nothing was done, try again later. */
 MUST_USE enum err log_db_give_back(struct log_db *db, bool scarce, bool *more);

@@ -6,8 +6,8 @@
  * The WAL restarts from its beginning only if a write transaction begins while all of the WAL is copied and no
  * connection reads from it. Under back-to-back commits a checkpoint on another connection never achieves that
  * (trap 25). So the writer itself runs a checkpoint between COMMIT and BEGIN, once the WAL has reached its
- * limit, or earlier when idle. The limit also bounds how much one checkpoint has to copy. kv_writer.c may skip one
- * checkpoint at the limit.
+ * limit, or earlier when idle. The limit also bounds how much one checkpoint has to copy. kv_writer.c and
+ * log_upkeep.c postpone the checkpoint while commits change the same pages again.
  *
  * A reader that stays, for example an operator's open transaction, makes the WAL grow. That is logged once, with the
  * reader's process if it can be found, and once more when it is over (trap 24).
@@ -128,6 +128,21 @@ static enum err checkpoint(struct db *db)
     return OK;
 }
 
+/* Commits are slower while the WAL file grows, and a large truncation stalls them. So the file keeps the size that a postponed
+ * checkpoint needs, and shrinks in steps. */
+static enum err keep_wal_file(struct db *db)
+{
+    char pragma[64];
+    uint64_t bytes = MAX(db->postponed_bytes, db->wal_extra_bytes - MIN(db->wal_extra_bytes, DB_WAL_SHRINK_BYTES));
+    if (bytes == db->wal_extra_bytes) {
+        return OK;
+    }
+    db->wal_extra_bytes = bytes;
+    (void)snprintf(pragma, sizeof(pragma), "PRAGMA journal_size_limit=%" PRIu64,
+                   (uint64_t)db->settings.keep_bytes + bytes);
+    return db_execute(db, pragma);
+}
+
 enum err db_maintain(struct db *db, bool idle)
 {
     ASSERT(!db->in_transaction);
@@ -136,13 +151,14 @@ enum err db_maintain(struct db *db, bool idle)
     }
     if (!db->wal_copied) {
         uint64_t bytes = wal_bytes(db);
-        bool wanted = bytes > (idle ? db->settings.idle_bytes : db->settings.limit_bytes);
+        bool wanted = bytes > MAX(idle ? db->settings.idle_bytes : db->settings.limit_bytes, db->postponed_bytes);
         bool blocked = db->figures.checkpoint_blocked_count > 0;
         if (wanted && blocked && !idle && db->wal_frames < db->wal_frames_before + DB_WAL_RETRY_FRAMES) {
             wanted = false;
         }
         if (wanted) {
-            return checkpoint(db);
+            enum err error = keep_wal_file(db);
+            return error == OK ? checkpoint(db) : error;
         }
     }
     return OK;
@@ -185,7 +201,7 @@ static enum err vacuum_slice(struct db *db)
 }
 
 /* After a restart of the WAL, SQLite keeps the file at up to journal_size_limit bytes. */
-static enum err wal_cut(struct db *db)
+enum err db_shorten_wal(struct db *db)
 {
     sqlite3_file *wal = NULL;
     sqlite3_int64 size = 0;
@@ -224,7 +240,7 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
     if (error == OK && (db->giving_back ? scarce : was)) {
         error = checkpoint(db);
     }
-    return error == OK && scarce && !db->giving_back ? wal_cut(db) : error;
+    return error == OK && scarce && !db->giving_back ? db_shorten_wal(db) : error;
 }
 
 enum err db_checkpoint_all(struct db *db)

@@ -34,7 +34,8 @@
 #define DB_PAGE_BYTES       4096
 #define DB_WAL_HEADER_BYTES 32
 #define DB_WAL_FRAME_BYTES  (DB_PAGE_BYTES + 24)
-#define DB_WAL_SCARCE_BYTES (8 << 20) /* a longer WAL file is truncated while the disk is short of space */
+#define DB_WAL_SCARCE_BYTES (8 << 20) /* db_shorten_wal truncates a longer WAL file */
+#define DB_WAL_SHRINK_BYTES (2 << 20) /* at each checkpoint, after postponed ones */
 #define DB_WAL_RETRY_FRAMES 256       /* frames between two attempts while a reader pins the WAL */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define DB_VACUUM_FREE_MIN   2048 /* when idle, give free pages back from this number on ... */
@@ -101,6 +102,8 @@ struct db {
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */
     bool wal_copied;
+    uint64_t postponed_bytes; /* set by the owner: db_maintain leaves a shorter WAL alone */
+    uint64_t wal_extra_bytes; /* that the WAL file keeps beyond settings.keep_bytes */
     uint64_t wal_inode, file_inode;
     bool pin_reported;
     uint64_t pinned_since_us;
@@ -195,6 +198,8 @@ MUST_USE enum err db_maintain(struct db *db, bool idle);
 MUST_USE enum err db_give_back(struct db *db, bool scarce, bool *more);
 /* Copies the whole WAL into the database and truncates it. If a connection reads, it copies as much as possible. */
 MUST_USE enum err db_checkpoint_all(struct db *db);
+/* The same, but only if the WAL file is long. */
+MUST_USE enum err db_shorten_wal(struct db *db);
 /* Checks that the names of the database and its WAL still refer to the open files. ERR_CORRUPT if not (trap 57). */
 MUST_USE enum err db_check_names(struct db *db);
 /* Takes the files that the names refer to now as the right ones. */

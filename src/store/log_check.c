@@ -6,20 +6,45 @@
 
 #define LOG_CHECK_CACHE_KIB 1024
 
+struct checked {
+    uint64_t next_index;
+    bool fails; /* that entry is there, but its checksum is wrong */
+};
+
+static bool check_entry(void *context, const struct entry *e, uint64_t position, bool sound)
+{
+    struct checked *c = context;
+    UNUSED(position);
+    bool good = sound && e->index == c->next_index;
+    c->fails = !sound;
+    c->next_index += good;
+    return good;
+}
+
+static enum err check_group(struct log_db *log, uint32_t group, uint64_t trimmed_index, uint64_t last_index)
+{
+    struct checked c = {.next_index = trimmed_index + 1};
+    enum err error = log_entries_read(&log->entries, group, c.next_index, check_entry, &c);
+    if (error != OK || (!c.fails && c.next_index > last_index)) {
+        return error;
+    }
+    return db_damaged(&log->db, "entry %" PRIu64 " of group %" PRIu32 " %s", c.next_index, group,
+                      c.fails ? "fails its checksum" : "is missing, or its block fails its checksum");
+}
+
 static enum err check_entries(struct log_db *log)
 {
+    sqlite3_stmt *s = NULL;
     bool row = true;
-    enum err error =
-        db_prepare(&log->db, "SELECT id, term, type, origin, request_id, crc, data FROM log", &log->entry_read);
-    while (error == OK && (error = db_step(&log->db, log->entry_read, &row)) == OK && row) {
-        uint32_t group = (uint32_t)(db_column_u64(log->entry_read, LOG_COLUMN_ID) >> LOG_INDEX_BITS);
-        struct entry e = {0};
-        bool matches = false;
-        log_row_entry(log, group, &e, &matches);
-        if (!matches) {
-            error = db_damaged(&log->db, "entry %" PRIu64 " of group %" PRIu32 " fails its checksum", e.index, group);
-        }
+    log->entries.blocks.db = &log->db;
+    enum err error = db_execute(&log->db, "BEGIN"); /* the node may run */
+    error = error == OK ? log_entries_load(&log->entries) : error;
+    error = error == OK ? db_prepare(&log->db, "SELECT group_id, trimmed_index, last_log_index FROM hard_state", &s)
+                        : error;
+    while (error == OK && (error = db_step(&log->db, s, &row)) == OK && row) {
+        error = check_group(log, (uint32_t)db_column_u64(s, 0), db_column_u64(s, 1), db_column_u64(s, 2));
     }
+    log_entries_free(&log->entries);
     return error;
 }
 

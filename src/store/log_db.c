@@ -11,10 +11,6 @@
  */
 #include "log_state.h"
 
-#include "command.h"
-#include "log_schema.h"
-
-#include <endian.h>
 #include <string.h>
 
 /* ---- shared with opening and recovery ---------------------------------------------------------- */
@@ -43,6 +39,7 @@ static void groups_copy(struct log_group *to, const struct log_group *from, size
 static void undo(struct log_db *db)
 {
     db_rollback(&db->db);
+    log_entries_undo(&db->entries);
     groups_copy(db->groups, db->saved_groups, db->group_count);
     db->identity.cluster_id = db->saved_cluster_id;
     db->in_batch = false;
@@ -102,46 +99,6 @@ enum err log_group_mark(struct log_db *db, struct log_group *g)
     return error;
 }
 
-enum err log_entries_delete(struct log_db *db, uint32_t group, uint64_t first, uint64_t last)
-{
-    db_bind_u64(db->entry_delete, 1, log_row_id(group, first));
-    db_bind_u64(db->entry_delete, 2, log_row_id(group, last));
-    return db_run(&db->db, db->entry_delete);
-}
-
-static void word_put(uint8_t *at, uint64_t value)
-{
-    uint64_t little = htole64(value);
-    memcpy(at, &little, sizeof(little));
-}
-
-uint32_t log_row_checksum(uint32_t group, const struct entry *e)
-{
-    uint8_t words[7 * 8];
-    word_put(words, group);
-    word_put(words + 8, e->index);
-    word_put(words + 16, e->term);
-    word_put(words + 24, (uint64_t)e->type);
-    word_put(words + 32, e->origin);
-    word_put(words + 40, e->request_id);
-    word_put(words + 48, checksum64(e->data));
-    return checksum32(view_of(words, sizeof(words)));
-}
-
-void log_row_entry(struct log_db *db, uint32_t group, struct entry *out, bool *crc_matches)
-{
-    sqlite3_stmt *s = db->entry_read;
-    int64_t type = sqlite3_column_int64(s, LOG_COLUMN_TYPE);
-    out->index = log_row_index(db_column_u64(s, LOG_COLUMN_ID));
-    out->term = db_column_u64(s, LOG_COLUMN_TERM);
-    out->origin = db_column_u64(s, LOG_COLUMN_ORIGIN);
-    out->request_id = db_column_u64(s, LOG_COLUMN_REQUEST_ID);
-    out->type = (enum entry_type)type;
-    out->data = db_column_view(s, LOG_COLUMN_DATA);
-    *crc_matches = type >= ENTRY_NOOP && type <= ENTRY_TYPE_LAST &&
-                   db_column_u64(s, LOG_COLUMN_CRC) == log_row_checksum(group, out);
-}
-
 /* ---- group commit ------------------------------------------------------------------------------ */
 
 enum err log_db_begin(struct log_db *db)
@@ -156,24 +113,20 @@ enum err log_db_begin(struct log_db *db)
     return log_db_note(db, error);
 }
 
-/* Term of an entry in the table, or of the entry that the log starts after. */
+static bool take_first(void *context, const struct entry *e, uint64_t position, bool sound)
+{
+    UNUSED(position);
+    *(struct entry *)context = (struct entry){.index = sound ? e->index : 0, .term = e->term};
+    return false;
+}
+
+/* Term of an entry of the log, or of the entry that the log starts after. */
 static enum err term_at(struct log_db *db, const struct log_group *g, uint64_t index, uint64_t *out)
 {
-    if (index == g->trimmed_index) {
-        *out = g->trimmed_term;
-        return OK;
-    }
-    bool row = false;
-    db_bind_u64(db->entry_term, 1, log_row_id(g->group, index));
-    enum err error = db_step(&db->db, db->entry_term, &row);
-    if (error == OK && !row) {
-        error = ERR_CORRUPT;
-    }
-    if (error == OK) {
-        *out = db_column_u64(db->entry_term, 0);
-    }
-    db_done(db->entry_term);
-    return error;
+    struct entry e = {.index = g->trimmed_index, .term = g->trimmed_term};
+    enum err error = index == e.index ? OK : log_entries_read(&db->entries, g->group, index, take_first, &e);
+    *out = e.term;
+    return error == OK && e.index != index ? ERR_CORRUPT : error;
 }
 
 static enum err truncate(struct log_db *db, struct log_group *g, uint64_t from)
@@ -182,7 +135,7 @@ static enum err truncate(struct log_db *db, struct log_group *g, uint64_t from)
     if (from > g->last_log_index) {
         return OK;
     }
-    enum err error = log_entries_delete(db, g->group, from, g->last_log_index);
+    enum err error = log_entries_cut(&db->entries, g->group, from, UINT64_MAX);
     if (error == OK) {
         error = term_at(db, g, from - 1, &g->last_log_term);
     }
@@ -208,28 +161,12 @@ static enum err raise_format(struct log_db *db, const struct entry *e)
     return error;
 }
 
-static enum err append(struct log_db *db, struct log_group *g, const struct entry *e, size_t left)
+static enum err append(struct log_db *db, struct log_group *g, const struct entry *e)
 {
     ASSERT(e->index == g->last_log_index + 1);
     ASSERT(e->term >= g->last_log_term);
     ASSERT(e->index <= LOG_INDEX_MAX);
-    uint8_t op = 0;
-    uint32_t key_size = 0;
-    if (e->type == ENTRY_COMMAND) {
-        command_peek(e->data, &op, &key_size);
-    }
-    int at = 0;
-    sqlite3_stmt *s = db_insert_next(&db->entry_insert, left, &at);
-    db_bind_u64(s, at + 1, log_row_id(g->group, e->index));
-    db_bind_u64(s, at + 2, e->term);
-    db_bind_u64(s, at + 3, (uint64_t)e->type);
-    db_bind_u64(s, at + 4, e->origin);
-    db_bind_u64(s, at + 5, e->request_id);
-    db_bind_u64(s, at + 6, op);
-    db_bind_u64(s, at + 7, key_size);
-    db_bind_u64(s, at + 8, log_row_checksum(g->group, e));
-    db_bind_blob(s, at + 9, e->data);
-    enum err error = db_insert_bound(&db->db, &db->entry_insert);
+    enum err error = log_entries_append(&db->entries, g->group, e);
     if (error == OK) {
         g->last_log_index = e->index;
         g->last_log_term = e->term;
@@ -243,12 +180,10 @@ static enum err begin_again(struct log_db *db, struct log_group *g, uint64_t ind
 {
     ASSERT(index >= g->trimmed_index);
     ASSERT(index <= LOG_INDEX_MAX);
-    uint64_t last = MIN(index, g->last_log_index);
-    if (last > g->trimmed_index) {
-        enum err error = log_entries_delete(db, g->group, g->trimmed_index + 1, last);
-        if (error != OK) {
-            return error;
-        }
+    uint64_t rows = 0;
+    enum err error = log_entries_trim(&db->entries, g->group, index, &rows);
+    if (error != OK) {
+        return error;
     }
     g->trimmed_index = index;
     g->trimmed_term = term;
@@ -280,7 +215,7 @@ enum err log_db_persist(struct log_db *db, uint32_t group, const struct raft_per
     }
     size_t count = persist->entries != NULL ? persist->entries->count : 0;
     for (size_t i = 0; error == OK && i < count; i++) {
-        error = append(db, g, &persist->entries->items[i], count - i);
+        error = append(db, g, &persist->entries->items[i]);
     }
     for (size_t i = 0; error == OK && i < count; i++) {
         if (persist->entries->items[i].type == ENTRY_CONFIG) {
@@ -344,6 +279,15 @@ enum err log_db_set_cluster_id(struct log_db *db, uint64_t cluster_id)
     return log_db_note(db, error);
 }
 
+/* *rows: how many of the entries were rows. */
+static enum err trim(struct log_db *db, struct log_group *g, uint64_t through, uint64_t *rows)
+{
+    enum err error = term_at(db, g, through, &g->trimmed_term);
+    g->trimmed_index = through;
+    g->row_dirty = true;
+    return error == OK ? log_entries_trim(&db->entries, g->group, through, rows) : error;
+}
+
 enum err log_db_trim(struct log_db *db, uint32_t group, uint64_t through_index, uint32_t rows_max, bool *more)
 {
     if (db->db.failed) {
@@ -358,21 +302,12 @@ enum err log_db_trim(struct log_db *db, uint32_t group, uint64_t through_index, 
         *more = false;
         return OK;
     }
-    uint64_t slice_end = g->trimmed_index + rows_max;
-    if (slice_end > through) {
-        slice_end = through;
+    uint64_t rows = 0;
+    enum err error = trim(db, g, MIN(g->trimmed_index + rows_max, through), &rows);
+    if (error == OK && rows < rows_max && g->trimmed_index < through) { /* only records are left, which cost nothing */
+        error = trim(db, g, through, &rows);
     }
-    uint64_t term = 0;
-    enum err error = term_at(db, g, slice_end, &term);
-    if (error == OK) {
-        error = log_entries_delete(db, group, g->trimmed_index + 1, slice_end);
-    }
-    if (error == OK) {
-        g->trimmed_index = slice_end;
-        g->trimmed_term = term;
-        g->row_dirty = true;
-        *more = slice_end < through;
-    }
+    *more = g->trimmed_index < through;
     return log_db_note(db, error);
 }
 
@@ -412,11 +347,11 @@ enum err log_db_commit(struct log_db *db)
         }
     }
     if (error == OK) {
-        error = db_commit(&db->db);
-    } else {
-        db_rollback(&db->db);
+        error = db->db.failed ? ERR_IO : log_entries_commit(&db->entries);
     }
-    if (error == OK) {
+    if (error != OK) {
+        db_rollback(&db->db);
+    } else {
         db->in_batch = false; /* the transaction is on the disk: from here on every error is final */
         error = write_marks(db);
     }
@@ -424,19 +359,6 @@ enum err log_db_commit(struct log_db *db)
 }
 
 /* ---- between commits --------------------------------------------------------------------------- */
-
-enum err log_db_maintain(struct log_db *db, bool idle)
-{
-    enum err error = db_maintain(&db->db, idle);
-    /* There is no room to copy the WAL into the file. The WAL stays as it is. */
-    return error == ERR_DISK_FULL ? error : log_db_note(db, error);
-}
-
-enum err log_db_give_back(struct log_db *db, bool scarce, bool *more)
-{
-    enum err error = db_give_back(&db->db, scarce, more);
-    return error == ERR_DISK_FULL ? error : log_db_note(db, error);
-}
 
 enum err log_db_sync_mark(struct log_db *db)
 {
@@ -452,22 +374,29 @@ enum err log_db_sync_mark(struct log_db *db)
     return log_db_note(db, error);
 }
 
-void log_db_release_idle(struct log_db *db)
-{
-    db_release_idle(&db->db);
-}
-
-void log_db_figures(struct log_db *db, struct db_figures *out)
-{
-    db_figures(&db->db, out);
-}
-
 /* Copies of entries as they are read, before their number and size are known. */
 struct gathered {
     struct entry *items; /* data.size is set; the contents are in `bytes`, one entry after the other */
     size_t count, capacity;
     struct buffer bytes;
+    uint64_t from, to, bytes_max;
+    bool damaged;
 };
+
+static bool gather(void *context, const struct entry *e, uint64_t position, bool sound)
+{
+    struct gathered *found = context;
+    UNUSED(position);
+    uint64_t bytes = found->bytes.size + e->data.size + (found->count + 1) * ENTRY_OVERHEAD;
+    found->damaged = !sound || e->index != found->from + found->count;
+    if (found->damaged || (found->count > 0 && bytes > found->bytes_max)) {
+        return false;
+    }
+    ARRAY_RESERVE(found->items, found->capacity, found->count + 1);
+    found->items[found->count++] = *e;
+    buffer_append(&found->bytes, e->data.data, e->data.size);
+    return e->index < found->to;
+}
 
 static struct entries *gathered_block(const struct gathered *from)
 {
@@ -493,35 +422,10 @@ enum err log_db_read(struct log_db *db, uint32_t group, uint64_t from, uint64_t 
     if (from <= g->trimmed_index || from > g->last_log_index || to < from) {
         return ERR_NOT_FOUND;
     }
-    if (to > g->last_log_index) {
-        to = g->last_log_index;
-    }
-    struct gathered found = {0};
-    uint64_t bytes = 0;
-    bool row = false;
-    db_bind_u64(db->entry_read, 1, log_row_id(group, from));
-    db_bind_u64(db->entry_read, 2, log_row_id(group, to));
-    enum err error = db_step(&db->db, db->entry_read, &row);
-    while (error == OK && row) {
-        struct entry e;
-        bool matches = false;
-        log_row_entry(db, group, &e, &matches);
-        if (!matches || e.index != from + found.count) {
-            error = ERR_CHECKSUM;
-            break;
-        }
-        bytes += e.data.size + ENTRY_OVERHEAD;
-        if (found.count > 0 && bytes > bytes_max) {
-            break;
-        }
-        ARRAY_RESERVE(found.items, found.capacity, found.count + 1);
-        found.items[found.count++] = e;
-        buffer_append(&found.bytes, e.data.data, e.data.size);
-        error = db_step(&db->db, db->entry_read, &row);
-    }
-    db_done(db->entry_read);
-    if (error == OK && found.count == 0) {
-        error = ERR_CHECKSUM; /* rows that the hard state counts are missing */
+    struct gathered found = {.from = from, .to = MIN(to, g->last_log_index), .bytes_max = bytes_max};
+    enum err error = log_entries_read(&db->entries, group, from, gather, &found);
+    if (error == OK && (found.damaged || found.count == 0)) {
+        error = ERR_CHECKSUM;
     }
     if (error == OK) {
         *out = gathered_block(&found);

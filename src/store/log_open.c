@@ -24,7 +24,7 @@
 #define LOG_BUSY_TIMEOUT_MS 50 /* wait this long for another program's write lock, then report it */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define LOG_WAL_SOFT_BYTES (1 << 20) /* run a checkpoint when idle past this size ... */
-#define LOG_WAL_HARD_BYTES (4 << 20) /* ... and in any case past this one */
+#define LOG_WAL_HARD_BYTES (4 << 20) /* ... and else past this one, unless log_upkeep.c postpones it */
 #else                                /* the simulator: checkpoints come within seconds */
 #define LOG_WAL_SOFT_BYTES (64 << 10)
 #define LOG_WAL_HARD_BYTES (256 << 10)
@@ -43,10 +43,6 @@ static enum err prepare_all(struct log_db *db)
         sqlite3_stmt **out;
         const char *sql;
     } list[] = {
-        {&db->entry_delete, "DELETE FROM log WHERE id BETWEEN ?1 AND ?2"},
-        {&db->entry_read, "SELECT id, term, type, origin, request_id, crc, data FROM log "
-                          "WHERE id BETWEEN ?1 AND ?2 ORDER BY id"},
-        {&db->entry_term, "SELECT term FROM log WHERE id = ?1"},
         {&db->state_read, "SELECT current_term, voted_for, persist_seq, may_not_vote, "
                           "trimmed_index, trimmed_term, last_log_index, last_log_term, leader, "
                           "commit_index FROM hard_state WHERE group_id = ?1"},
@@ -66,8 +62,7 @@ static enum err prepare_all(struct log_db *db)
             return error;
         }
     }
-    return db_insert_prepare(&db->db, "log(id, term, type, origin, request_id, op, key_size, crc, data)", 9, false,
-                             &db->entry_insert);
+    return OK;
 }
 
 /* ---- identity ---------------------------------------------------------------------------------- */
@@ -216,7 +211,10 @@ static enum err boot(struct log_db *db, bool there, uint64_t seed)
     if (error != OK) {
         return error;
     }
-    if (!there) {
+    db->entries.blocks.db = &db->db;
+    error = log_entries_load(&db->entries);
+    db->checkpointed_slot = db->entries.blocks.greatest_slot;
+    if (error == OK && !there) {
         error = identity_create(db, seed);
     }
     db->identity.boot_number++;
@@ -268,7 +266,10 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         problem_set(problem, "%s or %s cannot be read: %s", wal_path, mark_path, err_text(error));
         goto out;
     }
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Woverlength-strings" /* gcc and clang have no limit of 4095 characters */
     static const char *const upgrades[] = {LOG_UPGRADE_1, LOG_UPGRADE_2, LOG_UPGRADE_3, LOG_UPGRADE_4};
+#pragma GCC diagnostic pop
     _Static_assert(LOG_DB_FORMAT - 1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
     const struct db_settings settings = {
         .path = path,
@@ -311,7 +312,7 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         error = raft_mark_write_note(db->mark, RAFT_MARK_NO_NOTE);
     }
     if (error != OK && problem->text[0] == '\0') {
-        problem_set(problem, "%s cannot be used: %s", path, err_text(error));
+        problem_set(problem, "%s cannot be used: %s", path, db->db.damage[0] != '\0' ? db->db.damage : err_text(error));
     }
 out:
     mem_free(path);
@@ -353,6 +354,7 @@ void log_db_close(struct log_db **db)
     }
     db_close(&d->db);
     raft_mark_close(&d->mark);
+    log_entries_free(&d->entries);
     mem_free(d->groups);
     mem_free(d->saved_groups);
     mem_free(d);

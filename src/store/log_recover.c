@@ -48,6 +48,8 @@ struct recovery {
     struct raft_term_run *runs;
     size_t run_count, run_capacity;
     uint64_t last_index, last_term;
+    uint64_t last_position;     /* as of log_entry_visit */
+    uint64_t bad_index;         /* the first entry that cannot be used; 0: none */
     struct bytes configuration; /* data of the newest CONFIG entry */
     uint64_t configuration_index;
     bool other_generation; /* the KV table has another generation than the recorded one */
@@ -98,6 +100,7 @@ static void forget_entries(struct recovery *r, uint64_t start_index, uint64_t st
     r->run_count = 0;
     r->last_index = start_index;
     r->last_term = start_term;
+    r->last_position = r->bad_index = 0;
     bytes_free(&r->configuration);
     r->configuration_index = 0;
 }
@@ -117,42 +120,31 @@ static void take_entry(struct recovery *r, const struct entry *e)
     r->last_term = e->term;
 }
 
-/* Reads the entries after the start entry. *bad is the first one that cannot be used, 0 if all can. */
-static enum err read_entries(struct recovery *r, uint64_t start_index, uint64_t start_term, uint64_t *bad)
+static bool check_entry(void *context, const struct entry *e, uint64_t position, bool sound)
 {
-    sqlite3_stmt *s = r->db->entry_read;
-    uint32_t group = r->group.group;
-    bool row = false;
-    forget_entries(r, start_index, start_term);
-    *bad = 0;
-    db_bind_u64(s, 1, log_row_id(group, start_index + 1));
-    db_bind_u64(s, 2, log_row_id(group, LOG_INDEX_MAX));
-    enum err error = db_step(&r->db->db, s, &row);
-    while (error == OK && row) {
-        struct entry e;
-        bool matches = false;
-        log_row_entry(r->db, group, &e, &matches);
-        if (e.index != r->last_index + 1) {
-            damage(r, "entry %" PRIu64 " is missing", r->last_index + 1);
-            *bad = r->last_index + 1;
-        } else if (!matches) {
-            damage(r, "the checksum of entry %" PRIu64 " fails", e.index);
-            *bad = e.index;
-        } else if (e.term < r->last_term) {
-            damage(r, "entry %" PRIu64 " has a lower term than the one before", e.index);
-            *bad = e.index;
-        } else if (e.index > r->group.last_log_index) {
-            damage(r, "entry %" PRIu64 " lies beyond the log's end", e.index);
-            *bad = e.index;
-        }
-        if (*bad != 0) {
-            break;
-        }
-        take_entry(r, &e);
-        error = db_step(&r->db->db, s, &row);
+    struct recovery *r = context;
+    if (e->index != r->last_index + 1) {
+        damage(r, "entry %" PRIu64 " is missing", r->last_index + 1);
+    } else if (!sound) {
+        damage(r, "the checksum of entry %" PRIu64 " fails", e->index);
+    } else if (e->term < r->last_term) {
+        damage(r, "entry %" PRIu64 " has a lower term than the one before", e->index);
+    } else if (e->index > r->group.last_log_index) {
+        damage(r, "entry %" PRIu64 " lies beyond the log's end", e->index);
+    } else {
+        take_entry(r, e);
+        r->last_position = position;
+        return true;
     }
-    db_done(s);
-    return error;
+    r->bad_index = r->last_index + 1;
+    return false;
+}
+
+/* Reads the entries after the start entry, up to the first one that cannot be used. */
+static enum err read_entries(struct recovery *r, uint64_t start_index, uint64_t start_term)
+{
+    forget_entries(r, start_index, start_term);
+    return log_entries_read(&r->db->entries, r->group.group, start_index + 1, check_entry, r);
 }
 
 static uint64_t term_of(const struct recovery *r, uint64_t index)
@@ -169,10 +161,9 @@ static enum err settle_entries(struct recovery *r)
 {
     struct log_group *g = &r->group;
     const struct kv_meta *kv = r->kv;
-    uint64_t bad = 0;
-    enum err error = read_entries(r, g->trimmed_index, g->trimmed_term, &bad);
-    if (error == OK && bad != 0 && bad <= kv->applied_index) {
-        error = read_entries(r, kv->applied_index, kv->applied_term, &bad);
+    enum err error = read_entries(r, g->trimmed_index, g->trimmed_term);
+    if (error == OK && r->bad_index != 0 && r->bad_index <= kv->applied_index) {
+        error = read_entries(r, kv->applied_index, kv->applied_term);
         g->trimmed_index = kv->applied_index;
         g->trimmed_term = kv->applied_term;
     }
@@ -245,9 +236,10 @@ static void take_greater_term(struct recovery *r)
 static enum err delete_outside(struct recovery *r)
 {
     const struct log_group *g = &r->group;
-    enum err error = log_entries_delete(r->db, g->group, 0, g->trimmed_index);
+    uint64_t rows = 0;
+    enum err error = log_entries_trim(&r->db->entries, g->group, g->trimmed_index, &rows);
     if (error == OK && r->last_index < LOG_INDEX_MAX) {
-        error = log_entries_delete(r->db, g->group, r->last_index + 1, LOG_INDEX_MAX);
+        error = log_entries_cut(&r->db->entries, g->group, r->last_index + 1, r->last_position);
     }
     return error;
 }
@@ -375,7 +367,7 @@ static enum err write_dropped(struct log_db *db, const struct log_group *g)
     if (error != OK) {
         return error;
     }
-    error = log_entries_delete(db, g->group, 0, LOG_INDEX_MAX);
+    error = log_entries_cut(&db->entries, g->group, 0, 0);
     if (error == OK) {
         error = db_execute(&db->db, forget_table);
     }

@@ -6,13 +6,13 @@
  * Invariants
  *  1. A group's fields are the contents of its hard_state row, plus the changes that the open transaction will write
  *     (row_dirty) and that the mark needs afterwards (mark_dirty).
- *  2. trimmed_index <= last_log_index; the table holds exactly the entries between them.
+ *  2. trimmed_index <= last_log_index; the log holds exactly the entries between them.
  *  3. persist_sequence rises with every persist. The mark never contains anything that is not committed.
  */
 #ifndef HOLDFAST_STORE_LOG_STATE_H
 #define HOLDFAST_STORE_LOG_STATE_H
 
-#include "db_insert.h"
+#include "log_entries.h"
 #include "raft_mark.h"
 #include "log_db.h"
 
@@ -45,8 +45,11 @@ struct log_db {
     bool lost_commits;                 /* ... and committed transactions were lost */
     bool has_others;                   /* there are other members that can supply what this disk lacks */
 
-    struct db_insert entry_insert;
-    sqlite3_stmt *entry_delete, *entry_read, *entry_term;
+    struct log_entries entries;
+    /* Since the last checkpoint (log_upkeep.c): */
+    uint64_t blocks_in_use_max;
+    uint64_t checkpointed_slot; /* the greatest slot then */
+
     sqlite3_stmt *generation_read, *generation_write;
     sqlite3_stmt *state_read, *state_write, *cluster_write;
 };
@@ -57,8 +60,6 @@ struct log_group *log_group_find(struct log_db *db, uint32_t group);
 MUST_USE enum err log_group_write(struct log_db *db, const struct log_group *g);
 /* Writes the group's mark, without a sync. */
 MUST_USE enum err log_group_mark(struct log_db *db, struct log_group *g);
-/* Deletes the rows of entries first..last. */
-MUST_USE enum err log_entries_delete(struct log_db *db, uint32_t group, uint64_t first, uint64_t last);
 /* Values of hard_state.may_not_vote, set at a start. */
 enum log_doubt {
     LOG_DOUBT_NONE,
@@ -90,22 +91,5 @@ MUST_USE enum err log_mark_start(struct log_db *db);
 
 /* Returns the error unchanged. Records a write or sync error in the mark, for the next start (trap 20). */
 enum err log_db_note(struct log_db *db, enum err error);
-
-/* The expected value of a row's crc column. */
-uint32_t log_row_checksum(uint32_t group, const struct entry *e);
-
-/* The columns that entry_read returns, in its order. */
-enum log_column {
-    LOG_COLUMN_ID,
-    LOG_COLUMN_TERM,
-    LOG_COLUMN_TYPE,
-    LOG_COLUMN_ORIGIN,
-    LOG_COLUMN_REQUEST_ID,
-    LOG_COLUMN_CRC,
-    LOG_COLUMN_DATA
-};
-/* The entry in the current row of entry_read. *crc_matches: the checksum is right. The data is borrowed until the next
- * step. */
-void log_row_entry(struct log_db *db, uint32_t group, struct entry *out, bool *crc_matches);
 
 #endif

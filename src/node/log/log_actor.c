@@ -23,7 +23,6 @@
 
 #include "recent_count.h"
 #include "node/group_links.h"
-#include "trim_pace.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -32,6 +31,8 @@
 #define LOG_RETRY_US      (20 * UINT64_C(1000))   /* another process holds the write lock: try again */
 #define LOG_FULL_RETRY_US (100 * UINT64_C(1000))  /* the disk is full: try again */
 #define LOG_MARK_SYNC_US  (1000 * UINT64_C(1000)) /* after a commit: sync raft.mark */
+
+#define LOG_TRIM_ROWS_MAX 2000 /* of a group, in one commit */
 
 /* The pause after a slice of free pages was returned: a minimum, plus this many times the duration of the slice. */
 #define LOG_SLICE_PAUSE_US UINT64_C(1000)
@@ -49,7 +50,6 @@ struct log_actor {
     struct actor *supervisor;
     struct group_links groups;
     struct log_trimming trims[GROUPS_MAX]; /* by the group's place in `groups` */
-    struct trim_pace pace;
 
     struct log_persist **persists; /* waiting for the next commit, in order */
     size_t persist_count, persist_capacity;
@@ -62,8 +62,9 @@ struct log_actor {
     bool wal_dirty; /* something was committed since the last quiet checkpoint */
     bool mark_dirty;
     uint64_t quiet_at_us, mark_sync_at_us, retry_at_us;
-    bool scarce;              /* the disk is short of space */
-    uint64_t give_back_at_us; /* next slice of free pages; UINT64_MAX: there are none */
+    uint64_t trim_alone_at_us; /* until then, trimming waits for a commit of new entries */
+    bool scarce;               /* the disk is short of space */
+    uint64_t give_back_at_us;  /* next slice of free pages; UINT64_MAX: there are none */
 
     struct histogram commit_us, batch;
     struct recent_count syncs, slow_syncs;
@@ -206,15 +207,6 @@ static bool is_of_ended_replica(const struct log_actor *a, const struct msg *m)
     return group != GROUP_DEFAULT && (at == SIZE_MAX || (m->from != NULL && m->from != a->groups.items[at].raft));
 }
 
-static void take_persist(struct log_actor *a, struct log_persist *m, uint64_t now_us)
-{
-    ARRAY_RESERVE(a->persists, a->persist_capacity, a->persist_count + 1);
-    a->persists[a->persist_count++] = m;
-    if (m->persist.entries != NULL) {
-        trim_pace_append(&a->pace, m->persist.entries->count, now_us);
-    }
-}
-
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct log_actor *a = self;
@@ -224,7 +216,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     }
     switch ((enum log_kind)m->kind) {
     case LOG_PERSIST:
-        take_persist(a, (struct log_persist *)m, now_us);
+        ARRAY_RESERVE(a->persists, a->persist_capacity, a->persist_count + 1);
+        a->persists[a->persist_count++] = (struct log_persist *)m;
         return;
     case LOG_READ:
         ARRAY_RESERVE(a->reads, a->read_capacity, a->read_count + 1);
@@ -234,7 +227,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         const struct log_trim *trim = (const struct log_trim *)m;
         struct log_trimming *of_group = &a->trims[place_of(a, trim->group)];
         if (!trims(a)) {
-            trim_pace_begin(&a->pace, now_us);
+            a->trim_alone_at_us = now_us + LOG_QUIET_US;
         }
         if (trim->through > of_group->through) {
             of_group->through = trim->through;
@@ -297,7 +290,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
 
 /* Write all that waits in one transaction. *what: the step that failed; trim_more[i]: more rows of the i-th group are to
  * be trimmed. */
-static enum err write_waiting(struct log_actor *a, uint32_t trim_rows, bool trim_more[GROUPS_MAX], const char **what)
+static enum err write_waiting(struct log_actor *a, bool trim_more[GROUPS_MAX], const char **what)
 {
     *what = "begin";
     enum err error = log_db_begin(a->db);
@@ -307,9 +300,9 @@ static enum err write_waiting(struct log_actor *a, uint32_t trim_rows, bool trim
     }
     for (size_t i = 0; error == OK && i < a->groups.count; i++) {
         trim_more[i] = a->trims[i].pending;
-        if (trim_more[i] && trim_rows > 0) {
+        if (trim_more[i]) {
             *what = "trim";
-            error = log_db_trim(a->db, a->groups.items[i].group, a->trims[i].through, trim_rows, &trim_more[i]);
+            error = log_db_trim(a->db, a->groups.items[i].group, a->trims[i].through, LOG_TRIM_ROWS_MAX, &trim_more[i]);
         }
     }
     for (size_t i = 0; error == OK && i < a->persist_count; i++) {
@@ -336,8 +329,7 @@ static bool commit_waiting(struct log_actor *a, uint64_t now_us)
     memset(trim_more, 0, a->groups.count * sizeof(trim_more[0]));
     const char *what = NULL;
     uint64_t begun_us = actor_stopwatch_us();
-    uint32_t trim_rows = a->scarce ? TRIM_PACE_ROWS_MAX : trim_pace_take(&a->pace, now_us);
-    enum err error = write_waiting(a, trim_rows, trim_more, &what);
+    enum err error = write_waiting(a, trim_more, &what);
     if (error == ERR_BUSY_FILE || error == ERR_DISK_FULL) {
         bool full = error == ERR_DISK_FULL;
         if (!a->stall_logged) {
@@ -417,9 +409,8 @@ static void answer_reads(struct log_actor *a)
     a->read_count = 0;
 }
 
-static void maintain(struct log_actor *a, bool idle)
+static void end_checkpoint(enum err error)
 {
-    enum err error = log_db_maintain(a->db, idle);
     if (error != OK && error != ERR_BUSY_FILE && error != ERR_DISK_FULL) {
         fail(error, "checkpoint");
     }
@@ -447,7 +438,7 @@ static uint64_t trim_at_us(const struct log_actor *a)
     if (!trims(a) || a->renewal != NULL) {
         return UINT64_MAX;
     }
-    return a->scarce ? 0 : trim_pace_hurry_at_us(&a->pace);
+    return a->scarce ? 0 : a->trim_alone_at_us;
 }
 
 static void set_deadline(struct log_actor *a)
@@ -481,7 +472,7 @@ static void flush(void *self, uint64_t now_us)
     if ((a->persist_count > 0 || trim_at_us(a) <= now_us) && !stalled) {
         if (commit_waiting(a, now_us)) {
             answer_durable(a);
-            maintain(a, false);
+            end_checkpoint(log_db_maintain(a->db, false, a->scarce));
             if (!a->mark_dirty) {
                 a->mark_dirty = true;
                 a->mark_sync_at_us = now_us + LOG_MARK_SYNC_US;
@@ -493,6 +484,8 @@ static void flush(void *self, uint64_t now_us)
             } else if (trimming && a->give_back_at_us == UINT64_MAX) {
                 a->give_back_at_us = now_us;
             }
+        } else { /* on a full disk, the next try can then use the room that the WAL has already */
+            end_checkpoint(log_db_maintain(a->db, false, true));
         }
     }
     if (a->read_count > 0) {
@@ -516,7 +509,7 @@ static void expired(void *self, uint64_t now_us)
         a->mark_dirty = false;
     }
     if (a->wal_dirty && a->quiet_at_us <= now_us && a->persist_count == 0) {
-        maintain(a, true);
+        end_checkpoint(log_db_maintain(a->db, true, a->scarce));
         a->wal_dirty = false;
     }
     if (a->give_back_at_us <= now_us && a->persist_count == 0) {
@@ -527,7 +520,7 @@ static void expired(void *self, uint64_t now_us)
 static void rest(void *self)
 {
     struct log_actor *a = self;
-    log_db_release_idle(a->db);
+    end_checkpoint(log_db_release_idle(a->db));
 }
 
 static void stop(void *self, uint64_t now_us)

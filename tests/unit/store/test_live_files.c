@@ -53,7 +53,7 @@ static void commit_many(struct log_db *db, uint64_t *sequence, uint64_t *last, s
         *sequence += 1;
         CU_ASSERT_EQUAL_FATAL(test_persist(db, *sequence, 1, 0, 0, test_entries(*last + 1, *last + 100, 1, 1000)), OK);
         *last += 100;
-        CU_ASSERT_EQUAL_FATAL(log_db_maintain(db, false), OK);
+        CU_ASSERT_EQUAL_FATAL(log_db_maintain(db, false, false), OK);
         log_db_figures(db, &figures);
         if (wal_bytes_max != NULL && figures.wal_bytes > *wal_bytes_max) {
             *wal_bytes_max = figures.wal_bytes;
@@ -90,7 +90,7 @@ static void large_commit_is_no_reader(void)
     test_folder_make(folder);
     struct log_db *db = open_ready(folder);
     commit_many(db, &sequence, &last, 15, NULL);
-    CU_ASSERT_EQUAL(log_db_maintain(db, true), OK);
+    CU_ASSERT_EQUAL(log_db_maintain(db, true, false), OK);
     CU_ASSERT_EQUAL(test_persist(db, ++sequence, 1, 0, 0, test_entries(last + 1, last + 20, 1, 1 << 20)), OK);
     log_db_figures(db, &figures);
     CU_ASSERT_TRUE(figures.wal_bytes > 20 << 20);
@@ -233,7 +233,7 @@ static void stray_close_is_noticed(void)
     CU_ASSERT_TRUE(test_sqlite3("", path, "SELECT count(*) FROM log", NULL, 0));
     CU_ASSERT_EQUAL(log_db_sync_mark(db), ERR_CORRUPT);
     CU_ASSERT_EQUAL(log_db_begin(db), ERR_IO);
-    CU_ASSERT_EQUAL(log_db_maintain(db, true), ERR_IO);
+    CU_ASSERT_EQUAL(log_db_maintain(db, true, false), ERR_IO);
     log_db_close(&db);
 
     /* Everything that was committed before is there at the next start. */
@@ -375,7 +375,7 @@ static void freed_room_is_given_back(void)
         CU_ASSERT_EQUAL_FATAL(log_db_begin(db), OK);
         CU_ASSERT_EQUAL_FATAL(log_db_trim(db, 0, last - 10, 2000, &more), OK);
         CU_ASSERT_EQUAL_FATAL(log_db_commit(db), OK);
-        CU_ASSERT_EQUAL_FATAL(log_db_maintain(db, false), OK);
+        CU_ASSERT_EQUAL_FATAL(log_db_maintain(db, false, false), OK);
     }
     log_db_figures(db, &after);
     CU_ASSERT_TRUE(after.used_bytes < before.used_bytes / 10);

@@ -83,7 +83,7 @@ static void live(const char *folder, struct run *out)
         /* The handle refuses every further call (trap 20). */
         struct entries *block = NULL;
         CU_ASSERT_EQUAL(log_db_begin(db), ERR_IO);
-        CU_ASSERT_EQUAL(log_db_maintain(db, true), ERR_IO);
+        CU_ASSERT_EQUAL(log_db_maintain(db, true, false), ERR_IO);
         CU_ASSERT_EQUAL(log_db_sync_mark(db), ERR_IO);
         CU_ASSERT_EQUAL(log_db_read(db, 0, 1, 1, 1, &block), ERR_IO);
     }
@@ -325,7 +325,7 @@ static void commit_until_killed(const char *folder, int acknowledged, uint64_t s
         if (write(acknowledged, word, sizeof(word)) != (ssize_t)sizeof(word)) {
             _exit(3);
         }
-        if (log_db_maintain(db, random_below(&seed, 4) == 0) != OK) {
+        if (log_db_maintain(db, random_below(&seed, 4) == 0, false) != OK) {
             _exit(4);
         }
     }

@@ -367,7 +367,7 @@ static void work_checkpointed(const char *folder)
         _exit(1);
     }
     log_db_figures(db, &before);
-    if (log_db_maintain(db, true) != OK) {
+    if (log_db_maintain(db, true, false) != OK) {
         _exit(1);
     }
     log_db_figures(db, &after);
@@ -379,7 +379,7 @@ static void work_checkpointed(const char *folder)
 static void work_checkpointed_then_more(const char *folder)
 {
     struct log_db *db = child_open(folder);
-    if (test_persist(db, 1, 1, 7, 0, test_entries(1, 3000, 1, 400)) != OK || log_db_maintain(db, true) != OK) {
+    if (test_persist(db, 1, 1, 7, 0, test_entries(1, 3000, 1, 400)) != OK || log_db_maintain(db, true, false) != OK) {
         _exit(1);
     }
     for (uint64_t i = 2; i <= 6; i++) {

@@ -148,13 +148,13 @@ static void told_once(void)
     fault_vfs_arm(FAULT_WRITE, "raft.db", 1, SQLITE_FULL, FAULT_STAY);
     for (uint64_t i = 1; i <= 8; i++) {
         CU_ASSERT_EQUAL(test_persist(db, i, 1, 0, 0, test_entries(10 * i - 9, 10 * i, 1, LARGE_BYTES)), OK);
-        enum err error = log_db_maintain(db, true);
+        enum err error = log_db_maintain(db, true, false);
         CU_ASSERT_TRUE(error == ERR_DISK_FULL || error == OK);
     }
     CU_ASSERT_TRUE(fault_vfs_struck());
     CU_ASSERT_EQUAL(full_lines, 1);
     fault_vfs_disarm();
-    CU_ASSERT_EQUAL(log_db_maintain(db, true), OK);
+    CU_ASSERT_EQUAL(log_db_maintain(db, true, false), OK);
     fault_vfs_arm(FAULT_WRITE, "raft.db-wal", 1, SQLITE_FULL, FAULT_STAY);
     CU_ASSERT_EQUAL(test_persist(db, 9, 1, 0, 0, test_entries(81, 81, 1, 100)), ERR_DISK_FULL);
     CU_ASSERT_EQUAL(full_lines, 2); /* there was room in between */

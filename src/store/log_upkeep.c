@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * log_upkeep.c: the work on raft.db between commits: checkpoints, and giving room back. log_db.h has the functions.
+ *
+ * A checkpoint copies each page once, however often the WAL has it. While all members keep up, new entries overwrite the same few
+ * blocks again and again. So the checkpoint waits until the WAL is WAL_TIMES as large as these blocks. Most entries then never reach
+ * the database file (docs/decisions/0015-log-in-blocks.md).
+ */
+#include "log_state.h"
+
+#define WAL_TIMES 8
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define WAL_BYTES_MAX (UINT64_C(256) << 20)
+/* Clients wait for a checkpoint, so it is not postponed while more blocks are in use. As many free blocks stay for the next writes. */
+#define REUSED_BLOCKS_MAX ((48 << 20) / DB_PAGE_BYTES)
+#define NEW_BLOCKS_MAX \
+    ((16 << 20) / DB_PAGE_BYTES) /* a checkpoint needs room for them; the disk's reserve has that much */
+#else                            /* the simulator: small files */
+#define WAL_BYTES_MAX     (UINT64_C(512) << 10)
+#define REUSED_BLOCKS_MAX 24
+#define NEW_BLOCKS_MAX    8
+#endif
+
+/* There is no room to copy the WAL into the file. The WAL stays as it is. */
+static enum err note(struct log_db *db, enum err error)
+{
+    return error == ERR_DISK_FULL ? error : log_db_note(db, error);
+}
+
+enum err log_db_maintain(struct log_db *db, bool idle, bool scarce)
+{
+    const struct log_blocks *b = &db->entries.blocks;
+    db->blocks_in_use_max = MAX(db->blocks_in_use_max, b->slot_count);
+    bool postpones = !scarce && db->blocks_in_use_max <= REUSED_BLOCKS_MAX &&
+                     b->greatest_slot - db->checkpointed_slot <= NEW_BLOCKS_MAX;
+    db->db.postponed_bytes = postpones ? MIN(WAL_TIMES * db->blocks_in_use_max * DB_PAGE_BYTES, WAL_BYTES_MAX) : 0;
+    enum err error = db_maintain(&db->db, idle);
+    if (db->db.wal_copied || db->db.wal_frames == 0) {
+        db->blocks_in_use_max = b->slot_count;
+        db->checkpointed_slot = b->greatest_slot;
+    }
+    return note(db, error);
+}
+
+/* Room goes back in three steps: records leave the queue, the rows of free slots are deleted, and the file gives up free pages. */
+enum err log_db_give_back(struct log_db *db, bool scarce, bool *more)
+{
+    struct log_blocks *b = &db->entries.blocks;
+    size_t kept = scarce ? DB_VACUUM_SCARCE_MIN : REUSED_BLOCKS_MAX;
+    enum err error = OK;
+    if (log_entries_can_shrink(&db->entries)) {
+        error = log_db_begin(db);
+        error = error == OK ? log_db_commit(db) : error;
+    } else if (b->free_count > kept) {
+        error = note(db, log_blocks_delete_free(b, MIN(b->free_count - kept / 2, DB_VACUUM_PAGES_MAX)));
+    } else {
+        return note(db, db_give_back(&db->db, scarce, more));
+    }
+    *more = error == OK;
+    return error == OK ? log_db_maintain(db, false, scarce) : error;
+}
+
+enum err log_db_release_idle(struct log_db *db)
+{
+    enum err error = db->db.failed ? ERR_IO : db_shorten_wal(&db->db);
+    db_release_idle(&db->db);
+    return note(db, error);
+}
+
+void log_db_figures(struct log_db *db, struct db_figures *out)
+{
+    db_figures(&db->db, out);
+    out->used_bytes -= MIN(out->used_bytes, db->entries.blocks.free_count * DB_PAGE_BYTES);
+}
