@@ -13,7 +13,7 @@
 
 #define CACHE                "PRAGMA cache_size=-16384;" /* KiB; a sort takes as much again */
 #define HISTORY_CACHE        "PRAGMA cache_size=-98304"  /* KiB; changes reach the table `current` in any order */
-#define WITH_CHECKSUM(cells) " VALUES(" cells ", checksum(" cells "))"
+#define WITH_CHECKSUM(cells) cells ", checksum(" cells ")"
 
 enum statement {
     DROP_VALUE,
@@ -32,10 +32,11 @@ enum statement {
     STATEMENTS
 };
 
+/* The file is new, and its values get no tails. */
 static const char *const texts[STATEMENTS] = {
-    [DROP_VALUE] = "DELETE FROM history WHERE change = (SELECT change FROM current WHERE key = ?2)",
+    [DROP_VALUE] = "DELETE FROM history_rows WHERE change = (SELECT change FROM current WHERE key = ?2)",
     [DROP_KEY] = "DELETE FROM current WHERE key = ?2",
-    [ADD_VALUE] = KV_FILL_HISTORY KV_FILL_HISTORY_CHECKSUM KV_FILL_HISTORY_END,
+    [ADD_VALUE] = "INSERT INTO history_rows" KV_FILL_HISTORY KV_FILL_HISTORY_CHECKSUM KV_FILL_HISTORY_END,
     [ADD_KEY] = KV_FILL_CURRENT KV_FILL_CURRENT_CHECKSUM ")",
     [DROP_LEASE] = "DELETE FROM leases WHERE lease_id = ?1",
     [ADD_LEASE] = "REPLACE INTO leases(lease_id, ttl_s, deadline_us, granted_us) VALUES(?1, ?2, 0, 0)",
@@ -43,8 +44,8 @@ static const char *const texts[STATEMENTS] = {
     [ADD_ROW] = "REPLACE INTO system(name, value) VALUES(?1, ?2)",
     [FIND_KEY] = "SELECT change, depth, version FROM current WHERE key = ?1",
     [FIND_JUMP] = "SELECT jump_change FROM history WHERE change = (SELECT jump_change FROM history WHERE change = ?1)",
-    [ADD_CHANGE] = "INSERT INTO history" WITH_CHECKSUM("?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9"),
-    [SET_KEY] = "REPLACE INTO current" WITH_CHECKSUM("?2, ?1, ?3, ?4, ?5, ?7, ?6"),
+    [ADD_CHANGE] = "INSERT INTO history_rows VALUES(" WITH_CHECKSUM("?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9") ", 0)",
+    [SET_KEY] = "REPLACE INTO current VALUES(" WITH_CHECKSUM("?2, ?1, ?3, ?4, ?5, ?7, ?6") ")",
     [MISSING_LEASES] = ("INSERT OR IGNORE INTO leases(lease_id, ttl_s, deadline_us, granted_us)"
                         " SELECT DISTINCT lease, ?1, 0, 0 FROM current WHERE lease <> 0"),
 };

@@ -40,9 +40,10 @@ static enum err look(struct kv_backfill *b, struct kv_cursor *c, struct slice *o
 
 static enum err update(struct kv_backfill *b, const struct kv_cursor *c, const struct slice *slice)
 {
-    static const char *const texts[] = {
-        "UPDATE history SET checksum = " KV_HISTORY_CHECKSUM " WHERE change BETWEEN ?1 AND ?2 AND checksum IS NULL",
-        "UPDATE current SET checksum = " KV_CURRENT_CHECKSUM " WHERE key BETWEEN ?1 AND ?2 AND checksum IS NULL"};
+    static const char *const texts[] = {"UPDATE history_rows SET checksum = " KV_HISTORY_CHECKSUM
+                                        " WHERE change BETWEEN ?1 AND ?2 AND checksum IS NULL",
+                                        "UPDATE current SET checksum = " KV_CURRENT_CHECKSUM
+                                        " WHERE key BETWEEN ?1 AND ?2 AND checksum IS NULL"};
     enum err error = db_prepare_once(c->db, texts[b->in_current], &b->updates[b->in_current]);
     if (error != OK) {
         return error;

@@ -32,10 +32,9 @@ enum err kv_compact_open(struct kv_compact *c, struct kv_meta_row *meta)
         .held = INT64_MAX,
         .wanted = meta->state.compact_revision,
         .rows = {.db = db, .table = TABLE_HISTORY},
+        .history_delete = {.db = db, .condition = "change = ?1"},
     };
-    enum err error = db_prepare(db, "DELETE FROM history WHERE change = ?1", &c->history_delete);
-    return error == OK ? db_prepare(db, "DELETE FROM current WHERE key = ?1 AND change = ?2", &c->current_delete)
-                       : error;
+    return db_prepare(db, "DELETE FROM current WHERE key = ?1 AND change = ?2", &c->current_delete);
 }
 
 /* ---- changes in ascending order --------------------------------------------------------------------- */
@@ -193,10 +192,14 @@ static enum err look(struct kv_compact *c)
 
 /* ---- deleting --------------------------------------------------------------------------------------- */
 
+static void bind_change(sqlite3_stmt *s, const void *change)
+{
+    db_bind_u64(s, 1, *(const uint64_t *)change);
+}
+
 static enum err delete_change(struct kv_compact *c, uint64_t change)
 {
-    db_bind_u64(c->history_delete, 1, change);
-    return db_run(c->rows.db, c->history_delete);
+    return kv_delete_history(&c->history_delete, bind_change, &change);
 }
 
 /* Removes a deletion, and its key's row in `current` unless the key has been written again since. */

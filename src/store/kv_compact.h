@@ -59,7 +59,8 @@ struct kv_compact {
     uint64_t looked; /* rows up to here were read for `target` */
     struct change_list superseded, deletions;
     struct kv_cursor rows;
-    sqlite3_stmt *history_delete, *current_delete;
+    struct kv_deleter history_delete;
+    sqlite3_stmt *current_delete;
 };
 
 /* The statements belong to the connection and are closed with it. */

@@ -153,12 +153,28 @@ enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_histo
     return error;
 }
 
+/* The view `history` would read the whole value for its length. */
+static enum err prepare_size(struct kv_reader *r, const char *condition, sqlite3_stmt **s)
+{
+    char sql[256];
+    int64_t format = 0;
+    enum err error = *s == NULL ? db_number(&r->db, "PRAGMA user_version", &format) : OK;
+    if (error != OK || *s != NULL) {
+        return error;
+    }
+    bool has_tails = format >= KV_FORMAT_CHECKSUMS;
+    (void)snprintf(sql, sizeof(sql), "SELECT length(value)%s, previous_change FROM %s WHERE change = ?1%s",
+                   has_tails ? " + iif(has_tail, (SELECT length(tail) FROM history_tails WHERE change = ?1), 0)" : "",
+                   kv_history_table(has_tails), condition);
+    return db_prepare(&r->db, sql, s);
+}
+
 enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out)
 {
     enum err error = hold(r);
     bool row = false;
     if (error == OK) {
-        error = db_prepare_once(&r->db, "SELECT length(value) FROM history WHERE change = ?1", &r->value_size);
+        error = prepare_size(r, "", &r->value_size);
     }
     if (error != OK) {
         return error;
@@ -177,11 +193,9 @@ enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out)
 
 enum err kv_reader_row_size(struct kv_reader *r, struct view key, uint64_t change, struct kv_row_size *out)
 {
-    static const char sql[] = "SELECT length(value), previous_change FROM history"
-                              " WHERE change = ?1 AND key = ?2 AND previous_change < change";
     bool row = false;
     enum err error = hold(r);
-    error = error == OK ? db_prepare_once(&r->db, sql, &r->row_size) : error;
+    error = error == OK ? prepare_size(r, " AND key = ?2 AND previous_change < change", &r->row_size) : error;
     if (error != OK) {
         return error;
     }

@@ -2,6 +2,9 @@
 /* kv_rows.c: see kv_rows.h. The statements say SELECT *, so SQLite adds the checksum to them when the file gets that column. */
 #include "kv_rows.h"
 
+#include "kv_schema.h"
+#include "kv_tails.h"
+
 #include <endian.h>
 #include <stdio.h>
 
@@ -285,14 +288,17 @@ struct kv_current kv_cursor_current(const struct kv_cursor *c)
 
 /* ---- writing --------------------------------------------------------------------------------------- */
 
-enum err kv_insert(struct kv_inserter *in, const union kv_cell *cells, size_t rows_left)
+/* tail_bytes: so many bytes of the last cell are in history_tails. */
+static enum err insert_row(struct kv_inserter *in, const union kv_cell *cells, size_t tail_bytes, size_t rows_left)
 {
     const struct layout *l = &layouts[in->table];
     bool checked = in->db->format >= KV_FORMAT_CHECKSUMS;
     struct db_insert *insert = checked ? &in->checked : &in->plain;
     int count = checked ? l->count : l->plain_count;
+    bool may_have_tail = checked && in->table == TABLE_HISTORY;
     if (insert->columns == 0) {
-        enum err error = db_insert_prepare(in->db, l->name, count + checked, in->table != TABLE_HISTORY, insert);
+        enum err error = db_insert_prepare(in->db, may_have_tail ? kv_history_table(true) : l->name,
+                                           count + checked + may_have_tail, in->table != TABLE_HISTORY, insert);
         if (error != OK) {
             return error;
         }
@@ -302,7 +308,8 @@ enum err kv_insert(struct kv_inserter *in, const union kv_cell *cells, size_t ro
     sqlite3_stmt *s = db_insert_next(insert, rows_left, &at);
     for (int i = 0; i < count; i++) {
         if (has_bytes(l, i)) {
-            db_bind_blob(s, ++at, cells[i].bytes);
+            db_bind_blob(s, ++at,
+                         view_of(cells[i].bytes.data, cells[i].bytes.size - (i == count - 1 ? tail_bytes : 0)));
         } else {
             db_bind_u64(s, ++at, cells[i].number);
         }
@@ -311,7 +318,26 @@ enum err kv_insert(struct kv_inserter *in, const union kv_cell *cells, size_t ro
     if (checked) {
         db_bind_i64(s, at + 1, checksum_of(words, count));
     }
+    if (may_have_tail) {
+        db_bind_u64(s, at + 2, tail_bytes > 0);
+    }
     return db_insert_bound(in->db, insert);
+}
+
+enum err kv_insert(struct kv_inserter *in, const union kv_cell *cells, size_t rows_left)
+{
+    return insert_row(in, cells, 0, rows_left);
+}
+
+static enum err insert_tail(struct kv_inserter *in, const struct kv_history *row, size_t bytes)
+{
+    enum err error = db_prepare_once(in->db, "REPLACE INTO history_tails VALUES(?, ?)", &in->tail_insert);
+    if (error != OK) {
+        return error;
+    }
+    db_bind_u64(in->tail_insert, 1, row->change);
+    db_bind_blob(in->tail_insert, 2, view_of(row->value.data + row->value.size - bytes, bytes));
+    return db_run(in->db, in->tail_insert);
 }
 
 enum err kv_insert_history(struct kv_inserter *in, const struct kv_history *row, size_t rows_left)
@@ -320,7 +346,13 @@ enum err kv_insert_history(struct kv_inserter *in, const struct kv_history *row,
         {row->change},          {.bytes = row->key}, {(uint64_t)row->create_revision}, {(uint64_t)row->version},
         {(uint64_t)row->lease}, {row->deleted},      {row->previous_change},           {row->jump_change},
         {.bytes = row->value}};
-    return kv_insert(in, cells, rows_left);
+    size_t tail_bytes = in->db->format >= KV_FORMAT_CHECKSUMS ? kv_tails_cut(&in->room, row) : 0;
+    enum err error = tail_bytes > 0 ? insert_tail(in, row, tail_bytes) : OK;
+    if (error != OK) {
+        in->checked.bound = 0; /* the rows before it must not come with the next attempt */
+        return error;
+    }
+    return insert_row(in, cells, tail_bytes, rows_left);
 }
 
 enum err kv_insert_current(struct kv_inserter *in, const struct kv_current *row)
@@ -333,4 +365,28 @@ enum err kv_insert_current(struct kv_inserter *in, const struct kv_current *row)
                                    {row->depth},
                                    {row->deleted}};
     return kv_insert(in, cells, 1);
+}
+
+static enum err delete_from(struct kv_deleter *d, const char *table, sqlite3_stmt **s,
+                            void (*bind)(sqlite3_stmt *s, const void *context), const void *context)
+{
+    if (*s == NULL) {
+        char sql[2 * KV_SQL_MAX];
+        (void)snprintf(sql, sizeof(sql), "DELETE FROM %s WHERE %s", table, d->condition);
+        enum err error = db_prepare(d->db, sql, s);
+        if (error != OK) {
+            return error;
+        }
+    }
+    bind(*s, context);
+    return db_run(d->db, *s);
+}
+
+enum err kv_delete_history(struct kv_deleter *d, void (*bind)(sqlite3_stmt *s, const void *context),
+                           const void *context)
+{
+    bool has_tails = d->db->format >= KV_FORMAT_CHECKSUMS;
+    enum err error = has_tails ? delete_from(d, "history_tails", &d->tails, bind, context) : OK;
+    return error == OK ? delete_from(d, kv_history_table(has_tails), has_tails ? &d->rows : &d->plain, bind, context)
+                       : error;
 }

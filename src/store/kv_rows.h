@@ -75,6 +75,8 @@ struct kv_inserter {
     struct db *db;
     enum kv_table table;
     struct db_insert plain, checked; /* for a file without and with checksums */
+    sqlite3_stmt *tail_insert;
+    size_t room; /* for kv_tails_cut */
 };
 
 /* Writes a row in place of one with the same first column; in `history` that is an error. rows_left and the life of the bytes are as
@@ -82,5 +84,15 @@ struct kv_inserter {
 MUST_USE enum err kv_insert(struct kv_inserter *in, const union kv_cell *cells, size_t rows_left);
 MUST_USE enum err kv_insert_history(struct kv_inserter *in, const struct kv_history *row, size_t rows_left);
 MUST_USE enum err kv_insert_current(struct kv_inserter *in, const struct kv_current *row);
+
+/* Deletes rows of `history` with their tails. Set `db` and `condition`, and zero the rest. */
+struct kv_deleter {
+    struct db *db;
+    const char *condition; /* on the column `change`, with parameters */
+    sqlite3_stmt *plain, *tails, *rows;
+};
+/* Calls `bind` for each statement. */
+MUST_USE enum err kv_delete_history(struct kv_deleter *d, void (*bind)(sqlite3_stmt *s, const void *context),
+                                    const void *context);
 
 #endif

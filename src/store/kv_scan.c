@@ -124,6 +124,10 @@ static enum err check_small_tables(struct kv_scan *s)
     for (size_t i = 0; error == OK && i < ARRAY_COUNT(small); i++) {
         error = db_check_structure(s->db, small[i]);
     }
+    if (error == OK && s->state.has_checksums) { /* phase 3 reads this table only if it has rows */
+        int64_t any = 0;
+        error = db_number(s->db, "SELECT EXISTS(SELECT 1 FROM history_tails)", &any);
+    }
     return error == OK && has_system ? db_check_structure(s->db, "partitions") : error;
 }
 

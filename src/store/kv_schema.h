@@ -6,7 +6,8 @@
  *   current     the newest state of each key: small rows in key order. A deleted key stays as a tombstone until
  *               compaction
  *   history     every revision, appended in the order of changes. previous_change links a key's revisions, jump_change
- *               skips several of them (docs/decisions/0010)
+ *               skips several of them (docs/decisions/0010). Since format 5 it is a view of history_rows and history_tails
+ *               (kv_tails.h). Code reads the view, and writes to the table that kv_history_table names
  *   leases      the existing leases, with times in cluster time. The keys of a lease are found through an index on
  *               current.lease
  *   meta        one row: up to which log entry the table is current. Written in the same transaction as the data
@@ -44,6 +45,12 @@ MUST_USE enum err kv_part_path(const char *data_dir, uint32_t group, uint64_t ge
 /* Opens the table at `path` for reading. Waits a moment if another process recovers the WAL. name: of the file, for
  * messages. Errors and problem are those of db_open. */
 MUST_USE enum err kv_connect(struct db *db, const char *path, const char *name, int cache_kib, struct problem *problem);
+
+/* The table with the rows of `history`. has_tails: the file has format 5 or later. */
+static inline const char *kv_history_table(bool has_tails)
+{
+    return has_tails ? "history_rows" : "history";
+}
 
 _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readable contain this number");
 
@@ -185,9 +192,10 @@ _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readabl
     "checksum(change, key, create_revision, version, lease, deleted, previous_change, jump_change, value)"
 #define KV_CURRENT_CHECKSUM "checksum(key, change, create_revision, version, lease, depth, deleted)"
 
-/* Two statements that add a key to a table without history. kv_fill_bind binds ?1 to ?5 of each, and ?6 is the value. */
-#define KV_FILL_HISTORY          "INSERT INTO history SELECT next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6"
-#define KV_FILL_HISTORY_CHECKSUM ", checksum(next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6)"
+/* Two statements that add a key to a table without history. kv_fill_bind binds ?1 to ?5 of each, and ?6 is the value.
+ * The first one follows INSERT INTO and the table. */
+#define KV_FILL_HISTORY          " SELECT next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6"
+#define KV_FILL_HISTORY_CHECKSUM ", checksum(next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6), 0"
 #define KV_FILL_HISTORY_END \
     " FROM (SELECT coalesce(max(change) + 1, ?1) AS next FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575)"
 #define KV_FILL_CURRENT          "REPLACE INTO current VALUES(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0"
@@ -293,8 +301,19 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     " WHERE has_times OR key_count > 0" \
     " ORDER BY deadline_us;"
 
-/* From format 4 to 5, with feature level 3: rows have checksums, members have zones, revisions have times, and a permission
- * of a large role has a row of its own (auth_rows.c). */
+/* The checksum covers the whole value. With legacy_alter_table, other views go on to read `history`. */
+#define KV_TAILS \
+    "PRAGMA legacy_alter_table=ON; ALTER TABLE history RENAME TO history_rows;" \
+    "ALTER TABLE history_rows ADD COLUMN has_tail INTEGER DEFAULT 0;" \
+    "CREATE TABLE history_tails(change INTEGER PRIMARY KEY, tail BLOB NOT NULL);" \
+    "CREATE VIEW history AS" \
+    " SELECT change, key, create_revision, version, lease, deleted, previous_change, jump_change," \
+    " CASE WHEN has_tail THEN CAST(value || (SELECT tail FROM history_tails WHERE change = h.change) AS BLOB) ELSE value END AS value," \
+    " checksum" \
+    " FROM history_rows h;"
+
+/* From format 4 to 5, with feature level 3: rows have checksums, values have tails, members have zones, revisions have times,
+ * and a permission of a large role has a row of its own (auth_rows.c). */
 #define KV_UPGRADE_4 \
     "ALTER TABLE members ADD COLUMN zone TEXT NOT NULL DEFAULT '';" \
     "ALTER TABLE members ADD COLUMN leader_priority INTEGER NOT NULL DEFAULT 1;" \
@@ -302,6 +321,7 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     "ALTER TABLE wish ADD COLUMN remove_after_s INTEGER NOT NULL DEFAULT 0;" \
     "ALTER TABLE partitions ADD COLUMN replicas INTEGER NOT NULL DEFAULT 0;" \
     "ALTER TABLE history ADD COLUMN checksum INTEGER;" \
+    KV_TAILS \
     "ALTER TABLE current ADD COLUMN checksum INTEGER;" \
     "ALTER TABLE leases ADD COLUMN checksum INTEGER;" \
     "ALTER TABLE system ADD COLUMN checksum INTEGER;" \

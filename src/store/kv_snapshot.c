@@ -283,22 +283,24 @@ enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
 /* The table counts as compacted at the revision. It lacks the deletions of that revision, so a watch can begin only after it. */
 static int fill_begin(struct kv_snapshot *s, int64_t revision)
 {
-    static const struct {
+    const struct {
         const char *begin, *checksum, *end;
     } inserts[] = {
-        {KV_FILL_HISTORY, KV_FILL_HISTORY_CHECKSUM, KV_FILL_HISTORY_END},
+        {s->has_checksums ? "INSERT INTO history_rows" KV_FILL_HISTORY : "INSERT INTO history" KV_FILL_HISTORY,
+         KV_FILL_HISTORY_CHECKSUM, KV_FILL_HISTORY_END},
         {KV_FILL_CURRENT, KV_FILL_CURRENT_CHECKSUM, ")"},
         /* a lease that has ended since the revision ends again, a second after the restore */
         {"INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0", ", NULL", " WHERE ?5 <> 0"},
     };
     s->facts.revision = s->facts.compact_revision = revision;
     char *sql = sqlite3_mprintf(
-        "PRAGMA cache_size=-16384; BEGIN; DELETE FROM history; DELETE FROM current; "
+        "PRAGMA cache_size=-16384; BEGIN; %s; DELETE FROM current; "
         "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB 'auth*' AND CAST(name AS TEXT) <> 'map'; "
         "INSERT INTO system(name, value) SELECT CAST('" KV_SAVED_MAP_ROW "' AS BLOB), value FROM system "
         "WHERE CAST(name AS TEXT) = 'map'; DELETE FROM system WHERE CAST(name AS TEXT) = 'map'; "
         "INSERT INTO system(name, value) VALUES(CAST('" KV_EVENTS_FROM_ROW "' AS BLOB), CAST('%lld' AS BLOB)); "
         "UPDATE meta SET revision = %lld, compact_revision = %lld, compact_progress = 0",
+        s->has_checksums ? "DELETE FROM history_rows; DELETE FROM history_tails" : "DELETE FROM history",
         (long long)revision + 1, (long long)revision, (long long)revision);
     vfs_file_close(&s->file);
     int rc = sql == NULL ? SQLITE_NOMEM : copy_connect(s);

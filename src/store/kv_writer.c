@@ -34,6 +34,8 @@ _Static_assert(KV_WAL_HARD_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_W
                "a WAL is copied before it is truncated, and only a pinned one is worth a warning");
 #define KV_NAME_MAX 48
 
+#define DROPPED_ROWS "FROM history WHERE change > ?1 AND change <= ?2 AND key >= ?3 AND (length(?4) = 0 OR key < ?4)"
+
 struct kv_writer {
     struct db db;
     uint32_t group;
@@ -52,7 +54,8 @@ struct kv_writer {
     sqlite3_stmt *lease_delete;
     /* prepared when they are needed: the tables exist since format 4 */
     sqlite3_stmt *system_delete, *partition_write;
-    sqlite3_stmt *drops[2];
+    sqlite3_stmt *current_drop;
+    struct kv_deleter history_drop;
 };
 
 /* Makes group-<g>/ and the link kv.db for operators. */
@@ -113,6 +116,7 @@ static enum err prepare_all(struct kv_writer *w)
     w->system = (struct kv_inserter){.db = &w->db, .table = TABLE_SYSTEM};
     w->meta.writes = (struct kv_inserter){.db = &w->db, .table = TABLE_META};
     w->meta_reads = (struct kv_cursor){.db = &w->db, .table = TABLE_META};
+    w->history_drop = (struct kv_deleter){.db = &w->db, .condition = "change IN (SELECT change " DROPPED_ROWS ")"};
     w->backfill.meta = &w->meta;
     return db_error(&w->db, kv_rows_add_function(w->db.handle), "open");
 }
@@ -403,24 +407,27 @@ static enum err write_system(struct kv_writer *w, const struct kv_batch *batch)
     return error;
 }
 
-#define DROPPED_ROWS "FROM history WHERE change > ?1 AND change <= ?2 AND key >= ?3 AND (length(?4) = 0 OR key < ?4)"
+static void bind_dropped(sqlite3_stmt *s, const void *context)
+{
+    const struct kv_dropped *d = context;
+    db_bind_u64(s, 1, d->after);
+    db_bind_u64(s, 2, d->through);
+    db_bind_blob(s, 3, bytes_view(&d->from));
+    db_bind_blob(s, 4, bytes_view(&d->to));
+}
 
 static enum err write_dropped(struct kv_writer *w, const struct kv_dropped *d)
 {
-    static const char *const texts[] = {"DELETE FROM current WHERE key IN (SELECT key " DROPPED_ROWS ")",
-                                        "DELETE " DROPPED_ROWS};
-    enum err error = OK;
-    for (size_t i = 0; error == OK && d->through != 0 && i < ARRAY_COUNT(texts); i++) {
-        error = db_prepare_once(&w->db, texts[i], &w->drops[i]);
-        if (error == OK) {
-            db_bind_u64(w->drops[i], 1, d->after);
-            db_bind_u64(w->drops[i], 2, d->through);
-            db_bind_blob(w->drops[i], 3, bytes_view(&d->from));
-            db_bind_blob(w->drops[i], 4, bytes_view(&d->to));
-            error = db_run(&w->db, w->drops[i]);
-        }
+    if (d->through == 0) {
+        return OK;
     }
-    return error;
+    enum err error =
+        db_prepare_once(&w->db, "DELETE FROM current WHERE key IN (SELECT key " DROPPED_ROWS ")", &w->current_drop);
+    if (error == OK) {
+        bind_dropped(w->current_drop, d);
+        error = db_run(&w->db, w->current_drop);
+    }
+    return error == OK ? kv_delete_history(&w->history_drop, bind_dropped, d) : error;
 }
 
 static enum err raise_format(struct kv_writer *w, unsigned feature_level)

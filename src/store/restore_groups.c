@@ -64,7 +64,7 @@ static enum err begin_table(const char *data_dir, const struct partition *p, con
 }
 
 /* ?1 and ?2 are the bounds, ?3 is the group as a u32, ?4 the path of its table. An interrupted restore begins again, so there
- * are no journals. A backup has one row of history for each key. */
+ * are no journals. A backup has one row of history for each key, and no tails. %s is the table of these rows. */
 static const char *const moves[] = {
     "ATTACH ?4 AS other",
     "PRAGMA main.journal_mode=OFF",
@@ -72,13 +72,13 @@ static const char *const moves[] = {
     "BEGIN",
     "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND key < ?2",
     "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND length(?2) = 0",
-    "INSERT INTO other.history SELECT * FROM main.history WHERE change IN (SELECT change FROM other.current)",
+    "INSERT INTO other.%s SELECT * FROM main.%s WHERE change IN (SELECT change FROM other.current)",
     ("INSERT INTO other.leases(lease_id, ttl_s, deadline_us, granted_us) "
      "SELECT DISTINCT lease, 1, 1 << 62, 0 FROM other.current WHERE lease <> 0"),
     ("INSERT INTO other.system SELECT * FROM main.system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"),
-    ("INSERT INTO main.system(name, value) SELECT CAST(printf('lease/%u', lease_id) AS BLOB), ?3 FROM other.leases "
+    ("INSERT INTO main.system(name, value) SELECT CAST(printf('lease/%%u', lease_id) AS BLOB), ?3 FROM other.leases "
      "WHERE true ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?3 AS BLOB)"),
-    "DELETE FROM main.history WHERE change IN (SELECT change FROM other.current)",
+    "DELETE FROM main.%s WHERE change IN (SELECT change FROM other.current)",
     "DELETE FROM main.current WHERE key IN (SELECT key FROM other.current)",
     "COMMIT",
     "PRAGMA main.incremental_vacuum",
@@ -104,7 +104,7 @@ static int run_move(sqlite3 *db, const char *sql, const struct partition *p, con
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-static enum err move_keys(const char *data_dir, const struct partition *p)
+static enum err move_keys(const char *data_dir, const struct partition *p, const char *history)
 {
     char *from = NULL, *to = NULL;
     sqlite3 *db = NULL;
@@ -115,7 +115,9 @@ static enum err move_keys(const char *data_dir, const struct partition *p)
         int rc = sqlite3_open_v2(from, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
         rc = rc == SQLITE_OK ? sqlite3_exec(db, "PRAGMA trusted_schema=OFF", NULL, NULL, NULL) : rc;
         for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(moves); i++) {
-            rc = run_move(db, moves[i], p, to);
+            char *sql = sqlite3_mprintf(moves[i], history, history);
+            rc = sql == NULL ? SQLITE_NOMEM : run_move(db, sql, p, to);
+            sqlite3_free(sql);
         }
         error = vfs_error(rc);
     }
@@ -156,7 +158,8 @@ enum err restore_groups(const char *data_dir, const struct partition_map *saved,
             add_range(first, p);
         } else {
             error = begin_table(data_dir, p, cluster, first, problem);
-            error = error == OK ? move_keys(data_dir, p) : error;
+            error = error == OK ? move_keys(data_dir, p, kv_history_table(cluster->feature_level >= FEATURE_LEVEL_0_3))
+                                : error;
         }
     }
     for (size_t i = 0;

@@ -30,7 +30,7 @@ def pages_of(path: str) -> dict[str, list[int]]:
     pages: dict[str, list[int]] = {}
     mode = "mode=ro" if os.path.exists(path + "-wal") else "immutable=1"
     with contextlib.closing(sqlite3.connect(f"file:{path}?{mode}", uri=True)) as db:
-        for name, page in db.execute("SELECT name, pageno FROM dbstat"):
+        for name, page in db.execute("SELECT replace(name, '_rows', ''), pageno FROM dbstat"):
             pages.setdefault(name, []).append(page)
     return pages
 

@@ -54,7 +54,7 @@ def documented_tables():
 def tables(node):
     there = {}
     for file in ("raft.db", "group-0/kv.db"):
-        for table in sqlite(node, file, "select name from sqlite_schema where type = 'table' "
+        for table in sqlite(node, file, "select name from sqlite_schema where (type = 'table' or name in ('log', 'history')) "
                             "and name not like 'sqlite_%'").split():
             there[table] = set(sqlite(node, file, f"select name from pragma_table_xinfo('{table}')").split())
             there[table].discard("one")  # what keeps a table of one row to one row

@@ -287,8 +287,8 @@ class OwnNode(unittest.TestCase):
         self.assertIn((19, "lease_join"), operations)
         node = self.stopped()
         log = f"{node.data_dir}/raft.db"
-        change_file(log, "DELETE FROM log")
-        change_file(log, "".join(f"INSERT INTO log VALUES({op}, 1, 1, 0, 0, {op}, 0, 0, x'');" for op, _ in operations))
+        change_file(log, "DELETE FROM log_rows; DELETE FROM log_blocks")
+        change_file(log, "".join(f"INSERT INTO log_rows VALUES({op}, 1, 1, 0, 0, {op}, 0, 0, x'');" for op, _ in operations))
         self.assertEqual(plain(log, "SELECT idx, op FROM log_readable"), sorted(operations))
         self.assertEqual(rows(node, "SELECT idx, op FROM log"), sorted(operations))
 
@@ -297,7 +297,7 @@ class OwnNode(unittest.TestCase):
         node = self.stopped()
         target = f"{node.data_dir}/group-0/kv.db"
         change_file(target, f"ATTACH '{node.data_dir}/group-1/kv.db' AS source; INSERT INTO current SELECT * FROM source.current;"
-                            "INSERT INTO history SELECT * FROM source.history")
+                            "INSERT INTO history_rows SELECT *, 0 FROM source.history")
         self.assertEqual(plain(target, "SELECT key FROM kv_readable UNION SELECT key FROM history_readable"), [("a",)])
         self.assertEqual(rows(node, "SELECT key, group_id FROM history"), [("a", 0), ("z", 1)])
         change_file(target, "UPDATE system SET value = x'' WHERE name = CAST('range/' AS BLOB);"

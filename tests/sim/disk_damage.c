@@ -73,7 +73,7 @@ static bool choose_page(sqlite3 *copy, uint64_t *random, struct disk_damage *dam
     int rc = sqlite3_prepare_v2(
         copy,
         "WITH RECURSIVE every(page) AS (SELECT 1 UNION ALL SELECT page + 1 FROM every, pragma_page_count WHERE page < page_count),"
-        " pages AS MATERIALIZED (SELECT page, coalesce(name, 'other') AS tree, ncell, path FROM every LEFT JOIN dbstat ON pageno = page),"
+        " pages AS MATERIALIZED (SELECT page, coalesce(replace(name, '_rows', ''), 'other') AS tree, ncell, path FROM every LEFT JOIN dbstat ON pageno = page),"
         " trees AS (SELECT DISTINCT tree FROM pages WHERE ?1 IN ('', tree) ORDER BY 1),"
         " chosen AS (SELECT * FROM pages WHERE (ncell > 0 OR NOT ?4)"
         "   AND tree = (SELECT tree FROM trees LIMIT 1 OFFSET ?2 % max((SELECT count(*) FROM trees), 1)) ORDER BY path DESC, page)"

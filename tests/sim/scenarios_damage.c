@@ -8,8 +8,8 @@
 #define FOUND_MS        3000 /* "within seconds", at an election timeout of 200 ms */
 #define REPAIR_MS       20000
 
-static const char *const trees[] = {"history", "current", "current_lease", "leases",       "meta",
-                                    "members", "system",  "wish",          "sqlite_schema"};
+static const char *const trees[] = {"history", "current", "current_lease", "leases",        "meta",
+                                    "members", "system",  "wish",          "sqlite_schema", "history_tails"};
 
 static bool is_found(const struct cluster *c, size_t unused)
 {

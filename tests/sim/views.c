@@ -13,11 +13,10 @@ static int authorize(void *context, int action, const char *name, const char *co
                      const char *within)
 {
     UNUSED(context);
-    UNUSED(name);
     UNUSED(column);
     UNUSED(file);
     UNUSED(within);
-    return action == SQLITE_CREATE_VIEW ? SQLITE_IGNORE : SQLITE_OK;
+    return action == SQLITE_CREATE_VIEW && strcmp(name, "history") != 0 ? SQLITE_IGNORE : SQLITE_OK;
 }
 
 static int opened(sqlite3 *connection, char **error, const sqlite3_api_routines *routines)

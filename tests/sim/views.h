@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * views.h: only operators read the views of kv.db, but SQLite parses them for each connection. A run with
+ * views.h: only operators read the views of kv.db other than `history`, but SQLite parses them for each connection. A run with
  * partitions opens hundreds of connections. So most runs create their files without the views.
  */
 #ifndef HOLDFAST_SIM_VIEWS_H

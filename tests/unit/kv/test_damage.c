@@ -158,9 +158,9 @@ static void each_flip_is_harmless_or_found(void)
 static void each_table_is_checked(void)
 {
     static const char *const changes[] = {
-        "UPDATE history SET value = CAST('other' AS BLOB) WHERE version = 2",
-        "UPDATE history SET checksum = NULL",
-        "DELETE FROM history WHERE version = 1",
+        "UPDATE history_rows SET value = CAST('other' AS BLOB) WHERE version = 2",
+        "UPDATE history_rows SET checksum = NULL",
+        "DELETE FROM history_rows WHERE version = 1",
         "DELETE FROM current WHERE version = 1",
         "UPDATE current SET version = 9",
         "UPDATE current SET key = CAST(key AS TEXT)",
