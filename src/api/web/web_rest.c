@@ -94,7 +94,7 @@ int rest_conditions(const struct rest_request *r, const struct key_value *kv)
 static int refuse(char problem[REST_PROBLEM_MAX], const char *text, struct view what)
 {
     (void)snprintf(problem, REST_PROBLEM_MAX, "%s%s%.*s", text, what.size > 0 ? ": " : "",
-                   what.size < 64 ? (int)what.size : 64, (const char *)what.data);
+                   what.size < 64 ? (int)what.size : 64, what.size > 0 ? (const char *)what.data : "");
     for (char *at = problem; *at != 0; at++) { /* the message repeats what the client sent, and is sent as plain text */
         if (*at < 0x20 || *at > 0x7e) {
             *at = '?';
