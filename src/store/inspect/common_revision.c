@@ -4,51 +4,48 @@
 
 #include "command.h"
 #include "entry.h"
-#include "store/log_schema.h"
+#include "store/log_entries.h"
 
-/* Lowers *revision to the one before the first change that the group's file lacks. Returns SQLITE_DONE or an error. */
-static int lower_to_group(const struct group_file *g, sqlite3_stmt *entries, int64_t *revision)
+struct search {
+    const struct group_file *group;
+    uint64_t index;   /* of the next entry */
+    int64_t revision; /* before the first change that the group's file lacks */
+};
+
+static bool look_at(void *context, const struct entry *e, uint64_t position, bool sound)
 {
-    int rc = SQLITE_DONE;
-    if (g->prepared != 0) {
-        *revision = MIN(*revision, g->prepared);
+    struct search *s = context;
+    struct command at;
+    UNUSED(position);
+    if (e->index != s->index++ || !sound) { /* the log was trimmed after the file was opened, or is damaged */
+        s->revision = s->group->revision;
+    } else if (e->type == ENTRY_COMMAND && command_decode(e->data, &at) == OK && command_revision_count(e->data) > 0) {
+        s->revision = MAX(s->group->revision, at.revision - command_revision_count(e->data));
     }
-    db_bind_u64(entries, 1, log_row_id(g->group, g->applied_index));
-    db_bind_u64(entries, 2, log_row_id(g->group, LOG_INDEX_MAX));
-    for (uint64_t index = g->applied_index + 1; (rc = sqlite3_step(entries)) == SQLITE_ROW; index++) {
-        struct view data = db_column_view(entries, 2);
-        struct command at;
-        if (db_column_u64(entries, 0) != index) { /* the log was trimmed after the file was opened */
-            *revision = MIN(*revision, g->revision);
-            break;
-        }
-        if (sqlite3_column_int(entries, 1) == ENTRY_COMMAND && command_decode(data, &at) == OK &&
-            command_revision_count(data) > 0) {
-            *revision = MIN(*revision, MAX(g->revision, at.revision - command_revision_count(data)));
-            break;
-        }
-    }
-    db_done(entries);
-    return rc == SQLITE_ROW ? SQLITE_DONE : rc;
+    return s->revision == INT64_MAX;
 }
 
 enum err common_revision_find(struct node_files *f, int64_t *out, struct problem *problem)
 {
-    sqlite3_stmt *entries = NULL;
+    struct db log = {.handle = f->log.handle, .format = (int)f->log.format, .settings.name = "raft.db"};
+    struct log_entries entries = {.blocks.db = &log};
     int64_t newest = 0, complete = INT64_MAX, compacted = 0;
-    int rc = sqlite3_prepare_v2(f->log.handle, "SELECT idx, type, data FROM log WHERE id > ?1 AND id <= ?2 ORDER BY id",
-                                -1, &entries, NULL);
-    rc = rc == SQLITE_OK ? SQLITE_DONE : rc;
-    for (size_t i = 0; rc == SQLITE_DONE && i < f->span_count; i++) {
+    enum err error = log_entries_load(&entries);
+    for (size_t i = 0; error == OK && i < f->span_count; i++) {
         const struct group_file *g = f->spans[i].group;
+        struct search search = {.group = g, .index = g->applied_index + 1, .revision = INT64_MAX};
         newest = MAX(newest, g->revision);
         compacted = MAX(compacted, g->compact_revision);
         complete = f->spans[i].given_revision != 0 ? MIN(complete, f->spans[i].given_revision) : complete;
-        rc = lower_to_group(g, entries, &complete);
+        complete = g->prepared != 0 ? MIN(complete, g->prepared) : complete;
+        error = log_entries_read(&entries, g->group, search.index, look_at, &search);
+        complete = MIN(complete, search.revision);
     }
-    (void)sqlite3_finalize(entries);
-    if (rc != SQLITE_DONE) {
-        problem_set(problem, "%s cannot be read: %s", f->log.path, sqlite3_errstr(rc));
+    log_entries_free(&entries);
+    log.handle = NULL; /* borrowed */
+    db_close(&log);
+    if (error != OK) {
+        problem_set(problem, "%s cannot be read: %s", f->log.path, err_text(error));
         return ERR_IO;
     }
     if (complete < compacted) {
