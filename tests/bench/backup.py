@@ -170,7 +170,7 @@ def main() -> None:
             stack.callback(systems[-1].stop)
             fill(bench.leader_first(systems[-1])[0], options.keys, options.value_bytes)
             os.sync()
-            drive.settle(systems[-1], drive.BEHIND_S)
+            drive.settle(systems[-1], bench.Holdfast.behind_s)
         run = Run(systems[0], systems[1], options)
         stack.callback(run.stop)
         rows = run.rows(archive)

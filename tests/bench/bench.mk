@@ -2,12 +2,21 @@
 # Benchmarks with targets, and the count of instructions. docs/benchmarks.md describes them.
 # ETCD=PROGRAM compares with another etcd than Debian's. BENCH="--quick" passes options to the script.
 
-.PHONY: bench bench-requests bench-tail bench-growth bench-start bench-scale bench-scan bench-capacity bench-backup
+BENCHES := bench $(addprefix bench-,requests growth tail curves start scale scan capacity backup)
+.PHONY: $(BENCHES)
 bench bench-requests: BENCH_SCRIPT := targets
-bench bench-requests bench-tail bench-growth bench-start bench-scale bench-scan bench-capacity bench-backup:
+$(BENCHES):
 	@.ci/deps bench
-	@$(MAKE) --no-print-directory -j$(CORES) all
+	@$(MAKE) --no-print-directory -j$(CORES) all build/load
 	@/usr/bin/python3 tests/bench/$(or $(BENCH_SCRIPT),$(@:bench-%=%)).py $(if $(ETCD),--etcd "$(ETCD)") $(BENCH)
+
+# Compiler and libraries are Debian's. Only the benchmarks need Go, so the checks of this program run here and not in `make lint`.
+DEBIAN_GO := env -u GOROOT GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= /usr/bin/go
+build/load: $(wildcard tests/bench/load/*.go)
+	$(call say,GO,$@)
+	$(Q)! /usr/bin/gofmt -d $^ | grep .
+	$(Q)$(DEBIAN_GO) vet $^
+	$(Q)$(DEBIAN_GO) build -o $@ $^
 
 $(OUT)/tests/bench/sequencer: $(OUT)/tests/bench/sequencer.o $(LIBRARY_FILES)
 	$(call say,LD,$@)

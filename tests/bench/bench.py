@@ -5,8 +5,10 @@ docs/benchmarks.md has the method.
 """
 from __future__ import annotations
 
+import atexit
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -22,6 +24,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(HERE), "e2e"))
 
 import cluster as e2e  # noqa: E402
 import document  # noqa: E402
+import groups  # noqa: E402
 import rpc  # noqa: E402
 
 KEY = b"bench/one"
@@ -30,6 +33,7 @@ PUT = "/etcdserverpb.KV/Put"
 RANGE = "/etcdserverpb.KV/Range"
 PAGE = os.path.join(e2e.ROOT, "docs", "benchmarks.md")
 FOREIGN_SHARE_MAX = 0.10  # with more of other work going on, the figures are not worth keeping
+START_S = 900  # limit for a start with many keys
 CLOCK_TICK = os.sysconf("SC_CLK_TCK")
 
 
@@ -43,6 +47,7 @@ class System:
     directory: str
     addresses: list[str]
     pids: list[int]
+    behind_s: float  # after so long without a write, the nodes hold no change back
 
     def stop(self) -> None:
         raise NotImplementedError
@@ -56,13 +61,28 @@ class System:
 
 class Holdfast(System):
     name = "holdfast"
+    behind_s = 3.5
 
-    def __init__(self) -> None:
-        self.cluster = e2e.Cluster(3, name="bench", election_timeout_ms=1000, heartbeat_ms=100)
-        self.cluster.start()
+    def __init__(self, file: str = "", bounds: Sequence[str] = ()) -> None:
+        """file: a database of etcd with the first keys. bounds: the keys between the partitions."""
+        self.cluster = e2e.Cluster(3, "bench", election_timeout_ms=1000, heartbeat_ms=100, extra=groups.listed(bounds) if bounds else "")
+        atexit.register(self.cluster.close)
+        if file:
+            subprocess.run([e2e.HOLDFASTCTL, "snapshot", "restore", file, "-f", self.cluster["n1"].config_path],
+                           stdout=subprocess.DEVNULL, check=True)
+        for node in self.cluster:
+            node.start()
+        self.cluster.wait_healthy(START_S)
+        e2e.wait_until(lambda: not any(node.client.status().isLearner for node in self.cluster), "all nodes vote", every_s=0.2)
+        if bounds:
+            e2e.wait_until(self._leaders_are_spread, "the leaders are spread", every_s=0.5)
         self.directory = self.cluster.directory
         self.addresses = [n.client_address for n in self.cluster]
         self.pids = [n.pid for n in self.cluster]
+
+    def _leaders_are_spread(self) -> bool:
+        leaders = [[p.leader for p in groups.at_rest(node).partitions].count(node.name) for node in self.cluster]
+        return max(leaders) - min(leaders) <= 1
 
     def stop(self) -> None:
         self.cluster.stop()
@@ -83,9 +103,15 @@ class Holdfast(System):
 class Etcd(System):
     name = "etcd"
     program = "etcd"
+    behind_s = 0.5
 
-    def __init__(self) -> None:
+    def __init__(self, file: str = "") -> None:
         self.directory = tempfile.mkdtemp(prefix="holdfast-bench-etcd-")
+        atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
+        for i in range(3 if file else 0):
+            folder = os.path.join(self.directory, f"n{i + 1}.data", "member", "snap")
+            os.makedirs(folder)
+            shutil.copy(file, os.path.join(folder, "db"))
         ports = [(e2e.free_port(), e2e.free_port()) for _ in range(3)]
         cluster = ",".join(f"n{i + 1}=http://127.0.0.1:{peer}" for i, (_, peer) in enumerate(ports))
         self.commands = [[self.program, "--name", f"n{i + 1}", "--logger", "zap", "--log-level", "error",
@@ -98,8 +124,12 @@ class Etcd(System):
         self.processes = [self._start(i) for i in range(3)]
         self.addresses = [f"127.0.0.1:{client}" for client, _ in ports]
         self.pids = [p.pid for p in self.processes]
-        for address in self.addresses:
-            e2e.wait_until(lambda: '"true"' in e2e.http_get(address, "/health")[1], f"etcd at {address} is healthy")
+        e2e.wait_until(self._is_healthy, "etcd is healthy", START_S)
+
+    def _is_healthy(self) -> bool:
+        if any(process.poll() is not None for process in self.processes):
+            raise e2e.NodeEnded("a node of etcd has ended")
+        return all('"true"' in e2e.http_get(address, "/health")[1] for address in self.addresses)
 
     @classmethod
     def use(cls, program: str) -> None:
@@ -157,6 +187,19 @@ def processor_s(pids: Iterable[int]) -> float:
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
+def dirtied_bytes(pids: Iterable[int]) -> int:
+    """Bytes of the page cache that these processes have made dirty. Other work on the machine does not count."""
+    return sum(int(re.search(r"^write_bytes: (\d+)", pathlib.Path(f"/proc/{pid}/io").read_text(), re.M)[1]) for pid in pids)
+
+
+def device_bytes(directory: str) -> float:
+    """Syncs the directory's file system, and returns all bytes written to its block device. NaN: it has none."""
+    subprocess.run(["sync", "--file-system", directory], check=True)
+    device = os.stat(directory).st_dev
+    counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(counters.read_text().split()[6]) * 512 if counters.exists() else float("nan")
+
+
 def resident_mib(pids: Iterable[int]) -> float:
     sizes = []
     for pid in pids:
@@ -205,16 +248,13 @@ def revision(address: str) -> int:
         return client.range(b"nothing").header.revision
 
 
-def check_real_answers(addresses: Sequence[str], put_body: bytes, get_body: bytes, serializable_body: bytes) -> None:
+def check_real_answers(addresses: Sequence[str], put_body: bytes, get_body: bytes) -> None:
     """The very bytes that h2load will send, once, with the answers looked at."""
     types = rpc.proto("rpc")
     with rpc.Client(addresses[0]) as client:
         put = client.call(PUT, put_body, types.PutResponse)
         assert put.header.revision > 1, put
-        for body in (get_body, serializable_body):
-            got = client.call(RANGE, body, types.RangeResponse)
-            assert [(kv.key, kv.value) for kv in got.kvs] == [(KEY, VALUE)], got
-    for address in addresses[1:]:
+    for address in addresses:
         with rpc.Client(address) as client:
             got = client.call(RANGE, get_body, types.RangeResponse)
             assert [(kv.key, kv.value) for kv in got.kvs] == [(KEY, VALUE)], got

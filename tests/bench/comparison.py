@@ -7,6 +7,7 @@ import collections
 import datetime
 import math
 import os
+import re
 import resource
 import signal
 import statistics
@@ -16,6 +17,7 @@ import tempfile
 import textwrap
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
 
 import bench
 import drive
@@ -44,10 +46,25 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 
 
 def target(what: str, ours: float, beside: float, least: float = 0, most: float = math.inf) -> list[str]:
-    """A row for TARGET_COLUMNS. The target is a bound for ours / beside."""
+    """A row for TARGET_COLUMNS. The target, if there is one, is a bound for ours / beside."""
     ratio = ours / beside if beside else math.nan
+    if not least and most == math.inf:
+        return [what, number(ours), number(beside), number(ratio), "", ""]
     verdict = "not measured" if math.isnan(ratio) else "met" if least <= ratio <= most else "missed"
     return [what, number(ours), number(beside), number(ratio), f"{least:g} or more" if least else f"{most:.2g} or less", verdict]
+
+
+def write_losses() -> None:
+    """Lists the rows of the page's tables "beside etcd" in which etcd is better. More is better only for figures "per second"."""
+    losses = []
+    with open(bench.PAGE, encoding="utf-8") as page:
+        for title, rows in re.findall(r"^\| ([^|]*)beside etcd +\| holdfast .*\n((?:\|.*\n)+)", page.read(), re.M):
+            for what, *shown in re.findall(r"^\| (.+?) +\| +([\d,.]+) \| +([\d,.]+) \|", rows, re.M):
+                ours, etcd = (float(figure.replace(",", "")) for figure in shown)
+                if ours < etcd if "per second" in title + what else ours > etcd:
+                    losses.append(f"* {title}{what}: {shown[0]}, and etcd {shown[1]}.")
+    text = "\n".join(losses) or "In no row of the tables that are headed *beside etcd*."
+    bench.document.replace_section(bench.PAGE, "<!-- losses begin -->", "<!-- losses end -->", f"\n{text}\n")
 
 
 class Comparison:
@@ -56,25 +73,30 @@ class Comparison:
         parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
         parser.add_argument("--etcd", default="etcd", metavar="PROGRAM")
         parser.add_argument("--quick", action="store_true", help="small sizes and one round")
-        parser.add_argument("--only", action="append", choices=parts)
+        parser.add_argument("--only", action="append", choices=parts, help="run this part; may be repeated")
+        parser.add_argument("--alone", action="store_true", help="without etcd")
         parser.add_argument("--write", action="store_true", help=f"into docs/benchmarks.md; needs etcd {PAGE_ETCD} and a quiet machine")
         sizes = {"rounds": (3, 1, "figures are medians over the rounds"), **sizes}
         for option, (usual, quick, text) in sizes.items():
             parser.add_argument(f"--{option}", type=positive, metavar="N", help=f"{text} ({usual:,}; quick {quick:,})")
         self.options = parser.parse_args()
-        if self.options.write and self.options.only:
-            parser.error("--write replaces all tables of this script, so it cannot be used with --only")
         for option, (usual, quick, _) in sizes.items():
             setattr(self.options, option, getattr(self.options, option) or (quick if self.options.quick else usual))
-            if self.options.write and (self.options.quick or getattr(self.options, option) <= quick < usual):
-                parser.error("--write cannot be used with the sizes of --quick")
+        self.is_full = all(getattr(self.options, option) >= usual for option, (usual, _, _) in sizes.items())
         self.name, self.parts = name, self.options.only or parts
         self.sizes = " ".join(f"--{option} {getattr(self.options, option)}" for option in sizes)
         self.values: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
         self.failures: list[str] = []
-        bench.Etcd.use(self.options.etcd)
-        if self.options.write and not bench.Etcd.version().startswith(PAGE_ETCD + "."):
-            parser.error(f"--write needs etcd {PAGE_ETCD}, and {bench.Etcd.program} is {bench.Etcd.version()}; use ETCD=PROGRAM")
+        if not self.options.alone:
+            bench.Etcd.use(self.options.etcd)
+        self.etcd = "(not run)" if self.options.alone else bench.Etcd.version()
+        is_quick = self.options.quick or any(getattr(self.options, option) <= quick < usual for option, (usual, quick, _) in sizes.items())
+        self.unfit = ("--only and --alone leave figures out" if self.options.only or self.options.alone else
+                      "the sizes are those of --quick" if is_quick else
+                      "" if self.etcd.startswith(PAGE_ETCD + ".") else
+                      f"the page needs etcd {PAGE_ETCD}, and {bench.Etcd.program} is {self.etcd}; use ETCD=PROGRAM")
+        if self.options.write and self.unfit:
+            parser.error(f"--write: {self.unfit}")
         os.environ["ETCD_QUOTA_BACKEND_BYTES"] = str(32 << 30)
         _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
@@ -82,22 +104,31 @@ class Comparison:
         self.foreign, self.began, self.version = bench.ForeignWork(), time.monotonic(), bench.our_version()
 
     def run(self, part: str, measure: Callable[[bench.System, argparse.Namespace], Figures],
-            kinds: Sequence[type[bench.System]] = SYSTEMS) -> None:
-        """Each round has fresh data, and the systems take turns. The figures before a failure are kept."""
+            kinds: Sequence[type[bench.System]] = SYSTEMS, **settings: Any) -> None:
+        """Each round has fresh nodes, which get the settings."""
+        def with_nodes(kind: type[bench.System], options: argparse.Namespace) -> Figures:
+            system = kind(**settings)
+            try:
+                yield from measure(system, options)
+            finally:
+                system.stop()
+        self.take_turns(part, with_nodes, kinds)
+
+    def take_turns(self, part: str, measure: Callable[[type[bench.System], argparse.Namespace], Figures],
+                   kinds: Sequence[type[bench.System]] = SYSTEMS) -> None:
+        """The figures before a failure are kept."""
+        kinds = [bench.Holdfast] if self.options.alone else kinds
         for turn in range(self.options.rounds if part in self.parts else 0):
             for kind in kinds if turn % 2 == 0 else reversed(kinds):
-                system = kind()
                 try:
-                    for what, value in measure(system, self.options):
+                    for what, value in measure(kind, self.options):
                         self.values[kind.name, what].append(value)
-                        print(f"  round {turn + 1}  {kind.name:9}{what:56}{number(value):>12}", flush=True)
+                        print(f"{time.monotonic() - self.began:5.0f} s  {kind.name:9}{what:64}{number(value):>12}", flush=True)
                 except (drive.Failed, subprocess.TimeoutExpired, bench.rpc.grpc.RpcError) as why:
                     text = (why.details() if isinstance(why, bench.rpc.grpc.RpcError) else
                             str(why) if isinstance(why, drive.Failed) else "the load did not end")
                     self.failures.append(f"* {kind.name}, {part}, round {turn + 1}: {' '.join(text.split())}")
                     print(self.failures[-1], flush=True)
-                finally:
-                    system.stop()
 
     def median(self, system: str, what: str) -> float:
         return statistics.median(self.values[system, what] or [math.nan])
@@ -105,9 +136,10 @@ class Comparison:
     def both(self, what: str) -> tuple[float, float]:
         return self.median("holdfast", what), self.median("etcd", what)
 
-    def report(self, *sections: str) -> None:
+    def report(self, *sections: str, unasked: bool = False) -> None:
+        """Prints the tables. unasked: a run that is fit for the page is written also without --write."""
         foreign, folder = self.foreign.share(), os.path.realpath(tempfile.gettempdir())
-        head = (f"Three nodes of holdfast {self.version} and three of etcd {bench.Etcd.version()} in turn, {datetime.date.today()}. "
+        head = (f"Three nodes of holdfast {self.version} and three of etcd {self.etcd} in turn, {datetime.date.today()}. "
                 f"Nodes and load share {os.cpu_count()} processors ({bench.file_system(folder)}, fdatasync of 4 KiB: median "
                 f"{bench.sync_p50_us(folder):,.0f} us). The run took {time.monotonic() - self.began:,.0f} s. "
                 f"Other work took {foreign * 100:.0f} % of the processors" +
@@ -117,5 +149,10 @@ class Comparison:
         failures = ["Parts that ended early:", "\n".join(self.failures)] if self.failures else []
         text = "\n\n".join([textwrap.fill(head, 140), f"Options: `{self.sizes}`", *sections, *failures])
         print("\n" + text, flush=True)
-        if self.options.write:
+        unfit = self.unfit or ("the sizes are below the defaults" if not self.is_full else "parts ended early" if self.failures else
+                               "the machine was busy" if foreign > bench.FOREIGN_SHARE_MAX else "")
+        if self.options.write or (unasked and not unfit):
             bench.write(self.name, text, foreign)
+            write_losses()
+        elif unasked:
+            print(f"\n{os.path.relpath(bench.PAGE)} is not written: {unfit}", flush=True)

@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""drive.py: load for any server with etcd's API: by h2load, by `holdfastctl bench`, and as a list of requests."""
+"""drive.py: load for any server with etcd's API: by the Go program in load/, by h2load, by `holdfastctl bench`, and as a list of requests."""
 from __future__ import annotations
 
 import collections
+import contextlib
 import itertools
 import json
+import os
 import re
-import resource
+import select
+import subprocess
 import tempfile
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 import bench
@@ -20,7 +23,9 @@ LIMIT_S = 600
 QUIET_SHARE = 0.1  # of a processor, for all nodes together
 QUIET_LOOKS_MAX = 60
 LOOK_S = 0.6
-BEHIND_S = 3.5  # holdfast holds a change back from kv.db for up to 3 s
+DRAIN_LOOK_S = 0.25
+DRAINED_BYTES = 128 << 10  # in one look; a cluster with leases never stops writing
+LOAD = os.path.join(bench.e2e.ROOT, "build", "load")
 SEEDS = itertools.count(1)
 
 
@@ -31,7 +36,6 @@ class Failed(Exception):
 class Repeated(NamedTuple):
     per_second: float
     servers_us: float  # processor time for each request
-    load_us: float     # the same of h2load
 
 
 def expect(holds: bool, problem: str) -> None:
@@ -39,19 +43,13 @@ def expect(holds: bool, problem: str) -> None:
         raise Failed(problem)
 
 
-def ended_children_s() -> float:
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return used.ru_utime + used.ru_stime
-
-
-def repeat(system: bench.System, address: str, path: str, body: bytes, shape: tuple[int, int], seconds: int,
-           answer_bytes: int = 0) -> Repeated:
+def repeat(system: bench.System, address: str, path: str, body: bytes, shape: tuple[int, int], seconds: int) -> Repeated:
     """One request in a closed loop."""
-    answer_bytes = answer_bytes or 5 + sum(map(len, call_all(address, path, [body], 1)))  # with gRPC's prefix; later ones are no shorter
+    answer_bytes = 5 + sum(map(len, call_all(address, path, [body], 1)))  # with gRPC's prefix; later ones are no shorter
     with tempfile.NamedTemporaryFile() as file:
         file.write(b"\0" + len(body).to_bytes(4, "big") + body)
         file.flush()
-        before, load_before = bench.processor_s(system.pids), ended_children_s()
+        before = bench.processor_s(system.pids)
         _, out, err = bench.e2e.run(["h2load", "-D", str(seconds), "-c", str(shape[0]), "-m", str(shape[1]), "-d", file.name,
                                      "-H", "content-type: application/grpc", "-H", "te: trailers", f"http://{address}{path}"],
                                     timeout_s=seconds + 60)
@@ -60,7 +58,7 @@ def repeat(system: bench.System, address: str, path: str, body: bytes, shape: tu
     expect(found is not None, f"h2load {path}: {err or 'calls failed, or none was answered'}")
     count = int(found[1])
     expect(int(found[2]) >= count * answer_bytes, f"h2load {path}: errors in place of answers")  # those have status 200, too
-    return Repeated(count / seconds, spent / count * 1e6, (ended_children_s() - load_before) / count * 1e6)
+    return Repeated(count / seconds, spent / count * 1e6)
 
 
 def ctl_words(address: str, *words: object) -> list[str]:
@@ -73,6 +71,34 @@ def ctl(address: str, *words: object) -> dict[str, float]:
     code, out, err = bench.e2e.run(ctl_words(address, *words), timeout_s=LIMIT_S)
     expect(code == 0, f"bench {words[0]}: {err or out}")
     return json.loads(out.splitlines()[-1])
+
+
+def timed(system: bench.System, seconds: int, warm_up_s: float, *words: object) -> dict[str, float]:
+    """`holdfastctl bench` at the leader, 10x10."""
+    return ctl(bench.leader_first(system)[0], *words, "--connections", 10, "--streams", 10, "--duration", f"{seconds}s",
+               "--warm-up", f"{warm_up_s * 1000:.0f}ms")
+
+
+@contextlib.contextmanager
+def go_load(system: bench.System, work: str, **flags: int) -> Iterator[Callable[[float], dict[str, float]]]:
+    """Prepares the work at all nodes. Gives a function that runs it for some seconds and returns its figures."""
+    words = [LOAD, "-endpoints", ",".join(system.addresses), *(f"-{name.replace('_', '-')}={n}" for name, n in flags.items()), work]
+    with bench.e2e.start_process(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0) as process:
+        def answer() -> dict[str, float]:
+            line = process.stdout.readline().decode() if select.select([process.stdout], [], [], LIMIT_S)[0] else "it did not end"
+            expect(line.startswith("{"), f"load {work}: {line}")
+            return json.loads(line)
+
+        def turn(seconds: float) -> dict[str, float]:
+            with contextlib.suppress(BrokenPipeError):  # the answer says why
+                process.stdin.write(b"%f\n" % seconds)
+            return answer()
+
+        try:
+            answer()
+            yield turn
+        finally:
+            process.kill()
 
 
 def call_all(address: str, path: str, requests: Iterable[bytes], at_once: int) -> Iterator[bytes]:
@@ -102,7 +128,7 @@ def fill(address: str, first: int, end: int, prefix: bytes = b"bench/") -> None:
 
 
 def settle(system: bench.System, quiet_s: float = LOOK_S) -> None:
-    """Waits until the nodes have been quiet for so long. After BEHIND_S they have nothing left to write."""
+    """Waits until the nodes have been quiet for so long."""
     busy_at = time.monotonic()
     for _ in range(QUIET_LOOKS_MAX):
         before = bench.processor_s(system.pids)
@@ -111,3 +137,14 @@ def settle(system: bench.System, quiet_s: float = LOOK_S) -> None:
             busy_at = time.monotonic()
         if time.monotonic() - busy_at >= quiet_s:
             return
+
+
+def drain(system: bench.System) -> None:
+    """Waits until the nodes have written what they held back."""
+    began = wrote_at = time.monotonic()
+    while time.monotonic() - wrote_at < system.behind_s:
+        expect(time.monotonic() - began < bench.e2e.LIMIT_S, "the nodes do not stop writing")
+        before = bench.dirtied_bytes(system.pids)
+        time.sleep(DRAIN_LOOK_S)
+        if bench.dirtied_bytes(system.pids) - before > DRAINED_BYTES:
+            wrote_at = time.monotonic()

@@ -2,7 +2,7 @@
 """
 partitions.py: what Raft groups cost, on three nodes on loopback. docs/benchmarks.md has the method.
 
-usage: partitions.py [--write | [--quick] [idle] [rates] [calls] [sequencer] [pauses]]
+usage: partitions.py [--write | [--quick] [idle] [calls] [sequencer] [pauses]]
 
 The default is all parts. --quick only tries the script. --write puts the tables into docs/benchmarks.md.
 
@@ -31,7 +31,7 @@ import rpc
 KEYS = 6400
 PRINTED: list[str] = []
 QUICK = "--quick" in sys.argv
-TURNS, IDLE_S, REQUESTS, SINGLE_REQUESTS = (1, 1, 2000, 20) if QUICK else (5, 4, 25000, 200)
+TURNS, IDLE_S, SINGLE_REQUESTS = (1, 1, 20) if QUICK else (5, 4, 200)
 
 
 def key(number: int) -> str:
@@ -41,22 +41,8 @@ def key(number: int) -> str:
 
 @contextlib.contextmanager
 def running(bounds: list[str]) -> Iterator[e2e.Cluster]:
-    cluster = e2e.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100, extra=groups.listed(bounds) if bounds else "")
-    try:
-        if not bounds:
-            yield cluster.start()
-            return
-        for node in cluster.start():
-            groups.at_rest(node)
-
-        def are_spread() -> bool:
-            leaders = [p.leader for p in groups.at_rest(cluster["n1"]).partitions]
-            counts = [leaders.count(node.name) for node in cluster]
-            return max(counts) - min(counts) <= 1
-        e2e.wait_until(are_spread, "the leaders are spread", every_s=0.5)
+    with contextlib.closing(bench.Holdfast(bounds=bounds).cluster) as cluster:
         yield cluster
-    finally:
-        cluster.close()
 
 
 def even_bounds(count: int) -> list[str]:
@@ -130,21 +116,6 @@ def idle() -> None:
             row(count, int(status["VmRSS"]) / 1024, status["Threads"], len(os.listdir(process / "fd")), *(n / seconds for n in grown))
 
 
-def rates() -> None:
-    head("groups", "puts/s", "processor µs per put", "reads/s", "processor µs per read", "largest difference of turns, %")
-    with contextlib.ExitStack() as stack:
-        clusters = {str(count): stack.enter_context(running(even_bounds(count))) for count in (1, 2, 4, 8)}
-        runs: dict[tuple[str, str], list[dict[str, float]]] = {}
-        for kind in ("put", "get") * TURNS:
-            for name, cluster in clusters.items():
-                runs.setdefault((name, kind), []).append(
-                    load(cluster, cluster.endpoints, kind, REQUESTS, "--key-count", KEYS, "--connections", 6, "--streams", 50))
-        for name in clusters:
-            both = runs[name, "put"], runs[name, "get"]
-            row(name, *(median(seen, field) for seen in both for field in ("per_second", "us")),
-                max(100 * abs(run["per_second"] / median(seen, "per_second") - 1) for seen in both for run in seen))
-
-
 def sequencer() -> None:
     head("groups that ask", "answers/s", "µs from question to answer")
     for count in (1, 10, 100, 511):
@@ -214,7 +185,7 @@ def pauses() -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (idle, rates, calls, sequencer, pauses)}
+    parts = {part.__name__: part for part in (idle, calls, sequencer, pauses)}
     writes = sys.argv[1:] == ["--write"]
     chosen = [] if writes else [word for word in sys.argv[1:] if word != "--quick"]
     if not set(chosen) <= set(parts):

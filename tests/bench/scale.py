@@ -13,7 +13,6 @@ import drive
 from comparison import Comparison, Figures, number, table
 
 BURST_PUTS = 50
-KEEP_ALIVE_RATE = 5000  # 100,000 leases of a minute, each renewed three times in it
 TRY_S = 0.1
 SHAPE = ("--connections", 10, "--streams", 10)
 
@@ -29,11 +28,6 @@ def watchers(system: bench.System, options: argparse.Namespace) -> Figures:
 def leases(system: bench.System, options: argparse.Namespace) -> Figures:
     address = bench.leader_first(system)[0]
     yield "grants per second", drive.ctl(address, "grant", "--requests", options.leases, "--ttl", 3600, *SHAPE)["per_second"]
-    renew = ("keep-alive", "--key-count", options.leases, "--duration", f"{options.seconds}s", "--warm-up", "500ms")
-    yield "keepalives per second", drive.ctl(address, *renew, *SHAPE)["per_second"]
-    said = drive.ctl(address, *renew, "--rate", KEEP_ALIVE_RATE, "--connections", 10, "--streams", 100)
-    for quantile in ("p50", "p99"):
-        yield f"keepalive at {KEEP_ALIVE_RATE:,}/s, {quantile} in ms", said[f"{quantile}_us"] / 1000
 
 
 def failover(system: bench.System, _: argparse.Namespace) -> Figures:
@@ -54,8 +48,8 @@ def failover(system: bench.System, _: argparse.Namespace) -> Figures:
 
 def main() -> None:
     parts = {"watchers": watchers, "leases": leases, "failover": failover}
-    run = Comparison("scale", __doc__, list(parts), seconds=(3, 1, "of each load"), watchers=(10000, 200, "of one prefix"),
-                     leases=(100000, 1000, "that are granted and renewed"))
+    run = Comparison("scale", __doc__, list(parts), watchers=(10000, 200, "of one prefix"),
+                     leases=(100000, 1000, "that are granted"))
     for name, measure in parts.items():
         run.run(name, measure)
     names = [what for system, what in run.values if system == "holdfast"]

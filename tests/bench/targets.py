@@ -1,126 +1,176 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""targets.py: puts, reads and the requests of Kubernetes, beside etcd and nghttpd, with a target for each ratio."""
+"""
+targets.py: writes of all sizes, keepalives, a large store, lists, partitions and TLS handshakes, with a target for each.
+A full run beside etcd 3.7 on a quiet machine writes its tables into docs/benchmarks.md, which also has the method.
+"""
 from __future__ import annotations
 
 import argparse
-import os
-import random
-import shutil
-import socket
-import tempfile
+import functools
+import math
 import time
-from collections.abc import Generator
+from collections.abc import Callable
+from typing import NamedTuple
 
 import bench
 import drive
-from comparison import SYSTEMS, TARGET_COLUMNS, Comparison, Figures, number, table, target
+import growth
+import tls
+from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
 
-# request, (connections, streams on each), the system to compare with, least ratio of the rates
-TARGETS = (("serializable read", (10, 10), "nghttpd", 0.9), ("serializable read", (100, 10), "nghttpd", 0.9),
-           ("linearizable read", (10, 10), "etcd", 6), ("linearizable read", (100, 10), "etcd", 7),
-           ("put", (1, 1), "etcd", 2), ("put", (10, 10), "etcd", 5), ("put", (100, 10), "etcd", 6))
-STEPS = ("create", "update", "list", "cold list", "delete")
-TIME_MOST, PROCESSOR_MOST = 0.3, 0.25
-PREFIX = b"/registry/pods/"
-OBJECTS_AT_ONCE = 32
-LISTS = 10
+
+class Write(NamedTuple):
+    name: str
+    work: str
+    value_bytes: int
+    keys: int
+    at_once: int
+    rate_least: float  # the three targets, as ratios to etcd
+    processor_most: float
+    bytes_most: float
+
+
+class Partitioned(NamedTuple):
+    name: str
+    work: str
+    flags: dict[str, int]
+    bounds: list[str]
+
+
+FEW_KEYS = 10000
+WRITES = {"put-256": Write("put, 256 B", "put", 256, FEW_KEYS, 100, 3, 0.2, 1.2),
+          "swap-2k": Write("compare and put, 2 KiB", "swap", 2 << 10, FEW_KEYS, 100, 3, 0.3, 1.2),
+          "swap-8k": Write("compare and put, 8 KiB", "swap", 8 << 10, FEW_KEYS, 100, 3, 0.3, 1.3),
+          "put-64k": Write("put, 64 KiB", "put", 64 << 10, 1000, 16, 1.5, 0.5, 1.5),
+          "put-512k": Write("put, 512 KiB", "put", 512 << 10, 100, 8, 1.5, 0.5, math.inf)}
+PARTITIONED = {"groups": Partitioned("put", "put", {"keys": FEW_KEYS, "at_once": 300},
+                                     [drive.key(FEW_KEYS * i // 8).decode() for i in range(1, 8)]),
+               "kubernetes": Partitioned("Kubernetes", "kubernetes", {"keys": 3000, "value_bytes": 3072, "at_once": 48, "rate": 1000},
+                                         [f"/registry/{name}" for name in "deployments events leases minions pods secrets".split()])}
+# request, (connections, streams on each), least ratio of the rates
+ONE_KEY = (("linearizable read", (10, 10), 3.7), ("put", (1, 1), 2), ("put", (10, 10), 3.6))
+RATE, PROCESSOR, BYTES, MEDIAN = "per second", "processor us", "bytes to the disk", "median us"
+KEEPALIVE_RATE, KEEPALIVE_BYTES_MOST = 2000, 1000
+HANDSHAKES = ("full", "resumed")
 COLD_S = 12  # an idle node of holdfast has emptied its caches by then
 
 
-class Nghttpd(bench.System):
-    """Answers the same request with a file of one byte: the cost of HTTP/2 alone."""
+def costs(name: str, system: bench.System, load: Callable[[], dict[str, float]], drains: bool = True) -> Figures:
+    """What all nodes spend for each request of the load. The dirtied bytes stand in for those of the disk on a busy machine."""
+    def counters() -> tuple[float, float, float]:
+        if drains:
+            drive.drain(system)
+        return bench.processor_s(system.pids) * 1e6, bench.device_bytes(system.directory), bench.dirtied_bytes(system.pids)
 
-    name = "nghttpd"
-
-    def __init__(self) -> None:
-        self.directory, port = tempfile.mkdtemp(prefix="holdfast-bench-"), bench.e2e.free_port()
-        os.mkdir(self.directory + os.path.dirname(bench.RANGE))
-        with open(self.directory + bench.RANGE, "wb") as file:
-            file.write(b"x")
-        program = shutil.which("nghttpd") or "/usr/sbin/nghttpd"
-        self.process = bench.e2e.start_process([program, "--no-tls", "-a", "127.0.0.1", "-d", self.directory, str(port)])
-        self.addresses, self.pids = [f"127.0.0.1:{port}"], [self.process.pid]
-        bench.e2e.wait_until(lambda: socket.create_connection(("127.0.0.1", port)), "nghttpd listens").close()
-
-    def stop(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        shutil.rmtree(self.directory)
+    before, said, after = counters(), load(), counters()
+    yield f"{name}, {RATE}", said["per_second"]
+    yield f"{name}, {MEDIAN}", said["p50_us"]
+    for unit, first, last in zip((PROCESSOR, BYTES, "dirtied bytes"), before, after):
+        yield f"{name}, {unit}", (last - first) / said["requests"]
 
 
-def name_of(request: str, shape: tuple[int, int]) -> str:
-    return f"{request}, {shape[0]}x{shape[1]}"
+def steady(name: str, work: str, system: bench.System, options: argparse.Namespace, **flags: int) -> Figures:
+    with drive.go_load(system, work, **flags) as turn:
+        turn(options.seconds / 3)
+        yield from costs(name, system, lambda: turn(options.seconds))
+
+
+def keepalives(system: bench.System, options: argparse.Namespace) -> Figures:
+    """Leases would end while the nodes drain. So the count begins after a first renewal of each lease, and ends with the load."""
+    with drive.go_load(system, "keepalive", keys=FEW_KEYS, at_once=50, rate=KEEPALIVE_RATE) as turn:
+        turn(FEW_KEYS / KEEPALIVE_RATE)
+        yield from costs("keepalive", system, lambda: turn(options.seconds), drains=False)
+
+
+def one_key_name(request: str, shape: tuple[int, int]) -> str:
+    return f"one key, {request}, {shape[0]}x{shape[1]}"
 
 
 def one_key(system: bench.System, options: argparse.Namespace) -> Figures:
-    types, is_store = bench.rpc.proto("rpc"), not isinstance(system, Nghttpd)
-    bodies = {"put": types.PutRequest(key=bench.KEY, value=bench.VALUE).SerializeToString(),
-              "linearizable read": types.RangeRequest(key=bench.KEY).SerializeToString(),
-              "serializable read": types.RangeRequest(key=bench.KEY, serializable=True).SerializeToString()}
-    addresses = bench.leader_first(system) if is_store else system.addresses
-    if is_store:
-        bench.check_real_answers(addresses, *bodies.values())
-    for request, shape, beside, _ in TARGETS:
-        if is_store or beside == system.name:
-            path, size = bench.PUT if request == "put" else bench.RANGE, 0 if is_store else 1
-            got = drive.repeat(system, addresses[0], path, bodies[request], shape, options.seconds, size)
-            yield name_of(request, shape), got.per_second
-            yield name_of(request, shape) + ", processor us", got.servers_us
-            yield name_of(request, shape) + ", h2load us", got.load_us
+    types, addresses = bench.rpc.proto("rpc"), bench.leader_first(system)
+    put, get = types.PutRequest(key=bench.KEY, value=bench.VALUE).SerializeToString(), types.RangeRequest(key=bench.KEY).SerializeToString()
+    bench.check_real_answers(addresses, put, get)
+    for request, shape, _ in ONE_KEY:
+        path, body = (bench.PUT, put) if request == "put" else (bench.RANGE, get)
+        got = drive.repeat(system, addresses[0], path, body, shape, math.ceil(options.seconds / 2))
+        yield f"{one_key_name(request, shape)}, {RATE}", got.per_second
+        yield f"{one_key_name(request, shape)}, {PROCESSOR}", got.servers_us
 
 
-def objects(system: bench.System, options: argparse.Namespace) -> Figures:
-    """Each write is a transaction that compares the revision of its key. Encoding and decoding are not timed."""
-    types, address, draw = bench.rpc.proto("rpc"), bench.leader_first(system)[0], random.Random(1)
-    keys = [drive.key(n, PREFIX) for n in draw.sample(range(options.objects), options.objects)]
+def lists(system: bench.System, _: argparse.Namespace) -> Figures:
+    """Each node has caches of its own, so one rest gives three cold lists. Connecting and decoding are not timed."""
+    types = bench.rpc.proto("rpc")
+    request = types.RangeRequest(key=b"bench/", range_end=b"bench0").SerializeToString()
+    with drive.go_load(system, "swap", keys=FEW_KEYS, value_bytes=1024):
+        drive.drain(system)
+    time.sleep(COLD_S if isinstance(system, bench.Holdfast) else 0)
+    for address in system.addresses:
+        with bench.rpc.Client(address) as client:
+            client.status()
+            for name in ("cold list", "list"):
+                before, began = bench.processor_s(system.pids), time.monotonic()
+                answer = client.channel.unary_unary(bench.RANGE)(request, timeout=drive.LIMIT_S)
+                took_s, spent_s = time.monotonic() - began, bench.processor_s(system.pids) - before
+                drive.expect(len(types.RangeResponse.FromString(answer).kvs) == FEW_KEYS, "the list lacks objects")
+                yield f"{name}, ms", took_s * 1000
+                yield f"{name}, processor ms", spent_s * 1000
 
-    def timed(step: str, path: str, requests: list[bytes], at_once: int) -> Generator[tuple[str, float], None, list[bytes]]:
-        before, began = bench.processor_s(system.pids), time.monotonic()
-        answers = list(drive.call_all(address, path, requests, at_once))
-        yield f"{step}, ms", (time.monotonic() - began) * 1000
-        if path == drive.TXN:
-            drive.settle(system, drive.BEHIND_S)
-        yield f"{step}, processor ms", (bench.processor_s(system.pids) - before) * 1000
-        return answers
 
-    revisions = [0] * len(keys)
-    for step in STEPS:
-        if step == "cold list":
-            time.sleep(COLD_S)
-        if step.endswith("list"):
-            everything = types.RangeRequest(key=PREFIX, range_end=bench.rpc.prefix_end(PREFIX)).SerializeToString()
-            answers = yield from timed(step, bench.RANGE, [everything] * (LISTS if step == "list" else 1), 1)
-            drive.expect(len(types.RangeResponse.FromString(answers[-1]).kvs) == len(keys), "the list lacks objects")
-            continue
-        value = draw.randbytes(1024)
-        requests = [types.TxnRequest(
-            compare=[{"key": key, "target": "MOD", "mod_revision": revision}],
-            success=[{"request_delete_range": {"key": key}} if step == "delete" else {"request_put": {"key": key, "value": value}}],
-            failure=[{"request_range": {"key": key}}]).SerializeToString() for key, revision in zip(keys, revisions)]
-        answers = yield from timed(step, drive.TXN, requests, OBJECTS_AT_ONCE)
-        decoded = [types.TxnResponse.FromString(answer) for answer in answers]
-        drive.expect(all(answer.succeeded for answer in decoded), f"{step}: a comparison failed")
-        revisions = [answer.header.revision for answer in decoded]
+def handshakes(kind: type[bench.System], options: argparse.Namespace) -> Figures:
+    with tls.running(kind.name, bench.Etcd.program) as cluster:
+        for how in HANDSHAKES:
+            said = tls.handshakes(cluster.leader(), cluster.root.context(), how, math.ceil(options.seconds / 3))
+            yield f"{how} TLS handshake, {PROCESSOR}", said[f"{how} handshakes: processor us"]
+
+
+def tables(run: Comparison) -> list[str]:
+    def beside_etcd(what: str, unit: str = "", **bound: float) -> list[str]:
+        return target(what, *run.both(f"{what}, {unit}" if unit else what), **bound)
+
+    ours = functools.partial(run.median, "holdfast")
+    few, many = (growth.name_of("reads", keys) for keys in (FEW_KEYS, run.options.keys))
+    small = [(one_key_name(request, shape), least) for request, shape, least in ONE_KEY]
+    renewal = run.both(f"keepalive, {BYTES}")
+    sections = {
+        "requests per second, beside etcd": [
+            *(beside_etcd(row.name, RATE, least=row.rate_least) for row in WRITES.values()),
+            *(beside_etcd(name, RATE, least=least) for name, least in small)],
+        "processor us, beside etcd": [
+            *(beside_etcd(row.name, PROCESSOR, most=row.processor_most) for row in WRITES.values()),
+            *(beside_etcd(name, PROCESSOR) for name, _ in small), beside_etcd("keepalive", PROCESSOR),
+            *(beside_etcd(f"{how} TLS handshake", PROCESSOR, most=1) for how in HANDSHAKES)],
+        "bytes to the disk, beside etcd": [
+            *(beside_etcd(row.name, BYTES, most=row.bytes_most) for row in WRITES.values()),
+            ["keepalive", *map(number, renewal), "", f"under {KEEPALIVE_BYTES_MOST:,} B",
+             "met" if renewal[0] < KEEPALIVE_BYTES_MOST else "missed"]],
+        "beside etcd": [
+            beside_etcd(f"keepalive, {MEDIAN}", most=1.5), beside_etcd("cold list, processor ms", most=0.7),
+            *map(beside_etcd, ("cold list, ms", "list, processor ms", "list, ms", few, many, growth.name_of("puts", run.options.keys)))],
+        "beside itself": [
+            target(f"{many}, beside {FEW_KEYS:,}", ours(many), ours(few), least=0.5),
+            *(target(f"{row.name}, {PROCESSOR}, {len(row.bounds) + 1} groups beside one", ours(f"{row.name} in partitions, {PROCESSOR}"),
+                     ours(f"{row.name}, {PROCESSOR}"), most=1.4) for row in PARTITIONED.values())]}
+    measured = {title: [row for row in rows if row[1] != number(math.nan)] for title, rows in sections.items()}
+    return [table((title, *TARGET_COLUMNS), rows) for title, rows in measured.items() if rows]
 
 
 def main() -> None:
-    run = Comparison("targets", __doc__, ("one-key", "objects"), seconds=(4, 1, "of each load"), objects=(10000, 2000, "of 1 KiB"))
-    run.run("one-key", one_key, (Nghttpd, *SYSTEMS))
-    run.run("objects", objects)
-    rates, costs = [], []
-    for request, shape, beside, least in TARGETS:
-        name = name_of(request, shape)
-        rates.append(target(f"{name}, beside {beside}", run.median("holdfast", name), run.median(beside, name), least))
-        ours, etcd = run.both(name + ", processor us")
-        load_us = run.median("holdfast", name + ", h2load us")
-        left_us = os.cpu_count() * 1e6 / (least * run.median(beside, name)) - load_us
-        costs.append([name, *map(number, (ours, etcd, ours / etcd, run.median("nghttpd", name + ", processor us"), load_us, left_us))])
-    run.report(table(("requests per second", *TARGET_COLUMNS), rates),
-               table(("processor us per request, all nodes", "holdfast", "etcd", "ratio", "nghttpd", "h2load", "budget"), costs),
-               table((f"{run.options.objects:,} objects, beside etcd", *TARGET_COLUMNS),
-                     [target(f"{step}, {unit}", *run.both(f"{step}, {unit}"), most=most)
-                      for unit, most in (("ms", TIME_MOST), ("processor ms", PROCESSOR_MOST)) for step in STEPS]))
+    run = Comparison("targets", __doc__, (*WRITES, "one-key", "keepalives", "objects", *PARTITIONED, "tls", "keys"),
+                     rounds=(1, 1, "figures are medians over the rounds"), seconds=(6, 1, "of each load"),
+                     keys=(10**6, 10**5, "in the large store"))
+    for part, row in WRITES.items():
+        run.run(part, functools.partial(steady, row.name, row.work, value_bytes=row.value_bytes, keys=row.keys, at_once=row.at_once))
+    run.run("one-key", one_key)
+    run.run("keepalives", keepalives)
+    run.run("objects", lists)
+    for part, (name, work, flags, bounds) in PARTITIONED.items():
+        run.run(part, functools.partial(steady, name, work, **flags), [bench.Holdfast])
+        run.run(part, functools.partial(steady, f"{name} in partitions", work, **flags), [bench.Holdfast], bounds=bounds)
+    run.take_turns("tls", handshakes)
+    growth.measure(run, "keys", FEW_KEYS, puts=False)
+    growth.measure(run, "keys", run.options.keys)
+    run.report(*tables(run), unasked=True)
 
 
 if __name__ == "__main__":

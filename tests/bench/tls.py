@@ -19,6 +19,7 @@ import statistics
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "e2e"))
 
@@ -92,16 +93,22 @@ def calls(cluster: secured.Cluster, node: e2e.Node, kind: str, connections: int,
             f"{kind} {connections} x 10: processor us": (spent_s - connecting_s) / said["all"] * 1e6}
 
 
-def measure(system: str, arguments: argparse.Namespace) -> Figures:
+@contextlib.contextmanager
+def running(system: str, etcd: str) -> Iterator[secured.Cluster]:
     with contextlib.closing(secured.Cluster(3, election_timeout_ms=ELECTION_MS, heartbeat_ms=100, raft="disk_stall_ms = 0;")) as cluster:
         for node in cluster:
             if system == PLAIN:
                 cluster.configure(node, "off", "off")
             if system == ETCD:
-                start_etcd(cluster, node, arguments.etcd)
+                start_etcd(cluster, node, etcd)
             else:
                 node.start()
         cluster.wait_healthy()
+        yield cluster
+
+
+def measure(system: str, arguments: argparse.Namespace) -> Figures:
+    with running(system, arguments.etcd) as cluster:
         leader = cluster.leader()
         figures = memory(leader, cluster.root.context())
         for kind in ("full", "resumed"):

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Load puts work on servers with etcd's API, through Go's gRPC client. drive.py runs it.
+//
+// It prepares its keys or leases and prints an empty JSON object. Each line of its input then gives the seconds of one
+// turn, and it prints the figures of that turn. It ends with its input, or at the first failed call or wrong answer.
+package main
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log"
+	"math/rand"
+	"os"
+	"runtime/debug"
+	"sort"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+)
+
+var (
+	endpoints  = flag.String("endpoints", "", "addresses with commas between them; each gets one connection")
+	keyCount   = flag.Int("keys", 10000, "number of keys or leases")
+	valueBytes = flag.Int("value-bytes", 256, "size of a value")
+	atOnce     = flag.Int("at-once", 100, "number of workers; each makes one call at a time")
+	rate       = flag.Int("rate", 0, "requests per second of all workers; 0: no pauses")
+	filled     = flag.Bool("filled", false, "put: the keys exist already")
+)
+
+type worker struct {
+	number     int
+	connection *grpc.ClientConn
+	random     *rand.Rand
+	value      []byte
+	request    func()
+	latencies  []time.Duration
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func expect(holds bool, problem string) {
+	if !holds {
+		log.Fatal(problem)
+	}
+}
+
+func together(workers []*worker, job func(*worker)) {
+	var running sync.WaitGroup
+	running.Add(len(workers))
+	for _, w := range workers {
+		go func(w *worker) {
+			defer running.Done()
+			job(w)
+		}(w)
+	}
+	running.Wait()
+}
+
+// Latency counts from the call and not from the time when it was due, because Go's timers are up to a millisecond late.
+func turn(workers []*worker, length time.Duration) map[string]float64 {
+	began := time.Now()
+	together(workers, func(w *worker) {
+		w.latencies = w.latencies[:0]
+		for n := w.number; ; n += len(workers) {
+			if *rate > 0 {
+				time.Sleep(time.Duration(n)*time.Second/time.Duration(*rate) - time.Since(began))
+			}
+			sent := time.Now()
+			if sent.Sub(began) >= length {
+				return
+			}
+			w.request()
+			w.latencies = append(w.latencies, time.Since(sent))
+		}
+	})
+	seconds := time.Since(began).Seconds()
+	var all []time.Duration
+	for _, w := range workers {
+		all = append(all, w.latencies...)
+	}
+	expect(len(all) > 0, "the turn was too short for a request")
+	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
+	count := float64(len(all))
+	return map[string]float64{"requests": count, "per_second": count / seconds, "p50_us": all[len(all)/2].Seconds() * 1e6}
+}
+
+func main() {
+	log.SetFlags(0)
+	flag.Parse()
+	debug.SetGCPercent(1000) // the heap is small, and the collector takes its time from the servers
+	if flag.Arg(0) == "file" {
+		writeFile(flag.Arg(1))
+		return
+	}
+	prepare := works[flag.Arg(0)]
+	expect(prepare != nil, "usage: load [OPTIONS] put | swap | keepalive | kubernetes | file PATH")
+	expect(0 < *atOnce && *atOnce <= *keyCount, "each worker needs a key")
+	var connections []*grpc.ClientConn
+	for _, address := range strings.Split(*endpoints, ",") {
+		connections = append(connections, connect(address))
+	}
+	workers := make([]*worker, *atOnce)
+	for n := range workers {
+		workers[n] = &worker{number: n, connection: connections[n%len(connections)],
+			random: rand.New(rand.NewSource(int64(n + 1))), value: make([]byte, *valueBytes)}
+	}
+	together(workers, func(w *worker) { w.request = prepare(w) })
+	fmt.Println("{}")
+	for {
+		var seconds float64
+		if _, err := fmt.Scan(&seconds); err != nil {
+			return
+		}
+		check(json.NewEncoder(os.Stdout).Encode(turn(workers, time.Duration(seconds*float64(time.Second)))))
+	}
+}

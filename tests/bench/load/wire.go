@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Calls and protobuf messages, without generated code. src/api/proto/rpc.proto has the numbers of the fields.
+
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"math"
+
+	"google.golang.org/grpc"
+)
+
+type message []byte
+
+const lengthDelimited = 2
+
+func (m message) number(field, value uint64) message {
+	return binary.AppendUvarint(binary.AppendUvarint(m, field<<3), value)
+}
+
+func (m message) bytes(field uint64, value []byte) message {
+	return append(binary.AppendUvarint(binary.AppendUvarint(m, field<<3|lengthDelimited), uint64(len(value))), value...)
+}
+
+// find returns the number at a path of fields, or 0.
+func (m message) find(path ...uint64) uint64 {
+	for len(m) > 0 {
+		tag, tagSize := binary.Uvarint(m)
+		value, valueSize := binary.Uvarint(m[tagSize:])
+		expect(valueSize > 0, "an answer is malformed")
+		m = m[tagSize+valueSize:]
+		switch {
+		case tag>>3 == path[0] && len(path) == 1:
+			return value
+		case tag>>3 == path[0]:
+			return m[:value].find(path[1:]...)
+		case tag&7 == lengthDelimited:
+			m = m[value:]
+		}
+	}
+	return 0
+}
+
+type codec struct{}
+
+func (codec) Name() string                  { return "proto" }
+func (codec) Marshal(m any) ([]byte, error) { return m.(message), nil }
+func (codec) Unmarshal(data []byte, m any) error {
+	*m.(*message) = data
+	return nil
+}
+
+func connect(address string) *grpc.ClientConn {
+	connection, err := grpc.Dial(address, grpc.WithInsecure(),
+		grpc.WithDefaultCallOptions(grpc.ForceCodec(codec{}), grpc.MaxCallRecvMsgSize(math.MaxInt32)))
+	check(err)
+	return connection
+}
+
+func (w *worker) call(method string, request message) (answer message) {
+	check(w.connection.Invoke(context.Background(), "/etcdserverpb."+method, request, &answer))
+	return answer
+}
+
+func (w *worker) open(method string) grpc.ClientStream {
+	both := &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
+	stream, err := w.connection.NewStream(context.Background(), both, "/etcdserverpb."+method)
+	check(err)
+	return stream
+}
+
+func receive(stream grpc.ClientStream) (answer message) {
+	check(stream.RecvMsg(&answer))
+	return answer
+}
+
+func putRequest(key, value []byte, lease uint64) message {
+	return make(message, 0, len(key)+len(value)+32).bytes(1, key).bytes(2, value).number(3, lease)
+}
+
+// swap puts the value if the key has this revision, as Kubernetes does. It returns the new revision.
+func (w *worker) swap(key, value []byte, revision, lease uint64) uint64 {
+	const targetMod = 2
+	compare := message{}.number(2, targetMod).bytes(3, key).number(6, revision)
+	put, get := message{}.bytes(2, putRequest(key, value, lease)), message{}.bytes(1, message{}.bytes(1, key))
+	answer := w.call("KV/Txn", message{}.bytes(1, compare).bytes(3, get).bytes(2, put))
+	expect(answer.find(2) == 1, "a comparison failed")
+	return answer.find(1, 3)
+}
+
+func (w *worker) grant(seconds uint64) uint64 {
+	return w.call("Lease/LeaseGrant", message{}.number(1, seconds)).find(2)
+}
+
+func (w *worker) read(request message) {
+	expect(w.call("KV/Range", request).find(4) > 0, "a read found no key")
+}
+
+// below is the request to read or watch all keys below folder + "/".
+func below(folder string) message {
+	return message{}.bytes(1, []byte(folder+"/")).bytes(2, []byte(folder+"0"))
+}
+
+func (w *worker) watchWithPrevious(folder string) {
+	stream := w.open("Watch/Watch")
+	check(stream.SendMsg(message{}.bytes(1, below(folder).number(6, 1))))
+	go func() {
+		for {
+			expect(receive(stream).find(4) == 0, "a watch was canceled")
+		}
+	}()
+}
