@@ -47,6 +47,7 @@ class System:
     directory: str
     addresses: list[str]
     pids: list[int]
+    database: str  # the file with the keys, in the directory of a node
     behind_s: float  # after so long without a write, the nodes hold no change back
 
     def stop(self) -> None:
@@ -61,6 +62,7 @@ class System:
 
 class Holdfast(System):
     name = "holdfast"
+    database = "group-0/kv.db"
     behind_s = 3.5
 
     def __init__(self, file: str = "", bounds: Sequence[str] = ()) -> None:
@@ -68,8 +70,8 @@ class Holdfast(System):
         self.cluster = e2e.Cluster(3, "bench", election_timeout_ms=1000, heartbeat_ms=100, extra=groups.listed(bounds) if bounds else "")
         atexit.register(self.cluster.close)
         if file:
-            subprocess.run([e2e.HOLDFASTCTL, "snapshot", "restore", file, "-f", self.cluster["n1"].config_path],
-                           stdout=subprocess.DEVNULL, check=True)
+            code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", file, "-f", self.cluster["n1"].config_path], timeout_s=START_S)
+            assert code == 0, err
         for node in self.cluster:
             node.start()
         self.cluster.wait_healthy(START_S)
@@ -103,15 +105,16 @@ class Holdfast(System):
 class Etcd(System):
     name = "etcd"
     program = "etcd"
+    database = "member/snap/db"
     behind_s = 0.5
 
     def __init__(self, file: str = "") -> None:
         self.directory = tempfile.mkdtemp(prefix="holdfast-bench-etcd-")
         atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
         for i in range(3 if file else 0):
-            folder = os.path.join(self.directory, f"n{i + 1}.data", "member", "snap")
-            os.makedirs(folder)
-            shutil.copy(file, os.path.join(folder, "db"))
+            copy = pathlib.Path(self.directory, f"n{i + 1}.data", self.database)
+            copy.parent.mkdir(parents=True)
+            shutil.copy(file, copy)
         ports = [(e2e.free_port(), e2e.free_port()) for _ in range(3)]
         cluster = ",".join(f"n{i + 1}=http://127.0.0.1:{peer}" for i, (_, peer) in enumerate(ports))
         self.commands = [[self.program, "--name", f"n{i + 1}", "--logger", "zap", "--log-level", "error",
@@ -198,6 +201,13 @@ def device_bytes(directory: str) -> float:
     device = os.stat(directory).st_dev
     counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
     return int(counters.read_text().split()[6]) * 512 if counters.exists() else float("nan")
+
+
+def read_files(system: System, addresses: Iterable[str]) -> None:
+    """Brings the databases of these nodes into the page cache. Some virtual machines drop pages that were unused for half a minute."""
+    for address in addresses:
+        folder = pathlib.Path(system.directory, f"n{system.addresses.index(address) + 1}.data")
+        subprocess.run(["cat", folder / system.database], stdout=subprocess.DEVNULL, check=True)
 
 
 def resident_mib(pids: Iterable[int]) -> float:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import subprocess
 import tempfile
 
@@ -24,9 +25,11 @@ def measure(run: Comparison, part: str, keys: int, puts: bool = True) -> None:
         for address in system.addresses:
             with bench.rpc.Client(address) as client:
                 drive.expect(client.range(drive.key(keys - 1)).count == 1, "a node lacks the keys of the file")
-        bench.device_bytes(system.directory)
+        os.sync()
+        bench.read_files(system, bench.leader_first(system)[:1])
         yield name_of("reads", keys), drive.timed(system, options.seconds, options.seconds, "get", "--key-count", keys)["per_second"]
         if puts:
+            bench.read_files(system, system.addresses)
             with drive.go_load(system, "put", keys=keys, filled=True) as turn:
                 turn(options.seconds)
                 yield name_of("puts", keys), turn(options.seconds)["per_second"]

@@ -108,6 +108,7 @@ def lists(system: bench.System, _: argparse.Namespace) -> Figures:
     for address in system.addresses:
         with bench.rpc.Client(address) as client:
             client.status()
+            bench.read_files(system, [address])
             for name in ("cold list", "list"):
                 before, began = bench.processor_s(system.pids), time.monotonic()
                 answer = client.channel.unary_unary(bench.RANGE)(request, timeout=drive.LIMIT_S)

@@ -11,13 +11,21 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
+// The order is random within each run of so many keys. A wider shuffle only makes the restore and the start slower.
+const shuffledKeys = 1000000
+
 // writeFile puts each key once, in random order, with a revision of its own.
 func writeFile(path string) {
 	const keysPerCommit, fillOfEtcd = 10000, 0.9
 	db, err := bolt.Open(path, 0o600, &bolt.Options{NoSync: true, NoGrowSync: true})
 	check(err)
 	w := worker{random: rand.New(rand.NewSource(0)), value: make([]byte, *valueBytes)}
-	order := w.random.Perm(*keyCount)
+	order := make([]int, *keyCount)
+	for i := range order {
+		other := i - w.random.Intn(i%shuffledKeys+1)
+		order[i] = order[other]
+		order[other] = i
+	}
 	for first := 0; first < len(order); first += keysPerCommit {
 		check(db.Update(func(tx *bolt.Tx) error {
 			for _, name := range []string{"key", "meta", "lease"} {
