@@ -16,6 +16,9 @@
 /* The jump pointers of a shorter chain save no read (history.c). */
 #define OVERLAY_JUMPS_DEPTH_MIN 4
 
+#define OVERLAY_FULL_MARGIN_SHARE    64 /* a cache with only this part of its limit left is full */
+#define OVERLAY_MISSES_PER_ADMISSION 8
+
 void overlay_init(struct overlay *o, size_t cache_bytes_max)
 {
     *o = (struct overlay){.cache_bytes_max = cache_bytes_max};
@@ -221,7 +224,20 @@ static void clean_evict(struct overlay *o, const struct overlay_node *keep)
         }
         clean_take_out(o, node);
         node_remove(o, node);
+        o->clean_hand++; /* the newest node has taken this place, and would be the next victim */
     }
+}
+
+bool overlay_is_full(const struct overlay *o)
+{
+    return o->cache_bytes >= o->cache_bytes_max - o->cache_bytes_max / OVERLAY_FULL_MARGIN_SHARE;
+}
+
+/* Steps of the golden ratio have no short period, so a client's regular pattern keeps no key out for ever. */
+bool overlay_admits(struct overlay *o)
+{
+    o->admission += UINT64_C(0x9e3779b97f4a7c15);
+    return !overlay_is_full(o) || o->admission <= UINT64_MAX / OVERLAY_MISSES_PER_ADMISSION;
 }
 
 bool overlay_has_room(const struct overlay *o, size_t key_size, size_t value_size)

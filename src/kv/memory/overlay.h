@@ -97,6 +97,7 @@ struct overlay {
     struct overlay_node **clean;
     size_t clean_count, clean_capacity, clean_hand;
     size_t cache_bytes, cache_bytes_max;
+    uint64_t admission;      /* the last draw of overlay_admits */
     size_t dirty_node_bytes; /* of dirty nodes, without their values */
 };
 
@@ -116,6 +117,10 @@ struct kv_current overlay_current(const struct overlay_node *node);
 
 /* Whether to cache a value that no client has asked for by its key. Such values fill at most half of the cache, and evict nothing. */
 bool overlay_has_room(const struct overlay *o, size_t key_size, size_t value_size);
+/* Whether the cache has nearly reached its limit. */
+bool overlay_is_full(const struct overlay *o);
+/* Whether to cache a key that a client has just read from kv.db. A full cache admits only some reads (docs/decisions/0008). */
+bool overlay_admits(struct overlay *o);
 /* Caches a row that was just read from kv.db and has no node yet. value NULL: not known. Copies. */
 void overlay_cache(struct overlay *o, const struct kv_current *row, const struct view *value);
 /* Gives a clean node its value, read from kv.db. Copies. May evict other nodes, but not this one. */

@@ -94,6 +94,7 @@ void range_free(struct range_run *run)
     range_sort_free(&run->sort);
     scan_free(&run->scan);
     scan_free(&run->ahead);
+    preload_free(&run->preload);
     count_free(&run->rest);
     result_free(&run->order);
 }
@@ -142,10 +143,12 @@ static enum err visit(void *context, struct kv *kv, struct scan_row *row, bool *
         return OK;
     }
     if (wanted) {
+        uint64_t reads_before = kv->history_disk_reads;
         enum err error = scan_value(kv, row);
         if (error != OK) {
             return error;
         }
+        run->disk_reads += kv->history_disk_reads - reads_before;
     }
     if (run->parts != NULL && run->parts->background) {
         row->rows_read *= BACKGROUND_ROW_COST;
@@ -189,14 +192,6 @@ static enum err measure(void *context, struct kv *kv, struct scan_row *row, bool
     row->pair.value = view_of(NULL, run->value_size);
     add_size(run, &row->pair);
     return OK;
-}
-
-static void measure_begin(struct range_run *run)
-{
-    struct view from = scan_position(&run->scan);
-    scan_begin(&run->ahead, run->scan.range, run->scan.at_most);
-    buffer_append(&run->ahead.resume, from.data, from.size);
-    run->phase = RANGE_MEASURE;
 }
 
 /* The pairs of the first part are included in the total. */
@@ -369,6 +364,23 @@ static void count_rest(struct range_run *run, const struct scan *scan)
     count_begin(&run->rest, scan->range, scan_position(scan), run->revision);
 }
 
+static void end_part(struct range_run *run)
+{
+    if (run->parts->pair_bytes != NULL && !run->counted) {
+        scan_begin_behind(&run->ahead, &run->scan);
+        run->phase = RANGE_MEASURE;
+    } else {
+        run->result->partial = true;
+        run->phase = RANGE_PART;
+    }
+}
+
+static bool is_worth_preloading(const struct range_run *run)
+{
+    return run->handed_out == 0 && run->disk_reads > run->pairs / 2 && !run->parts->background &&
+           !query_has_filter(run->query);
+}
+
 static enum err scan_step(struct range_run *run, struct kv *kv, uint64_t *budget)
 {
     enum err error = scan_slice(&run->scan, kv, budget, visit, run);
@@ -381,13 +393,23 @@ static enum err scan_step(struct range_run *run, struct kv *kv, uint64_t *budget
         tell_totals(run);
     } else if (run->pairs == run->pairs_max) {
         count_rest(run, &run->scan);
-    } else if (run->parts->pair_bytes != NULL && !run->counted) {
-        measure_begin(run);
+    } else if (is_worth_preloading(run)) {
+        preload_begin(&run->preload, &run->scan, run->pairs_max - run->pairs, run->result->bytes / run->pairs);
+        run->phase = RANGE_PRELOAD;
     } else {
-        run->result->partial = true;
-        run->phase = RANGE_PART;
+        end_part(run);
     }
     return OK;
+}
+
+static enum err preload_step(struct range_run *run, struct kv *kv, uint64_t *budget)
+{
+    enum err error = preload_slice(&run->preload, kv, budget);
+    if (error == OK && run->preload.done) {
+        preload_free(&run->preload);
+        end_part(run);
+    }
+    return error;
 }
 
 static enum err measure_step(struct range_run *run, struct kv *kv, uint64_t *budget)
@@ -422,6 +444,9 @@ enum err range_step(struct kv *kv, struct range_run *run, uint64_t *budget)
     enum err error = OK;
     if (run->phase == RANGE_SCAN) {
         error = scan_step(run, kv, budget);
+    }
+    if (error == OK && run->phase == RANGE_PRELOAD) {
+        error = preload_step(run, kv, budget);
     }
     if (error == OK && run->phase == RANGE_MEASURE) {
         error = measure_step(run, kv, budget);

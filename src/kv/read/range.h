@@ -7,11 +7,13 @@
 #define HOLDFAST_KV_RANGE_H
 
 #include "count.h"
+#include "preload.h"
 #include "range_sort.h"
 #include "scan.h"
 
 enum range_phase {
     RANGE_SCAN,    /* collects pairs */
+    RANGE_PRELOAD, /* the first part is full, and came mostly from kv.db: caches the remaining values */
     RANGE_MEASURE, /* the part is full: adds up the sizes of the remaining pairs */
     RANGE_COUNT,   /* enough pairs: counts the remaining keys */
     RANGE_SORT,
@@ -29,6 +31,8 @@ struct range_run {
     int64_t revision; /* the revision that is read */
     struct scan scan;
     struct scan ahead; /* for RANGE_MEASURE */
+    struct preload preload;
+    uint64_t disk_reads; /* values that `scan` did not find in the cache */
     struct count_run rest;
     bool all;            /* read the whole range before cutting it, because it is sorted */
     uint64_t pairs_max;  /* pairs to collect in total; UINT64_MAX: no limit */

@@ -17,6 +17,13 @@ void scan_begin(struct scan *s, struct key_range range, uint64_t at_most)
     *s = (struct scan){.range = range, .at_most = at_most, .done = is_empty_range(&range)};
 }
 
+void scan_begin_behind(struct scan *s, const struct scan *other)
+{
+    struct view from = scan_position(other);
+    scan_begin(s, other->range, other->at_most);
+    buffer_append(&s->resume, from.data, from.size);
+}
+
 void scan_free(struct scan *s)
 {
     buffer_free(&s->resume);
@@ -90,11 +97,15 @@ void scan_keep(struct kv *kv, struct scan_row *row, bool value_read)
         return; /* a scan would replace everything in the cache */
     }
     struct overlay_node *node = row->newest.node;
+    bool is_new = node == NULL || (node->clean && !node->value_known && value_read);
+    if (!is_new || (row->single && !overlay_admits(&kv->overlay))) {
+        return;
+    }
     if (node == NULL) {
         struct kv_current current = row->newest.current;
         current.key = row->pair.key;
         overlay_cache(&kv->overlay, &current, value_read ? &row->pair.value : NULL);
-    } else if (node->clean && !node->value_known && value_read) {
+    } else {
         overlay_cache_value(&kv->overlay, node, row->pair.value);
     }
 }

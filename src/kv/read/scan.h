@@ -41,6 +41,8 @@ typedef enum err scan_visit_fn(void *context, struct kv *kv, struct scan_row *ro
 MUST_USE enum err scan_key(struct kv *kv, struct view key, uint64_t at_most, struct scan_row *row);
 
 void scan_begin(struct scan *s, struct key_range range, uint64_t at_most);
+/* Begins a second scan where `other` continues. */
+void scan_begin_behind(struct scan *s, const struct scan *other);
 /* Calls `visit` for each row until the range is done, `visit` stops, or the budget of rows is used up. */
 MUST_USE enum err scan_slice(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_fn *visit, void *context);
 void scan_free(struct scan *s);
@@ -54,7 +56,7 @@ struct view scan_position(const struct scan *s);
 MUST_USE enum err scan_value(struct kv *kv, struct scan_row *row);
 /* Replaces *size, which is a guess, by the value's size. Reads the value only if the cache has room for one of these sizes. */
 MUST_USE enum err scan_value_size(struct kv *kv, struct scan_row *row, size_t *size);
-/* Caches what was read of a single key, and values of a range while there is spare room. */
+/* Caches what was read of a single key if the cache admits it, and values of a range while there is spare room. */
 void scan_keep(struct kv *kv, struct scan_row *row, bool value_read);
 
 #endif
