@@ -60,6 +60,11 @@ class System:
         raise NotImplementedError
 
 
+def restore(node: e2e.Node, file: str) -> None:
+    code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", file, "-f", node.config_path], timeout_s=START_S)
+    assert code == 0, err
+
+
 class Holdfast(System):
     name = "holdfast"
     database = "group-0/kv.db"
@@ -70,11 +75,8 @@ class Holdfast(System):
         self.cluster = e2e.Cluster(3, "bench", election_timeout_ms=1000, heartbeat_ms=100, extra=groups.listed(bounds) if bounds else "")
         atexit.register(self.cluster.close)
         if file:
-            code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", file, "-f", self.cluster["n1"].config_path], timeout_s=START_S)
-            assert code == 0, err
-        for node in self.cluster:
-            node.start()
-        self.cluster.wait_healthy(START_S)
+            restore(self.cluster["n1"], file)
+        self.cluster.start()
         e2e.wait_until(lambda: not any(node.client.status().isLearner for node in self.cluster), "all nodes vote", every_s=0.2)
         if bounds:
             e2e.wait_until(self._leaders_are_spread, "the leaders are spread", every_s=0.5)

@@ -23,7 +23,7 @@ import bench
 import drive
 
 Figures = Iterator[tuple[str, float]]
-SYSTEMS = (bench.Holdfast, bench.Etcd)
+SYSTEMS: Sequence[type[bench.System]] = (bench.Holdfast, bench.Etcd)
 PAGE_ETCD = "3.7"
 TARGET_COLUMNS = ("holdfast", "beside", "ratio", "target", "")
 

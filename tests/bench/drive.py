@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""drive.py: load for any server with etcd's API: by the Go program in load/, by h2load, by `holdfastctl bench`, and as a list of requests."""
+"""drive.py: load for any server with etcd's API: by load/main.go, by h2load, by `holdfastctl bench`, and as a list of requests."""
 from __future__ import annotations
 
 import collections

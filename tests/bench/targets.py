@@ -169,8 +169,8 @@ def main() -> None:
         run.run(part, functools.partial(steady, name, work, **flags), [bench.Holdfast])
         run.run(part, functools.partial(steady, f"{name} in partitions", work, **flags), [bench.Holdfast], bounds=bounds)
     run.take_turns("tls", handshakes)
-    growth.measure(run, "keys", FEW_KEYS, puts=False)
-    growth.measure(run, "keys", run.options.keys)
+    growth.measure(run, FEW_KEYS, puts=False)
+    growth.measure(run, run.options.keys)
     run.report(*tables(run), unasked=True)
 
 

@@ -35,7 +35,7 @@ func writeFile(path string) {
 			rows := tx.Bucket([]byte("key"))
 			rows.FillPercent = fillOfEtcd
 			for i := first; i < len(order) && i < first+keysPerCommit; i++ {
-				revision := uint64(i + 2)
+				revision := uint64(*revisions + i + 2)
 				name := binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(nil, revision), '_'), 0)
 				pair := message{}.bytes(1, keyOf(order[i])).number(2, revision).number(3, revision).number(4, 1)
 				check(rows.Put(name, pair.bytes(5, w.freshValue())))

@@ -28,6 +28,7 @@ var (
 	valueBytes = flag.Int("value-bytes", 256, "size of a value")
 	atOnce     = flag.Int("at-once", 100, "number of workers; each makes one call at a time")
 	rate       = flag.Int("rate", 0, "requests per second of all workers; 0: no pauses")
+	revisions  = flag.Int("skip-revisions", 0, "file: so many revisions come before the first key")
 	filled     = flag.Bool("filled", false, "put: the keys exist already")
 )
 
