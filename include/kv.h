@@ -53,6 +53,9 @@ const struct kv_limits *kv_limits_of(const struct kv *kv);
 #define KV_PREFETCH_MAX 16
 /* These entries are applied next. Makes the first KV_PREFETCH_MAX of them faster, and changes nothing. */
 void kv_prefetch(const struct kv *kv, const struct entry *entries, size_t count);
+/* Likewise for up to KV_PREFETCH_MAX keys that are read next. It saves time only while kv_cache_is_full. */
+void kv_prefetch_keys(const struct kv *kv, const struct view *keys, size_t count);
+bool kv_cache_is_full(const struct kv *kv);
 
 /*
  * Applies one entry of any type. NOOP and CONFIG only move applied_index; the next batch also writes a CONFIG to the

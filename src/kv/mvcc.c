@@ -347,6 +347,21 @@ void kv_prefetch(const struct kv *kv, const struct entry *entries, size_t count)
     key_index_prefetch(&kv->overlay.open.index, &set, unused);
 }
 
+void kv_prefetch_keys(const struct kv *kv, const struct view *keys, size_t count)
+{
+    struct key_set set = {0};
+    for (; set.count < MIN(count, KV_PREFETCH_MAX); set.count++) {
+        set.keys[set.count] = keys[set.count];
+    }
+    overlay_prefetch(&kv->overlay, &set);
+    key_cache_prefetch(&kv->keys, &set);
+}
+
+bool kv_cache_is_full(const struct kv *kv)
+{
+    return overlay_is_full(&kv->overlay);
+}
+
 enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool want_result, struct result **out)
 {
     struct result *result = want_result ? result_create() : NULL;

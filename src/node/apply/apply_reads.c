@@ -224,7 +224,7 @@ void reads_scanned(struct apply_reads *r, enum err error, uint64_t now_us)
     r->scan_error = error;
 }
 
-void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us)
+static void take_now(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us)
 {
     if (request->deadline_us < now_us) {
         MSG_FREE(request); /* the client has timed out */
@@ -252,6 +252,36 @@ void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *reque
         return;
     }
     read_begin(r, kv, request);
+}
+
+/* In a large store, the search for a key mostly waits for memory. Searches that take their steps together share these waits. */
+static void take_gathered(struct apply_reads *r, struct kv *kv, uint64_t now_us)
+{
+    if (r->gathered_count > 1) {
+        struct view keys[KV_PREFETCH_MAX] = {0};
+        for (size_t i = 0; i < r->gathered_count; i++) {
+            keys[i] = r->gathered[i]->query->key;
+        }
+        kv_prefetch_keys(kv, keys, r->gathered_count);
+    }
+    for (size_t i = 0; i < r->gathered_count; i++) {
+        take_now(r, kv, r->gathered[i], now_us);
+    }
+    r->gathered_count = 0;
+}
+
+void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us)
+{
+    const struct query *q = request->query;
+    if (!kv_cache_is_full(kv) || q == NULL || q->kind != QUERY_RANGE || q->range_end.size > 0 ||
+        must_wait(r, kv, request)) {
+        take_now(r, kv, request, now_us);
+        return;
+    }
+    r->gathered[r->gathered_count++] = request;
+    if (r->gathered_count == ARRAY_COUNT(r->gathered)) {
+        take_gathered(r, kv, now_us);
+    }
 }
 
 /* ---- reads in parts --------------------------------------------------------------------------------- */
@@ -376,6 +406,7 @@ void reads_wake(struct apply_reads *r, struct kv *kv, uint64_t now_us)
         queue->count--;
         reads_take(r, kv, request, now_us);
     }
+    take_gathered(r, kv, now_us);
     if (queue->count == 0) {
         queue->first = 0;
     }
@@ -395,6 +426,7 @@ static void read_drop(struct apply_reads *r, struct pending_read *pending)
  * stay so long, and every client would time out. */
 void reads_work(struct apply_reads *r, struct kv *kv, uint64_t now_us)
 {
+    take_gathered(r, kv, now_us);
     size_t left = 0;
     struct pending_reads *queue = &r->active;
     for (size_t i = 0; i < queue->count; i++) {
@@ -468,6 +500,9 @@ void reads_go_on(struct apply_reads *r)
 
 void reads_free(struct apply_reads *r)
 {
+    for (size_t i = 0; i < r->gathered_count; i++) {
+        MSG_FREE(r->gathered[i]);
+    }
     drop_reads(r, &r->waiting);
     drop_reads(r, &r->active);
     for (size_t i = 0; i < r->parked_count; i++) {

@@ -57,6 +57,9 @@ struct apply_reads {
     const struct node_actors *links; /* borrowed: the clients, and their credit */
     struct pending_reads waiting;    /* for their index; read indexes never fall */
     struct pending_reads active;
+    struct read_request *
+        gathered[KV_PREFETCH_MAX]; /* reads of one key that begin together, at the latest in reads_wake or reads_work */
+    size_t gathered_count;
     struct parked_read *parked; /* at most one for each call of a client */
     size_t parked_count, parked_capacity;
     uint64_t bytes_max;     /* all credits for answers together */
@@ -71,7 +74,7 @@ struct apply_reads {
     uint64_t scan_fresh_until_us;
 };
 
-/* Take a read; the request moves in. It begins at once if its index is applied. */
+/* Take a read; the request moves in. If its index is applied, it begins at once or in the next reads_wake or reads_work. */
 void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us);
 /* APPLY_READ_ON: read the next part, or end the read. The request moves in. */
 void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us);

@@ -6,6 +6,7 @@
  * revision that this node does not have. Real kv.db. (src/node/apply/apply_actor.c)
  */
 #include "../harness_runner.h"
+#include "kv/state.h"
 #include "node/apply/apply_actor.h"
 #include "node/node.h"
 
@@ -75,16 +76,22 @@ static void tear_down(struct fixture *f)
     test_folder_remove(f->folder);
 }
 
-static void ask(struct fixture *f, uint64_t number, uint64_t read_index, uint64_t deadline_us)
+static void send_query(struct fixture *f, const struct query *q, uint64_t number, uint64_t read_index,
+                       uint64_t deadline_us)
 {
-    /* All keys: from the least key on, without end. */
-    const struct query all = {.key = view_of("\0", 1), .range_end = view_of("\0", 1)};
     struct read_request *m = MSG_NEW(struct read_request, APPLY_READ, count_read);
     m->request_id = REQUEST_ID(0, number);
     m->read_index = read_index;
     m->deadline_us = deadline_us;
-    m->query = query_create(&all);
+    m->query = query_create(q);
     ACTOR_SEND(f->apply, m);
+}
+
+static void ask(struct fixture *f, uint64_t number, uint64_t read_index, uint64_t deadline_us)
+{
+    /* All keys: from the least key on, without end. */
+    const struct query all = {.key = view_of("\0", 1), .range_end = view_of("\0", 1)};
+    send_query(f, &all, number, read_index, deadline_us);
 }
 
 /* Entries first..last, each a put of a key of its own. */
@@ -141,6 +148,25 @@ static void waits_for_its_index_or_its_time(void)
     harness_round(f.apply, 6 * SECOND_US);
     CU_ASSERT_EQUAL(answers(&f), 1);
     CU_ASSERT_EQUAL(released, 11);
+    tear_down(&f);
+}
+
+/* With a full cache, reads of one key begin in sets. The last set is not full, and every third read must wait for its index. */
+static void gathered_reads_are_answered_in_their_round(void)
+{
+    struct fixture f;
+    const struct query one = {.key = view_of_text("k00000001")};
+    set_up(&f);
+    f.kv->overlay.cache_bytes_max = 0;
+    apply_puts(&f, 1, 1);
+    for (uint64_t i = 1; i <= 60; i++) {
+        send_query(&f, &one, i, i % 3, 9 * SECOND_US);
+    }
+    harness_round(f.apply, SECOND_US);
+    CU_ASSERT_EQUAL(answers(&f), 40);
+    apply_puts(&f, 2, 2);
+    harness_round(f.apply, SECOND_US);
+    CU_ASSERT_EQUAL(answers(&f), 20);
     tear_down(&f);
 }
 
@@ -674,4 +700,4 @@ SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answe
       TEST(a_background_read_gives_way_to_entries), TEST(an_error_of_the_disk_is_the_end),
       TEST(copies_are_cancelled_where_they_are), TEST(physical_compactions_wait),
       TEST(the_sequencer_hears_what_is_applied), TEST(waits_for_its_index_or_its_time), TEST(large_answers_need_credit),
-      TEST(late_reads_are_not_worked_on))
+      TEST(gathered_reads_are_answered_in_their_round), TEST(late_reads_are_not_worked_on))
