@@ -185,6 +185,7 @@ struct tls *tls_connect(const struct tls_context *context, const char *host)
 void tls_free(struct tls **t)
 {
     if (*t != NULL) {
+        SSL_set_shutdown((*t)->ssl, SSL_SENT_SHUTDOWN); /* otherwise a broken connection would lose its session */
         SSL_free((*t)->ssl);
         BIO_meth_free((*t)->method);
         bytes_free(&(*t)->first);

@@ -4,6 +4,7 @@
 
 #include "pem.h"
 #include "tls.h"
+#include "tls_sessions.h"
 #include "x509.h"
 
 #include <errno.h>
@@ -185,24 +186,6 @@ static enum err trust(struct tls_context *context, const struct tls_files *files
     return error;
 }
 
-/* A resumed session skips the check of the client's certificate. So a ticket must end with the certificate. */
-static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *name, size_t name_size,
-                                      SSL_TICKET_STATUS status, void *argument)
-{
-    UNUSED(ssl);
-    UNUSED(name);
-    UNUSED(name_size);
-    UNUSED(argument);
-    if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW) {
-        return SSL_TICKET_RETURN_IGNORE_RENEW;
-    }
-    const X509 *certificate = SSL_SESSION_get0_peer(session);
-    if (certificate != NULL && X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0) {
-        return SSL_TICKET_RETURN_IGNORE_RENEW;
-    }
-    return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
-}
-
 static void set_options(SSL_CTX *ssl, enum tls_use use, enum tls_mode client_certificates)
 {
     static const unsigned char session_name[] = "holdfast";
@@ -215,13 +198,15 @@ static void set_options(SSL_CTX *ssl, enum tls_use use, enum tls_mode client_cer
     bool set = SSL_CTX_set_min_proto_version(ssl, use == TLS_FOR_PEERS ? TLS1_3_VERSION : TLS1_2_VERSION) == 1 &&
                SSL_CTX_set_cipher_list(ssl, CIPHERS_1_2) == 1 && SSL_CTX_set_ciphersuites(ssl, CIPHERS_1_3) == 1 &&
                SSL_CTX_set_session_id_context(ssl, session_name, sizeof(session_name)) == 1 &&
-               SSL_CTX_set_num_tickets(ssl, use == TLS_FOR_CLIENT_PORT ? 1 : 0) == 1 &&
-               SSL_CTX_set_session_ticket_cb(ssl, NULL, judge_ticket, NULL) == 1;
+               SSL_CTX_set_num_tickets(ssl, 0) == 1;
     ASSERT(set);
     (void)SSL_CTX_set_options(ssl,
                               SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     (void)SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN | (use == TLS_FOR_CLIENT_PORT ? SSL_MODE_RELEASE_BUFFERS : 0));
-    (void)SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF); /* tickets need no memory in the node */
+    (void)SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
+    if (use == TLS_FOR_CLIENT_PORT) {
+        tls_sessions_enable(ssl);
+    }
     SSL_CTX_set_verify(ssl, verify[other_side], NULL);
 }
 
@@ -361,6 +346,9 @@ void tls_context_copy(struct tls_context *to, const struct tls_context *from)
 {
     if (from->ssl != NULL) {
         (void)SSL_CTX_up_ref(from->ssl);
+    }
+    if (to->ssl != NULL && to->ssl != from->ssl) {
+        tls_sessions_forget(to->ssl);
     }
     SSL_CTX_free(to->ssl);
     *to = *from;

@@ -5,6 +5,7 @@ import os
 import pathlib
 import socket
 import ssl
+import time
 import unittest
 
 import clients
@@ -80,6 +81,46 @@ class Served(Running):
                     self.assertEqual(connection.session_reused, turn > 0, (version, turn))
                     session = connection.session
         self.assertGreaterEqual(self.cluster.metric(self.node, 'holdfast_tls_handshakes_total{result="resumed"}'), 6)
+
+    def visit(self, context, session=None):
+        """Whether the session was resumed, and the next one."""
+        with secured.connect(self.address, context, session) as connection:
+            self.assertEqual(secured.get(connection, "/version")[0], 200)
+            return connection.session_reused, connection.session
+
+    def test_sessions_end_with_the_certificate(self):
+        ca, files = self.cluster.ca, self.cluster.openssl("/CN=brief", self.cluster.ca)
+        end = int(time.time()) + 4
+        pathlib.Path(files.cert + ".index").touch()
+        pathlib.Path(files.cert + ".cnf").write_text(
+            f"[own]\ndatabase={files.cert}.index\nserial={files.cert}.serial\npolicy=any\n[any]\ncommonName=supplied\n")
+        must("openssl", "ca", "-batch", "-config", files.cert + ".cnf", "-name", "own", "-md", "sha256", "-create_serial",
+             "-cert", ca.cert, "-keyfile", ca.key, "-in", files.cert + ".request", "-out", files.cert, "-outdir", self.cluster.directory,
+             "-enddate", time.strftime("%y%m%d%H%M%SZ", time.gmtime(end)))
+        sessions = []
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            context = files.context()
+            context.minimum_version = context.maximum_version = version
+            try:
+                first = self.visit(context)[1]
+                sessions += [(context, self.visit(context)[1]), (context, self.visit(context, first)[1])]
+            except OSError:
+                self.assertGreaterEqual(time.time(), end)
+                self.skipTest("the machine was too slow for a certificate of 4 s")
+        e2e.wait_until(lambda: time.time() > end + 0.1, "the certificate ends")
+        for context, session in sessions:
+            with self.assertRaises(OSError):
+                self.visit(context, session)
+
+    def test_kept_sessions_are_limited(self):
+        large = self.cluster.openssl("/CN=large", self.cluster.ca, hosts=",".join(f"DNS:host-{i}.example" for i in range(400))).context()
+        self.assertFalse(self.visit(large, self.visit(large)[1])[0])
+        context = self.root.context()
+        oldest, session = self.visit(context)[1], self.visit(context)[1]
+        for _ in range(1024):
+            resumed, session = self.visit(context, session)
+            self.assertTrue(resumed)
+        self.assertFalse(self.visit(context, oldest)[0])
 
     def test_a_client_that_reads_late_gets_everything(self):
         """The answers are larger than the socket's buffers. The connection ends with TLS's own last message."""
