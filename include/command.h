@@ -262,7 +262,7 @@ struct result {
     uint64_t whole_bytes;  /* range in parts: the size of all pairs, as the reader measures them */
     uint64_t pair_bytes;   /* ... and of the largest one */
     uint64_t whole_pairs;  /* ... and how many there are; only if there is another part */
-    bool succeeded;        /* txn: all compares held. backup: the service is the active one */
+    bool succeeded;        /* txn: all compares held. backup: the service is the active one. Also QUERY_LEASE_RENEW */
     size_t response_count; /* txn: one for each operation of the branch that ran */
     struct result_response *responses;
     size_t lease_count, lease_capacity; /* in the order of the request */

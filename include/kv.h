@@ -163,6 +163,8 @@ bool kv_unrecorded_take(struct kv *kv, struct bytes *key, struct bytes *range_en
  */
 uint64_t kv_cluster_time_us(const struct kv *kv);
 uint64_t kv_lease_count(const struct kv *kv);
+/* The term has no stamp yet. Until it has one, no lease is due. */
+bool kv_leases_await_stamp(const struct kv *kv);
 /* Renewals applied since kv_create, for metrics. */
 uint64_t kv_leases_renewed(const struct kv *kv);
 /* Leases that have expired since kv_create by a two-phase commit, for metrics. */

@@ -60,6 +60,8 @@ enum raft_message_type {
     RAFT_RELAY = 21,               /* between a node without a replica and one with it (node/relay/relay_stream.h) */
     RAFT_CHECK =
         22, /* a report about the sender's table (node/consensus/comparison.h), to nodes that understand level 3 */
+    RAFT_LEASES = 23, /* about renewals (node/consensus/raft_renewals.h), to a leader that understands level 3 */
+    RAFT_LEASES_REPLY = 24,
 };
 
 /*
@@ -95,6 +97,8 @@ enum raft_message_type {
  *   read_revision         read_id
  *   read_revision_reply   read_id as received; read_index and revision to read at
  *   batch, check          chunk
+ *   leases                read_id; chunk: lease ids; renews: the leader shall note them
+ *   leases_reply          read_id as received; read_index; cluster_time_us: when the leader noted them, 0: it has not
  *   relay                 session_id; chunk and its offset; total_bytes: received so far; from_server; server_leaves:
  *                         the relay server is about to stop; done: the session is over
  */
@@ -124,6 +128,7 @@ struct raft_message {
     union {
         bool granted;
         bool from_server; /* relay: the sender has the replica */
+        bool renews;      /* leases */
     };
     union {
         /* the leader asked this candidate to take over: the vote is not refused because a leader is alive (trap 6) */

@@ -44,6 +44,9 @@ enum query_kind {
     QUERY_TIMES,
     QUERY_BACKUP_STATE, /* a digest; unless that is known_digest, also system rows as pairs, and all leases */
     QUERY_SIZES,        /* keys and bytes by folder: sizes.h. Holdfast 0.2 refuses it with ERR_UNIMPLEMENTED */
+    /* Keepalives, with ids in `body` as in COMMAND_LEASE_KEEPALIVE, and the same answer. Unless that has `succeeded`, the command
+     * must be proposed. Only from FEATURE_LEVEL_0_3 on. */
+    QUERY_LEASE_RENEW,
 };
 
 /* One allocation (query_create), moved from client to raft to apply. A new field needs a line in relay_wire.c. */
@@ -55,6 +58,8 @@ struct query {
     union {
         int64_t limit;
         uint64_t prefix_size; /* sizes */
+        /* lease ttl, lease renew: the stamp of a renewal that the log may lack; 0: none. The raft actor sets it. */
+        uint64_t renewed_us;
     };
     int64_t revision;
     int64_t min_mod_revision, max_mod_revision;
@@ -104,7 +109,8 @@ static inline bool query_may_be_large(const struct query *q)
     if (q->kind == QUERY_RANGE) {
         return q->range_end.size > 0;
     }
-    return q->kind == QUERY_LEASE_TTL ? q->want_keys && q->body.size == 0 : q->kind != QUERY_REVISION;
+    return q->kind == QUERY_LEASE_TTL ? q->want_keys && q->body.size == 0
+                                      : q->kind != QUERY_REVISION && q->kind != QUERY_LEASE_RENEW;
 }
 
 /* ---- transactions ------------------------------------------------------------------------------- */

@@ -63,6 +63,8 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
 
     add(out, "client", "keepalives that wait for their turn", "a bound per client thread, then refusal", 0,
         c->client_threads * fixed->keepalive_bytes);
+    add(out, "raft", "keepalives that are not committed", "further ones wait for the log", 0, fixed->renewal_bytes);
+    add(out, "client", "TLS sessions", "new ones replace the oldest", 0, fixed->tls_session_bytes);
 
     add(out, "client", "load by user, address, prefix and key", "new names replace the lightest", 0,
         c->client_threads * fixed->tally_bytes);

@@ -31,6 +31,8 @@ struct limits_fixed {
     uint64_t waiting_output_bytes;  /* in addition, for all connections of one client actor whose clients do not read */
     uint64_t watch_changes_bytes;   /* changes that apply has sent and watch has not handled */
     uint64_t keepalive_bytes;       /* keepalives that wait in one client actor */
+    uint64_t renewal_bytes;         /* keepalives that the leader has noted */
+    uint64_t tls_session_bytes;     /* sessions that clients may resume */
     uint64_t tally_bytes;           /* the counts of load of one client actor */
     uint64_t access_bytes;          /* for users and the audit log */
     uint64_t databases_descriptors; /* files of all SQLite connections, with one group */

@@ -364,6 +364,10 @@ enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool wa
     }
     kv->present = kv->revision;
     kv->at = false;
+    kv->from_client = e->request_id != 0;
+    if (e->term != kv->applied_term) {
+        lease_begin_term(kv);
+    }
     switch (e->type) {
     case ENTRY_NOOP:
         break;

@@ -19,6 +19,10 @@
 #define TIDY_KEYS 1
 #endif
 
+/* Renewals may change every page of the table of leases. So a batch that has nothing else waits longer in a larger table. */
+#define RENEWALS_AGE_PER_LEASE_US UINT64_C(250)
+#define RENEWALS_AGE_MAX_US       UINT64_C(10000000)
+
 static size_t open_bytes(const struct kv *kv)
 {
     return kv->open != NULL ? kv->open->history_bytes : 0;
@@ -49,6 +53,9 @@ uint64_t kv_seal_deadline_us(const struct kv *kv)
         return UINT64_MAX;
     }
     uint64_t age_us = kv->limits.batch_age_us;
+    if (kv->open_renewals == kv->open_entries) {
+        age_us = MAX(MIN(kv->leases.leases.count * RENEWALS_AGE_PER_LEASE_US, RENEWALS_AGE_MAX_US), age_us);
+    }
     return age_us < UINT64_MAX - kv->open_since_us ? kv->open_since_us + age_us : UINT64_MAX;
 }
 
@@ -71,7 +78,7 @@ struct kv_batch *kv_seal(struct kv *kv)
     overlay_tidy(&kv->overlay, &kv->keys, SIZE_MAX);
     struct kv_batch *batch = kv->open;
     kv->open = NULL;
-    kv->open_entries = 0;
+    kv->open_entries = kv->open_renewals = 0;
     kv->misses_before_open = kv->keys.misses;
     batch->number = kv->next_number++;
     batch->applied_index = kv->applied_index;

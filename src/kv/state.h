@@ -63,7 +63,8 @@ struct kv {
     /* For the entry that is being applied: the newest revision before it. Its changes get the next one. It is greater
      * than `revision` if other groups have made the revisions in between. */
     int64_t present;
-    bool at; /* the entry has one revision from the sequencer (COMMAND_AT) */
+    bool at;          /* the entry has one revision from the sequencer (COMMAND_AT) */
+    bool from_client; /* the entry that is being applied has a request id */
     int64_t compact_revision;
     uint64_t cluster_time_us; /* greatest time stamp of an applied entry */
     uint64_t applied_index, applied_term;
@@ -73,6 +74,7 @@ struct kv {
 
     struct kv_batch *open; /* NULL after sealing, until an entry is applied */
     uint64_t open_entries;
+    uint64_t open_renewals;      /* of them: keepalives and clocks */
     uint64_t open_since_us;      /* when its first entry was applied */
     uint64_t misses_before_open; /* keys.misses when the batch before it was sealed */
     uint64_t next_number;

@@ -9,6 +9,7 @@
  *   leader/GROUP     the newest term in which the group's leader has registered; ended groups are removed later
  *   ranges, range/   the keys that the group serves (ranges.h)
  *   lease/, ended/   leases with keys in several groups (group_lease.h)
+ *   takeover         the cluster time at which the newest leader took over leases (lease.h), also without partitions
  *   transfer         the newest split or merge of this group (transfer.h)
  *   auth, auth/...   users and roles (auth/auth_rows.c), also without partitions
  *   change/...       two-phase commits (partition/two_phase_state.c)

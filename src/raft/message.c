@@ -34,7 +34,9 @@ enum {
 /* One bit for each message type. */
 #define TYPE(type)         (1U << (unsigned)(type))
 #define TYPES_OF_SNAPSHOTS (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_INSTALL_SNAPSHOT_REPLY))
-#define TYPES_WITH_CHUNK   (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_BATCH) | TYPE(RAFT_RELAY) | TYPE(RAFT_CHECK))
+#define TYPES_WITH_CHUNK \
+    (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_BATCH) | TYPE(RAFT_RELAY) | TYPE(RAFT_CHECK) | TYPE(RAFT_LEASES))
+#define TYPES_OF_LEASES (TYPE(RAFT_LEASES) | TYPE(RAFT_LEASES_REPLY))
 #define TYPES_OF_REVISIONS \
     (TYPE(RAFT_SEQUENCE) | TYPE(RAFT_SEQUENCE_REPLY) | TYPE(RAFT_READ_REVISION) | TYPE(RAFT_READ_REVISION_REPLY))
 
@@ -49,7 +51,7 @@ static const struct {
     {offsetof(struct raft_message, prev_log_term), TYPE(RAFT_APPEND_ENTRIES)},
     {offsetof(struct raft_message, leader_commit), TYPE(RAFT_APPEND_ENTRIES)},
     {offsetof(struct raft_message, trim_index), TYPE(RAFT_APPEND_ENTRIES)},
-    {offsetof(struct raft_message, cluster_time_us), TYPE(RAFT_APPEND_ENTRIES)},
+    {offsetof(struct raft_message, cluster_time_us), TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_LEASES_REPLY)},
     {offsetof(struct raft_message, sent_us), TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_APPEND_REPLY)},
     {offsetof(struct raft_message, read_round), TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_APPEND_REPLY)},
     {offsetof(struct raft_message, match_index), TYPE(RAFT_APPEND_REPLY)},
@@ -59,8 +61,9 @@ static const struct {
     {offsetof(struct raft_message, vote_promise_us), TYPE(RAFT_APPEND_REPLY)},
     {offsetof(struct raft_message, disk_age_us), TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_APPEND_REPLY)},
     {offsetof(struct raft_message, read_id),
-     TYPE(RAFT_READ_INDEX) | TYPE(RAFT_READ_INDEX_REPLY) | TYPES_OF_REVISIONS | TYPE(RAFT_RELAY)},
-    {offsetof(struct raft_message, read_index), TYPE(RAFT_READ_INDEX_REPLY) | TYPE(RAFT_READ_REVISION_REPLY)},
+     TYPE(RAFT_READ_INDEX) | TYPE(RAFT_READ_INDEX_REPLY) | TYPES_OF_REVISIONS | TYPE(RAFT_RELAY) | TYPES_OF_LEASES},
+    {offsetof(struct raft_message, read_index),
+     TYPE(RAFT_READ_INDEX_REPLY) | TYPE(RAFT_READ_REVISION_REPLY) | TYPE(RAFT_LEASES_REPLY)},
     {offsetof(struct raft_message, group), TYPE(RAFT_SEQUENCE) | TYPE(RAFT_SEQUENCE_REPLY)},
     {offsetof(struct raft_message, group_term), TYPE(RAFT_SEQUENCE) | TYPE(RAFT_SEQUENCE_REPLY)},
     {offsetof(struct raft_message, writes), TYPE(RAFT_SEQUENCE)},
@@ -76,7 +79,7 @@ static const struct {
     (TYPE(RAFT_REQUEST_PRE_VOTE) | TYPE(RAFT_PRE_VOTE_REPLY) | TYPE(RAFT_REQUEST_VOTE) | TYPE(RAFT_VOTE_REPLY) | \
      TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_APPEND_REPLY) | TYPE(RAFT_READ_INDEX) | TYPE(RAFT_READ_INDEX_REPLY) | \
      TYPE(RAFT_TIMEOUT_NOW) | TYPES_OF_SNAPSHOTS | TYPE(RAFT_FORWARD) | TYPE(RAFT_FORWARD_REFUSED) |             \
-     TYPE(RAFT_MEMBERS) | TYPE(RAFT_MEMBERS_REPLY) | TYPES_OF_REVISIONS | TYPES_WITH_CHUNK)
+     TYPE(RAFT_MEMBERS) | TYPE(RAFT_MEMBERS_REPLY) | TYPES_OF_REVISIONS | TYPES_WITH_CHUNK | TYPES_OF_LEASES)
 #define TYPES_WITH_ENTRIES                                                                              \
     (TYPE(RAFT_APPEND_ENTRIES) | TYPE(RAFT_FORWARD) | TYPE(RAFT_FORWARD_REFUSED) | TYPE(RAFT_MEMBERS) | \
      TYPE(RAFT_MEMBERS_REPLY))
@@ -162,7 +165,7 @@ enum err raft_message_decode(struct view in, struct raft_message *out)
     if (m.term > TERM_MAX || (format == MESSAGE_FORMAT && m.rights_index == 0)) {
         return ERR_MALFORMED;
     }
-    if (format == 0 || type > RAFT_CHECK || (TYPE(type) & TYPES_KNOWN) == 0) {
+    if (format == 0 || type > RAFT_LEASES_REPLY || (TYPE(type) & TYPES_KNOWN) == 0) {
         return ERR_MALFORMED;
     }
     if ((flags & ~(unsigned)FLAGS_ALL) != 0) {

@@ -233,6 +233,8 @@ static void received_old(struct raft *r, const struct raft_message *m)
     case RAFT_BATCH:
     case RAFT_RELAY:
     case RAFT_CHECK:
+    case RAFT_LEASES:
+    case RAFT_LEASES_REPLY:
         break;
     }
 }
@@ -304,6 +306,8 @@ static void received(struct raft *r, const struct raft_message *m, struct raft_e
     case RAFT_BATCH:
     case RAFT_RELAY:
     case RAFT_CHECK:
+    case RAFT_LEASES:
+    case RAFT_LEASES_REPLY:
         break; /* handled by the raft actors, not by the core */
     }
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 Leases on three real nodes: no lease ends early, measured by our own clock from before the request was sent;
-a change of leaders lengthens leases by the leaderless time and no more; a leader that was frozen ends nothing
+a change of leaders lengthens leases by the leaderless time and one grace; a leader that was frozen ends nothing
 that was kept alive elsewhere (trap 53). Lateness is asserted loosely: machines may be slow.
 """
 import queue
@@ -198,6 +198,18 @@ class Lease(e2e.ClusterTest):
         self.assertEqual([a.TTL for a in answers], [100, 200, 0, 100, 200] * 20)
         self.assertEqual(list(own.keepalives([], metadata=[("hasleader", "true")])), [])
 
+    def test_every_node_knows_an_answered_keepalive(self):
+        nodes = self.leases()
+        granted = [own.grant(100).ID for own in nodes]
+        e2e.wait_until(lambda: nodes[0].time_to_live(granted[-1]).TTL <= 97, "two seconds of the leases pass")
+        for own, other, lease in zip(nodes, nodes[1:] + nodes[:1], granted):
+            sent = time.monotonic()
+            own.keepalive(lease)
+            for asked in nodes:
+                self.assertGreaterEqual(asked.time_to_live(lease).TTL, 99 - (time.monotonic() - sent))
+            other.revoke(lease)
+            self.assertEqual(own.keepalive(lease)[0].TTL, 0)
+
     def test_leases_are_listed_by_their_end(self):
         own = self.leases()[0]
         granted = [own.grant(ttl).ID for ttl in (900, 700, 800)]
@@ -243,27 +255,25 @@ class Failures(unittest.TestCase):
         self.cluster.check_logs()
         self.cluster.stop()
 
-    def test_a_killed_leader_ends_no_lease_early_and_restarts_none(self):
+    def test_a_killed_leader_ends_no_lease_early_and_keeps_renewals(self):
         leader = self.cluster.leader()
         others = [node for node in self.cluster if node is not leader]
         own = Leases(others[0])
         sent_short = time.monotonic()
         short = own.grant(5).ID
         own.client.put("killed/short", b"v", lease=short)
-        sent_long = time.monotonic()
         long = own.grant(1000).ID
         e2e.wait_until(lambda: own.time_to_live(long).TTL <= 996, "three seconds of the lease pass")
-        own.grant(1000)  # an entry with the leader's time, which the next leader knows too
-        before = own.time_to_live(long).TTL
+        sent_long = time.monotonic()
+        own.keepalive(long)
         killed = time.monotonic()
         leader.kill9()
         until_ok(lambda: own.client.put("killed/probe", b"v", timeout_s=5), "a node leads again")
         leads = time.monotonic()
-        # The remaining time goes on: etcd would start again with 1000 s.
         left = own.time_to_live(long).TTL
         now = time.monotonic()
         self.assertGreaterEqual(left, 1000 - (now - sent_long) - 1)
-        self.assertLessEqual(left, before + 1)
+        self.assertLessEqual(left, 999)
         while own.client.range("killed/short").count > 0:
             self.assertLess(time.monotonic(), sent_short + 5 + (leads - killed) + LATE_S)
             time.sleep(0.01)
@@ -344,13 +354,13 @@ class Failures(unittest.TestCase):
 
     def test_a_restart_of_all_keeps_leases(self):
         own = Leases(self.cluster["n1"])
-        sent = time.monotonic()
         lease = own.grant(500).ID
         for name in ("b", "a"):
             own.client.put("restart/" + name, b"v", lease=lease)
-        e2e.wait_until(lambda: own.time_to_live(lease).TTL <= 488, "some of the lease passes",
+        e2e.wait_until(lambda: own.time_to_live(lease).TTL <= 496, "some of the lease passes",
                        every_s=0.2)
-        before = own.time_to_live(lease).TTL
+        sent = time.monotonic()
+        own.keepalive(lease)
         for node in self.cluster:
             node.kill9()
         for node in self.cluster:
@@ -361,8 +371,6 @@ class Failures(unittest.TestCase):
             now = time.monotonic()
             self.assertEqual(list(info.keys), [b"restart/a", b"restart/b"])
             self.assertGreaterEqual(info.TTL, 500 - (now - sent) - 1)
-            # The time enters the log every five seconds, so about as much of it is lost.
-            self.assertLessEqual(info.TTL, before + 5 + 4)
         own = Leases(self.cluster["n2"])
         own.revoke(lease)
         self.assertEqual(self.cluster["n3"].client.prefix("restart/").count, 0)

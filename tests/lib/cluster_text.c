@@ -97,6 +97,8 @@ static const char *type_text(enum raft_message_type type)
     case RAFT_BATCH:
     case RAFT_RELAY:
     case RAFT_CHECK:
+    case RAFT_LEASES:
+    case RAFT_LEASES_REPLY:
         return "read_revision_reply";
     }
     return "?";
@@ -170,6 +172,8 @@ void cluster_print_message(struct buffer *out, const struct raft_message *m)
     case RAFT_BATCH:
     case RAFT_RELAY:
     case RAFT_CHECK:
+    case RAFT_LEASES:
+    case RAFT_LEASES_REPLY:
         break;
     }
 }

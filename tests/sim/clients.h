@@ -23,6 +23,7 @@ struct client_load {
     bool keepers;                                                     /* each client keeps a lease */
     uint32_t serializable_of_100, past_of_100, all_of_100;            /* of reads */
     size_t value_bytes_max;
+    bool brief_leases;    /* the TTL is one second, except for keepers */
     bool single_groups;   /* no two-phase commits */
     size_t only_reads_on; /* the clients of this node, from 1, do not write; 0: none */
     uint32_t resting;     /* a bit for each node whose clients send nothing */

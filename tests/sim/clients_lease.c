@@ -33,13 +33,23 @@ static void ask_keepalive(struct asking *a, const int64_t *ids, size_t count)
     buffer_free(&bytes);
 }
 
+static void ask_renewal(struct asking *a, int64_t id)
+{
+    buffer_u64(&a->bytes, (uint64_t)id);
+    a->op.kind = HISTORY_RENEW;
+    a->op.lease = id;
+    a->query = (struct query){.kind = QUERY_LEASE_RENEW, .body = view_of(a->bytes.data, a->bytes.size)};
+}
+
 void draw_lease(struct drawer *d, struct asking *a)
 {
     int64_t id = drawn_lease(d);
     uint64_t kind = drawn(d, 0, 19);
     if (id == 0 || kind < 3) {
         bool known = id != 0 && drawn(d, 0, 4) == 0; /* the node refuses it if the lease exists */
-        ask_grant(a, known ? id : new_lease(d), (int64_t)drawn(d, 1, 4));
+        ask_grant(a, known ? id : new_lease(d), (int64_t)drawn(d, 1, d->load->brief_leases ? 1 : 4));
+    } else if (kind < 9) {
+        ask_renewal(a, id);
     } else if (kind < 12) {
         int64_t ids[4];
         size_t count = (size_t)drawn(d, 1, 4);
@@ -98,6 +108,8 @@ void keeper_ask(struct keeper *k, struct drawer *d, struct asking *a)
         k->lease = new_lease(d);
         k->ttl_s = (int64_t)drawn(d, 1, 3);
         ask_grant(a, k->lease, k->ttl_s);
+    } else if (k->needs_log) {
+        ask_keepalive(a, &k->lease, 1);
     } else if (k->state == KEEPER_KEEPS && drawn(d, 0, 2) == 0) {
         k->acquiring = true;
         a->op.acquires = true;
@@ -107,13 +119,14 @@ void keeper_ask(struct keeper *k, struct drawer *d, struct asking *a)
         a->op.guard = k->lock;
         ask_guarded(a, k->lock, view_of(key, model_key_text(at, key, sizeof(key))), drawn_value(d, value), 0);
     } else {
-        ask_keepalive(a, &k->lease, 1);
+        ask_renewal(a, k->lease);
     }
 }
 
 void keeper_answer(struct keeper *k, const struct history_op *op, const struct result *result)
 {
     bool known = result != NULL && result->error == OK;
+    k->needs_log = known && op->kind == HISTORY_RENEW && !result->succeeded;
     if (!known) {
         /* The outcome of the request is not known. A keepalive may be sent again. After a grant or an acquisition
          * the keeper starts again with a new lease. */
@@ -138,6 +151,9 @@ uint64_t keeper_pause_us(const struct keeper *k, struct drawer *d)
     uint64_t ttl_us = (uint64_t)(k->ttl_s > 0 ? k->ttl_s : 1) * SECOND_US;
     if (k->state == KEEPER_NONE) {
         return drawn(d, 0, SECOND_US);
+    }
+    if (k->needs_log) {
+        return 0;
     }
     if (drawn(d, 0, 19) == 0) {
         return drawn(d, ttl_us, 3 * ttl_us);

@@ -67,6 +67,7 @@ struct keeper {
     int64_t lease, ttl_s;
     int64_t lock; /* HOLDS: the revision of the lock */
     bool acquiring;
+    bool needs_log; /* its keepalive has not succeeded as a read */
 };
 
 /* The next request of the keeper. */

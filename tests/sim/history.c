@@ -14,7 +14,7 @@
 void history_fail(struct history *h, const struct history_op *op, const char *format, ...)
 {
     static const char *const kinds[] = {"put",   "delete",   "get", "get all", "members",
-                                        "write", "txn read", "ttl", "leases"};
+                                        "write", "txn read", "ttl", "leases",  "renew"};
     char text[CHECKS_TEXT_MAX];
     int used =
         snprintf(text, sizeof(text),
@@ -79,6 +79,7 @@ size_t history_ask(struct history *h, const struct history_op *op, uint64_t now_
     asked->floor_compact = h->floor_compact;
     asked->floor_lock = h->floor_lock;
     asked->deleted = -1;
+    history_ask_leases(h, asked);
     map_put(&h->by_request, op->origin, op->request_id, h->count);
     return h->count++;
 }
@@ -192,6 +193,7 @@ static void judge_read(struct history *h, struct history_op *op, const struct re
         break;
     case HISTORY_TTL:
     case HISTORY_LEASES:
+    case HISTORY_RENEW:
         history_judge_leases(h, op, result);
         break;
     case HISTORY_PUT:

@@ -22,7 +22,7 @@
  * HISTORY_LOCK_KEY is the key of a lock.
  *
  * Leases (history_leases.c). A lease must not end before its TTL has passed in true time, counted from the request of
- * its last committed renewal. This holds for clocks that drift and nodes that do not run for a while. Time without a
+ * its last committed or answered renewal. This holds for clocks that drift and nodes that do not run for a while. Time without a
  * leader only makes a lease longer (trap 53). A write that checks the revision of a lock must fail if another client
  * had been told before that it holds the lock (trap 54).
  *
@@ -44,12 +44,14 @@ enum history_kind {
     HISTORY_TXN_READ,
     HISTORY_TTL,
     HISTORY_LEASES,
+    HISTORY_RENEW, /* a keepalive as a read */
 };
 
 #define HISTORY_SHARED_FIRST 10
 #define HISTORY_SHARED_COUNT 8
 #define HISTORY_LOCK_KEY     20
 #define HISTORY_DRIFT_PARTS  100000 /* parts of a million; no clock is faster or slower by more */
+#define HISTORY_PROMISE_US   1500000
 #define HISTORY_IDS_MAX      16
 enum history_outcome {
     HISTORY_PENDING,
@@ -76,7 +78,8 @@ struct history_op {
     bool compacts;
     bool renews;           /* renews leases: its answer does not have the newest revision of a partitioned cluster */
     bool want_keys;        /* ttl */
-    int64_t lease;         /* ttl */
+    int64_t lease;         /* ttl, renew */
+    uint64_t promised_us;  /* ttl: that of the lease in the model when this was sent */
     struct bytes body;     /* txn read: owned */
     bool acquires;         /* puts the lock key if no client holds the lock */
     int64_t guard;         /* the revision of the lock that this write checks; 0: none */
@@ -106,6 +109,8 @@ struct history {
     size_t id_count;              /* ever */
     uint64_t value_last;
     uint64_t txns, leases_granted, leases_expired, guarded, guarded_refused; /* committed */
+    uint64_t promises; /* keepalives that were answered without the log, HISTORY_PROMISE_US after the last one there */
+    uint64_t late_us_max; /* the longest true time for which a lease has outlived its TTL */
     uint64_t done, not_done, unknown, undecided;
 };
 
@@ -134,6 +139,8 @@ void history_judge(struct history *h);
 /* ---- between the files of the history ----------------------------------------------------------- */
 
 void history_fail(struct history *h, const struct history_op *op, const char *format, ...) PRINTF_LIKE(3, 4);
+/* The request is being sent. */
+void history_ask_leases(struct history *h, struct history_op *op);
 /* Check an answer about leases. */
 void history_judge_leases(struct history *h, const struct history_op *op, const struct result *result);
 /* A write succeeded. Check it against the holders of the lock. */

@@ -13,7 +13,7 @@
  * committed. So true time between request and commit is at least the TTL on the fastest clock. The simulator sees the
  * expiry only when a node first applies it, which makes the check more lenient but never wrong.
  */
-static void check_not_early(struct history *h, const struct model_lease *l, uint64_t now_us)
+static void check_not_early(struct history *h, const struct model_lease *l)
 {
     uint64_t *at = map_get(&h->by_request, l->renewed_origin, l->renewed_request);
     if (at == NULL) {
@@ -22,11 +22,15 @@ static void check_not_early(struct history *h, const struct model_lease *l, uint
     const struct history_op *renewal = &h->ops[*at];
     uint64_t ttl_us = (uint64_t)l->ttl_s * SECOND_US;
     uint64_t least_us = ttl_us - ttl_us * HISTORY_DRIFT_PARTS / (1000000 + HISTORY_DRIFT_PARTS) - 1000;
-    if (now_us - renewal->invoke_us < least_us) {
+    uint64_t renewed_us = MAX(l->promised_us, renewal->invoke_us);
+    if (l->expired_us < renewed_us + least_us) {
         history_fail(h, renewal,
-                     "lease %" PRIx64 " of %" PRId64 " s has expired %" PRIu64 " us after this renewal was asked for",
-                     (uint64_t)l->id, l->ttl_s, now_us - renewal->invoke_us);
+                     "lease %" PRIx64 " of %" PRId64 " s has expired %" PRId64
+                     " us after its last renewal was asked for",
+                     (uint64_t)l->id, l->ttl_s, (int64_t)l->expired_us - (int64_t)renewed_us);
     }
+    uint64_t due_us = MAX(l->asked_us, renewed_us) + ttl_us;
+    h->late_us_max = MAX(l->expired_us - MIN(due_us, l->expired_us), h->late_us_max);
 }
 
 void history_lease_ended(struct history *h, const struct entry *e, uint64_t now_us)
@@ -37,13 +41,17 @@ void history_lease_ended(struct history *h, const struct entry *e, uint64_t now_
     command_peek(e->data, &op, &key_size);
     h->txns += op == COMMAND_TXN;
     h->leases_granted += op == COMMAND_LEASE_GRANT;
-    if (op != COMMAND_LEASE_EXPIRE) {
+    if (op != COMMAND_LEASE_EXPIRE && op != COMMAND_LEASE_GRANT && op != COMMAND_LEASE_KEEPALIVE) {
         return;
     }
     for (size_t i = 0; i < m->lease_count; i++) {
+        if (m->leases[i].renewed_index == e->index) {
+            m->leases[i].logged_us = now_us;
+        }
         if (m->leases[i].ended_index == e->index) {
             h->leases_expired++;
-            check_not_early(h, &m->leases[i], now_us);
+            m->leases[i].expired_us = now_us;
+            check_not_early(h, &m->leases[i]);
         }
     }
 }
@@ -60,6 +68,47 @@ static bool lived_throughout(const struct history_op *op, const struct model_lea
 static bool lived_at_all(const struct history_op *op, const struct model_lease *l)
 {
     return l->ended_index == 0 || l->ended_index > op->floor_index;
+}
+
+void history_ask_leases(struct history *h, struct history_op *op)
+{
+    struct model_lease *l = op->lease != 0 ? model_lease_alive(&h->checks->model, op->lease) : NULL;
+    if (l != NULL) {
+        op->promised_us = l->promised_us;
+        l->asked_us = op->kind == HISTORY_RENEW ? op->invoke_us : l->asked_us;
+    }
+}
+
+/* If the id was granted again meanwhile, the promise is taken to be about the newest lease that fits. */
+static void judge_renewal(struct history *h, const struct history_op *op, const struct result *result)
+{
+    const struct model *m = &h->checks->model;
+    struct model_lease *renewed = NULL;
+    bool must_live = false;
+    for (size_t i = 0; i < m->lease_count; i++) {
+        struct model_lease *l = &m->leases[i];
+        if (l->id == op->lease) {
+            renewed = lived_at_all(op, l) && l->ttl_s == result->leases[0].ttl_s ? l : renewed;
+            must_live = must_live || lived_throughout(op, l);
+        }
+    }
+    if (result->leases[0].ttl_s == 0 ? must_live : renewed == NULL) {
+        history_fail(h, op, "is wrong about whether lease %" PRIx64 " has ended", (uint64_t)op->lease);
+    } else if (renewed != NULL && result->succeeded) {
+        h->promises += op->invoke_us > renewed->logged_us + HISTORY_PROMISE_US;
+        renewed->promised_us = MAX(op->invoke_us, renewed->promised_us);
+        if (renewed->expired) {
+            check_not_early(h, renewed);
+        }
+    }
+}
+
+/* The answer is rounded down, and the fastest clock may have counted. */
+static bool forgets_promise(const struct history_op *op, const struct lease_info *info)
+{
+    uint64_t passed_us = (op->return_us - op->promised_us) * (1000000 + HISTORY_DRIFT_PARTS) / 1000000 + 1000;
+    return op->promised_us != 0 && info->ttl_s >= 0 &&
+           (uint64_t)(info->ttl_s + 1) * SECOND_US + passed_us < (uint64_t)info->granted_ttl_s * SECOND_US;
 }
 
 static void judge_ttl(struct history *h, const struct history_op *op, const struct result *result)
@@ -82,6 +131,9 @@ static void judge_ttl(struct history *h, const struct history_op *op, const stru
         history_fail(h, op, "says of lease %" PRIx64 ": %" PRId64 " of %" PRId64 " s left, but it %s",
                      (uint64_t)op->lease, info->ttl_s, info->granted_ttl_s,
                      must_live ? "has not ended" : "has no such TTL, or has ended");
+    }
+    if (forgets_promise(op, info)) {
+        history_fail(h, op, "gives lease %" PRIx64 " less time than an answered keepalive", (uint64_t)op->lease);
     }
     if (info->ttl_s < 0 || !op->want_keys) {
         return;
@@ -141,6 +193,8 @@ void history_judge_leases(struct history *h, const struct history_op *op, const 
 {
     if (op->kind == HISTORY_TTL) {
         judge_ttl(h, op, result);
+    } else if (op->kind == HISTORY_RENEW) {
+        judge_renewal(h, op, result);
     } else {
         judge_list(h, op, result);
     }

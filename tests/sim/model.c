@@ -2,6 +2,7 @@
 /* model.c: see model.h. It is written from the documentation of the store, and shares no code with src/kv. */
 #include "model.h"
 
+#include "feature.h"
 #include "command.h"
 
 #include <stdio.h>
@@ -64,6 +65,19 @@ uint64_t model_checksum(const struct entry *e)
     return mixed * 31 + (uint64_t)e->type;
 }
 
+static void follow_leaders(struct model *m, const struct entry *e)
+{
+    if (m->gives_grace && m->leases_alive > 0 && e->term > m->entries[m->count - 1].term) {
+        m->taking_over = true;
+    }
+    if (e->type == ENTRY_CONFIG) {
+        struct configuration members;
+        if (configuration_decode(e->data, &members) == OK && members.feature_level >= FEATURE_LEVEL_0_3) {
+            m->gives_grace = true;
+        }
+    }
+}
+
 bool model_committed(struct model *m, const struct entry *e, bool *is_new, char why[MODEL_TEXT_MAX])
 {
     uint64_t checksum = model_checksum(e);
@@ -88,6 +102,7 @@ bool model_committed(struct model *m, const struct entry *e, bool *is_new, char 
         (void)snprintf(why, MODEL_TEXT_MAX, "the term falls at committed index %" PRIu64, e->index);
         return false;
     }
+    follow_leaders(m, e);
     char *answer = NULL;
     if (e->type == ENTRY_COMMAND) {
         struct buffer text = {0};

@@ -61,9 +61,14 @@ struct model_event {
 struct model_lease {
     int64_t id, ttl_s;
     uint64_t deadline_us;
+    uint64_t grace_us;                        /* new leaders have added it to the deadline */
     uint64_t granted_index, ended_index;      /* 0: it has not ended */
     bool expired;                             /* ended by an expiry */
+    uint64_t expired_us;                      /* ... at this true time. Set by history_leases.c */
     uint64_t renewed_origin, renewed_request; /* the client that requested the last renewal, or the grant */
+    /* Set by history_leases.c: when the last keepalive was sent as a read, and the last one that succeeded in that way. */
+    uint64_t asked_us, promised_us;
+    uint64_t renewed_index, logged_us; /* of the last renewal in the log; history_leases.c sets the true time */
 };
 
 /* A two-phase commit that this group has decided or aborted. */
@@ -89,6 +94,8 @@ struct model {
     int64_t revision;
     int64_t compact_revision; /* of the newest committed compaction */
     uint64_t cluster_time_us;
+    bool gives_grace;           /* the feature level allows keepalives that are not in the log */
+    bool taking_over;           /* the term has begun with leases, and has no stamp yet */
     uint64_t map_version;       /* of the partition map; 0: none */
     struct partition_map first; /* the first one, which says which keys group 0 serves */
     int64_t prepared;           /* the number of the PREPARE that holds the group; 0: it is free */

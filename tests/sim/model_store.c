@@ -125,8 +125,23 @@ struct model_lease *model_lease_alive(const struct model *m, int64_t id)
 static void renew(struct model *m, struct model_lease *l, const struct entry *e)
 {
     l->deadline_us = m->cluster_time_us + (uint64_t)l->ttl_s * SECOND_US;
-    l->renewed_origin = e->origin;
-    l->renewed_request = e->request_id;
+    l->grace_us = 0;
+    l->renewed_index = e->index;
+    if (e->request_id != 0) {
+        l->renewed_origin = e->origin;
+        l->renewed_request = e->request_id;
+    }
+}
+
+/* A new leader gives each lease the time since its last renewal in the log, but at most a third of its TTL and a second. */
+static void take_over(struct model *m)
+{
+    for (size_t i = 0; i < m->lease_count; i++) {
+        struct model_lease *l = &m->leases[i];
+        uint64_t ttl_us = (uint64_t)l->ttl_s * SECOND_US;
+        l->grace_us = MIN(m->cluster_time_us + ttl_us - l->deadline_us, MIN(ttl_us / 3 + SECOND_US, ttl_us));
+    }
+    m->taking_over = false;
 }
 
 static void grant(struct model *m, const struct command *c, const struct entry *e, struct buffer *answer)
@@ -192,7 +207,7 @@ static void revoke(struct model *m, const struct command *c, const struct entry 
 static void expire(struct model *m, const struct command *c, const struct entry *e)
 {
     struct model_lease *l = model_lease_alive(m, c->lease_id);
-    if (l != NULL && l->deadline_us == c->deadline_us && l->deadline_us <= m->cluster_time_us) {
+    if (l != NULL && l->deadline_us == c->deadline_us && l->deadline_us + l->grace_us <= m->cluster_time_us) {
         l->expired = true;
         lease_end(m, l, e->index);
     }
@@ -291,7 +306,8 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
                    c.op == COMMAND_CLOCK;
     bool leaders = c.op == COMMAND_LEASE_EXPIRE || c.op == COMMAND_CLOCK || c.op == COMMAND_TIME;
     bool anybodys = (at && c.op == COMMAND_LEASE_EXPIRE) || c.op == COMMAND_COMPACT || c.op == COMMAND_MAP ||
-                    c.op == COMMAND_BOUND || c.op == COMMAND_LEADER;
+                    c.op == COMMAND_BOUND || c.op == COMMAND_LEADER ||
+                    (c.op == COMMAND_LEASE_KEEPALIVE && m->gives_grace);
     if ((e->request_id == 0) != leaders && !anybodys) {
         return false;
     }
@@ -305,6 +321,9 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
     }
     if (stamped && c.cluster_time_us > m->cluster_time_us) {
         m->cluster_time_us = c.cluster_time_us;
+    }
+    if (stamped && m->taking_over) {
+        take_over(m);
     }
     switch (c.op) {
     case COMMAND_PUT:

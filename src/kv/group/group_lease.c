@@ -217,8 +217,7 @@ static bool may_end(const struct kv *kv, const struct two_phase_decide *d, const
     if (lease == NULL || is_switching(kv, &list)) {
         return false;
     }
-    if (named->deadline_us != 0 &&
-        (lease->deadline_us != named->deadline_us || lease->deadline_us > kv->cluster_time_us)) {
+    if (named->deadline_us != 0 && !lease_has_run_out(kv, lease, named->deadline_us)) {
         return false; /* renewed while the groups were being prepared (trap P36) */
     }
     for (size_t i = 0; i < d->participant_count; i++) {

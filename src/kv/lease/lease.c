@@ -7,7 +7,8 @@
  *  3. Revoke and expire end the lease and delete its keys, in key order, in ONE revision. Without keys there is no
  *     revision. (If there are more keys than a revision can number, there are as many revisions as needed. In COMMAND_AT
  *     that needs COMMAND_WIDE. Without it the command is refused, and has no effect.)
- *  4. An expiry has no effect unless the lease has exactly the deadline that the expiry names, and that time has come.
+ *  4. An expiry has no effect unless the lease has exactly the deadline that the expiry names, and its end has come. After a
+ *     takeover (lease.h) the end may be later than the deadline.
  *  5. "Now" is the greatest time stamp of an applied entry. It advances before the entry takes effect.
  *  6. A revoke that names the keys which it may delete is refused if the lease has another one.
  *
@@ -15,6 +16,7 @@
  */
 #include "lease.h"
 
+#include "feature.h"
 #include "kv/write/large_delete.h"
 #include "kv/read/range.h"
 #include "kv/write/write.h"
@@ -25,6 +27,34 @@
 #define SECOND_US       UINT64_C(1000000)
 #define LEASE_TTL_MAX_S INT64_C(9000000000) /* etcd's limit; 9e15 us, so sums stay far from 2^64 */
 #define LEASE_LOOKS_MAX 16384               /* entries of the queue that one kv_leases_take_due may look at: a few ms */
+
+/* ---- takeovers ------------------------------------------------------------------------------------ */
+
+#define TAKEOVER_ROW "takeover"
+
+static void set_takeover(struct kv *kv, uint64_t time_us)
+{
+    kv->leases.takeover_us = time_us;
+    system_put_number(kv, view_of_text(TAKEOVER_ROW), time_us);
+}
+
+void lease_begin_term(struct kv *kv)
+{
+    if (kv->feature_level >= FEATURE_LEVEL_0_3 && kv_lease_count(kv) > 0) {
+        set_takeover(kv, LEASE_TAKEOVER_UNKNOWN);
+        lease_table_untake(&kv->leases); /* expiries that are under way may have no effect now */
+    }
+}
+
+bool kv_leases_await_stamp(const struct kv *kv)
+{
+    return kv->leases.takeover_us == LEASE_TAKEOVER_UNKNOWN;
+}
+
+bool lease_has_run_out(const struct kv *kv, const struct lease *lease, uint64_t deadline_us)
+{
+    return lease->deadline_us == deadline_us && lease_table_end_us(&kv->leases, lease) <= kv->cluster_time_us;
+}
 
 /* ---- entries -------------------------------------------------------------------------------------- */
 
@@ -62,6 +92,8 @@ static void grant(struct kv *kv, const struct command *c, struct result *result,
 static void keepalive(struct kv *kv, const struct command *c, struct result *result)
 {
     size_t count = command_id_count(c);
+    /* A client actor proposes only renewals that the leader has appended, too. They count once. */
+    bool counts = !kv->from_client || kv->feature_level < FEATURE_LEVEL_0_3;
     for (size_t i = 0; i < count; i++) {
         struct lease_info info = {.id = command_id_at(c, i)};
         struct lease *lease = lease_table_find(&kv->leases, info.id);
@@ -69,7 +101,7 @@ static void keepalive(struct kv *kv, const struct command *c, struct result *res
             lease_table_renew(&kv->leases, lease, deadline_of(kv, lease->ttl_s));
             lease_table_mark(&kv->leases, lease);
             info.ttl_s = info.granted_ttl_s = lease->ttl_s;
-            kv->leases_renewed++;
+            kv->leases_renewed += counts ? 1 : 0;
         }
         if (result != NULL) {
             result_add_lease(result, &info);
@@ -192,7 +224,7 @@ static enum err revoke(struct kv *kv, const struct command *c, struct result *re
 static enum err expire(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
 {
     struct lease *lease = lease_table_find(&kv->leases, c->lease_id);
-    if (lease == NULL || lease->deadline_us != c->deadline_us || lease->deadline_us > kv->cluster_time_us) {
+    if (lease == NULL || !lease_has_run_out(kv, lease, c->deadline_us)) {
         return OK; /* no effect: the lease ended, or was renewed after the expiry was proposed */
     }
     return end_alone(kv, c, lease, result, refusal);
@@ -207,6 +239,10 @@ enum err lease_apply(struct kv *kv, const struct command *c, struct result *resu
     if (c->op != COMMAND_LEASE_REVOKE && c->cluster_time_us > kv->cluster_time_us) {
         kv->cluster_time_us = c->cluster_time_us;
     }
+    if (c->op != COMMAND_LEASE_REVOKE && kv_leases_await_stamp(kv)) {
+        set_takeover(kv, kv->cluster_time_us);
+    }
+    kv->open_renewals += c->op == COMMAND_LEASE_KEEPALIVE || c->op == COMMAND_CLOCK ? 1 : 0;
     switch (c->op) {
     case COMMAND_LEASE_GRANT:
         grant(kv, c, result, refusal);
@@ -295,6 +331,22 @@ static int64_t seconds_left(uint64_t deadline_us, uint64_t now_us)
     return deadline_us > now_us ? (int64_t)((deadline_us - now_us - 1) / SECOND_US) : 0;
 }
 
+void lease_answer_renewals(const struct kv *kv, const struct query *q, struct result *result)
+{
+    struct reader ids = {.data = q->body.data, .size = q->body.size};
+    uint64_t now_us = MAX(q->renewed_us, kv->cluster_time_us); /* a new leader may not know all stamps yet */
+    result->succeeded = q->renewed_us != 0;
+    while (ids.size >= sizeof(uint64_t)) {
+        struct lease_info info = {.id = (int64_t)reader_u64(&ids)};
+        const struct lease *lease = lease_table_find(&kv->leases, info.id);
+        if (lease != NULL) {
+            info.ttl_s = info.granted_ttl_s = lease->ttl_s;
+            result->succeeded = result->succeeded && now_us < lease_table_grace_until_us(lease);
+        }
+        result_add_lease(result, &info);
+    }
+}
+
 void lease_time_to_live(const struct kv *kv, const struct query *q, struct result *result)
 {
     const struct lease *lease = lease_table_find(&kv->leases, q->lease);
@@ -311,11 +363,9 @@ void lease_time_to_live(const struct kv *kv, const struct query *q, struct resul
         }
         return;
     }
-    uint64_t now_us = kv->cluster_time_us;
-    if (q->cluster_time_us > now_us) {
-        now_us = q->cluster_time_us;
-    }
-    info.ttl_s = seconds_left(lease->deadline_us, now_us);
+    uint64_t now_us = MAX(MAX(q->cluster_time_us, q->renewed_us), kv->cluster_time_us);
+    uint64_t renewed_us = MAX(q->renewed_us, MIN(kv->leases.takeover_us, now_us));
+    info.ttl_s = seconds_left(lease_table_deadline_us(lease, renewed_us), now_us);
     info.granted_ttl_s = lease->ttl_s;
     result_add_lease(result, &info);
     if (q->names_groups) {
@@ -390,6 +440,10 @@ enum err lease_load(struct kv *kv)
     struct kv_lease *rows = NULL;
     struct kv_lease_key *keys = NULL;
     size_t count = 0;
+    struct view takeover;
+    if (kv_system_get(kv, view_of_text(TAKEOVER_ROW), &takeover) && !system_number(takeover, &kv->leases.takeover_us)) {
+        return ERR_CORRUPT;
+    }
     enum err error = kv_reader_leases(kv->reader, &rows, &count);
     for (size_t i = 0; error == OK && i < count; i++) {
         if (!row_makes_sense(kv, &rows[i])) {

@@ -5,6 +5,11 @@
  * A lease lives until an entry ends it, even beyond its deadline. Until then its keys exist, clients can attach more
  * keys, and a renewal may come first. An expiry names the deadline that its proposer saw. If the lease was renewed
  * before the entry is applied, it has another deadline, and the expiry has no effect on any node (trap 53).
+ *
+ * The *grace* of a lease is a time after each grant or renewal in the log. Within it, a keepalive is answered while only the
+ * leader's memory has it (node/consensus/raft_renewals.h). A change of the leader may lose such a renewal. So the state machine
+ * remembers the *takeover*: the first stamp of the newest term. Each lease counts as renewed at the takeover, or at the end of its
+ * grace if that is earlier. Its deadline stays as it is, so several takeovers together add no more than one grace.
  */
 #ifndef HOLDFAST_KV_LEASE_H
 #define HOLDFAST_KV_LEASE_H
@@ -23,6 +28,11 @@
  */
 MUST_USE enum err lease_apply(struct kv *kv, const struct command *c, struct result *result, enum err *refusal);
 #define LEASE_TIME_MAX (UINT64_C(1) << 62) /* 146,000 years */
+
+/* Call it before the first entry of each term is applied. */
+void lease_begin_term(struct kv *kv);
+/* Whether an expiry that names this deadline ends the lease now. */
+bool lease_has_run_out(const struct kv *kv, const struct lease *lease, uint64_t deadline_us);
 
 /* How many keys of leases a command inside AT can delete, in all groups together. */
 uint64_t lease_keys_max(const struct kv *kv, bool wide);
@@ -43,6 +53,8 @@ MUST_USE enum err lease_load(struct kv *kv);
 void lease_seal(struct kv *kv, struct kv_batch *batch);
 /* Appends the logical state of all leases, in an order that all nodes share. */
 void lease_hash(const struct kv *kv, struct buffer *out);
+/* Answers QUERY_LEASE_RENEW. */
+void lease_answer_renewals(const struct kv *kv, const struct query *q, struct result *result);
 /* Answers QUERY_LEASE_TTL. */
 void lease_time_to_live(const struct kv *kv, const struct query *q, struct result *result);
 

@@ -28,6 +28,33 @@ static uint64_t hash_of_key(const struct hash_link *link)
     return ((const struct lease_key *)link)->hash;
 }
 
+/* ---- grace ------------------------------------------------------------------------------------------- */
+
+#define SECOND_US UINT64_C(1000000)
+
+/* etcd's clients renew after a third of the TTL, and look twice a second whether it is time. */
+static uint64_t grace_us(uint64_t ttl_us)
+{
+    return MIN(ttl_us / 3 + SECOND_US, MIN(ttl_us, LEASE_GRACE_MAX_US));
+}
+
+uint64_t lease_table_grace_until_us(const struct lease *lease)
+{
+    uint64_t ttl_us = (uint64_t)lease->ttl_s * SECOND_US;
+    return lease->deadline_us - MIN(ttl_us - grace_us(ttl_us), lease->deadline_us);
+}
+
+uint64_t lease_table_deadline_us(const struct lease *lease, uint64_t renewed_us)
+{
+    uint64_t from_us = MIN(renewed_us, lease_table_grace_until_us(lease));
+    return from_us == 0 ? lease->deadline_us : MAX(from_us + (uint64_t)lease->ttl_s * SECOND_US, lease->deadline_us);
+}
+
+uint64_t lease_table_end_us(const struct lease_table *t, const struct lease *lease)
+{
+    return lease_table_deadline_us(lease, t->takeover_us);
+}
+
 /* ---- the queue --------------------------------------------------------------------------------------- */
 
 static struct lease *lease_of(struct deadline *due)
@@ -59,12 +86,13 @@ size_t lease_table_take_due(struct lease_table *t, uint64_t time_us, size_t look
     size_t count = 0;
     for (size_t looks = 0; looks < looks_max && count < count_max; looks++) {
         struct deadline *first = deadlines_first(&t->queue);
-        if (first == NULL || first->at_us > time_us) {
+        if (first == NULL || first->at_us > time_us || t->takeover_us == LEASE_TAKEOVER_UNKNOWN) {
             break;
         }
         struct lease *lease = lease_of(first);
-        if (lease->deadline_us > first->at_us) { /* it was renewed since it got its place */
-            deadlines_set(&t->queue, first, lease->deadline_us);
+        uint64_t end_us = lease_table_end_us(t, lease);
+        if (end_us > first->at_us) { /* it was renewed or taken over since it got its place */
+            deadlines_set(&t->queue, first, end_us);
         } else {
             set_taken(t, lease, true);
             out[count++] = lease;
@@ -396,7 +424,7 @@ void lease_table_check(const struct lease_table *t)
     for (size_t i = 0; i < t->leases.count; i++) {
         const struct lease *lease = lease_at(t, i);
         ASSERT(lease->taken == (i >= t->queue.count));
-        ASSERT(lease->due.at_us <= lease->deadline_us);
+        ASSERT(lease->due.at_us <= lease_table_end_us(t, lease));
         ASSERT(lease_table_find(t, lease->id) == lease);
         keys += lease->key_count;
     }

@@ -14,7 +14,7 @@
  * Invariants
  *  1. A lease is either in the queue or *taken*: returned as due, and not yet ended or renewed. Whether a lease is taken
  *     concerns only this node and changes nothing that clients or other nodes can see.
- *  2. The queue's time for a lease is never later than its deadline.
+ *  2. The queue's time for a lease is never later than its end (lease_table_end_us).
  *  3. A key is in the hash exactly if it is in the tree of the one lease that it refers to.
  *  4. `changed` contains every lease whose row in kv.db may differ from the table.
  */
@@ -56,9 +56,12 @@ struct lease_table {
     size_t changed_count, changed_capacity;
     uint64_t changes_digest; /* of the leases that the present entry has marked (kv/digest.h) */
     uint64_t grants_digest;  /* of the ids and TTLs of all leases, in any order */
+    uint64_t takeover_us;    /* see lease.h; 0: none; LEASE_TAKEOVER_UNKNOWN: the term has no stamp yet */
 };
 
-#define LEASES_MAX ((size_t)1 << 24) /* the state machine refuses more (lease.c) */
+#define LEASE_TAKEOVER_UNKNOWN UINT64_MAX
+#define LEASE_GRACE_MAX_US     UINT64_C(30000000)
+#define LEASES_MAX             ((size_t)1 << 24) /* the state machine refuses more (lease.c) */
 
 void lease_table_init(struct lease_table *t);
 void lease_table_free(struct lease_table *t);
@@ -70,6 +73,12 @@ struct lease *lease_table_add(struct lease_table *t, int64_t id, int64_t ttl_s, 
                               uint64_t granted_us);
 /* Sets a later or equal deadline. A taken lease returns to the queue. */
 void lease_table_renew(struct lease_table *t, struct lease *lease, uint64_t deadline_us);
+/* The grace (lease.h) lasts until this cluster time, which is not after the deadline. */
+uint64_t lease_table_grace_until_us(const struct lease *lease);
+/* The deadline, or the later one that the lease has if it was renewed within its grace, at renewed_us at the latest. */
+uint64_t lease_table_deadline_us(const struct lease *lease, uint64_t renewed_us);
+/* From this cluster time on the lease may expire. */
+uint64_t lease_table_end_us(const struct lease_table *t, const struct lease *lease);
 /* Removes the lease and detaches its keys. */
 void lease_table_remove(struct lease_table *t, struct lease **lease);
 /* Marks the lease's row in kv.db as outdated. */
@@ -89,7 +98,7 @@ struct view lease_table_key_outside(const struct lease *lease, const struct key_
 struct view lease_table_any_key_outside(const struct lease_table *t, const struct key_spans *spans);
 
 /*
- * Takes leases out of the queue whose deadline is at or before time_us.
+ * Takes leases out of the queue whose end is at or before time_us. It takes none while the takeover is unknown.
  *
  * looks_max  entries of the queue looked at. A lease with a later deadline than its place says is only moved
  * out        room for count_max; the leases are borrowed as from lease_table_find

@@ -129,6 +129,7 @@ static void run_free(struct kv_read *read)
         txn_read_free(&read->txn);
         break;
     case QUERY_LEASE_TTL:
+    case QUERY_LEASE_RENEW:
         break;
     case QUERY_LEASES:
         mem_free(read->lines);
@@ -197,6 +198,9 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         return read->running;
     case QUERY_LEASE_TTL:
         lease_time_to_live(kv, q, result);
+        return false;
+    case QUERY_LEASE_RENEW:
+        lease_answer_renewals(kv, q, result);
         return false;
     case QUERY_LEASES:
         read->lines = lease_table_lines(&kv->leases);
@@ -284,6 +288,7 @@ static enum err run_step(struct kv *kv, struct kv_read *read, uint64_t *budget, 
         return error;
     }
     case QUERY_LEASE_TTL:
+    case QUERY_LEASE_RENEW:
         break;
     case QUERY_LEASES:
         for (; *budget > 0 && read->line_count > 0; --*budget) {

@@ -37,7 +37,8 @@ static void propose_clock(struct lease_expiry *k, const struct kv *kv, struct ac
     if (stamped_us < k->clock_proposed_us) {
         stamped_us = k->clock_proposed_us;
     }
-    if (kv_lease_count(kv) == 0 || k->cluster_time_us < stamped_us + LEASE_CLOCK_US) {
+    bool first = kv_leases_await_stamp(kv); /* of the term; it is repeated until one is applied */
+    if (kv_lease_count(kv) == 0 || (!first && k->cluster_time_us < stamped_us + LEASE_CLOCK_US)) {
         return;
     }
     const struct command clock = {.op = COMMAND_CLOCK};

@@ -4,12 +4,14 @@
  * client_kv.c. Keepalives are gathered into batches.
  *
  * All keepalives that arrive in one round of the actor, or while a batch is in progress, go into the next batch, for
- * all streams of the actor together. So 100,000 leases cost the log a few entries a second instead of 100,000. Batches
- * start at least KEEPALIVE_PACE_US apart. A single keepalive leaves at once, but without the pace thousands a second
- * would become as many commits, each with one or two keepalives.
+ * all streams of the actor together.
  *
- * In: LeaseKeepAliveRequests of any number of streams. Out: one COMMAND_LEASE_KEEPALIVE at a time, proposed by an
- * internal call. When the batch has been applied on this node, each request is answered on its stream.
+ * In: LeaseKeepAliveRequests of any number of streams. Out: one batch at a time, sent by an internal call. With the reply,
+ * each request is answered on its stream.
+ *
+ * A batch is first sent as QUERY_LEASE_RENEW, which writes nothing before its reply (node/consensus/raft_renewals.h). If that does
+ * not succeed, or the feature level is too low, it is proposed as COMMAND_LEASE_KEEPALIVE. The next batch then starts at least
+ * KEEPALIVE_PACE_US later. Without the pace, thousands of keepalives a second would become as many commits.
  *
  * A batch that was certainly lost is proposed again, like every write. A batch that gets no reply, for example because
  * the connection to the leader broke, is proposed again after a while too: all other keepalives wait for it, and
@@ -57,6 +59,7 @@ struct keepalives {
     struct keepalive *items;  /* a queue: items[first .. first + count - 1] */
     size_t first, count, capacity;
     size_t sent;
+    bool proposed;        /* the current batch goes through the log */
     uint64_t next_at_us;  /* no batch starts before this time */
     uint64_t until_us;    /* the current batch fails at this time */
     uint64_t patience_us; /* time without a reply after which the batch is proposed again */
@@ -219,14 +222,19 @@ static void drop_dead(struct keepalives *k)
     }
 }
 
-static void propose_sent(struct client_actor *a, struct keepalives *k)
+static void send_batch(struct client_actor *a, struct keepalives *k, bool propose)
 {
     struct buffer ids = {0};
     for (size_t i = 0; i < k->sent; i++) {
         buffer_u64(&ids, (uint64_t)k->items[k->first + i].id);
     }
-    const struct command command = {.op = COMMAND_LEASE_KEEPALIVE, .ids = view_of(ids.data, ids.size)};
-    call_propose(a, k->call, &command);
+    k->proposed = propose;
+    if (propose) {
+        k->next_at_us = a->now_us + KEEPALIVE_PACE_US;
+        call_propose(a, k->call, &(struct command){.op = COMMAND_LEASE_KEEPALIVE, .ids = view_of(ids.data, ids.size)});
+    } else {
+        call_query(a, k->call, &(struct query){.kind = QUERY_LEASE_RENEW, .body = view_of(ids.data, ids.size)});
+    }
     buffer_free(&ids);
     call_set_timer(a, k->call, a->now_us + k->patience_us);
 }
@@ -245,11 +253,10 @@ void keepalives_flush(struct client_actor *a)
         call_set_timer(a, k->call, k->next_at_us);
         return;
     }
-    k->next_at_us = a->now_us + KEEPALIVE_PACE_US;
     k->sent = MIN(k->count, KEEPALIVE_BATCH_MAX);
     k->until_us = a->now_us + a->request_timeout_us;
     k->patience_us = a->request_timeout_us / KEEPALIVE_PATIENCES;
-    propose_sent(a, k);
+    send_batch(a, k, a->state.feature_level < FEATURE_LEVEL_0_3);
 }
 
 /* Answers have left the queue: refund their charge. */
@@ -277,6 +284,10 @@ static void batch_reply(struct client_actor *a, struct client_call *call, const 
 {
     struct keepalives *k = call->state;
     struct response_header header = call_header(a, result->revision);
+    if (!k->proposed && !result->succeeded) {
+        send_batch(a, k, true);
+        return;
+    }
     ASSERT(result->lease_count == k->sent);
     for (size_t i = 0; i < result->lease_count; i++) {
         struct keepalive asked = take_first(k);
@@ -294,6 +305,10 @@ static void batch_reply(struct client_actor *a, struct client_call *call, const 
 static void batch_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
     struct keepalives *k = call->state;
+    if (!k->proposed && error != ERR_TIMEOUT) { /* for example, this node lags too far for reads */
+        send_batch(a, k, true);
+        return;
+    }
     if (error == ERR_TIMEOUT && a->state.leader_id == 0) {
         error = ERR_NO_LEADER;
     }
@@ -324,7 +339,7 @@ static void batch_timer(struct client_actor *a, struct client_call *call)
     if (k->patience_us > k->until_us - a->now_us) {
         k->patience_us = k->until_us - a->now_us;
     }
-    propose_sent(a, k);
+    send_batch(a, k, true);
 }
 
 /* Only a stop of the node ends this call. It ends the streams too. */
@@ -347,6 +362,7 @@ static struct keepalives *keepalives_of(struct client_actor *a)
     if (a->keepalives->call == NULL && !a->stopping) {
         a->keepalives->call = call_create_internal(a, &batch_ops);
         a->keepalives->call->state = a->keepalives;
+        a->keepalives->call->uncounted = true;
     }
     return a->keepalives;
 }

@@ -15,7 +15,7 @@ struct keepalives;
 /* A new lease id: random and positive (63 bits). It is very unlikely to exist already. */
 int64_t client_lease_id(struct client_actor *a);
 
-/* At the end of the actor's round: propose the keepalives that were gathered, unless a batch is in progress. */
+/* At the end of the actor's round: send the keepalives that were gathered, unless a batch is in progress. */
 void keepalives_flush(struct client_actor *a);
 /* `k` may be NULL. */
 void keepalives_free(struct keepalives *k);

@@ -106,6 +106,10 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     case RAFT_READ_REVISION_REPLY:
         raft_revisions_received(a, message, now_us);
         return;
+    case RAFT_LEASES:
+    case RAFT_LEASES_REPLY:
+        raft_renewals_received(a, message);
+        return;
     case RAFT_CHECK:
         raft_checks_received(a, message);
         return;
@@ -439,6 +443,7 @@ static void round_once(struct raft_actor *a, uint64_t now_us)
     raft_proposals_flush(a, now_us);
     duties_step(a, ROUND_AFTER_PROPOSALS, NULL, now_us);
     raft_proposals_flush_leader_only(a, now_us);
+    raft_renewals_flush(a, now_us);
     raft_members_flush(a, &status, now_us);
     if (a->duties != NULL) {
         duties_at(a, ROUND_AFTER_MEMBERS, &status, now_us);
@@ -531,6 +536,7 @@ static void destroy(void *self)
     proposal_queue_free(&a->proposals);
     proposal_queue_free(&a->leader_only);
     raft_reads_free(a);
+    raft_renewals_free(&a->renewals);
     raft_revisions_free(a);
     raft_checks_free(&a->checks);
     duties_free(&a->duties);

@@ -68,6 +68,10 @@ static void note_proposed(struct raft_actor *a, uint64_t term, size_t count)
 enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint64_t now_us)
 {
     uint64_t stamp_us = raft_stamp_us(a->core, now_us);
+    enum err error = raft_renewals_append(a, stamp_us, now_us);
+    if (error != OK) {
+        return error;
+    }
     for (size_t i = 0; i < block->count; i++) {
         command_stamp(entries_data(block, i), block->items[i].data.size, stamp_us);
     }

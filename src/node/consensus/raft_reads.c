@@ -52,6 +52,7 @@ static void join(struct raft_actor *a, struct read_request *request, uint64_t no
         refuse(a, request, ERR_OVERLOAD);
         return;
     }
+    raft_renewals_ask(a, request);
     uint64_t number = batch_of_read(a, now_us);
     struct read_batch *batch = a->batch_count > 0 ? &a->batches[a->batch_count - 1] : NULL;
     if (batch == NULL || batch->number != number) {
@@ -99,6 +100,11 @@ static void pass_on(struct raft_actor *a, struct read_request *request, uint64_t
         return;
     }
     request->read_index = index;
+    if (!raft_renewals_complete(a, request, status)) {
+        request->max_staleness_us = 0;
+        ACTOR_SEND(actor_self(), request);
+        return;
+    }
     if (request->query != NULL && revision != 0) {
         request->query->at_revision = revision;
         request->query->may_be_later = true;
@@ -160,7 +166,9 @@ void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answ
         }
         for (size_t k = 0; k < batch->count; k++) {
             a->read_bytes -= read_size(batch->requests[k]);
+            uint64_t request_id = batch->requests[k]->request_id;
             answer_read(a, batch->requests[k], answer, revision, &status);
+            raft_renewals_forget(a, request_id);
         }
         mem_free(batch->requests);
         memmove(batch, batch + 1, (a->batch_count - i - 1) * sizeof(*batch));
@@ -179,6 +187,7 @@ void raft_reads_begin_again(struct raft_actor *a, uint64_t now_us)
     a->known_as_of_us = 0;
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < old[i].count; k++) {
+            raft_renewals_forget(a, old[i].requests[k]->request_id);
             join(a, old[i].requests[k], now_us);
         }
         mem_free(old[i].requests);
@@ -194,6 +203,7 @@ void raft_reads_expire(struct raft_actor *a, uint64_t now_us)
         for (size_t k = 0; k < batch->count; k++) {
             if (batch->requests[k]->deadline_us < now_us) {
                 a->reads_slow++;
+                raft_renewals_forget(a, batch->requests[k]->request_id);
                 a->read_bytes -= read_size(batch->requests[k]);
                 MSG_FREE(batch->requests[k]);
             } else {

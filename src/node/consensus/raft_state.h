@@ -9,6 +9,7 @@
  *   raft_output.c     carries out what the core asks for
  *   raft_proposals.c  clients' commands: queued, appended, forwarded to the leader, or refused
  *   raft_reads.c      linearizable reads, and reads of bounded staleness
+ *   raft_renewals.c   keepalives that are answered before the log has them
  *   raft_revisions.c  partitioned cluster: revisions for the writes and reads of this group
  *   raft_snapshots.c  sends and receives snapshots
  *   raft_checks.c     compares the state with that of the other members; raft_repair.c replaces a damaged table
@@ -31,6 +32,7 @@
 #include "raft_checks.h"
 #include "raft_members.h"
 #include "raft_peers.h"
+#include "raft_renewals.h"
 #include "raft_revisions.h"
 #include "raft_snapshots.h"
 #include "request_outcome.h"
@@ -114,6 +116,7 @@ struct raft_actor {
         uint64_t per_second;
     } rate; /* of committed entries */
 
+    struct raft_renewals renewals;
     uint64_t lease_count; /* as apply last reported */
     /* The cluster time that apply was last told, and when. */
     struct {

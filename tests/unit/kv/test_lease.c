@@ -583,10 +583,98 @@ static void a_query_with_spans_gets_only_a_key_outside_of_them(void)
     fixture_end(&f);
 }
 
+/* ---- renewals that the log lacks ------------------------------------------------------------------- */
+
+static bool may_answer(struct fixture *f, int64_t id, uint64_t stamp_us)
+{
+    struct buffer ids = {0};
+    buffer_u64(&ids, (uint64_t)id);
+    const struct query q = {.kind = QUERY_LEASE_RENEW, .body = view_of(ids.data, ids.size), .renewed_us = stamp_us};
+    struct result *result = fixture_query(f, &q);
+    CU_ASSERT_EQUAL_FATAL(result->lease_count, 1);
+    CU_ASSERT_EQUAL(result->leases[0].ttl_s > 0, lease_exists(f->kv, id));
+    bool succeeded = result->succeeded;
+    result_free(&result);
+    buffer_free(&ids);
+    return succeeded;
+}
+
+/* Trap 53. */
+static void only_the_grace_spares_the_log(void)
+{
+    static const uint64_t ttl_and_grace_s[][2] = {{1, 1}, {3, 2}, {60, 21}, {3600, 30}};
+    struct fixture f;
+    fixture_start(&f);
+    for (size_t i = 0; i < ARRAY_COUNT(ttl_and_grace_s); i++) {
+        int64_t ttl_s = (int64_t)ttl_and_grace_s[i][0];
+        uint64_t until_us = (5 + ttl_and_grace_s[i][1]) * SECOND_US;
+        granted(&f, ttl_s, ttl_s, 5 * SECOND_US);
+        CU_ASSERT_TRUE(may_answer(&f, ttl_s, until_us - 1));
+        CU_ASSERT_FALSE(may_answer(&f, ttl_s, until_us));
+        CU_ASSERT_FALSE(may_answer(&f, ttl_s, 0));
+    }
+    CU_ASSERT_TRUE(may_answer(&f, 77, SECOND_US));
+    clock_to(&f, 7 * SECOND_US);
+    CU_ASSERT_FALSE(may_answer(&f, 3, 6 * SECOND_US));
+    fixture_end(&f);
+}
+
+/* Trap 53. The expiries may come from the former leader, through its multi actor. */
+static void takeovers_add_one_grace_at_most(void)
+{
+    struct fixture f;
+    fixture_start(&f);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_3);
+    granted(&f, 7, 60, 0);
+    f.term++;
+    clock_to(&f, 10 * SECOND_US);
+    fixture_flush(&f);
+    fixture_close(&f);
+    fixture_open(&f);
+    CU_ASSERT_EQUAL(ttl_of(&f, 7, 20 * SECOND_US), 49);
+    for (uint64_t time_s = 60; time_s <= 81; time_s++) {
+        expired(&f, 7, 60 * SECOND_US, time_s * SECOND_US);
+        CU_ASSERT_EQUAL(lease_exists(f.kv, 7), time_s < 81);
+        f.term++;
+    }
+    fixture_end(&f);
+}
+
+static void older_clusters_give_no_grace(void)
+{
+    struct fixture f;
+    fixture_start(&f);
+    fixture_agree_on_partitions(&f);
+    granted(&f, 7, 60, 0);
+    f.term++;
+    expired(&f, 7, 60 * SECOND_US, 60 * SECOND_US);
+    CU_ASSERT_FALSE(lease_exists(f.kv, 7));
+    CU_ASSERT_EQUAL(kv_system_changes(f.kv), 0);
+    fixture_end(&f);
+}
+
+static void renewals_alone_reach_the_file_later(void)
+{
+    struct fixture f;
+    fixture_start(&f);
+    kv_set_batch_age(f.kv, 1000);
+    for (int64_t id = 1; id <= 100; id++) {
+        granted(&f, id, 60, 0);
+    }
+    fixture_flush(&f);
+    kept_alive(&f, 1, SECOND_US);
+    CU_ASSERT_EQUAL(kv_seal_deadline_us(f.kv), 25000);
+    fixture_put(&f, "k", "v");
+    CU_ASSERT_EQUAL(kv_seal_deadline_us(f.kv), 1000);
+    fixture_end(&f);
+}
+
 SUITE("kv: leases", TEST(grants_and_their_refusals), TEST(a_revoked_lease_takes_its_keys_in_one_revision),
       TEST(puts_attach_move_and_detach), TEST(time_is_the_greatest_stamp), TEST(time_to_live),
       TEST(a_keepalive_is_a_batch), TEST(an_expiry_ends_the_lease_it_names),
       TEST(an_expiry_of_an_older_renewal_is_void), TEST(nothing_ends_by_time_alone),
       TEST(leases_are_listed_by_their_end), TEST(a_list_is_of_one_moment), TEST(a_restart_brings_leases_back),
-      TEST(the_hash_covers_leases), TEST(rows_that_make_no_sense_are_corruption),
-      TEST(a_very_large_lease_needs_a_wide_command), TEST(a_query_with_spans_gets_only_a_key_outside_of_them))
+      TEST(the_hash_covers_leases), TEST(only_the_grace_spares_the_log), TEST(takeovers_add_one_grace_at_most),
+      TEST(older_clusters_give_no_grace), TEST(renewals_alone_reach_the_file_later),
+      TEST(rows_that_make_no_sense_are_corruption), TEST(a_very_large_lease_needs_a_wide_command),
+      TEST(a_query_with_spans_gets_only_a_key_outside_of_them))

@@ -28,7 +28,9 @@ static const enum raft_message_type types[] = {RAFT_REQUEST_PRE_VOTE,
                                                RAFT_READ_REVISION_REPLY,
                                                RAFT_BATCH,
                                                RAFT_RELAY,
-                                               RAFT_CHECK};
+                                               RAFT_CHECK,
+                                               RAFT_LEASES,
+                                               RAFT_LEASES_REPLY};
 
 static struct entries *two_entries(void)
 {
@@ -136,6 +138,16 @@ static struct raft_message full(enum raft_message_type type)
     case RAFT_CHECK:
         m.chunk = bytes_copy(view_of_text("lines"));
         break;
+    case RAFT_LEASES:
+        m.read_id = 56;
+        m.renews = true;
+        m.chunk = bytes_copy(view_of_text("12345678"));
+        break;
+    case RAFT_LEASES_REPLY:
+        m.read_id = 57;
+        m.read_index = 58;
+        m.cluster_time_us = 59;
+        break;
     case RAFT_RELAY:
         m.read_id = 7;
         m.offset = 8;
@@ -234,8 +246,8 @@ static bool is_encoded_as(const struct raft_message *m, uint8_t format, size_t s
 /* Older nodes read exactly these formats and sizes. A message in which a new field is 0 must keep them. */
 static void a_new_field_does_not_change_older_formats(void)
 {
-    static const size_t sizes[] = {43, 27, 43, 27, 91, 91, 35, 43, 35, 27, 28,
-                                   71, 51, 27, 27, 59, 59, 35, 51, 31, 55, 31}; /* as in `types` */
+    static const size_t sizes[] = {43, 27, 43, 27, 91, 91, 35, 43, 35, 27, 28, 71,
+                                   51, 27, 27, 59, 59, 35, 51, 31, 55, 31, 39, 51}; /* as in `types` */
     _Static_assert(ARRAY_COUNT(sizes) == ARRAY_COUNT(types), "each type has its size");
     for (size_t i = 0; i < ARRAY_COUNT(types); i++) {
         CU_ASSERT_TRUE(is_encoded_as(&(struct raft_message){.type = types[i]}, 1, sizes[i]));

@@ -426,9 +426,40 @@ static void malformed_questions_end_the_stream(void)
     fixture_end(&f);
 }
 
+/* Trap 53. The read succeeds, does not succeed, and is refused. */
+static void only_a_read_that_succeeds_spares_the_log(void)
+{
+    static const int64_t ids[] = {3, 5, 7};
+    struct fixture f;
+    fixture_start(&f, (struct fixture_options){0});
+    struct client_state *state = MSG_NEW(struct client_state, CLIENT_STATE, NULL);
+    state->leader_id = 20;
+    state->feature_level = FEATURE_LEVEL_0_3;
+    state->member_id = 20;
+    ACTOR_SEND(f.client, state);
+    struct link l = link_open(&f);
+    int32_t stream = stream_open(&l);
+    for (size_t i = 0; i < ARRAY_COUNT(ids); i++) {
+        ask(&l, stream, (uint8_t)ids[i]);
+        struct result *r = result_create();
+        r->revision = 9;
+        r->succeeded = i == 0;
+        r->error = i == 2 ? ERR_TOO_FAR_BEHIND : OK;
+        result_add_lease(r, &(struct lease_info){.id = ids[i], .ttl_s = ids[i]});
+        reply_result(&f, take_read_id(&f.raft, RAFT_READ), r);
+        if (i > 0) {
+            const struct batch b = take_batch(&f);
+            answer_batch(&f, &b);
+        }
+        expect_answers(&l, stream, ids, i + 1);
+    }
+    link_close(&l);
+    fixture_end(&f);
+}
+
 SUITE("node: Lease at the client port", TEST(ids_are_drawn), TEST(revokes_and_look_ups),
-      TEST(keepalives_are_gathered_over_streams), TEST(a_half_closed_stream_ends_after_its_answers),
-      TEST(a_closed_stream_leaves_the_others_alone),
+      TEST(only_a_read_that_succeeds_spares_the_log), TEST(keepalives_are_gathered_over_streams),
+      TEST(a_half_closed_stream_ends_after_its_answers), TEST(a_closed_stream_leaves_the_others_alone),
       TEST(a_lost_batch_is_proposed_again_and_a_refused_one_ends_its_streams), TEST(an_overdue_batch_is_proposed_again),
       TEST(without_a_leader_a_keepalive_ends), TEST(questions_are_charged_until_their_answers_are_taken),
       TEST(malformed_questions_end_the_stream))

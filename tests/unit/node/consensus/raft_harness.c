@@ -405,6 +405,8 @@ static void harness_answer(struct raft_harness *h, struct harness_other *o, cons
     case RAFT_READ_REVISION_REPLY:
     case RAFT_BATCH:
     case RAFT_RELAY:
+    case RAFT_LEASES:
+    case RAFT_LEASES_REPLY:
         harness_keep_revision(h, m);
         break;
     case RAFT_CHECK:
