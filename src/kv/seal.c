@@ -19,9 +19,10 @@
 #define TIDY_KEYS 1
 #endif
 
-/* Renewals may change every page of the table of leases. So a batch that has nothing else waits longer in a larger table. */
+#define RENEWALS_MANY             100 /* changed leases in a batch */
 #define RENEWALS_AGE_PER_LEASE_US UINT64_C(250)
 #define RENEWALS_AGE_MAX_US       UINT64_C(10000000)
+#define RENEWALS_MIXED_AGE_MAX_US UINT64_C(3000000) /* the batch has other entries, too */
 
 static size_t open_bytes(const struct kv *kv)
 {
@@ -47,21 +48,29 @@ bool kv_should_seal(const struct kv *kv, uint64_t now_us)
            now_us >= kv_seal_deadline_us(kv);
 }
 
+/* Many renewals change pages all over the table of leases. So their batch waits longer if that table is large. */
+static uint64_t renewals_age_us(const struct kv *kv)
+{
+    if (!kv->age_adapts || kv->open_renewals == 0 || kv->leases.changed_count < RENEWALS_MANY) {
+        return 0;
+    }
+    uint64_t most_us = kv->open_renewals == kv->open_entries ? RENEWALS_AGE_MAX_US : RENEWALS_MIXED_AGE_MAX_US;
+    return MIN(kv->leases.leases.count * RENEWALS_AGE_PER_LEASE_US, most_us);
+}
+
 uint64_t kv_seal_deadline_us(const struct kv *kv)
 {
     if (kv->open_entries == 0 || kv->sealed_number != 0 || kv_has_work(kv)) {
         return UINT64_MAX;
     }
-    uint64_t age_us = kv->limits.batch_age_us;
-    if (kv->open_renewals == kv->open_entries) {
-        age_us = MAX(MIN(kv->leases.leases.count * RENEWALS_AGE_PER_LEASE_US, RENEWALS_AGE_MAX_US), age_us);
-    }
+    uint64_t age_us = MAX(renewals_age_us(kv), kv->limits.batch_age_us);
     return age_us < UINT64_MAX - kv->open_since_us ? kv->open_since_us + age_us : UINT64_MAX;
 }
 
 void kv_set_batch_age(struct kv *kv, uint64_t age_us)
 {
     kv->limits.batch_age_us = age_us;
+    kv->age_adapts = true;
 }
 
 void kv_set_batch_changes(struct kv *kv, uint64_t changes_max, uint64_t misses_max)

@@ -80,6 +80,7 @@ struct kv {
     uint64_t next_number;
     uint64_t sealed_number;
     bool sealed_beside_overlay; /* the sealed batch changes rows of `current` that are not in the overlay */
+    bool age_adapts;            /* kv_set_batch_age was called, so the operator has set no age */
     size_t sealed_bytes;        /* size of the sealed batch's encoding, which the flush actor holds */
     int64_t sealed_revision;    /* revision as of the newest sealed batch */
     int64_t committed_revision; /* kv.db holds every change up to here */

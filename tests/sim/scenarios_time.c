@@ -128,7 +128,7 @@ static void leases_end_on_time(struct cluster *c)
         (void)last_promise(c);
         stage_wait(c, leases_are, 0, 15000, "all leases end");
     }
-    stage_expect(c, c->history.late_us_max < 500000, "leases end on time while the leader stays");
+    stage_expect(c, c->history.late_us_max < 600000, "leases end on time while the leader stays");
     c->load.resting = 0;
 }
 

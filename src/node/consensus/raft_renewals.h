@@ -21,7 +21,7 @@
 #include "base/id_map.h"
 #include "node/message.h"
 
-#define RENEWALS_WAIT_US UINT64_C(100000)
+#define RENEWALS_WAIT_US UINT64_C(200000)
 #define RENEWALS_HURRY   ((size_t)8192)  /* so many are appended at once */
 #define RENEWALS_MAX     ((size_t)65536) /* noted and not committed; further keepalives wait for the log */
 

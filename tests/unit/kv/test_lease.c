@@ -653,19 +653,21 @@ static void older_clusters_give_no_grace(void)
     fixture_end(&f);
 }
 
-static void renewals_alone_reach_the_file_later(void)
+static void many_renewals_reach_the_file_later(void)
 {
     struct fixture f;
     fixture_start(&f);
     kv_set_batch_age(f.kv, 1000);
-    for (int64_t id = 1; id <= 100; id++) {
+    for (int64_t id = 1; id <= 16000; id++) {
         granted(&f, id, 60, 0);
     }
     fixture_flush(&f);
-    kept_alive(&f, 1, SECOND_US);
-    CU_ASSERT_EQUAL(kv_seal_deadline_us(f.kv), 25000);
+    for (int64_t id = 1; id <= 100; id++) {
+        kept_alive(&f, id, SECOND_US);
+        CU_ASSERT_EQUAL(kv_seal_deadline_us(f.kv), id < 100 ? 1000 : 4 * SECOND_US);
+    }
     fixture_put(&f, "k", "v");
-    CU_ASSERT_EQUAL(kv_seal_deadline_us(f.kv), 1000);
+    CU_ASSERT_EQUAL(kv_seal_deadline_us(f.kv), 3 * SECOND_US);
     fixture_end(&f);
 }
 
@@ -675,6 +677,6 @@ SUITE("kv: leases", TEST(grants_and_their_refusals), TEST(a_revoked_lease_takes_
       TEST(an_expiry_of_an_older_renewal_is_void), TEST(nothing_ends_by_time_alone),
       TEST(leases_are_listed_by_their_end), TEST(a_list_is_of_one_moment), TEST(a_restart_brings_leases_back),
       TEST(the_hash_covers_leases), TEST(only_the_grace_spares_the_log), TEST(takeovers_add_one_grace_at_most),
-      TEST(older_clusters_give_no_grace), TEST(renewals_alone_reach_the_file_later),
+      TEST(older_clusters_give_no_grace), TEST(many_renewals_reach_the_file_later),
       TEST(rows_that_make_no_sense_are_corruption), TEST(a_very_large_lease_needs_a_wide_command),
       TEST(a_query_with_spans_gets_only_a_key_outside_of_them))
