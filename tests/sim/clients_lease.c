@@ -37,6 +37,7 @@ static void ask_renewal(struct asking *a, int64_t id)
 {
     buffer_u64(&a->bytes, (uint64_t)id);
     a->op.kind = HISTORY_RENEW;
+    a->op.renews = true;
     a->op.lease = id;
     a->query = (struct query){.kind = QUERY_LEASE_RENEW, .body = view_of(a->bytes.data, a->bytes.size)};
 }

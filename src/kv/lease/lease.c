@@ -335,6 +335,7 @@ void lease_answer_renewals(const struct kv *kv, const struct query *q, struct re
 {
     struct reader ids = {.data = q->body.data, .size = q->body.size};
     uint64_t now_us = MAX(q->renewed_us, kv->cluster_time_us); /* a new leader may not know all stamps yet */
+    result->revision = kv->revision;
     result->succeeded = q->renewed_us != 0;
     while (ids.size >= sizeof(uint64_t)) {
         struct lease_info info = {.id = (int64_t)reader_u64(&ids)};

@@ -112,11 +112,10 @@ void raft_output_send(struct raft_actor *a, const struct raft_status *status)
         send_apply(a);
     }
     for (size_t i = 0; i < out->read_count; i++) {
-        if (a->revisions.on) { /* then only the sequencer begins rounds of ReadIndex */
+        if (a->revisions.on) { /* then only the sequencer and keepalives begin rounds of ReadIndex */
             duty_sequencer_round(a, &out->reads[i]);
-        } else {
-            raft_reads_answer(a, &out->reads[i], 0);
         }
+        raft_reads_answer(a, &out->reads[i], 0);
     }
     raft_revisions_committed(a, status);
     raft_snapshots_wanted(&a->snapshots);

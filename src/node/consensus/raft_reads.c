@@ -31,14 +31,24 @@ static void refuse(struct raft_actor *a, struct read_request *request, enum err 
 }
 
 /* A read begins. Returns the batch that it waits for. */
-static uint64_t batch_of_read(struct raft_actor *a, uint64_t now_us)
+static uint64_t batch_of_read(struct raft_actor *a, bool sequenced, uint64_t now_us)
 {
-    if (a->revisions.on) {
+    if (sequenced) {
         return read_points_join(&a->revisions.points);
     }
     struct raft_event event = {.type = RAFT_EVENT_READ, .now_us = now_us};
     raft_actor_step(a, &event);
     return event.read.batch;
+}
+
+static struct read_batch *last_batch(const struct raft_actor *a, bool sequenced)
+{
+    for (size_t i = a->batch_count; i > 0; i--) {
+        if (a->batches[i - 1].sequenced == sequenced) {
+            return &a->batches[i - 1];
+        }
+    }
+    return NULL;
 }
 
 static void join(struct raft_actor *a, struct read_request *request, uint64_t now_us)
@@ -53,8 +63,11 @@ static void join(struct raft_actor *a, struct read_request *request, uint64_t no
         return;
     }
     raft_renewals_ask(a, request);
-    uint64_t number = batch_of_read(a, now_us);
-    struct read_batch *batch = a->batch_count > 0 ? &a->batches[a->batch_count - 1] : NULL;
+    /* Keepalives need no revision, and the sequencer would cost them another round trip. */
+    bool renews = request->query != NULL && request->query->kind == QUERY_LEASE_RENEW && a->to.group == GROUP_DEFAULT;
+    bool sequenced = a->revisions.on && !renews;
+    uint64_t number = batch_of_read(a, sequenced, now_us);
+    struct read_batch *batch = last_batch(a, sequenced);
     if (batch == NULL || batch->number != number) {
         ASSERT(batch == NULL || batch->number < number);
         ARRAY_RESERVE(a->batches, a->batch_capacity, a->batch_count + 1);
@@ -62,6 +75,7 @@ static void join(struct raft_actor *a, struct read_request *request, uint64_t no
         batch = &a->batches[a->batch_count++];
         memset(batch, 0, sizeof(*batch));
         batch->number = number;
+        batch->sequenced = sequenced;
     }
     ARRAY_RESERVE(batch->requests, batch->capacity, batch->count + 1);
     batch->requests[batch->count++] = request;
@@ -154,14 +168,17 @@ void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answ
 {
     struct raft_status status;
     raft_status(a->core, &status);
-    if (answer->error == OK && answer->as_of_us > a->known_as_of_us) {
+    bool sequenced = revision != 0;
+    if (a->revisions.on && !sequenced) {
+        revision = MAX(a->revisions.applied_revision, INT64_C(1)); /* apply sends a read without a revision back */
+    } else if (answer->error == OK && answer->as_of_us > a->known_as_of_us) {
         a->known_as_of_us = answer->as_of_us;
         a->known_index = answer->index;
         a->known_revision = revision;
     }
     for (size_t i = 0; i < a->batch_count; i++) {
         struct read_batch *batch = &a->batches[i];
-        if (batch->number != answer->batch) {
+        if (batch->number != answer->batch || batch->sequenced != sequenced) {
             continue;
         }
         for (size_t k = 0; k < batch->count; k++) {

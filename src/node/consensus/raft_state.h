@@ -42,6 +42,7 @@
 /* Reads that wait for one batch of the core. */
 struct read_batch {
     uint64_t number;
+    bool sequenced; /* it waits for a revision instead, and has its number from read_points_join */
     struct read_request **requests;
     size_t count, capacity;
 };
@@ -91,7 +92,7 @@ struct raft_actor {
      * that time. */
     uint64_t moving_term, moving_until_us;
 
-    struct read_batch *batches; /* in ascending order of their numbers */
+    struct read_batch *batches; /* each of the two kinds in ascending order of their numbers */
     size_t batch_count, batch_capacity;
     uint64_t read_bytes;         /* size of the reads in all batches */
     struct read_request **stale; /* reads of bounded staleness that came since the last flush */
@@ -258,7 +259,7 @@ void raft_reads_take(struct raft_actor *a, struct read_request *request, uint64_
 /* Call it before the core's flush, with the same time. Answers reads of bounded staleness for which known_index is
  * fresh enough, and adds the others to the batch. */
 void raft_reads_flush(struct raft_actor *a, uint64_t now_us);
-/* revision: to read at, in a partitioned cluster; else 0 */
+/* revision: to read at, for a sequenced batch; 0: the core answers */
 void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answer, int64_t revision);
 /* Drop reads whose deadline has passed; their clients have been told. Their batches stay, maybe empty, until the core
  * answers. */
