@@ -9,6 +9,7 @@
  *   raft_output.c     carries out what the core asks for
  *   raft_proposals.c  clients' commands: queued, appended, forwarded to the leader, or refused
  *   raft_reads.c      linearizable reads, and reads of bounded staleness
+ *   raft_renewals.c   keepalives that are answered before the log has them
  *   raft_revisions.c  partitioned cluster: revisions for the writes and reads of this group
  *   raft_snapshots.c  sends and receives snapshots
  *   raft_checks.c     compares the state with that of the other members; raft_repair.c replaces a damaged table
@@ -31,6 +32,7 @@
 #include "raft_checks.h"
 #include "raft_members.h"
 #include "raft_peers.h"
+#include "raft_renewals.h"
 #include "raft_revisions.h"
 #include "raft_snapshots.h"
 #include "request_outcome.h"
@@ -40,6 +42,7 @@
 /* Reads that wait for one batch of the core. */
 struct read_batch {
     uint64_t number;
+    bool sequenced; /* it waits for a revision instead, and has its number from read_points_join */
     struct read_request **requests;
     size_t count, capacity;
 };
@@ -89,7 +92,7 @@ struct raft_actor {
      * that time. */
     uint64_t moving_term, moving_until_us;
 
-    struct read_batch *batches; /* in ascending order of their numbers */
+    struct read_batch *batches; /* each of the two kinds in ascending order of their numbers */
     size_t batch_count, batch_capacity;
     uint64_t read_bytes;         /* size of the reads in all batches */
     struct read_request **stale; /* reads of bounded staleness that came since the last flush */
@@ -114,6 +117,7 @@ struct raft_actor {
         uint64_t per_second;
     } rate; /* of committed entries */
 
+    struct raft_renewals renewals;
     uint64_t lease_count; /* as apply last reported */
     /* The cluster time that apply was last told, and when. */
     struct {
@@ -255,7 +259,7 @@ void raft_reads_take(struct raft_actor *a, struct read_request *request, uint64_
 /* Call it before the core's flush, with the same time. Answers reads of bounded staleness for which known_index is
  * fresh enough, and adds the others to the batch. */
 void raft_reads_flush(struct raft_actor *a, uint64_t now_us);
-/* revision: to read at, in a partitioned cluster; else 0 */
+/* revision: to read at, for a sequenced batch; 0: the core answers */
 void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answer, int64_t revision);
 /* Drop reads whose deadline has passed; their clients have been told. Their batches stay, maybe empty, until the core
  * answers. */
