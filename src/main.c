@@ -12,9 +12,11 @@
 #include "net/peer_wire.h"
 #include "net/socket.h"
 #include "net/tls.h"
+#include "net/tls_sessions.h"
 #include "node/client/access/sessions.h"
 #include "node/client/client_connection.h"
 #include "node/client/client_lease.h"
+#include "node/consensus/raft_renewals.h"
 #include "node/groups/batcher_actor.h"
 #include "node/groups/groups_actor.h"
 #include "node/relay/relay_actor.h"
@@ -89,6 +91,8 @@ static uint64_t apply_limits(struct config *config, struct limits *limits)
         .shared_threads = GROUP_ROLES + 6, /* and those of groups, relay, multi, password, audit and certificates */
         .watch_changes_bytes = WATCH_CHANGES_BYTES_MAX,
         .keepalive_bytes = KEEPALIVES_WAITING_MAX * KEEPALIVE_WAITING_BYTES,
+        .renewal_bytes = RENEWALS_MAX * sizeof(struct renewal),
+        .tls_session_bytes = config->client_tls.mode != TLS_OFF ? TLS_SESSIONS_MAX * TLS_SESSION_BYTES : 0,
         .access_bytes = (uint64_t)config->client_threads * SESSIONS_MAX * sizeof(struct client_session) +
                         PASSWORD_JOBS_MAX * sizeof(struct password_job) + AUDIT_BYTES_MAX,
     };
