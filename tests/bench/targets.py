@@ -52,7 +52,8 @@ PARTITIONED = {"groups": Partitioned("put", "put", {"keys": FEW_KEYS, "at_once":
 ONE_KEY = (("linearizable read", (10, 10), 3.7), ("put", (1, 1), 2), ("put", (10, 10), 3.6))
 RATE, PROCESSOR, BYTES, MEDIAN = "per second", "processor us", "bytes to the disk", "median us"
 KEEPALIVE_RATE, KEEPALIVE_BYTES_MOST = 2000, 1000
-HANDSHAKES = ("full", "resumed")
+HANDSHAKES = {f"{how} TLS handshake, {name}": (how, curve)
+              for name, curve in (("X25519", "X25519"), ("P-384", "secp384r1")) for how in ("full", "resumed")}
 COLD_S = 12  # an idle node of holdfast has emptied its caches by then
 
 
@@ -120,9 +121,11 @@ def lists(system: bench.System, _: argparse.Namespace) -> Figures:
 
 def handshakes(kind: type[bench.System], options: argparse.Namespace) -> Figures:
     with tls.running(kind.name, bench.Etcd.program) as cluster:
-        for how in HANDSHAKES:
-            said = tls.handshakes(cluster.leader(), cluster.root.context(), how, math.ceil(options.seconds / 3))
-            yield f"{how} TLS handshake, {PROCESSOR}", said[f"{how} handshakes: processor us"]
+        for name, (how, curve) in HANDSHAKES.items():
+            context = cluster.root.context()
+            context.set_ecdh_curve(curve)
+            said = tls.handshakes(cluster.leader(), context, how, math.ceil(options.seconds / 3))
+            yield f"{name}, {PROCESSOR}", said[f"{how} handshakes: processor us"]
 
 
 def tables(run: Comparison) -> list[str]:
@@ -140,7 +143,7 @@ def tables(run: Comparison) -> list[str]:
         "processor us, beside etcd": [
             *(beside_etcd(row.name, PROCESSOR, most=row.processor_most) for row in WRITES.values()),
             *(beside_etcd(name, PROCESSOR) for name, _ in small), beside_etcd("keepalive", PROCESSOR),
-            *(beside_etcd(f"{how} TLS handshake", PROCESSOR, most=1) for how in HANDSHAKES)],
+            *(beside_etcd(name, PROCESSOR, most=1) for name in HANDSHAKES)],
         "bytes to the disk, beside etcd": [
             *(beside_etcd(row.name, BYTES, most=row.bytes_most) for row in WRITES.values()),
             ["keepalive", *map(number, renewal), "", f"under {KEEPALIVE_BYTES_MOST:,} B",
