@@ -71,8 +71,10 @@ struct actor_ops {
     /* Frees the private struct. actor_destroy calls it after the last handler has returned; in the simulator, so does
      * the crash of a node. */
     void (*destroy)(void *self);
-    /* Threads that this actor sends to are woken when it has handled its batch, and again after its flush. Then they
-     * get many messages at once. While the actor waits for a disk, so do its earlier messages, but not those of other senders. Under a high load its own thread also lets its wakers finish (src/actor/throughput.h). */
+    /* Threads that this actor sends to are woken when it has handled its batch, and again after its flush. On a shared thread
+     * they are woken when all of its actors have run. Then they get many messages at once. While the thread waits for a disk,
+     * so do its earlier messages, but not those of other senders. Under a high load it also lets its wakers finish
+     * (src/actor/throughput.h). */
     bool wakes_late;
 };
 
@@ -135,6 +137,9 @@ void actor_unwatch(struct actor *self, int fd);
 
 /* Sets the actor's only deadline, an absolute time in the runner's microseconds; UINT64_MAX clears it. */
 void actor_set_deadline(struct actor *self, uint64_t at_us);
+
+/* For an actor with wakes_late: wakes its receivers now, because slow work follows. */
+void actor_wake_receivers(void);
 
 /* Tells the runner that this actor has stopped. No handler is called afterwards, except `flush` at the end of the same
  * group. */
@@ -202,7 +207,8 @@ void actor_stop(struct actor *a);
 void actor_join(struct actor *a);
 
 /* Frees the inbox, queued messages, the private struct and the actor. Call it after actor_join, or if the actor never
- * started, and when all calls that send to the actor have returned (with wakes_late: their rounds). The other actors of its thread go on. */
+ * started, and when all calls that send to the actor have returned (with wakes_late: when the senders are joined).
+ * The other actors of its thread go on. */
 void actor_destroy(struct actor *a);
 
 /* In place of log_set_level, before the first thread starts. Afterwards actor_set_log_level may change the level at any time. */

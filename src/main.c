@@ -209,18 +209,21 @@ static void create_peers(struct daemon *d)
 }
 
 /* With partitions the node runs more groups than one. Their actors share five threads. */
-static void create_groups(struct daemon *d)
+static void create_threads(struct daemon *d)
 {
-    static const char *const names[GROUP_ROLES] = {[GROUP_RAFT] = "raft-groups",
+    static const char *const names[GROUP_ROLES] = {[GROUP_RAFT] = "raft",
                                                    [GROUP_APPLY] = "apply-groups",
                                                    [GROUP_WATCH] = "watch-groups",
                                                    [GROUP_FLUSH] = "flush-groups",
                                                    [GROUP_SNAPSHOT] = "copy-groups"};
-    group_links_init(&d->groups, &d->actors);
-
     for (size_t i = 0; i < GROUP_ROLES; i++) {
         d->actors.threads[i] = actor_thread_create(names[i]);
     }
+}
+
+static void create_groups(struct daemon *d)
+{
+    group_links_init(&d->groups, &d->actors);
     struct file_budget files = {.connections = d->connections,
                                 .connections_max = d->config.client_connections_max,
                                 .spare = d->spare_descriptors,
@@ -259,6 +262,7 @@ static void build(struct daemon *d)
     for (size_t i = 0; i < ARRAY_COUNT(d->actors.scan_turns); i++) {
         d->actors.scan_turns[i] = credits_create(1);
     }
+    create_threads(d);
     node_create_core(&d->config, &d->stores, random_id(), d->boot_id, &d->actors);
     create_peers(d);
     create_clients(d);

@@ -34,6 +34,16 @@
 
 static _Thread_local struct actor *current_actor = NULL;
 static _Thread_local struct thread_trim thread_trim;
+static _Thread_local struct throughput throughput;
+
+/* Actors that have got a message from this thread, but no alert yet (wakes_late). None while the thread sleeps. */
+static _Thread_local struct {
+    struct actor *actors[ACTOR_LATE_WAKES_MAX];
+    size_t count;
+    uint64_t due_us;
+    bool sent_within; /* in this round of a shared thread, one of its actors has sent to another */
+    uint64_t handled; /* messages of this thread's actors with wakes_late */
+} late;
 
 /* ---- clock -------------------------------------------------------------------------------------- */
 
@@ -59,13 +69,9 @@ static char *const *program; /* written before any thread is started */
 /* Held to start a thread, and to start the program again: Linux refuses a new thread while another one is in exec. */
 static pthread_mutex_t launch_lock = PTHREAD_MUTEX_INITIALIZER;
 
-static void wake_receivers(struct actor *a);
-
 static void say_last_words(enum log_level level, const char *consequence, const char *event, const char *detail)
 {
-    if (current_actor != NULL) {
-        wake_receivers(current_actor); /* the logger may have lines to write */
-    }
+    actor_wake_receivers(); /* the logger may have lines to write */
     /* Write directly to stderr, because a line for the logger actor would be lost with it. The reader of stderr may be
      * stuck, and ending the process matters more than the message. So wait only a moment. */
     struct pollfd stderr_room = {.fd = STDERR_FILENO, .events = POLLOUT};
@@ -140,9 +146,7 @@ struct actor *actor_create_on(struct actor_thread *thread, const struct actor_op
 
 static void start_thread(pthread_t *thread, void *(*run)(void *argument), void *argument)
 {
-    if (current_actor != NULL) {
-        throughput_end(&current_actor->throughput); /* the new thread would keep that policy for good */
-    }
+    throughput_end(&throughput); /* the new thread would keep that policy for good */
     /* The new thread inherits the signal mask, so it can never take a signal that main waits for. Signals that the
      * thread's own errors raise must stay unblocked. */
     sigset_t blocked, before;
@@ -205,7 +209,9 @@ void actor_start(struct actor *a)
     prepare(a);
     launch(a);
     if (a->thread != NULL) {
-        actor_thread_wake(a); /* until here it counted as awake, so no message has woken it */
+        struct actor_thread *thread = a->thread;
+        actor_thread_add_wake_up(a); /* until here it counted as awake, so no message has woken it */
+        actor_thread_alert(thread);
     }
 }
 
@@ -216,56 +222,107 @@ static bool stop_was_asked(struct actor *a)
     return atomic_exchange_explicit(&a->stop_asked, true, memory_order_relaxed);
 }
 
-static void alert(struct actor *a)
+/* Ends the sleep of the actor's inbox. True: its shared thread has got a wake-up, and needs actor_thread_alert. */
+static bool alert(struct actor *a)
 {
     if (!inbox_alert(&a->inbox)) {
-        return;
+        return false;
     }
     if (a->on_demand) {
         launch(a);
     }
     if (a->thread == NULL) {
         poller_wake(a->poller);
-    } else {
-        actor_thread_wake(a);
+        return false;
+    }
+    actor_thread_add_wake_up(a);
+    return true;
+}
+
+/* Wakes the actors thread by thread, and overwrites the array. A shared thread first gets all of its wake-ups, so that it runs
+ * these actors in one round. */
+static void wake(struct actor **actors, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (actors[i] == NULL) {
+            continue;
+        }
+        struct actor_thread *thread = actors[i]->thread;
+        bool has_wake_ups = alert(actors[i]);
+        for (size_t k = i + 1; k < count && thread != NULL; k++) {
+            if (actors[k] != NULL && actors[k]->thread == thread) {
+                has_wake_ups = alert(actors[k]) || has_wake_ups;
+                actors[k] = NULL;
+            }
+        }
+        if (has_wake_ups) {
+            actor_thread_alert(thread);
+        }
     }
 }
 
 /* The kernel often runs a woken thread in place of its waker. It would handle one message, sleep, and be woken again. So a
- * sender with wakes_late only notes its receivers. */
+ * sender with wakes_late only notes its receivers on other threads. */
 static void post(struct actor *to, struct msg *m)
 {
-    struct actor *a = current_actor;
+    const struct actor *a = current_actor;
     inbox_add(&to->inbox, m);
-    if (a == NULL || !a->ops->wakes_late || a->to_wake_count == ACTOR_LATE_WAKES_MAX) {
-        alert(to);
+    bool within = a != NULL && a->thread != NULL && to->thread == a->thread;
+    if (a == NULL || !a->ops->wakes_late || within) {
+        late.sent_within = late.sent_within || within;
+        wake(&to, 1);
         return;
     }
-    for (size_t i = 0; i < a->to_wake_count; i++) {
-        if (a->to_wake[i] == to) {
+    for (size_t i = 0; i < late.count; i++) {
+        if (late.actors[i] == to) {
             return;
         }
     }
-    if (a->to_wake_count == 0) {
-        a->wake_by_us = stopwatch_us() + ACTOR_LATE_WAKE_US;
+    if (late.count == 0) {
+        late.due_us = stopwatch_us() + (a->thread == NULL ? ACTOR_LATE_WAKE_US : ACTOR_LATE_WAKE_SHARED_US);
     }
-    a->to_wake[a->to_wake_count++] = to;
-}
-
-static void wake_receivers(struct actor *a)
-{
-    size_t count = a->to_wake_count;
-    a->to_wake_count = 0; /* first: a thread that cannot start leads here again, by actor_fatal */
-    for (size_t i = 0; i < count; i++) {
-        alert(a->to_wake[i]);
+    late.actors[late.count++] = to;
+    if (late.count == ACTOR_LATE_WAKES_MAX) {
+        actor_wake_receivers();
     }
 }
 
-static void wake_receivers_if_due(struct actor *a)
+void actor_wake_receivers(void)
 {
-    if (a->to_wake_count > 0 && stopwatch_us() >= a->wake_by_us) {
-        wake_receivers(a);
+    size_t count = late.count;
+    late.count = 0; /* first: a thread that cannot start leads here again, by actor_fatal */
+    wake(late.actors, count);
+}
+
+static void wake_receivers_if_due(void)
+{
+    if (late.count > 0 && stopwatch_us() >= late.due_us) {
+        actor_wake_receivers();
     }
+}
+
+/* The other actors of a shared thread may have messages for the same receivers. */
+static void wake_receivers_unless_shared(const struct actor *a)
+{
+    if (a->thread == NULL) {
+        actor_wake_receivers();
+    } else {
+        wake_receivers_if_due();
+    }
+}
+
+void actor_end_shared_round(void)
+{
+    if (!late.sent_within) {
+        actor_wake_receivers();
+    }
+    late.sent_within = false;
+}
+
+void actor_prepare_sleep(struct poller *poller, uint64_t now_us)
+{
+    actor_wake_receivers();
+    poller_arm(poller, throughput_adapt(&throughput, late.handled, now_us));
 }
 
 void actor_replace(struct actor *a, const struct actor_ops *ops, void *self)
@@ -390,6 +447,7 @@ static void handle_one(struct actor *a, struct msg *m, uint64_t now_us)
         replacement_carry_out(m, &a->ops, &a->self, now_us);
     } else {
         a->figures.messages++;
+        late.handled += a->ops->wakes_late ? 1 : 0;
         if (m->sent_us != 0) { /* a message may have arrived after this round's time was read */
             histogram_add(&a->figures.wait_us, now_us > m->sent_us ? now_us - m->sent_us : 0, HISTOGRAM_TIMES);
         }
@@ -427,7 +485,7 @@ bool actor_call_messages(struct actor *a, uint64_t now_us)
             return false;
         }
         handle_one(a, m, now_us);
-        wake_receivers_if_due(a);
+        wake_receivers_if_due();
     }
     return true;
 }
@@ -439,7 +497,7 @@ void actor_call_ready(struct actor *a, int event, uint64_t now_us)
     if (watch != NULL && !a->stopped) {
         a->called = true;
         a->ops->ready(a->self, fd, watch->tag, a->poller->events[event].events, now_us);
-        wake_receivers_if_due(a);
+        wake_receivers_if_due();
     }
 }
 
@@ -471,10 +529,10 @@ void actor_call_flush(struct actor *a, uint64_t now_us)
     if (!a->called) {
         return;
     }
-    wake_receivers(a);
+    wake_receivers_unless_shared(a);
     if (a->ops->flush != NULL) {
         a->ops->flush(a->self, stopwatch_us());
-        wake_receivers(a);
+        wake_receivers_unless_shared(a);
     }
     a->figures.rounds++;
     a->figures.busy_us += stopwatch_us() - now_us;
@@ -486,9 +544,7 @@ void actor_call_flush(struct actor *a, uint64_t now_us)
 
 static void sleep_until_something(struct actor *a)
 {
-    if (a->ops->wakes_late) {
-        poller_arm(a->poller, throughput_adapt(&a->throughput, a->figures.messages, a->known_us));
-    }
+    actor_prepare_sleep(a->poller, a->known_us);
     a->parked = inbox_park(&a->inbox);
     if (a->parked == NULL) {
         poller_arm(a->poller, actor_due_us(a));

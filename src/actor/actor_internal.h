@@ -20,8 +20,9 @@
 
 #include <pthread.h>
 
-#define ACTOR_LATE_WAKES_MAX 8   /* further actors are woken at once */
-#define ACTOR_LATE_WAKE_US   200 /* in a longer round, they are woken when the handler returns */
+#define ACTOR_LATE_WAKES_MAX      64   /* so many receivers are woken at once */
+#define ACTOR_LATE_WAKE_US        200  /* after this time, they are woken when the handler returns */
+#define ACTOR_LATE_WAKE_SHARED_US 1000 /* the same on a shared thread, whose round has many actors */
 
 struct actor {
     struct inbox inbox;
@@ -45,12 +46,6 @@ struct actor {
     uint64_t known_us;            /* the latest time that the thread has read; messages are stamped with it */
     struct actor_figures figures; /* all but `queued`; the actor's name is here */
     struct idle_release idle;
-    struct throughput throughput; /* of a thread of its own */
-
-    /* Actors that have got a message in this round, but no alert yet (wakes_late). None between rounds. */
-    struct actor *to_wake[ACTOR_LATE_WAKES_MAX];
-    size_t to_wake_count;
-    uint64_t wake_by_us;
 
     /* Used only by actor_thread.c. */
     struct msg wake_up;              /* in the thread's inbox: this actor has something to do */
@@ -95,13 +90,21 @@ void actor_call_expired(struct actor *a, uint64_t now_us);
 /* Ends the round that began at now_us: flushes if a handler was called, and counts. */
 void actor_call_flush(struct actor *a, uint64_t now_us);
 
+/* All listed actors of a shared thread have run. Wakes their receivers, unless the next round continues their work. */
+void actor_end_shared_round(void);
+
+/* Call it before the thread sleeps. Wakes the receivers, and adapts the thread's policy to its load (throughput.h). */
+void actor_prepare_sleep(struct poller *poller, uint64_t now_us);
+
 /* ---- actors of shared threads (actor_thread.c) -------------------------------------------------- */
 
 void actor_thread_add(struct actor *a, struct actor_thread *t);
 
 /* Tells the thread that the actor has something to do. Only for the caller that found the actor asleep (inbox_push), and
  * for its start. Any thread may call it. */
-void actor_thread_wake(struct actor *a);
+void actor_thread_add_wake_up(struct actor *a);
+/* Must follow one or more of these calls. Wakes the thread if it sleeps. */
+void actor_thread_alert(struct actor_thread *t);
 
 /* Starts the thread unless it runs. Any thread may call it. */
 void actor_thread_launch(struct actor_thread *t);

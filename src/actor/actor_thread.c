@@ -13,7 +13,8 @@
  *   1. Take all wake-ups, and list their actors. Also list those with a ready descriptor or a deadline that has passed.
  *   2. Run one round of each listed actor, as actor.c describes it. An actor whose batch was full is listed again,
  *      behind the others. So a busy actor delays another one by at most a batch.
- *   3. Sleep, if no actor is listed.
+ *   3. Wake the receivers of the actors with wakes_late. If the actors have sent to each other, a later round does that.
+ *   4. Sleep, if no actor is listed.
  * An actor that has nothing to do is in none of these steps.
  *
  * Invariants
@@ -159,6 +160,7 @@ static void let_sleep(struct actor_thread *t, struct actor *a)
 
 static void end_actor(struct actor_thread *t, struct actor *a)
 {
+    actor_wake_receivers(); /* they may be destroyed as soon as this actor is joined */
     deadlines_clear(&t->deadlines, &a->due);
     poller_forget(t->poller, a);
     pthread_mutex_lock(&t->lock);
@@ -217,6 +219,7 @@ static void run_listed(struct actor_thread *t)
         a = next;
     }
     t->poller->event_count = 0; /* each was for a listed actor, or for the thread */
+    actor_end_shared_round();
 }
 
 static void sleep_until_woken(struct actor_thread *t)
@@ -252,6 +255,7 @@ static void *run_thread(void *argument)
         } else if (t->ending) {
             return NULL;
         } else {
+            actor_prepare_sleep(t->poller, now_us);
             sleep_until_woken(t);
         }
     }
@@ -308,10 +312,15 @@ void actor_thread_add(struct actor *a, struct actor_thread *t)
     pthread_mutex_unlock(&t->lock);
 }
 
-void actor_thread_wake(struct actor *a)
+void actor_thread_add_wake_up(struct actor *a)
 {
-    if (inbox_push(&a->thread->inbox, &a->wake_up)) {
-        poller_wake(a->thread->poller);
+    inbox_add(&a->thread->inbox, &a->wake_up);
+}
+
+void actor_thread_alert(struct actor_thread *t)
+{
+    if (inbox_alert(&t->inbox)) {
+        poller_wake(t->poller);
     }
 }
 

@@ -55,12 +55,13 @@ struct actor *group_actor_create(const struct node_actors *actors, enum group_ro
                                  void *self, const char *name)
 {
     char numbered[ACTOR_NAME_MAX + 1];
-    if (actors->group == GROUP_DEFAULT) {
-        return actor_create(ops, self, name);
+    if (actors->group != GROUP_DEFAULT) {
+        (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, name, actors->group);
+        name = numbered;
     }
-    (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, name, actors->group);
-    struct actor_thread *thread = actors->threads[role];
-    return thread == NULL ? actor_create(ops, self, numbered) : actor_create_on(thread, ops, self, numbered);
+    /* All groups depend on group 0, so it shares only the thread that never waits for a disk. */
+    struct actor_thread *thread = actors->group != GROUP_DEFAULT || role == GROUP_RAFT ? actors->threads[role] : NULL;
+    return thread == NULL ? actor_create(ops, self, name) : actor_create_on(thread, ops, self, name);
 }
 
 const struct group_actors *client_groups_find(const struct client_groups *groups, uint32_t group)

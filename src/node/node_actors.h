@@ -16,7 +16,7 @@ struct node_actors {
     /* Each group has a copy of this struct, in which these differ. All other actors are shared. */
     uint32_t group;
     struct actor *raft, *apply, *watch, *flush, *snapshot;
-    struct actor_thread *threads[GROUP_ROLES]; /* that run them; NULL: each has its own, as in group 0 */
+    struct actor_thread *threads[GROUP_ROLES]; /* that run them; NULL: each has its own. Group 0 uses only the first */
 
     struct actor *first_raft; /* the raft actor of group 0; NULL: this is group 0 */
     struct actor *timer, *log;

@@ -13,7 +13,7 @@ import groups
 import watching
 from test_partition_data import ALL, call, grant, puts
 
-THREADS = {"groups", "relay", "span", "raft-groups", "apply-groups", "watch-groups", "flush-groups", "copy-groups"}
+THREADS = {"groups", "relay", "span", "apply-groups", "watch-groups", "flush-groups", "copy-groups"}
 
 
 def key(number):

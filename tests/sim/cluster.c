@@ -545,6 +545,7 @@ void cluster_start_node(struct cluster *c, size_t node)
     versions_hello(c, node, &hello);
     struct configuration configuration = stores.recovered.configuration;
     struct member_starts starts = stores.starts;
+    m->actors->threads[GROUP_RAFT] = actor_thread_create("raft");
     node_create_core(&m->config, &stores, random_next(&c->random), m->boot_id, m->actors);
     versions_created(c, node);
     create_peers(c, node, &hello, &configuration, &starts);

@@ -152,7 +152,6 @@ void groups_create(struct cluster *c, size_t node, const struct peer_hello *hell
                                                    .running = &m->running,
                                                    .unbounded = c->whole == NULL,
                                                    .retired = &m->retired};
-    a->threads[GROUP_RAFT] = actor_thread_create("raft-groups");
     a->batcher = batcher_actor_create(&m->config, hello->member_id, a);
     group_links_init(&m->running, a);
     a->groups = groups_actor_create(&settings);

@@ -763,6 +763,11 @@ uint64_t stopwatch_us(void)
     return current_runner != NULL ? runner_exact_us(current_runner) : 0;
 }
 
+/* This runner delays no wake-up. */
+void actor_wake_receivers(void)
+{
+}
+
 uint64_t actor_stopwatch_us(void)
 {
     return stopwatch_us();

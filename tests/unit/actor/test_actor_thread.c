@@ -51,7 +51,7 @@ static void member_flush(void *self, uint64_t now_us)
     if (m->since_flush == ACTOR_BATCH_MAX) {
         struct actor_figures figures;
         actor_figures(m->actor, &figures);
-        (void)strncat(batches, figures.name, 1);
+        batches[strlen(batches)] = figures.name[0];
     }
     m->since_flush = 0;
     m->flushes++;
@@ -329,7 +329,7 @@ static void an_actor_replaces_another(void)
     CU_ASSERT_EQUAL(parent.handled, CHILDREN + 1);
 }
 
-#define RECEIVERS 12 /* more threads than one round remembers */
+#define RECEIVERS 70 /* more than one round remembers */
 #define EXCHANGES 50
 
 static void answer_sender(struct member *m, uint64_t now_us)
@@ -364,22 +364,26 @@ static void handle_and_send(void *self, struct msg *message, uint64_t now_us)
     send_to_all(self, now_us);
 }
 
-/* An actor with wakes_late wakes all receivers, whether it sends from a handler or from its flush. */
+/* An actor with wakes_late wakes all receivers, whether it sends from a handler or from its flush, on either kind of thread. */
 static void late_wake_ups_arrive(void)
 {
     static const struct actor_ops senders[] = {
         {.handle = handle_and_send, .stop = member_stop, .wakes_late = true},
         {.handle = member_handle, .flush = send_to_all, .stop = member_stop, .wakes_late = true},
     };
-    for (size_t k = 0; k < ARRAY_COUNT(senders); k++) {
+    for (size_t k = 0; k < 2 * ARRAY_COUNT(senders); k++) {
         struct actor_thread *thread = actor_thread_create("shared");
         struct member receivers[RECEIVERS];
         struct member sender = {.others = receivers};
-        sender.actor = actor_create(&senders[k], &sender, "sender");
+        struct actor_thread *other = actor_thread_create("other");
+        const struct actor_ops *ops = &senders[k / 2];
+        sender.actor =
+            k % 2 == 0 ? actor_create(ops, &sender, "sender") : actor_create_on(thread, ops, &sender, "sender");
         for (size_t i = 0; i < RECEIVERS; i++) {
             struct member *m = &receivers[i];
             *m = (struct member){.act = answer_sender, .others = &sender};
-            m->actor = i < 2 ? actor_create_on(thread, &member_ops, m, "r") : actor_create(&member_ops, m, "r");
+            m->actor = i % 8 != 7 ? actor_create_on(i < 2 ? thread : other, &member_ops, m, "r")
+                                  : actor_create(&member_ops, m, "r");
             actor_start(m->actor);
         }
         send_to(sender.actor);
@@ -390,10 +394,44 @@ static void late_wake_ups_arrive(void)
             CU_ASSERT_EQUAL(receivers[i].handled, EXCHANGES);
         }
         actor_destroy(sender.actor);
+        actor_thread_destroy(other);
         actor_thread_destroy(thread);
     }
 }
 
-SUITE("actor thread", TEST(late_wake_ups_arrive), TEST(busy_actors_take_turns),
-      TEST(idle_actors_and_messages_are_cheap), TEST(each_actor_has_its_deadline), TEST(stopped_actors_watch_nothing),
-      TEST(an_actor_replaces_another))
+static void send_once_and_stay_busy(struct member *m, uint64_t now_us)
+{
+    UNUSED(now_us);
+    if (m->handled == 1) {
+        send_to(m->others->actor);
+    }
+    send_to(m->actor);
+}
+
+static void stop_other(struct member *m, uint64_t now_us)
+{
+    UNUSED(now_us);
+    actor_stop(m->others->actor);
+}
+
+static void a_thread_that_never_rests_wakes_its_receivers(void)
+{
+    static const struct actor_ops ops = {.handle = member_handle, .stop = member_stop, .wakes_late = true};
+    struct actor_thread *thread = actor_thread_create("busy");
+    struct member busy = {.act = send_once_and_stay_busy}, receiver = {.act = stop_other, .others = &busy};
+    busy.others = &receiver;
+    busy.actor = actor_create_on(thread, &ops, &busy, "busy");
+    receiver.actor = actor_create(&member_ops, &receiver, "receiver");
+    actor_start_on_demand(receiver.actor);
+    send_to(busy.actor);
+    actor_start(busy.actor);
+    actor_join(busy.actor);
+    stop_all(&receiver, 1);
+    CU_ASSERT_EQUAL(receiver.handled, 1);
+    actor_destroy(busy.actor);
+    actor_thread_destroy(thread);
+}
+
+SUITE("actor thread", TEST(late_wake_ups_arrive), TEST(a_thread_that_never_rests_wakes_its_receivers),
+      TEST(busy_actors_take_turns), TEST(idle_actors_and_messages_are_cheap), TEST(each_actor_has_its_deadline),
+      TEST(stopped_actors_watch_nothing), TEST(an_actor_replaces_another))

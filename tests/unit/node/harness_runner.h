@@ -75,6 +75,11 @@ void actor_figures(struct actor *self, struct actor_figures *out)
     *out = (struct actor_figures){0};
 }
 
+/* This runner delays no wake-up. */
+void actor_wake_receivers(void)
+{
+}
+
 uint64_t actor_stopwatch_us(void)
 {
     return 0;
