@@ -11,6 +11,9 @@
  * PACE_TOKENS_MAX. So nothing waits under a light load. If a member of the last quorum falls silent, the others get the
  * entries with their next token, and form the next quorum.
  *
+ * With partitions, each write needs a round of group 0. The members outside the last quorum get such a round only if it is
+ * still open at the end of the interval.
+ *
  * An idle leader sends fewer heartbeats. A member counts as idle when it has needed nothing else for an election timeout, and has
  * answered each heartbeat before the next. Leases, reads by the leader's lease and partitions keep the short interval, because
  * their timing follows the heartbeats.
@@ -48,6 +51,19 @@ static bool has_full_batch(const struct raft *r, uint64_t from)
            raft_log_bytes_between(&r->log, from - 1, r->log.last_index) >= PACE_BATCH_BYTES;
 }
 
+/* False: the round waits for the end of the interval. Most rounds are confirmed before. */
+static bool is_round_due(struct raft *r, struct progress *p)
+{
+    if (p->round_due_us == 0) {
+        p->round_due_us = (r->now_us / r->pace_us + 1) * r->pace_us;
+    }
+    if (r->now_us < p->round_due_us) {
+        r->pace_deadline_us = p->round_due_us;
+        return false;
+    }
+    return true;
+}
+
 bool pace_lets_send(struct raft *r, struct progress *p)
 {
     /* These have deadlines of their own, which only a message moves. */
@@ -64,6 +80,9 @@ bool pace_lets_send(struct raft *r, struct progress *p)
     if (awaited || !(entries || round || commit)) {
         return true;
     }
+    if (r->partitioned && !entries && !commit) {
+        return is_round_due(r, p);
+    }
     return (entries && has_full_batch(r, p->next_index)) || take_token(r, p);
 }
 
@@ -78,6 +97,7 @@ void pace_confirmed(struct raft *r)
 {
     for (size_t i = 0; i < r->progress_count; i++) {
         r->progress[i].spare_for_rounds = r->progress[i].acked_round < r->confirmed_round;
+        r->progress[i].round_due_us = 0;
     }
 }
 

@@ -216,6 +216,7 @@ struct progress {
     bool spare_for_rounds;    /* nor the last read round; a slow disk delays only entries */
     uint64_t serves_until_us; /* until then it counts as having clients */
     uint64_t idle_from_us;    /* from then on it gets fewer heartbeats */
+    uint64_t round_due_us;    /* when a spare member gets the round of the sequencer; 0: none waits */
     uint64_t tokens_full_at;  /* number of the interval in which it has all tokens again */
 
     bool snapshot_requested; /* the node has been asked to send a snapshot */

@@ -105,6 +105,22 @@ static void a_hanging_disk_costs_one_interval_once(void)
     cluster_destroy(&c);
 }
 
+static void a_spare_member_gets_only_late_rounds_of_the_sequencer(void)
+{
+    struct cluster *c = busy(3, PACE_US);
+    cluster_step(c, 1, &(struct raft_event){.type = RAFT_EVENT_PARTITIONED});
+    cluster_run(c, 3 * PACE_US); /* brings tokens */
+    size_t before = c->sent_count;
+    CU_ASSERT_TRUE(get(c, 1));
+    CU_ASSERT_EQUAL(c->sent_count - before, 2);
+    cluster_isolate(c, 2, true);
+    size_t read = cluster_read(c, 1);
+    cluster_run(c, PACE_US);
+    CU_ASSERT_TRUE(cluster_node(c, 1)->reads[read].answered);
+    CU_ASSERT_TRUE(get(c, 1));
+    cluster_destroy(&c);
+}
+
 static void clients_of_a_follower_do_not_wait(void)
 {
     struct cluster *c = busy(5, PACE_US);
@@ -205,4 +221,5 @@ SUITE("raft: pace", TEST(idle_heartbeats_leave_together), TEST(requests_and_lost
       TEST(leases_and_partitions_keep_the_short_interval), TEST(a_request_takes_one_round_trip_to_a_bare_quorum),
       TEST(pace_0_sends_everything_at_once), TEST(nothing_waits_under_a_light_load),
       TEST(a_silent_member_costs_one_interval_once), TEST(a_hanging_disk_costs_one_interval_once),
-      TEST(clients_of_a_follower_do_not_wait), TEST(a_hand_over_does_not_wait))
+      TEST(clients_of_a_follower_do_not_wait), TEST(a_hand_over_does_not_wait),
+      TEST(a_spare_member_gets_only_late_rounds_of_the_sequencer))
