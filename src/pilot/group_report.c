@@ -48,13 +48,29 @@ static size_t led_by(const uint64_t *leaders, size_t count, uint64_t id)
     return led;
 }
 
+/* All members of the cluster vote in the group. `first` is the report of group 0, which lists them; NULL: there is none. */
+static bool is_everywhere(const struct group_report *r, const struct group_report *first)
+{
+    bool all = first != NULL;
+    for (size_t i = 0; all && i < first->count; i++) {
+        int flags = group_report_flags(r, first->ids[i]);
+        all = flags >= 0 && (flags & REPLICA_VOTES) != 0;
+    }
+    return all;
+}
+
 void placement_spread(const struct group_report *reports, size_t count, uint64_t *leaders)
 {
+    const struct group_report *first = group_reports_find(reports, count, 0);
     for (size_t i = 0; i < count; i++) {
-        leaders[i] = reports[i].leader;
+        int flags = is_everywhere(&reports[i], first) ? group_report_flags(&reports[i], first->leader) : -1;
+        leaders[i] = flags >= 0 && (flags & REPLICA_MAY_LEAD) != 0 ? first->leader : reports[i].leader;
     }
     for (size_t i = 0; i < count; i++) {
         const struct group_report *r = &reports[i];
+        if (is_everywhere(r, first)) {
+            continue;
+        }
         uint64_t best = r->leader;
         size_t least = led_by(leaders, count, r->leader) - 1;
         for (size_t k = 0; k < r->count && r->group != 0; k++) {

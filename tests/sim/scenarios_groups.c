@@ -132,23 +132,42 @@ static void a_group_heals_itself(struct cluster *c)
     stage_expect(c, voters_of(c, 1) == (0x0fU & ~(1U << dead)), "the other nodes of the partition vote");
 }
 
+/* Of the first three nodes, exactly these lead. */
 static bool are_spread(const struct cluster *c, size_t nodes)
 {
     size_t leading = 0;
     for (size_t group = 0; group <= c->groups->count; group++) {
         leading |= stage_leader_of(c, group) != SIZE_MAX ? (size_t)1 << stage_leader_of(c, group) : 0;
     }
-    return leading == nodes;
+    return (leading & 7) == nodes;
 }
 
 static void leaders_spread(struct cluster *c)
 {
-    begin(c, 3);
+    begin(c, 5);
+    for (uint32_t group = 1; group <= GROUPS; group++) {
+        move(c, group, 3, 7);
+    }
     stage_crash(c, 0);
     stage_wait(c, are_spread, 6, 20000, "the two other nodes lead");
     stage_pass(c, 3000);
     stage_start(c, 0, 1);
     stage_wait(c, are_spread, 7, 20000, "the node that is back leads a group");
+}
+
+static bool are_together(const struct cluster *c, size_t not_node)
+{
+    size_t leader = stage_leader_of(c, 0);
+    return leader != SIZE_MAX && leader != not_node && are_placed(c, 0) && are_spread(c, (size_t)1 << leader);
+}
+
+static void leaders_follow_the_sequencer(struct cluster *c)
+{
+    begin(c, 3);
+    stage_wait(c, are_together, SIZE_MAX, 20000, "one node leads all groups");
+    size_t old = stage_leader_of(c, 0) % c->node_count;
+    stage_ask(c, old, MEMBER_TRANSFER, stage_id(c, (old + 1) % 3));
+    stage_wait(c, are_together, old, 20000, "the next sequencer leads all groups");
 }
 
 /* A group moves to other nodes and back. One node is off while it loses its replica. The only voter cannot be removed. */
@@ -271,8 +290,8 @@ static void idle_groups_share_heartbeats(struct cluster *c)
     net_figures(c->net, &before);
     stage_pass(c, 10000);
     net_figures(c->net, &after);
-    /* In each of 100 intervals: group 0 has 4 messages, and each node has a batch and an answer for 2 others.
- * The simulator cuts some rounds of an actor in two, and so their batches. Without batches there are 32. */
+    /* In each of 100 intervals: group 0 has 4 messages, and the other groups have 2 batches and 2 answers.
+     * The simulator cuts some rounds of an actor in two, and so their batches. Without batches there are 32. */
     stage_expect(c, after.sent - before.sent < 2400, "eight groups need fewer messages than six without batches");
 }
 
@@ -406,7 +425,8 @@ const struct scenario scenarios_groups[] = {
     SCENARIO(groups_begin, 3, 3, POLICY_HEAL_NEVER, prepare_groups),
     SCENARIO(groups_follow_the_members, 5, 3, POLICY_HEAL_NEVER, prepare_slow),
     SCENARIO(a_group_heals_itself, 5, 5, 3, prepare_slow),
-    SCENARIO(leaders_spread, 3, 3, POLICY_HEAL_NEVER, prepare_slow),
+    SCENARIO(leaders_follow_the_sequencer, 3, 3, POLICY_HEAL_NEVER, prepare_slow),
+    SCENARIO(leaders_spread, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     SCENARIO(replicas_leave_and_return, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     SCENARIO(a_returned_replica_is_silent, 5, 5, POLICY_HEAL_NEVER, prepare_slow),
     {"removals_by_an_old_report", 5, 1, 1, 2, 500, 30000, false, prepare_two, removals_by_an_old_report},

@@ -162,6 +162,28 @@ static void leaders_spread_and_then_stay(void)
     }
 }
 
+/* Node 1 leads group 0. Only in group 3 does a member have no vote. */
+static void groups_of_all_members_follow_group_0(void)
+{
+    const uint8_t fit = REPLICA_VOTES | REPLICA_MAY_LEAD;
+    struct group_report reports[4];
+    uint64_t leaders[4];
+    for (uint32_t i = 0; i < 4; i++) {
+        reports[i] = (struct group_report){
+            .group = i, .count = 3, .term = 1, .leader = 1, .ids = {1, 2, 3}, .flags = {fit, fit, fit}};
+    }
+    reports[1].leader = reports[2].leader = 2;
+    reports[2].flags[0] = REPLICA_VOTES;
+    reports[3].flags[1] = 0;
+    for (int look = 0; look < 2; look++) {
+        placement_spread(reports, 4, leaders);
+        CU_ASSERT(leaders[0] == 1 && leaders[1] == 1 && leaders[2] == 2 && leaders[3] == 3);
+        for (size_t i = 0; i < 4; i++) {
+            reports[i].leader = leaders[i];
+        }
+    }
+}
+
 static void votes_go_to_other_zones(void)
 {
     place("vvvvv", 3, "");
@@ -199,4 +221,5 @@ static void a_first_map_is_even(void)
 SUITE("placement", TEST(votes_go_to_other_zones), TEST(a_first_map_is_even),
       TEST(a_move_adds_then_exchanges_then_removes), TEST(the_leader_hands_over_before_it_loses_its_vote),
       TEST(silence_never_shrinks_the_quorum), TEST(a_change_needs_a_sound_majority), TEST(a_group_follows_the_cluster),
-      TEST(the_next_one_or_two_voters_are_needed), TEST(leaders_spread_and_then_stay))
+      TEST(the_next_one_or_two_voters_are_needed), TEST(leaders_spread_and_then_stay),
+      TEST(groups_of_all_members_follow_group_0))
