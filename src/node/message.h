@@ -496,7 +496,12 @@ struct groups_map {
 
 /* ---- to batcher --------------------------------------------------------------------------------- */
 
-enum batcher_kind { BATCHER_REPORT = 880 }; /* node/groups/batcher_actor.h lists its other messages */
+/* node/groups/batcher_actor.h lists its other messages. */
+enum batcher_kind { BATCHER_REPORT = 880, BATCHER_TURN_WANTED, BATCHER_TURN_DONE };
+
+/* BATCHER_TURN_WANTED and BATCHER_TURN_DONE carry nothing, raft of a leader -> batcher (partition/write_turns.h). The batcher gives
+ * the turn by a RAFT_SEQUENCE_REPLY with this number, which no question has. Its `writes` is the number of leaders in the turn. */
+#define QUESTION_TURN 0
 
 /* ---- to peer ------------------------------------------------------------------------------------ */
 

@@ -36,7 +36,7 @@ struct sequence_question {
     uint64_t number;    /* later questions of one leader have greater numbers */
     uint64_t member_id; /* of the leader that asks */
     uint32_t writes;    /* this many revisions are wanted for writes; 0: only the present one */
-    bool reads;         /* a read waits for the answer, too */
+    bool reads;         /* a read waits for the answer, too, or group 0 wants to share the round of other groups */
 };
 
 struct sequence_answer {

@@ -58,7 +58,7 @@ static void keep_answer(struct cluster *c, struct actor *to, const struct msg *m
 {
     const struct raft_message *answer = message_of(m, RAFT_SEQUENCE_REPLY);
     UNUSED(to);
-    if (answer != NULL) {
+    if (answer != NULL && answer->read_id != QUESTION_TURN) {
         c->scenario_state.kept = *answer;
         c->scenario_state.count++;
         c->scenario_state.sent = NULL;
@@ -130,6 +130,26 @@ static void trap_6_requests_after_the_question(struct cluster *c)
     stage_pass(c, 4000);
 }
 
+/* ---- turns ------------------------------------------------------------------------------------------- */
+
+/* Two followers commit without their leader's disk, so a turn must not wait long for that disk. */
+static void turns_pass_a_slow_disk(struct cluster *c)
+{
+    c->whole->think_us_max = 20000000; /* the question for a read would take the writes along */
+    size_t leader = begin(c, 3);
+    const struct checks *group = &c->groups->items[0].checks;
+    disk_set_faults(c->disk, leader + 1, &(struct disk_faults){.sync_us_min = 900000, .sync_us_max = 900000});
+    for (size_t i = 0; i < 3 && !c->failed; i++) {
+        uint64_t before = group->model.count;
+        propose_as_leader(c->machines[leader].running.items[1].raft, 1,
+                          &(struct command){.op = COMMAND_DELETE_RANGE, .key = view_of_text("x")});
+        stage_pass(c, 200);
+        stage_expect(c, group->model.count > before, "a write is committed while the leader syncs");
+    }
+    disk_set_faults(c->disk, leader + 1, &(struct disk_faults){0});
+    c->whole->think_us_max = 100000;
+}
+
 /* ---- trap 8 ------------------------------------------------------------------------------------------ */
 
 static void count_answer(struct cluster *c, struct actor *to, const struct msg *m)
@@ -193,5 +213,6 @@ const struct scenario scenarios_revisions[] = {
     SCENARIO(trap_5_answer_to_an_earlier_start, 3),
     SCENARIO(trap_6_requests_after_the_question, 3),
     SCENARIO(trap_8_read_of_a_lost_index, 5),
+    SCENARIO(turns_pass_a_slow_disk, 5),
 };
 const size_t scenarios_revisions_count = ARRAY_COUNT(scenarios_revisions);

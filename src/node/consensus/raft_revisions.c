@@ -4,12 +4,12 @@
  *
  * A write takes this way:
  *   1. The commands come to the group's leader, which holds them here.
- *   2. The leader asks the sequencer for as many revisions. One question is under way.
+ *   2. In the next turn of its node (write_turns.h), the leader asks the sequencer for as many revisions. One question is under way.
  *   3. The answer comes. The leader writes the revisions into the commands and appends them.
  *
  * A linearizable read takes this way:
  *   1. The node closes a batch of reads and asks the group's leader.
- *   2. The leader asks the sequencer, with its writes.
+ *   2. The leader asks the sequencer at once, with its writes.
  *   3. The leader answers with the present revision and the last index of its log.
  *   4. When the index is committed, the reads go to apply, which reads as of the revision.
  *
@@ -358,6 +358,36 @@ static void send_question(struct raft_actor *a, struct sequence_question *questi
     ACTOR_SEND(a->to.first_raft, m);
 }
 
+static bool takes_turns(const struct raft_actor *a)
+{
+    return a->to.batcher != NULL && a->config.raft.pace_ms != 0;
+}
+
+static void tell_batcher(const struct raft_actor *a, enum batcher_kind kind)
+{
+    struct msg *m = MSG_NEW(struct msg, kind, NULL);
+    actor_send_base(a->to.batcher, &m);
+}
+
+/* A leader that cannot ask wants no turn. So one that the sequencer ignores delays the other groups only once. */
+static void follow_turn(struct raft_actor *a, const struct raft_status *status)
+{
+    const struct revision_client *client = &a->revisions.client;
+    struct leader_turn *turn = &a->revisions.turn;
+    if (turn->phase == TURN_GIVEN || turn->phase == TURN_ASKED) {
+        turn->phase = client->open ? TURN_ASKED : TURN_APPENDED;
+        turn->index = status->last_log_index;
+    }
+    if (client->writes > 0 && !client->open && status->term_committed && !turn->wants_next) {
+        turn->wants_next = true;
+        tell_batcher(a, BATCHER_TURN_WANTED);
+    }
+    if (turn->phase == TURN_APPENDED && status->durable_index >= MIN(turn->index, status->last_log_index)) {
+        turn->phase = TURN_NONE;
+        tell_batcher(a, BATCHER_TURN_DONE);
+    }
+}
+
 static void ask_sequencer(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     struct raft_revisions *r = &a->revisions;
@@ -366,8 +396,12 @@ static void ask_sequencer(struct raft_actor *a, const struct raft_status *status
         return;
     }
     bool due = now_us >= r->asked_us + REVISION_RETRY_US;
-    if (revision_client_ask(&r->client, &question) || (due && revision_client_repeat(&r->client, &question))) {
+    bool may_ask = r->turn.phase == TURN_GIVEN || r->client.reads > 0 || !takes_turns(a);
+    if ((may_ask && revision_client_ask(&r->client, &question)) ||
+        (due && revision_client_repeat(&r->client, &question))) {
         r->asked_us = now_us;
+        /* Group 0 needs no round for its writes. But without one it would append before the others, with a sync of its own. */
+        question.reads = question.reads || r->turn.shared;
         send_question(a, &question);
     }
 }
@@ -426,6 +460,10 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
     if (!a->revisions.on) {
         return;
     }
+    if (m->type == RAFT_SEQUENCE_REPLY && m->read_id == QUESTION_TURN) {
+        a->revisions.turn = (struct leader_turn){.phase = TURN_GIVEN, .shared = m->writes > 1};
+        return;
+    }
     if (m->type == RAFT_SEQUENCE_REPLY) {
         const struct sequence_answer answer = {
             .term = m->group_term, .number = m->read_id, .revision = (int64_t)m->revision};
@@ -464,6 +502,9 @@ void raft_revisions_flush(struct raft_actor *a, uint64_t now_us)
 void raft_revisions_committed(struct raft_actor *a, const struct raft_status *status)
 {
     struct read_point batch;
+    if (a->revisions.on && takes_turns(a)) {
+        follow_turn(a, status);
+    }
     while (a->revisions.on && read_points_take(&a->revisions.points, status->commit_index, &batch)) {
         const struct raft_read_answer answer = {
             .batch = batch.number, .index = batch.index, .as_of_us = batch.closed_us, .error = OK};

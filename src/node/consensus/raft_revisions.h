@@ -33,10 +33,19 @@ struct held_read {
     uint64_t number; /* of the member's question */
 };
 
+/* Where a leader is in the turns of its node (partition/write_turns.h). */
+struct leader_turn {
+    enum { TURN_NONE, TURN_GIVEN, TURN_ASKED, TURN_APPENDED } phase;
+    bool shared;     /* other leaders are in this turn */
+    bool wants_next; /* the batcher was told */
+    uint64_t index;  /* TURN_APPENDED: the last entry of this turn */
+};
+
 struct raft_revisions {
     bool wanted; /* the cluster has got its first map: `on` follows at the next flush */
     bool on;     /* the cluster is partitioned */
     struct revision_client client;
+    struct leader_turn turn;
     uint64_t asked_us;         /* when the question under way was last sent */
     struct held_write *writes; /* in the order of their tickets */
     size_t write_count, write_capacity;

@@ -8,6 +8,7 @@
 #include "batcher_actor.h"
 
 #include "node/group_links.h"
+#include "partition/write_turns.h"
 
 #include <string.h>
 
@@ -23,6 +24,8 @@
  * hear of a new rate or size only if it differs by more than this part. */
 #define LOAD_TICKS       300
 #define LOAD_CHANGE_PART 8
+/* A turn lasts at most so many times raft.pace_ms: the sequencer may ignore a leader, or the disk may hang. */
+#define TURN_PACES 4
 
 enum item_kind { ITEM_MESSAGE = 1, ITEM_REPORT = 2, ITEM_ROOM = 3 };
 
@@ -54,6 +57,8 @@ struct batcher {
     struct outages outages;
     struct rooms rooms;
     uint64_t spread_at_us, tick_at_us;
+    struct write_turns turns;
+    uint64_t turn_us;
 };
 
 /* ---- sending ----------------------------------------------------------------------------------------- */
@@ -109,6 +114,19 @@ static void set_destination(struct batcher *a, size_t at, uint64_t member_id)
     if (a->destinations[at].member_id != member_id) {
         buffer_free(&a->destinations[at].batch);
         a->destinations[at].member_id = member_id;
+    }
+}
+
+static void begin_turn(struct batcher *a, uint64_t now_us)
+{
+    if (!write_turns_begin(&a->turns, now_us, a->turn_us)) {
+        return;
+    }
+    for (size_t i = 0; i < a->turns.writing.count; i++) {
+        struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
+        m->message = (struct raft_message){
+            .type = RAFT_SEQUENCE_REPLY, .read_id = QUESTION_TURN, .writes = a->turns.writing.count};
+        ACTOR_SEND(a->turns.writing.items[i], m);
     }
 }
 
@@ -368,6 +386,8 @@ static void take_batch(struct batcher *a, const struct raft_message *m)
 enum batcher_input {
     IN_SEND = PEER_SEND,
     IN_REPORT = BATCHER_REPORT,
+    IN_TURN_WANTED = BATCHER_TURN_WANTED,
+    IN_TURN_DONE = BATCHER_TURN_DONE,
     IN_SPACE = RAFT_SPACE,
     IN_RECEIVED = RAFT_RECEIVED,
     IN_PEER_UP = RAFT_PEER_UP,
@@ -386,6 +406,12 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case IN_REPORT:
         take_own_report(a, (const struct group_reported *)m);
+        break;
+    case IN_TURN_WANTED:
+        write_turns_want(&a->turns, m->from);
+        break;
+    case IN_TURN_DONE:
+        write_turns_done(&a->turns, m->from);
         break;
     case IN_SPACE:
         take_own_room(a, (const struct raft_space *)m);
@@ -419,8 +445,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
 static void expired(void *self, uint64_t now_us)
 {
     struct batcher *a = self;
-    UNUSED(now_us);
-    a->tick_at_us = 0;
+    if (now_us < a->tick_at_us) {
+        return; /* a turn is over, and flush begins the next one */
+    }
+    a->tick_at_us = UINT64_MAX;
     for (size_t i = 0; a->reports_count > 1 && i < a->reports_count; i++) {
         a->pulses[i].silent_ticks += a->pulses[i].silent_ticks < SILENT_TICKS ? 1 : 0;
         load_tick(a, &a->pulses[i], &a->reports[i]);
@@ -440,10 +468,11 @@ static void flush(void *self, uint64_t now_us)
             send_batch(a, i);
         }
     }
-    if (a->tick_at_us == 0 && a->reports_count > 1) {
+    if (a->tick_at_us == UINT64_MAX && a->reports_count > 1) {
         a->tick_at_us = now_us + MAX(a->timeout_us, TICK_MIN_US);
-        actor_set_deadline(actor_self(), a->tick_at_us);
     }
+    begin_turn(a, now_us);
+    actor_set_deadline(actor_self(), MIN(a->tick_at_us, write_turns_next_us(&a->turns)));
     if (a->outages.count > 0) { /* an outage ends with the first report, not with the next tick */
         find_outages(a);
     }
@@ -472,6 +501,7 @@ static void destroy(void *self)
         buffer_free(&a->destinations[i].batch);
     }
     buffer_free(&a->body);
+    write_turns_free(&a->turns);
     MSG_FREE(a->groups);
     mem_free(a->reports);
     mem_free(a->pulses);
@@ -481,10 +511,12 @@ static void destroy(void *self)
 struct actor *batcher_actor_create(const struct config *config, uint64_t member_id, const struct node_actors *actors)
 {
     static const struct actor_ops ops = {
-        .handle = handle, .flush = flush, .expired = expired, .stop = stop, .destroy = destroy};
+        .handle = handle, .flush = flush, .expired = expired, .stop = stop, .destroy = destroy, .wakes_late = true};
     struct batcher *a = mem_zalloc(sizeof(*a));
     a->links = actors;
     a->member_id = member_id;
+    a->tick_at_us = UINT64_MAX;
+    a->turn_us = TURN_PACES * UINT64_C(1000) * config->raft.pace_ms;
     a->timeout_us = (uint64_t)config->raft.election_timeout_ms * 1000;
     struct actor_thread *thread = actors->threads[GROUP_RAFT];
     return thread != NULL ? actor_create_on(thread, &ops, a, "courier") : actor_create(&ops, a, "courier");

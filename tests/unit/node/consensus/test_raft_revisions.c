@@ -107,6 +107,46 @@ static void a_write_gets_a_revision_before_it_is_appended(void)
     raft_harness_destroy(&h);
 }
 
+static bool tells(struct raft_harness *h, enum batcher_kind kind)
+{
+    raft_harness_run(h, 2 * HARNESS_STEP);
+    struct msg *m = harness_find(h->raft->to.batcher, kind);
+    bool found = m != NULL;
+    msg_free_base(&m);
+    return found;
+}
+
+/* A turn waits for the leader's disk, but not for its followers. Reads need no turn. */
+static void a_write_waits_for_its_turn(void)
+{
+    struct raft_harness h;
+    raft_harness_start_group(&h, GROUP, 3, 3);
+    raft_harness_await_lead(&h);
+    h.raft->to.batcher = harness_receiver();
+    h.raft->config.raft.pace_ms = 4;
+    h.others[0].silent = h.others[1].silent = h.disk_waits = true;
+    propose(&h, 1);
+    CU_ASSERT(tells(&h, BATCHER_TURN_WANTED) && h.revision_count == 0);
+    propose(&h, 2);
+    CU_ASSERT_FALSE(tells(&h, BATCHER_TURN_WANTED));
+    raft_harness_receive(&h, (struct raft_message){.type = RAFT_SEQUENCE_REPLY, .read_id = QUESTION_TURN});
+    CU_ASSERT_FALSE(tells(&h, BATCHER_TURN_DONE));
+    CU_ASSERT_EQUAL(sent(&h, RAFT_SEQUENCE).writes, 2);
+    propose(&h, 3);
+    CU_ASSERT_FALSE(tells(&h, BATCHER_TURN_WANTED)); /* the sequencer may never answer */
+    answer(&h, 40);
+    CU_ASSERT_FALSE(tells(&h, BATCHER_TURN_DONE));
+    struct raft_durable *durable = MSG_NEW(struct raft_durable, RAFT_DURABLE, NULL);
+    durable->sequence = h.persisted;
+    ACTOR_SEND(h.actor, durable);
+    CU_ASSERT_TRUE(tells(&h, BATCHER_TURN_DONE));
+    read_keys(&h, 4);
+    raft_harness_round(&h);
+    CU_ASSERT_EQUAL(sent(&h, RAFT_SEQUENCE).writes, 1);
+    actor_destroy(h.raft->to.batcher);
+    raft_harness_destroy(&h);
+}
+
 /* The state machine of the leader proposes the end of a lease. It deletes keys, so it needs a revision, too. */
 static void the_end_of_a_lease_gets_a_revision(void)
 {
@@ -364,7 +404,7 @@ static void the_sequencer_forgets_a_group_that_has_ended(void)
 
 SUITE("node: revisions", TEST(the_sequencer_forgets_a_group_that_has_ended),
       TEST(a_write_gets_a_revision_before_it_is_appended), TEST(the_end_of_a_lease_gets_a_revision),
-      TEST(a_question_is_repeated), TEST(a_replaced_leader_gives_back_what_waits),
+      TEST(a_write_waits_for_its_turn), TEST(a_question_is_repeated), TEST(a_replaced_leader_gives_back_what_waits),
       TEST(trap_4_a_read_waits_for_writes_on_their_way), TEST(trap_8_a_read_asks_the_next_leader),
       TEST(the_leader_of_group_0_gives_out_revisions), TEST(an_unconfirmed_sequencer_does_not_answer),
       TEST(a_follower_passes_questions_on))

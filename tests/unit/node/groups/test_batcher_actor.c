@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The batcher finds the groups that cannot write. The map has the groups 0, 1 and 2, with the names a, b and c. */
+/* The batcher gives turns, and finds the groups that cannot write. The map has the groups 0, 1 and 2, with the names a, b and c. */
 #include "../harness_runner.h"
 
 #include "node/groups/batcher_actor.h"
@@ -25,7 +25,7 @@ static void round_after(uint64_t passed_us)
 
 static void begin(void)
 {
-    static struct config config = {.raft = {.election_timeout_ms = 1000}};
+    static struct config config = {.raft = {.election_timeout_ms = 1000, .pace_ms = 4}};
     links = (struct node_actors){.raft = harness_receiver(), .relay = harness_receiver()};
     batcher = batcher_actor_create(&config, 1, &links);
     uint8_t bounds[] = "gt";
@@ -88,4 +88,59 @@ static void a_pause_of_this_node_is_no_outage(void)
     end();
 }
 
-SUITE("batcher: outages", TEST(a_group_waits_for_a_silent_decider), TEST(a_pause_of_this_node_is_no_outage))
+static void say(struct actor *leader, enum batcher_kind kind)
+{
+    struct msg *m = MSG_NEW(struct msg, kind, NULL);
+    harness_running = leader;
+    actor_send_base(batcher, &m);
+    harness_running = NULL;
+    round_after(1);
+}
+
+/* The number of leaders in the turn that this one has got; 0: it has got none. */
+static uint64_t turn_of(struct actor *leader)
+{
+    struct msg *m = harness_find(leader, RAFT_RECEIVED);
+    uint64_t count = m != NULL ? ((const struct raft_received *)m)->message.writes : 0;
+    msg_free_base(&m);
+    return count;
+}
+
+static void leaders_that_wait_share_the_next_turn(void)
+{
+    struct actor *a = harness_receiver(), *b = harness_receiver();
+    begin();
+    say(a, BATCHER_TURN_WANTED);
+    CU_ASSERT_EQUAL(turn_of(a), 1);
+    say(b, BATCHER_TURN_WANTED);
+    say(a, BATCHER_TURN_WANTED);
+    CU_ASSERT(turn_of(a) == 0 && turn_of(b) == 0);
+    say(a, BATCHER_TURN_DONE);
+    CU_ASSERT(turn_of(a) == 2 && turn_of(b) == 2);
+    actor_destroy(a);
+    actor_destroy(b);
+    end();
+}
+
+/* The deadlines of turns are no ticks, which would make the groups look silent. */
+static void a_turn_ends_without_a_leader_that_hangs(void)
+{
+    struct actor *hangs = harness_receiver(), *other = harness_receiver();
+    begin();
+    for (int i = 0; i < 10; i++) {
+        say(hangs, BATCHER_TURN_WANTED);
+        CU_ASSERT_EQUAL(turn_of(hangs), 1);
+        say(other, BATCHER_TURN_WANTED);
+        CU_ASSERT_EQUAL(turn_of(other), 0);
+        round_after(16000);
+        CU_ASSERT_EQUAL(turn_of(other), 1);
+        say(other, BATCHER_TURN_DONE);
+    }
+    CU_ASSERT_EQUAL(outages.count, 0);
+    actor_destroy(hangs);
+    actor_destroy(other);
+    end();
+}
+
+SUITE("batcher", TEST(leaders_that_wait_share_the_next_turn), TEST(a_turn_ends_without_a_leader_that_hangs),
+      TEST(a_group_waits_for_a_silent_decider), TEST(a_pause_of_this_node_is_no_outage))
