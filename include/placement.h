@@ -82,10 +82,10 @@ bool group_report_survives(const struct group_report *report, const struct confi
  */
 bool placement_may_need(const struct pilot_view *cluster_view, const struct partition *p,
                         const struct group_report *report, uint64_t id);
-/* Sets leaders[i] to the member that should lead group reports[i]. Group 0 does not move. A group in which all members of the
- * cluster vote follows it, so that they share messages and syncs. Any other group moves to a member that leads at least two
- * groups fewer. */
-void placement_spread(const struct group_report *reports, size_t count, uint64_t *leaders);
+/* Sets leaders[i] to the member that should lead group reports[i]. Group 0 does not move. With `gathers`, a group in which all
+ * members of the cluster vote follows it, so that they share messages and syncs. Any other group moves to a member that leads at
+ * least two groups fewer. */
+void placement_spread(const struct group_report *reports, size_t count, bool gathers, uint64_t *leaders);
 
 /* ---- groups that cannot write ----------------------------------------------------------------------- */
 

@@ -31,6 +31,7 @@ enum item_kind { ITEM_MESSAGE = 1, ITEM_REPORT = 2, ITEM_ROOM = 3 };
 
 struct destination {
     uint64_t member_id; /* 0: not connected */
+    bool only_spreads;  /* it runs holdfast 0.2, and would hand gathered groups back again and again */
     struct buffer batch;
 };
 
@@ -295,7 +296,11 @@ static void take_own_room(struct batcher *a, const struct raft_space *m)
 static void spread(const struct batcher *a, uint64_t now_us)
 {
     uint64_t leaders[GROUPS_MAX];
-    placement_spread(a->reports, a->reports_count, leaders);
+    bool gathers = true;
+    for (size_t i = 0; i < a->destination_count; i++) {
+        gathers = gathers && !(a->destinations[i].member_id != 0 && a->destinations[i].only_spreads);
+    }
+    placement_spread(a->reports, a->reports_count, gathers, leaders);
     for (size_t i = 0; i < a->reports_count; i++) {
         const struct group_actors *own = client_groups_find(a->groups, a->reports[i].group);
         if (own != NULL && a->reports[i].leader == a->member_id && leaders[i] != a->member_id) {
@@ -422,6 +427,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case IN_PEER_UP: {
         const struct raft_peer_up *up = (const struct raft_peer_up *)m;
         set_destination(a, up->peer_index, up->hello.member_id);
+        a->destinations[up->peer_index].only_spreads = up->hello.feature_level < FEATURE_LEVEL_0_3;
         actor_send_base(a->links->relay, &m);
         break;
     }

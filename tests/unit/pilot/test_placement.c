@@ -150,13 +150,13 @@ static void leaders_spread_and_then_stay(void)
                                            .ids = {1, 2, 3},
                                            .flags = {REPLICA_MAY_LEAD, REPLICA_MAY_LEAD, REPLICA_MAY_LEAD}};
     }
-    placement_spread(reports, 7, leaders);
+    placement_spread(reports, 7, false, leaders);
     for (size_t i = 0; i < 7; i++) {
         reports[i].leader = leaders[i];
         led[leaders[i]]++;
     }
     CU_ASSERT(leaders[0] == 1 && led[1] == 3 && led[2] == 2 && led[3] == 2);
-    placement_spread(reports, 7, leaders);
+    placement_spread(reports, 7, false, leaders);
     for (size_t i = 0; i < 7; i++) {
         CU_ASSERT_EQUAL(leaders[i], reports[i].leader);
     }
@@ -176,7 +176,7 @@ static void groups_of_all_members_follow_group_0(void)
     reports[2].flags[0] = REPLICA_VOTES;
     reports[3].flags[1] = 0;
     for (int look = 0; look < 2; look++) {
-        placement_spread(reports, 4, leaders);
+        placement_spread(reports, 4, true, leaders);
         CU_ASSERT(leaders[0] == 1 && leaders[1] == 1 && leaders[2] == 2 && leaders[3] == 3);
         for (size_t i = 0; i < 4; i++) {
             reports[i].leader = leaders[i];

@@ -142,5 +142,40 @@ static void a_turn_ends_without_a_leader_that_hangs(void)
     end();
 }
 
-SUITE("batcher", TEST(leaders_that_wait_share_the_next_turn), TEST(a_turn_ends_without_a_leader_that_hangs),
-      TEST(a_group_waits_for_a_silent_decider), TEST(a_pause_of_this_node_is_no_outage))
+/* Node 2 leads group 0, and this node leads group 1. */
+static bool hands_over_to(unsigned feature_level)
+{
+    const uint8_t fit = REPLICA_VOTES | REPLICA_MAY_LEAD;
+    struct actor *leader = harness_receiver();
+    begin();
+    links.peers[0] = links.relay;
+    struct client_groups *groups = client_groups_new(1);
+    partition_map_copy(&map, &groups->map);
+    groups->items[groups->count++] = (struct group_actors){.group = 1, .raft = leader};
+    ACTOR_SEND(batcher, groups);
+    struct raft_peer_up *up = MSG_NEW(struct raft_peer_up, RAFT_PEER_UP, NULL);
+    up->hello = (struct peer_hello){.member_id = 2, .feature_level = feature_level};
+    ACTOR_SEND(batcher, up);
+    for (uint32_t group = 0; group < 2; group++) {
+        struct group_reported *m = MSG_NEW(struct group_reported, BATCHER_REPORT, NULL);
+        m->report = (struct group_report){
+            .group = group, .term = 1, .leader = 2 - group, .count = 2, .ids = {1, 2}, .flags = {fit, fit}};
+        ACTOR_SEND(batcher, m);
+    }
+    round_after(1);
+    round_after(3 * SECOND_US);
+    bool asked = leader->count > 0;
+    actor_destroy(leader);
+    end();
+    return asked;
+}
+
+static void leaders_do_not_gather_beside_0_2(void)
+{
+    CU_ASSERT_TRUE(hands_over_to(FEATURE_LEVEL_0_3));
+    CU_ASSERT_FALSE(hands_over_to(FEATURE_LEVEL_PARTITIONS));
+}
+
+SUITE("batcher", TEST(leaders_do_not_gather_beside_0_2), TEST(leaders_that_wait_share_the_next_turn),
+      TEST(a_turn_ends_without_a_leader_that_hangs), TEST(a_group_waits_for_a_silent_decider),
+      TEST(a_pause_of_this_node_is_no_outage))
