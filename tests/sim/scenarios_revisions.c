@@ -136,14 +136,17 @@ static void trap_6_requests_after_the_question(struct cluster *c)
 static void turns_pass_a_slow_disk(struct cluster *c)
 {
     c->whole->think_us_max = 20000000; /* the question for a read would take the writes along */
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.raft.pace_ms = 4;
+    }
     size_t leader = begin(c, 3);
     const struct checks *group = &c->groups->items[0].checks;
     disk_set_faults(c->disk, leader + 1, &(struct disk_faults){.sync_us_min = 900000, .sync_us_max = 900000});
-    for (size_t i = 0; i < 3 && !c->failed; i++) {
+    for (size_t i = 0; i < 8 && !c->failed; i++) {
         uint64_t before = group->model.count;
         propose_as_leader(c->machines[leader].running.items[1].raft, 1,
                           &(struct command){.op = COMMAND_DELETE_RANGE, .key = view_of_text("x")});
-        stage_pass(c, 200);
+        stage_pass(c, 70);
         stage_expect(c, group->model.count > before, "a write is committed while the leader syncs");
     }
     disk_set_faults(c->disk, leader + 1, &(struct disk_faults){0});
