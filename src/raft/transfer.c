@@ -111,12 +111,13 @@ void transfer_flush(struct raft *r, struct raft_effects *out)
     }
 }
 
-/* If a member is ready, the cluster need not wait for an election timeout. */
+/* If a member is ready, the cluster need not wait for an election timeout. This leader cannot wait for the
+ * acknowledgement of its last entries, so it is enough that they were sent. A target that lacks them ignores the message. */
 void transfer_leave(struct raft *r, struct raft_effects *out)
 {
     ASSERT(r->role == RAFT_LEADER);
     uint64_t target = best_target(r);
-    if (target != 0 && replication_find(r, target)->match_index == r->log.last_index) {
+    if (target != 0 && replication_find(r, target)->next_index > r->log.last_index) {
         send_timeout_now(r, target, out);
     }
 }

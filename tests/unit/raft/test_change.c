@@ -497,6 +497,26 @@ static void a_leader_removes_itself(void)
     cluster_destroy(&c);
 }
 
+/* Clients write until the last moment, so the leader always has an entry that is not acknowledged. */
+static void a_busy_leader_that_leaves_names_a_successor(void)
+{
+    struct cluster *c = with_leader(3, 3);
+    cluster_run(c, CLUSTER_ELECTION_US);
+    c->network_held = true;
+    CU_ASSERT_EQUAL(cluster_change(c, 1, IDS(2, 3), NULL), OK);
+    for (int entry = 0; entry < 2; entry++) {
+        while (cluster_deliver(c, 1, 2, 0) || cluster_deliver(c, 1, 3, 0)) {}
+        cluster_settle(c);
+        CU_ASSERT_EQUAL(cluster_propose(c, 1, "x"), OK);
+        while (cluster_deliver(c, 2, 1, 0) || cluster_deliver(c, 3, 1, 0)) {}
+    }
+    CU_ASSERT_EQUAL(cluster_status(c, 1).role, RAFT_FOLLOWER);
+    c->network_held = false;
+    cluster_settle(c);
+    CU_ASSERT_EQUAL(cluster_leader(c), 2);
+    cluster_destroy(&c);
+}
+
 /* Trap 7: a former member gets the last configuration and learns that it is committed. Then it gets nothing more. */
 static void the_removed_are_told(void)
 {
@@ -620,6 +640,6 @@ SUITE("raft: change of members", TEST(every_change_goes_by_overlapping_majoritie
       TEST(a_new_leader_commits_its_own_entry_first), TEST(one_change_at_a_time),
       TEST(another_leader_finishes_a_joint_change), TEST(a_target_is_checked_against_what_it_was_derived_from),
       TEST(growing_and_shrinking), TEST(a_learner_counts_for_nothing), TEST(a_promoted_learner_votes_before_it_knows),
-      TEST(rounds_say_how_far_a_learner_is), TEST(a_leader_removes_itself), TEST(the_removed_are_told),
-      TEST(the_unreachable_are_given_up), TEST(who_was_away_is_told_when_it_asks),
-      TEST(who_is_out_stands_while_the_way_out_is_not_committed))
+      TEST(rounds_say_how_far_a_learner_is), TEST(a_leader_removes_itself),
+      TEST(a_busy_leader_that_leaves_names_a_successor), TEST(the_removed_are_told), TEST(the_unreachable_are_given_up),
+      TEST(who_was_away_is_told_when_it_asks), TEST(who_is_out_stands_while_the_way_out_is_not_committed))
