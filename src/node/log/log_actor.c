@@ -472,6 +472,7 @@ static void flush(void *self, uint64_t now_us)
     if ((a->persist_count > 0 || trim_at_us(a) <= now_us) && !stalled) {
         if (commit_waiting(a, now_us)) {
             answer_durable(a);
+            actor_wake_receivers();
             end_checkpoint(log_db_maintain(a->db, false, a->scarce));
             if (!a->mark_dirty) {
                 a->mark_dirty = true;
@@ -557,6 +558,7 @@ static const struct actor_ops log_actor_ops = {
     .release_idle = rest,
     .stop = stop,
     .destroy = destroy,
+    .wakes_late = true,
 };
 
 struct actor *log_actor_create(struct log_db *db, const struct node_actors *actors)
