@@ -328,6 +328,8 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         tell_unknown(a);
         refuse_waiting(a, ERR_LEADER_CHANGED);
         a->ends = true;
+        raft_reads_flush(a, now_us);
+        raft_reads_begin_again(a, now_us); /* refuses them, so that their clients turn to the relay */
         break;
     case RAFT_PLACEMENT:
         raft_placement_take(a, (const struct raft_placement *)m);

@@ -53,8 +53,8 @@ static struct read_batch *last_batch(const struct raft_actor *a, bool sequenced)
 
 static void join(struct raft_actor *a, struct read_request *request, uint64_t now_us)
 {
-    if (a->seen.removed) {
-        refuse(a, request, ERR_REMOVED);
+    if (a->ends || a->seen.removed) {
+        refuse(a, request, a->ends ? ERR_LEADER_CHANGED : ERR_REMOVED);
         return;
     }
     uint64_t bytes = a->read_bytes + read_size(request);

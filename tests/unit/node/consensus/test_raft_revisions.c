@@ -147,6 +147,21 @@ static void a_write_waits_for_its_turn(void)
     raft_harness_destroy(&h);
 }
 
+static void a_replica_that_ends_refuses_its_reads(void)
+{
+    struct raft_harness h;
+    raft_harness_start_group(&h, GROUP, 3, 3);
+    read_keys(&h, 1);
+    raft_harness_round(&h);
+    struct msg *ends = MSG_NEW(struct msg, RAFT_ENDS, NULL);
+    actor_send_base(h.actor, &ends);
+    read_keys(&h, 2);
+    raft_harness_run(&h, HARNESS_STEP);
+    CU_ASSERT_EQUAL(raft_harness_told(&h, 1), ERR_LEADER_CHANGED);
+    CU_ASSERT_EQUAL(raft_harness_told(&h, 2), ERR_LEADER_CHANGED);
+    raft_harness_destroy(&h);
+}
+
 /* The state machine of the leader proposes the end of a lease. It deletes keys, so it needs a revision, too. */
 static void the_end_of_a_lease_gets_a_revision(void)
 {
@@ -407,4 +422,4 @@ SUITE("node: revisions", TEST(the_sequencer_forgets_a_group_that_has_ended),
       TEST(a_write_waits_for_its_turn), TEST(a_question_is_repeated), TEST(a_replaced_leader_gives_back_what_waits),
       TEST(trap_4_a_read_waits_for_writes_on_their_way), TEST(trap_8_a_read_asks_the_next_leader),
       TEST(the_leader_of_group_0_gives_out_revisions), TEST(an_unconfirmed_sequencer_does_not_answer),
-      TEST(a_follower_passes_questions_on))
+      TEST(a_follower_passes_questions_on), TEST(a_replica_that_ends_refuses_its_reads))
