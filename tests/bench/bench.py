@@ -79,14 +79,11 @@ class Holdfast(System):
         self.cluster.start()
         e2e.wait_until(lambda: not any(node.client.status().isLearner for node in self.cluster), "all nodes vote", every_s=0.2)
         if bounds:
-            e2e.wait_until(self._leaders_are_spread, "the leaders are spread", every_s=0.5)
+            e2e.wait_until(lambda: len({p.leader for p in groups.at_rest(self.cluster["n1"]).partitions}) == 1, "one node leads all groups",
+                           every_s=0.5)
         self.directory = self.cluster.directory
         self.addresses = [n.client_address for n in self.cluster]
         self.pids = [n.pid for n in self.cluster]
-
-    def _leaders_are_spread(self) -> bool:
-        leaders = [[p.leader for p in groups.at_rest(node).partitions].count(node.name) for node in self.cluster]
-        return max(leaders) - min(leaders) <= 1
 
     def stop(self) -> None:
         self.cluster.stop()
