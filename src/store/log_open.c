@@ -213,6 +213,7 @@ static enum err boot(struct log_db *db, bool there, uint64_t seed)
     }
     db->entries.blocks.db = &db->db;
     error = log_entries_load(&db->entries);
+    db->checkpointed_end = db->entries.blocks.end;
     db->checkpointed_slot = db->entries.blocks.greatest_slot;
     if (error == OK && !there) {
         error = identity_create(db, seed);

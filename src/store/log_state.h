@@ -48,7 +48,7 @@ struct log_db {
     struct log_entries entries;
     /* Since the last checkpoint (log_upkeep.c): */
     uint64_t blocks_in_use_max;
-    uint64_t checkpointed_slot; /* the greatest slot then */
+    uint64_t checkpointed_slot, checkpointed_end; /* the greatest slot and the end of the queue then */
 
     sqlite3_stmt *generation_read, *generation_write;
     sqlite3_stmt *state_read, *state_write, *cluster_write;

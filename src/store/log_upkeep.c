@@ -33,10 +33,12 @@ enum err log_db_maintain(struct log_db *db, bool idle, bool scarce)
     db->blocks_in_use_max = MAX(db->blocks_in_use_max, b->slot_count);
     bool postpones = !scarce && db->blocks_in_use_max <= REUSED_BLOCKS_MAX &&
                      b->greatest_slot - db->checkpointed_slot <= NEW_BLOCKS_MAX;
-    db->db.postponed_bytes = postpones ? MIN(WAL_TIMES * db->blocks_in_use_max * DB_PAGE_BYTES, WAL_BYTES_MAX) : 0;
+    uint64_t to_copy_bytes = MIN(db->blocks_in_use_max * DB_PAGE_BYTES, b->committed_end - db->checkpointed_end);
+    db->db.postponed_bytes = postpones ? MIN(WAL_TIMES * to_copy_bytes, WAL_BYTES_MAX) : 0;
     enum err error = db_maintain(&db->db, idle);
     if (db->db.wal_copied || db->db.wal_frames == 0) {
         db->blocks_in_use_max = b->slot_count;
+        db->checkpointed_end = b->committed_end;
         db->checkpointed_slot = b->greatest_slot;
     }
     return note(db, error);

@@ -353,6 +353,19 @@ static void a_steady_load_writes_little_more_than_its_entries(void)
     end();
 }
 
+/* Commits are slower while the WAL grows. These change so few blocks that a longer WAL would save nothing. */
+static void small_commits_keep_a_short_wal(void)
+{
+    begin_with_blocks();
+    append(0, 3, 3 << 20, 0);
+    CU_ASSERT_EQUAL(log_db_maintain(t.db, true, true), OK);
+    for (int i = 0; i < 700; i++) {
+        append(0, 1, 300, 0);
+        CU_ASSERT_TRUE_FATAL(figures().wal_bytes < 5 << 20);
+    }
+    end();
+}
+
 /* A member is away, so nothing is trimmed. No checkpoint has much to copy, and the room comes back afterwards. */
 static void a_long_log_is_copied_in_small_steps(void)
 {
@@ -447,5 +460,6 @@ static void a_damaged_start_is_refused(void)
 
 SUITE("store: entries in blocks", TEST(the_log_has_what_the_model_has), TEST(records_of_every_length),
       TEST(killed_during_the_upgrade), TEST(a_steady_load_writes_little_more_than_its_entries),
-      TEST(a_long_log_is_copied_in_small_steps), TEST(a_damaged_block_cuts_the_log),
-      TEST(erased_entries_that_return_are_noticed), TEST(a_damaged_start_is_refused))
+      TEST(small_commits_keep_a_short_wal), TEST(a_long_log_is_copied_in_small_steps),
+      TEST(a_damaged_block_cuts_the_log), TEST(erased_entries_that_return_are_noticed),
+      TEST(a_damaged_start_is_refused))
