@@ -10,7 +10,7 @@ $(BENCHES):
 	@$(MAKE) --no-print-directory -j$(CORES) all build/load
 	@/usr/bin/python3 tests/bench/$(or $(BENCH_SCRIPT),$(@:bench-%=%)).py $(if $(ETCD),--etcd "$(ETCD)") $(BENCH)
 
-# Compiler and libraries are Debian's. Only the benchmarks need Go, so the checks of this program run here and not in `make lint`.
+# Compiler and libraries are Debian's. `make lint` builds it, too, for the checks.
 DEBIAN_GO := env -u GOROOT GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= /usr/bin/go
 build/load: $(wildcard tests/bench/load/*.go)
 	$(call say,GO,$@)
