@@ -7,11 +7,14 @@
 
 struct space;
 
+#define SPACE_TIGHT_BYTES (UINT64_C(1) << 30)
+
 struct disk_usage {
     uint64_t free_bytes;    /* on the file system of the data directory, for this process */
     uint64_t reserve_bytes; /* held by the reserve file in addition */
     uint64_t room_bytes;    /* can be written before `low` begins */
     bool low;               /* writes that need room must wait */
+    bool tight;             /* room_bytes is below SPACE_TIGHT_BYTES, so the log does not spend room to save writes */
 };
 
 /*

@@ -27,11 +27,11 @@ static enum err note(struct log_db *db, enum err error)
     return error == ERR_DISK_FULL ? error : log_db_note(db, error);
 }
 
-enum err log_db_maintain(struct log_db *db, bool idle, bool scarce)
+enum err log_db_maintain(struct log_db *db, bool idle, bool tight)
 {
     const struct log_blocks *b = &db->entries.blocks;
     db->blocks_in_use_max = MAX(db->blocks_in_use_max, b->slot_count);
-    bool postpones = !scarce && db->blocks_in_use_max <= REUSED_BLOCKS_MAX &&
+    bool postpones = !tight && db->blocks_in_use_max <= REUSED_BLOCKS_MAX &&
                      b->greatest_slot - db->checkpointed_slot <= NEW_BLOCKS_MAX;
     uint64_t to_copy_bytes = MIN(db->blocks_in_use_max * DB_PAGE_BYTES, b->committed_end - db->checkpointed_end);
     db->db.postponed_bytes = postpones ? MIN(WAL_TIMES * to_copy_bytes, WAL_BYTES_MAX) : 0;
@@ -59,7 +59,7 @@ enum err log_db_give_back(struct log_db *db, bool scarce, bool *more)
         return note(db, db_give_back(&db->db, scarce, more));
     }
     *more = error == OK;
-    return error == OK ? log_db_maintain(db, false, scarce) : error;
+    return error;
 }
 
 enum err log_db_release_idle(struct log_db *db)

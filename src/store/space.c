@@ -114,6 +114,7 @@ enum err space_look(struct space *s, bool starting, struct disk_usage *out)
     s->low = now.reserve_bytes < s->reserve_bytes || now.free_bytes < least;
     now.low = s->low;
     now.room_bytes = s->low ? 0 : now.free_bytes - least;
+    now.tight = now.room_bytes < SPACE_TIGHT_BYTES;
     *out = now;
     return OK;
 }

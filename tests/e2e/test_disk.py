@@ -88,6 +88,12 @@ class FullDisk(unittest.TestCase):
         except grpc.RpcError as error:  # the node before has done it: nothing was written since
             self.assertIn("has been compacted", error.details())
 
+    def test_the_wal_of_the_log_stays_short(self):
+        """On a large disk it grows to several times the recent entries. Here that would take the room of the keys."""
+        for _ in range(100):
+            self.small.client.put("k", bytes(MIB // 10))
+            self.assertLess(os.path.getsize(f"{self.small.data_dir}/raft.db-wal"), 8 * MIB)
+
     def test_watermark(self):
         pb = rpc.proto("rpc")
         self.cluster["n1"].client.put("a", "1")

@@ -63,6 +63,7 @@ struct log_actor {
     bool mark_dirty;
     uint64_t quiet_at_us, mark_sync_at_us, retry_at_us;
     uint64_t trim_alone_at_us; /* until then, trimming waits for a commit of new entries */
+    bool tight;                /* as in disk_usage */
     bool scarce;               /* the disk is short of space */
     uint64_t give_back_at_us;  /* next slice of free pages; UINT64_MAX: there are none */
 
@@ -267,6 +268,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     }
     case LOG_SPACE:
         a->scarce = ((const struct raft_space *)m)->usage.low;
+        a->tight = a->scarce || ((const struct raft_space *)m)->usage.tight;
         a->give_back_at_us = a->scarce ? now_us : a->give_back_at_us;
         break;
     case LOG_MEMBER_STARTS: {
@@ -428,6 +430,7 @@ static void give_back(struct log_actor *a, uint64_t now_us)
     if (error != OK) {
         fail(error, "vacuum");
     }
+    end_checkpoint(log_db_maintain(a->db, false, a->tight));
     uint64_t pause_us = LOG_SLICE_PAUSE_US + (actor_stopwatch_us() - begun_us) * LOG_SLICE_SHARE;
     a->give_back_at_us = more ? now_us + pause_us : UINT64_MAX;
 }
@@ -473,7 +476,7 @@ static void flush(void *self, uint64_t now_us)
         if (commit_waiting(a, now_us)) {
             answer_durable(a);
             actor_wake_receivers();
-            end_checkpoint(log_db_maintain(a->db, false, a->scarce));
+            end_checkpoint(log_db_maintain(a->db, false, a->tight));
             if (!a->mark_dirty) {
                 a->mark_dirty = true;
                 a->mark_sync_at_us = now_us + LOG_MARK_SYNC_US;
@@ -510,7 +513,7 @@ static void expired(void *self, uint64_t now_us)
         a->mark_dirty = false;
     }
     if (a->wal_dirty && a->quiet_at_us <= now_us && a->persist_count == 0) {
-        end_checkpoint(log_db_maintain(a->db, true, a->scarce));
+        end_checkpoint(log_db_maintain(a->db, true, a->tight));
         a->wal_dirty = false;
     }
     if (a->give_back_at_us <= now_us && a->persist_count == 0) {

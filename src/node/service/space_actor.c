@@ -53,7 +53,7 @@ static void look(struct space_actor *a, uint64_t now_us)
             log_event(LOG_WARNING, "free space unknown", "error=\"%s\"", err_text(error));
         }
     } else {
-        if (now.low != a->seen.low) {
+        if (now.low != a->seen.low || now.tight != a->seen.tight) {
             send_usage(a->log, LOG_SPACE, GROUP_DEFAULT, &now);
         }
         for (size_t i = 0; i < a->groups.count; i++) {

@@ -4,7 +4,8 @@
  *
  * In    time; from groups: SPACE_GROUP
  * Out   to raft: RAFT_SPACE, after each look
- *       to log and flush: LOG_SPACE and FLUSH_SPACE, when the disk becomes short of space and when it no longer is
+ *       to log and flush: LOG_SPACE and FLUSH_SPACE, when the disk becomes short of space and when it no longer is;
+ *       LOG_SPACE also when disk_usage.tight changes
  */
 #ifndef HOLDFAST_SPACE_ACTOR_H
 #define HOLDFAST_SPACE_ACTOR_H
