@@ -124,6 +124,10 @@ enum err log_blocks_load(struct log_blocks *b)
     bool row = false;
     enum err error =
         db_number(b->db, "SELECT coalesce(max(position), -1) FROM log_start WHERE inverted = ~position", &start);
+    if (error == OK && start < 0 &&
+        b->db->in_transaction) { /* free blocks cannot be told from the others, so all are lost */
+        return db_execute(b->db, "DELETE FROM log_blocks; DELETE FROM log_start; " LOG_START_ROW);
+    }
     if (error != OK || start < 0) {
         return error != OK ? error : db_damaged(b->db, "the table log_start is damaged");
     }

@@ -47,7 +47,7 @@ struct log_blocks {
 };
 
 /* Finds the blocks in the file. If the connection is in a write transaction, damaged rows are deleted.
- * ERR_CORRUPT: log_start is damaged. */
+ * ERR_CORRUPT: the table is broken, or outside such a transaction log_start is damaged. */
 MUST_USE enum err log_blocks_load(struct log_blocks *b);
 void log_blocks_free(struct log_blocks *b);
 

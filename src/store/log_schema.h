@@ -13,7 +13,7 @@
  * data for the views.
  *
  * Format 2: log_readable names the operations that came with transactions, leases and compaction.
- * Format 3: the tables of format 2, with entries that need feature level 1 (feature.h).
+ * Formats 3 and 4: the tables of format 2, with entries that need feature levels 1 and 2 (feature.h).
  * Format 5: new entries are records in log_blocks (log_entries.h). The table `log` is called log_rows, and a view `log` shows both.
  */
 #ifndef HOLDFAST_STORE_LOG_SCHEMA_H
@@ -153,6 +153,7 @@ static inline uint64_t log_row_index(uint64_t id)
 #define LOG_UPGRADE_3 "DROP VIEW log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2)
 
 /* inverted is ~position, and shows damage. */
+#define LOG_START_ROW "INSERT INTO log_start VALUES(0, ~0);"
 #define LOG_BLOCKS \
     "CREATE TABLE log_blocks(" \
     " slot INTEGER PRIMARY KEY," \
@@ -162,7 +163,7 @@ static inline uint64_t log_row_index(uint64_t id)
     " checksum INTEGER NOT NULL," \
     " data BLOB NOT NULL);" \
     "CREATE TABLE log_start(position INTEGER NOT NULL, inverted INTEGER NOT NULL);" \
-    "INSERT INTO log_start VALUES(0, ~0);"
+    LOG_START_ROW
 
 /* The header at this place of the block b, as text; empty if there is none. Field n of the header in the column `header`. */
 #define LOG_HEADER_AT(at) "CAST(substr(b.data, " at " + 1, instr(substr(b.data, " at " + 1, 192), x'5d')) AS TEXT)"

@@ -447,14 +447,13 @@ static void erased_entries_that_return_are_noticed(void)
     end();
 }
 
-static void a_damaged_start_is_refused(void)
+static void a_damaged_start_loses_all_blocks(void)
 {
-    struct problem problem = {""};
     begin_with_blocks();
+    append(0, 20, 980, 0);
     log_db_close(&t.db);
     CU_ASSERT_TRUE(test_sqlite3("", t.path, "UPDATE log_start SET position = 64", NULL, 0));
-    CU_ASSERT_EQUAL(log_db_open(t.folder, "demo", "n1", 1, &t.db, &problem), ERR_CORRUPT);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "log_start is damaged"));
+    expect_cut(0);
     end();
 }
 
@@ -462,4 +461,4 @@ SUITE("store: entries in blocks", TEST(the_log_has_what_the_model_has), TEST(rec
       TEST(killed_during_the_upgrade), TEST(a_steady_load_writes_little_more_than_its_entries),
       TEST(small_commits_keep_a_short_wal), TEST(a_long_log_is_copied_in_small_steps),
       TEST(a_damaged_block_cuts_the_log), TEST(erased_entries_that_return_are_noticed),
-      TEST(a_damaged_start_is_refused))
+      TEST(a_damaged_start_loses_all_blocks))
