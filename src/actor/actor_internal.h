@@ -100,7 +100,7 @@ void actor_prepare_sleep(struct poller *poller, uint64_t now_us);
 
 void actor_thread_add(struct actor *a, struct actor_thread *t);
 
-/* Tells the thread that the actor has something to do. Only for the caller that found the actor asleep (inbox_push), and
+/* Tells the thread that the actor has something to do. Only for the caller that found the actor asleep (inbox_alert), and
  * for its start. Any thread may call it. */
 void actor_thread_add_wake_up(struct actor *a);
 /* Must follow one or more of these calls. Wakes the thread if it sleeps. */
