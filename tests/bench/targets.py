@@ -53,7 +53,7 @@ ONE_KEY = (("linearizable read", (10, 10), 3.7), ("put", (1, 1), 2), ("put", (10
 RATE, PROCESSOR, BYTES, MEDIAN = "per second", "processor us", "bytes to the disk", "median us"
 KEEPALIVE_RATE, KEEPALIVE_BYTES_MOST = 2000, 1000
 HANDSHAKES = {f"{how} TLS handshake, {name}": (how, curve)
-              for name, curve in (("X25519", "X25519"), ("P-384", "secp384r1")) for how in ("full", "resumed")}
+              for name, curve in (("P-256", "prime256v1"), ("P-384", "secp384r1")) for how in ("full", "resumed")}
 COLD_S = 12  # an idle node of holdfast has emptied its caches by then
 
 
