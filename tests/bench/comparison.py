@@ -58,11 +58,11 @@ def write_losses() -> None:
     """Lists the rows of the page's tables "beside etcd" in which etcd is better. More is better only for figures "per second"."""
     losses = []
     with open(bench.PAGE, encoding="utf-8") as page:
-        for title, rows in re.findall(r"^\| ([^|]*)beside etcd +\| holdfast .*\n((?:\|.*\n)+)", page.read(), re.M):
+        for title, rows in re.findall(r"^\| ([^|]*)beside etcd +\| +holdfast .*\n((?:\|.*\n)+)", page.read(), re.M):
             for what, *shown in re.findall(r"^\| (.+?) +\| +([\d,.]+) \| +([\d,.]+) \|", rows, re.M):
                 ours, etcd = (float(figure.replace(",", "")) for figure in shown)
                 if ours < etcd if "per second" in title + what else ours > etcd:
-                    losses.append(f"* {title}{what}: {shown[0]}, and etcd {shown[1]}.")
+                    losses.append(f"* {title}{what}: {shown[0]} against etcd's {shown[1]}.")
     text = "\n".join(losses) or "In no row of the tables that are headed *beside etcd*."
     bench.document.replace_section(bench.PAGE, "<!-- losses begin -->", "<!-- losses end -->", f"\n{text}\n")
 

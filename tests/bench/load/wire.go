@@ -8,6 +8,8 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 )
@@ -59,9 +61,18 @@ func connect(address string) *grpc.ClientConn {
 	return connection
 }
 
+// A member of etcd refuses writes while it lags far behind. The worker then backs off, and the request counts once.
+const refusalsMax, backOff = 600, 50 * time.Millisecond
+
 func (w *worker) call(method string, request message) (answer message) {
-	check(w.connection.Invoke(context.Background(), "/etcdserverpb."+method, request, &answer))
-	return answer
+	for refusals := 0; ; refusals++ {
+		err := w.connection.Invoke(context.Background(), "/etcdserverpb."+method, request, &answer)
+		if err == nil || refusals == refusalsMax || !strings.HasSuffix(err.Error(), "too many requests") {
+			check(err)
+			return answer
+		}
+		time.Sleep(backOff)
+	}
 }
 
 func (w *worker) open(method string) grpc.ClientStream {
