@@ -99,7 +99,7 @@ static int copy_wal(struct db *db, int mode, int *frames, int *copied)
 }
 
 /* Copies what the readers allow, and waits for no lock. Unlike PASSIVE, FULL keeps other writers out meanwhile (write_gather.h). */
-static enum err checkpoint(struct db *db)
+enum err db_checkpoint(struct db *db)
 {
     int frames = 0;
     int copied = 0;
@@ -158,7 +158,7 @@ enum err db_maintain(struct db *db, bool idle)
         }
         if (wanted) {
             enum err error = keep_wal_file(db);
-            return error == OK ? checkpoint(db) : error;
+            return error == OK ? db_checkpoint(db) : error;
         }
     }
     return OK;
@@ -238,7 +238,7 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
         *more = error == OK;
     }
     if (error == OK && (db->giving_back ? scarce : was)) {
-        error = checkpoint(db);
+        error = db_checkpoint(db);
     }
     return error == OK && scarce && !db->giving_back ? db_shorten_wal(db) : error;
 }

@@ -196,6 +196,8 @@ MUST_USE enum err db_maintain(struct db *db, bool idle);
  * ERR_BUSY_FILE, ERR_DISK_FULL: nothing was done, try again later.
  */
 MUST_USE enum err db_give_back(struct db *db, bool scarce, bool *more);
+/* Runs a checkpoint now. The WAL file keeps its size, so the next commit can use that room. */
+MUST_USE enum err db_checkpoint(struct db *db);
 /* Copies the whole WAL into the database and truncates it. If a connection reads, it copies as much as possible. */
 MUST_USE enum err db_checkpoint_all(struct db *db);
 /* The same, but only if the WAL file is long. */

@@ -49,12 +49,18 @@ enum err log_db_give_back(struct log_db *db, bool scarce, bool *more)
 {
     struct log_blocks *b = &db->entries.blocks;
     size_t kept = scarce ? DB_VACUUM_SCARCE_MIN : REUSED_BLOCKS_MAX;
-    enum err error = OK;
+    size_t slice = scarce ? DB_VACUUM_SCARCE_MIN : DB_VACUUM_PAGES_MAX;
+    /* On a full disk the WAL cannot grow, so each slice begins at its start. */
+    bool restarts_wal = scarce && b->free_count > kept && !db->db.wal_copied && !db->db.failed;
+    enum err error = restarts_wal ? note(db, db_checkpoint(&db->db)) : OK;
+    if (error != OK && error != ERR_DISK_FULL) {
+        return error;
+    }
     if (log_entries_can_shrink(&db->entries)) {
         error = log_db_begin(db);
         error = error == OK ? log_db_commit(db) : error;
     } else if (b->free_count > kept) {
-        error = note(db, log_blocks_delete_free(b, MIN(b->free_count - kept / 2, DB_VACUUM_PAGES_MAX)));
+        error = note(db, log_blocks_delete_free(b, MIN(b->free_count - kept / 2, slice)));
     } else {
         return note(db, db_give_back(&db->db, scarce, more));
     }

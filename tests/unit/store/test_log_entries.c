@@ -385,6 +385,20 @@ static void a_long_log_is_copied_in_small_steps(void)
     end();
 }
 
+/* On a full disk the WAL cannot grow. So each slice must begin at the start of the WAL. */
+static void scarce_room_comes_back_through_a_short_wal(void)
+{
+    begin_with_blocks();
+    append(0, 3, 1 << 20, 0);
+    append(0, 2, 10, 1);
+    for (bool more = true; more;) {
+        CU_ASSERT_EQUAL_FATAL(log_db_give_back(t.db, true, &more), OK);
+        CU_ASSERT_TRUE(figures().wal_bytes < 1 << 20);
+    }
+    CU_ASSERT_TRUE(figures().file_bytes < 1 << 20);
+    end();
+}
+
 /* ---- damage ---------------------------------------------------------------------------------------- */
 
 /* The log ends after `last`, the leader sends other entries, and the next start finds no damage. */
@@ -460,5 +474,5 @@ static void a_damaged_start_loses_all_blocks(void)
 SUITE("store: entries in blocks", TEST(the_log_has_what_the_model_has), TEST(records_of_every_length),
       TEST(killed_during_the_upgrade), TEST(a_steady_load_writes_little_more_than_its_entries),
       TEST(small_commits_keep_a_short_wal), TEST(a_long_log_is_copied_in_small_steps),
-      TEST(a_damaged_block_cuts_the_log), TEST(erased_entries_that_return_are_noticed),
-      TEST(a_damaged_start_loses_all_blocks))
+      TEST(scarce_room_comes_back_through_a_short_wal), TEST(a_damaged_block_cuts_the_log),
+      TEST(erased_entries_that_return_are_noticed), TEST(a_damaged_start_loses_all_blocks))
