@@ -28,9 +28,10 @@ uint64_t log_draw_member_id(uint64_t seed)
 static enum err write_node(struct log_db *db)
 {
     const struct node_identity *id = &db->identity;
-    sqlite3_stmt *update = NULL;
-    enum err error = db_prepare(&db->db, "UPDATE node SET member_id = ?1, cluster_id = ?2, boot_number = ?3", &update);
+    enum err error =
+        db_prepare_once(&db->db, "UPDATE node SET member_id = ?1, cluster_id = ?2, boot_number = ?3", &db->node_write);
     if (error == OK) {
+        sqlite3_stmt *update = db->node_write;
         db_bind_u64(update, 1, id->member_id);
         db_bind_u64(update, 2, id->cluster_id);
         db_bind_u64(update, 3, id->boot_number);

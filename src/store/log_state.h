@@ -51,7 +51,7 @@ struct log_db {
     uint64_t checkpointed_slot, checkpointed_end; /* the greatest slot and the end of the queue then */
 
     sqlite3_stmt *generation_read, *generation_write;
-    sqlite3_stmt *state_read, *state_write, *cluster_write;
+    sqlite3_stmt *state_read, *state_write, *cluster_write, *node_write;
 };
 
 /* The recovered group, or NULL. */

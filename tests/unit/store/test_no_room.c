@@ -91,7 +91,25 @@ static void quota_and_broken_disk(void)
     test_folder_remove(folder);
 }
 
-/* The same for files that are not SQLite's: raft.mark and received tables. */
+/* The log actor tries again every 100 ms, for as long as the disk is full. */
+static void a_new_id_waits_for_room(void)
+{
+    char folder[TEST_PATH_MAX];
+    test_folder_make(folder);
+    fault_vfs_install();
+    struct log_db *db = open_ready(folder);
+    fault_vfs_arm(FAULT_WRITE, "raft.db-wal", 1, SQLITE_FULL, FAULT_STAY);
+    for (int i = 0; i < 200; i++) {
+        CU_ASSERT_EQUAL(log_db_renew(db, 7, 0), ERR_DISK_FULL);
+    }
+    fault_vfs_disarm();
+    CU_ASSERT_EQUAL(log_db_renew(db, 7, 0), OK);
+    log_db_close(&db);
+    fault_vfs_remove();
+    test_folder_remove(folder);
+}
+
+/* A full quota and a broken disk for files that are not SQLite's: raft.mark and received tables. */
 static void quota_of_plain_files(void)
 {
     char folder[TEST_PATH_MAX];
@@ -166,4 +184,4 @@ static void told_once(void)
 }
 
 SUITE("store: no room", TEST(codes), TEST(quota_and_broken_disk), TEST(quota_of_plain_files), TEST(large_transaction),
-      TEST(told_once))
+      TEST(told_once), TEST(a_new_id_waits_for_room))
