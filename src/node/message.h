@@ -992,6 +992,7 @@ struct client_state {
     struct msg base;
     uint64_t cluster_id, member_id, leader_id, term;
     bool voting_suspended;
+    bool disk_hangs;      /* this node's log is not written, so the node cannot catch up */
     bool low_space;       /* a voter is short of disk space: writes that need room are refused */
     bool rights_in_doubt; /* the cluster may well have newer users and roles than this node (cluster/duty_rights.c) */
     bool list_ignored;    /* the configuration lists partitions, but the cluster began without them */

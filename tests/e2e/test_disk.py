@@ -4,9 +4,11 @@ A disk that fills up: the data directory of one node of three is a small tmpfs, 
 room away. Every node refuses requests that need room and accepts those that free it. The alarm clears by itself. A node
 that was stopped on a full disk starts and serves, and one without any room waits for it. Needs root to mount.
 """
+import contextlib
 import os
 import re
 import shutil
+import sqlite3
 import subprocess
 import time
 import unittest
@@ -234,6 +236,25 @@ class Btrfs(unittest.TestCase):
         self.addCleanup(node.kill9)
         cluster.start()
         self.assertIn("file system may end this node", node.log_text())
+
+
+class StalledLog(unittest.TestCase):
+    def test_the_first_serializable_read_is_answered(self):
+        """That read tries to catch up, which a node cannot do while its log stalls. A lock stalls it as a full disk does."""
+        cluster = e2e.Cluster(3)
+        self.addCleanup(cluster.close)
+        cluster.start()
+        leader = cluster.leader()
+        follower = next(node for node in cluster if node is not leader)
+        leader.client.put("a", "1")
+        follower.client.range("a")
+        with contextlib.closing(sqlite3.connect(os.path.join(follower.data_dir, "raft.db"), timeout=e2e.LIMIT_S)) as db:
+            db.execute("BEGIN IMMEDIATE")
+            leader.client.put("b", "2")
+            for when in ("before the node finds that its disk hangs", "after it"):
+                self.assertEqual(follower.client.range("a", serializable=True).kvs[0].value, b"1", when)
+                follower.wait_log("disk hangs")
+        cluster.wait_equal_revision()
 
 
 if __name__ == "__main__":

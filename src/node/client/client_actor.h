@@ -458,8 +458,8 @@ static inline bool calls_do_without_leader(const struct client_actor *a)
 {
     return a->state.leader_id == 0 && !a->state.rights_in_doubt;
 }
-/* That has become true: see call_catch_up. */
-void calls_go_without_leader(struct client_actor *a);
+/* Ends the waits of call_catch_up whose leader is optional. only: of the calls with these ops; NULL: of all. */
+void calls_go_without_leader(struct client_actor *a, const struct call_ops *only);
 /* The current step got no reply in time. */
 void call_step_timed_out(struct client_actor *a, struct client_call *call);
 

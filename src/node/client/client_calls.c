@@ -644,11 +644,14 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
     struct msg base = a->state.base;
     bool had_leader = a->state.leader_id != 0;
     bool did_without_leader = calls_do_without_leader(a);
+    bool disk_hung = a->state.disk_hangs;
     a->state = *state;
     a->state.base = base;
     turns_follow_outages(a);
     if (!did_without_leader && calls_do_without_leader(a)) {
-        calls_go_without_leader(a);
+        calls_go_without_leader(a, NULL);
+    } else if (!disk_hung && a->state.disk_hangs) {
+        access_disk_hangs(a);
     }
     if (a->state.leader_id != 0) {
         deadlines_clear(&a->deadlines, &a->leaderless);

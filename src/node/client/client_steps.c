@@ -254,27 +254,32 @@ void call_send_again(struct client_actor *a, struct client_call *call)
     }
 }
 
-void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional)
+static void read_nothing(struct client_actor *a, struct client_call *call, bool leader_optional, bool without_leader)
 {
     call->uncounted = true;
     call->leader_optional = leader_optional;
-    call->went_without_leader = leader_optional && calls_do_without_leader(a);
-    call_query(a, call, &(struct query){.kind = QUERY_REVISION, .serializable = call->went_without_leader});
+    call->went_without_leader = without_leader;
+    call_query(a, call, &(struct query){.kind = QUERY_REVISION, .serializable = without_leader});
+}
+
+void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional)
+{
+    read_nothing(a, call, leader_optional, leader_optional && calls_do_without_leader(a));
 }
 
 static void go_without_leader(struct requester *requester, struct request *step, const void *context)
 {
     struct client_call *call = call_of_step(step);
-    UNUSED(context);
-    if (call->leader_optional && !call->went_without_leader) {
+    const struct call_ops *only = context;
+    if (call->leader_optional && !call->went_without_leader && (only == NULL || call->ops == only)) {
         call_forget_step(requester->self, call);
-        call_catch_up(requester->self, call, true);
+        read_nothing(requester->self, call, true, true);
     }
 }
 
-void calls_go_without_leader(struct client_actor *a)
+void calls_go_without_leader(struct client_actor *a, const struct call_ops *only)
 {
-    requester_each(&a->requester, go_without_leader, NULL);
+    requester_each(&a->requester, go_without_leader, only);
 }
 
 /* ---- maps ------------------------------------------------------------------------------------------- */

@@ -14,6 +14,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->leader_id = a->seen.leader;
     state->term = a->seen.current_term;
     state->voting_suspended = a->seen.voting_suspended;
+    state->disk_hangs = a->seen.disk_hangs;
     state->low_space = a->seen.cluster_low_space;
     state->port = a->duties->port;
     state->rights_in_doubt = a->duties->rights.in_doubt;

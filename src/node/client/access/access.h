@@ -24,7 +24,7 @@
  *     first watcher or renewal of a stream, and while a member runs holdfast 0.2.
  *  5. Changes of members have no such order either. For them the node always catches up first.
  *  6. A call that works without a leader may be allowed by an old copy. But the node catches up once after its start if it
- *     knows a leader. And it waits for a leader while its rights are in doubt (cluster/duty_rights.c).
+ *     knows a leader and its disk works. And it waits for a leader while its rights are in doubt (cluster/duty_rights.c).
  */
 #ifndef HOLDFAST_CLIENT_ACCESS_H
 #define HOLDFAST_CLIENT_ACCESS_H
@@ -73,6 +73,8 @@ MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call
 void access_stamp(const struct client_actor *a, struct client_call *call);
 /* For a step that was allowed just now: its checked_index, as in struct query. */
 uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call);
+/* The disk has begun to hang. Checks that wait for the node to catch up are made again, because some need not wait now. */
+void access_disk_hangs(struct client_actor *a);
 /* Whether the error says that the user is unknown or lacks a right. */
 bool access_is_refusal(enum err error);
 

@@ -223,7 +223,8 @@ static bool needs_newest_rights(const struct client_actor *a, const struct clien
     }
     if (!needs_leader(call, need)) {
         bool first_watcher = need->kind == NEED_KEYS && is_first;
-        return a->state.rights_in_doubt || (a->checked_index == 0 && need->kind != NEED_USER) || first_watcher;
+        bool after_start = a->checked_index == 0 && need->kind != NEED_USER && !a->state.disk_hangs;
+        return a->state.rights_in_doubt || after_start || first_watcher;
     }
     bool is_step = need->kind == NEED_COMMAND || need->kind == NEED_QUERY;
     return need->kind == NEED_CLUSTER || need->kind == NEED_BACKUP ||
@@ -283,6 +284,11 @@ static enum err check_or_ask(struct client_actor *a, struct client_call *call, c
     }
     mem_free(leases.ids);
     return error;
+}
+
+void access_disk_hangs(struct client_actor *a)
+{
+    calls_go_without_leader(a, &catch_up_ops);
 }
 
 bool access_is_refusal(enum err error)
