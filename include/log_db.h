@@ -154,6 +154,9 @@ MUST_USE enum err log_db_commit(struct log_db *db);
 /* Call between transactions. Runs at most one checkpoint: when the WAL is past the soft limit and `idle`, or
  * past the hard limit. Unless room on the disk is `tight`, both limits grow with the recent entries. */
 MUST_USE enum err log_db_maintain(struct log_db *db, bool idle, bool tight);
+/* For a full disk, where the WAL cannot grow: runs a checkpoint, so that the next commit writes from the WAL's start. Errors as
+ * log_db_maintain. */
+MUST_USE enum err log_db_restart_wal(struct log_db *db);
 /* Call between transactions. Gives a slice of raft.db's free pages back to the file system. scarce: the disk is short
  * of room. *more: call again soon. ERR_BUSY_FILE, ERR_DISK_FULL: nothing was done, try again later. */
 MUST_USE enum err log_db_give_back(struct log_db *db, bool scarce, bool *more);

@@ -44,15 +44,18 @@ enum err log_db_maintain(struct log_db *db, bool idle, bool tight)
     return note(db, error);
 }
 
+enum err log_db_restart_wal(struct log_db *db)
+{
+    return db->db.wal_copied || db->db.failed ? OK : note(db, db_checkpoint(&db->db));
+}
+
 /* Room goes back in three steps: records leave the queue, the rows of free slots are deleted, and the file gives up free pages. */
 enum err log_db_give_back(struct log_db *db, bool scarce, bool *more)
 {
     struct log_blocks *b = &db->entries.blocks;
     size_t kept = scarce ? DB_VACUUM_SCARCE_MIN : REUSED_BLOCKS_MAX;
     size_t slice = scarce ? DB_VACUUM_SCARCE_MIN : DB_VACUUM_PAGES_MAX;
-    /* On a full disk the WAL cannot grow, so each slice begins at its start. */
-    bool restarts_wal = scarce && b->free_count > kept && !db->db.wal_copied && !db->db.failed;
-    enum err error = restarts_wal ? note(db, db_checkpoint(&db->db)) : OK;
+    enum err error = scarce && b->free_count > kept ? log_db_restart_wal(db) : OK;
     if (error != OK && error != ERR_DISK_FULL) {
         return error;
     }

@@ -82,6 +82,13 @@ static void fail(enum err error, const char *what)
     actor_fatal(EXIT_CODE_DISK, "raft.db failed", detail);
 }
 
+static void end_checkpoint(enum err error)
+{
+    if (error != OK && error != ERR_BUSY_FILE && error != ERR_DISK_FULL) {
+        fail(error, "checkpoint");
+    }
+}
+
 /* Give this node a new member id and restart the process. Messages that wait are not written: no other node has got an
  * acknowledgement for them. Returns only when the disk is full or another process holds the write lock. */
 static void renew(struct log_actor *a, uint64_t now_us)
@@ -268,7 +275,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     }
     case LOG_SPACE:
         a->scarce = ((const struct raft_space *)m)->usage.low;
-        a->tight = a->scarce || ((const struct raft_space *)m)->usage.tight;
+        a->tight = ((const struct raft_space *)m)->usage.tight;
         a->give_back_at_us = a->scarce ? now_us : a->give_back_at_us;
         break;
     case LOG_MEMBER_STARTS: {
@@ -338,6 +345,9 @@ static bool commit_waiting(struct log_actor *a, uint64_t now_us)
             log_event(LOG_WARNING, "log stalled", "reason=\"%s\" waiting=%zu",
                       full ? "the disk is full" : "another process holds a write lock on raft.db", a->persist_count);
             a->stall_logged = true;
+        }
+        if (full) {
+            end_checkpoint(log_db_restart_wal(a->db));
         }
         a->retry_at_us = now_us + (full ? LOG_FULL_RETRY_US : LOG_RETRY_US);
         return false;
@@ -411,13 +421,6 @@ static void answer_reads(struct log_actor *a)
     a->read_count = 0;
 }
 
-static void end_checkpoint(enum err error)
-{
-    if (error != OK && error != ERR_BUSY_FILE && error != ERR_DISK_FULL) {
-        fail(error, "checkpoint");
-    }
-}
-
 static void give_back(struct log_actor *a, uint64_t now_us)
 {
     bool more = false;
@@ -488,8 +491,6 @@ static void flush(void *self, uint64_t now_us)
             } else if (trimming && a->give_back_at_us == UINT64_MAX) {
                 a->give_back_at_us = now_us;
             }
-        } else { /* on a full disk, the next try can then use the room that the WAL has already */
-            end_checkpoint(log_db_maintain(a->db, false, true));
         }
     }
     if (a->read_count > 0) {

@@ -313,6 +313,31 @@ static void without_room_it_waits(void)
     fault_vfs_remove();
 }
 
+/* The WAL cannot grow on a full disk. After a checkpoint, the next try writes from its start, however short it was. */
+static void without_room_the_wal_begins_again(void)
+{
+    struct fixture f;
+    struct db_figures before, after;
+    fault_vfs_install();
+    set_up(&f);
+    persist(&f, 1, 1, 1000);
+    turn(&f);
+    CU_ASSERT_EQUAL(durable(&f), 1);
+    log_db_figures(f.db, &before);
+    fault_vfs_arm(FAULT_WRITE, "raft.db-wal", 1, SQLITE_FULL, FAULT_STAY);
+    persist(&f, 2, 1001, 1001);
+    turn(&f);
+    CU_ASSERT_EQUAL(durable(&f), 0);
+    fault_vfs_disarm();
+    f.now_us = f.log->deadline_us;
+    harness_round(f.log, f.now_us);
+    CU_ASSERT_EQUAL(durable(&f), 2);
+    log_db_figures(f.db, &after);
+    CU_ASSERT_TRUE(after.wal_bytes < before.wal_bytes);
+    tear_down(&f);
+    fault_vfs_remove();
+}
+
 /* harness_runner's actor_fatal aborts: is there a word of the last batch? */
 static bool is_silent(const void *of)
 {
@@ -454,5 +479,6 @@ static void the_received_table_counts_with_the_new_start(void)
 SUITE("node: log actor", TEST(what_waits_is_one_commit), TEST(in_the_order_they_came),
       TEST(a_renewed_node_says_nothing_more), TEST(the_cluster_id_goes_with_a_persist),
       TEST(what_waits_is_written_at_the_stop), TEST(old_entries_go_in_slices),
-      TEST(who_asks_for_what_is_not_there_is_told), TEST(without_room_it_waits), TEST(an_error_of_the_disk_is_the_end),
+      TEST(who_asks_for_what_is_not_there_is_told), TEST(without_room_it_waits),
+      TEST(without_room_the_wal_begins_again), TEST(an_error_of_the_disk_is_the_end),
       TEST(the_received_table_counts_with_the_new_start))
