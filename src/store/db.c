@@ -123,6 +123,20 @@ enum err db_prepare_once(struct db *db, const char *sql, sqlite3_stmt **statemen
     return *statement == NULL ? db_prepare(db, sql, statement) : OK;
 }
 
+enum err db_prepare_formatted(struct db *db, sqlite3_stmt **statement, const char *format, ...)
+{
+    if (*statement != NULL) {
+        return OK;
+    }
+    char sql[DB_FORMATTED_SQL_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vsnprintf(sql, sizeof(sql), format, arguments);
+    va_end(arguments);
+    ASSERT(size > 0 && (size_t)size < sizeof(sql));
+    return db_prepare(db, sql, statement);
+}
+
 enum err db_execute(struct db *db, const char *sql)
 {
     errno = 0;
@@ -226,10 +240,17 @@ static enum err create_tables(struct db *db)
     return error;
 }
 
+static void log_upgrade(const struct db *db, int from)
+{
+    if (from != db->format) {
+        log_event(LOG_NOTICE, "database file upgraded", "file=%s from_format=%d to_format=%d", db->settings.name, from,
+                  db->format);
+    }
+}
+
 static enum err run_upgrades(struct db *db, int from, int to)
 {
     char number[64];
-    log_event(LOG_NOTICE, "database file upgraded", "file=%s from_format=%d to_format=%d", db->settings.name, from, to);
     (void)snprintf(number, sizeof(number), "PRAGMA user_version=%d", to);
     enum err error = OK;
     for (int at = from; error == OK && at < to; at++) {
@@ -362,6 +383,7 @@ static enum err set_up(struct db *db, bool *created, struct problem *problem)
         db->format = db->settings.first_format;
     }
     if (error == OK) {
+        log_upgrade(db, format);
         *created = empty;
     }
     return error;
@@ -570,6 +592,7 @@ enum err db_commit(struct db *db)
     db->in_transaction = false;
     db->full_logged = db->full_logged && db->checkpoint_full;
     db_count_commit(db, stopwatch_us() - start_us);
+    log_upgrade(db, db->format_before);
     return OK;
 }
 

@@ -49,9 +49,10 @@
 #define DB_VACUUM_PAGES_MAX  4
 #endif
 _Static_assert(DB_VACUUM_FREE_KEPT < DB_VACUUM_FREE_MIN, "giving pages back makes progress");
-#define DB_APPLICATION_RAFT 0x68666c67 /* "hflg" */
-#define DB_APPLICATION_KV   0x68666b76 /* "hfkv" */
-#define DB_STATEMENTS_MAX   72
+#define DB_APPLICATION_RAFT  0x68666c67 /* "hflg" */
+#define DB_APPLICATION_KV    0x68666b76 /* "hfkv" */
+#define DB_FORMATTED_SQL_MAX 1024
+#define DB_STATEMENTS_MAX    72
 
 struct db_settings {
     const char *path; /* absolute, as vfs_path returns it */
@@ -151,6 +152,9 @@ void db_make_printable(char *text);
 MUST_USE enum err db_prepare(struct db *db, const char *sql, sqlite3_stmt **out);
 /* The same, unless *statement is prepared already. */
 MUST_USE enum err db_prepare_once(struct db *db, const char *sql, sqlite3_stmt **statement);
+/* Like db_prepare_once, with names of tables or columns put in by `format`. Values are bound, never formatted. */
+MUST_USE enum err db_prepare_formatted(struct db *db, sqlite3_stmt **statement, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 MUST_USE enum err db_execute(struct db *db, const char *sql);
 /* Runs a statement once and returns its one number. Errors are those of db_step; ERR_CORRUPT if there is no row. */
 MUST_USE enum err db_number(struct db *db, const char *sql, int64_t *out);

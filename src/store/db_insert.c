@@ -54,3 +54,8 @@ enum err db_insert_bound(struct db *db, struct db_insert *insert)
     insert->bound = 0;
     return db_run(db, insert->chosen);
 }
+
+void db_insert_abandon(struct db_insert *insert)
+{
+    insert->bound = 0;
+}

@@ -4,7 +4,7 @@
  * its end once for all of them.
  *
  * For each row: call db_insert_next, bind the columns, and call db_insert_bound. Do not stop before the last row, unless
- * db_insert_bound fails. Bound bytes must stay valid until the last row.
+ * db_insert_bound fails or db_insert_abandon follows. Bound bytes must stay valid until the last row.
  */
 #ifndef HOLDFAST_STORE_DB_INSERT_H
 #define HOLDFAST_STORE_DB_INSERT_H
@@ -36,5 +36,8 @@ sqlite3_stmt *db_insert_next(struct db_insert *insert, size_t rows_left, int *be
 
 /* Errors are those of db_run. Some rows may be inserted then, so the transaction must not be committed. */
 MUST_USE enum err db_insert_bound(struct db *db, struct db_insert *insert);
+
+/* Stops before the last row. The rows that are bound do not come with the next attempt. */
+void db_insert_abandon(struct db_insert *insert);
 
 #endif

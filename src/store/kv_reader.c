@@ -11,7 +11,6 @@
 #include "kv_meta.h"
 #include "kv_schema.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define KV_READER_CACHE_KIB 4096
@@ -156,17 +155,16 @@ enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_histo
 /* The view `history` would read the whole value for its length. */
 static enum err prepare_size(struct kv_reader *r, const char *condition, sqlite3_stmt **s)
 {
-    char sql[256];
     int64_t format = 0;
     enum err error = *s == NULL ? db_number(&r->db, "PRAGMA user_version", &format) : OK;
     if (error != OK || *s != NULL) {
         return error;
     }
     bool has_tails = format >= KV_FORMAT_CHECKSUMS;
-    (void)snprintf(sql, sizeof(sql), "SELECT length(value)%s, previous_change FROM %s WHERE change = ?1%s",
-                   has_tails ? " + iif(has_tail, (SELECT length(tail) FROM history_tails WHERE change = ?1), 0)" : "",
-                   kv_history_table(has_tails), condition);
-    return db_prepare(&r->db, sql, s);
+    return db_prepare_formatted(
+        &r->db, s, "SELECT length(value)%s, previous_change FROM %s WHERE change = ?1%s",
+        has_tails ? " + iif(has_tail, (SELECT length(tail) FROM history_tails WHERE change = ?1), 0)" : "",
+        kv_history_table(has_tails), condition);
 }
 
 enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out)

@@ -132,14 +132,10 @@ static enum err take_row(struct kv_cursor *c, sqlite3_stmt *s, union kv_cell *ce
 static enum err begin_search(struct kv_cursor *c, sqlite3_stmt **s, const char *comparison, const char *direction)
 {
     const struct layout *l = &layouts[c->table];
-    if (*s == NULL) {
-        char sql[KV_SQL_MAX];
-        (void)snprintf(sql, sizeof(sql), "SELECT * FROM %s WHERE %s %s ?1 ORDER BY %s %s", l->name, l->order,
-                       comparison, l->order, direction);
-        enum err error = db_prepare(c->db, sql, s);
-        if (error != OK) {
-            return error;
-        }
+    enum err error = db_prepare_formatted(c->db, s, "SELECT * FROM %s WHERE %s %s ?1 ORDER BY %s %s", l->name, l->order,
+                                          comparison, l->order, direction);
+    if (error != OK) {
+        return error;
     }
     if (has_bytes(l, 0)) {
         db_bind_blob(*s, 1, view_of(c->start.data, c->start.size));
@@ -349,7 +345,7 @@ enum err kv_insert_history(struct kv_inserter *in, const struct kv_history *row,
     size_t tail_bytes = in->db->format >= KV_FORMAT_CHECKSUMS ? kv_tails_cut(&in->room, row) : 0;
     enum err error = tail_bytes > 0 ? insert_tail(in, row, tail_bytes) : OK;
     if (error != OK) {
-        in->checked.bound = 0; /* the rows before it must not come with the next attempt */
+        db_insert_abandon(&in->checked);
         return error;
     }
     return insert_row(in, cells, tail_bytes, rows_left);
@@ -370,13 +366,9 @@ enum err kv_insert_current(struct kv_inserter *in, const struct kv_current *row)
 static enum err delete_from(struct kv_deleter *d, const char *table, sqlite3_stmt **s,
                             void (*bind)(sqlite3_stmt *s, const void *context), const void *context)
 {
-    if (*s == NULL) {
-        char sql[2 * KV_SQL_MAX];
-        (void)snprintf(sql, sizeof(sql), "DELETE FROM %s WHERE %s", table, d->condition);
-        enum err error = db_prepare(d->db, sql, s);
-        if (error != OK) {
-            return error;
-        }
+    enum err error = db_prepare_formatted(d->db, s, "DELETE FROM %s WHERE %s", table, d->condition);
+    if (error != OK) {
+        return error;
     }
     bind(*s, context);
     return db_run(d->db, *s);

@@ -2,7 +2,6 @@
 /* log_entries.c: see log_entries.h. */
 #include "log_entries.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* The oldest entries become rows in three cases:
@@ -35,12 +34,7 @@ static bool has_blocks(const struct log_entries *l)
 /* Prepares a statement at its first use. The name of the table comes between `before` and `after`. */
 static enum err prepare(struct log_entries *l, sqlite3_stmt **s, const char *before, const char *after)
 {
-    char sql[160];
-    if (*s != NULL) {
-        return OK;
-    }
-    (void)snprintf(sql, sizeof(sql), "%s %s %s", before, has_blocks(l) ? "log_rows" : "log", after);
-    return db_prepare(l->blocks.db, sql, s);
+    return db_prepare_formatted(l->blocks.db, s, "%s %s %s", before, has_blocks(l) ? "log_rows" : "log", after);
 }
 
 static enum err insert_row(struct log_entries *l, const struct log_record *r)
