@@ -50,7 +50,7 @@ PARTITIONED = {"groups": Partitioned("put", "put", {"keys": FEW_KEYS, "at_once":
                                          [f"/registry/{name}" for name in "deployments events leases minions pods secrets".split()])}
 # request, (connections, streams on each), least ratio of the rates
 ONE_KEY = (("linearizable read", (10, 10), 3.7), ("put", (1, 1), 2), ("put", (10, 10), 3.6))
-RATE, PROCESSOR, BYTES, MEDIAN = "per second", "processor us", "bytes to the disk", "median us"
+RATE, PROCESSOR, BYTES, MEDIAN, TAIL = "per second", "processor us", "bytes to the disk", "median us", "p99.9 in ms"
 KEEPALIVE_RATE, KEEPALIVE_BYTES_MOST = 2000, 1000
 HANDSHAKES = {f"{how} TLS handshake, {name}": (how, curve)
               for name, curve in (("P-256", "prime256v1"), ("P-384", "secp384r1")) for how in ("full", "resumed")}
@@ -67,6 +67,7 @@ def costs(name: str, system: bench.System, load: Callable[[], dict[str, float]],
     before, said, after = counters(), load(), counters()
     yield f"{name}, {RATE}", said["per_second"]
     yield f"{name}, {MEDIAN}", said["p50_us"]
+    yield f"{name}, {TAIL}", said["p999_us"] / 1000
     for unit, first, last in zip((PROCESSOR, BYTES, "dirtied bytes"), before, after):
         yield f"{name}, {unit}", (last - first) / said["requests"]
 
@@ -148,6 +149,7 @@ def tables(run: Comparison) -> list[str]:
             *(beside_etcd(row.name, BYTES, most=row.bytes_most) for row in WRITES.values()),
             ["keepalive", *map(number, renewal), "", f"under {KEEPALIVE_BYTES_MOST:,} B",
              "met" if renewal[0] < KEEPALIVE_BYTES_MOST else "missed"]],
+        f"{TAIL}, beside etcd": [beside_etcd(row.name, TAIL) for row in WRITES.values()],
         "beside etcd": [
             beside_etcd(f"keepalive, {MEDIAN}", most=1.5), beside_etcd("cold list, processor ms", most=0.7),
             *map(beside_etcd, ("cold list, ms", "list, processor ms", "list, ms", few, many, growth.name_of("puts", run.options.keys)))],

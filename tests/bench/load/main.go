@@ -90,7 +90,8 @@ func turn(workers []*worker, length time.Duration) map[string]float64 {
 	expect(len(all) > 0, "the turn was too short for a request")
 	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
 	count := float64(len(all))
-	return map[string]float64{"requests": count, "per_second": count / seconds, "p50_us": all[len(all)/2].Seconds() * 1e6}
+	return map[string]float64{"requests": count, "per_second": count / seconds,
+		"p50_us": all[len(all)/2].Seconds() * 1e6, "p999_us": all[len(all)*999/1000].Seconds() * 1e6}
 }
 
 func main() {
