@@ -9,6 +9,7 @@ const char *feature_level_release(unsigned level)
         [FEATURE_LEVEL_0_2] = "0.2",
         [FEATURE_LEVEL_PARTITIONS] = "0.2",
         [FEATURE_LEVEL_0_3] = "0.3",
+        [FEATURE_LEVEL_0_4] = "0.4",
     };
     return level < ARRAY_COUNT(releases) ? releases[level] : "a newer one";
 }

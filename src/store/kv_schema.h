@@ -348,6 +348,9 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     "  WHERE substr(name, 1, 10) = CAST('auth/rule/' AS BLOB)) s" \
     " LEFT JOIN json_each(CAST(s.value AS TEXT)) p;"
 
+/* From format 5 to 6, with feature level 4: the tables stay as they are. */
+#define KV_UPGRADE_5 ""
+
 #define KV_SCHEMA                                                                                \
     "CREATE TABLE meta("                                                                         \
     " one INTEGER PRIMARY KEY CHECK(one = 1),"                                                   \

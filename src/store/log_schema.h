@@ -207,6 +207,9 @@ static inline uint64_t log_row_index(uint64_t id)
     LOG_STATUS(" WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'") \
     "DROP VIEW IF EXISTS log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2 LOG_NAMES_0_3)
 
+/* From format 5 to 6, with feature level 4: the tables stay as they are. */
+#define LOG_UPGRADE_5 ""
+
 #define LOG_SCHEMA                                                                                  \
     "CREATE TABLE node("                                                                            \
     " one INTEGER PRIMARY KEY CHECK(one = 1),"                                                      \

@@ -78,7 +78,7 @@ class KeptData(unittest.TestCase):
         node.terminate()
         node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
         cluster.start()
-        e2e.wait_until(lambda: "\nholdfast_feature_level 3\n" in e2e.http_get(node.client_address, "/metrics")[1], "feature level 3")
+        e2e.wait_until(lambda: "\nholdfast_feature_level 4\n" in e2e.http_get(node.client_address, "/metrics")[1], "feature level 4")
         self.check_answers(node, expected, False)
         node.terminate()
         node.wipe()
