@@ -6,13 +6,18 @@ write the text between two comments of their own.
 from __future__ import annotations
 
 import re
+import unittest
+
+import isolation
 
 
 def shell_blocks(path: str, heading: str | None = None) -> list[tuple[list[str], list[str]]]:
     """
     [(words, lines)] of the blocks that begin with "```sh words...". heading: only those of this section, without the
-    sections below other headings.
+    sections below other headings. Only an isolated test gets them.
     """
+    if not isolation.inside():
+        raise unittest.SkipTest("commands of the manual run only in isolation; mark the test with @isolation.required")
     with open(path, encoding="utf-8") as file:
         text = file.read()
     if heading is not None:

@@ -8,12 +8,14 @@ import unittest
 
 import cluster as e2e
 import document
+import isolation
 import machines
 import netns
 
 PAGE = os.path.join(e2e.ROOT, "docs", "backups.md")
 
 
+@isolation.required
 @unittest.skipIf(netns.why_not(), netns.why_not())
 class Document(unittest.TestCase):
     def section(self, heading):

@@ -12,6 +12,7 @@ import unittest
 
 import cluster as e2e
 import ctl
+import isolation
 
 LEASE = "694d7b0a"
 # A line, with its here-document if it has one.
@@ -26,6 +27,7 @@ def examples(heading):
     return [example.partition("  #")[0].strip() for example in found]
 
 
+@isolation.required
 class Examples(unittest.TestCase):
     def setUp(self):
         cluster = e2e.Cluster(1)

@@ -17,6 +17,7 @@ import grpc
 
 import cluster as e2e
 import disks
+import isolation
 import rpc
 
 MIB = 1 << 20
@@ -188,6 +189,7 @@ class FullDisk(unittest.TestCase):
             section = file.read().partition("**A disk that fills up.**")[2]
         return re.search(r"^```\n(.*?)^```$", section, re.DOTALL | re.MULTILINE).group(1)
 
+    @isolation.required
     def test_the_manual_makes_room(self):
         """Keys are deleted as the manual says, and writes are taken again, also after a restart."""
         value = os.urandom(MIB // 4)

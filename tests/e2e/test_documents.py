@@ -14,12 +14,14 @@ import unittest
 
 import cluster as e2e
 import document
+import isolation
 
 # curl reports the status of each answer.
 CURL_RC = 'silent\nnoproxy = "*"\nwrite-out = "%{stderr}HTTP %{http_code}\\n"\n'
 NAMED_REVISION = 41
 
 
+@isolation.required
 class Shell(unittest.TestCase):
     """A folder in which the commands run, and the programs that they call."""
 
@@ -59,6 +61,7 @@ class Readme(Shell):
         self.assertEqual(out.count("hello"), 3, out)
 
 
+@isolation.required
 class Recipes(unittest.TestCase):
     def test_make_knows_each_target(self):
         """The programs that docs/changing.md builds still have sources."""

@@ -8,12 +8,14 @@ import cluster as e2e
 import ctl
 import document
 import etcd
+import isolation
 from users import User
 
 PAGE = os.path.join(e2e.ROOT, "docs", "from-etcd.md")
 START = "systemctl start holdfastd"
 
 
+@isolation.required
 class Page(unittest.TestCase):
     def follow(self, blocks):
         printed = ""

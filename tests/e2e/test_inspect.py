@@ -12,6 +12,7 @@ import threading
 import grpc
 
 import cluster as e2e
+import isolation
 
 DOCUMENT = os.path.join(e2e.ROOT, "docs", "inspect.md")
 PARTITION_VIEWS = {"partitions_readable", "ranges_readable", "system_readable"}
@@ -61,6 +62,7 @@ def tables(node):
     return there
 
 
+@isolation.required
 class Inspect(e2e.ClusterTest):
     @classmethod
     def setUpClass(cls):
@@ -164,6 +166,7 @@ class Inspect(e2e.ClusterTest):
         self.assertEqual(tables(self.cluster["n1"]), documented_tables())
 
 
+@isolation.required
 class WithPartitions(e2e.ClusterTest):
     count = 1
     extra = 'partitions = ( { name = "users"; to = "m/"; }, { name = "rest"; from = "m/"; } );'

@@ -12,10 +12,12 @@ import unittest
 import cluster as e2e
 import ctl
 import document
+import isolation
 
 DOCUMENT = os.path.join(e2e.ROOT, "docs", "operations.md")
 
 
+@isolation.required
 class LostDisks(unittest.TestCase):
     def setUp(self):
         self.cluster = e2e.Cluster(3)

@@ -8,11 +8,13 @@ import unittest
 
 import cluster as e2e
 import document
+import isolation
 import machines
 import netns
 import secured
 
 
+@isolation.required
 @unittest.skipIf(netns.why_not(), netns.why_not())
 class Document(unittest.TestCase):
     def test_from_nothing_to_tls_with_users(self):

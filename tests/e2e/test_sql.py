@@ -16,6 +16,7 @@ import unittest
 
 import cluster as e2e
 import groups
+import isolation
 import users
 from inspecting import command, files, plain, rows, sql
 
@@ -43,6 +44,7 @@ def change_file(path, script):
         db.executescript(script)
 
 
+@isolation.required
 class Running(e2e.ClusterTest):
     count = 1
     extra = groups.listed(["app/d", "m"])

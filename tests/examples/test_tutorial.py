@@ -13,8 +13,10 @@ import tempfile
 import unittest
 
 from deployment import e2e
+import isolation
 
 
+@isolation.required
 class Tutorial(unittest.TestCase):
     def test_each_step_prints_what_the_page_says(self):
         ports = {port: str(e2e.free_port()) for port in ("2379", "2380", "8080")}

@@ -11,6 +11,7 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import cluster as e2e  # noqa: E402
 import document  # noqa: E402
+import isolation  # noqa: E402
 from control_plane import LIMIT_S, ControlPlane, must  # noqa: E402
 
 PAGE = os.path.join(e2e.ROOT, "docs", "kubernetes.md")
@@ -22,6 +23,7 @@ DEPLOYMENT = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name"
                  "spec": {"containers": [{"name": "web", "image": "web"}], "tolerations": [{"operator": "Exists"}]}}}}
 
 
+@isolation.required
 class Move(unittest.TestCase):
     def setUp(self):
         self.plane = ControlPlane()

@@ -8,6 +8,10 @@
 #include "command.h"
 #include "partition.h"
 
+#include <unistd.h>
+
+#define ISOLATION_MARK "/run/holdfast-test-is-isolated" /* as in tests/e2e/isolation.py */
+
 #define COMMANDS_EXPECTED 13
 
 static struct log_db *make_log(const char *folder)
@@ -97,6 +101,10 @@ static void every_command_works(void)
     char folder[TEST_PATH_MAX];
     char line[2048];
     size_t commands = 0;
+    if (access(ISOLATION_MARK, F_OK) != 0) {
+        (void)puts("skipped 'commands of the manual run only in isolation, as under tests/run'");
+        return;
+    }
     test_folder_make(folder);
     struct log_db *db = make_log(folder);
     struct kv_writer *w = make_table(folder);
