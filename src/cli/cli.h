@@ -71,7 +71,7 @@ struct cli_arguments {
     bool no_put, no_delete;               /* watch */
     bool once, lease_keys;                /* lease */
     bool listen;                          /* elect */
-    bool csv;                             /* sql */
+    bool csv, raw;                        /* sql */
     bool plan, force;                     /* recover */
     bool offline;                         /* partition plan */
     const char *file;                     /* recover, cluster plan and apply, partition plan; NULL: the default;
@@ -86,7 +86,7 @@ struct cli_arguments {
     const char *password_option, *password_file, *new_password_option, *new_password_file;
     char *password, *new_password; /* from cli_arguments_take_passwords */
     bool no_password, detail;
-    bool tls;             /* config new */
+    bool tls, partitions; /* config new */
     bool endpoints_given; /* by an option or a variable; else the configuration of a node may name one */
     bool user_is_name;    /* `user` has no password after a colon */
 

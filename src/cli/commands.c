@@ -214,6 +214,7 @@ static const struct usage_option options[] = {
     COUNT("expect", cluster_expect, "N", CONFIG_EXPECT_MIN, MEMBERS_MAX, "3",
           "With --dns: the machines that create the cluster"),
     FLAG("tls", tls, "Also make a private CA, and certificates for the machines and for the user root"),
+    FLAG("partitions", partitions, "Keep each key on three machines, in partitions that split as they grow"),
 
     /* certs */
     TEXT("dir", USAGE_FILE, certs_dir, "DIR", "certs", "Directory of the CA and its certificates"),
@@ -752,11 +753,12 @@ static const struct usage_command commands[] = {
      .run = command_config_new,
      .offline = true,
      .text = "Write the configuration of a new cluster, and a bundle for each machine and for the operator",
-     .options = {"cluster", "nodes", "dns", "expect", "tls", "days", "hosts"},
+     .options = {"cluster", "nodes", "dns", "expect", "tls", "partitions", "days", "hosts"},
      .details =
          "DIR must not exist; its default is the name of the cluster. A bundle is a shell script that has all its files in it. "
          "node-NAME.sh installs them in /etc/holdfast and starts holdfastd. operator.sh installs them in ~/.config/holdfast. "
-         "With --dns there is one node.sh for all machines, which also serves as user data of cloud-init.",
+         "With --dns there is one node.sh for all machines, which also serves as user data of cloud-init. "
+         "Without --partitions the cluster has one Raft group, and every machine has all keys.",
      .example = "holdfastctl config new --cluster prod --nodes host1,host2,host3 --tls"},
     {.group = CERTS,
      .name = "config bundle",

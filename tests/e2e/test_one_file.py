@@ -153,6 +153,15 @@ class Mistakes(unittest.TestCase):
                 code, err = self.ctl("config", "new", *words.split())
                 self.assertEqual((code, text in err, list(self.folder.iterdir())), (e2e.EXIT_USAGE, True, []), err)
 
+    def test_config_new_writes_partitions_only_on_request(self):
+        for name, machines_by in (("listed", ("--nodes", "a,b,c")), ("named", ("--dns", "kv.hf.test"))):
+            self.ctl("config", "new", "--cluster", "p", *machines_by, name)
+            self.ctl("config", "new", "--cluster", "p", *machines_by, name + "-divided", "--partitions")
+            simple, divided = ((self.folder / folder / "holdfast.conf").read_text() for folder in (name, name + "-divided"))
+            self.assertNotIn("partition", simple)
+            self.assertEqual(divided.removeprefix(simple).splitlines()[2:],
+                             ["kv = { split_bytes = 1073741824; };", 'partitions = ({ name = "main"; replicas = 3; });'])
+
     def test_config_new_leaves_a_directory_that_exists(self):
         (self.folder / "p").mkdir()
         code, err = self.ctl("config", "new", "--cluster", "p", "--nodes", "a")

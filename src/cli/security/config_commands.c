@@ -108,11 +108,13 @@ static bool print_config(const struct cli_arguments *a, FILE *out)
     } else if (!print_members(a->cluster_nodes, out)) {
         return false;
     }
-    fprintf(
-        out,
-        "\n# Three machines have each key. More machines help when the keys are divided: at 1 GiB, or by holdfastctl partition split.\n"
-        "kv = { split_bytes = 1073741824; };\n"
-        "partitions = ({ name = \"main\"; replicas = 3; });\n");
+    if (a->partitions) {
+        fprintf(
+            out,
+            "\n# Three machines have each key. More machines help when the keys are divided: at 1 GiB, or by holdfastctl partition split.\n"
+            "kv = { split_bytes = 1073741824; };\n"
+            "partitions = ({ name = \"main\"; replicas = 3; });\n");
+    }
     if (a->tls) {
         certs_print_groups(a, true, a->cluster_dns != NULL ? a->cluster_dns : "", out);
     }
