@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * certs_commands.c: `holdfastctl certs`: a private CA in a directory (certs_files.h). Reports go to standard
- * error. Standard output has only lines for the configuration file or the shell.
+ * error. Standard output has only lines for the configuration file or the shell. A command writes all its files or none (file_set.h).
  */
 #include "certs_commands.h"
 
@@ -12,12 +12,12 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define CA_DAYS 3650 /* longer than the certificates that it signs first */
 
 struct authority {
     const struct cli_arguments *arguments;
+    struct file_set files;
     struct certs_place place;
     struct certs_pair pair;
     X509_CRL *revoked; /* NULL: there is no list yet */
@@ -29,15 +29,11 @@ static int64_t expires_s(const X509 *certificate)
     return x509_seconds(X509_get0_notAfter(certificate));
 }
 
-static void report(const char *what, const struct certs_place *place, const X509 *certificate)
+static void report(struct authority *ca, const char *what, const struct certs_place *place, const X509 *certificate)
 {
     char date[X509_DATE_SIZE];
-    fprintf(stderr, "%s %s, valid until %s\n", what, place->certificate, x509_date(expires_s(certificate), date));
-}
-
-static bool exists(const char *path)
-{
-    return access(path, F_OK) == 0;
+    file_set_report(&ca->files, "%s %s, valid until %s", what, place->certificate,
+                    x509_date(expires_s(certificate), date));
 }
 
 static bool check_name(const char *name)
@@ -55,11 +51,11 @@ static bool check_name(const char *name)
 
 /* ---- the CA ---------------------------------------------------------------------------------------------- */
 
-static bool write_ca(const struct authority *ca, const char *what)
+static bool write_ca(struct authority *ca, const char *what)
 {
-    bool good = certs_write(&ca->place, &ca->pair, NULL);
+    bool good = certs_write(&ca->files, &ca->place, &ca->pair, NULL);
     if (good) {
-        report(what, &ca->place, ca->pair.certificate);
+        report(ca, what, &ca->place, ca->pair.certificate);
     }
     return good;
 }
@@ -73,13 +69,13 @@ static bool open_ca(struct authority *ca, const char *cluster, bool with_key)
         return false;
     }
     certs_locate(directory, CERTS_CA, "", &ca->place);
-    if (exists(ca->place.certificate) || exists(ca->place.key)) {
-        bool good = certs_read(&ca->place, with_key, &ca->pair);
+    if (file_set_exists(&ca->files, ca->place.certificate) || file_set_exists(&ca->files, ca->place.key)) {
+        bool good = certs_read(&ca->files, &ca->place, with_key, &ca->pair);
         if (good && X509_check_ca(ca->pair.certificate) == 0) {
             fprintf(stderr, "holdfastctl: %s is not the certificate of a CA\n", ca->place.certificate);
             return false;
         }
-        return good && certs_read_list(ca->place.folder, &ca->revoked);
+        return good && certs_read_list(&ca->files, ca->place.folder, &ca->revoked);
     }
     if (cluster == NULL) {
         fprintf(
@@ -107,23 +103,28 @@ static bool outlast(struct authority *ca, uint32_t days)
         return false;
     }
     certs_extend_ca(&ca->pair, days + CA_DAYS);
-    fprintf(stderr, "the CA would expire first and is extended; give its new ca.crt to all nodes and clients\n");
+    file_set_report(&ca->files,
+                    "the CA would expire first and is extended; give its new ca.crt to all nodes and clients");
     return write_ca(ca, "renewed");
 }
 
 /* Issue a certificate. old: the one that it replaces, or NULL. */
 static bool issue(struct authority *ca, const struct certs_place *place, GENERAL_NAMES *hosts, X509 *old)
 {
-    if (!check_name(place->name) || !outlast(ca, ca->arguments->days) ||
-        (old != NULL && !certs_keep_replaced(ca->place.folder, old))) {
+    if (!check_name(place->name) || !outlast(ca, ca->arguments->days)) {
         return false;
     }
-    const char *what = exists(place->certificate) ? "renewed" : "created";
+    if (old != NULL) {
+        certs_keep_replaced(&ca->files, ca->place.folder, old);
+    }
+    const char *what = file_set_exists(&ca->files, place->certificate) ? "renewed" : "created";
     struct certs_pair made = certs_issue(place->kind, place->name, hosts, ca->arguments->days, &ca->pair);
-    bool good = certs_write(place, &made, ca->place.certificate) &&
-                (place->kind != CERTS_NODE || ca->revoked == NULL || certs_write_list(place->folder, ca->revoked));
+    bool good = certs_write(&ca->files, place, &made, ca->place.certificate);
+    if (place->kind == CERTS_NODE && ca->revoked != NULL) {
+        certs_write_list(&ca->files, place->folder, ca->revoked);
+    }
     if (good) {
-        report(what, place, made.certificate);
+        report(ca, what, place, made.certificate);
     }
     certs_pair_free(&made);
     return good;
@@ -132,14 +133,16 @@ static bool issue(struct authority *ca, const struct certs_place *place, GENERAL
 /* Whether an existing certificate can stay: it has its key, this CA has signed it, and it is neither expired nor revoked. */
 static bool is_current(const struct authority *ca, const struct certs_place *place, X509 *certificate)
 {
-    return certificate != NULL && exists(place->key) && X509_verify(certificate, ca->pair.key) == 1 &&
-           expires_s(certificate) > x509_seconds(NULL) && !certs_revoked_has(ca->revoked, certificate);
+    return certificate != NULL && file_set_exists(&ca->files, place->key) &&
+           X509_verify(certificate, ca->pair.key) == 1 && expires_s(certificate) > x509_seconds(NULL) &&
+           !certs_revoked_has(ca->revoked, certificate);
 }
 
 static int finish(struct authority *ca, bool good)
 {
     certs_pair_free(&ca->pair);
     X509_CRL_free(ca->revoked);
+    file_set_free(&ca->files);
     return good ? CLI_OK : CLI_FAILED;
 }
 
@@ -194,7 +197,7 @@ static bool create_node(struct authority *ca, const struct config *config, const
     struct certs_place place;
     struct certs_pair old = {0};
     certs_locate(ca->arguments->certs_dir, CERTS_NODE, member->name, &place);
-    bool good = !exists(place.certificate) || certs_read(&place, false, &old);
+    bool good = !file_set_exists(&ca->files, place.certificate) || certs_read(&ca->files, &place, false, &old);
     GENERAL_NAMES *hosts = hosts_of(old.certificate);
     hosts = hosts != NULL ? hosts : GENERAL_NAMES_new();
     int before = sk_GENERAL_NAME_num(hosts);
@@ -202,7 +205,7 @@ static bool create_node(struct authority *ca, const struct config *config, const
            add_hosts(hosts, ca->arguments->hosts) && add_hosts(hosts, "localhost,127.0.0.1,::1") &&
            names_no_other(config, member, hosts);
     if (good && sk_GENERAL_NAME_num(hosts) == before && is_current(ca, &place, old.certificate)) {
-        report("kept", &place, old.certificate);
+        report(ca, "kept", &place, old.certificate);
     } else if (good) {
         good = issue(ca, &place, hosts, old.certificate);
     }
@@ -255,18 +258,21 @@ bool certs_check_hosts(const char *list)
     return good;
 }
 
-bool certs_create_all(const struct cli_arguments *arguments, const struct config *config, const char *user)
+bool certs_create_all(struct file_set *set, const struct cli_arguments *arguments, const struct config *config,
+                      const char *user)
 {
-    struct authority ca = {.arguments = arguments};
+    struct authority ca = {.arguments = arguments, .files = *set};
     struct certs_place place;
     certs_locate(arguments->certs_dir, CERTS_CLIENT, user, &place);
     bool good = open_ca(&ca, config->cluster, true);
     if (good) {
         ca.revoked = certs_revoked_create(&ca.pair);
         certs_revoked_sign(ca.revoked, &ca.pair);
-        good = certs_write_list(ca.place.folder, ca.revoked) && create_nodes(&ca, config) &&
-               issue(&ca, &place, NULL, NULL);
+        certs_write_list(&ca.files, ca.place.folder, ca.revoked);
+        good = create_nodes(&ca, config) && issue(&ca, &place, NULL, NULL);
     }
+    *set = ca.files;
+    ca.files = (struct file_set){0};
     return finish(&ca, good) == CLI_OK;
 }
 
@@ -289,7 +295,8 @@ int command_certs_create(const struct cli_arguments *arguments)
     if (config.cluster[0] == '\0') {
         fprintf(stderr, "holdfastctl: %s has only partitions; expected cluster and members\n", path);
     }
-    bool good = config.cluster[0] != '\0' && open_ca(&ca, config.cluster, true) && create_nodes(&ca, &config);
+    bool good = config.cluster[0] != '\0' && open_ca(&ca, config.cluster, true) && create_nodes(&ca, &config) &&
+                file_set_write(&ca.files);
     if (good) {
         fprintf(stderr,
                 "Keep %s secret; no node needs it. Copy the files in %s/nodes/NAME to %s on each machine,\n"
@@ -326,12 +333,14 @@ int command_certs_client(const struct cli_arguments *arguments)
         return CLI_USAGE;
     }
     certs_locate(arguments->certs_dir, CERTS_CLIENT, arguments->words[2], &place);
-    bool good = open_ca(&ca, NULL, true) && (!exists(place.certificate) || certs_read(&place, false, &old));
+    bool good = open_ca(&ca, NULL, true) &&
+                (!file_set_exists(&ca.files, place.certificate) || certs_read(&ca.files, &place, false, &old));
     if (good && is_current(&ca, &place, old.certificate)) {
-        report("kept", &place, old.certificate);
+        report(&ca, "kept", &place, old.certificate);
     } else if (good) {
         good = issue(&ca, &place, NULL, old.certificate);
     }
+    good = good && file_set_write(&ca.files);
     if (good) {
         print_export("CACERT", place.ca);
         print_export("CERT", place.certificate);
@@ -350,10 +359,10 @@ static bool renew(void *context, const struct certs_place *place)
     if (ca->arguments->word_count > 2 && strcmp(ca->arguments->words[2], place->name) != 0) {
         return true;
     }
-    bool good = certs_read(place, false, &old);
+    bool good = certs_read(&ca->files, place, false, &old);
     GENERAL_NAMES *hosts = hosts_of(old.certificate);
     if (good && ca->arguments->word_count == 2 && certs_revoked_has(ca->revoked, old.certificate)) {
-        fprintf(stderr, "left out %s, which is revoked\n", place->certificate);
+        file_set_report(&ca->files, "left out %s, which is revoked", place->certificate);
     } else {
         good = good && issue(ca, place, hosts, old.certificate);
     }
@@ -372,10 +381,11 @@ int command_certs_renew(const struct cli_arguments *arguments)
                 arguments->certs_dir);
         good = false;
     }
-    return finish(&ca, good);
+    return finish(&ca, good && file_set_write(&ca.files));
 }
 
 struct search {
+    const struct file_set *files;
     const char *name;
     STACK_OF(X509) * found;
 };
@@ -385,17 +395,18 @@ static bool collect(void *context, const struct certs_place *place)
     struct search *search = context;
     struct certs_pair pair = {0};
     return strcmp(place->name, search->name) != 0 ||
-           (certs_read(place, false, &pair) && sk_X509_push(search->found, pair.certificate) > 0);
+           (certs_read(search->files, place, false, &pair) && sk_X509_push(search->found, pair.certificate) > 0);
 }
 
 /* Revoke all certificates of this CA for a name, or the first one in a file. */
 static bool revoke_all(struct authority *ca, const char *word)
 {
     bool is_file = strchr(word, '/') != NULL;
-    struct search search = {.name = word, .found = is_file ? certs_read_all(word) : sk_X509_new_null()};
+    struct search search = {
+        .files = &ca->files, .name = word, .found = is_file ? certs_read_all(&ca->files, word) : sk_X509_new_null()};
     bool good = is_file ? search.found != NULL
                         : certs_visit(ca->place.folder, collect, &search) &&
-                              certs_read_replaced(ca->place.folder, search.found);
+                              certs_read_replaced(&ca->files, ca->place.folder, search.found);
     size_t count = 0;
     for (int i = 0; good && i < (is_file ? 1 : sk_X509_num(search.found)); i++) {
         char date[X509_DATE_SIZE];
@@ -406,8 +417,8 @@ static bool revoke_all(struct authority *ca, const char *word)
             if (!certs_revoked_has(ca->revoked, certificate)) {
                 certs_revoked_add(ca->revoked, certificate);
             }
-            fprintf(stderr, "revoked the certificate of %s that ends on %s\n", name != NULL ? name : word,
-                    x509_date(expires_s(certificate), date));
+            file_set_report(&ca->files, "revoked the certificate of %s that ends on %s", name != NULL ? name : word,
+                            x509_date(expires_s(certificate), date));
             count++;
         }
         mem_free(name);
@@ -424,8 +435,11 @@ static bool revoke_all(struct authority *ca, const char *word)
 
 static bool hand_out_list(void *context, const struct certs_place *place)
 {
-    const struct authority *ca = context;
-    return place->kind != CERTS_NODE || certs_write_list(place->folder, ca->revoked);
+    struct authority *ca = context;
+    if (place->kind == CERTS_NODE) {
+        certs_write_list(&ca->files, place->folder, ca->revoked);
+    }
+    return true;
 }
 
 int command_certs_revoke(const struct cli_arguments *arguments)
@@ -443,7 +457,8 @@ int command_certs_revoke(const struct cli_arguments *arguments)
         return finish(&ca, false);
     }
     certs_revoked_sign(ca.revoked, &ca.pair);
-    bool good = certs_write_list(ca.place.folder, ca.revoked) && certs_visit(ca.place.folder, hand_out_list, &ca);
+    certs_write_list(&ca.files, ca.place.folder, ca.revoked);
+    bool good = certs_visit(ca.place.folder, hand_out_list, &ca) && file_set_write(&ca.files);
     if (good) {
         fprintf(stderr,
                 "wrote %s/ca.crl, and a copy for each node. It counts at a node when you have copied it there,\n"
@@ -455,7 +470,7 @@ int command_certs_revoke(const struct cli_arguments *arguments)
 
 struct overview {
     struct listing listing;
-    X509_CRL *revoked;
+    const struct authority *ca;
 };
 
 static bool list(void *context, const struct certs_place *place)
@@ -464,7 +479,7 @@ static bool list(void *context, const struct certs_place *place)
     struct listing *l = &overview->listing;
     struct certs_pair pair = {0};
     char date[X509_DATE_SIZE];
-    bool good = certs_read(place, false, &pair);
+    bool good = certs_read(&overview->ca->files, place, false, &pair);
     if (good) {
         char *name = x509_common_name(pair.certificate);
         listing_row(l);
@@ -472,7 +487,7 @@ static bool list(void *context, const struct certs_place *place)
         listing_text(l, "name", "NAME", name != NULL ? name : "");
         listing_text(l, "expires", "EXPIRES", x509_date(expires_s(pair.certificate), date));
         listing_value(l, "days", "DAYS", "%" PRId64, (expires_s(pair.certificate) - x509_seconds(NULL)) / DAY_S);
-        listing_flag(l, "revoked", "REVOKED", certs_revoked_has(overview->revoked, pair.certificate));
+        listing_flag(l, "revoked", "REVOKED", certs_revoked_has(overview->ca->revoked, pair.certificate));
         listing_text(l, "file", "FILE", place->certificate);
         listing_close(l);
         mem_free(name);
@@ -487,7 +502,7 @@ int command_certs_list(const struct cli_arguments *arguments)
     if (!open_ca(&ca, NULL, false)) {
         return finish(&ca, false);
     }
-    struct overview all = {.listing = {.json = arguments->output == OUTPUT_JSON}, .revoked = ca.revoked};
+    struct overview all = {.listing = {.json = arguments->output == OUTPUT_JSON}, .ca = &ca};
     listing_array(&all.listing, NULL);
     bool good = list(&all, &ca.place) && certs_visit(arguments->certs_dir, list, &all);
     listing_end(&all.listing);

@@ -9,10 +9,7 @@
 #include <openssl/pem.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#define FOLDER_MODE      0755
 #define CERTIFICATE_MODE 0644
 #define KEY_MODE         0600
 
@@ -43,21 +40,12 @@ static bool fail(const char *path, const char *why)
     return false;
 }
 
-static bool read_files(struct tls_files *files)
-{
-    struct problem problem = {""};
-    if (tls_files_read(files, &problem) != OK) {
-        fprintf(stderr, "holdfastctl: %s\n", problem.text);
-        return false;
-    }
-    return true;
-}
-
-STACK_OF(X509) * certs_read_all(const char *path)
+STACK_OF(X509) * certs_read_all(const struct file_set *set, const char *path)
 {
     const char *why = NULL;
     struct tls_files files = {.paths = {path}};
-    STACK_OF(X509) *all = read_files(&files) ? x509_read_all(bytes_view(&files.contents[TLS_CERT_FILE]), &why) : NULL;
+    STACK_OF(X509) *all =
+        file_set_read(set, &files) ? x509_read_all(bytes_view(&files.contents[TLS_CERT_FILE]), &why) : NULL;
     tls_files_free(&files);
     if (why != NULL) {
         (void)fail(path, why);
@@ -65,9 +53,9 @@ STACK_OF(X509) * certs_read_all(const char *path)
     return all;
 }
 
-bool certs_read(const struct certs_place *place, bool with_key, struct certs_pair *out)
+bool certs_read(const struct file_set *set, const struct certs_place *place, bool with_key, struct certs_pair *out)
 {
-    STACK_OF(X509) *all = certs_read_all(place->certificate);
+    STACK_OF(X509) *all = certs_read_all(set, place->certificate);
     *out = (struct certs_pair){.certificate = all != NULL ? sk_X509_shift(all) : NULL};
     x509_free_all(all);
     if (out->certificate == NULL || !with_key) {
@@ -75,48 +63,12 @@ bool certs_read(const struct certs_place *place, bool with_key, struct certs_pai
     }
     const char *why = NULL;
     struct tls_files files = {.paths = {[TLS_KEY_FILE] = place->key}};
-    out->key = read_files(&files) ? x509_read_key(bytes_view(&files.contents[TLS_KEY_FILE]), &why) : NULL;
+    out->key = file_set_read(set, &files) ? x509_read_key(bytes_view(&files.contents[TLS_KEY_FILE]), &why) : NULL;
     tls_files_free(&files);
     if (out->key != NULL && X509_check_private_key(out->certificate, out->key) != 1) {
         why = "is not the key of the certificate beside it";
     }
     return why != NULL ? fail(place->key, why) : out->key != NULL;
-}
-
-static bool make_folders(const char *folder)
-{
-    char path[CERTS_PATH_SIZE];
-    (void)snprintf(path, sizeof(path), "%s/", folder);
-    for (char *slash = path; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
-        *slash = '\0';
-        if (mkdir(path, FOLDER_MODE) != 0 && errno != EEXIST) {
-            return fail(path, strerror(errno));
-        }
-    }
-    return true;
-}
-
-static bool replace(const char *path, struct view content, mode_t mode)
-{
-    char part[CERTS_PATH_SIZE + 8];
-    struct stat old;
-    (void)snprintf(part, sizeof(part), "%s.XXXXXX", path);
-    int fd = mkstemp(part);
-    if (fd < 0) {
-        return fail(path, strerror(errno));
-    }
-    if (stat(path, &old) == 0 && fchown(fd, old.st_uid, old.st_gid) == 0) {
-        mode |= old.st_mode & S_IRGRP;
-    }
-    errno = ENOSPC; /* a short write does not set it */
-    bool good = write(fd, content.data, content.size) == (ssize_t)content.size && fchmod(fd, mode) == 0 &&
-                fsync(fd) == 0 && rename(part, path) == 0;
-    if (!good) {
-        (void)fail(path, strerror(errno));
-        (void)unlink(part);
-    }
-    (void)close(fd);
-    return good;
 }
 
 static struct view content_of(BIO *memory)
@@ -163,7 +115,8 @@ static void append_chain(X509 *certificate, struct view ca_file, BIO *out)
     x509_free_all(cas);
 }
 
-bool certs_write(const struct certs_place *place, const struct certs_pair *pair, const char *ca_path)
+bool certs_write(struct file_set *set, const struct certs_place *place, const struct certs_pair *pair,
+                 const char *ca_path)
 {
     struct tls_files ca = {.paths = {[TLS_CA_FILE] = ca_path}};
     BIO *key = BIO_new(BIO_s_mem()), *certificate = BIO_new(BIO_s_mem());
@@ -173,36 +126,35 @@ bool certs_write(const struct certs_place *place, const struct certs_pair *pair,
     if (place->kind == CERTS_CA) {
         append_other_cas(place->certificate, certificate);
     }
-    bool good = read_files(&ca);
+    bool good = file_set_read(set, &ca);
     if (good && ca_path != NULL) {
         append_chain(pair->certificate, bytes_view(&ca.contents[TLS_CA_FILE]), certificate);
+        file_set_add(set, place->ca, bytes_view(&ca.contents[TLS_CA_FILE]), CERTIFICATE_MODE);
     }
-    good = good && make_folders(place->folder) &&
-           (ca_path == NULL || replace(place->ca, bytes_view(&ca.contents[TLS_CA_FILE]), CERTIFICATE_MODE)) &&
-           replace(place->key, content_of(key), KEY_MODE) &&
-           replace(place->certificate, content_of(certificate), CERTIFICATE_MODE);
+    if (good) {
+        file_set_add(set, place->key, content_of(key), KEY_MODE);
+        file_set_add(set, place->certificate, content_of(certificate), CERTIFICATE_MODE);
+    }
     BIO_free(key);
     BIO_free(certificate);
     tls_files_free(&ca);
     return good;
 }
 
-bool certs_keep_replaced(const char *directory, X509 *certificate)
+void certs_keep_replaced(struct file_set *set, const char *directory, X509 *certificate)
 {
-    char folder[CERTS_FOLDER_SIZE], path[CERTS_PATH_SIZE + 32];
+    char path[CERTS_PATH_SIZE];
     const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
-    (void)snprintf(folder, sizeof(folder), "%s/replaced", directory);
-    (void)snprintf(path, sizeof(path), "%s/%016" PRIx64 ".crt", folder,
+    (void)snprintf(path, sizeof(path), "%s/replaced/%016" PRIx64 ".crt", directory,
                    checksum64(view_of(ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial))));
     BIO *pem = BIO_new(BIO_s_mem());
     bool encoded = pem != NULL && PEM_write_bio_X509(pem, certificate) == 1;
     ASSERT(encoded);
-    bool good = make_folders(folder) && replace(path, content_of(pem), CERTIFICATE_MODE);
+    file_set_add(set, path, content_of(pem), CERTIFICATE_MODE);
     BIO_free(pem);
-    return good;
 }
 
-bool certs_read_replaced(const char *directory, STACK_OF(X509) * out)
+bool certs_read_replaced(const struct file_set *set, const char *directory, STACK_OF(X509) * out)
 {
     char folder[CERTS_FOLDER_SIZE], path[CERTS_FOLDER_SIZE + NAME_MAX + 2];
     (void)snprintf(folder, sizeof(folder), "%s/replaced", directory);
@@ -215,7 +167,7 @@ bool certs_read_replaced(const char *directory, STACK_OF(X509) * out)
         const char *ending = strrchr(e->d_name, '.');
         if (ending != NULL && strcmp(ending, ".crt") == 0) {
             (void)snprintf(path, sizeof(path), "%s/%s", folder, e->d_name);
-            STACK_OF(X509) *all = certs_read_all(path);
+            STACK_OF(X509) *all = certs_read_all(set, path);
             good = all != NULL && sk_X509_push(out, sk_X509_shift(all)) > 0;
             x509_free_all(all);
         }
@@ -224,18 +176,18 @@ bool certs_read_replaced(const char *directory, STACK_OF(X509) * out)
     return good;
 }
 
-bool certs_read_list(const char *folder, X509_CRL **out)
+bool certs_read_list(const struct file_set *set, const char *folder, X509_CRL **out)
 {
     char path[CERTS_PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/ca.crl", folder);
     *out = NULL;
-    if (access(path, F_OK) != 0) {
+    if (!file_set_exists(set, path)) {
         return true;
     }
     const char *why = NULL;
     struct tls_files files = {.paths = {[TLS_CRL_FILE] = path}};
     STACK_OF(X509_CRL) *all =
-        read_files(&files) ? x509_read_lists(bytes_view(&files.contents[TLS_CRL_FILE]), &why) : NULL;
+        file_set_read(set, &files) ? x509_read_lists(bytes_view(&files.contents[TLS_CRL_FILE]), &why) : NULL;
     if (sk_X509_CRL_num(all) > 1) {
         why = "has several lists; expected only that of this CA";
     } else if (all != NULL) {
@@ -246,16 +198,15 @@ bool certs_read_list(const char *folder, X509_CRL **out)
     return why != NULL ? fail(path, why) : *out != NULL;
 }
 
-bool certs_write_list(const char *folder, X509_CRL *list)
+void certs_write_list(struct file_set *set, const char *folder, X509_CRL *list)
 {
     char path[CERTS_PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/ca.crl", folder);
     BIO *pem = BIO_new(BIO_s_mem());
     bool encoded = pem != NULL && PEM_write_bio_X509_CRL(pem, list) == 1;
     ASSERT(encoded);
-    bool good = replace(path, content_of(pem), CERTIFICATE_MODE);
+    file_set_add(set, path, content_of(pem), CERTIFICATE_MODE);
     BIO_free(pem);
-    return good;
 }
 
 bool certs_visit(const char *directory, bool (*visit)(void *context, const struct certs_place *place), void *context)

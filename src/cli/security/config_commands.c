@@ -8,7 +8,7 @@
  *   operator.sh     the bundle of the operator: it installs the file of holdfastctl and the certificate of root, and waits for the cluster
  *   certs/          the CA, as `holdfastctl certs` keeps it. Its key is in no bundle
  *
- * `config bundle` writes the bundles again. They follow from the other files alone.
+ * `config bundle` writes the bundles again. They follow from the other files alone. Both commands write all their files or none.
  *
  * A bundle is a shell script that has its files in it. So one command both copies and runs it: ssh HOST sh <BUNDLE. Its work is
  * in a function that the last line calls, so a bundle that was cut off on its way does nothing.
@@ -22,11 +22,9 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define OPERATOR    "root"
 #define ENVIRONMENT "/etc/holdfast/environment" /* holdfastd.service reads it */
@@ -40,6 +38,9 @@ struct setup {
     char *text; /* of holdfast.conf; from malloc */
     size_t text_size;
     struct config config;
+    struct file_set files;
+    char *bundle; /* the one that is being made; from malloc */
+    size_t bundle_size;
 };
 
 static bool has_tls(const struct setup *s)
@@ -49,34 +50,20 @@ static bool has_tls(const struct setup *s)
 
 /* ---- files ----------------------------------------------------------------------------------------------- */
 
-static bool fail(const struct setup *s, const char *name)
-{
-    fprintf(stderr, "holdfastctl: %s/%s: %s\n", s->directory, name, strerror(errno));
-    return false;
-}
-
-/* NULL: the error has been printed. */
-static FILE *create(const struct setup *s, const char *name, mode_t mode)
+static void add_file(struct setup *s, const char *name, struct view content, mode_t mode)
 {
     char path[CERTS_PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/%s", s->directory, name);
-    (void)unlink(path);
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-    FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
-    if (file == NULL) {
-        (void)fail(s, name);
-    }
-    return file;
+    file_set_report(&s->files, "%s %s", file_set_exists(&s->files, path) ? "replaced" : "created", path);
+    file_set_add(&s->files, path, content, mode);
 }
 
-static bool finish(const struct setup *s, const char *name, FILE *file)
+static void setup_free(struct setup *s)
 {
-    bool good = (fflush(file) == 0 && !ferror(file) && fsync(fileno(file)) == 0) || fail(s, name);
-    (void)fclose(file);
-    if (good) {
-        fprintf(stderr, "created %s/%s\n", s->directory, name);
-    }
-    return good;
+    file_set_free(&s->files);
+    config_free(&s->config);
+    free(s->text);
+    mem_free(s);
 }
 
 /* ---- holdfast.conf --------------------------------------------------------------------------------------- */
@@ -157,25 +144,41 @@ static const char *plan(struct setup *s, struct problem *problem)
                : problem->text;
 }
 
-static bool write_config(const struct setup *s)
-{
-    FILE *out = create(s, "holdfast.conf", 0644);
-    if (out != NULL) {
-        fputs(s->text, out);
-    }
-    return out != NULL && finish(s, "holdfast.conf", out);
-}
-
 /* ---- bundles --------------------------------------------------------------------------------------------- */
 
 /* `put MODE FILE` writes its input to a file. If that exists, it stays under a name that ends in ~. */
-static void begin_bundle(const struct setup *s, const char *usage, FILE *out)
+static FILE *begin_bundle(struct setup *s, const char *usage)
 {
+    FILE *out = open_memstream(&s->bundle, &s->bundle_size);
+    ASSERT(out != NULL);
     fprintf(out,
             "#!/bin/sh\n# Made by holdfastctl config new, for the cluster %s.%s\n# Usage: %s\nset -eu\n"
             "put() { install --backup=numbered -m \"$1\" /dev/stdin \"$2\"; }\n"
             "refuse() { echo \"nothing was changed: $*\" >&2; exit 1; }\nmain() {\n",
             s->config.cluster, has_tls(s) ? " It has a private key." : "", usage);
+    return out;
+}
+
+static void end_bundle(struct setup *s, const char *name, FILE *out)
+{
+    int closed = fclose(out);
+    ASSERT(closed == 0);
+    add_file(s, name, view_of(s->bundle, s->bundle_size), 0600);
+    explicit_bzero(s->bundle, s->bundle_size);
+    free(s->bundle);
+}
+
+/* Could a node or a client load the files? A bundle with an empty file or the wrong key must not replace a good one. */
+static bool are_usable(const struct tls_files *files)
+{
+    struct problem problem = {""};
+    struct tls_context context = {0};
+    bool good = tls_context_create(files, TLS_FOR_CALLING, TLS_OFF, &context, &problem) == OK;
+    if (!good) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+    }
+    tls_context_free(&context);
+    return good;
 }
 
 /* Lets the bundle write the files of a node or a user into the folder $to. */
@@ -185,32 +188,39 @@ static bool embed_certificates(const struct setup *s, enum certs_kind kind, cons
     char list[CERTS_PATH_SIZE];
     certs_locate(s->certs_dir, kind, name, &place);
     (void)snprintf(list, sizeof(list), "%s/ca.crl", place.folder);
-    struct problem problem = {""};
-    struct tls_files files = {.paths = {place.certificate, place.key, place.ca, kind == CERTS_NODE ? list : NULL}};
-    bool good = tls_files_read(&files, &problem) == OK;
-    if (!good) {
-        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+    if (!file_set_exists(&s->files, place.certificate)) {
+        fprintf(stderr, "holdfastctl: %s is missing; see: holdfastctl certs %s --help\n", place.certificate,
+                kind == CERTS_NODE ? "create" : "client");
+        return false;
     }
+    bool has_list = file_set_exists(&s->files, list);
+    if (kind == CERTS_NODE && !has_list &&
+        (s->config.peer_tls.crl_file[0] != '\0' || s->config.client_tls.crl_file[0] != '\0')) {
+        fprintf(stderr, "holdfastctl: %s is missing; write it with: holdfastctl certs revoke --dir %s\n", list,
+                s->certs_dir);
+        return false;
+    }
+    struct tls_files files = {.paths = {place.certificate, place.key, place.ca, has_list ? list : NULL}};
+    bool good = file_set_read(&s->files, &files) && are_usable(&files);
     for (size_t i = 0; good && i < ARRAY_COUNT(files.paths) && files.paths[i] != NULL; i++) {
-        fprintf(out, "put %s \"$to%s\" <<'END'\n%.*sEND\n", i == TLS_KEY_FILE ? "600" : "644",
-                strrchr(files.paths[i], '/'), (int)files.contents[i].size, (const char *)files.contents[i].data);
+        struct view text = bytes_view(&files.contents[i]);
+        ASSERT(text.size > 0);
+        fprintf(out, "put %s \"$to%s\" <<'END'\n%.*s%sEND\n", i == TLS_KEY_FILE ? "600" : "644",
+                strrchr(files.paths[i], '/'), (int)text.size, (const char *)text.data,
+                text.data[text.size - 1] == '\n' ? "" : "\n");
     }
     tls_files_free(&files);
     return good;
 }
 
 /* node: NULL for any machine. */
-static bool write_node_bundle(const struct setup *s, const char *node)
+static bool add_node_bundle(struct setup *s, const char *node)
 {
     char name[MEMBER_NAME_MAX + 16], usage[3 * sizeof(name)];
     (void)snprintf(name, sizeof(name), "node%s%s.sh", node != NULL ? "-" : "", node != NULL ? node : "");
     (void)snprintf(usage, sizeof(usage), "ssh root@%s sh <%s%s", node != NULL ? node : "HOST", name,
                    node != NULL ? "" : ", or as user data of cloud-init");
-    FILE *out = create(s, name, 0600);
-    if (out == NULL) {
-        return false;
-    }
-    begin_bundle(s, usage, out);
+    FILE *out = begin_bundle(s, usage);
     fprintf(out,
             "[ \"$(id -u)\" = 0 ] || refuse 'run this as root'\n"
             "command -v holdfastd >/dev/null && id holdfast >/dev/null || refuse 'install holdfast first'\n"
@@ -231,16 +241,13 @@ static bool write_node_bundle(const struct setup *s, const char *node)
             "holdfastd --check-config " CLI_CONFIG_DEFAULT
             "\nsystemctl enable holdfastd\nsystemctl restart holdfastd\n%s}\nmain\n",
             s->config.backup.to[0] != '\0' ? "systemctl enable --now holdfast-backup\n" : "");
-    return finish(s, name, out) && good;
+    end_bundle(s, name, out);
+    return good;
 }
 
-static bool write_operator_bundle(const struct setup *s)
+static bool add_operator_bundle(struct setup *s)
 {
-    FILE *out = create(s, "operator.sh", 0600);
-    if (out == NULL) {
-        return false;
-    }
-    begin_bundle(s, "sh operator.sh [DIR]", out);
+    FILE *out = begin_bundle(s, "sh operator.sh [DIR]");
     fprintf(out, "to=${1:-${XDG_CONFIG_HOME:-$HOME/.config}/holdfast}\n"
                  "[ ! -e \"$to/" CLI_USER_CONFIG "\" ] ||\n"
                  "    refuse \"$to/" CLI_USER_CONFIG
@@ -265,30 +272,32 @@ static bool write_operator_bundle(const struct setup *s)
             "\" --timeout 2s get / --prefix --count-only >/dev/null; }\n"
             "for try in $(seq " WAIT_TRIES "); do ask 2>/dev/null && return; sleep 1; done\nask\n}\nmain \"$@\"\n",
             has_tls(s) ? "cacert = \"ca.crt\";\ncert = \"client.crt\";\nkey = \"client.key\";\n" : "");
-    return finish(s, "operator.sh", out) && good;
+    end_bundle(s, "operator.sh", out);
+    return good;
 }
 
 /* ---- commands -------------------------------------------------------------------------------------------- */
 
-static bool write_bundles(const struct setup *s)
+static bool add_bundles(struct setup *s)
 {
-    bool good = s->config.member_count > 0 || write_node_bundle(s, NULL);
+    bool good = s->config.member_count > 0 || add_node_bundle(s, NULL);
     for (size_t i = 0; good && i < s->config.member_count; i++) {
-        good = write_node_bundle(s, s->config.members[i].name);
+        good = add_node_bundle(s, s->config.members[i].name);
     }
-    return good && write_operator_bundle(s);
+    return good && add_operator_bundle(s);
 }
 
-static enum cli_exit write_directory(const struct setup *s)
+static enum cli_exit write_directory(struct setup *s)
 {
-    if (mkdir(s->directory, 0755) != 0) {
+    struct stat facts;
+    if (lstat(s->directory, &facts) == 0 || s->directory[0] == '\0') {
         fprintf(stderr, "holdfastctl: %s: %s; expected the name of a new directory as DIR\n", s->directory,
-                strerror(errno));
+                strerror(s->directory[0] != '\0' ? EEXIST : ENOENT));
         return CLI_FAILED;
     }
-    bool good = write_config(s) && (!has_tls(s) || certs_create_all(&s->arguments, &s->config, OPERATOR));
-    if (!good || !write_bundles(s)) {
-        fprintf(stderr, "holdfastctl: %s is incomplete; remove it before you try again\n", s->directory);
+    add_file(s, "holdfast.conf", view_of(s->text, s->text_size), 0644);
+    bool good = !has_tls(s) || certs_create_all(&s->files, &s->arguments, &s->config, OPERATOR);
+    if (!good || !add_bundles(s) || !file_set_write(&s->files)) {
         return CLI_FAILED;
     }
     if (has_tls(s)) {
@@ -317,9 +326,7 @@ int command_config_new(const struct cli_arguments *arguments)
     if (mistake == NULL && certs_check_hosts(arguments->hosts)) {
         code = write_directory(s);
     }
-    config_free(&s->config);
-    free(s->text);
-    mem_free(s);
+    setup_free(s);
     return code;
 }
 
@@ -359,10 +366,8 @@ int command_config_bundle(const struct cli_arguments *arguments)
     if (!good) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }
-    good = good && write_bundles(s);
-    config_free(&s->config);
-    free(s->text);
-    mem_free(s);
+    good = good && add_bundles(s) && file_set_write(&s->files);
+    setup_free(s);
     return good ? CLI_OK : CLI_FAILED;
 }
 
