@@ -150,6 +150,12 @@
       holdfast__v1__examine_request, holdfast__v1__examine_response)                                                   \
     X(DIAGNOSE, "/holdfast.v1.Cluster/Diagnose", UNARY, RULE_USER, "cluster/diagnose", client_diagnose_ops,            \
       holdfast__v1__diagnose_request, holdfast__v1__diagnose_response)                                                 \
+    X(ASK_MEMBER, "/holdfast.v1.Cluster/AskMember", UNARY, RULE_USER, "cluster/member/ask", client_ask_member_ops,     \
+      holdfast__v1__member_request, holdfast__v1__member_response)                                                     \
+    X(TELL_MEMBER, "/holdfast.v1.Cluster/TellMember", UNARY, RULE_LEADER, "cluster/member/tell",                       \
+      client_ask_member_ops, holdfast__v1__member_request, holdfast__v1__member_response)                              \
+    X(WATCH_MEMBERS, "/holdfast.v1.Cluster/WatchMembers", SERVER_STREAM, RULE_USER, "cluster/member/watch",            \
+      client_watch_members_ops, holdfast__v1__watch_members_request, holdfast__v1__watch_members_response)             \
     X(GET_CONFIG, "/holdfast.v1.Cluster/GetConfig", UNARY, RULE_ROOT, "cluster/config", client_get_config_ops,         \
       holdfast__v1__get_config_request, holdfast__v1__get_config_response)                                             \
     X(GET_SIZES, "/holdfast.v1.Cluster/GetSizes", UNARY, RULE_STEPS, "cluster/sizes", client_get_sizes_ops,            \

@@ -197,6 +197,11 @@ void release_group_open(struct msg *m)
     entries_free(&open->tail);
 }
 
+void release_forwarded_call(struct msg *m)
+{
+    bytes_free(&((struct forwarded_call *)m)->content);
+}
+
 void release_groups_map(struct msg *m)
 {
     struct groups_map *map = (struct groups_map *)m;

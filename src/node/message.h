@@ -153,7 +153,8 @@ enum raft_kind {
     RAFT_CHECK_STATE,
     RAFT_RELOAD,
     RAFT_TIMES,
-    RAFT_WALL_CLOCK, /* struct client_wall_clock; the first client actor -> raft of group 0 */
+    RAFT_WALL_CLOCK,     /* struct client_wall_clock; the first client actor -> raft of group 0 */
+    RAFT_FORWARDED_CALL, /* struct forwarded_call */
 };
 
 /* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
@@ -904,6 +905,7 @@ enum client_kind {
     CLIENT_COMPACTED,
     CLIENT_RELOAD,
     CLIENT_SURVEY,
+    CLIENT_FORWARDED_CALL,
 };
 
 /* listener -> client: an accepted connection. */
@@ -938,6 +940,18 @@ struct client_survey {
     uint64_t number;       /* of the call */
     size_t actors_left;    /* client actors that have not added their part */
     struct survey *survey; /* owned; api/rpc/rpc_survey.h */
+};
+
+/* client -> raft of group 0 (RAFT_FORWARDED_CALL) -> a client actor of another member, or of this one (CLIENT_FORWARDED_CALL): a call
+ * for that member, or its answer (client/forward/forward.h). It may get lost. */
+struct forwarded_call {
+    struct msg base;
+    uint64_t member; /* the receiver; at the receiver the sender */
+    uint64_t number; /* call_stream_number of the client's call */
+    uint64_t tag;    /* random, because numbers repeat after a restart */
+    bool is_answer;
+    const char *obstacle; /* static. Not NULL: raft could not send the call, and answers with this reason */
+    struct bytes content; /* up to SNAPSHOT_CHUNK_BYTES_MAX; empty only with an obstacle */
 };
 
 /* apply -> client: writes to this group with ids up to this one that are still unanswered were not carried out. */
@@ -1137,5 +1151,6 @@ void release_snapshot_chunk(struct msg *m);
 void release_snapshot_fill(struct msg *m);
 void release_group_open(struct msg *m);
 void release_groups_map(struct msg *m);
+void release_forwarded_call(struct msg *m);
 
 #endif

@@ -3,7 +3,7 @@
 
 import {connection} from "./data/api.js";
 import {caller, cluster, currentMember, isHomeRemoved, members, onStatus, outage, setListening} from "./data/cluster.js";
-import {originOf, readOnly} from "./data/reach.js";
+import {originOf, readOnly} from "./data/page.js";
 import {logInByCertificate, logOut, tasks, user} from "./data/session.js";
 import {showName} from "./lib/bytes.js";
 import {byId, h, update} from "./lib/dom.js";
@@ -93,7 +93,8 @@ function outageNote() {
         return h("p.problem", {}, "The node that served this page is no longer a member, so the others refuse the page.", linksToMembers());
     }
     if (outage()) {
-        return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`, linksToMembers());
+        return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`,
+            members().length > 1 && " If its node is no longer a member, the others refuse it.", linksToMembers());
     }
     if (cluster?.leader_id && cluster.outage) {
         return h("p.problem.finding", {}, `Some keys cannot be read or written: ${cluster.outage}.`);

@@ -58,6 +58,14 @@ def edit(node: e2e.Node, old: str, new: str) -> None:
     path.write_text(text.replace(old, new), encoding="utf-8")
 
 
+def hide_client_addresses(cluster: e2e.Cluster) -> None:
+    """The members announce addresses at which no client reaches them, as behind a load balancer or a tunnel."""
+    announced = {member: f"127.0.0.1:{e2e.free_port()}" for member in cluster}
+    for node in cluster:
+        for member, address in announced.items():
+            edit(node, f' client = "{member.client_address}"', f' client = "{address}"')
+
+
 def reload(node: e2e.Node, extra: str = "") -> None:
     node.write_config(extra=extra)
     node.signal(signal.SIGHUP)
@@ -146,7 +154,12 @@ class Conditions(Examined):
         n3.start()
 
     def test_only_the_client_does_not_reach_a_member(self) -> None:
-        n1, _, _ = self.begin()
+        """Since 0.4 the other members pass the questions on."""
+        n1, _, _ = self.prepare(e2e.Cluster(3))
+        for node in self.cluster:
+            node.program = str(released.programs(released.V0_3) / "holdfastd")
+        self.cluster.start()
+        self.see()
         edit(n1, f'listen_client = "{n1.client_address}"', f'listen_client = "127.0.0.1:{e2e.free_port()}"')
         restart(n1)
         self.see("member_unreachable", "n1 is connected to the cluster", n1)

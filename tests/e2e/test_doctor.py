@@ -75,7 +75,7 @@ class Calls(conditions.Examined):
         self.see()
         for node in voters[1:]:
             node.kill9()
-        self.see("no_leader", "n2 and n3 do not answer. n4 is connected", severity="CRITICAL")
+        self.see("no_leader", "n2 and n3 do not answer.$", severity="CRITICAL")  # n1 checks the rights for n4
         voters[0].kill9()
         self.see("no_leader", "n4 runs, but waits for a leader", severity="CRITICAL")
         self.options = cluster.root.options

@@ -157,7 +157,7 @@ class Clients(Shared):
         deaf.sendall(f"GET /kv/deaf/?prefix HTTP/1.1\r\nHost: localhost\r\nAuthorization: {login}\r\n\r\n".encode())
         [found] = e2e.wait_until(lambda: [c for c in self.of("deaf") if c["unsent_bytes"] > 0], "an answer waits")
         self.assertEqual(found["address"], "%s:%d" % deaf.getsockname())
-        self.assertRegex(self.run_ctl("clients", "--limit", "1"), r"\n3 of \d+ connections")
+        self.assertRegex(self.run_ctl("clients", "--limit", "1"), r"\n[23] of \d+ connections")  # n3 may have none
         self.assertEqual(self.run_ctl("clients", "close", found["connection"]), f"closed {found['connection']}\n")
         while deaf.recv(1 << 20):
             pass

@@ -30,6 +30,7 @@ class Release(NamedTuple):
 
 V0_1 = Release("0.1.0", "6d09a45", "HOLDFAST_OLD_BIN")
 V0_2 = Release("0.2.0", "1a11426", "HOLDFAST_OLD_BIN_0_2")
+V0_3 = Release("0.3.0", "90a18a51", "HOLDFAST_OLD_BIN_0_3")
 
 
 def _commit_is_here(commit: str) -> bool:

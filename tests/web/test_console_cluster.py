@@ -4,6 +4,7 @@
 import contextlib
 import gzip
 import os
+import pathlib
 import re
 import socket
 import sys
@@ -131,7 +132,7 @@ class Changes(ConsoleTest):
         wait_roles(5, 0)
         self.wait_lines(STATES, ["up"] * 5)  # the page's policy has neither n4 nor n5
 
-        for choices in ("n4", "n5"), ("n1", "n2"):  # the second request goes to a new member
+        for choices in ("n4", "n5"), ("n1", "n2"):  # the second request is for a new member
             target = next(name for name in choices if name != cluster.leader().name)
             self.confirm(f"Make leader: {target}", "Move leader")
             self.wait_lines("tbody tr:has(.accent) [data-title='Peer address']", [cluster[target].peer_address])
@@ -336,13 +337,45 @@ class Insight(ConsoleTest):
         self.go("node", name="<n9>")
         b.wait_text("no member of this name")
 
+    def test_the_browser_reaches_only_one_node(self):
+        b = self.browser
+        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200)
+        for node in cluster:
+            text = pathlib.Path(node.config_path).read_text()
+            pathlib.Path(node.config_path).write_text(text.replace(' client = "127.0.0.1:', ' client = "127.0.0.2:'))
+        self.node, silent = cluster.start().followers()
+        self.load()
+        self.wait_lines(STATES, ["up"] * 3)
+        self.wait_lines(".verdict", ["Healthy"])
+        self.go("node", name=silent.name)
+        b.wait_text(f'node = "{silent.name}"', "#settings")
+        self.go("members")
+        self.confirm(f"Make leader: {self.node.name}", "Move leader")
+        self.assertIs(cluster.leader(), self.node)
+        silent.pause()
+        self.go("clients")
+        b.wait_text(f"Nothing from {silent.name}")
+        b.wait_text(f"{self.node.name}/", "#clients")
+
+    def test_beside_a_node_of_0_3(self):
+        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200)
+        cluster["n3"].program = str(released.programs(released.V0_3) / "holdfastd")
+        cluster.start()
+        self.load()
+        self.wait_lines(STATES, ["up"] * 3)
+        self.browser.wait_text("n3 runs holdfast 0.3.0", "#findings")
+        self.wait_lines("#findings [data-key=member_unreachable]", [])
+        self.go("node", name="n3")
+        self.browser.wait_text('node = "n3"', "#settings")
+        self.confirm("Check now", "Check")
+
     def test_beside_a_node_of_0_2(self):
         cluster = self.new_cluster(3)
         cluster["n3"].program = str(released.programs(released.V0_2) / "holdfastd")
         cluster.start()
         self.load()
         self.browser.wait_text("n3 runs holdfast 0.2.0", "#findings")
-        for view, text in ("top", "127.0.0.1"), ("clients", "n2/"), ("events", "is the leader"), ("node", "1 replica"):
+        for view, text in ("top", "127.0.0.1"), ("clients", "n1/"), ("events", "is the leader"), ("node", "1 replica"):
             self.go(view, name="n3")
             self.browser.wait_text(text, ".card")
             self.wait_lines("main :is(.note, .problem)", ["Nothing from n3: it runs holdfast 0.2.0, and this needs 0.3."])
@@ -465,7 +498,7 @@ class Access(ConsoleTest):
                              ["Copy as command"])
         for method, path in [("PUT", "/kv/a"), ("DELETE", "/kv/a"), ("POST", "/v3/kv/txn"), ("POST", "/v3beta/kv/put"),
                              ("POST", "/v3/cluster/wish"), ("POST", "/v3/lease/revoke"), ("POST", "/v3/cluster/clients/close"),
-                             ("POST", "/v3/cluster/partitions/change"), ("POST", "/v3/auth/user/add")]:
+                             ("POST", "/v3/cluster/partitions/change"), ("POST", "/v3/auth/user/add"), ("POST", "/v3/cluster/member/tell")]:
             answer = b.execute_script("return (await fetch(arguments[0], {method: arguments[1], body: '{}'})).text()", path, method)
             self.assertIn("403 the console is read-only", answer)
         self.assertEqual(self.stored("a"), b"kept")

@@ -122,7 +122,7 @@ static void check_member(struct doctor *d, const struct doctor_member *m, const 
     } else if (m->facts == NULL && !is_old(m)) {
         const char *why = m->asked == NULL ? "it was not asked" : m->asked->error;
         doctor_report(d, "member_unreachable", WARNING, m,
-                      "Check the way from this machine to the member's client address.",
+                      "Read the node's log. A node before 0.4 must be reachable from here at its client address.",
                       "%s is connected to the cluster, but could not be examined from here: %s.", m->name,
                       why[0] != '\0' ? why : "another node answers at its address");
     }

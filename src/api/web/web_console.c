@@ -14,9 +14,9 @@
 #define SETTINGS_MARK "@SETTINGS@"
 
 /* The members' addresses follow. Trusted Types make the browser refuse every text that a script offers as HTML. */
-#define POLICY                                                                                              \
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; base-uri 'none'; "      \
-    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types relay; " \
+#define POLICY                                                                                               \
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; base-uri 'none'; "       \
+    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; " \
     "connect-src 'self'"
 
 #define DIGITS       "0123456789"
@@ -134,13 +134,29 @@ struct web_answer web_console_answer(const struct web_console_request *request, 
 bool web_console_only_reads(const char *method, struct view path)
 {
     static const char *const reads[] = {
-        "kv/range",           "watch",           "lease/leases",
-        "lease/timetolive",   "cluster",         "cluster/status",
-        "cluster/partitions", "cluster/times",   "auth/status",
-        "auth/authenticate",  "auth/user/get",   "auth/role/get",
-        "auth/user/list",     "auth/role/list",  "cluster/config",
-        "cluster/load",       "cluster/clients", "cluster/events",
-        "cluster/sizes",      "cluster/examine", "cluster/diagnose",
+        "kv/range",
+        "watch",
+        "lease/leases",
+        "lease/timetolive",
+        "cluster",
+        "cluster/status",
+        "cluster/partitions",
+        "cluster/times",
+        "auth/status",
+        "auth/authenticate",
+        "auth/user/get",
+        "auth/role/get",
+        "auth/user/list",
+        "auth/role/list",
+        "cluster/config",
+        "cluster/load",
+        "cluster/clients",
+        "cluster/events",
+        "cluster/sizes",
+        "cluster/examine",
+        "cluster/diagnose",
+        "cluster/member/ask",
+        "cluster/member/watch",
         "cluster/check", /* it can also start a scan, which a node does by itself, too */
     };
     if (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 || strcmp(method, "OPTIONS") == 0) {

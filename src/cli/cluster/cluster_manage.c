@@ -62,12 +62,18 @@ static void take_versions(Holdfast__V1__GetClusterResponse *to, Holdfast__V1__Ge
 }
 
 /* The answer of the leader itself, or NULL if it does not come in time. */
-static Holdfast__V1__GetClusterResponse *ask_leader(const char *address, uint32_t timeout_ms)
+static Holdfast__V1__GetClusterResponse *ask_leader(const struct cli_session *session,
+                                                    const Holdfast__V1__GetClusterResponse *known)
 {
-    struct cli_answer answer = cli_call_quietly(address, METHOD_GET_CLUSTER, NULL, MIN(timeout_ms, LEADER_TIMEOUT_MS));
-    Holdfast__V1__GetClusterResponse *response =
-        answer.status == 0 ? cli_unpack(METHOD_GET_CLUSTER, bytes_view(&answer.body)) : NULL;
-    bytes_free(&answer.body);
+    struct cli_question question = {.address = known->leader_client,
+                                    .entry = session->arguments->endpoints[session->at],
+                                    .member_id = known->leader_id,
+                                    .method = METHOD_GET_CLUSTER};
+    struct cli_asking asking;
+    cli_ask_start(&asking, &question, 1, MIN(session->arguments->timeout_ms, LEADER_TIMEOUT_MS));
+    (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
+    Holdfast__V1__GetClusterResponse *response = cli_ask_response(&question);
+    cli_ask_end(&asking);
     if (response != NULL && !response->from_leader) {
         cli_free(response);
         return NULL;
@@ -83,7 +89,7 @@ enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetCluste
         return code;
     }
     if (!got->from_leader && got->leader_client[0] != '\0') {
-        Holdfast__V1__GetClusterResponse *better = ask_leader(got->leader_client, session->arguments->timeout_ms);
+        Holdfast__V1__GetClusterResponse *better = ask_leader(session, got);
         if (better != NULL) {
             take_versions(better, got);
             cli_free(got);

@@ -8,7 +8,7 @@
 enum cli_exit each_member_open(const struct cli_arguments *arguments, struct each_member *out)
 {
     *out = (struct each_member){.timeout_ms = arguments->timeout_ms};
-    enum cli_exit code = cli_fetch_members(arguments, &out->list);
+    enum cli_exit code = cli_ask_members(arguments, &out->list, &out->entry);
     if (code != CLI_OK) {
         return code;
     }
@@ -42,8 +42,11 @@ size_t each_member_ask(struct each_member *all, enum method_kind method, const P
     for (struct asked_member *m = all->members; m < all->members + all->count; m++) {
         if (!m->skipped) {
             asked[count] = m;
-            questions[count++] = (struct cli_question){
-                .address = m->address, .method = method, .request = m->request != NULL ? m->request : request};
+            questions[count++] = (struct cli_question){.address = m->address,
+                                                       .entry = all->entry,
+                                                       .member_id = m->id,
+                                                       .method = method,
+                                                       .request = m->request != NULL ? m->request : request};
         }
     }
     uint64_t begun_ms = grpc_channel_clock_ms();

@@ -35,6 +35,7 @@ struct each_member {
     struct asked_member *members; /* sorted by name; without those that were added and have not started yet */
     /* The caller sets it for long work: a member may take any time while it answers pings, and lines of progress name this. */
     const char *waits_for;
+    const char *entry;   /* the endpoint through which the members are asked (cli/connection/ask.h) */
     uint32_t timeout_ms; /* of a round */
     Etcdserverpb__MemberListResponse *list;
 };

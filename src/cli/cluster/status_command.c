@@ -36,6 +36,7 @@ struct member_status {
 struct status {
     const struct cli_arguments *arguments;
     Etcdserverpb__MemberListResponse *members;
+    const char *entry;         /* the endpoint through which they are asked */
     struct member_status *all; /* in the order of the members */
     struct cli_question *questions;
     uint64_t committed;      /* the highest commit index of all members */
@@ -168,10 +169,16 @@ static bool answers(const struct status *s, const char *name)
     return false;
 }
 
-/* Replaces *least if a partition survives fewer failures. */
-static void look_at_partitions(const struct status *s, const char *address, struct margin *least)
+static struct cli_question question_for(const struct status *s, const struct member_status *of, enum method_kind method)
 {
-    struct cli_question q = {.address = address, .method = METHOD_GET_PARTITIONS};
+    return (struct cli_question){
+        .address = of->address, .entry = s->entry, .member_id = of->member->id, .method = method};
+}
+
+/* Replaces *least if a partition survives fewer failures. */
+static void look_at_partitions(const struct status *s, const struct member_status *informed, struct margin *least)
+{
+    struct cli_question q = question_for(s, informed, METHOD_GET_PARTITIONS);
     struct cli_asking asking;
     cli_ask_start(&asking, &q, 1, s->arguments->timeout_ms);
     (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
@@ -202,7 +209,7 @@ static void print_margin(const struct status *s, const struct member_status *inf
     }
     bool could_vote = m.voters < 3 && s->members->n_members >= 3;
     if (informed->may_have_partitions) {
-        look_at_partitions(s, informed->address, &m);
+        look_at_partitions(s, informed, &m);
     }
     int failures = failures_of(&m);
     if (failures <= 0) {
@@ -343,8 +350,8 @@ static void prepare(struct status *s)
         cli_member_address(of->member, of->address, sizeof(of->address));
         of->status_question = &s->questions[i];
         of->version_question = &s->questions[count + i];
-        *of->status_question = (struct cli_question){.address = of->address, .method = METHOD_STATUS};
-        *of->version_question = (struct cli_question){.address = of->address, .method = METHOD_GET_CLUSTER};
+        *of->status_question = question_for(s, of, METHOD_STATUS);
+        *of->version_question = question_for(s, of, METHOD_GET_CLUSTER);
     }
 }
 
@@ -361,7 +368,7 @@ static void release(struct status *s)
 int command_status(const struct cli_arguments *arguments)
 {
     struct status s = {.arguments = arguments};
-    enum cli_exit code = cli_fetch_members(arguments, &s.members);
+    enum cli_exit code = cli_ask_members(arguments, &s.members, &s.entry);
     if (code != CLI_OK) {
         return code;
     }

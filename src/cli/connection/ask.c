@@ -5,6 +5,9 @@
  */
 #include "ask.h"
 
+#include "api/rpc/rpc_forward.h"
+#include "net/grpc.h"
+
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -12,6 +15,8 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
+
+#define ENTRY_PATIENCE_MS 1000u
 
 /* Memory that glibc uses while it looks up a name. */
 struct lookup {
@@ -110,6 +115,16 @@ static void take_answer(void *context, const struct grpc_answer *answer)
     (void)snprintf(q->problem, sizeof(q->problem), "%s", answer->message);
 }
 
+static void start_call(struct cli_question *q)
+{
+    const struct grpc_stream_settings settings = {.method = q->method,
+                                                  .request = q->request,
+                                                  .packed = view_of(q->packed.data, q->packed.size),
+                                                  .done = take_answer,
+                                                  .context = q};
+    (void)grpc_channel_stream(q->channel, &settings);
+}
+
 /* The look-up has ended: open a channel to the address. If that fails, `work` finds the channel broken. */
 static void finish_lookup(struct cli_question *q, uint32_t timeout_ms)
 {
@@ -123,7 +138,7 @@ static void finish_lookup(struct cli_question *q, uint32_t timeout_ms)
     if (code != 0) {
         fail(q, gai_strerror(code));
     } else if (grpc_channel_start_found(q->address, found, timeout_ms, &q->channel) == OK) {
-        grpc_channel_call(q->channel, q->method, q->request, take_answer, q);
+        start_call(q);
     }
 }
 
@@ -142,6 +157,74 @@ static void work(struct cli_question *q, uint64_t now_ms, uint64_t *due_ms)
     }
 }
 
+static void dial(struct cli_question *q, uint32_t timeout_ms)
+{
+    q->dialled = true;
+    if (address_socket_path(q->address) == NULL) {
+        start_lookup(q);
+    } else if (grpc_channel_start(q->address, timeout_ms, &q->channel) == OK) {
+        start_call(q);
+    }
+}
+
+static void hang_up(struct cli_question *q)
+{
+    grpc_channel_close(&q->channel);
+    drop_lookup(q);
+}
+
+/* ---- through the entry ------------------------------------------------------------------------------------- */
+
+static void start_forwarded(struct cli_question *q, uint32_t timeout_ms)
+{
+    struct buffer request = {0};
+    if (q->request != NULL) {
+        cli_pack(q->request, &request);
+    }
+    const struct member_question question = {
+        .member_id = q->member_id, .method = q->method, .request = view_of(request.data, request.size)};
+    q->forwarded = mem_zalloc(sizeof(*q->forwarded));
+    q->forwarded->address = q->entry;
+    q->forwarded->method = rpc_forward_carrier(q->method);
+    rpc_forward_request_encode(&question, &q->forwarded->packed);
+    buffer_free(&request);
+    dial(q->forwarded, timeout_ms);
+}
+
+static void end_forwarded(struct cli_question *q)
+{
+    if (q->forwarded != NULL) {
+        hang_up(q->forwarded);
+        buffer_free(&q->forwarded->packed);
+        bytes_free(&q->forwarded->answer.body);
+        mem_free(q->forwarded);
+        q->forwarded = NULL;
+    }
+}
+
+/* Whether the member would give the same error at its own address. AskMember needs a user, but Status may need none. */
+static bool is_final_error(const struct cli_question *q, int status)
+{
+    return q->method != METHOD_STATUS && status != GRPC_UNAVAILABLE && status != GRPC_UNIMPLEMENTED &&
+           status != GRPC_RESOURCE_EXHAUSTED && status != GRPC_DEADLINE_EXCEEDED;
+}
+
+/* The question to the entry is done. If it has the member's answer, that becomes the answer of `q`. */
+static void take_forwarded(struct cli_question *q)
+{
+    const struct cli_question *f = q->forwarded;
+    struct grpc_answer answer = {.status = f->answer.status};
+    memcpy(answer.message, f->answer.message, sizeof(answer.message));
+    bool counts = answer.status == GRPC_OK
+                      ? rpc_forward_response_decode(q->method, bytes_view(&f->answer.body), &answer.body) == OK
+                      : is_final_error(q, answer.status);
+    if (f->answered && counts) {
+        hang_up(q);
+        take_answer(q, &answer);
+    }
+    end_forwarded(q);
+}
+
 /* ---- all of them ------------------------------------------------------------------------------------------- */
 
 void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, size_t count, uint32_t timeout_ms)
@@ -151,16 +234,17 @@ void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, si
     asking->timeout_ms = timeout_ms;
     asking->patient = false;
     asking->end_ms = grpc_channel_clock_ms() + timeout_ms;
+    asking->dial_ms = grpc_channel_clock_ms() + MIN(timeout_ms / 2, ENTRY_PATIENCE_MS);
     if (looked_up_fd < 0) {
         looked_up_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         ASSERT(looked_up_fd >= 0);
     }
     for (size_t i = 0; i < count; i++) {
         struct cli_question *q = &questions[i];
-        if (address_socket_path(q->address) == NULL) {
-            start_lookup(q);
-        } else if (grpc_channel_start(q->address, timeout_ms, &q->channel) == OK) {
-            grpc_channel_call(q->channel, q->method, q->request, take_answer, q);
+        if (q->entry != NULL && q->member_id != 0 && rpc_forward_carrier(q->method) != METHOD_COUNT) {
+            start_forwarded(q, timeout_ms);
+        } else {
+            dial(q, timeout_ms);
         }
     }
 }
@@ -195,7 +279,7 @@ static bool is_reached(const struct cli_asking *asking, enum cli_ask_goal goal)
     return true;
 }
 
-static void work_question(struct cli_asking *asking, struct cli_question *q, uint64_t now_ms, uint64_t *due_ms)
+static void work_at_address(const struct cli_asking *asking, struct cli_question *q, uint64_t now_ms, uint64_t *due_ms)
 {
     if (q->lookup != NULL) {
         finish_lookup(q, asking->timeout_ms);
@@ -214,7 +298,43 @@ static void work_question(struct cli_asking *asking, struct cli_question *q, uin
     }
 }
 
-/* Do one round of work and fill `ready`, which has a descriptor for each question and one more, for the next poll.
+static void work_question(const struct cli_asking *asking, struct cli_question *q, uint64_t now_ms, uint64_t *due_ms)
+{
+    if (q->forwarded != NULL) {
+        work_at_address(asking, q->forwarded, now_ms, due_ms);
+        if (q->forwarded->done) {
+            take_forwarded(q);
+        }
+    }
+    if (q->answered) {
+        return;
+    }
+    if (!q->dialled && q->forwarded != NULL && now_ms < asking->dial_ms) {
+        *due_ms = MIN(asking->dial_ms, *due_ms);
+        return;
+    }
+    if (!q->dialled) {
+        dial(q, asking->timeout_ms);
+    }
+    q->done = q->done || q->failed_at_address;
+    work_at_address(asking, q, now_ms, due_ms);
+    if (q->answered) {
+        end_forwarded(q);
+    }
+    q->failed_at_address = q->done && !q->answered;
+    q->done = q->done && q->forwarded == NULL; /* the entry may still answer */
+}
+
+/* q may be NULL. */
+static struct pollfd to_poll(const struct cli_question *q)
+{
+    if (q == NULL || q->channel == NULL) {
+        return (struct pollfd){.fd = -1};
+    }
+    return (struct pollfd){.fd = grpc_channel_fd(q->channel), .events = grpc_channel_events(q->channel)};
+}
+
+/* Do one round of work and fill `ready`, which has two descriptors for each question and one more, for the next poll.
  * Return the number of questions that are not done. */
 static size_t work_all(struct cli_asking *asking, struct pollfd *ready, uint64_t *due_ms)
 {
@@ -228,11 +348,8 @@ static size_t work_all(struct cli_asking *asking, struct pollfd *ready, uint64_t
         struct cli_question *q = &asking->questions[i];
         work_question(asking, q, now_ms, due_ms);
         open += !q->done;
-        ready[i + 1] = (struct pollfd){.fd = -1};
-        if (q->channel != NULL) {
-            ready[i + 1].fd = grpc_channel_fd(q->channel);
-            ready[i + 1].events = grpc_channel_events(q->channel);
-        }
+        ready[2 * i + 1] = to_poll(q);
+        ready[2 * i + 2] = to_poll(q->forwarded);
     }
     return open;
 }
@@ -240,7 +357,7 @@ static size_t work_all(struct cli_asking *asking, struct pollfd *ready, uint64_t
 bool cli_ask_wait(struct cli_asking *asking, uint32_t wait_ms, enum cli_ask_goal goal)
 {
     uint64_t until_ms = wait_ms == UINT32_MAX ? UINT64_MAX : grpc_channel_clock_ms() + wait_ms;
-    struct pollfd *ready = mem_zalloc((asking->count + 1) * sizeof(*ready));
+    struct pollfd *ready = mem_zalloc((2 * asking->count + 1) * sizeof(*ready));
     size_t open = 0;
     for (;;) {
         uint64_t due_ms = until_ms;
@@ -249,7 +366,7 @@ bool cli_ask_wait(struct cli_asking *asking, uint32_t wait_ms, enum cli_ask_goal
         if (open == 0 || now_ms >= until_ms || is_reached(asking, goal)) {
             break;
         }
-        (void)poll(ready, asking->count + 1, due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
+        (void)poll(ready, 2 * asking->count + 1, due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
     }
     mem_free(ready);
     return open == 0;
@@ -259,8 +376,8 @@ void cli_ask_end(struct cli_asking *asking)
 {
     for (size_t i = 0; i < asking->count; i++) {
         struct cli_question *q = &asking->questions[i];
-        grpc_channel_close(&q->channel);
-        drop_lookup(q);
+        end_forwarded(q);
+        hang_up(q);
         bytes_free(&q->answer.body);
     }
 }

@@ -2,6 +2,10 @@
 /*
  * ask.h: calls several servers at the same time, one question for each. A server that hangs, or a slow name server, delays
  * only its own question.
+ *
+ * A question for a member goes through its *entry*, the endpoint that the operator has named (AskMember in holdfast.proto). So it works
+ * behind a load balancer and through a tunnel. The member's own address is tried, too, if the entry cannot forward the question, or
+ * has not answered within a second: either of them may be old, or they may be cut off from each other.
  */
 #ifndef HOLDFAST_CLI_ASK_H
 #define HOLDFAST_CLI_ASK_H
@@ -11,6 +15,8 @@
 struct cli_question {
     const char *address;             /* borrowed; "": the member has none */
     const ProtobufCMessage *request; /* borrowed; NULL for an empty one */
+    const char *entry; /* borrowed; NULL: ask only at `address`. It is not used for methods that nodes do not forward */
+    uint64_t member_id; /* for the entry */
     enum method_kind method;
 
     bool done;
@@ -20,14 +26,19 @@ struct cli_question {
     char problem[512];        /* why there is no answer, with the address; or the message of the answer's status */
 
     /* private to ask.c */
-    struct lookup *lookup; /* of the address, or NULL */
+    bool dialled;           /* `address` has been tried ... */
+    bool failed_at_address; /* ... without an answer */
+    struct lookup *lookup;  /* of the address, or NULL */
     struct grpc_channel *channel;
+    struct cli_question *forwarded; /* the question to the entry while it is under way, or NULL */
+    struct buffer packed;           /* the request of such a question */
 };
 
 struct cli_asking {
     struct cli_question *questions; /* borrowed */
     size_t count;
-    uint64_t end_ms; /* deadline for all questions */
+    uint64_t end_ms;  /* deadline for all questions */
+    uint64_t dial_ms; /* from then on a question no longer waits only for its entry */
     uint32_t timeout_ms;
     /* The caller sets it after cli_ask_start for long work: the deadline does not hold for a server that answers pings. */
     bool patient;
@@ -38,6 +49,10 @@ enum cli_ask_goal {
     ASK_FIRST, /* the first one that has not failed has an answer */
     ASK_ANY,   /* any has an answer */
 };
+
+/* As cli_fetch_members. *entry: the endpoint that has answered; borrowed from the arguments. */
+enum cli_exit cli_ask_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out,
+                              const char **entry);
 
 /* Start all questions. They share the time limit timeout_ms. */
 void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, size_t count, uint32_t timeout_ms);

@@ -30,7 +30,8 @@ static bool explain(const struct cli_asking *asking)
     return false;
 }
 
-enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out)
+enum cli_exit cli_ask_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out,
+                              const char **entry)
 {
     struct cli_question questions[ENDPOINTS_MAX] = {0};
     struct cli_asking asking;
@@ -45,6 +46,7 @@ enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserve
     const struct cli_question *found = cli_ask_found(&asking);
     enum cli_exit code = CLI_OK;
     *out = cli_ask_response(found);
+    *entry = found != NULL ? found->address : NULL;
     if (found == NULL) {
         code = explain(&asking) ? CLI_FAILED : CLI_UNREACHABLE;
     } else if (*out == NULL) {
@@ -55,6 +57,12 @@ enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserve
     }
     cli_ask_end(&asking);
     return code;
+}
+
+enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out)
+{
+    const char *entry = NULL;
+    return cli_ask_members(arguments, out, &entry);
 }
 
 /* "http://host:port" without the scheme. */

@@ -21,6 +21,7 @@
 #include "client_grpc.h"
 #include "client_lease.h"
 #include "client_watch.h"
+#include "forward/forward.h"
 #include "http/client_web.h"
 #include "node/exposure.h"
 #include "node/pool_share.h"
@@ -190,6 +191,11 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_SURVEY:
         calls_take_survey(a, (struct client_survey *)m);
         return;
+    case CLIENT_FORWARDED_CALL: {
+        const struct forwarded_call *forwarded = (const struct forwarded_call *)m;
+        (forwarded->is_answer ? forward_take_answer : forward_take_call)(a, forwarded);
+        break;
+    }
     case CLIENT_GROUPS:
         calls_take_groups(a, (struct client_groups *)m);
         return;

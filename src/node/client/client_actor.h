@@ -13,6 +13,7 @@
  *   client_steps.c       what a call asks of other actors, and their replies (with node/request/)
  *   access/              which user makes a call, and whether the user may (start with access.h)
  *   load/                counts the work of users and addresses, and gives each a fair share (start with party.h)
+ *   forward/             calls a method at another member for a client (start with forward.h)
  *   client_methods.c     which call_ops implement which method
  *   rpc/                 what the methods do; also client_lease.c and client_watch.c
  *
@@ -230,7 +231,7 @@ struct client_actor {
     bool stopping;
     uint64_t stop_at_us;
     uint64_t connections_opened;
-    size_t surveys; /* under way */
+    size_t surveys, forwarded_calls; /* under way */
 
     /* for load/ */
     struct lane lanes[LANES];

@@ -47,6 +47,8 @@ static void take_received(struct raft_actor *a, const struct raft_message *messa
         duty_members_replied(a, message);
     } else if (message->type == RAFT_SEQUENCE && a->revisions.on) {
         duty_sequencer_received(a, message);
+    } else if (message->type == RAFT_RELAY) {
+        duty_calls_received(a, message);
     }
 }
 
@@ -132,6 +134,9 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         return;
     case RAFT_REPORTS:
         duty_reports_take(a, (struct group_reports *)m);
+        return;
+    case RAFT_FORWARDED_CALL:
+        duty_calls_send(a, (struct forwarded_call *)m);
         return;
     case RAFT_DURABLE: {
         uint64_t sequence = ((const struct raft_durable *)m)->sequence;

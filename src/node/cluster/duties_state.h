@@ -14,6 +14,7 @@
  *   duty_majority.c   logs when the cluster has no leader for long
  *   duty_alarms.c     which members have a damaged replica
  *   duty_times.c      gives revisions a time of day
+ *   duty_calls.c      carries the calls of operators to other members
  *   duty_status.c     tells the rest of the node, and the log, what has changed
  *
  * With partitions:
@@ -200,6 +201,13 @@ void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
 
 /* On the leader: appends a mark if one is due. */
 void duty_times_flush(struct raft_actor *a, uint64_t now_us);
+
+/* ---- duty_calls.c -------------------------------------------------------------------------------------- */
+
+/* RAFT_FORWARDED_CALL; the message moves. */
+void duty_calls_send(struct raft_actor *a, struct forwarded_call *m);
+/* RAFT_RELAY; borrowed. */
+void duty_calls_received(const struct raft_actor *a, const struct raft_message *message);
 
 /* ---- duty_reports.c ------------------------------------------------------------------------------------ */
 

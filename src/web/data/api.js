@@ -3,10 +3,10 @@
 // In its answers, 64-bit numbers are strings, and zeros are left out.
 
 import {within} from "../lib/time.js";
-import {firstOrigins, reach} from "./reach.js";
+import {firstOrigins} from "./page.js";
 
 /** Codes of gRPC, and one for a node that does not answer. */
-export const Code = {NO_ANSWER: -1, UNKNOWN: 2, DENIED: 7, OUT_OF_RANGE: 11, UNAVAILABLE: 14, UNAUTHENTICATED: 16};
+export const Code = {NO_ANSWER: -1, UNKNOWN: 2, NOT_FOUND: 5, DENIED: 7, OUT_OF_RANGE: 11, UNAVAILABLE: 14, UNAUTHENTICATED: 16};
 
 const CALL_MS = 30000;
 const NEEDS_LOGIN = /user name is empty|invalid auth token|revision of auth store is old/;
@@ -87,12 +87,13 @@ export async function* stream(origin, path, requests, signal, credentials = "inc
     const token = path === "auth/authenticate" ? "" : connection.token;
     const isCurrent = () => token === connection.token && origin === connection.origin;
     try {
-        const response = await reach(origin, `/v3/${path}`, {
+        const response = await fetch(`${origin}/v3/${path}`, {
             method: "POST",
             headers: token ? {authorization: `Bearer ${token}`} : {},
             body: requests.map(one => JSON.stringify(one)).join("\n"),
             credentials,
-        }, request.signal);
+            signal: request.signal,
+        });
         if (!response.ok || !response.body) {
             throw refusal(await response.text() || `HTTP status ${response.status}`, isCurrent());
         }

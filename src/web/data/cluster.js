@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// The live state of the cluster. Each node sends its status every second (WatchStatus in src/api/proto/holdfast.proto).
+// The live state of the cluster. A *link* is a stream from one node, which has the status of each member every second (WatchMembers in
+// src/api/proto/holdfast.proto). A *feed* is what a link says about one member.
+//
+// Usually the page has one link, to the node that served it. It links to another member at that member's own address only while the node
+// cannot speak for it: one of the two is older than 0.4, they are not connected, or the node has failed or has no leader.
 
 import {message} from "../lib/format.js";
 import {pause, within} from "../lib/time.js";
 import {call, Code, connection, hasCode, stream, useNode} from "./api.js";
-import {firstOrigins, originOf} from "./reach.js";
+import {firstOrigins, originOf} from "./page.js";
 
 /**
  * @typedef {{id: string, name?: string, peer: string, client?: string, role: string, leader?: boolean, alive?: boolean,
@@ -26,8 +30,10 @@ import {firstOrigins, originOf} from "./reach.js";
  * @typedef {{cluster: Cluster, user?: string, low_space?: boolean, disk_hangs?: boolean,
  *     groups?: {group?: number, writes?: string, used_bytes?: string}[]}
  *     & Partial<Record<Counted, string>> & Partial<Record<Timed, {count?: string, sum_us?: string}>>} Status
- * @typedef {{origin: string, stop: AbortController, recent: Status[], id?: string, problem?: string, silent?: boolean,
- *     refusesToken?: boolean}} Feed  `recent` has the newest status first, and is empty while the node does not answer
+ * @typedef {{origin: string, stop: AbortController, feeds: Map<string, Feed>, id?: string, forwards?: boolean, problem?: string,
+ *     refusesToken?: boolean}} Link  `id` is that of the node. `forwards`: the node passes calls on to other members
+ * @typedef {{id: string, link: Link, recent: Status[], problem?: string}} Feed
+ *     `recent` has the newest status first, and is empty while there is a problem
  */
 
 const SILENCE_MS = 5000;
@@ -37,8 +43,8 @@ const REFUSED_RETRY_MS = 10000;
 const TOKEN_USE_EVERY = 30; // messages; a simple token expires at a node where it is not used
 const RECENT_MAX = 10;
 
-/** @type {Map<string, Feed>} */
-const feeds = new Map();
+/** @type {Map<string, Link>} */
+const links = new Map();
 const events = new EventTarget();
 let gathering = 0;
 
@@ -49,30 +55,55 @@ let gathering = 0;
 export let cluster;
 
 export const members = () => cluster?.members ?? [];
-export const liveFeeds = () => [...feeds.values()].filter(feed => feed.recent.length > 0);
+/**
+ * The status of the link's own node.
+ * @param {Link | undefined} link
+ */
+export const ownStatus = link => link?.feeds.get(link.id ?? "")?.recent[0];
+/** The link of the node that gets calls comes first. */
+export const liveLinks = () =>
+    [...links.values()].filter(ownStatus).sort((a, b) => Number(b.origin === connection.origin) - Number(a.origin === connection.origin));
+/** One for each member that answers. */
+export function liveFeeds() {
+    const all = liveLinks().flatMap(link => [...link.feeds.values()]).filter(feed => feed.recent.length > 0);
+    return all.filter(feed => all.find(first => first.id === feed.id) === feed);
+}
 /** @param {string | undefined} id */
-export const feedOf = id => liveFeeds().find(feed => feed.id === id);
+export const feedOf = id => liveLinks().map(link => link.feeds.get(id ?? "")).find(feed => feed?.recent.length);
 /** @param {Member} member */
 export const nameOf = member => member.name || member.peer;
 /** @param {Member} member */
 export const votes = member => member.role === "ROLE_VOTER" || member.role === "ROLE_JOINING";
 /** The member that gets this page's calls. */
-export const currentMember = () => members().find(member => member.id === feeds.get(connection.origin)?.id);
+export const currentMember = () => members().find(member => member.id === links.get(connection.origin)?.id);
 /** The user for whom that member takes this page. */
-export const caller = () => feeds.get(connection.origin)?.recent[0]?.user;
+export const caller = () => ownStatus(links.get(connection.origin))?.user;
 /** Has the page's own address left the cluster? */
 export function isHomeRemoved() {
-    const home = feeds.get(location.origin);
+    const home = links.get(location.origin);
     return Boolean(home?.problem && home.id && !members().some(m => m.id === home.id || originOf(m.client ?? "") === home.origin));
 }
 /** Why no node answers; empty if one does, or may still. */
-export const outage = () => [...feeds.values()].every(feed => feed.problem) ? feeds.get(location.origin)?.problem ?? "" : "";
+export const outage = () => [...links.values()].every(link => link.problem) ? links.get(location.origin)?.problem ?? "" : "";
 /**
- * The feed of a member, if it has failed.
+ * Why a member has no live feed; undefined if it has one, or is about to get one.
  * @param {Member} member
+ * @returns {{problem?: string, refusesToken?: boolean} | undefined}
  */
-export const failedFeedOf = member =>
-    [...feeds.values()].find(feed => feed.problem && (feed.id === member.id || feed.origin === originOf(member.client ?? "")));
+export function failureOf(member) {
+    const current = links.get(connection.origin), direct = links.get(originOf(member.client ?? ""));
+    const forwarded = current?.feeds.get(member.id);
+    if (feedOf(member.id) || !current) {
+        return undefined;
+    }
+    if (direct?.problem || ownStatus(direct)) {
+        return direct?.problem ? direct : forwarded ?? (direct?.forwards ? undefined : {problem: "another node answers at its address"});
+    }
+    if (direct) { // it has not answered yet
+        return /^0\.[123]\./.test(member.version ?? "") ? undefined : forwarded;
+    }
+    return current.problem ? current : forwarded ?? (current.forwards === false ? {problem: "load the page again to reach it"} : undefined);
+}
 /**
  * The greatest value that a node reports.
  * @param {Counted} name
@@ -86,33 +117,66 @@ export const greatest = name => Math.max(0, ...liveFeeds().map(feed => Number(fe
  */
 export const onStatus = (listener, signal) => events.addEventListener("status", listener, {signal});
 
-/** @param {Feed} feed */
-async function listen(feed) {
+/**
+ * What a node says about the members. One that is older than 0.4 speaks only for itself.
+ * @param {Link} link
+ * @param {AbortSignal} signal
+ * @returns {AsyncGenerator<{member_id: string, status?: Status, error?: string}>}
+ */
+async function* reportsOf(link, signal) {
     // A browser has six HTTP/1.1 connections to a node for all its windows, and six more for requests without credentials.
-    const credentials = location.protocol === "http:" && !feed.problem ? "omit" : "include";
-    const attempt = within(feed.stop.signal);
+    const credentials = location.protocol === "http:" && !link.problem ? "omit" : "include";
+    try {
+        link.forwards = true;
+        yield* stream(link.origin, "cluster/member/watch", [{}], signal, credentials);
+    } catch (error) {
+        if (!hasCode(error, Code.NOT_FOUND)) {
+            throw error;
+        }
+        link.forwards = false;
+        for await (const status of stream(link.origin, "cluster/status", [{}], signal, credentials)) {
+            yield {member_id: status.cluster.header.member_id, status};
+        }
+    }
+}
+
+/**
+ * @param {Link} link
+ * @returns {Promise<string>} why the stream has ended
+ */
+async function listen(link) {
+    const attempt = within(link.stop.signal);
     let timer = setTimeout(() => attempt.abort(), SILENCE_MS);
     let count = 0;
-    feed.refusesToken = false;
+    link.refusesToken = false;
     try {
-        for await (const status of stream(feed.origin, "cluster/status", [{}], attempt.signal, credentials)) {
+        for await (const {member_id: id, status, error} of reportsOf(link, attempt.signal)) {
+            if (link.feeds.size === 0) { // the first message is about the node itself
+                if (link.origin !== location.origin && cluster && status?.cluster.header.cluster_id !== cluster.header.cluster_id) {
+                    return "the node belongs to another cluster";
+                }
+                [link.id, link.problem] = [id, undefined];
+            }
+            const recent = status ? [status, ...link.feeds.get(id)?.recent ?? []].slice(0, RECENT_MAX) : [];
+            link.feeds.set(id, {id, link, recent, problem: error?.replace(/^holdfast: the member/, "it")});
+            takeNews(recent.length === 1);
+            if (id !== link.id) {
+                continue;
+            }
             clearTimeout(timer);
             timer = setTimeout(() => attempt.abort(), SILENCE_MS);
-            if (feed.origin !== location.origin && cluster && status.cluster.header.cluster_id !== cluster.header.cluster_id) {
-                return "the node belongs to another cluster";
+            for (const known of link.feeds.keys()) {
+                if (known !== id && !status?.cluster.members?.some(member => member.id === known)) {
+                    link.feeds.delete(known);
+                }
             }
-            feed.recent = [status, ...feed.recent].slice(0, RECENT_MAX);
-            feed.id = status.cluster.header.member_id;
-            feed.problem = undefined;
-            takeNews(feed.recent.length === 1);
             if (connection.token && ++count % TOKEN_USE_EVERY === 0) {
-                call(feed.origin, "cluster", {}, attempt.signal).catch(() => {});
+                call(link.origin, "cluster", {}, attempt.signal).catch(() => {});
             }
         }
         return "the node has closed the connection";
     } catch (error) {
-        feed.refusesToken = hasCode(error, Code.UNAUTHENTICATED);
-        feed.silent = hasCode(error, Code.NO_ANSWER);
+        link.refusesToken = hasCode(error, Code.UNAUTHENTICATED);
         return message(error);
     } finally {
         clearTimeout(timer);
@@ -121,31 +185,44 @@ async function listen(feed) {
 }
 
 /** @param {string} origin */
-async function addFeed(origin) {
-    /** @type {Feed} */
-    const feed = {origin, stop: new AbortController(), recent: []};
-    feeds.set(origin, feed);
+async function addLink(origin) {
+    /** @type {Link} */
+    const link = {origin, stop: new AbortController(), feeds: new Map()};
+    links.set(origin, link);
     for (;;) {
-        const problem = await listen(feed);
-        if (feed.stop.signal.aborted) {
+        const problem = await listen(link);
+        if (link.stop.signal.aborted) {
             return;
         }
-        feed.problem = problem;
-        feed.recent = [];
+        link.problem = problem;
+        link.feeds.clear();
         takeNews(false);
-        await pause(feed.refusesToken ? REFUSED_RETRY_MS : RETRY_MS, feed.stop.signal);
+        await pause(link.refusesToken ? REFUSED_RETRY_MS : RETRY_MS, link.stop.signal);
+        if (link.stop.signal.aborted) {
+            return;
+        }
     }
 }
 
 /** @param {string[]} origins */
-function keepFeeds(origins) {
-    for (const feed of feeds.values()) {
-        if (!origins.includes(feed.origin)) {
-            feed.stop.abort();
-            feeds.delete(feed.origin);
+function keepLinks(origins) {
+    for (const link of links.values()) {
+        if (!origins.includes(link.origin)) {
+            link.stop.abort();
+            links.delete(link.origin);
         }
     }
-    origins.forEach(origin => feeds.has(origin) || addFeed(origin));
+    origins.forEach(origin => links.has(origin) || addLink(origin));
+}
+
+/** The addresses of the members for which the node that gets calls cannot speak. */
+function directOrigins() {
+    const home = links.get(location.origin), current = links.get(connection.origin);
+    const speaksForAll = current?.forwards && ownStatus(current)?.cluster.leader_id;
+    return members()
+        .filter(member => !speaksForAll || current.feeds.get(member.id)?.problem)
+        .filter(member => home?.problem || member.id !== home?.id)
+        .map(member => originOf(member.client ?? "")).filter(origin => firstOrigins.includes(origin));
 }
 
 /**
@@ -159,17 +236,14 @@ function rank({recent: [{cluster: view}]}) {
 /** @param {boolean} urgent */
 function takeNews(urgent) {
     cluster = liveFeeds().sort((a, b) => rank(b) - rank(a))[0]?.recent[0].cluster ?? cluster;
-    const home = feeds.get(location.origin);
-    const others = members().filter(member => home?.problem || member.id !== home?.id).map(member => originOf(member.client ?? ""));
-    keepFeeds(cluster ? [location.origin, ...others.filter(Boolean)] : firstOrigins);
-
-    const led = liveFeeds().filter(feed => feed.recent[0].cluster.leader_id);
-    const usable = (led.length ? led : liveFeeds()).map(feed => feed.origin);
-    connection.others = [...usable, ...feeds.keys()];
+    const led = liveLinks().filter(link => ownStatus(link)?.cluster.leader_id);
+    const usable = (led.length ? led : liveLinks()).map(link => link.origin);
     if (usable.length && !usable.includes(connection.origin)) {
         useNode(usable[0]);
     }
-    if (outage() && [...feeds.values()].some(feed => feed.refusesToken)) {
+    keepLinks(cluster ? [location.origin, connection.origin, ...directOrigins()] : firstOrigins);
+    connection.others = [...usable, ...links.keys(), ...firstOrigins];
+    if (outage() && [...links.values()].some(link => link.refusesToken)) {
         connection.onLoginNeeded();
     }
     if (urgent || !gathering) {
@@ -186,7 +260,7 @@ function takeNews(urgent) {
  * @param {boolean} on
  */
 export function setListening(on) {
-    if (on !== feeds.size > 0) {
-        keepFeeds(on ? [location.origin] : []);
+    if (on !== links.size > 0) {
+        keepLinks(on ? [location.origin] : []);
     }
 }

@@ -15,9 +15,9 @@ const LOAD = {seconds: 60, limit: 8};
  */
 async function examine(member, signal) {
     const askedMs = Date.now();
-    const {answer: facts, problem: error} = await ask(member, "cluster/examine", {}, signal);
+    const {answer: facts, problem: error} = await ask(member, "examine", {}, signal);
     const answeredMs = Date.now();
-    const load = facts && isRoot() ? (await ask(member, "cluster/load", LOAD, signal)).answer : undefined;
+    const load = facts && isRoot() ? (await ask(member, "load", LOAD, signal)).answer : undefined;
     return {member_id: member.id, error, facts, load, asked_ms: askedMs, answered_ms: answeredMs};
 }
 

@@ -3,7 +3,7 @@
 
 import {END} from "../lib/bytes.js";
 import {connection, read} from "./api.js";
-import {readOnly} from "./reach.js";
+import {readOnly} from "./page.js";
 
 /** @typedef {{from: string, to: string}} Range  keys from `from` on and before `to` */
 /** @typedef {{permType?: "WRITE" | "READWRITE", key?: string, range_end?: string}} Permission */

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The table of client connections, for the whole cluster and for one node.
 
-import {write} from "../data/api.js";
 import {nameOf} from "../data/cluster.js";
-import {originOfMember} from "../data/nodes.js";
+import {tell} from "../data/nodes.js";
 import {mayManage} from "../data/session.js";
 import {showKey} from "../lib/bytes.js";
 import {h} from "../lib/dom.js";
@@ -34,7 +33,7 @@ function close({id, member, name, address, user}) {
     const text = "Its calls and watchers end, and its leases stay. Most clients connect again at once.";
     const fields = () => h("pre", {}, controlLine(["clients", "close", name]));
     confirmAction({title: `Close the connection ${user && `of ${user} `}from ${address}?`, text, verb: "Disconnect", danger: true, fields},
-        () => write("cluster/clients/close", {id}, originOfMember(member)).then(() => `Closed the connection from ${address}.`));
+        () => tell(member, "close_client", {id}).then(() => `Closed the connection from ${address}.`));
 }
 
 /** @param {Client[]} clients */

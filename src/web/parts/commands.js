@@ -2,6 +2,7 @@
 // "Copy as command": what a view shows, as command lines for curl, etcdctl and holdfastctl.
 
 import {connection} from "../data/api.js";
+import {routeTo} from "../data/nodes.js";
 import {user} from "../data/session.js";
 import {fromText, showKey, toHex} from "../lib/bytes.js";
 import {byId, h} from "../lib/dom.js";
@@ -102,3 +103,13 @@ function show(commands) {
 
 /** @param {() => Command[]} commands */
 export const commandButton = commands => button("Copy as command", () => show(commands()));
+
+/**
+ * The part of a command that asks one member in the way in which this page does.
+ * @param {import("../data/cluster.js").Member} member
+ * @param {import("../data/nodes.js").Method} method
+ */
+export function curlTo(member, method) {
+    const {origin, path, body} = routeTo(member, method, {});
+    return {origin, path: `/v3/${path}`, body, etcdctl: null};
+}

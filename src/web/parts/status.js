@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The state of a member and of the autopilot, for the views that share them.
 
-import {cluster, failedFeedOf, feedOf, members, nameOf, outage, votes} from "../data/cluster.js";
+import {cluster, failureOf, feedOf, members, nameOf, outage, votes} from "../data/cluster.js";
 import {h} from "../lib/dom.js";
 import {age, duration, number} from "../lib/format.js";
 import {badge, card, facts, row} from "./widgets.js";
@@ -38,7 +38,7 @@ export function healthOf(member) {
         return [CONDITIONS[alarm.condition], "bad"];
     }
     if (!status) {
-        const failed = failedFeedOf(member);
+        const failed = failureOf(member);
         return failed ? [failed.refusesToken ? "log in again to see it" : "no answer to this page", "warn"] : ["connecting", ""];
     }
     if (status.disk_hangs || status.low_space) {

@@ -21,7 +21,7 @@ const commands = () => [{title: "Connections (curl: of one node)", path: "/v3/cl
 export function clients({parameters, signal, draw}) {
     const node = parameters.get("node");
     const limit = parameters.get("find") ? 0 : LISTED_MAX;
-    const loaded = rootLoader(signal, draw, () => askAll("cluster/clients", {limit}, signal, node), RELOAD_MS);
+    const loaded = rootLoader(signal, draw, () => askAll("clients", {limit}, signal, node), RELOAD_MS);
     const pages = paging(parameters);
     return () => [heading(node ? `Clients of ${node}` : "Clients", commandButton(commands)), whenLoaded(loaded, replies => {
         const found = clientsOf(replies).filter(client => isFound(parameters, client.address, client.user));

@@ -4,10 +4,10 @@
 import {nameOf} from "../data/cluster.js";
 import {KINDS, isImportant, mergeEvents} from "../data/events.js";
 import {rootLoader} from "../data/loader.js";
-import {askAll, originOfMember} from "../data/nodes.js";
+import {askAll} from "../data/nodes.js";
 import {partitionsLoader} from "../data/partitions.js";
 import {count} from "../lib/format.js";
-import {commandButton} from "../parts/commands.js";
+import {commandButton, curlTo} from "../parts/commands.js";
 import {eventsTable} from "../parts/events.js";
 import {filter, finder, isFound, paging} from "../parts/paging.js";
 import {missingNote} from "../parts/status.js";
@@ -19,13 +19,12 @@ const NAMES_RELOAD_MS = 10000;
 /** @type {import("../main.js").View} */
 export function events({parameters, signal, draw}) {
     const node = parameters.get("node");
-    const loaded = rootLoader(signal, draw, () => askAll("cluster/events", {}, signal, node), RELOAD_MS);
+    const loaded = rootLoader(signal, draw, () => askAll("events", {}, signal, node), RELOAD_MS);
     const map = partitionsLoader(signal, draw, NAMES_RELOAD_MS);
     const kinds = filter("Kind", parameters, "kind",
         ["important", "all", "warnings", ...KINDS.map(([kind]) => kind)].map(kind => [kind, kind]));
     const pages = paging(parameters);
-    const commands = () => (loaded.value ?? []).map(({member}) =>
-        ({title: `Events of ${nameOf(member)}`, path: "/v3/cluster/events", body: {}, origin: originOfMember(member)}));
+    const commands = () => (loaded.value ?? []).map(({member}) => ({title: `Events of ${nameOf(member)}`, ...curlTo(member, "events")}));
     return () => [heading(node ? `Events of ${node}` : "Events", loaded.value && commandButton(commands)), whenLoaded(loaded, replies => {
         const found = mergeEvents(replies, map.value).filter(event => isFound(parameters, event.text, event.details) &&
             ["all", event.kind, isImportant(event) && "important", event.level !== "notice" && "warnings"].includes(kinds.chosen));

@@ -5,7 +5,7 @@ import {write} from "../data/api.js";
 import {greatest, onStatus} from "../data/cluster.js";
 import {loadLeases} from "../data/leases.js";
 import {loader} from "../data/loader.js";
-import {readOnly} from "../data/reach.js";
+import {readOnly} from "../data/page.js";
 import {mayWrite} from "../data/session.js";
 import {showKey} from "../lib/bytes.js";
 import {h} from "../lib/dom.js";

@@ -2,8 +2,9 @@
 // #/members: the members and the autopilot, with their actions. Each action asks for confirmation.
 
 import {write} from "../data/api.js";
-import {cluster, feedOf, members as allMembers, nameOf, onStatus, votes} from "../data/cluster.js";
+import {cluster, members as allMembers, nameOf, onStatus, votes} from "../data/cluster.js";
 import {loader} from "../data/loader.js";
+import {tell} from "../data/nodes.js";
 import {removal} from "../data/plan.js";
 import {isRoot, mayManage} from "../data/session.js";
 import {h, input} from "../lib/dom.js";
@@ -25,11 +26,11 @@ const COMMANDS = [
 function moveLeader({id, name}) {
     const text = "Writes wait for a moment while the leader hands over.";
     confirmAction({title: `Make ${name} the leader?`, text, verb: "Move leader"}, async () => {
-        const leader = feedOf(cluster?.leader_id);
+        const leader = allMembers().find(member => member.id === cluster?.leader_id);
         if (!leader) {
-            throw new Error("Only the leader can hand over, and this page has no connection to it.");
+            throw new Error("Only the leader can hand over, and the cluster has none.");
         }
-        await write("maintenance/transfer-leadership", {targetID: id}, leader.origin);
+        await tell(leader, "move_leader", {targetID: id});
         return `${name} is the leader.`;
     });
 }

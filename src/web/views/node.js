@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/node?name=&skip=: one node, with its figures, replicas, certificates, events, clients and settings.
 
-import {write} from "../data/api.js";
 import {cluster, feedOf, members, nameOf, onStatus} from "../data/cluster.js";
 import {isImportant, mergeEvents} from "../data/events.js";
 import {diskDelay, perSecond, sum} from "../data/figures.js";
 import {rootLoader} from "../data/loader.js";
-import {askAll, originOfMember} from "../data/nodes.js";
+import {askAll, tell} from "../data/nodes.js";
+import {originOf} from "../data/page.js";
 import {partitionsLoader} from "../data/partitions.js";
 import {mayManage} from "../data/session.js";
 import {showKey, toText} from "../lib/bytes.js";
 import {h} from "../lib/dom.js";
 import {age, count, delay, duration, hexId, moment, number, rate, size} from "../lib/format.js";
 import {clientsOf, clientsTable} from "../parts/clients.js";
-import {commandButton} from "../parts/commands.js";
+import {commandButton, curlTo} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
 import {eventsTable} from "../parts/events.js";
 import {paging} from "../parts/paging.js";
@@ -32,10 +32,10 @@ const ROWS_SHOWN = 8; // of events and clients
 
 /** @param {Member} member */
 function commandsOf(member) {
-    const common = {origin: originOfMember(member), body: {}, etcdctl: null};
+    const common = {origin: originOf(member.client ?? ""), body: {}, etcdctl: null};
     return [
         {...common, title: "State", path: "/v3/maintenance/status", words: ["status"], etcdctl: ["endpoint", "status", "-w", "table"]},
-        {...common, title: "Results of the checks", path: "/v3/cluster/check"},
+        {title: "Results of the checks", ...curlTo(member, "check")},
         {...common, title: "Settings", path: "/v3/cluster/config", words: ["config", "show"]},
     ];
 }
@@ -88,7 +88,7 @@ function checkCells({condition, reason, busy, scan_permille: permille = 0, scann
 function startCheck(member) {
     const text = "The node reads all its data, and compares it with that of the others. It repairs damage that it finds.";
     confirmAction({title: `Check the replicas of ${nameOf(member)}?`, text, verb: "Check"},
-        () => write("cluster/check", {start: true}, originOfMember(member)).then(() => "The check has begun."));
+        () => tell(member, "check", {start: true}).then(() => "The check has begun."));
 }
 
 /**
@@ -135,9 +135,10 @@ function settingsCard({text = "", restart_keys: waiting}) {
 export function node({parameters, signal, draw}) {
     const name = parameters.get("name") ?? "";
     const map = partitionsLoader(signal, draw, RELOAD_MS);
-    const requests = Object.entries({check: {}, config: {}, events: {}, clients: {limit: ROWS_SHOWN}});
-    const details = rootLoader(signal, draw, async () =>
-        (await Promise.all(requests.map(([path, request]) => askAll(`cluster/${path}`, request, signal, name)))).flat(), RELOAD_MS);
+    const details = rootLoader(signal, draw, async () => (await Promise.all([
+        askAll("check", {}, signal, name), askAll("config", {}, signal, name), askAll("events", {}, signal, name),
+        askAll("clients", {limit: ROWS_SHOWN}, signal, name),
+    ])).flat(), RELOAD_MS);
     const linkToAll = (/** @type {string} */ view) => h("a", {href: address(view, {node: name})}, `All ${view}`);
     onStatus(draw, signal);
     return () => {

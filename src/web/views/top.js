@@ -82,7 +82,7 @@ function cards(replies) {
 export function top({parameters, signal, draw}) {
     const span = filter("Time", parameters, "seconds", SPANS);
     const body = {seconds: Number(span.chosen)};
-    const loaded = rootLoader(signal, draw, () => askAll("cluster/load", body, signal), RELOAD_MS);
+    const loaded = rootLoader(signal, draw, () => askAll("load", body, signal), RELOAD_MS);
     const commands = () => [{title: "Load (curl: of one node)", path: "/v3/cluster/load", body,
         words: ["top", `--last=${span.chosen}s`], etcdctl: null, origin: newOrigin()}];
     return () => [heading("Top", span.render(), commandButton(commands)), whenLoaded(loaded, cards)];

@@ -6,6 +6,7 @@
  *   access_check.c     the check itself, and what it may have to wait for
  *   access_identity.c  finds the user: by token, password or certificate
  *   access_methods.c   checks the rule of a method; holds a call's messages while its check waits
+ *   access_forward.c   tells another member who makes a forwarded call
  *   access_signer.c    announces the key that checks this node's tokens
  *   access_audit.c     lines for the audit log
  *   strangers.c        limits for calls without a proven user
@@ -85,6 +86,14 @@ const char *access_user_name(const struct client_call *call);
 bool access_login_has_ended(struct client_actor *a, const struct client_call *call);
 /* The internal call acts for the user of `client` from now on. */
 void access_inherit(struct client_call *internal, struct client_call *client);
+
+/* The rights that a forwarded method needs, at the entry and at the target (forward/forward.h). */
+struct need access_forwarded_need(const struct method *method);
+/* Appends the identity of a call that has passed its check. It has neither a token nor a password. */
+void access_write_caller(struct client_actor *a, struct client_call *call, struct buffer *out);
+/* The internal call, which has its method, acts for that caller. ERR_MALFORMED, or the refusal if this node has newer users and
+ * roles than the entry. */
+MUST_USE enum err access_take_caller(struct client_actor *a, struct client_call *call, struct reader *in);
 
 /* Sends a job to the password actor, which takes it over; ops->password follows. */
 void access_send_job(struct client_actor *a, struct client_call *call, struct password_job **job);

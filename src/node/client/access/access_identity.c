@@ -105,7 +105,7 @@ const struct auth_user *access_user(const struct client_actor *a, const struct c
 
 /* ---- sessions ------------------------------------------------------------------------------------- */
 
-static void digest_of(enum credentials_kind of, struct view credentials, uint8_t out[SESSION_DIGEST_BYTES])
+void access_digest_of(enum credentials_kind of, struct view credentials, uint8_t out[SESSION_DIGEST_BYTES])
 {
     struct sha256 digest;
     uint8_t kind = (uint8_t)of;
@@ -116,7 +116,7 @@ static void digest_of(enum credentials_kind of, struct view credentials, uint8_t
 }
 
 /* The client's next connection may go to another client actor, so all of them learn the session. */
-static void share_session(struct client_actor *a, const uint8_t digest[SESSION_DIGEST_BYTES],
+void access_share_session(struct client_actor *a, const uint8_t digest[SESSION_DIGEST_BYTES],
                           const struct auth_login *login)
 {
     sessions_put(&a->sessions, digest, login);
@@ -138,8 +138,8 @@ void access_take_session(struct client_actor *a, const struct client_session *m)
 void access_take_token(struct client_actor *a, const struct password_job *job)
 {
     uint8_t digest[SESSION_DIGEST_BYTES];
-    digest_of(CREDENTIALS_TOKEN, view_of_text(job->token), digest);
-    share_session(a, digest, &job->login);
+    access_digest_of(CREDENTIALS_TOKEN, view_of_text(job->token), digest);
+    access_share_session(a, digest, &job->login);
 }
 
 static bool login_counts(const struct auth *auth, const struct auth_login *login)
@@ -188,7 +188,7 @@ static enum err read_token(struct client_actor *a, struct caller *caller, const 
 static enum err find_login(struct client_actor *a, struct caller *caller)
 {
     uint8_t digest[SESSION_DIGEST_BYTES];
-    digest_of(caller->kind, bytes_view(&caller->credentials), digest);
+    access_digest_of(caller->kind, bytes_view(&caller->credentials), digest);
     bool is_token = caller->kind == CREDENTIALS_TOKEN;
     const struct auth_login *found = sessions_find(&a->sessions, digest);
     if (found != NULL) {
@@ -206,7 +206,7 @@ static enum err find_login(struct client_actor *a, struct caller *caller)
     }
     if (is_token && a->token_keys.kind == TOKEN_SIMPLE && caller->login.expires_s < now_s + ttl_s) {
         caller->login.expires_s = now_s + ttl_s + ttl_s / RENEWAL_SHARE;
-        share_session(a, digest, &caller->login);
+        access_share_session(a, digest, &caller->login);
     }
     return OK;
 }
@@ -289,7 +289,7 @@ void access_basic_take(struct client_actor *a, struct caller *caller, const stru
         caller->login = job->login;
     }
     if (caller->known) {
-        digest_of(caller->kind, bytes_view(&caller->credentials), digest);
-        share_session(a, digest, &job->login);
+        access_digest_of(caller->kind, bytes_view(&caller->credentials), digest);
+        access_share_session(a, digest, &job->login);
     }
 }

@@ -7,6 +7,7 @@
 
 #define US_PER_SECOND UINT64_C(1000000)
 
+/* Members send each other these numbers (access_forward.c). */
 enum credentials_kind { CREDENTIALS_NONE, CREDENTIALS_CERTIFICATE, CREDENTIALS_TOKEN, CREDENTIALS_BASIC };
 
 /* The identity of a call. */
@@ -49,6 +50,11 @@ struct call_access *access_of(struct client_call *call);
 void access_set_credentials(struct client_call *call, const struct http_fields *fields);
 /* OK: the caller is a user whose log-in still counts. */
 MUST_USE enum err access_identify(struct client_actor *a, struct caller *caller);
+/* The key of the session of these credentials. */
+void access_digest_of(enum credentials_kind of, struct view credentials, uint8_t out[SESSION_DIGEST_BYTES]);
+/* Adds or replaces a session at all client actors. */
+void access_share_session(struct client_actor *a, const uint8_t digest[SESSION_DIGEST_BYTES],
+                          const struct auth_login *login);
 /* The latest time at which a simple token expires that any node has made until now. */
 uint64_t access_expiry_max_s(const struct client_actor *a);
 /* Lets the helper check the caller's Basic credentials, and takes the result. */

@@ -43,7 +43,11 @@ static void figures_metrics(struct client_actor *a, struct client_call *call, co
                                           user != NULL ? user->name : "", a->now_us, &size);
     call_send(a, call, view_of(message, size));
     mem_free(message);
-    call_want_drained(a, call, 0);
+    if (call->connection == NULL) { /* WatchMembers asks for each round (forward/forward.h) */
+        call_finish(a, call);
+    } else {
+        call_want_drained(a, call, 0);
+    }
 }
 
 static void figures_drained(struct client_actor *a, struct client_call *call)

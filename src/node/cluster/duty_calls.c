@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * duty_calls.c: carries calls and their answers between the client actors of two members (client/forward/forward.h).
+ *
+ * Each travels as one RAFT_RELAY to group 0, with its tag in total_bytes. The sessions of the relay use that type only inside of
+ * batches. Older versions drop such a message, so it is enough that the other member has announced FEATURE_LEVEL_0_4: the cluster
+ * need not use that level yet.
+ */
+#include "duties_state.h"
+
+/* An answer goes to the actor that has the client's call. Calls are spread over the actors. */
+static void deliver(const struct raft_actor *a, struct forwarded_call *m)
+{
+    size_t count = a->to.checking_count;
+    if (count == 0) {
+        MSG_FREE(m);
+        return;
+    }
+    size_t at = (m->is_answer ? REQUEST_CLIENT_OF(m->number) : (size_t)m->tag) % count;
+    m->base.kind = CLIENT_FORWARDED_CALL;
+    ACTOR_SEND(a->to.clients[at], m);
+}
+
+/* NULL: the member takes calls. */
+static const char *obstacle_of(const struct raft_actor *a, uint64_t member)
+{
+    const struct peer_hello *hello = raft_peers_hello(&a->peers, member);
+    if (hello == NULL) {
+        return "is not connected";
+    }
+    return hello->feature_level < FEATURE_LEVEL_0_4 ? "runs a version before 0.4" : NULL;
+}
+
+void duty_calls_send(struct raft_actor *a, struct forwarded_call *m)
+{
+    uint64_t own_id = a->duties->peers.own.member_id;
+    ASSERT(m->content.size > 0 && m->content.size <= SNAPSHOT_CHUNK_BYTES_MAX);
+    if (m->member == own_id) {
+        deliver(a, m);
+        return;
+    }
+    m->obstacle = obstacle_of(a, m->member);
+    if (m->obstacle != NULL && !m->is_answer) {
+        m->is_answer = true;
+        bytes_free(&m->content);
+        deliver(a, m);
+        return;
+    }
+    if (m->obstacle == NULL) {
+        struct raft_message message = {.type = RAFT_RELAY,
+                                       .from = own_id,
+                                       .to = m->member,
+                                       .session_id = m->number,
+                                       .total_bytes = m->tag,
+                                       .from_server = m->is_answer,
+                                       .chunk = m->content};
+        m->content = (struct bytes){0};
+        raft_peers_send(&a->peers, &message);
+    }
+    MSG_FREE(m);
+}
+
+void duty_calls_received(const struct raft_actor *a, const struct raft_message *message)
+{
+    /* Nodes that wait to be admitted are connected, too. Only a member may vouch for a user. */
+    if (message->to != a->duties->peers.own.member_id || message->chunk.size == 0 ||
+        configuration_find(raft_configuration(a->core), message->from) < 0) {
+        return;
+    }
+    struct forwarded_call *m = MSG_NEW(struct forwarded_call, CLIENT_FORWARDED_CALL, release_forwarded_call);
+    m->member = message->from;
+    m->number = message->session_id;
+    m->tag = message->total_bytes;
+    m->is_answer = message->from_server;
+    m->content = bytes_copy(bytes_view(&message->chunk));
+    deliver(a, m);
+}
