@@ -125,12 +125,13 @@ struct auth_change {
     enum auth_access access;
     struct view key, range_end;
     bool form_0_3;             /* all members understand FEATURE_LEVEL_0_3, so the change may write its rows */
+    bool form_0_4;             /* AUTH_USER_PASSWORD: a user without a password gets it too; needs FEATURE_LEVEL_0_4 */
     uint64_t unsigned_until_s; /* AUTH_SIGNER: counts if it is the first */
     uint64_t checked_revision; /* of the users and roles that allowed it; 0: authentication was off */
 };
 
-/* Appends: u8 kind (plus 128 with form_0_3), u8 access, then user, role, hash, key and range_end, each as a u32 size and
- * its bytes, then u64 unsigned_until_s (only AUTH_SIGNER) and u64 checked_revision. */
+/* Appends: u8 kind (plus 128 with form_0_3, plus 64 with form_0_4), u8 access, then user, role, hash, key and range_end, each as
+ * a u32 size and its bytes, then u64 unsigned_until_s (only AUTH_SIGNER) and u64 checked_revision. */
 void auth_change_encode(const struct auth_change *change, struct buffer *out);
 /* Replaces checked_revision in bytes that end with an encoded change. */
 void auth_change_stamp(struct bytes *encoded, uint64_t checked_revision);

@@ -45,7 +45,8 @@
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
  *   (2) of any operation but AT and CHECKED, with its own stamp
  *   (3) for work of several groups; always inside AT
- *   (4) with COMMAND_FORM_0_3 the format is 5, and a revocation has the keys that it may delete (key_spans.h)
+ *   (4) with COMMAND_FORM_0_3 the format is 5, and a revocation has the keys that it may delete (key_spans.h).
+ *       With COMMAND_FORM_0_4 the format of AUTH is 6
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
@@ -63,7 +64,7 @@
 #include "base.h"
 #include "txn_body.h"
 
-#define COMMAND_FORMAT       5 /* the newest known format */
+#define COMMAND_FORMAT       6 /* the newest known format */
 #define COMMAND_FORMAT_0_1   2 /* the newest format of holdfast 0.1 */
 #define COMMAND_HEADER_BYTES 20
 #define COMMAND_NUMBER_AT    12
@@ -118,9 +119,10 @@ enum command_flag {
     COMMAND_IGNORE_LEASE = 4, /* put: keep the old lease (the key must exist) */
     COMMAND_PHYSICAL = 8,     /* compact: answer when the rows are gone from this node's file */
     COMMAND_GROWS = 16,       /* prepare, decide: the transaction may make the store larger (command_grows) */
-    COMMAND_WIDE = 32,     /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
-    COMMAND_FORM_0_3 = 64, /* revoke, auth: the second field has the form of holdfast 0.3, and the format is 5 */
-    COMMAND_RESIGN = 128,  /* backup: another service may take over at once */
+    COMMAND_WIDE = 32,      /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
+    COMMAND_FORM_0_3 = 64,  /* revoke, auth: the second field has the form of holdfast 0.3, and the format is 5 */
+    COMMAND_RESIGN = 128,   /* backup: another service may take over at once */
+    COMMAND_FORM_0_4 = 256, /* auth: the change has the form of holdfast 0.4, and the format is 6 */
 };
 
 /* A wide command has so many revisions, which end with that of its AT. No other write or read gets one of them. */

@@ -9,10 +9,12 @@
 
 #define ROLE_ROW_BYTES ((size_t)2048) /* from this size of a role on, each new permission gets a row of its own */
 #define KIND_FORM_0_3  128U
+#define KIND_FORM_0_4  64U
 
 void auth_change_encode(const struct auth_change *change, struct buffer *out)
 {
-    buffer_u8(out, (uint8_t)(change->kind | (change->form_0_3 ? KIND_FORM_0_3 : 0)));
+    buffer_u8(
+        out, (uint8_t)(change->kind | (change->form_0_3 ? KIND_FORM_0_3 : 0) | (change->form_0_4 ? KIND_FORM_0_4 : 0)));
     buffer_u8(out, (uint8_t)change->access);
     buffer_view(out, view_of_text(change->user));
     buffer_view(out, view_of_text(change->role));
@@ -39,7 +41,8 @@ enum err auth_change_decode(struct view in, struct auth_change *out)
     char hash[AUTH_NAME_MAX + 1];
     unsigned kind = reader_u8(&r);
     c.form_0_3 = (kind & KIND_FORM_0_3) != 0;
-    kind &= ~KIND_FORM_0_3;
+    c.form_0_4 = (kind & KIND_FORM_0_4) != 0;
+    kind &= ~(KIND_FORM_0_3 | KIND_FORM_0_4);
     uint8_t access = reader_u8(&r);
     bool texts = auth_name_copy(reader_view(&r), c.user) && auth_name_copy(reader_view(&r), c.role) &&
                  auth_name_copy(reader_view(&r), hash) && strlen(hash) <= AUTH_HASH_SIZE;
@@ -49,7 +52,8 @@ enum err auth_change_decode(struct view in, struct auth_change *out)
     c.checked_revision = reader_u64(&r);
     bool known = kind == AUTH_SIGNER ? c.form_0_3 && c.key.size == AUTH_SIGNER_BYTES && c.unsigned_until_s <= INT64_MAX
                                      : kind >= AUTH_ENABLE && kind <= AUTH_ROLE_REVOKE;
-    if (!texts || r.failed || r.size > 0 || !known || access > AUTH_READ_WRITE) {
+    if (!texts || (c.form_0_4 && kind != AUTH_USER_PASSWORD) || r.failed || r.size > 0 || !known ||
+        access > AUTH_READ_WRITE) {
         return ERR_MALFORMED;
     }
     c.kind = (enum auth_change_kind)kind;
@@ -122,7 +126,8 @@ static enum err change_user(struct auth *auth, const struct auth_change *c)
     if (c->kind == AUTH_USER_DELETE) {
         auth_user_remove(auth, c->user);
     } else if (c->kind == AUTH_USER_PASSWORD) {
-        set_password(auth, user, user->hash[0] != '\0' ? c->hash : ""); /* a user without password never gets one */
+        /* Up to holdfast 0.3, as in etcd, a user without a password never gets one. */
+        set_password(auth, user, c->form_0_4 || user->hash[0] != '\0' ? c->hash : "");
     } else if (c->kind == AUTH_USER_GRANT) {
         if (!is_root(c->role) && auth_role(auth, c->role) == NULL) {
             return ERR_ROLE_NOT_FOUND;

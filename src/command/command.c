@@ -89,8 +89,12 @@ static const struct shape *shape_of(enum command_op op, uint16_t flags)
     static const struct shape revoke = {
         .format = 5, .flags = COMMAND_FORM_0_3 | COMMAND_WIDE, .number = true, .bytes = true};
     static const struct shape auth = {.format = 5, .flags = COMMAND_FORM_0_3, .bytes = true};
+    static const struct shape auth_0_4 = {.format = 6, .flags = COMMAND_FORM_0_4, .bytes = true};
     ASSERT(op >= COMMAND_PUT);
     ASSERT(op < ARRAY_COUNT(shapes));
+    if ((flags & COMMAND_FORM_0_4) != 0 && op == COMMAND_AUTH) {
+        return &auth_0_4;
+    }
     if ((flags & COMMAND_FORM_0_3) != 0 && (op == COMMAND_LEASE_REVOKE || op == COMMAND_AUTH)) {
         return op == COMMAND_AUTH ? &auth : &revoke;
     }

@@ -222,6 +222,8 @@ TABLE = [
     Allowed("auth-renew", "`LeaseKeepAlive` needs the right to write the keys of the lease, and `LeaseLeases` the right to read the "
             "keys of all leases, as in etcd 3.7.", "Every client can list and renew all leases."),
     Allowed("auth-empty-password", "`UserAdd` and `UserChangePassword` refuse an empty password.", "Sets it. Not tested."),
+    Allowed("auth-first-password", "`UserChangePassword` gives a password also to a user who was added with `no_password`.",
+            "Answers with success, but the user cannot log in. Not tested."),
     Allowed("auth-compact", "`Compact` needs the role root, as in etcd 3.5.28.", "Every client can remove the history."),
     Allowed("auth-range", "A permission that covers no key is refused, as in etcd 3.5.8.", "Stores it."),
     Allowed("auth-watch", "A watch ends when its user loses the right to read its keys.",

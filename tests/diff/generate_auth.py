@@ -121,9 +121,10 @@ class AuthGenerator(Generator):
 
     def user_call(self) -> Op:
         name, role, password = self.name(USERS), self.name(ROLES), self.draw.choice(PASSWORDS)
+        changed = USERS[0] if name == USERS[-1] else name  # the last one may have no password: see "auth-first-password"
         return self.draw.choices((
             self.call("UserAdd", name=name, password=password), self.call("UserAdd", name=USERS[-1], options={"no_password": True}),
-            self.call("UserDelete", name=name), self.call("UserChangePassword", name=name, password=password),
+            self.call("UserDelete", name=name), self.call("UserChangePassword", name=changed, password=password),
             self.call("UserGrantRole", user=name, role=role), self.call("UserRevokeRole", name=name, role=role),
             self.call("UserGet", name=name), self.call("UserList")), (20, 3, 5, 5, 25, 14, 22, 6))[0]
 

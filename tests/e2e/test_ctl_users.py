@@ -134,6 +134,11 @@ class Enabled(unittest.TestCase):
             self.assertNotIn("\x1b", out)
         self.assertIn("system:node:n1", must(*self.root, "user", "list").splitlines())
 
+    def test_a_user_without_a_password_can_get_one(self):
+        must(*self.root, "user", "add", "late", "--no-password")
+        must(*self.root, "user", "passwd", "late", "--new-user-password", "first")
+        self.assertIn("User: late\n", must(*self.anonymous, "--user", "late:first", "user", "get", "late"))
+
     def test_status_needs_no_user(self):
         self.assertRegex(must(*self.anonymous, "status"), "(?s)leader.*n1: .* and partitions are unknown: .*user name is empty")
 

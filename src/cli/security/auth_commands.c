@@ -299,7 +299,7 @@ int command_user_add(const struct cli_arguments *a)
     if (code == CLI_OK && a->no_password && a->cert_file == NULL) {
         fputs("holdfastctl: ", stderr);
         print_escaped(stderr, view_of_text(request.name));
-        fprintf(stderr, " cannot get a password later, and needs a client certificate%s\n",
+        fprintf(stderr, " has no password, and needs a client certificate%s\n",
                 strcmp(request.name, "root") == 0 ? "; without one, auth enable locks you out" : "");
     }
     password_free(&request.password);

@@ -21,10 +21,11 @@ void access_propose_change(struct client_actor *a, struct client_call *call, con
     struct buffer encoded = {0};
     struct auth_change formed = *change;
     formed.form_0_3 = a->state.feature_level >= FEATURE_LEVEL_0_3;
+    uint16_t form = formed.form_0_3 ? COMMAND_FORM_0_3 : 0;
     auth_change_encode(&formed, &encoded);
     call_propose(a, call,
                  &(struct command){.op = COMMAND_AUTH,
-                                   .flags = formed.form_0_3 ? COMMAND_FORM_0_3 : 0,
+                                   .flags = formed.form_0_4 ? COMMAND_FORM_0_4 : form,
                                    .second = view_of(encoded.data, encoded.size)});
     buffer_free(&encoded);
 }

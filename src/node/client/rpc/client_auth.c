@@ -10,6 +10,7 @@
 
 #include "api/rpc/rpc_auth.h"
 #include "auth/password.h"
+#include "feature.h"
 
 #include <string.h>
 
@@ -18,6 +19,7 @@ struct auth_call {
     struct auth_request request; /* points into the message */
     int64_t revision;            /* of the store, for the answer's header */
     bool announced;              /* the log-in has proposed the node's key */
+    bool catches_up;             /* the new password waits for the present users */
 };
 
 static void auth_closed(struct client_actor *a, struct client_call *call)
@@ -49,6 +51,34 @@ static const struct auth_request *take_request(struct client_actor *a, struct cl
 
 /* ---- changes -------------------------------------------------------------------------------------- */
 
+static void propose_change(struct client_actor *a, struct client_call *call)
+{
+    struct auth_call *state = call->state;
+    struct auth_change *change = &state->request.change;
+    change->form_0_4 = change->kind == AUTH_USER_PASSWORD && a->state.feature_level >= FEATURE_LEVEL_0_4;
+    state->catches_up = change->kind == AUTH_USER_PASSWORD && !change->form_0_4;
+    if (state->catches_up) {
+        call_catch_up(a, call, false);
+    } else {
+        access_propose_change(a, call, change);
+    }
+}
+
+/* During an upgrade only the first password of a user takes the new form, which raises the feature level or is refused. */
+static void change_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct auth_call *state = call->state;
+    if (!state->catches_up) {
+        call_reply_bare(a, call, result);
+        return;
+    }
+    struct auth_change *change = &state->request.change;
+    const struct auth_user *user = auth_user(a->auth, change->user);
+    state->catches_up = false;
+    change->form_0_4 = user != NULL && user->hash[0] == '\0';
+    access_propose_change(a, call, change);
+}
+
 static void change_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     const struct auth_request *request = take_request(a, call, message);
@@ -56,7 +86,7 @@ static void change_message(struct client_actor *a, struct client_call *call, str
         return;
     }
     if (!request->needs_hash) {
-        access_propose_change(a, call, &request->change);
+        propose_change(a, call);
         return;
     }
     if (request->password.size == 0) { /* for example after a mistyped field in JSON */
@@ -84,11 +114,11 @@ static void change_hashed(struct client_actor *a, struct client_call *call, cons
         return;
     }
     memcpy(state->request.change.hash, job->hash, sizeof(job->hash));
-    access_propose_change(a, call, &state->request.change);
+    propose_change(a, call);
 }
 
 const struct call_ops client_auth_change_ops = {
-    .message = change_message, .password = change_hashed, .reply = call_reply_bare, .closed = auth_closed};
+    .message = change_message, .password = change_hashed, .reply = change_reply, .closed = auth_closed};
 
 /* ---- questions ------------------------------------------------------------------------------------ */
 
