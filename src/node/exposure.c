@@ -3,6 +3,7 @@
 #include "exposure.h"
 
 #include "api/web/web_policy.h"
+#include "inspect.h"
 
 /* Can other machines reach an address of the list? only_plain: count only addresses that never use TLS. */
 static bool is_public(const char *list, bool only_plain)
@@ -53,7 +54,7 @@ void exposure_warn(const struct config *config, enum exposure_moment moment)
     bool optional = client->mode == TLS_ACCEPT ||
                     (client->mode == TLS_REQUIRE &&
                      (client->client_certificates != TLS_REQUIRE || is_public(config->listen_client, true)));
-    if (optional && (checks || moment == EXPOSURE_AUTH_OFF)) {
+    if (optional && (checks ? !inspect_auth_may_be_on(config->data_dir) : moment == EXPOSURE_AUTH_OFF)) {
         log_event(
             LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",
             "client=%s next=\"holdfastctl auth enable, or require client certificates and give probes listen_metrics\"",

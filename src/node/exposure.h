@@ -6,7 +6,7 @@
 #include "config.h"
 
 enum exposure_moment {
-    EXPOSURE_CHECK,    /* --check-config, which does not know whether authentication is on */
+    EXPOSURE_CHECK,    /* --check-config, which reads in the data directory whether authentication is on */
     EXPOSURE_START,    /* what does not depend on authentication */
     EXPOSURE_AUTH_OFF, /* the node has learned this, at its start or later */
     EXPOSURE_AUTH_ON,

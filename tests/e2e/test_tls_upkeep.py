@@ -179,6 +179,19 @@ class Tools(WithCluster):
             self.assertIn(warning, self.check()[2])
             self.node.wait_log(warning)
 
+    def test_the_check_knows_that_authentication_is_on(self):
+        self.cluster.configure(self.node, client_certificates="accept")
+        self.cluster.start()
+        root = [e2e.HOLDFASTCTL, "--timeout=50s", "-e", self.node.client_address, *self.cluster.root.options]
+        must(*root, "user", "add", "root", "--no-password")
+        must(*root, "auth", "enable")
+        self.assertEqual(self.check()[2], "")
+        self.assertEqual(self.node.terminate(), 0)
+        self.assertEqual(self.check()[2], "")
+        self.cluster.start()
+        must(*root, "auth", "disable")
+        e2e.wait_until(lambda: "while authentication is off" in self.check()[2], "the check warns again")
+
 
 if __name__ == "__main__":
     e2e.main()
