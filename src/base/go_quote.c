@@ -47,16 +47,24 @@ void go_quote(struct view bytes, struct buffer *out)
     buffer_u8(out, '"');
 }
 
-void go_quote_if_needed(struct view bytes, struct buffer *out)
+bool go_quote_is_needed(struct view bytes)
 {
     for (size_t at = 0; at < bytes.size;) {
         uint32_t code = 0;
         size_t size = utf8_next(view_of(bytes.data + at, bytes.size - at), &code);
         if (size == 0 || code < 0x20 || (code >= 0x7f && code < 0xa0) || is_layout_mark(code)) {
-            go_quote(bytes, out);
-            return;
+            return true;
         }
         at += size;
     }
-    buffer_append(out, bytes.data, bytes.size);
+    return false;
+}
+
+void go_quote_if_needed(struct view bytes, struct buffer *out)
+{
+    if (go_quote_is_needed(bytes)) {
+        go_quote(bytes, out);
+    } else {
+        buffer_append(out, bytes.data, bytes.size);
+    }
 }

@@ -13,6 +13,7 @@
 #include "base.h"
 #include "config.h"
 #include "cli/connection/grpc_channel.h"
+#include "cli/output/escape.h"
 #include "rpc.pb-c.h"
 #include "usage/usage.h"
 
@@ -359,13 +360,13 @@ void table_print_rule(const size_t *widths, size_t columns, FILE *out); /* the l
 void table_bytes(struct table *t, struct view v); /* text, or the number of bytes if it is not printable */
 
 void print_bytes(struct view v); /* unchanged, to stdout */
+/* A key or a value as the result of a command: unchanged for a program, and with escapes for a terminal. */
+void print_data(struct view v, enum escape_lines lines);
 void print_kvs(const struct cli_arguments *arguments, Mvccpb__KeyValue *const *kvs, size_t count);
 void print_kvs_lines(Mvccpb__KeyValue *const *kvs, size_t count, bool keys, bool values);
 
 /* The columns that the text takes in a terminal. */
 size_t text_width(struct view text);
-/* UTF-8 without control characters. */
-bool text_is_printable(struct view v);
 void print_json_text(FILE *out, const char *name, struct view v); /* "name":"..." or "name_base64":"..." */
 
 #endif

@@ -203,6 +203,7 @@ static const struct usage_option options[] = {
 
     /* sql */
     FLAG("csv", csv, "Print comma-separated values, with a line of titles"),
+    FLAG("raw", raw, "With --csv: leave text as it is, also if a spreadsheet would run it as a formula"),
     TEXT("save", USAGE_FILE, save_file, "FILE", NULL,
          "Write all views into a new SQLite file, with the keys of one revision"),
 
@@ -949,7 +950,7 @@ static const struct usage_command commands[] = {
      .offline = true,
      .text = "Query the files of the node on this machine, running or stopped",
      .options = {"file=Configuration or data directory of the node, instead of /etc/holdfast/holdfast.conf", "csv",
-                 "save"},
+                 "raw", "save"},
      .details = "The views keys, history, leases, members, partitions, users, roles, log and status cover all replicas "
                 "of the node. The query .tables lists their columns. Without QUERY, queries come from the terminal or "
                 "from standard input.\n\n"

@@ -131,7 +131,7 @@ class Running(e2e.ClusterTest):
         self.assertEqual(json.loads(sql(self.node, "-o", "json", query)),
                          [{"key": "text", "value": AWKWARD, "l": None, "v": 1},
                           {"key_base64": "ev8=", "value_base64": "AAE=", "l": None, "v": 1}])
-        self.assertEqual(list(csv.reader(io.StringIO(sql(self.node, "--csv", query)))),
+        self.assertEqual(list(csv.reader(io.StringIO(sql(self.node, "--csv", "--raw", query)))),
                          [["key", "value", "l", "v"], ["text", AWKWARD, "", "1"], ["x'7AFF'", "x'0001'", "", "1"]])
         self.assertEqual(sql(self.node, query).splitlines()[3:5],
                          [r'| text    | "a \"b\",\n\x1b[2J" |   | 1 |', r"""| "z\xff" | x'0001'             |   | 1 |"""])
@@ -197,7 +197,7 @@ class Running(e2e.ClusterTest):
         self.assertEqual(process.wait(e2e.LIMIT_S), 0)
 
     def test_no_file_is_open_while_a_pager_waits(self):
-        with e2e.start_process(command(self.node, "SELECT key, zeroblob(1000000) FROM keys"), stdout=subprocess.PIPE) as process:
+        with e2e.start_process(command(self.node, "--csv", "SELECT key, zeroblob(1000000) FROM keys"), stdout=subprocess.PIPE) as process:
             process.stdout.read(1)
             self.assertEqual(open_files(process.pid, self.node), [])
             self.assertGreater(len(process.stdout.read()), 16000000)

@@ -41,7 +41,7 @@ void restore_list_key(struct listing *keys, const char *action, struct view key,
         return;
     }
     struct buffer quoted = {0};
-    if (!text_is_printable(key) || key.size == 0) {
+    if (go_quote_is_needed(key) || key.size == 0) {
         go_quote(key, &quoted);
         key = view_of(quoted.data, quoted.size);
     }

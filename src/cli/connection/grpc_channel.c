@@ -7,6 +7,7 @@
  */
 #include "grpc_channel.h"
 
+#include "cli/output/escape.h"
 #include "api/web/web_target.h"
 
 #include "config.h"
@@ -118,7 +119,7 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t
     return (ssize_t)count;
 }
 
-/* Decode a percent-encoded status message. Invalid escapes stay unchanged. */
+/* Decode a percent-encoded status message. Invalid escapes stay unchanged. It may quote a key or a name, and is only printed. */
 static void decode_text(struct view in, char out[GRPC_ANSWER_TEXT_MAX + 1])
 {
     size_t used = 0;
@@ -132,6 +133,7 @@ static void decode_text(struct view in, char out[GRPC_ANSWER_TEXT_MAX + 1])
         out[used++] = (char)(byte == 0 ? '?' : byte);
     }
     out[used] = '\0';
+    (void)snprintf(out, GRPC_ANSWER_TEXT_MAX + 1, "%.*s", GRPC_ANSWER_TEXT_MAX, escape_line(out).text);
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t name_size,

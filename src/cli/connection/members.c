@@ -104,7 +104,8 @@ static void print_member(const struct cli_arguments *arguments, struct listing *
         address_of_url(m->peerurls[0], peer, sizeof(peer));
     }
     if (arguments->output == OUTPUT_SIMPLE) {
-        printf("%016" PRIx64 " %s peer=%s client=%s%s\n", m->id, m->name, peer, client, m->islearner ? " learner" : "");
+        printf("%016" PRIx64 " %s peer=%s client=%s%s\n", m->id, escape_line(m->name).text, peer, client,
+               m->islearner ? " learner" : "");
         return;
     }
     listing_row(l);

@@ -30,6 +30,7 @@ static const char views[] =
 struct shell {
     struct inspect *inspect;
     enum sql_format format;
+    bool raw;
     uint64_t notes_checksum; /* of those that were printed last */
     bool ended;
 };
@@ -86,7 +87,7 @@ static bool run_sql(struct shell *shell, const char *sql)
             }
             return false;
         }
-        if (sql_output_print(shell->inspect, shell->format) != OK) {
+        if (sql_output_print(shell->inspect, shell->format, shell->raw) != OK) {
             say(view_of_text(is_interrupted() ? "interrupted" : "the answer could not be printed to its end"));
             clearerr(stdout);
             return false;
@@ -322,7 +323,13 @@ int command_sql(const struct cli_arguments *arguments)
     if (arguments->csv && arguments->output != OUTPUT_SIMPLE) {
         return cli_misuse(arguments, "expected --csv or --output, not both");
     }
-    struct shell shell = {.format = arguments->csv ? SQL_CSV : arguments->output == OUTPUT_JSON ? SQL_JSON : SQL_TABLE};
+    if (arguments->raw && !arguments->csv) {
+        return cli_misuse(arguments, "--raw is about the text in CSV; expected --csv");
+    }
+    struct shell shell = {.format = arguments->csv                     ? SQL_CSV
+                                    : arguments->output == OUTPUT_JSON ? SQL_JSON
+                                                                       : SQL_TABLE,
+                          .raw = arguments->raw};
     struct problem problem = {""};
     bool good = false;
     char *data_dir = find_data_dir(arguments);

@@ -7,11 +7,12 @@
 #include "base/go_quote.h"
 #include "text.h"
 
-#include <jansson.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #define COLUMN_WIDTH_MAX 100 /* a wider cell does not widen the other rows */
+#define CELL_BYTES_MAX   300 /* of a value that the table shows */
 
 struct printer {
     struct inspect *answer;
@@ -19,6 +20,7 @@ struct printer {
     size_t *widths;
     struct buffer text; /* of the present cell */
     bool escapes;       /* control characters must not reach the output */
+    bool raw;
     bool has_rows;
 };
 
@@ -56,9 +58,10 @@ static struct view text_of(struct printer *p, struct inspect_cell cell)
 {
     static const uint8_t digits[] = "0123456789ABCDEF";
     p->text.size = 0;
-    if (p->escapes && cell.kind != CELL_BLOB) {
+    bool is_text = !is_binary(cell) && !has_byte(cell.bytes, 0);
+    if (p->escapes ? cell.kind != CELL_BLOB : is_text && !p->raw && escape_is_needed(cell.bytes, ESCAPE_KEEP_LINES)) {
         go_quote_if_needed(cell.bytes, &p->text);
-    } else if (is_binary(cell) || has_byte(cell.bytes, 0)) {
+    } else if (!is_text) {
         buffer_append(&p->text, "x'", 2);
         for (size_t i = 0; i < cell.bytes.size; i++) {
             buffer_u8(&p->text, digits[cell.bytes.data[i] >> 4]);
@@ -73,6 +76,21 @@ static struct view text_of(struct printer *p, struct inspect_cell cell)
 
 /* ---- table ------------------------------------------------------------------------------------------ */
 
+/* As text_of, but only the beginning of a long cell. */
+static struct view shown_of(struct printer *p, struct inspect_cell cell)
+{
+    if (cell.bytes.size <= CELL_BYTES_MAX) {
+        return text_of(p, cell);
+    }
+    char rest[48];
+    (void)snprintf(rest, sizeof(rest), "... (%zu bytes)", cell.bytes.size);
+    cell.bytes = escape_cut(cell.bytes, CELL_BYTES_MAX);
+    struct view beginning = text_of(p, cell);
+    ASSERT(beginning.data == p->text.data);
+    buffer_append(&p->text, rest, strlen(rest));
+    return view_of(p->text.data, p->text.size);
+}
+
 static size_t width_of(struct view text)
 {
     size_t width = text_width(text);
@@ -81,12 +99,12 @@ static size_t width_of(struct view text)
 
 static void measure(struct printer *p, size_t column, struct inspect_cell cell)
 {
-    p->widths[column] = MAX(p->widths[column], width_of(text_of(p, cell)));
+    p->widths[column] = MAX(p->widths[column], width_of(shown_of(p, cell)));
 }
 
 static void print_padded(struct printer *p, size_t column, struct inspect_cell cell)
 {
-    struct view text = text_of(p, cell);
+    struct view text = shown_of(p, cell);
     fputs("| ", stdout);
     print_bytes(text);
     printf("%*s %s", (int)(p->widths[column] - width_of(text)), "", column + 1 == p->columns ? "|\n" : "");
@@ -108,12 +126,45 @@ static enum err print_table(struct printer *p)
 
 /* ---- CSV (RFC 4180) and JSON ------------------------------------------------------------------------ */
 
+/* Would a spreadsheet take the text for a formula? Some skip white space before it, and some accept the wide forms of the signs. */
+static bool is_formula(struct view text)
+{
+    static const uint32_t signs[] = {'=', '+', '-', '@', '\t', '\r', '\n', 0xff1d, 0xff0b, 0xff0d, 0xff20};
+    while (text.size > 0 && text.data[0] == ' ') {
+        text = view_of(text.data + 1, text.size - 1);
+    }
+    uint32_t first = 0;
+    if (text.size == 0 || utf8_next(text, &first) == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(signs); i++) {
+        if (first == signs[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Spreadsheets also take semicolons and tabs for separators, unless the field has quotes. */
+static bool has_inner_formula(struct view text)
+{
+    for (size_t i = 0; i + 1 < text.size; i++) {
+        if ((text.data[i] == ';' || text.data[i] == '\t') &&
+            is_formula(view_of(text.data + i + 1, text.size - i - 1))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void print_csv_field(struct printer *p, size_t column, struct inspect_cell cell)
 {
     struct view text = text_of(p, cell);
-    if (has_byte(text, '"') || has_byte(text, ',') || has_byte(text, '\n') || has_byte(text, '\r') ||
-        (text.size == 0 && cell.kind != CELL_NULL)) {
-        putchar('"');
+    bool disarms = !p->raw && cell.kind == CELL_TEXT && is_formula(text);
+    bool may_be_split = !p->raw && has_inner_formula(text);
+    if (disarms || may_be_split || has_byte(text, '"') || has_byte(text, ',') || has_byte(text, '\n') ||
+        has_byte(text, '\r') || (text.size == 0 && cell.kind != CELL_NULL)) {
+        fputs(disarms ? "\"'" : "\"", stdout);
         for (size_t i = 0; i < text.size; i++) {
             if (text.data[i] == '"') {
                 putchar('"');
@@ -127,14 +178,6 @@ static void print_csv_field(struct printer *p, size_t column, struct inspect_cel
     putchar(column + 1 == p->columns ? '\n' : ',');
 }
 
-/* text: valid UTF-8. */
-static void print_json_string(const struct printer *p, struct view text)
-{
-    json_t *string = json_stringn(text.size > 0 ? (const char *)text.data : "", text.size);
-    (void)json_dumpf(string, stdout, JSON_ENCODE_ANY | (p->escapes ? JSON_ENSURE_ASCII : 0));
-    json_decref(string);
-}
-
 static void print_json_field(struct printer *p, size_t column, struct inspect_cell cell)
 {
     bool binary = is_binary(cell);
@@ -143,24 +186,26 @@ static void print_json_field(struct printer *p, size_t column, struct inspect_ce
     p->text.size = 0;
     go_quote_if_needed(view_of_text(inspect_column_name(p->answer, column)), &p->text);
     buffer_append(&p->text, "_base64", binary ? strlen("_base64") : 0);
-    print_json_string(p, view_of(p->text.data, p->text.size));
+    escape_print_json(stdout, view_of(p->text.data, p->text.size));
     putchar(':');
     if (binary) {
         p->text.size = 0;
         base64_write(&p->text, cell.bytes);
-        print_json_string(p, view_of(p->text.data, p->text.size));
+        escape_print_json(stdout, view_of(p->text.data, p->text.size));
     } else if (cell.kind == CELL_TEXT) {
-        print_json_string(p, cell.bytes);
+        escape_print_json(stdout, cell.bytes);
     } else {
         print_bytes(cell.kind == CELL_NULL ? view_of_text("null") : cell.bytes);
     }
     fputs(column + 1 == p->columns ? "}" : "", stdout);
 }
 
-enum err sql_output_print(struct inspect *s, enum sql_format format)
+enum err sql_output_print(struct inspect *s, enum sql_format format, bool raw)
 {
-    struct printer p = {
-        .answer = s, .columns = inspect_column_count(s), .escapes = format == SQL_TABLE || isatty(STDOUT_FILENO)};
+    struct printer p = {.answer = s,
+                        .columns = inspect_column_count(s),
+                        .raw = raw,
+                        .escapes = format == SQL_TABLE || isatty(STDOUT_FILENO)};
     enum err error = OK;
     if (p.columns == 0) {
         return OK;

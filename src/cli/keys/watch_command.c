@@ -57,7 +57,7 @@ static void print_event_json(const struct watch *watch, const Mvccpb__Event *eve
 
 static void print_cell(struct view v)
 {
-    if (text_is_printable(v)) {
+    if (!go_quote_is_needed(v)) {
         print_bytes(v);
     } else {
         printf("(%zu octets)", v.size); /* lint-allow */

@@ -25,7 +25,7 @@ static void canceled(struct watch_stream *w, const Etcdserverpb__WatchResponse *
                 response->compact_revision);
     } else {
         fprintf(stderr, "holdfastctl: the watch was cancelled by %s: %s\n", cli_loop_endpoint(w->loop),
-                response->cancel_reason[0] != '\0' ? response->cancel_reason : "no reason given");
+                response->cancel_reason[0] != '\0' ? escape_line(response->cancel_reason).text : "no reason given");
     }
     end(w, CLI_FAILED);
 }

@@ -77,7 +77,7 @@ static void print_held(const struct hold *hold)
         listing_id(&l, "lease", NULL, (uint64_t)h->lease);
         listing_end(&l);
     } else {
-        print_bytes(bytes_view(&h->key));
+        print_data(bytes_view(&h->key), ESCAPE_ONE_LINE);
         printf("\n%" PRId64 "\n", h->revision);
     }
 }

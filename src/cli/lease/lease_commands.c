@@ -81,7 +81,7 @@ static void print_time_to_live(const struct cli_arguments *arguments,
         printf(", attached keys([");
         for (size_t i = 0; i < response->n_keys; i++) {
             printf("%s", i > 0 ? " " : "");
-            print_bytes(cli_view(&response->keys[i]));
+            escape_print(stdout, cli_view(&response->keys[i]), ESCAPE_ONE_LINE);
         }
         printf("])");
     }

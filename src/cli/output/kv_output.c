@@ -2,6 +2,10 @@
 /* kv_output.c: prints keys, values and the answers to operations, in each output format. */
 #include "listing.h"
 
+#include "base/go_quote.h"
+
+#include <unistd.h>
+
 void print_bytes(struct view v)
 {
     if (v.size > 0) { /* data may be NULL */
@@ -9,9 +13,20 @@ void print_bytes(struct view v)
     }
 }
 
+void print_data(struct view v, enum escape_lines lines)
+{
+    static int is_terminal = -1;
+    is_terminal = is_terminal < 0 ? isatty(STDOUT_FILENO) : is_terminal;
+    if (is_terminal) {
+        escape_print(stdout, v, lines);
+    } else {
+        print_bytes(v);
+    }
+}
+
 void table_bytes(struct table *t, struct view v)
 {
-    if (text_is_printable(v)) {
+    if (!go_quote_is_needed(v)) {
         table_cell(t, "%.*s", (int)v.size, (const char *)v.data);
     } else {
         table_cell(t, "(%zu octets)", v.size); /* scripts may know the word: lint-allow */
@@ -22,11 +37,11 @@ void print_kvs_lines(Mvccpb__KeyValue *const *kvs, size_t count, bool keys, bool
 {
     for (size_t i = 0; i < count; i++) {
         if (keys) {
-            print_bytes(cli_view(&kvs[i]->key));
+            print_data(cli_view(&kvs[i]->key), ESCAPE_ONE_LINE);
             putchar('\n');
         }
         if (values) {
-            print_bytes(cli_view(&kvs[i]->value));
+            print_data(cli_view(&kvs[i]->value), ESCAPE_KEEP_LINES);
             putchar('\n');
         }
     }

@@ -93,7 +93,7 @@ void listing_bytes(struct listing *l, const char *name, struct view bytes)
 void listing_element(struct listing *l, const char *text)
 {
     if (begins_json(l, "")) {
-        printf("\"%s\"", text);
+        escape_print_json(stdout, view_of_text(text));
     }
 }
 

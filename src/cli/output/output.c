@@ -5,10 +5,8 @@
 #include "api/json/base64.h"
 #include "text.h"
 
-#include <jansson.h>
 #include <locale.h>
 #include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
 #include <wchar.h>
 
@@ -64,11 +62,17 @@ void table_cell(struct table *t, const char *format, ...)
     char text[CELL_TEXT_MAX];
     va_list values;
     va_start(values, format);
-    (void)vsnprintf(text, sizeof(text), format, values);
+    int size = vsnprintf(text, sizeof(text), format, values);
     va_end(values);
+    struct view whole = view_of_text(text);
+    bool is_cut = size >= (int)sizeof(text);
+    struct buffer shown = {0};
+    escape_append(is_cut ? escape_cut(whole, whole.size - 1) : whole, ESCAPE_ONE_LINE, &shown);
+    buffer_append(&shown, "...", is_cut ? strlen("...") : 0);
     ARRAY_RESERVE(t->cells, t->capacity, t->cell_count + 1);
-    table_widen(t, t->cell_count % t->columns, text_width(view_of_text(text)));
-    t->cells[t->cell_count++] = mem_strdup(text);
+    table_widen(t, t->cell_count % t->columns, text_width(view_of(shown.data, shown.size)));
+    buffer_u8(&shown, '\0');
+    t->cells[t->cell_count++] = (char *)shown.data;
 }
 
 void table_print_rule(const size_t *widths, size_t columns, FILE *out)
@@ -120,21 +124,6 @@ void table_print(struct table *t, FILE *out)
     memset(t, 0, sizeof(*t));
 }
 
-static json_t *json_text(struct view v)
-{
-    return json_stringn((const char *)v.data, v.size); /* NULL if it is not UTF-8 */
-}
-
-bool text_is_printable(struct view v)
-{
-    for (size_t i = 0; i < v.size; i++) {
-        if (v.data[i] < 0x20 || v.data[i] == 0x7f) {
-            return false;
-        }
-    }
-    return utf8_valid(v);
-}
-
 static void print_base64(FILE *out, struct view v)
 {
     struct buffer text = {0};
@@ -145,15 +134,12 @@ static void print_base64(FILE *out, struct view v)
 
 void print_json_text(FILE *out, const char *name, struct view v)
 {
-    json_t *text = v.size > 0 ? json_text(v) : json_string("");
-    if (text != NULL) {
-        char *literal = json_dumps(text, JSON_ENCODE_ANY);
-        fprintf(out, "\"%s\":%s", name, literal);
-        free(literal);
+    if (utf8_valid(v)) {
+        fprintf(out, "\"%s\":", name);
+        escape_print_json(out, v);
     } else {
         fprintf(out, "\"%s_base64\":\"", name);
         print_base64(out, v);
         fputc('"', out);
     }
-    json_decref(text);
 }

@@ -5,8 +5,6 @@
 #include "cli/connection/password.h"
 #include "cli/output/listing.h"
 
-#include "text.h"
-
 #include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,27 +13,10 @@
 
 /* ---- names and keys ------------------------------------------------------------------------------------- */
 
-/* Writes control characters, and bytes that are no UTF-8, as \xNN. So a name cannot add a line or steer the terminal. */
-static void print_escaped(FILE *out, struct view text)
-{
-    while (text.size > 0) {
-        uint32_t code = 0;
-        size_t size = utf8_next(text, &code);
-        bool plain = size > 0 && code >= 0x20 && (code < 0x7f || code >= 0xa0);
-        size = plain ? size : 1;
-        if (plain) {
-            (void)fwrite(text.data, 1, size, out);
-        } else {
-            fprintf(out, "\\x%02x", text.data[0]);
-        }
-        text = view_of(text.data + size, text.size - size);
-    }
-}
-
 static void print_name(const char *before, const char *name, const char *after)
 {
     fputs(before, stdout);
-    print_escaped(stdout, view_of_text(name));
+    escape_print(stdout, view_of_text(name), ESCAPE_ONE_LINE);
     fputs(after, stdout);
 }
 
@@ -117,17 +98,17 @@ static void print_range(struct view key, struct view end)
 {
     const struct view zero = view_of("", 1);
     fputs(end.size > 0 ? "\t[" : "\t", stdout);
-    print_escaped(stdout, end.size > 0 && view_equal(key, zero) ? view_of("", 0) : key);
+    escape_print(stdout, end.size > 0 && view_equal(key, zero) ? view_of("", 0) : key, ESCAPE_ONE_LINE);
     if (view_equal(end, zero)) {
         printf(", <open ended>");
     } else if (end.size > 0) {
         struct bytes prefix_end = {0};
         printf(", ");
-        print_escaped(stdout, end);
+        escape_print(stdout, end, ESCAPE_ONE_LINE);
         putchar(')');
         if (cli_key_end(&key, NULL, true, false, &prefix_end) == NULL && view_equal(bytes_view(&prefix_end), end)) {
             printf(" (prefix ");
-            print_escaped(stdout, key);
+            escape_print(stdout, key, ESCAPE_ONE_LINE);
             putchar(')');
         }
         bytes_free(&prefix_end);
@@ -298,7 +279,7 @@ int command_user_add(const struct cli_arguments *a)
                              : change(a, METHOD_AUTH_USER_ADD, &request.base, "User %s created", request.name);
     if (code == CLI_OK && a->no_password && a->cert_file == NULL) {
         fputs("holdfastctl: ", stderr);
-        print_escaped(stderr, view_of_text(request.name));
+        escape_print(stderr, view_of_text(request.name), ESCAPE_ONE_LINE);
         fprintf(stderr, " has no password, and needs a client certificate%s\n",
                 strcmp(request.name, "root") == 0 ? "; without one, auth enable locks you out" : "");
     }

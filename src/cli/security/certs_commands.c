@@ -5,6 +5,7 @@
  */
 #include "certs_commands.h"
 
+#include "base/go_quote.h"
 #include "certificate_facts.h"
 #include "certs_files.h"
 #include "certs_revoked.h"
@@ -39,12 +40,12 @@ static void report(struct authority *ca, const char *what, const struct certs_pl
 static bool check_name(const char *name)
 {
     bool good = name[0] != '\0' && name[0] != '.' && strlen(name) <= CERTS_NAME_MAX && strchr(name, '/') == NULL &&
-                text_is_printable(view_of_text(name));
+                !go_quote_is_needed(view_of_text(name));
     if (!good) {
         fprintf(
             stderr,
             "holdfastctl: \"%s\" cannot name a certificate; expected 1 to %d bytes of text without \"/\" and without \".\" at the start\n",
-            name, CERTS_NAME_MAX);
+            escape_line(name).text, CERTS_NAME_MAX);
     }
     return good;
 }
@@ -417,8 +418,8 @@ static bool revoke_all(struct authority *ca, const char *word)
             if (!certs_revoked_has(ca->revoked, certificate)) {
                 certs_revoked_add(ca->revoked, certificate);
             }
-            file_set_report(&ca->files, "revoked the certificate of %s that ends on %s", name != NULL ? name : word,
-                            x509_date(expires_s(certificate), date));
+            file_set_report(&ca->files, "revoked the certificate of %s that ends on %s",
+                            escape_line(name != NULL ? name : word).text, x509_date(expires_s(certificate), date));
             count++;
         }
         mem_free(name);
