@@ -6,15 +6,17 @@
  */
 #include "resolve.h"
 
+#define CARES_NO_DEPRECATED /* Debian 12 lacks the interface for records that c-ares 1.28 prefers */
 #include <ares.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/time.h>
 
-#define US_PER_S     1000000
-#define DNS_CLASS_IN 1  /* RFC 1035 §3.2.4 */
-#define DNS_TYPE_SRV 33 /* RFC 2782 */
+#define US_PER_S          1000000
+#define DNS_CLASS_IN      1    /* RFC 1035 §3.2.4 */
+#define DNS_TYPE_SRV      33   /* RFC 2782 */
+#define EDNS_ANSWER_BYTES 1232 /* RFC 6891; such a datagram needs no fragments on any path */
 
 struct resolver {
     struct resolve_settings settings;
@@ -217,33 +219,6 @@ static void on_hosts(void *context, int status, int timeouts, struct ares_addrin
     finish_services(r, status);
 }
 
-/* c-ares 1.28 has a new interface for records, and deprecates the old one. Debian 12 has only the old one. */
-#if ARES_VERSION >= 0x011c00
-
-static void on_services(void *context, ares_status_t status, size_t timeouts, const ares_dns_record_t *answer)
-{
-    struct resolver *r = context;
-    size_t count = status == ARES_SUCCESS ? ares_dns_record_rr_cnt(answer, ARES_SECTION_ANSWER) : 0;
-    UNUSED(timeouts);
-    for (size_t i = 0; i < count; i++) {
-        const ares_dns_rr_t *item = ares_dns_record_rr_get_const(answer, ARES_SECTION_ANSWER, i);
-        if (ares_dns_rr_get_type(item) == ARES_REC_TYPE_SRV) {
-            add_service(r->services, ares_dns_rr_get_str(item, ARES_RR_SRV_TARGET),
-                        ares_dns_rr_get_u16(item, ARES_RR_SRV_PORT), ares_dns_rr_get_u16(item, ARES_RR_SRV_PRIORITY),
-                        ares_dns_rr_get_u16(item, ARES_RR_SRV_WEIGHT));
-        }
-    }
-    finish_services(r, (int)status);
-}
-
-static void ask_services(struct resolver *r, const char *name)
-{
-    /* on_services gets errors, too */
-    (void)ares_query_dnsrec(r->channel, name, DNS_CLASS_IN, DNS_TYPE_SRV, on_services, r, NULL);
-}
-
-#else
-
 static void on_services(void *context, int status, int timeouts, unsigned char *bytes, int size)
 {
     struct resolver *r = context;
@@ -260,13 +235,6 @@ static void on_services(void *context, int status, int timeouts, unsigned char *
     }
     finish_services(r, status);
 }
-
-static void ask_services(struct resolver *r, const char *name)
-{
-    ares_query(r->channel, name, DNS_CLASS_IN, DNS_TYPE_SRV, on_services, r);
-}
-
-#endif
 
 static void close_channel(struct resolver *r)
 {
@@ -336,8 +304,14 @@ static bool open_channel(struct resolver *r)
         .sock_state_cb = on_socket,
         .sock_state_cb_data = r,
     };
-    int status = ares_init_options(&r->channel, &options,
-                                   ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB);
+    int given = ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB;
+#if ARES_VERSION < 0x011600
+    /* Without EDNS, Consul names only three machines. From 1.22 on c-ares uses it by default. */
+    options.flags = ARES_FLAG_EDNS;
+    options.ednspsz = EDNS_ANSWER_BYTES;
+    given |= ARES_OPT_FLAGS | ARES_OPT_EDNSPSZ;
+#endif
+    int status = ares_init_options(&r->channel, &options, given);
     if (status != ARES_SUCCESS) {
         r->channel = NULL;
         fail(r, status);
@@ -385,7 +359,7 @@ static bool begin_services(struct resolver *r)
 void resolve_start_services(struct resolver *r, const char *name)
 {
     if (begin_services(r)) {
-        ask_services(r, name);
+        ares_search(r->channel, name, DNS_CLASS_IN, DNS_TYPE_SRV, on_services, r);
         settle(r);
     }
 }

@@ -12,6 +12,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -19,8 +20,8 @@
 #define NAME_SERVER_TYPE_AAAA 28
 #define NAME_SERVER_TYPE_SRV  33
 
-/* SILENT_V4 and SILENT_V6 do not answer queries for that address family. */
-enum name_server_mood { ANSWERS, ANSWERS_V4, SILENT_V4, SILENT_V6, NO_SUCH_NAME, SILENT, GARBAGE };
+/* SILENT_V4 and SILENT_V6 do not answer queries for that address family. NO_EDNS refuses queries with EDNS. */
+enum name_server_mood { ANSWERS, ANSWERS_V4, SILENT_V4, SILENT_V6, NO_SUCH_NAME, SILENT, GARBAGE, NO_EDNS };
 
 struct name_server {
     int fd;
@@ -29,7 +30,9 @@ struct name_server {
     uint8_t last_byte; /* the A record is 127.0.0.<last_byte> ... */
     int a_count;       /* ... and so are the next ones, counting up; the AAAA record is ::1 */
     int question_count;
-    int unanswered_count; /* by SILENT_V4 and SILENT_V6 */
+    int edns_count;        /* questions with EDNS */
+    const char *only_name; /* with the sizes of its labels; NULL: it knows every name */
+    int unanswered_count;  /* by SILENT_V4 and SILENT_V6 */
     /* SRV records for n<byte>.t with these ports, priorities and weights; byte 0 is the root, ".". */
     size_t service_count;
     struct {
@@ -84,9 +87,13 @@ static inline void name_server_answer(struct name_server *s)
     uint8_t type = m[at + 2];
     at += 5;
     m[2] = 0x81;
-    m[3] = s->mood == NO_SUCH_NAME ? 0x83 : 0x80;
+    bool has_edns = m[11] != 0;
+    bool known = s->only_name == NULL || strcasecmp((const char *)m + 12, s->only_name) == 0;
+    enum name_server_mood mood = !known ? NO_SUCH_NAME : s->mood == NO_EDNS && !has_edns ? ANSWERS : s->mood;
+    s->edns_count += has_edns ? 1 : 0;
+    m[3] = mood == NO_SUCH_NAME ? 0x83 : mood == NO_EDNS ? 0x81 : 0x80;
     memset(m + 6, 0, 6); /* counts of answers, authorities, additional records */
-    switch (s->mood) {
+    switch (mood) {
     case SILENT:
         return;
     case GARBAGE:
@@ -95,6 +102,7 @@ static inline void name_server_answer(struct name_server *s)
         m[7] = 200; /* announces answers that it does not have */
         break;
     case NO_SUCH_NAME:
+    case NO_EDNS:
         break;
     case ANSWERS:
     case ANSWERS_V4:

@@ -8,6 +8,7 @@
 #include "suite.h"
 
 #include <poll.h>
+#include <stdlib.h>
 
 #define WATCHED_MAX 32
 
@@ -331,6 +332,44 @@ static void services_that_are_not_there(void)
     }
 }
 
+static size_t count_hosts(struct rig *rig)
+{
+    struct resolve_services hosts;
+    resolve_start_hosts(rig->resolver, "kv.example", AF_INET, 2380);
+    while (!resolve_take_services(rig->resolver, &hosts)) {
+        round_of(rig);
+    }
+    return hosts.count;
+}
+
+/* Some servers give only a sample of the addresses without EDNS, and others do not know it. */
+static void questions_have_edns_unless_it_is_refused(void)
+{
+    struct rig rig;
+    set_up(&rig, 5000, 2);
+    rig.server.a_count = RESOLVE_SERVICES_MAX;
+    CU_ASSERT_EQUAL(count_hosts(&rig), RESOLVE_SERVICES_MAX);
+    CU_ASSERT_EQUAL(rig.server.edns_count, rig.server.question_count);
+    rig.server.mood = NO_EDNS;
+    rig.server.a_count = 5;
+    CU_ASSERT_EQUAL(count_hosts(&rig), 5);
+    tear_down(&rig);
+}
+
+static void services_are_found_by_the_search_list(void)
+{
+    struct rig rig;
+    set_up(&rig, 5000, 2);
+    rig.server.only_name = "\011_holdfast\004_tcp\007cluster\007example\002ns\004test";
+    rig.server.service_count = 1;
+    rig.server.services[0].byte = 'a', rig.server.services[0].port = 2380;
+    setenv("LOCALDOMAIN", "ns.test", 1);
+    CU_ASSERT_EQUAL(look_up_services(&rig).count, 1);
+    unsetenv("LOCALDOMAIN");
+    CU_ASSERT_EQUAL(rig.server.edns_count, rig.server.question_count);
+    tear_down(&rig);
+}
+
 static void destroy_of_nothing(void)
 {
     struct resolver *none = NULL;
@@ -341,4 +380,6 @@ static void destroy_of_nothing(void)
 SUITE("resolve", TEST(answered_at_once), TEST(name_to_both_families), TEST(one_family_is_enough),
       TEST(every_lookup_asks_anew), TEST(too_many_addresses), TEST(no_such_name), TEST(useless_servers),
       TEST(cancel_and_destroy), TEST(bad_server_list), TEST(services_in_order),
-      TEST(equal_services_are_sorted_and_there_once), TEST(services_that_are_not_there), TEST(destroy_of_nothing))
+      TEST(equal_services_are_sorted_and_there_once), TEST(services_that_are_not_there),
+      TEST(questions_have_edns_unless_it_is_refused), TEST(services_are_found_by_the_search_list),
+      TEST(destroy_of_nothing))
