@@ -21,6 +21,7 @@
  */
 #include "listener_actor.h"
 
+#include "name_follower.h"
 #include "net/peer_handshake.h"
 #include "net/peer_wire.h"
 #include "net/socket.h"
@@ -58,6 +59,7 @@ struct port {
     bool paused;       /* it refuses connections, because there is no place or no descriptor */
     uint64_t again_us; /* if paused: when to try again; else, if `logged`: when a new pause is logged again */
     bool logged;       /* the last pause was logged */
+    struct name_follower *follower; /* NULL: it is closed, or its address has no name */
 };
 
 struct greeting {
@@ -233,6 +235,26 @@ static void port_close(struct port *d)
     }
     socket_unlisten(d->fd);
     d->fd = -1;
+    name_follower_destroy(&d->follower);
+}
+
+/* Take the socket at the new address of the port's name, if there is one. Open connections go on. */
+static void port_follow(struct port *d, uint64_t now_us)
+{
+    int fd = name_follower_step(d->follower, d->fd, now_us);
+    if (fd < 0) {
+        return;
+    }
+    if (d->watched) {
+        actor_unwatch(actor_self(), d->fd);
+    }
+    socket_unlisten(d->fd);
+    d->fd = fd;
+    if (d->paused) {
+        socket_pause(fd);
+    } else {
+        port_open(d);
+    }
 }
 
 /* Accept one connection. False: there is none, or it cannot be accepted and the port pauses. */
@@ -586,9 +608,11 @@ static void listener_handle(void *self, struct msg *m, uint64_t now_us)
 static void listener_ready(void *self, int fd, void *tag, uint32_t events, uint64_t now_us)
 {
     struct listener *l = self;
-    UNUSED(fd);
-    UNUSED(events);
     for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        if (tag == d->follower) {
+            name_follower_ready(d->follower, fd, events);
+            return;
+        }
         if (tag == d) {
             (d->use == LISTEN_PEERS ? accept_peers : accept_clients)(l, d, now_us);
             return;
@@ -627,9 +651,12 @@ static void listener_expired(void *self, uint64_t now_us)
 static void listener_flush(void *self, uint64_t now_us)
 {
     struct listener *l = self;
-    UNUSED(now_us);
     uint64_t at_us = UINT64_MAX;
-    for (const struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+    for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        if (d->follower != NULL) {
+            port_follow(d, now_us);
+            at_us = MIN(name_follower_deadline_us(d->follower), at_us);
+        }
         if (d->fd >= 0 && d->logged) {
             at_us = MIN(d->again_us, at_us);
         }
@@ -661,7 +688,8 @@ static void listener_stop(void *self, uint64_t now_us)
 static void listener_destroy(void *self)
 {
     struct listener *l = self;
-    for (const struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+    for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
+        name_follower_destroy(&d->follower);
         if (d->fd >= 0) {
             socket_unlisten(d->fd);
         }
@@ -696,7 +724,8 @@ struct actor *listener_actor_create(const struct listener_actor_settings *settin
     l->port_count = settings->sockets.count;
     for (size_t i = 0; i < l->port_count; i++) {
         const struct listener_socket *s = &settings->sockets.items[i];
-        l->ports[i] = (struct port){.fd = s->fd, .use = s->use, .plain = s->plain};
+        l->ports[i] =
+            (struct port){.fd = s->fd, .use = s->use, .plain = s->plain, .follower = name_follower_create(s->address)};
     }
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
         l->greetings[i].fd = -1;
