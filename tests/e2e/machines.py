@@ -74,6 +74,8 @@ class Machine(netns.HostNode):
     def obey_systemctl(self) -> None:
         notes = self.root / "systemctl"
         for note in notes.read_text().splitlines() if notes.exists() else ():
+            if note == "restart holdfastd" and self.alive():
+                assert self.terminate() == 0
             if note in ("start holdfastd", "restart holdfastd"):
                 self.start()
             elif note == "stop holdfastd":
