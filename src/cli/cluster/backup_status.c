@@ -22,9 +22,9 @@ void backup_status_print(const Holdfast__V1__Backup *backup)
     }
     const Holdfast__V1__BackupReport *report = backup->report;
     if (backup->vacant) {
-        printf("backups: NO service is active (the last one ran on %s)", report->node);
+        printf("backups: NO service is active (the last one ran on %s)", escape_line(report->node).text);
     } else {
-        printf("backups: active on %s", report->node);
+        printf("backups: active on %s", escape_line(report->node).text);
     }
     if (report->archived_ms == 0) {
         printf("; there is no archive yet");
@@ -39,7 +39,7 @@ void backup_status_print(const Holdfast__V1__Backup *backup)
         print_age("; a restore was verified ", backup->verified_ago_ms, " ago\n");
     }
     if (report->problem[0] != '\0') {
-        printf("backups have a problem: %s\n", report->problem);
+        printf("backups have a problem: %s\n", escape_line(report->problem).text);
     }
 }
 
