@@ -113,7 +113,7 @@ static void each_field_is_checked(void)
         uint8_t put_value, delete_value;
         enum err error;
     } changes[] = {
-        {0, 6, 6, ERR_NEWER_FORMAT},    {0, 0, 0, ERR_MALFORMED}, {0, 2, 2, ERR_MALFORMED},
+        {0, 7, 7, ERR_NEWER_FORMAT},    {0, 0, 0, ERR_MALFORMED}, {0, 2, 2, ERR_MALFORMED},
         {1, 0, 0, ERR_MALFORMED},       {1, 3, 3, ERR_MALFORMED}, {1, 14, 14, ERR_MALFORMED},
         {2, 8, 2, ERR_MALFORMED}, /* flags that the operation does not allow */
         {3, 1, 1, ERR_MALFORMED},       {4, 4, 2, ERR_TRUNCATED}, {4, 2, 0, ERR_MALFORMED},
@@ -445,6 +445,18 @@ static void the_forms_of_0_3_need_their_level(void)
     }
 }
 
+/* Holdfast 0.3 would ignore the first password of a user. */
+static void the_form_of_0_4_needs_its_level(void)
+{
+    const struct command c = {.op = COMMAND_AUTH, .flags = COMMAND_FORM_0_4, .second = view_of_text("second")};
+    uint8_t bytes[128];
+    CU_ASSERT_EQUAL(command_feature_level(view_of(bytes, encode_at(&c, 7, bytes, sizeof(bytes)))), 4);
+    size_t size = encode(&c, bytes, sizeof(bytes));
+    CU_ASSERT_EQUAL(decode_exactly(bytes, size), OK);
+    bytes[0] = 5;
+    CU_ASSERT_EQUAL(decode_exactly(bytes, size), ERR_MALFORMED);
+}
+
 #define NO_OPERATION (-1)
 
 /* This switch has no default, so the compiler names an operation whose rules are not stated here. */
@@ -522,4 +534,4 @@ SUITE("base command", TEST(each_operation_has_its_row_and_its_rules), TEST(encod
       TEST(the_stamp_is_written_where_there_is_room_for_one), TEST(what_may_need_room),
       TEST(operations_of_partitions_go_there_and_back), TEST(a_command_in_at_gets_revision_and_stamp),
       TEST(at_shows_its_inner_command), TEST(the_inner_command_of_at_is_checked),
-      TEST(the_forms_of_0_3_need_their_level))
+      TEST(the_forms_of_0_3_need_their_level), TEST(the_form_of_0_4_needs_its_level))
