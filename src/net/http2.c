@@ -39,7 +39,8 @@ struct http2 {
     uint64_t now_us;
     uint64_t resets_free_at_us; /* leaky bucket: when the debt of the latest reset is paid */
     bool feeding;
-    bool greeted; /* the client's SETTINGS have arrived */
+    bool greeted;   /* the client's SETTINGS have arrived */
+    bool goes_away; /* http2_go_away has named the last stream */
     bool broken;
 };
 
@@ -192,6 +193,9 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     h->reading = NULL;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
         return 0; /* gRPC clients send no trailers, so these are ignored */
+    }
+    if (h->goes_away) {
+        return 0; /* invariant 5: nghttp2 accepts streams until it has sent the GOAWAY, and closes them then */
     }
     h->reading = stream_create(h, frame->hd.stream_id);
     nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, h->reading);
@@ -568,6 +572,7 @@ void http2_reset(struct http2_stream *s, uint32_t code)
 
 void http2_go_away(struct http2 *h, uint32_t code)
 {
+    h->goes_away = true;
     (void)nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h->session),
                                 code, NULL, 0);
 }

@@ -17,6 +17,8 @@
  *  3. A stream's output leaves in the order in which it was written. Trailers are sent once, at the end.
  *  4. A window is reopened only for bytes that were consumed: that of the connection at once, or one slow stream would
  *     block all others; that of a stream when its owner calls http2_consume.
+ *  5. `request` never reports a stream above the one that a GOAWAY names, or one that gets REFUSED_STREAM. gRPC sends
+ *     such a request again by itself, also a write (RFC 9113 §8.7, trap 51).
  */
 #ifndef HOLDFAST_HTTP2_H
 #define HOLDFAST_HTTP2_H
@@ -192,7 +194,7 @@ void http2_consume(struct http2_stream *s, size_t size);
 #define HTTP2_ENHANCE_YOUR_CALM 11
 void http2_reset(struct http2_stream *s, uint32_t code);
 
-/* Send GOAWAY: open streams continue, new ones are refused. The client may send those to another node. */
+/* Send GOAWAY: open streams continue. Streams that arrive from now on are ignored, and the client sends them again. */
 void http2_go_away(struct http2 *h, uint32_t code);
 
 #endif

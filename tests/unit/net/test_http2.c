@@ -823,6 +823,26 @@ static void owner_resets_streams(void)
 }
 
 /* GOAWAY: open streams are answered, and new ones are refused. */
+/* The GOAWAY is decided, but not sent yet. A request that arrives now is above the stream that it names, so gRPC sends it
+ * again. It must not be carried out here (trap 51). */
+static void a_request_before_the_go_away_leaves_is_ignored(void)
+{
+    struct pair p;
+    pair_open(&p);
+    pump(&p);
+    int32_t late = http2_client_unary(p.client, "/a.B/C", view_of_text("a write"), NULL);
+    struct buffer crossing = {0};
+    http2_client_take(p.client, &crossing);
+    http2_go_away(p.server, HTTP2_NO_ERROR);
+    CU_ASSERT_EQUAL(http2_feed(p.server, view_of(crossing.data, crossing.size), p.now_us), OK);
+    pump(&p);
+    CU_ASSERT_EQUAL(http2_client_answer(p.client, late)->code, 7); /* REFUSED_STREAM */
+    CU_ASSERT_EQUAL(p.owner.requests, 0);
+    CU_ASSERT_TRUE(http2_is_over(p.server));
+    buffer_free(&crossing);
+    pair_close(&p);
+}
+
 static void go_away_finishes_what_is_open(void)
 {
     struct pair p;
@@ -898,4 +918,5 @@ SUITE("net http2", TEST(answers_with_header_data_and_trailers), TEST(reads_byte_
       TEST(header_flood_ends_the_connection), TEST(streams_are_bounded), TEST(partial_until_complete),
       TEST(pieces_are_to_be_read), TEST(queues_are_watched), TEST(who_is_told_asks_again), TEST(long_path_is_cut),
       TEST(resets_and_destruction_close_streams), TEST(owner_resets_streams), TEST(go_away_finishes_what_is_open),
-      TEST(pings_are_answered_and_bounded), TEST(pooled_streams_are_clean))
+      TEST(a_request_before_the_go_away_leaves_is_ignored), TEST(pings_are_answered_and_bounded),
+      TEST(pooled_streams_are_clean))
