@@ -306,9 +306,14 @@ void election_tick(struct raft *r)
     }
     if (election_may_campaign(r)) {
         become_pre_candidate(r);
-    } else {
-        draw_timeout(r);
+        return;
     }
+    /* A standby, or a voter that may not stand, forgets the silent leader too. Its node then does what it can without one. */
+    if (r->leader != 0) {
+        r->leader = 0;
+        read_index_leader_changed(r);
+    }
+    draw_timeout(r);
 }
 
 static bool is_self(void *context, uint64_t id)

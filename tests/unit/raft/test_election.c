@@ -572,6 +572,29 @@ static void strangers_messages_are_dropped(void)
     cluster_destroy(&c);
 }
 
+/* It cannot stand for election, but its node must know that there is no leader. */
+static void a_learner_forgets_a_silent_leader(void)
+{
+    struct cluster *c = cluster_create(3, 1);
+    c->network_held = true;
+    c->configuration.members[0].voter_incoming = false;
+    c->configuration.members[0].voter_outgoing = false;
+    cluster_start(c, 1);
+    for (int round = 0; round < 2; round++) {
+        struct raft_message beat = heartbeat(2, 1);
+        cluster_receive(c, &beat);
+        cluster_settle(c);
+        c->now_us += CLUSTER_ELECTION_US - 1;
+        cluster_tick(c, 1);
+        CU_ASSERT_EQUAL(cluster_status(c, 1).leader, 2);
+        c->now_us += CLUSTER_ELECTION_US + 1;
+        cluster_tick(c, 1);
+        CU_ASSERT_EQUAL(cluster_status(c, 1).leader, 0);
+        CU_ASSERT_EQUAL(cluster_status(c, 1).role, RAFT_FOLLOWER);
+    }
+    cluster_destroy(&c);
+}
+
 SUITE("raft: election", TEST(a_timeout_begins_with_a_pre_vote), TEST(every_attempt_draws_its_timeout_anew),
       TEST(a_long_stall_is_one_pre_vote), TEST(early_ticks_do_nothing), TEST(a_pre_vote_changes_nothing_at_the_voter),
       TEST(pre_vote_replies_carry_the_right_term), TEST(a_refused_pre_candidate_takes_on_the_term),
@@ -582,6 +605,6 @@ SUITE("raft: election", TEST(a_timeout_begins_with_a_pre_vote), TEST(every_attem
       TEST(an_old_leader_hears_the_term), TEST(a_leader_steps_down_for_a_higher_term),
       TEST(a_leader_without_a_quorum_steps_down), TEST(a_stalled_leader_listens_before_it_steps_down),
       TEST(a_sole_voter_does_not_wait), TEST(a_blank_node_votes_and_follows), TEST(a_learner_votes_if_asked),
-      TEST(only_voters_count_and_only_once), TEST(late_votes_do_not_count),
+      TEST(a_learner_forgets_a_silent_leader), TEST(only_voters_count_and_only_once), TEST(late_votes_do_not_count),
       TEST(a_candidate_follows_the_leader_of_its_term), TEST(requests_are_repeated_when_a_connection_comes_up),
       TEST(strangers_messages_are_dropped))
