@@ -45,6 +45,8 @@ struct call_transport {
     void (*resume)(struct client_call *call);
     /* The call is about to be freed: free call->carrier. NULL: there is none. */
     void (*release)(struct client_call *call);
+    /* The client ends the call at its deadline by itself. */
+    bool client_keeps_deadline;
 };
 
 #endif

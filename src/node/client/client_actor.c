@@ -6,8 +6,8 @@
  * from raft; CLIENT_WATCH from watch; CLIENT_GROUPS from groups; bytes from clients. Out: RAFT_PROPOSE, RAFT_READ,
  * RAFT_STATUS, APPLY_READ, and bytes for clients.
  *
- * If a request gets no reply, the client gets an error (trap 51): DEADLINE_EXCEEDED at its own deadline, or "request
- * timed out" at the node's. Both leave open whether a write happened. After a barrier or a refused forward the write
+ * If a request gets no reply, the call ends at the client's own deadline, or with "request timed out" at the node's
+ * (trap 51). Both leave open whether a write happened. After a barrier or a refused forward the write
  * certainly did not happen. Then it is proposed again, and the client only sees a delay.
  *
  * Invariants

@@ -132,20 +132,22 @@ struct client_call {
     enum { CREDIT_NONE, CREDIT_TAKEN, CREDIT_FREE } credit; /* of `requests` or `streams` (client_calls.c) */
     bool long_lived;
     bool listed;
-    bool vital;      /* a keepalive, a probe or a call of an operator */
-    bool refused;    /* because the node is too busy */
-    bool has_leader; /* end the call when the cluster has had no leader for a while (metadata hasleader) */
-    bool background; /* a RangeStream gives way to other calls (metadata background-read) */
-    bool dispatched; /* its one message has arrived (not client-streaming) */
+    bool vital;            /* a keepalive, a probe or a call of an operator */
+    bool refused;          /* because the node is too busy */
+    bool has_leader;       /* the client requires a leader (metadata hasleader) */
+    bool waits_for_leader; /* ... and has come while this node knew none, so the call is paused */
+    bool background;       /* a RangeStream gives way to other calls (metadata background-read) */
+    bool dispatched;       /* its one message has arrived (not client-streaming) */
     bool half_closed;
-    bool paused; /* set by the ops of a stream: further messages wait until call_resume */
+    bool paused; /* further messages wait until call_resume; the ops of a stream may set it */
     bool begun;
-    bool answered;      /* finished or failed */
-    bool closed_told;   /* ops->closed was called */
-    bool step_is_write; /* the current step is a write, and `command` has it */
-    bool step_grows;    /* ... that may need disk space */
-    bool uncounted;     /* its reads are not counted as those of a client */
-    bool may_withhold;  /* the answer may be replaced by an error if there is no memory for it: it changes nothing */
+    bool answered;        /* finished or failed */
+    bool closed_told;     /* ops->closed was called */
+    bool step_is_write;   /* the current step is a write, and `command` has it */
+    bool step_grows;      /* ... that may need disk space */
+    bool may_have_effect; /* a write or a change of members has left this actor */
+    bool uncounted;       /* its reads are not counted as those of a client */
+    bool may_withhold;    /* the answer may be replaced by an error if there is no memory for it: it changes nothing */
     bool drain_wanted;
     bool unhurried;       /* a long read: only the client's own deadline applies */
     bool in_parts;        /* the answer comes in parts, as its client reads; implies `unhurried` */
@@ -166,7 +168,7 @@ struct client_call {
     uint64_t events_unsent;          /* events of watches that were sent since the output queue was empty */
     uint64_t max_staleness_us;       /* 0: none */
     struct bytes command;            /* of a write until it is answered, because it may have to be proposed again */
-    LIST_ENTRY(client_call) of_list; /* of long-lived calls, if `listed` */
+    LIST_ENTRY(client_call) of_list; /* of client_actor.long_lived, if `listed` */
     struct client_call *next_free;   /* in the pool */
 
     /* for load/ */
@@ -225,8 +227,9 @@ struct client_actor {
     LIST_HEAD(client_calls, client_call) long_lived[2]; /* two lists, so that all calls can be visited while some end */
     size_t long_lived_current;                          /* the list for new calls */
     struct client_watches *watches;                     /* of client_watch.c; NULL: not used yet */
-    struct deadline leaderless;                         /* when it expires, long-lived calls with has_leader end */
-    struct keepalives *keepalives;                      /* of client_lease.c; NULL: not used yet */
+    struct deadline leaderless;                         /* when the next calls with has_leader end */
+    uint64_t leaderless_since_us;  /* since then the node has served clients without a leader, if it knows none */
+    struct keepalives *keepalives; /* of client_lease.c; NULL: not used yet */
     uint64_t random;
     bool stopping;
     uint64_t stop_at_us;
@@ -391,7 +394,7 @@ struct call_request {
 
 /*
  * Admit a request. NULL: it is refused, *error says why, and nothing was sent. Reasons are that the node stops, that
- * there is no leader but the client requires one, or that there are no credits. On success the transport sets its own
+ * it has long known no leader but the client requires one, or that there are no credits. On success the transport sets its own
  * fields of the call.
  */
 struct client_call *call_admit(struct client_actor *a, struct client_connection *c, const struct call_request *request,
@@ -479,7 +482,7 @@ void calls_ignore_list(struct client_actor *a);
 void calls_take_state(struct client_actor *a, const struct client_state *state);
 void call_expired(void *self, struct deadline *d);
 void call_timer_expired(void *self, struct deadline *d);
-/* Call `what` once for every long-lived call that exists now. It may end any of them or create new ones. */
+/* Call `what` once for every call that is long-lived or waits for a leader now. It may end any of them or create new ones. */
 void calls_each_long_lived(struct client_actor *a, void (*what)(struct client_actor *a, struct client_call *call));
 void calls_leaderless(void *self, struct deadline *d);
 /* The node is about to stop: end long-lived calls. */

@@ -17,9 +17,14 @@
  * call ends only at its client's deadline. Each of its steps has the request timeout, and the rest of a message that
  * has begun must arrive soon, because the message holds credits.
  *
+ * Calls that require a leader: etcd's client takes "no leader" as final, and gives its watchers up. But the clients of a dead
+ * leader arrive at the other nodes just while these elect the next one. So such a call waits, before any of its messages is
+ * read. An ordinary one is refused when the node has known no leader for an election timeout. A long-lived one ends after three,
+ * whether it waits or not, because an election that needs a restarted voter takes two.
+ *
  * Invariants
  *  1. A call is answered at most once, and never used after call_close.
- *  2. A long-lived call is in one of a->long_lived until it is answered or closed.
+ *  2. A long-lived call is in one of a->long_lived until it is answered or closed. So is any call while it waits for a leader.
  */
 #include "client_actor.h"
 
@@ -29,6 +34,7 @@
 #include <string.h>
 
 #define LEADERLESS_ELECTION_TIMEOUTS 3 /* as long as etcd waits before it ends streams that require a leader */
+#define CLIENT_CANCELS_US            UINT64_C(1000000) /* see outlasts_deadline */
 
 /* ---- lists ---------------------------------------------------------------------------------------- */
 
@@ -315,6 +321,13 @@ static bool find_room(struct client_actor *a, struct client_call *call, bool is_
     return true;
 }
 
+/* When calls that require a leader end, unless the node hears of one before. */
+static uint64_t leaderless_until_us(const struct client_actor *a, bool long_lived)
+{
+    uint64_t timeout_us = a->config.raft.election_timeout_ms * UINT64_C(1000);
+    return a->leaderless_since_us + (long_lived ? LEADERLESS_ELECTION_TIMEOUTS * timeout_us : timeout_us);
+}
+
 static const struct call_transport no_transport = {0};
 
 static struct client_call *admit(struct client_actor *a, struct client_connection *c,
@@ -325,7 +338,8 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
         *error = rpc_error_of(a->stopping ? ERR_STOPPED : ERR_UNIMPLEMENTED);
         return NULL;
     }
-    if (request->has_leader && a->state.leader_id == 0) {
+    bool lacks_leader = request->has_leader && a->state.leader_id == 0;
+    if (lacks_leader && a->now_us >= leaderless_until_us(a, ops->long_lived)) {
         *error = rpc_error_of(ERR_NO_LEADER);
         return NULL;
     }
@@ -337,6 +351,7 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
     call->started_us = call->costs.since_us = a->now_us;
     call->long_lived = ops->long_lived;
     call->has_leader = request->has_leader;
+    call->waits_for_leader = call->paused = lacks_leader;
     call->background = request->background;
     call->max_staleness_us = request->max_staleness_us;
     call->origin = c->address->hash;
@@ -357,9 +372,10 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
         call->client_until_us = a->now_us + request->timeout_us;
     }
     uint64_t until_us = call->client_until_us;
-    if (call->long_lived) {
+    if (call->long_lived || call->waits_for_leader) {
         list_add(a, call);
-    } else if (until_us > a->now_us + a->request_timeout_us) {
+    }
+    if (!call->long_lived && until_us > a->now_us + a->request_timeout_us) {
         until_us = a->now_us + a->request_timeout_us;
     }
     if (until_us != UINT64_MAX) {
@@ -639,10 +655,50 @@ struct client_call *call_of_stream_number(struct client_actor *a, uint64_t numbe
     return id_map_find(&a->numbers, number);
 }
 
+/* ---- calls that require a leader -------------------------------------------------------------------- */
+
+static bool serves_without_leader(const struct client_state *state)
+{
+    return state->leader_id == 0 && state->port == PORT_SERVES;
+}
+
+static void resume_with_leader(struct client_actor *a, struct client_call *call)
+{
+    if (!call->waits_for_leader) {
+        return;
+    }
+    ASSERT(call->paused && !call->may_have_effect);
+    call->waits_for_leader = false;
+    if (!call->long_lived) {
+        list_remove(call);
+    }
+    call_resume(a, call);
+}
+
+static void end_leaderless(struct client_actor *a, struct client_call *call)
+{
+    if (call->has_leader && a->now_us >= leaderless_until_us(a, call->long_lived)) {
+        call_fail_with(a, call, ERR_NO_LEADER);
+    }
+}
+
+void calls_leaderless(void *self, struct deadline *d)
+{
+    struct client_actor *a = self;
+    ASSERT(a->state.leader_id == 0);
+    calls_each_long_lived(a, end_leaderless);
+    /* After a reload, the first of the two times may still be ahead. */
+    uint64_t next_us = leaderless_until_us(a, a->now_us >= leaderless_until_us(a, false));
+    if (next_us > a->now_us) {
+        deadlines_set(&a->deadlines, d, next_us);
+    }
+}
+
 void calls_take_state(struct client_actor *a, const struct client_state *state)
 {
     struct msg base = a->state.base;
     bool had_leader = a->state.leader_id != 0;
+    bool served_without_leader = serves_without_leader(&a->state);
     bool did_without_leader = calls_do_without_leader(a);
     bool disk_hung = a->state.disk_hangs;
     a->state = *state;
@@ -653,35 +709,38 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
     } else if (!disk_hung && a->state.disk_hangs) {
         access_disk_hangs(a);
     }
-    if (a->state.leader_id != 0) {
+    if (!had_leader && a->state.leader_id != 0) {
         deadlines_clear(&a->deadlines, &a->leaderless);
-    } else if (had_leader) {
-        deadlines_set(&a->deadlines, &a->leaderless,
-                      a->now_us + (uint64_t)LEADERLESS_ELECTION_TIMEOUTS * a->config.raft.election_timeout_ms * 1000);
+        calls_each_long_lived(a, resume_with_leader);
+    } else if (!served_without_leader && serves_without_leader(&a->state)) {
+        a->leaderless_since_us = a->now_us;
+        deadlines_set(&a->deadlines, &a->leaderless, leaderless_until_us(a, false));
     }
 }
 
 /* ---- time ----------------------------------------------------------------------------------------- */
 
-static void end_leaderless(struct client_actor *a, struct client_call *call)
+/*
+ * A write must not get DEADLINE_EXCEEDED once it may have happened (trap 51):
+ *  1. The clock of node A runs fast, or A was not scheduled between reading its clock and reading the request.
+ *  2. So the deadline passes at A first, and A answers.
+ *  3. etcd's Go client still has time. It repeats any call with this status, and the write happens twice.
+ * Instead the client gets a moment to cancel the call by itself. Then the call ends with "request timed out".
+ */
+static bool outlasts_deadline(const struct client_call *call)
 {
-    if (call->has_leader) {
-        call_fail_with(a, call, ERR_NO_LEADER);
-    }
-}
-
-void calls_leaderless(void *self, struct deadline *d)
-{
-    struct client_actor *a = self;
-    UNUSED(d);
-    calls_each_long_lived(a, end_leaderless);
+    return call->may_have_effect && !call->long_lived && call->transport->client_keeps_deadline;
 }
 
 void call_expired(void *self, struct deadline *d)
 {
     struct client_actor *a = self;
     struct client_call *call = CONTAINER_OF(d, struct client_call, deadline);
-    if (a->now_us >= call->client_until_us) {
+    if (a->now_us >= call->client_until_us && outlasts_deadline(call)) {
+        call->client_until_us = UINT64_MAX;
+        call->step_until_us = a->now_us + CLIENT_CANCELS_US;
+        call_arm_deadline(a, call);
+    } else if (a->now_us >= call->client_until_us) {
         call_fail(a, call, rpc_error_deadline);
     } else if ((!call->long_lived && !call->unhurried) || a->now_us >= call->message_until_us) {
         call_fail_with(a, call, ERR_TIMEOUT);

@@ -145,6 +145,7 @@ const struct call_transport grpc_transport = {
     .fail = grpc_fail,
     .want_drained = grpc_want_drained,
     .resume = arm_drained,
+    .client_keeps_deadline = true,
 };
 
 /* ---- requests ------------------------------------------------------------------------------------- */

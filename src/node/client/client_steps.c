@@ -184,6 +184,7 @@ static void send_proposal(struct client_actor *a, struct client_call *call)
                                         ? routes_find(&a->routes, ROUTE_MULTI)
                                         : routes_for_command(&a->routes, bytes_view(&call->command));
     if (step_routed(a, call, to)) {
+        call->may_have_effect = true;
         request_propose(&call->step, to, proposal_of(a, call), step_until_us(call));
     }
 }
@@ -381,6 +382,7 @@ void call_change_members(struct client_actor *a, struct client_call *call, const
     m->request_id = step_number(a, call);
     m->deadline_us = step_until_us(call);
     m->request = *request;
+    call->may_have_effect = true;
     ACTOR_SEND(a->routes.first.raft, m);
 }
 

@@ -342,16 +342,16 @@ static void message_in_pieces(void)
     fixture_end(&f);
 }
 
-/* The client's own deadline ends the call. The late reply of raft is ignored. */
+/* The client's own deadline ends a read; test_client_repeats.c has writes. The late reply is ignored. */
 static void client_deadline_passes(void)
 {
     struct fixture f;
     fixture_start(&f, (struct fixture_options){0});
     struct link l = link_open(&f);
     static const struct http2_client_header soon[] = {{"grpc-timeout", "10m"}, {NULL, NULL}};
-    int32_t id = http2_client_unary(l.client, PATH_PUT, PUT_K_V, soon);
+    int32_t id = http2_client_unary(l.client, PATH_RANGE, RANGE_K, soon);
     link_send(&l);
-    struct raft_propose *m = (struct raft_propose *)witness_take(&f.raft);
+    struct read_request *m = (struct read_request *)witness_take(&f.raft);
     uint64_t request = m->request_id;
     CU_ASSERT_TRUE(m->deadline_us > 0);
     CU_ASSERT_TRUE(m->deadline_us < UINT64_MAX);

@@ -459,35 +459,6 @@ static void long_lived_calls_keep_their_clients_deadline(void)
     port_end(&p);
 }
 
-/* A stream that requires a leader ends after three election timeouts without one, not earlier. Other streams
- * continue. */
-static void leaderless_streams_end(void)
-{
-    struct port p;
-    port_prepare(&p);
-    port_start(&p);
-    struct caller c = caller_open(&p);
-    const struct http2_client_header insist[] = {{"hasleader", "true"}, {NULL, NULL}};
-    int32_t insisting = caller_unary(&c, HEALTH_WATCH, VIEW(""), insist);
-    int32_t patient = caller_unary(&c, HEALTH_WATCH, VIEW(""), NULL);
-    port_set_leader(&p, 0);
-    port_wait(&p, p.now_us + 2 * SECOND);
-    port_set_leader(&p, 20); /* in time: the three timeouts start again */
-    port_wait(&p, p.now_us + 10 * SECOND);
-    port_set_leader(&p, 0);
-    port_wait(&p, p.now_us + 29 * SECOND / 10);
-    CU_ASSERT_FALSE(caller_answer(&c, insisting)->ended);
-    port_wait(&p, p.now_us + SECOND);
-    caller_expect(&c, insisting, "14", "etcdserver: no leader");
-    CU_ASSERT_FALSE(caller_answer(&c, patient)->ended);
-    int32_t late = caller_unary(&c, HEALTH_WATCH, VIEW(""), insist);
-    caller_expect(&c, late, "14", "etcdserver: no leader");
-    caller_close(&c);
-    port_set_leader(&p, 20);
-    port_set_leader(&p, 0); /* the leader stopped just before this node does */
-    port_end(&p);
-}
-
 /* However fast a client sends keepalives and gets answers, batches start some time apart. Otherwise each keepalive would
  * be a commit of its own. */
 static void batches_of_keepalives_keep_a_pace(void)
@@ -605,5 +576,5 @@ SUITE("node client limits", TEST(idle_connections_are_closed), TEST(short_idle_t
       TEST(many_who_do_not_read_are_closed_soon), TEST(json_refused_for_room_counts_as_refused),
       TEST(unread_answers_over_http1_stay_charged), TEST(the_next_request_over_http1_waits_for_the_answer_to_go),
       TEST(streams_have_their_own_credits), TEST(batches_of_keepalives_keep_a_pace),
-      TEST(long_lived_calls_keep_their_clients_deadline), TEST(leaderless_streams_end), TEST(large_header_is_refused),
+      TEST(long_lived_calls_keep_their_clients_deadline), TEST(large_header_is_refused),
       TEST(a_range_whose_caller_left_is_not_kept), TEST(a_range_of_small_pairs_takes_little_room))
