@@ -211,6 +211,7 @@ bool duty_members_advance(struct raft_actor *a, const struct raft_status *status
 {
     if (w->state == MEMBER_SENT && (w->term != status->current_term || now_us >= w->sent_us + MEMBER_RESEND_US)) {
         w->state = MEMBER_HELD;
+        w->was_unanswered = true;
     }
     if (w->state == MEMBER_HELD) {
         if (try_held(a, status, w, now_us)) {

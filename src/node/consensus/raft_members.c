@@ -14,9 +14,11 @@ void raft_members_fail(struct raft_actor *a, const struct member_waiting *w, enu
 {
     if (w->origin != 0) {
         duty_members_refuse(a, w, error);
-    } else {
-        raft_actor_refuse(a, w->request_id, error);
+        return;
     }
+    /* These errors tell the client that nothing was done, but they concern only the last attempt (trap 51). */
+    bool says_not_done = error == ERR_OVERLOAD || error == ERR_LEADER_CHANGED;
+    raft_actor_refuse(a, w->request_id, says_not_done && w->was_unanswered ? ERR_TIMEOUT : error);
 }
 
 void raft_members_remove(struct raft_members *m, size_t at)

@@ -15,7 +15,8 @@ static void compacted(struct multi_actor *a, void *job, enum err error)
     const struct raft_propose *request = (const struct raft_propose *)j->request;
     bool needless = j->held != NULL && (error == ERR_COMPACTED || error == ERR_MOVED);
     if (error != OK && !needless) {
-        multi_job_answer(a, j, request->request_id, error);
+        /* Once group 0 has compacted, no error may say that nothing was done (trap 51). */
+        multi_job_answer(a, j, request->request_id, j->held != NULL ? ERR_TIMEOUT : error);
         return;
     }
     if (j->held == NULL) {

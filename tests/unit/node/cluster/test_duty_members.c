@@ -279,6 +279,26 @@ static void what_is_not_answered_goes_again(void)
     raft_harness_destroy(&h);
 }
 
+/* Trap 51: the leader may have carried the first attempt out. So its client must not hear "too many requests" after the second attempt. */
+static void a_refusal_after_silence_leaves_the_outcome_open(void)
+{
+    struct raft_harness h;
+    raft_harness_follow(&h, 3, 3);
+    const struct member_request add = add_of(55, "h9:1");
+    raft_harness_ask(&h, 1, 60 * HARNESS_SECOND, &add);
+    raft_harness_round(&h);
+    h.now_us += MEMBER_RESEND_US;
+    raft_harness_led_by(&h, 2, 3, 1, NULL, 1, 1);
+    raft_harness_ask(&h, 2, 60 * HARNESS_SECOND, &add);
+    raft_harness_round(&h);
+    answer(&h, HARNESS_BOOT, 1, (struct member_reply){.error = ERR_OVERLOAD});
+    answer(&h, HARNESS_BOOT, 2, (struct member_reply){.error = ERR_OVERLOAD});
+    raft_harness_round(&h);
+    CU_ASSERT_EQUAL(raft_harness_told(&h, 1), ERR_TIMEOUT);
+    CU_ASSERT_EQUAL(raft_harness_told(&h, 2), ERR_OVERLOAD);
+    raft_harness_destroy(&h);
+}
+
 static void the_leaders_refusal_is_passed_on(void)
 {
     struct raft_harness h;
@@ -789,13 +809,14 @@ SUITE("node: requests about members", TEST(who_asked_is_told_when_it_is_committe
       TEST(no_voter_goes_while_too_few_are_alive), TEST(what_waits_is_bounded), TEST(what_is_due_goes_without_a_word),
       TEST(also_of_a_node_without_a_cluster), TEST(who_stops_says_so_to_its_clients),
       TEST(a_follower_hands_on_once_it_hears_the_leader), TEST(what_is_not_answered_goes_again),
-      TEST(the_leaders_refusal_is_passed_on), TEST(stray_answers_change_nothing),
-      TEST(a_follower_answers_when_it_knows), TEST(an_entry_that_was_overwritten_was_not_carried_out),
-      TEST(behind_a_snapshot_the_outcome_is_unknown), TEST(a_forward_is_answered_when_begun),
-      TEST(a_forward_that_comes_again_is_done_once), TEST(a_forward_to_a_follower_is_sent_back),
-      TEST(what_cannot_be_read_is_dropped), TEST(a_node_that_calls_becomes_a_learner),
-      TEST(only_who_belongs_here_is_taken_in), TEST(a_member_changes_its_client_address),
-      TEST(a_wiped_voter_and_a_removed_member), TEST(the_declared_only), TEST(a_late_hello_does_not_keep_a_node_out),
-      TEST(an_uncommitted_admission_gives_no_id), TEST(a_follower_speaks_for_who_calls_it),
-      TEST(a_transfer_is_done_when_another_leads), TEST(a_transfer_that_comes_to_nothing_is_said),
-      TEST(who_cannot_take_over_is_not_asked_to), TEST(no_change_during_a_transfer))
+      TEST(a_refusal_after_silence_leaves_the_outcome_open), TEST(the_leaders_refusal_is_passed_on),
+      TEST(stray_answers_change_nothing), TEST(a_follower_answers_when_it_knows),
+      TEST(an_entry_that_was_overwritten_was_not_carried_out), TEST(behind_a_snapshot_the_outcome_is_unknown),
+      TEST(a_forward_is_answered_when_begun), TEST(a_forward_that_comes_again_is_done_once),
+      TEST(a_forward_to_a_follower_is_sent_back), TEST(what_cannot_be_read_is_dropped),
+      TEST(a_node_that_calls_becomes_a_learner), TEST(only_who_belongs_here_is_taken_in),
+      TEST(a_member_changes_its_client_address), TEST(a_wiped_voter_and_a_removed_member), TEST(the_declared_only),
+      TEST(a_late_hello_does_not_keep_a_node_out), TEST(an_uncommitted_admission_gives_no_id),
+      TEST(a_follower_speaks_for_who_calls_it), TEST(a_transfer_is_done_when_another_leads),
+      TEST(a_transfer_that_comes_to_nothing_is_said), TEST(who_cannot_take_over_is_not_asked_to),
+      TEST(no_change_during_a_transfer))
