@@ -301,11 +301,6 @@ static void install(struct flush_actor *a)
     if (error != OK) {
         open_failed(error, problem.text);
     }
-    error = kv_generations_clean(a->data_dir, m->group, m->generation);
-    if (error != OK) { /* the next start removes them */
-        log_event(LOG_WARNING, "old kv.db file not removed", "generation=%" PRIu64 " error=\"%s\"", m->generation,
-                  err_text(error));
-    }
     a->compacted_reported = m->compacted_revision = kv_writer_compacted(a->writer);
     a->wal_dirty = false;
     a->may_give_back = true;

@@ -627,6 +627,23 @@ static void take_rates(struct snapshot_actor *a, const struct config *config, ui
     table_scan_set_pace(&a->scan, config, now_us);
 }
 
+/* A received snapshot is the table now. Copies that were begun continue to read the old one. */
+static void change_table(struct snapshot_actor *a, uint64_t generation)
+{
+    a->generation = generation;
+    snapshot_incoming_installed(&a->incoming);
+    table_scan_drop(&a->scan);
+    a->lacks_table = false;
+    if (a->hashing) {
+        hash_done(a, ERR_LEADER_CHANGED);
+    }
+    enum err error = kv_generations_clean(a->data_dir, a->links->group, generation);
+    if (error != OK) { /* the next start removes them */
+        log_event(LOG_WARNING, "old kv.db file not removed", "generation=%" PRIu64 " error=\"%s\"", generation,
+                  err_text(error));
+    }
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct snapshot_actor *a = self;
@@ -678,14 +695,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case SNAPSHOT_DISCARD:
         snapshot_incoming_discard(&a->incoming, a->data_dir);
         break;
-    case SNAPSHOT_INSTALL: /* copies that were begun continue to read the old table */
-        a->generation = ((const struct raft_index *)m)->index;
-        snapshot_incoming_installed(&a->incoming);
-        table_scan_drop(&a->scan);
-        a->lacks_table = false;
-        if (a->hashing) {
-            hash_done(a, ERR_LEADER_CHANGED);
-        }
+    case SNAPSHOT_INSTALL:
+        change_table(a, ((const struct raft_index *)m)->index);
         m->kind = RAFT_INSTALLED; /* this node can receive another snapshot now */
         actor_send_base(a->links->raft, &m);
         return;
