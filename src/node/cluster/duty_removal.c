@@ -8,11 +8,15 @@
  *  2. Its id does not count as removed. If its node returns, it is admitted like any other, with the data that it has.
  *  3. Every node notes since when a member has not been connected. So the time does not begin again with each leader.
  *  4. Nothing is removed while the autopilot is paused.
+ *  5. A member that `member add` has announced stays for TAKES_ID_US at least. Its node is silent after its admission, while it
+ *     starts again with the id that it was given. If it were removed then, each new announcement would end in the same way.
  */
 #include "duties_state.h"
 
 #include <stdio.h>
 #include <string.h>
+
+#define TAKES_ID_US UINT64_C(10000000)
 
 static uint64_t absent_since_us(const struct duty_removal *r, uint64_t id, uint64_t now_us)
 {
@@ -74,7 +78,8 @@ static bool remove_one(struct raft_actor *a, uint64_t least_us, const char *addr
     for (size_t i = 0; view->settled && !c->policy.paused && i < c->count; i++) {
         const struct member *m = &c->members[i];
         uint64_t silence_us = silence_of(a, view, m->id, now_us);
-        if (silence_us > 0 && silence_us >= least_us && (address == NULL || strcmp(m->peer, address) == 0) &&
+        bool may_return_soon = silence_us == 0 || (m->joined_as != 0 && silence_us < TAKES_ID_US);
+        if (!may_return_soon && silence_us >= least_us && (address == NULL || strcmp(m->peer, address) == 0) &&
             !is_needed(a, m)) {
             found = i;
             least_us = silence_us;
