@@ -203,6 +203,11 @@ int32_t http2_client_request(struct http2_client *client, const char *path, cons
     return id;
 }
 
+bool http2_client_has_room(const struct http2_client *client)
+{
+    return client->streams[HTTP2_CLIENT_STREAMS_MAX - 1] == NULL;
+}
+
 void http2_client_data(struct http2_client *client, int32_t stream, struct view data, bool end)
 {
     struct stream *s = stream_of(client, stream);

@@ -40,6 +40,8 @@ struct http2_client_header {
  * application/grpc and te: trailers are set unless `bare`. end: there is no body. Returns the id of the stream. */
 int32_t http2_client_request(struct http2_client *client, const char *path, const struct http2_client_header *headers,
                              bool bare, bool end);
+/* False: the client has used all its HTTP2_CLIENT_STREAMS_MAX streams. */
+bool http2_client_has_room(const struct http2_client *client);
 /* A piece of the body; copied. */
 void http2_client_data(struct http2_client *client, int32_t stream, struct view data, bool end);
 void http2_client_reset(struct http2_client *client, int32_t stream, uint32_t code);

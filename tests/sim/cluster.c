@@ -45,6 +45,12 @@ static void keep_line(void *context, enum log_level level, const char *line, siz
 {
     struct cluster *c = context;
     UNUSED(level);
+    if (c->scenario_state.forbidden != NULL &&
+        memmem(line, size, c->scenario_state.forbidden, strlen(c->scenario_state.forbidden)) != NULL) {
+        const char *forbidden = c->scenario_state.forbidden;
+        c->scenario_state.forbidden = NULL;
+        cluster_fail(c, "a node logs \"%s\"", forbidden);
+    }
     if (c->verbose) {
         printf("%12.6f %.*s\n", (double)runner_exact_us(c->runner) / 1e6, (int)size, line);
         return;

@@ -99,7 +99,8 @@ struct cluster {
     struct {
         /* Lets a scenario act when an actor sends a certain message. NULL: it does not. */
         void (*sent)(struct cluster *c, struct actor *to, const struct msg *m);
-        bool lasts; /* until the run ends, and not only the scenario */
+        bool lasts;            /* until the run ends, and not only the scenario */
+        const char *forbidden; /* a text that no log line may have; NULL: none */
         /* For that function: */
         void *state;
         size_t count;

@@ -5,6 +5,7 @@
  */
 #include "ports.h"
 
+#include "grpc_link.h"
 #include "whole.h"
 
 #include "node/client/access/access.h"
@@ -36,7 +37,11 @@ struct port {
     struct client_actor *actor; /* NULL: the node does not run */
     struct client_connection connection;
     struct port_slot slots[PORT_CALLS_MAX];
-    int health_fd; /* -1: no question is under way */
+    struct grpc_link link;
+    struct port_call *link_call;  /* NULL: none */
+    uint64_t link_until_us;       /* the deadline of that call at its client, in true time */
+    uint64_t leaderless_since_us; /* by the node's clock, while it knows no leader */
+    int health_fd;                /* -1: no question is under way */
     void (*health_answered)(struct port *port, bool healthy);
 };
 
@@ -146,10 +151,11 @@ bool port_open(struct port *port, struct port_call *call, enum method_kind metho
                                          .ops = ops_of_method(method),
                                          .method = method_of_kind(method),
                                          .timeout_us = timeout_us,
+                                         .has_leader = call->requires_leader,
                                          .fields = &fields};
     slot->call = call_admit(port->actor, &port->connection, &request, &error);
     http_fields_free(&fields);
-    *call = (struct port_call){.handlers = call->handlers};
+    *call = (struct port_call){.handlers = call->handlers, .requires_leader = call->requires_leader};
     if (slot->call == NULL) {
         call->handlers->ended(call, error_of(error));
         return false;
@@ -160,14 +166,20 @@ bool port_open(struct port *port, struct port_call *call, enum method_kind metho
     return true;
 }
 
+static struct bytes packed(const ProtobufCMessage *message)
+{
+    struct bytes out = {.size = protobuf_c_message_get_packed_size(message)};
+    out.data = mem_alloc(out.size + 1);
+    (void)protobuf_c_message_pack(message, out.data);
+    return out;
+}
+
 void port_send(struct port_call *call, const ProtobufCMessage *message)
 {
     if (call->port != NULL) {
-        size_t size = protobuf_c_message_get_packed_size(message);
-        uint8_t *packed = mem_alloc(size + 1);
-        (void)protobuf_c_message_pack(message, packed);
-        call_dispatch(call->port->actor, slot_of(call->port, call)->call, view_of(packed, size));
-        mem_free(packed);
+        struct bytes bytes = packed(message);
+        call_dispatch(call->port->actor, slot_of(call->port, call)->call, bytes_view(&bytes));
+        bytes_free(&bytes);
     }
 }
 
@@ -176,6 +188,64 @@ void port_leave(struct port_call *call)
     if (call->port != NULL) {
         slot_of(call->port, call)->client = NULL;
         call->port = NULL;
+    }
+}
+
+/* ---- calls over HTTP/2 ---------------------------------------------------------------------------- */
+
+static void deliver(struct port *port)
+{
+    grpc_link_deliver(&port->link);
+}
+
+void port_call_by_grpc(struct port *port, struct port_call *call, enum method_kind method, const char *token,
+                       uint64_t timeout_us, const ProtobufCMessage *request, uint64_t delay_us)
+{
+    struct bytes bytes = packed(request);
+    ASSERT(port->link_call == NULL && actor_self() == port->actor->actor);
+    *call = (struct port_call){.handlers = call->handlers, .port = port};
+    port->link_call = call;
+    port->link_until_us = runner_exact_us(port->facts.cluster->runner) + timeout_us;
+    grpc_link_call(&port->link, method_of_kind(method)->path, token, timeout_us, bytes_view(&bytes));
+    bytes_free(&bytes);
+    port_later(port, delay_us, deliver);
+}
+
+static void end_link_call(struct port *port, enum err error)
+{
+    struct port_call *call = port->link_call;
+    port->link_call = NULL;
+    call->port = NULL;
+    call->handlers->ended(call, error);
+}
+
+/* etcd's Go client takes these two codes for its own deadline. If that has not passed, it repeats any call. */
+static enum err error_of_answer(const struct port *port, const struct http2_client_answer *answer)
+{
+    bool of_a_deadline = strcmp(answer->grpc_status, grpc_code_text(GRPC_DEADLINE_EXCEEDED)) == 0 ||
+                         strcmp(answer->grpc_status, grpc_code_text(GRPC_CANCELED)) == 0;
+    if (of_a_deadline && runner_exact_us(port->facts.cluster->runner) < port->link_until_us) {
+        return PORT_SEND_AGAIN;
+    }
+    return error_of((struct rpc_error){.text = answer->grpc_message});
+}
+
+static void read_link(struct port *port)
+{
+    const struct http2_client_answer *answer = NULL;
+    enum grpc_link_outcome outcome = grpc_link_read(&port->link, &answer);
+    if (outcome == GRPC_LINK_WAITS) {
+        return;
+    }
+    if (outcome != GRPC_LINK_ANSWERED) {
+        end_link_call(port, outcome == GRPC_LINK_DISOWNED ? PORT_SEND_AGAIN : ERR_TIMEOUT);
+    } else if (strcmp(answer->grpc_status, grpc_code_text(GRPC_OK)) != 0) {
+        end_link_call(port, error_of_answer(port, answer));
+    } else {
+        ASSERT(answer->body.size >= GRPC_PREFIX_BYTES);
+        port->link_call->handlers->message(
+            port->link_call, view_of(answer->body.data + GRPC_PREFIX_BYTES, answer->body.size - GRPC_PREFIX_BYTES));
+        end_link_call(port, OK);
     }
 }
 
@@ -202,8 +272,12 @@ bool port_asks_health(const struct port *port)
 static void hang_up(struct port *port)
 {
     struct connection_shared *shared = &port->actor->shared;
-    if (!LIST_EMPTY(&shared->all)) {
-        connection_close(LIST_FIRST(&shared->all));
+    struct client_connection *c = LIST_FIRST(&shared->all);
+    while (c != NULL && c->http1 == NULL) {
+        c = LIST_NEXT(c, link);
+    }
+    if (c != NULL) {
+        connection_close(c);
     }
     connections_flush(shared, port->actor->now_us);
     (void)close(port->health_fd);
@@ -264,6 +338,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     if (m->kind == CLIENT_REPLY || m->kind == CLIENT_PASSWORD) {
         look_at(port, m);
     }
+    if (a->state.leader_id != 0 || a->state.port != PORT_SERVES) {
+        port->leaderless_since_us = now_us;
+    }
     ports->real_ops->handle(a, m, now_us);
     for (struct port_slot *slot = port->slots; of_rights && slot < port->slots + PORT_CALLS_MAX; slot++) {
         if (slot->client != NULL && slot->client->handlers->rights != NULL) {
@@ -285,7 +362,11 @@ static void flush(void *self, uint64_t now_us)
             call_drained(a, slot->call);
         }
     }
+    if (grpc_link_is_ending(&port->link)) {
+        grpc_link_deliver(&port->link);
+    }
     ports->real_ops->flush(a, now_us);
+    read_link(port);
     if (port->health_fd >= 0) {
         read_health(port);
     }
@@ -300,6 +381,11 @@ static void destroy(void *self)
             end_call(a, slot->call, ERR_CLOSED);
         }
     }
+    if (port->link_call != NULL) {
+        end_link_call(port, ERR_CLOSED);
+    }
+    grpc_link_close(&port->link);
+    connections_flush(&a->shared, a->now_us);
     if (port->health_fd >= 0) {
         hang_up(port);
     }
@@ -348,6 +434,7 @@ struct port_facts port_facts(const struct port *port)
     struct port_facts facts = port->facts;
     facts.serves = a != NULL && a->auth != NULL && a->state.port == PORT_SERVES && !a->stopping;
     facts.partitioned = a != NULL && a->routes.partitioned;
+    facts.leaderless_us = a != NULL && a->state.leader_id == 0 ? a->now_us - port->leaderless_since_us : 0;
     facts.rights_revision = a != NULL && a->auth != NULL ? a->auth->revision : 0;
     return facts;
 }
@@ -360,7 +447,8 @@ void ports_begin(struct cluster *c)
         struct config *config = &c->machines[i].config;
         config->client_requests_in_flight_max = config->client_streams_max = 10000;
         config->client_bytes_in_flight_max = CREDITS;
-        config->client_txn_ops_max = 128;
+        config->client_txn_ops_max = config->client_streams_per_connection_max = 128;
+        config->client_header_bytes_max = 8192;
         config->auth.token_ttl_s = INT32_MAX; /* the simulated clocks do not agree */
     }
 }
@@ -395,6 +483,7 @@ void ports_create(struct cluster *c, size_t node)
             .facts = {.cluster = c, .node = node, .index = i},
             .actor = a,
             .connection = {.fd = -1, .shared = &a->shared, .address = address, .party = party_keep(address)},
+            .link = {.actor = a, .ops = ports->real_ops},
             .health_fd = -1};
     }
     ports->ops = *ports->real_ops;

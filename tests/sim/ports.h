@@ -2,11 +2,11 @@
 /*
  * ports.h: the client port of a whole node: its real client actors and its password actor. A *port* is one client actor.
  *
- * Calls are etcd's messages. They enter the actor through a transport without sockets. Only /health takes the way of real
- * bytes, over a pair of sockets.
+ * Calls are etcd's messages. They enter the actor through a transport without sockets. Only /health and port_call_by_grpc take
+ * the way of real bytes, over a pair of sockets.
  *
- * Simulated clients act inside the actor, as bytes from a socket do. So port_open, port_send and port_ask_health may be
- * called only from a function that port_later has started.
+ * Simulated clients act inside the actor, as bytes from a socket do. So port_open, port_send, port_call_by_grpc and
+ * port_ask_health may be called only from a function that port_later has started.
  */
 #ifndef HOLDFAST_SIM_PORTS_H
 #define HOLDFAST_SIM_PORTS_H
@@ -20,6 +20,9 @@ struct cluster;
 struct port;
 struct port_call;
 
+/* For `ended`: the node has disowned the call, or ended it in another way that gRPC or etcd's Go client answer by sending it again. */
+#define PORT_SEND_AGAIN ERR_PROTOCOL
+
 struct port_handlers {
     /* One message of the answer; borrowed. */
     void (*message)(struct port_call *call, struct view message);
@@ -32,6 +35,7 @@ struct port_handlers {
 /* First member of a client's struct. */
 struct port_call {
     const struct port_handlers *handlers;
+    bool requires_leader;    /* the metadata hasleader; set it before port_open */
     struct port *port;       /* NULL: the call is not open */
     bool stalls;             /* the client does not read */
     bool relayed;            /* another node has answered a step of it */
@@ -45,6 +49,7 @@ struct port_facts {
     size_t node, index;
     bool serves;              /* it accepts calls */
     bool partitioned;         /* it has a map */
+    uint64_t leaderless_us;   /* by its own clock, it has known no leader for so long */
     uint64_t rights_revision; /* of its copy of the users and roles */
     uint64_t
         logged_revision; /* of the newest users and roles that the node's log had when the running function was due */
@@ -67,6 +72,10 @@ bool port_open(struct port *port, struct port_call *call, enum method_kind metho
                uint64_t timeout_us);
 /* Does nothing if the call is over. The call may end before this returns. */
 void port_send(struct port_call *call, const ProtobufCMessage *message);
+/* A unary call over HTTP/2; one at a time at a port. The request arrives after delay_us, or just when the node has decided to end
+ * the connection. */
+void port_call_by_grpc(struct port *port, struct port_call *call, enum method_kind method, const char *token,
+                       uint64_t timeout_us, const ProtobufCMessage *request, uint64_t delay_us);
 /* The client leaves. No handler is called any more. */
 void port_leave(struct port_call *call);
 /* GET /health. `answered` is not called if the connection ends without an answer. One question is under way at most. */

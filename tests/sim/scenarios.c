@@ -25,6 +25,7 @@ static const struct {
     {scenarios_revisions, &scenarios_revisions_count},
     {scenarios_damage, &scenarios_damage_count},
     {scenarios_fleet, &scenarios_fleet_count},
+    {scenarios_repeats, &scenarios_repeats_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

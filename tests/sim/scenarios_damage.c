@@ -262,6 +262,19 @@ static void only_voter_from_standby(struct cluster *c)
     repaired(c);
 }
 
+/* The apply actor is slow to pass a received table on. Until then the scans of the snapshot actor still need the old one. */
+static void scans_meet_an_installation(struct cluster *c)
+{
+    size_t absent = (begin(c) + 1) % 3;
+    c->scenario_state.forbidden = "cannot be scanned";
+    stage_crash(c, absent);
+    stage_pass(c, 5000);
+    stage_hold_up(c, APPLY_INSTALLED, 1, 3 * SCAN_INTERVAL_S * UINT64_C(1000));
+    cluster_start_node(c, absent);
+    stage_pass(c, 4 * SCAN_INTERVAL_S * UINT64_C(1000));
+    stage_expect(c, c->figures.snapshots_sent > 0, "the node has got a snapshot");
+}
+
 #define SCENARIO(name, voters, log_keep_bytes, prepare, play)                   \
     {                                                                           \
         name, 3, voters, voters, 600, 200, log_keep_bytes, false, prepare, play \
@@ -278,5 +291,6 @@ const struct scenario scenarios_damage[] = {
     SCENARIO("wrong_apply_does_not_spread", 3, 3000, never_scans, wrong_apply_does_not_spread),
     SCENARIO("repairs_are_limited", 3, 0, repairs_once, repairs_are_limited),
     SCENARIO("only_voter_from_standby", 1, 0, scans_often, only_voter_from_standby),
+    SCENARIO("scans_meet_an_installation", 3, 3000, scans_often, scans_meet_an_installation),
 };
 const size_t scenarios_damage_count = ARRAY_COUNT(scenarios_damage);

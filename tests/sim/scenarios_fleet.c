@@ -147,6 +147,31 @@ static void a_silent_standby_goes_and_returns(struct cluster *c)
     stage_expect(c, stage_id(c, 3) == id, "it has kept its id");
 }
 
+static void declare_and_remove_at_once(struct cluster *c)
+{
+    load_lightly(c);
+    c->plan.declared = true;
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.admit_declared = true;
+        c->machines[i].config.remove_after_s = 1;
+    }
+}
+
+/* A node that was announced starts again to take its id. It is not removed meanwhile, or it would have to be announced again. */
+static void an_announced_node_is_slow_to_take_its_id(struct cluster *c)
+{
+    const struct member_request add = {.action = MEMBER_ADD, .id = 0x4444, .learner = true, .peer = "n4:2380"};
+    stage_start(c, 0, 4);
+    members_ask(c, stage_settle(c, 3), &add);
+    stage_wait(c, stage_members_are, 4, WAIT_MS, "the node is admitted");
+    stage_crash(c, 3);
+    stage_pass(c, 3000);
+    stage_start(c, 3, 1);
+    c->restarts = true;
+    stage_wait(c, is_member, 3, 20000, "the node is a member under the id that it was given");
+    stage_expect(c, stage_id(c, 3) == add.id, "it has that id");
+}
+
 static void remove_soon_with_a_group(struct cluster *c)
 {
     remove_soon(c);
@@ -462,6 +487,7 @@ const struct scenario scenarios_fleet[] = {
     SCENARIO("dns_answers_differ_among_7", 7, 1, 3, expect_three, dns_answers_differ),
     NAMED(dns_names_a_silent_machine, 4, 1, 3, expect_three),
     NAMED(a_silent_standby_goes_and_returns, 4, 3, 3, remove_soon),
+    NAMED(an_announced_node_is_slow_to_take_its_id, 4, 3, 3, declare_and_remove_at_once),
     NAMED(needed_members_stay, 5, 3, POLICY_HEAL_NEVER, remove_soon_with_a_group),
     NAMED(each_zone_fails_and_returns, 6, 3, 3, three_zones),
     NAMED(priority_0_hands_over, 3, 3, 3, modest_third),

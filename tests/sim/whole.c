@@ -77,6 +77,14 @@ int64_t whole_draw_revision(struct whole *w)
     return revision > 1 ? revision : 1;
 }
 
+void whole_use_grpc(struct cluster *c)
+{
+    c->whole->like_grpc = true;
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.client_idle_timeout_s = WHOLE_IDLE_S;
+    }
+}
+
 void whole_use_users(struct cluster *c)
 {
     c->whole->weights[WHOLE_RIGHTS] = 20;
@@ -96,6 +104,7 @@ void whole_draw(struct cluster *c, bool users_in_one_group)
     struct whole *w = c->whole;
     w->think_us_max = 100000 + whole_draw_below(w, users_in_one_group ? 100000 : 600000);
     w->cancels_one_in = 8;
+    whole_use_grpc(c);
     w->timeout_us *= whole_draw_below(w, 4) == 0 ? 3 : 1; /* longer than a prepared group waits */
     for (size_t i = 0; i < WHOLE_KINDS; i++) {
         w->weights[i] *= whole_draw_below(w, 3) + (i == WHOLE_RESHAPE || i == WHOLE_TXN ? 1 : 0);

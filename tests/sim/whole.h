@@ -14,7 +14,8 @@
  * Rules
  *  1. A change number has one content in all groups. The rows of a key are one chain, whose versions count up.
  *  2. An answer has at least the revision of every answer before its question. A change has a greater one.
- *  3. A write is there once and as a whole, or not at all, as its answer says. Its compare held.
+ *  3. A write is there once and as a whole, or not at all, as its answer says. Its compare held. That also holds if its
+ *     client has sent it again after a refusal, or after the node had disowned it.
  *  4. A read equals the rows up to its revision. Only a revision that was asked for and compacted is refused.
  *  5. A watcher gets every row of its keys once, by whole revisions, in order. Progress never passes a missing row.
  *  6. No key outlives its lease, or gets one that was revoked. A lease that was renewed keeps its keys for its time.
@@ -24,6 +25,8 @@
  * 10. A watcher that has missed nothing is not cancelled.
  * 11. /health fails while a partition has no leader, and succeeds after all faults.
  * 12. A call for the keys of partitions that have a majority gets its answer within a bound. Scenarios set the bound.
+ * 13. A stream that requires a leader gets "no leader" only after its node has known none for an election timeout. In scenarios
+ *     whose majority lives, no stream gets that, or another error after which etcd's Go client gives its watchers up.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
 #define HOLDFAST_SIM_WHOLE_H
@@ -36,6 +39,7 @@
 #define WHOLE_KEYS   12 /* named as in model.h. Clients delete only the first half */
 #define WHOLE_GROUPS 40 /* that may begin in a run */
 #define WHOLE_TTL_S  1
+#define WHOLE_IDLE_S 1 /* after which a node ends a connection without calls */
 
 enum whole_kind {
     WHOLE_PUT,
@@ -84,6 +88,8 @@ struct whole_slot {
     struct cluster *cluster;
     struct port *port;
     size_t op;
+    uint32_t repeats;          /* how often the operation was sent again */
+    bool sends_again;          /* ... and the client is about to do that */
     uint64_t since_us;         /* whole.insists: the first question without an answer; 0: none */
     int64_t known[WHOLE_KEYS]; /* revisions of the keys, as last seen */
     int64_t read_revision;     /* of the last read of all keys */
@@ -113,6 +119,7 @@ struct whole_figures {
     uint64_t spanning;       /* transactions that succeeded in several partitions */
     uint64_t notes, resumed; /* of watchers */
     uint64_t relayed;        /* calls */
+    uint64_t disowned;       /* calls */
     uint64_t unhealthy;      /* answers of /health */
 };
 
@@ -125,6 +132,8 @@ struct whole {
     uint32_t written_keys;   /* clients write only the first so many keys */
     bool asks_progress;      /* watchers do */
     bool spares_watchers;    /* rule 10 holds, because no node is cut off for long. Otherwise it cannot know */
+    bool like_grpc;          /* whole_use_grpc */
+    bool majority_lives;     /* ... and all nodes reach it; for rule 13 */
     uint64_t anonymous_one_in, disables_of_100;
     uint64_t random;
     struct whole_row *rows;
@@ -164,6 +173,9 @@ struct whole {
 /* Call one of them before a node runs. partitions 0: the cluster begins without. */
 void whole_use(struct cluster *c, size_t partitions);
 void whole_draw(struct cluster *c, bool users_in_one_group);
+/* Call it before a node runs. Clients behave like gRPC and etcd's Go client: they send a write again if the node says that it was
+ * not done, and their watchers require a leader. One client of each node writes over HTTP/2, and its connection times out. */
+void whole_use_grpc(struct cluster *c);
 /* From now on an operator creates users, turns authentication on, and changes the rights. */
 void whole_use_users(struct cluster *c);
 /* The node starts, and has its ports. */

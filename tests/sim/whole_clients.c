@@ -10,6 +10,9 @@
 
 #define LAST_READS_US 2000000 /* between reads at the end of a run */
 #define CLOSED_US     20000   /* until a client tries a port again that does not serve */
+#define REPEATS_MAX   3
+#define LATE_ONE_IN   20    /* requests over HTTP/2 that take longer than their connection may be idle */
+#define DELAY_US_MAX  20000 /* of the others */
 
 static port_fn act;
 
@@ -25,11 +28,27 @@ static ProtobufCBinaryData key_of(uint32_t key, char room[8])
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
 
+static bool is_write(enum whole_kind kind)
+{
+    return kind == WHOLE_PUT || kind == WHOLE_TXN;
+}
+
+static bool uses_http2(const struct whole_slot *slot)
+{
+    const struct whole *w = slot->cluster->whole;
+    return w->like_grpc && is_write(op_of(slot)->kind) &&
+           slot == &w->slots[port_facts(slot->port).node][CLUSTER_CLIENTS - 1];
+}
+
 void whole_call(struct whole_slot *slot, enum method_kind method, const ProtobufCMessage *request)
 {
     struct whole *w = slot->cluster->whole;
     const char *token = whole_token(w, &op_of(slot)->rights);
-    if (port_open(slot->port, &slot->call, method, token, w->timeout_us)) {
+    if (uses_http2(slot)) {
+        uint64_t delay_us = whole_draw_below(w, DELAY_US_MAX);
+        delay_us += whole_draw_below(w, LATE_ONE_IN) == 0 ? WHOLE_IDLE_S * UINT64_C(1000000) : 0;
+        port_call_by_grpc(slot->port, &slot->call, method, token, w->timeout_us, request, delay_us);
+    } else if (port_open(slot->port, &slot->call, method, token, w->timeout_us)) {
         port_send(&slot->call, request);
     }
 }
@@ -255,6 +274,7 @@ static void begin(struct whole_slot *slot, const struct whole_op *drawn)
     }
     ARRAY_RESERVE(w->ops, w->op_capacity, w->op_count + 1);
     slot->op = w->op_count++;
+    slot->repeats = 0;
     w->ops[slot->op] = op;
     send_request(slot, &op);
 }
@@ -270,6 +290,12 @@ static void act(struct port *port)
     struct whole_slot *slot = &slots_at(&at)[at.index];
     if (!at.serves) {
         port_later(port, CLOSED_US, act);
+        return;
+    }
+    if (slot->sends_again) {
+        slot->sends_again = false;
+        op_of(slot)->error = ERR_TIMEOUT;
+        send_request(slot, op_of(slot));
         return;
     }
     const struct whole_op op = slot->since_us != 0 ? *op_of(slot) : draw_op(slot);
@@ -386,6 +412,16 @@ static bool insists(struct whole_slot *slot, const struct whole_op *op)
     return op->error != OK && op->error != ERR_LEASE_NOT_FOUND;
 }
 
+/* True: the client sends the same write again, because the node has said that it was not done. */
+static bool sends_again(struct whole_slot *slot, const struct whole_op *op)
+{
+    bool not_done = op->error == PORT_SEND_AGAIN || op->error == ERR_NO_LEADER || op->error == ERR_NOT_LEADER ||
+                    op->error == ERR_LEADER_CHANGED || op->error == ERR_OVERLOAD;
+    slot->sends_again =
+        slot->cluster->whole->like_grpc && is_write(op->kind) && not_done && slot->repeats++ < REPEATS_MAX;
+    return slot->sends_again;
+}
+
 static void ended(struct port_call *call, enum err error)
 {
     struct whole_slot *slot = (struct whole_slot *)call;
@@ -395,6 +431,7 @@ static void ended(struct port_call *call, enum err error)
         return;
     }
     op->error = error;
+    w->figures.disowned += error == PORT_SEND_AGAIN;
     if (error == OK) {
         w->answered++;
         w->spanning_answers += op->spans;
@@ -409,7 +446,7 @@ static void ended(struct port_call *call, enum err error)
     judge_rights(slot, op);
     if (slot == &w->slots[port_facts(slot->port).node][CLUSTER_CLIENTS]) {
         slot->since_us = 0;
-    } else if (insists(slot, op)) {
+    } else if (sends_again(slot, op) || insists(slot, op)) {
         port_later(slot->port, 1000, act);
     } else {
         think(slot);

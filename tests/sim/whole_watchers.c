@@ -7,6 +7,8 @@
 
 #include "ending.h"
 
+#include "api/rpc/rpc_error.h"
+#include "net/grpc.h"
 #include "rpc.pb-c.h"
 
 #include <inttypes.h>
@@ -29,6 +31,7 @@ struct watcher {
 struct whole_stream {
     struct port_call call;
     struct cluster *cluster;
+    struct port *port; /* at which it was opened last */
     struct rights_call user;
     size_t count;
     struct watcher watchers[STREAM_WATCHERS]; /* in the order of their requests */
@@ -166,10 +169,20 @@ static void take_message(struct port_call *call, struct view message)
     etcdserverpb__watch_response__free_unpacked(r, NULL);
 }
 
+/* A port finds the stream without a call, and opens it again. */
 static void ended(struct port_call *call, enum err error)
 {
-    UNUSED(call);
-    UNUSED(error); /* a port finds the stream without a call, and opens it again */
+    struct whole_stream *s = (struct whole_stream *)call;
+    struct cluster *c = s->cluster;
+    const struct port_facts at = port_facts(s->port);
+    bool node_ends = error == ERR_CLOSED || error == ERR_TIMEOUT;
+    bool is_final = error == ERR_NO_LEADER || (!node_ends && rpc_error_of(error).code != GRPC_UNAVAILABLE);
+    bool too_early = error == ERR_NO_LEADER &&
+                     at.leaderless_us < c->machines[at.node].config.raft.election_timeout_ms * UINT64_C(1000);
+    if (too_early || (is_final && c->whole->majority_lives)) {
+        cluster_fail(c, "rule 13 of whole.h: n%zu ends a watch after %" PRIu64 " ms without a leader: %s", at.node + 1,
+                     at.leaderless_us / 1000, err_text(error));
+    }
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
@@ -233,6 +246,8 @@ static void resume(struct whole_stream *s, struct port *port, const struct port_
     for (size_t i = 0; i < s->count; i++) {
         s->watchers[i].created = false;
     }
+    s->port = port;
+    s->call.requires_leader = w->like_grpc;
     if (!port_open(port, &s->call, METHOD_WATCH, whole_token(w, &s->user), UINT64_MAX)) {
         return;
     }
