@@ -15,8 +15,8 @@ import rpc
 class Archived(e2e.Cluster):
     """settings: keys of the group `backup`. Without `to` among them, the archive is the folder `self.archive`."""
 
-    def __init__(self, count: int, settings: str = "", extra: str = "") -> None:
-        super().__init__(count, extra=extra)
+    def __init__(self, count: int, settings: str = "", extra: str = "", name: str = "test") -> None:
+        super().__init__(count, name=name, extra=extra)
         self.archive = pathlib.Path(self.directory, "archive")
         self.archive.mkdir()
         self.services: dict[str, subprocess.Popen[Any]] = {}
@@ -49,10 +49,11 @@ class Archived(e2e.Cluster):
             service.wait()
         super().close()
 
-    def report(self) -> Any:
+    def report(self, client: Any = None) -> Any:
         messages = rpc.proto("holdfast")
-        return self.running()[0].client.call("/holdfast.v1.Cluster/GetCluster", messages.GetClusterRequest(linearizable=True),
-                                             messages.GetClusterResponse).backup.report
+        client = client or self.running()[0].client
+        return client.call("/holdfast.v1.Cluster/GetCluster", messages.GetClusterRequest(linearizable=True),
+                           messages.GetClusterResponse).backup.report
 
     def wait_archived(self, revision: int = 1) -> None:
         e2e.wait_until(lambda: self.report().archived_revision >= revision, f"revision {revision} is archived", 120, 0.1)

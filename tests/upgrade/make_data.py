@@ -8,6 +8,7 @@ find them, and what the released version answered from them. test_data.py opens 
            three.tar.xz           three nodes after a change of members, stopped in order
     0.2.0  0.2-one.tar.xz         as one.tar.xz, and a backup
            0.2-partitions.tar.xz  the same with three partitions and users
+    0.3.0  0.3-one.tar.xz, 0.3-partitions.tar.xz   as those of 0.2.0, and the archive of a backup service
 
 Each holds NAME.data per node and expected.json: the answers, and of 0.1.0 the rows of kv.db. Run it again only to add another
 released version.
@@ -21,18 +22,20 @@ import pathlib
 import shutil
 import sys
 import tarfile
+from collections.abc import Sequence
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import released  # noqa: E402
 
-RELEASE = {release.version: release for release in (released.V0_1, released.V0_2)}[sys.argv[1]]
+RELEASE = {release.version: release for release in (released.V0_1, released.V0_2, released.V0_3)}[sys.argv[1]]
 os.environ["HOLDFAST_BIN"] = str(released.programs(RELEASE, names=("holdfastd", "holdfastctl")))  # before cluster.py reads it
 
 import stored  # noqa: E402
 from contents import PARTITIONS, add_users, write  # noqa: E402
 
 import cluster as e2e  # noqa: E402
+from archive import Archived  # noqa: E402
 from users import User, password  # noqa: E402
 
 DATA = pathlib.Path(__file__).resolve().parent / "data"
@@ -40,16 +43,16 @@ NO_RESERVE = "store = { reserve_bytes = 0; };"
 
 
 def keep(name: str, directories: dict[str, pathlib.Path], expected: dict[str, object],
-         backup: pathlib.Path | None = None) -> None:
-    """directories: by the name of the node."""
+         backups: Sequence[pathlib.Path] = ()) -> None:
+    """directories: by the name of the node. backups: files or folders."""
     DATA.mkdir(exist_ok=True)
     with tarfile.open(DATA / f"{name}.tar.xz", "w:xz", preset=9) as archive:  # type: ignore[call-arg]
         for node, directory in directories.items():
             for file in sorted(directory.rglob("*")):
                 if file.is_file() and not file.name.endswith("-shm"):
                     archive.add(file, arcname=f"{node}.data/{file.relative_to(directory)}", recursive=False)
-        if backup is not None:
-            archive.add(backup, arcname="backup.db")
+        for backup in backups:
+            archive.add(backup, arcname=backup.name)
         text = json.dumps(expected, indent=1).encode()
         entry = tarfile.TarInfo("expected.json")
         entry.size = len(text)
@@ -113,23 +116,45 @@ def make_three() -> None:
     cluster.close()
 
 
+def archive_all(cluster: Archived, client: User) -> None:
+    """The archive gets a full copy, and changes after it."""
+
+    def put_and_wait(key: str) -> None:
+        revision = client.put(key, "written while the service ran").header.revision
+        e2e.wait_until(lambda: cluster.report(client).archived_revision >= revision, f"{key} is archived", 120, 0.1)
+
+    secret = pathlib.Path(cluster.directory, "password")
+    secret.touch(mode=0o600)
+    secret.write_text(password("root"), encoding="ascii")
+    cluster.extra = cluster.extra.replace("backup = {", f'backup = {{ user = "root"; password_file = "{secret}";')
+    cluster["n1"].write_config()
+    cluster.start_service(cluster["n1"])
+    put_and_wait("archived/1")
+    client.delete("text/12")
+    put_and_wait("archived/2")
+    cluster.stop_services()
+
+
 def make_with_backup(name: str, partitions_and_users: bool) -> None:
-    extra = "auth = { bcrypt_cost = 4; };" + PARTITIONS if partitions_and_users else ""
-    cluster = e2e.Cluster(1, name="kept", extra=NO_RESERVE + extra)
+    extra = NO_RESERVE + ("auth = { bcrypt_cost = 4; };" + PARTITIONS if partitions_and_users else "")
+    cluster = e2e.Cluster(1, name="kept", extra=extra) if RELEASE == released.V0_2 else Archived(1, extra=extra, name="kept")
     node = cluster.start()["n1"]
-    backup = pathlib.Path(cluster.directory) / "backup.db"
+    backups = [pathlib.Path(cluster.directory) / "backup.db"]
     client = User(node.client_address)
     with client:
         compacted = write(client)
         if partitions_and_users:
             add_users(client)
         client.put("last", "written before kill -9")
+        if isinstance(cluster, Archived):
+            archive_all(cluster, client)
+            backups.append(cluster.archive)
         code, _, err = e2e.run([e2e.HOLDFASTCTL, "-e", node.client_address, "--user", "root:" + password("root"),
-                                "snapshot", "save", str(backup)])
+                                "snapshot", "save", str(backups[0])])
         assert code == 0, err
         expected = {"compacted": compacted, "answers": stored.answers(client, compacted), "rights": stored.rights(client)}
     node.kill9()
-    keep(name, {node.name: pathlib.Path(node.data_dir)}, expected, backup)
+    keep(name, {node.name: pathlib.Path(node.data_dir)}, expected, backups)
     cluster.close()
 
 
@@ -138,7 +163,7 @@ if __name__ == "__main__":
         make_one()
         make_three()
     else:
-        make_with_backup("0.2-one", False)
-        make_with_backup("0.2-partitions", True)
+        make_with_backup(RELEASE.version[:3] + "-one", False)
+        make_with_backup(RELEASE.version[:3] + "-partitions", True)
     for made in sorted(DATA.iterdir()):
         print(f"{made.stat().st_size:8d} {made.name}")

@@ -3,8 +3,9 @@
 released.py: the programs of a released holdfast, built from the repository's history and kept under build/.
 
 Without the commit (a shallow clone, an unpacked archive) there is nothing to build from: programs() then raises
-unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0) and
-HOLDFAST_OLD_BIN_0_2 name directories that have the programs already. As a program, this file builds the newest release.
+unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0),
+HOLDFAST_OLD_BIN_0_2 and HOLDFAST_OLD_BIN_0_3 name directories that have the programs already. As a program, this file builds
+the releases that `make test` uses.
 """
 from __future__ import annotations
 
@@ -77,3 +78,4 @@ def programs(release: Release = V0_1, optimized: bool = False, names: Sequence[s
 if __name__ == "__main__":
     with contextlib.suppress(unittest.SkipTest):  # the tests report it
         programs(V0_2)
+        programs(V0_3, names=("holdfastd", "holdfastctl"))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 Data directories that released versions wrote (make_data.py, data/) open with today's version: clients are
-answered the same at every revision. Every row of 0.1.0 is still there after a stop, and the backups of 0.2.0 can be restored.
+answered the same at every revision. Every row of 0.1.0 is still there after a stop, and the backups and archives of later versions can be restored.
 """
 from __future__ import annotations
 
@@ -70,7 +70,15 @@ class KeptData(unittest.TestCase):
             self.assertEqual(answers["leases"], expected["answers"]["leases"])
             self.assertEqual(answers["members"] == expected["answers"]["members"], not restored)
 
-    def check_with_backup(self, name: str, extra: str) -> None:
+    def restore(self, node: e2e.Node, *command: str) -> None:
+        node.terminate()
+        node.wipe()
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, *command, "-f", node.config_path])
+        self.assertEqual(code, 0, err)
+        node.start()
+        node.wait_healthy()
+
+    def check_with_backup(self, name: str, extra: str, has_archive: bool = False) -> None:
         """The first start keeps the old formats. The second one finishes the upgrade."""
         cluster, expected = self.open(name, 1, extra)
         node = cluster["n1"]
@@ -80,12 +88,12 @@ class KeptData(unittest.TestCase):
         cluster.start()
         e2e.wait_until(lambda: "\nholdfast_feature_level 4\n" in e2e.http_get(node.client_address, "/metrics")[1], "feature level 4")
         self.check_answers(node, expected, False)
-        node.terminate()
-        node.wipe()
-        code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", f"{cluster.directory}/backup.db", "-f", node.config_path])
-        self.assertEqual(code, 0, err)
-        cluster.start()
+        self.restore(node, "snapshot", "restore", f"{cluster.directory}/backup.db")
         self.check_answers(node, expected, True, history=not extra)  # a backup of partitions has none
+        if has_archive:
+            node.write_config(extra=f'backup = {{ to = "{cluster.directory}/archive"; }};')
+            self.restore(node, "backup", "restore")
+            self.check_answers(node, expected, True, history=False)
         cluster.check_logs()
 
     def test_one_group_of_0_2(self) -> None:
@@ -93,6 +101,12 @@ class KeptData(unittest.TestCase):
 
     def test_partitions_and_users_of_0_2(self) -> None:
         self.check_with_backup("0.2-partitions", contents.PARTITIONS)
+
+    def test_one_group_of_0_3(self) -> None:
+        self.check_with_backup("0.3-one", "", has_archive=True)
+
+    def test_partitions_and_users_of_0_3(self) -> None:
+        self.check_with_backup("0.3-partitions", contents.PARTITIONS, has_archive=True)
 
 
 if __name__ == "__main__":

@@ -6,7 +6,6 @@ says what is checked). Once something new is in use, older programs are refused 
 """
 from __future__ import annotations
 
-import json
 import pathlib
 import sys
 import unittest
@@ -16,32 +15,16 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
 
 import contents  # noqa: E402
 import released  # noqa: E402
+import rolling  # noqa: E402
 import stored  # noqa: E402
 
 import cluster as e2e  # noqa: E402
-from acknowledged import AcknowledgedTest, Load  # noqa: E402
+from acknowledged import Load  # noqa: E402
 from users import User, refusal  # noqa: E402
 
-EXIT_DATA_FORMAT = 65
 
-
-class Rolling(AcknowledgedTest):
-    def setUp(self) -> None:
-        self.old = str(released.programs() / "holdfastd")
-        self.cluster = e2e.Cluster(4)
-        self.n4 = self.cluster.nodes.pop("n4")  # joins later
-        self.addCleanup(self.n4.close)
-        for node in self.cluster:
-            node.program = self.old
-            node.write_config()
-        self.cluster.start()
-
-    def status(self, node: e2e.Node | None = None) -> dict[str, object]:
-        """`holdfastctl cluster status`, by the word of the leader if it is told by a node of the new version."""
-        code, out, err = e2e.run([e2e.HOLDFASTCTL, "--endpoints", node.client_address if node else self.cluster.endpoints,
-                                  "-o", "json", "cluster", "status"])
-        self.assertEqual(code, 0, err)
-        return json.loads(out)
+class From0_1(rolling.Rolling):
+    release = released.V0_1
 
     def drain(self, name: str, expected: int) -> str:
         """The command that 0.2 brought; what it says on standard error."""
@@ -55,37 +38,6 @@ class Rolling(AcknowledgedTest):
         with User(node.client_address) as client:
             e2e.wait_until(lambda: "older version" in (refusal(client.auth, "RoleAdd", name="r") or ""), "a role is refused")
             self.assertEqual(client.auth("AuthStatus").authRevision, 1)
-
-    def waits_for(self, text: str) -> None:
-        """The leader, which runs the new version, says so."""
-
-        def look() -> bool:
-            status = self.status()
-            return status["from_leader"] and text in status.get("upgrade", {}).get("waits_for", "")
-
-        e2e.wait_until(look, f"cluster status says that the upgrade waits: {text!r}")
-
-    def exchange(self, node: e2e.Node, program: str) -> None:
-        """Stop the node and start the other program on its data directory."""
-        self.assertEqual(node.terminate(), 0)
-        node.program = program
-        node.start()
-        node.wait_healthy()
-
-    def lead(self, node: e2e.Node) -> None:
-        """Give the node the lead, so that it can say what it waits for."""
-        types = node.client.rpc
-
-        def leads() -> bool:
-            leader = self.cluster.leader()
-            if leader is node:
-                return True
-            target = node.client.status().header.member_id
-            leader.client.call("/etcdserverpb.Maintenance/MoveLeader", types.MoveLeaderRequest(targetID=target),
-                               types.MoveLeaderResponse)
-            return False
-
-        e2e.wait_until(leads, f"{node.name} leads")
 
     def upgrade_and_go_back(self, load: Load) -> None:
         n1, n2, n3 = self.cluster
@@ -127,43 +79,8 @@ class Rolling(AcknowledgedTest):
         self.assertEqual(self.status(n1)["upgrade"]["release"], "0.2")
         self.progress(load, "something new is in use")
 
-    def old_programs_are_refused(self) -> None:
-        n1, n2, _ = self.cluster
-        self.assertEqual(n1.terminate(), 0)
-        n1.program = self.old
-        n1.start()
-        self.assertEqual(n1.wait(), EXIT_DATA_FORMAT)
-        self.assertIn("start the newer holdfast that wrote it", n1.log_text())
-        n1.program = e2e.HOLDFASTD
-        n1.start()
-
-        self.n4.program = self.old
-        self.n4.write_config([self.n4], join=[n2])
-        self.n4.start()
-        self.n4.wait_log("install holdfast 0.2 or later on node 'n4'")
-        self.assertTrue(self.n4.alive())
-        self.n4.kill9()
-        self.n4.program = e2e.HOLDFASTD
-        self.n4.start()
-        self.n4.wait_healthy()
-
     def test_upgrade_under_load(self) -> None:
-        load = Load(self.cluster)
-        load.start()
-        try:
-            self.upgrade_and_go_back(load)
-            self.old_programs_are_refused()
-            self.progress(load, "old programs refused, n4 joined")
-        finally:
-            load.end()
-        self.assertEqual(load.problems, [])
-        self.cluster.wait_healthy()
-        self.check_history(load)
-        everything = self.full_ranges()
-        for node in self.cluster:
-            self.assertEqual(everything[node.name], everything["n1"])
-        self.cluster.check_logs()
-        self.cluster.stop()
+        self.run_under_load(self.upgrade_and_go_back, "0.2")
 
 
 class SameOutcome(unittest.TestCase):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-Three nodes of the released holdfast 0.2.0, with partitions and users, are upgraded one after the other. A client that has logged
-in before writes, renews its lease and watches at every node all the while. It never logs in again, and misses no event.
+Three nodes of the released holdfast 0.2.0 or 0.3.0, with partitions and users, are upgraded one after the other. A client that has
+logged in before writes, renews its lease and watches at every node all the while. It never logs in again, and misses no event.
 """
 from __future__ import annotations
 
@@ -94,9 +94,11 @@ class Client:
             user.close()
 
 
-class RollingWithUsers(unittest.TestCase):
+class From0_2(unittest.TestCase):
+    release, old_level = released.V0_2, 2
+
     def setUp(self) -> None:
-        self.old = str(released.programs(released.V0_2) / "holdfastd")
+        self.old = str(released.programs(self.release) / "holdfastd")
         self.cluster = e2e.Cluster(3, extra="auth = { bcrypt_cost = 4; token_ttl_s = 3600; };\n" + contents.PARTITIONS)
         self.addCleanup(self.cluster.close)
         for node in self.cluster:
@@ -133,7 +135,7 @@ class RollingWithUsers(unittest.TestCase):
             self.exchange(node, program)
             client.goes_on(f"{node.name} runs {program}")
             self.log_ins_count_everywhere()
-        self.assertEqual(self.level(n2), 2)
+        self.assertEqual(self.level(n2), self.old_level)
         for node in (n1, n3, n2):
             node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
             self.exchange(node, e2e.HOLDFASTD)
@@ -160,6 +162,10 @@ class RollingWithUsers(unittest.TestCase):
                 versions = [version for _, of, version in seen if of == key.encode()]
                 self.assertEqual(versions, list(range(1, len(versions) + 1)))
         self.cluster.check_logs()
+
+
+class From0_3(From0_2):
+    release, old_level = released.V0_3, 3
 
 
 if __name__ == "__main__":

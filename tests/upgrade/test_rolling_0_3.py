@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""
+Three nodes of the released holdfast 0.3.0 are upgraded one after the other while clients write and read through all of them,
+taken back, and upgraded again. Each version leads the other one, and each holdfastctl works with the other version's nodes.
+"""
+from __future__ import annotations
+
+import pathlib
+import sys
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+
+import released  # noqa: E402
+import rolling  # noqa: E402
+
+import cluster as e2e  # noqa: E402
+from acknowledged import Load  # noqa: E402
+
+DOCTOR_FOUND_SOMETHING = 1
+
+
+class From0_3(rolling.Rolling):
+    release = released.V0_3
+
+    def both_commands_work(self) -> None:
+        for program in (e2e.HOLDFASTCTL, str(released.programs(self.release, names=("holdfastctl",)) / "holdfastctl")):
+            for node in self.cluster:
+                for words in (["status"], ["cluster", "status"], ["clients"], ["doctor"]):
+                    e2e.wait_until(lambda: e2e.run([program, "-e", node.client_address, *words])[0] <=
+                                   (DOCTOR_FOUND_SOMETHING if words == ["doctor"] else 0), f"{program} {words} works at {node.name}")
+
+    def upgrade(self, load: Load) -> None:
+        n1, n2, n3 = self.cluster
+        self.progress(load, "three nodes of the old version")
+        self.exchange(n1, e2e.HOLDFASTD)
+        self.lead(n2)
+        self.progress(load, "n1 upgraded, the old version leads")
+        self.lead(n1)
+        self.progress(load, "n1 leads")
+        self.assertEqual([m["version"] for m in self.status(n1)["members"]], ["0.4.0", "0.3.0", "0.3.0"])
+        self.waits_for("older version")
+        self.both_commands_work()
+        for node in (n2, n3):
+            self.exchange(node, e2e.HOLDFASTD)
+        e2e.wait_until(lambda: self.status()["upgrade"]["possible_release"] == "0.4", "all understand the new version")
+        self.progress(load, "all upgraded")
+        self.assertEqual(self.status()["upgrade"]["release"], "0.3")
+        for node in self.cluster:
+            self.exchange(node, self.old)
+        self.progress(load, "all taken back")
+        for node in self.cluster:
+            node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
+            self.exchange(node, e2e.HOLDFASTD)
+        for node in self.cluster:
+            e2e.wait_until(lambda: self.status(node)["upgrade"]["release"] == "0.4", "the upgrade is finished")
+        self.progress(load, "the upgrade is finished")
+        self.both_commands_work()
+
+    def test_upgrade_under_load(self) -> None:
+        self.run_under_load(self.upgrade, "0.4")
+
+
+if __name__ == "__main__":
+    e2e.main()
