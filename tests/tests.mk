@@ -81,10 +81,10 @@ ACTOR_ITEMS  = $(call unit_items,tsan,$(call tests_in,tests/stress) $(TSAN_ACTOR
 
 # The end-to-end tests that take the most processor time: long series of faults, large stores, browsers, and version 0.1.
 # `make test` leaves them out. The longest stand first, so that the halves of `make test-long` take a similar time.
-E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot crash groups_crash groups_limits \
+E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot groups_crash groups_limits \
     groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
     upgrade/test_rolling upgrade/test_tls_fallback upgrade/test_export e2e/test_flood)
-E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease)
+E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease repeats crash)
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade e2e)))
 # These need more than `all`: the released versions, or the programs with AddressSanitizer.
 E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -lE '^import (partitioned|conditions)' $(E2E_SCRIPTS) /dev/null)
@@ -151,6 +151,7 @@ test-long:
 	@$(MAKE) -j$(CORES) all asan-programs $(SIM)
 	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE_COMMAND) -j$(CORES) MODE=tsan thread-programs" \
 	    $(call script_items,$(call in_half,$(E2E_LONG))) \
+	    $(call script_items,tests/e2e/test_crash.py,HOLDFAST_LONG=1) \
 	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
 	    --built $(SIM_LONG_ITEMS) $(call unit_items,tsan,$(TSAN_NODE)) \
 	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(call in_half,$(MILLION_KEYS)),HOLDFAST_LONG=1)

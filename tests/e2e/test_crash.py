@@ -2,8 +2,10 @@
 """
 Puts and linearizable reads through all nodes of three while nodes are killed, frozen and restarted. Shown, from outside and
 only by what clients were told: everything in acknowledged.py, and that all nodes hold the same in the end, and after one
-more restart.
+more restart. With HOLDFAST_LONG=1 there are more blows.
 """
+import os
+
 import cluster as e2e
 from acknowledged import AcknowledgedTest, Load
 
@@ -26,6 +28,8 @@ class Crash(AcknowledgedTest):
         load.start()
         try:
             self.blows(load)
+            if os.environ.get("HOLDFAST_LONG"):
+                self.more_blows(load)
         finally:
             load.end()
         self.assertEqual(load.problems, [])
@@ -59,6 +63,12 @@ class Crash(AcknowledgedTest):
         leader.wait_healthy()
         self.progress(load, "thawed")
 
+        for node in self.cluster:
+            node.kill9()
+        self.restart(*self.cluster)
+        self.progress(load, "all three killed at once")
+
+    def more_blows(self, load):
         follower = self.cluster.followers()[0]
         follower.kill9()
         self.progress(load, f"follower {follower.name} killed")
@@ -74,11 +84,6 @@ class Crash(AcknowledgedTest):
         self.assertEqual(leader.terminate(), 0, "SIGTERM under load")
         self.progress(load, f"leader {leader.name} stopped by SIGTERM")
         self.restart(leader)
-
-        for node in self.cluster:
-            node.kill9()
-        self.restart(*self.cluster)
-        self.progress(load, "all three killed at once")
 
         two = [self.leader(), self.cluster.followers()[0]]
         for node in two:

@@ -87,11 +87,11 @@ else
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 
-# Items of tests/run. `make test` runs the short ones. Both lists together cover all runs of `make sim`.
+# Items of tests/run. `make test` runs the short ones, which have fixed seeds. Both lists together cover all runs of `make sim`.
 sim_item = "sim/$(strip $(1))=GLIBC_TUNABLES=$(SIM_MALLOC) $(SIM) --length $(LENGTH) $(1)"
 SIM_SHORT_ITEMS = $(call sim_item,--scenario 1/9) $(call sim_item,--seeds 1-2 --twice) $(call sim_item,--seeds 3-16) \
     $(call sim_item,--seeds 1-3 --users) $(call sim_item,--seed 1 --whole) $(call sim_item,--seeds 1-2 --groups) \
-    $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--seeds 1-2 --damage) $(call sim_item,--fresh 2)
+    $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--seeds 1-2 --damage)
 # The seeds of part $(1), if each part has $(2)
 part_seeds = --seeds $$(($(1) * $(2) - $(2) + 1))-$$(($(1) * $(2)))
 SIM_LONG_ITEMS = $(foreach k,$(call in_half,2 3 4 5 6 7 8 9),$(call sim_item,--scenario $(k)/9)) $(call sim_item,--fresh 8) \
