@@ -34,7 +34,8 @@ class Link:
     def __init__(self, node: e2e.Node) -> None:
         self.socket = socket.create_connection(("127.0.0.1", node.client_port))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.socket.sendall(PREFACE + h2_frame(SETTINGS, 0, 0) + h2_frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", WINDOW_MAX - FIRST_WINDOW)))
+        self.socket.sendall(PREFACE + h2_frame(SETTINGS, 0, 0) +
+                            h2_frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", WINDOW_MAX - FIRST_WINDOW)))
         self.open: dict[int, bytes] = {}  # keys by stream
         self.acknowledged: list[bytes] = []
         self.disowned: list[bytes] = []

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 Data directories that released versions wrote (make_data.py, data/) open with today's version: clients are
-answered the same at every revision. Every row of 0.1.0 is still there after a stop, and the backups and archives of later versions can be restored.
+answered the same at every revision. Every row of 0.1.0 is still there after a stop, and the backups and archives of later
+versions can be restored.
 """
 from __future__ import annotations
 
