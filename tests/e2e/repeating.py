@@ -14,6 +14,7 @@ import socket
 import struct
 import threading
 from collections.abc import Sequence
+from typing import Any
 
 import cluster as e2e
 import rpc
@@ -94,11 +95,13 @@ class Crowd:
         self.keys = (prefix + b"%d" % number for number in itertools.count())
         self.acknowledged: list[bytes] = []
         self.repeated = 0
-        e2e.wait_until(lambda: self.read() or all(link.greeted for link in self.links), "the node has greeted all connections")
+        e2e.wait_until(lambda: all(link.greeted for link in self.read()), "the node has greeted all connections")
 
-    def read(self, timeout_s: float = 0) -> None:
-        for link in select.select([link for link in self.links if not link.closed], [], [], timeout_s)[0]:
+    def read(self) -> list[Link]:
+        """Takes what has arrived, and returns all links."""
+        for link in select.select([link for link in self.links if not link.closed], [], [], 0)[0]:
             link.read()
+        return self.links
 
     def put_on_each(self) -> bool:
         """Whether any connection still takes calls."""
@@ -109,11 +112,7 @@ class Crowd:
         return bool(links)
 
     def end(self) -> None:
-        def settled() -> bool:
-            self.read()
-            return all(link.closed or not link.open for link in self.links)
-
-        e2e.wait_until(settled, "all calls of the crowd have ended")
+        e2e.wait_until(lambda: all(link.closed or not link.open for link in self.read()), "all calls of the crowd have ended")
         for link in self.links:
             link.socket.close()
             for key in link.disowned:
@@ -187,9 +186,10 @@ class Watcher(Client):
             except queue.Empty:
                 continue
             if response is None:
-                may_go_on = stream.error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.INTERNAL)
-                if not may_go_on or stream.error.details() == "etcdserver: no leader":
-                    self.gave_up.append(stream.error.details())
+                error: Any = stream.error
+                may_go_on = error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.INTERNAL)
+                if not may_go_on or error.details() == "etcdserver: no leader":
+                    self.gave_up.append(error.details())
                 return
             if response.canceled:
                 self.gave_up.append(response.cancel_reason)

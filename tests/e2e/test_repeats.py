@@ -93,7 +93,7 @@ class Repeats(unittest.TestCase):
             other = next(n for n in cluster if n is not node)
             crowd = repeating.Crowd(node, other, b"k/crowd%d/" % len(crowds), CONNECTIONS // 5)
             if how is None:
-                e2e.wait_until(lambda: crowd.read() or any(link.goes_away for link in crowd.links), "a connection is idle", every_s=0)
+                e2e.wait_until(lambda: any(link.goes_away for link in crowd.read()), "a connection is idle", every_s=0)
             else:
                 node.signal(how)
             while crowd.put_on_each():

@@ -40,7 +40,7 @@ $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 	$(Q)$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
 
 # The libraries add the client actor, for ports.c. SQLite is faster as a static library.
-$(SIM): $(SIM_O) $(OUT)/tests/lib/http2_client.o $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libapi.a $(OUT)/libnet.a
+$(SIM): $(SIM_O) $(OUT)/tests/lib/http2_client.o $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libapi.a $(OUT)/libnet.a $(OUT)/libstore.a
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(patsubst -lsqlite3,-l:libsqlite3.a -lm,$(PKG_LIBS))
 
 # Tables of variables cost a fifth of the compiler's time. For gdb use MODE=debug.

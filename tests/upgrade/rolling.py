@@ -6,6 +6,7 @@ import json
 import pathlib
 import sys
 from collections.abc import Callable
+from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
@@ -30,7 +31,7 @@ class Rolling(AcknowledgedTest):
             node.write_config()
         self.cluster.start()
 
-    def status(self, node: e2e.Node | None = None) -> dict[str, object]:
+    def status(self, node: e2e.Node | None = None) -> dict[str, Any]:
         """`holdfastctl cluster status`, by the word of the leader if it is told by a node of the new version."""
         code, out, err = e2e.run([e2e.HOLDFASTCTL, "--endpoints", node.client_address if node else self.cluster.endpoints,
                                   "-o", "json", "cluster", "status"])
