@@ -7,7 +7,7 @@
 #include "cluster_manage.h"
 
 #include "cli/connection/credentials.h"
-#include "cluster_plan.h"
+#include "api/plan/cluster_plan.h"
 #include "feature.h"
 #include "text.h"
 

@@ -11,7 +11,7 @@
 
 #include "backup_status.h"
 #include "cli/connection/ask.h"
-#include "cluster_plan.h"
+#include "api/plan/cluster_plan.h"
 #include "cli/output/listing.h"
 #include "partition_commands.h"
 

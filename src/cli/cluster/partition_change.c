@@ -4,7 +4,7 @@
  * request by itself, so a command only waits and prints the progress. `apply` sends one request after the other.
  */
 #include "partition_commands.h"
-#include "partition_plan.h"
+#include "api/plan/partition_plan.h"
 
 #include "feature.h"
 

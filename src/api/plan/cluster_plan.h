@@ -8,8 +8,8 @@
  * cluster that has replaced a failed voter still matches the file. Each step is followed by a new plan, so an apply that
  * was stopped continues at the same place.
  */
-#ifndef HOLDFAST_CLI_CLUSTER_PLAN_H
-#define HOLDFAST_CLI_CLUSTER_PLAN_H
+#ifndef HOLDFAST_API_CLUSTER_PLAN_H
+#define HOLDFAST_API_CLUSTER_PLAN_H
 
 #include "config.h"
 #include "holdfast.pb-c.h"

@@ -2,7 +2,7 @@
 /* The plan of `partition plan` lists what changes between two maps, and moves only the keys whose group changes. */
 #include "suite.h"
 
-#include "cli/cluster/partition_plan.h"
+#include "api/plan/partition_plan.h"
 
 #define PARTS_MAX 6
 

@@ -6,7 +6,7 @@
  */
 #include "suite.h"
 
-#include "cli/cluster/cluster_plan.h"
+#include "api/plan/cluster_plan.h"
 
 #include <stdio.h>
 #include <string.h>

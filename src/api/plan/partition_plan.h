@@ -7,8 +7,8 @@
  * becomes the group of a declared partition that names neither voters nor nodes nor replicas. Without such a partition it gives
  * all its keys away.
  */
-#ifndef HOLDFAST_CLI_PARTITION_PLAN_H
-#define HOLDFAST_CLI_PARTITION_PLAN_H
+#ifndef HOLDFAST_API_PARTITION_PLAN_H
+#define HOLDFAST_API_PARTITION_PLAN_H
 
 #include "partition_request.h"
 
