@@ -150,6 +150,8 @@
       holdfast__v1__examine_request, holdfast__v1__examine_response)                                                   \
     X(DIAGNOSE, "/holdfast.v1.Cluster/Diagnose", UNARY, RULE_USER, "cluster/diagnose", client_diagnose_ops,            \
       holdfast__v1__diagnose_request, holdfast__v1__diagnose_response)                                                 \
+    X(PLAN, "/holdfast.v1.Cluster/Plan", UNARY, RULE_USER, "cluster/plan", client_plan_ops,                            \
+      holdfast__v1__plan_request, holdfast__v1__plan_response)                                                         \
     X(ASK_MEMBER, "/holdfast.v1.Cluster/AskMember", UNARY, RULE_USER, "cluster/member/ask", client_ask_member_ops,     \
       holdfast__v1__member_request, holdfast__v1__member_response)                                                     \
     X(TELL_MEMBER, "/holdfast.v1.Cluster/TellMember", UNARY, RULE_LEADER, "cluster/member/tell",                       \

@@ -584,17 +584,26 @@ out:
     return error;
 }
 
-/* Call config_init before, and config_destroy afterwards. */
-static enum err parse(struct view text, config_t *file, const struct config_problem *at)
+static enum err parse_once(struct view text, bool hides_texts, config_t *file, const struct config_problem *at)
 {
     struct buffer prepared = {0};
-    enum err error = config_text_prepare(text, &prepared, at);
+    enum err error = config_text_prepare(text, hides_texts, &prepared, at);
     if (error == OK && config_read_string(file, (const char *)prepared.data) != CONFIG_TRUE) {
         error = config_refuse(at, (unsigned)config_error_line(file), "%s; expected key = value; { group } or ( list )",
                               config_error_text(file));
     }
     buffer_free(&prepared);
     return error;
+}
+
+/* Call config_init before, and config_destroy afterwards. config_text.c says why there are two passes. */
+static enum err parse(struct view text, config_t *file, const struct config_problem *at)
+{
+    config_t trial;
+    config_init(&trial);
+    enum err error = parse_once(text, true, &trial, at);
+    config_destroy(&trial);
+    return error == OK ? parse_once(text, false, file, at) : error;
 }
 
 static enum err load_text(struct view text, bool declared, struct config *out, const struct config_problem *at)

@@ -84,12 +84,14 @@ const char *config_level_word(uint64_t level);
  * Changes a file's text so that libconfig 1.5 reads it correctly. That version silently wraps integers beyond 32 bits
  * unless they end in L, and ends the process when an @include names a directory.
  *
- * text     borrowed; the file's bytes
- * out      the same lines with an L after each integer; terminated by a zero
+ * text         borrowed; the file's bytes
+ * hides_texts  write a number in place of each text, to check only the syntax
+ * out          the same lines with an L after each integer; terminated by a zero
  *
  * ERR_CONFIG: an integer beyond 64 bits, an @include, a zero byte, an unterminated text or comment.
  */
-MUST_USE enum err config_text_prepare(struct view text, struct buffer *out, const struct config_problem *at);
+MUST_USE enum err config_text_prepare(struct view text, bool hides_texts, struct buffer *out,
+                                      const struct config_problem *at);
 
 /* Lines for messages about relations between keys. */
 struct config_lines {

@@ -3,12 +3,14 @@
  * config_text.c: one pass over a configuration file before libconfig reads it. In: the text as the operator wrote it.
  * Out: the same text, line by line, in a form that libconfig 1.5 cannot misread.
  *
- * libconfig 1.5 has three problems:
+ * libconfig 1.5 has four problems:
  *  - Integers are 32 bits wide unless they end in L. `x = 5000000000;` silently becomes 705032704. So every integer
  *    gets an L here.
  *  - An @include of an unreadable file ends the process from inside the scanner. One file is enough for a
  *    configuration, so @include is refused.
  *  - A comma after the last element of a list is an error. So that comma is left out.
+ *  - A syntax error at a text leaks the memory of that text, and a node parses what any user sends to Plan. So the syntax is first
+ *    checked in a copy that has a number in place of each text.
  *
  * The bound of a partition must be the key that the operator sees in the file. So it must be UTF-8, with known escapes only.
  *
@@ -29,6 +31,8 @@ struct scan {
     unsigned line;
     size_t comma;  /* after the last one in `out`, if only blanks and comments followed; 0: none */
     bool in_bound; /* the last word was `from` or `to` */
+    bool hides_texts;
+    bool after_text; /* the last token was a text */
     struct buffer *out;
     const struct config_problem *problem;
 };
@@ -178,6 +182,17 @@ static enum err copy_number(struct scan *s)
     return OK;
 }
 
+/* Replaces the text that was copied from `start` on. Texts in a row are one value, and the lines stay. */
+static void hide_text(struct scan *s, size_t start, unsigned first_line, bool continues)
+{
+    const char *number = continues ? " " : " 0L ";
+    s->out->size = start;
+    buffer_append(s->out, number, strlen(number));
+    for (unsigned line = first_line; line < s->line; line++) {
+        buffer_u8(s->out, '\n');
+    }
+}
+
 /* Copies anything but a blank, a comment or a comma. */
 static enum err copy_token(struct scan *s, char byte)
 {
@@ -185,8 +200,16 @@ static enum err copy_token(struct scan *s, char byte)
         s->out->data[s->comma - 1] = ' ';
     }
     s->comma = 0;
+    bool after_text = s->after_text;
+    s->after_text = byte == '"';
     if (byte == '"') {
-        return copy_text(s);
+        size_t start = s->out->size;
+        unsigned line = s->line;
+        enum err error = copy_text(s);
+        if (s->hides_texts) {
+            hide_text(s, start, line, after_text);
+        }
+        return error;
     }
     if (byte == '@') {
         return config_refuse(s->problem, s->line, "@include is not supported; expected one whole file");
@@ -207,13 +230,13 @@ static enum err copy_token(struct scan *s, char byte)
     return OK;
 }
 
-enum err config_text_prepare(struct view text, struct buffer *out, const struct config_problem *at)
+enum err config_text_prepare(struct view text, bool hides_texts, struct buffer *out, const struct config_problem *at)
 {
     const char *encoding = text_begin(&text);
     if (encoding != NULL) {
         return config_refuse(at, 1, "%s", encoding);
     }
-    struct scan s = {.text = (const char *)text.data, .size = text.size, .line = 1};
+    struct scan s = {.text = (const char *)text.data, .size = text.size, .line = 1, .hides_texts = hides_texts};
     s.out = out;
     s.problem = at;
     enum err error = OK;
@@ -230,6 +253,7 @@ enum err config_text_prepare(struct view text, struct buffer *out, const struct 
         } else if (byte == ',') {
             copy(&s, 1);
             s.comma = out->size;
+            s.after_text = false;
         } else {
             error = copy_token(&s, byte);
         }

@@ -124,6 +124,19 @@ class Calls(conditions.Examined):
             member["facts"]["uncompared_s"] = 9000
         self.assertRegex(self.diagnose(leader, one, two)["damage_not_checked"], "n1 .* for 2 hours. This also concerns n2 and n3.$")
 
+    def test_plan_says_what_is_wrong_with_its_input(self):
+        (node,) = self.prepare(e2e.Cluster(1)).start()
+        present = web.post(node.client_address, "/v3/cluster", {}).json
+        for text, words in [('a "b";', "configuration:1: syntax error"), ('\n@include "/etc/passwd"', ":2: @include is not supported"),
+                            ('cluster = "other"; members = ("a");', 'declares cluster "other", this is "test"'),
+                            ('partitions = ({name = "a"; nodes = ("n9");});', 'node "n9" of partition "a" is unknown'),
+                            ("a = " + "(" * 100000, "configuration:1:"), ("a = 1;" * 5000, "too large"), (b"\xff\0", "configuration:1:"),
+                            (b'"\xff" = 1', "syntax error"), (b'cluster = "\xff";', "configuration:1:")]:
+            answer = web.post(node.client_address, "/v3/cluster/plan", {"text": web.b64(text), "cluster": present})
+            self.assertEqual(answer.status, 400, answer)
+            self.assertIn(words, answer.json["message"])
+        self.assertIn("expected an answer of GetCluster", web.post(node.client_address, "/v3/cluster/plan", {}).text)
+
     def test_diagnose_takes_any_input(self):
         (node,) = self.prepare(e2e.Cluster(1)).start()
         for members in ([], [{}], [{"facts": {}}], [{"facts": {"header": {}, "cluster": {}}}]):

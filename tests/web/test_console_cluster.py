@@ -114,7 +114,7 @@ class Changes(ConsoleTest):
         b.press("Plan")
         b.wait_text("Nothing to do")
         plan('cluster = "test";\nmembers = ( { name "n1" } );')
-        b.wait_text('Line 2: expected =, found "n1"')
+        b.wait_text("configuration:2: syntax error")
         b.press("Pause autopilot")
         self.check_looks("question")
         b.press("Cancel")
@@ -149,6 +149,26 @@ class Changes(ConsoleTest):
         # A node refuses the page before it has joined, and after the page's node has left. The browser logs each refusal.
         b.get("about:blank")
         self.assertEqual([error for error in b.errors() if "blocked by CORS policy" not in error], [])
+
+    def test_a_plan_has_the_partitions(self):
+        b = self.browser
+        cluster = self.new_cluster(1).start()
+        self.put("z", "kept")
+        cluster["n1"].write_config(extra='partitions = ({name = "a"; to = "m";}, {name = "m"; from = "m"; to = "t";}, '
+                                         '{name = "t"; from = "t";}); membership = { heal_after_s = 7; };')
+        out = secured.must(e2e.HOLDFASTCTL, "-e", cluster.endpoints, "cluster", "plan", "-f", cluster["n1"].config_path)
+        self.load()
+        b.press("Members")
+        text = pathlib.Path(cluster["n1"].config_path).read_text()
+        b.execute_script("arguments[0].value = arguments[1]; arguments[0].oninput()", b.named("Declared cluster"), text)
+        b.press("Plan")
+        self.wait_lines("#plan li", [line.split(" ", 1)[1] for line in out.splitlines()])
+        self.confirm("Apply", "Apply")
+        self.wait_lines("#plan .badge", ["done"] * len(out.splitlines()))
+        self.assertEqual([part["name"] for part in self.call("cluster/partitions")["partitions"]], ["a", "m", "t"])
+        self.assertEqual(self.stored("z"), b"kept")
+        b.press("Plan")
+        b.wait_text("Nothing to do")
 
     def test_a_partition_that_is_down_has_a_banner(self):
         cluster = self.new_cluster(3, extra='partitions = ({name = "a"; to = "m";}, {name = "m"; from = "m"; nodes = ("n3");});').start()

@@ -203,3 +203,62 @@ void cluster_plan_make(const struct config *declared, const Holdfast__V1__GetClu
         add(out, STEP_RESUME, 0, "", "", "let the autopilot go on");
     }
 }
+
+bool cluster_plan_follows_partitions(const struct cluster_step *step)
+{
+    return step->kind == STEP_REPLACE || step->kind == STEP_REMOVE || step->kind == STEP_RESUME;
+}
+
+static Holdfast__V1__SetWishRequest wish_of(const struct config *declared, enum cluster_step_kind kind)
+{
+    Holdfast__V1__SetWishRequest wish = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
+    wish.set_heal_after_s = kind == STEP_POLICY;
+    wish.heal_after_s = wish.set_heal_after_s ? declared->heal_after_s : 0;
+    wish.set_voters = kind == STEP_POLICY && declared->voters != CONFIG_VOTERS_LISTED;
+    wish.voters = wish.set_voters ? cluster_plan_voters_declared(declared) : 0;
+    wish.set_remove_after_s = kind == STEP_REMOVAL;
+    wish.remove_after_s = wish.set_remove_after_s ? declared->remove_after_s : 0;
+    wish.set_paused = kind == STEP_RESUME;
+    return wish;
+}
+
+void cluster_plan_call(const struct config *declared, const struct cluster_step *step, struct cluster_step_call *out)
+{
+    ASSERT(step->kind != STEP_JOIN);
+    (void)snprintf(out->url, sizeof(out->url), "http://%s", step->peer);
+    out->urls[0] = out->url;
+    switch (step->kind) {
+    case STEP_DECLARE:
+        out->method = METHOD_MEMBER_ADD;
+        etcdserverpb__member_add_request__init(&out->request.add);
+        out->request.add.n_peerurls = 1;
+        out->request.add.peerurls = out->urls;
+        out->request.add.islearner = true;
+        break;
+    case STEP_UPDATE:
+        out->method = METHOD_MEMBER_UPDATE;
+        etcdserverpb__member_update_request__init(&out->request.update);
+        out->request.update.id = step->id;
+        out->request.update.n_peerurls = 1;
+        out->request.update.peerurls = out->urls;
+        break;
+    case STEP_REPLACE:
+        out->method = METHOD_REPLACE;
+        holdfast__v1__replace_request__init(&out->request.replace);
+        out->request.replace.id = step->id;
+        break;
+    case STEP_REMOVE:
+        out->method = METHOD_MEMBER_REMOVE;
+        etcdserverpb__member_remove_request__init(&out->request.remove);
+        out->request.remove.id = step->id;
+        break;
+    case STEP_POLICY:
+    case STEP_REMOVAL:
+    case STEP_RESUME:
+        out->method = METHOD_SET_WISH;
+        out->request.wish = wish_of(declared, step->kind);
+        break;
+    case STEP_JOIN:
+        break;
+    }
+}

@@ -11,6 +11,7 @@
 #ifndef HOLDFAST_API_CLUSTER_PLAN_H
 #define HOLDFAST_API_CLUSTER_PLAN_H
 
+#include "api/method.h"
 #include "config.h"
 #include "holdfast.pb-c.h"
 
@@ -41,8 +42,27 @@ struct cluster_plan {
     struct cluster_step steps[PLAN_STEPS_MAX];
 };
 
+/* The call that carries out a step. Its request points into the struct, so do not copy that. */
+struct cluster_step_call {
+    enum method_kind method;
+    union {
+        ProtobufCMessage base;
+        Etcdserverpb__MemberAddRequest add;
+        Etcdserverpb__MemberUpdateRequest update;
+        Etcdserverpb__MemberRemoveRequest remove;
+        Holdfast__V1__ReplaceRequest replace;
+        Holdfast__V1__SetWishRequest wish;
+    } request;
+    char url[sizeof("http://") + MEMBER_ADDRESS_MAX], *urls[1];
+};
+
 void cluster_plan_make(const struct config *declared, const Holdfast__V1__GetClusterResponse *actual,
                        struct cluster_plan *out);
+/* The partitions change when the new members have joined, and before old ones go, because a partition may move between them. So their
+ * steps come before the first step for which this is true. */
+bool cluster_plan_follows_partitions(const struct cluster_step *step);
+/* Not for STEP_JOIN, which only waits. */
+void cluster_plan_call(const struct config *declared, const struct cluster_step *step, struct cluster_step_call *out);
 /* The number of voters, including those of a change that is in progress. */
 size_t cluster_plan_voters(const Holdfast__V1__GetClusterResponse *actual);
 /* The member with this name. NULL if there is none or its node has not joined yet. */

@@ -150,6 +150,15 @@ void partition_plan_keep_splits(const struct partition_map *declared, const stru
     }
 }
 
+void partition_plan_wanted(const struct config *declared, const struct partition_map *actual, struct partition_map *out)
+{
+    if (declared->kv.split_bytes != 0) {
+        partition_plan_keep_splits(declared->partitions, actual, out);
+    } else {
+        partition_map_copy(declared->partitions, out);
+    }
+}
+
 bool partition_plan_next(const struct partition_map *declared, const struct partition_map *actual,
                          struct partition_request *out)
 {
@@ -219,6 +228,15 @@ const char *partition_plan_step_text(const struct partition_request *r, const st
     return out;
 }
 
+enum err partition_plan_take(const struct partition_request *step, struct partition_map *actual, char *problem)
+{
+    enum err error = partition_request_apply(step, actual, problem);
+    while (actual->transfer.phase != TRANSFER_NONE) {
+        partition_map_advance(actual);
+    }
+    return error;
+}
+
 enum err partition_plan_make(const struct partition_map *declared, struct partition_map *actual, struct buffer *lines,
                              char *problem)
 {
@@ -228,10 +246,7 @@ enum err partition_plan_make(const struct partition_map *declared, struct partit
         char text[PARTITION_STEP_TEXT_MAX], line[PARTITION_STEP_TEXT_MAX + 16];
         (void)snprintf(line, sizeof(line), "%u. %s\n", number, partition_plan_step_text(&step, actual, text));
         buffer_append(lines, line, strlen(line));
-        error = partition_request_apply(&step, actual, problem);
-        while (actual->transfer.phase != TRANSFER_NONE) {
-            partition_map_advance(actual);
-        }
+        error = partition_plan_take(&step, actual, problem);
     }
     return error;
 }

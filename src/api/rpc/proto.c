@@ -106,3 +106,9 @@ bool proto_packed_next(struct proto_reader *elements, uint64_t *out)
 {
     return !elements->failed && elements->at < elements->end && take_varint(elements, out);
 }
+
+void proto_append(struct buffer *out, unsigned field, struct view content)
+{
+    uint8_t *at = proto_embedded_put(buffer_extend(out, proto_embedded_size(content.size)), field, content.size);
+    (void)view_put(&at, content);
+}

@@ -77,6 +77,9 @@ static inline uint8_t *proto_bytes_put(uint8_t *out, unsigned field, struct view
     return out + value.size;
 }
 
+/* Appends a text, bytes or an embedded message, also an empty one. */
+void proto_append(struct buffer *out, unsigned field, struct view content);
+
 /* ---- reading -------------------------------------------------------------------------------------- */
 
 struct proto_reader {

@@ -50,19 +50,12 @@ static void append_member_id(uint64_t member_id, struct buffer *out)
     (void)proto_uint_put(buffer_extend(out, proto_uint_size(member_id)), FIELD_MEMBER_ID, member_id);
 }
 
-/* The field is written even if it is empty, because its number says which method is meant. */
-static void append_field(uint32_t field, struct view content, struct buffer *out)
-{
-    uint8_t *at = proto_embedded_put(buffer_extend(out, proto_embedded_size(content.size)), field, content.size);
-    (void)view_put(&at, content);
-}
-
 void rpc_forward_request_encode(const struct member_question *question, struct buffer *out)
 {
     const struct carried *row = row_of_method(question->method);
     ASSERT(row != NULL);
     append_member_id(question->member_id, out);
-    append_field(row->field, question->request, out);
+    proto_append(out, row->field, question->request);
 }
 
 enum err rpc_forward_request_decode(enum method_kind carrier, struct view in, struct member_question *out)
@@ -92,7 +85,7 @@ void rpc_forward_response_encode(enum method_kind method, struct view response, 
 {
     const struct carried *row = row_of_method(method);
     ASSERT(row != NULL);
-    append_field(row->field, response, out);
+    proto_append(out, row->field, response);
 }
 
 enum err rpc_forward_response_decode(enum method_kind method, struct view in, struct view *response)
@@ -114,8 +107,8 @@ void rpc_forward_status_encode(uint64_t member_id, struct view status, const cha
 {
     append_member_id(member_id, out);
     if (error[0] != '\0') {
-        append_field(FIELD_ERROR, view_of_text(error), out);
+        proto_append(out, FIELD_ERROR, view_of_text(error));
     } else {
-        append_field(FIELD_STATUS, status, out);
+        proto_append(out, FIELD_STATUS, status);
     }
 }

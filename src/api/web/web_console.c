@@ -155,6 +155,7 @@ bool web_console_only_reads(const char *method, struct view path)
         "cluster/sizes",
         "cluster/examine",
         "cluster/diagnose",
+        "cluster/plan",
         "cluster/member/ask",
         "cluster/member/watch",
         "cluster/check", /* it can also start a scan, which a node does by itself, too */

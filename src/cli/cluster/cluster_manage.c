@@ -460,12 +460,6 @@ static enum cli_exit make_plan(struct cli_session *session, const struct config 
     return code;
 }
 
-/* The partitions change when the new members have joined, and before old ones go, because a partition may move between them. */
-static bool follows_partitions(const struct cluster_step *step)
-{
-    return step->kind == STEP_REPLACE || step->kind == STEP_REMOVE || step->kind == STEP_RESUME;
-}
-
 /* Makes the plan for the whole file, and prints it. *partitions: it has steps for them. */
 static enum cli_exit print_plan(struct cli_session *session, const struct config *declared, struct cluster_plan *plan,
                                 bool *partitions)
@@ -478,7 +472,7 @@ static enum cli_exit print_plan(struct cli_session *session, const struct config
     }
     *partitions = lines.size > 0;
     buffer_u8(&lines, 0);
-    for (; code == CLI_OK && at < plan->count && !follows_partitions(&plan->steps[at]); at++) {
+    for (; code == CLI_OK && at < plan->count && !cluster_plan_follows_partitions(&plan->steps[at]); at++) {
         printf("%zu. %s\n", ++number, plan->steps[at].text);
     }
     for (const char *line = (const char *)lines.data; code == CLI_OK && *line != '\0';
@@ -518,51 +512,15 @@ static enum cli_exit wait_joined(struct cli_session *session, const struct clust
 static enum cli_exit take_step(struct cli_session *session, const struct config *declared,
                                const struct cluster_step *step)
 {
-    char url[MEMBER_ADDRESS_MAX + 8];
-    char *urls[] = {url};
-    (void)snprintf(url, sizeof(url), "http://%s", step->peer);
-    switch (step->kind) {
-    case STEP_DECLARE: {
-        Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
-        request.n_peerurls = 1;
-        request.peerurls = urls;
-        request.islearner = true;
-        return cli_call(session, METHOD_MEMBER_ADD, &request.base, CLI_WRITE, NULL);
-    }
-    case STEP_JOIN:
+    if (step->kind == STEP_JOIN) {
         return wait_joined(session, step);
-    case STEP_UPDATE: {
-        Etcdserverpb__MemberUpdateRequest request = ETCDSERVERPB__MEMBER_UPDATE_REQUEST__INIT;
-        request.id = step->id;
-        request.n_peerurls = 1;
-        request.peerurls = urls;
-        return cli_call(session, METHOD_MEMBER_UPDATE, &request.base, CLI_WRITE, NULL);
     }
-    case STEP_REPLACE: {
-        Holdfast__V1__ReplaceRequest request;
-        holdfast__v1__replace_request__init(&request);
-        request.id = step->id;
-        return cli_call(session, METHOD_REPLACE, &request.base, CLI_WRITE, NULL);
+    if (step->kind == STEP_REMOVAL) {
+        return set_remove_after(session, declared->remove_after_s); /* it notices a node that is too old for the step */
     }
-    case STEP_REMOVE: {
-        Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
-        request.id = step->id;
-        return cli_call(session, METHOD_MEMBER_REMOVE, &request.base, CLI_WRITE, NULL);
-    }
-    case STEP_POLICY: {
-        Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
-        policy.set_heal_after_s = true;
-        policy.heal_after_s = declared->heal_after_s;
-        policy.set_voters = declared->voters != CONFIG_VOTERS_LISTED;
-        policy.voters = policy.set_voters ? cluster_plan_voters_declared(declared) : 0;
-        return cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, NULL);
-    }
-    case STEP_REMOVAL:
-        return set_remove_after(session, declared->remove_after_s);
-    case STEP_RESUME:
-        return set_paused(session, false);
-    }
-    return CLI_FAILED;
+    struct cluster_step_call call;
+    cluster_plan_call(declared, step, &call);
+    return cli_call(session, call.method, &call.request.base, CLI_WRITE, NULL);
 }
 
 /* Before a member with automatic replicas is removed, the autopilot runs until others have them. */
@@ -643,7 +601,7 @@ static enum cli_exit apply(struct cli_session *session, const struct config *dec
         if (code != CLI_OK || plan->count == 0) {
             break;
         }
-        if (partitions && follows_partitions(&plan->steps[0])) {
+        if (partitions && cluster_plan_follows_partitions(&plan->steps[0])) {
             partitions = false;
             code = change_partitions(session, declared);
             continue;

@@ -329,20 +329,10 @@ static enum cli_exit check_nodes(const struct cli_arguments *arguments, const st
     return code;
 }
 
-/* The map that the file asks for. With automatic splits it does not ask to undo them. */
-static void wanted_map(const struct change *c, const struct config *declared, struct partition_map *out)
-{
-    if (declared->kv.split_bytes != 0) {
-        partition_plan_keep_splits(declared->partitions, &c->map, out);
-    } else {
-        partition_map_copy(declared->partitions, out);
-    }
-}
-
 static bool next_step(const struct change *c, const struct config *declared, struct partition_request *step)
 {
     struct partition_map wanted;
-    wanted_map(c, declared, &wanted);
+    partition_plan_wanted(declared, &c->map, &wanted);
     bool found = partition_plan_next(&wanted, &c->map, step);
     partition_map_free(&wanted);
     return found;
@@ -355,7 +345,7 @@ static enum cli_exit check_plan(const struct change *c, const struct config *dec
     char problem[PARTITION_PROBLEM_MAX];
     enum cli_exit code = declared->member_count == 0 ? check_nodes(c->session.arguments, declared->partitions) : CLI_OK;
     partition_map_copy(&c->map, &copy);
-    wanted_map(c, declared, &wanted);
+    partition_plan_wanted(declared, &c->map, &wanted);
     if (code == CLI_OK && partition_plan_make(&wanted, &copy, lines, problem) != OK) {
         fprintf(stderr, "holdfastctl: a step of the plan is not possible: %s\n", problem);
         code = CLI_FAILED;

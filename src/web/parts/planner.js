@@ -26,12 +26,13 @@ let failure = "";
 const isApplying = () => Boolean(plan?.run && !plan.run.signal.aborted);
 const stopApplying = () => plan?.run?.abort();
 
-function planAgain() {
+/** @param {() => void} draw */
+async function planAgain(draw) {
     const given = input("declaration").value;
-    try {
-        [plan, failure] = [cluster && {text: given, steps: makePlan(given, cluster), done: 0}, ""];
-    } catch (error) {
-        [plan, failure] = [undefined, message(error)];
+    const outcome = await makePlan(given).catch(message);
+    if (given === (text ?? given) && !isApplying()) { // the user may have gone on meanwhile
+        [plan, failure] = typeof outcome === "string" ? [undefined, outcome] : [{text: given, steps: outcome, done: 0}, ""];
+        draw();
     }
 }
 
@@ -67,7 +68,7 @@ async function apply(chosen, draw) {
 function askToApply(chosen, draw) {
     const list = h("ol.steps", {}, chosen.steps.map(step => h("li", {}, step.text)));
     confirmAction({title: `Apply ${count(chosen.steps.length, "step")}?`, text: list, verb: "Apply", danger: true}, async () => {
-        if (JSON.stringify(cluster && makePlan(chosen.text, cluster)) !== JSON.stringify(chosen.steps)) {
+        if (JSON.stringify(await makePlan(chosen.text)) !== JSON.stringify(chosen.steps)) {
             throw new Error("The cluster has changed since this plan was made. Plan again.");
         }
         apply(chosen, draw);
@@ -82,19 +83,16 @@ export function plannerCard(draw) {
         [text, plan, failure] = [input("declaration").value, undefined, ""];
         draw();
     };
-    const planned = () => {
-        planAgain();
-        draw();
-    };
     return card("plan", "Plan and apply", null,
-        h("p.quiet", {}, "Change the members below, or paste a node's configuration. The plan shows the steps before anything happens."),
+        h("p.quiet", {}, "Change the members below, or paste a configuration, also with partitions. ",
+            "The plan shows the steps before anything happens."),
         field("Declared cluster", "textarea.mono", {id: "declaration", rows: 9, wrap: "off", readonly: isApplying(), oninput: edited},
             text ?? (cluster && declaration(cluster))),
         problem(failure),
         h("div", {role: "status"}, shown && (shown.steps.length === 0 ? "Nothing to do: the cluster is as declared." :
             h("ol.steps", {}, shown.steps.map((step, i) => h("li", {}, step.text, " ",
                 i < shown.done ? badge("done", "good") : i === shown.done && isApplying() && badge("under way", "accent")))))),
-        row(isApplying() ? button("Stop", stopApplying) : button("Plan", planned),
+        row(isApplying() ? button("Stop", stopApplying) : button("Plan", () => planAgain(draw)),
             shown && !shown.run && shown.steps.length > 0 && mayManage() &&
                 button("Apply", () => askToApply(shown, draw), {kind: "primary"})));
 }

@@ -5,7 +5,6 @@ import {write} from "../data/api.js";
 import {cluster, members as allMembers, nameOf, onStatus, votes} from "../data/cluster.js";
 import {loader} from "../data/loader.js";
 import {tell} from "../data/nodes.js";
-import {removal} from "../data/plan.js";
 import {isRoot, mayManage} from "../data/session.js";
 import {h, input} from "../lib/dom.js";
 import {count, hexId} from "../lib/format.js";
@@ -48,8 +47,10 @@ function drain({id, name, draining}) {
 /** @param {Member} member */
 function remove(member) {
     const text = `${votes(member) ? "A standby gets its vote if there is one. " : ""}The node returns only with an empty data directory.`;
+    const send = () => member.role === "ROLE_STANDBY" || member.role === "ROLE_DECLARED" ?
+        write("cluster/member/remove", {ID: member.id}) : write("cluster/replace", {id: member.id});
     confirmAction({title: `Remove ${nameOf(member)}?`, text, verb: "Remove", danger: true},
-        () => write(...removal(member).call).then(() => `Removed ${nameOf(member)}.`));
+        () => send().then(() => `Removed ${nameOf(member)}.`));
 }
 
 function scale() {
