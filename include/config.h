@@ -121,7 +121,7 @@ struct config {
     uint32_t finish_upgrade_after_s;
     char admit[CONFIG_ADMIT_MAX + 1]; /* "any" or "declared" ... */
     bool admit_declared;              /* ... parsed: only members that are listed or were added may join */
-    bool remove_after_given;          /* no key: the file of config_load_declared has remove_after_s */
+    bool remove_after_given;          /* no key: the file has remove_after_s */
 
     struct config_tls client_tls, peer_tls;
 
@@ -205,6 +205,11 @@ struct config {
 
     /* No key: the keys whose values at the last reload were not taken, with commas between them. */
     char restart_keys[2 * (CONFIG_WORDS_MAX + 1)];
+    /*
+     * No key: the file at the last reload that found other values for keys that the cluster stores. NULL: there was no such reload.
+     * Like the map, it is shared and never changes. Its own `reloaded` is the one before, which an actor may still use.
+     */
+    const struct config *reloaded;
 };
 
 /*
@@ -247,10 +252,19 @@ MUST_USE enum err config_load_client(const char *path, struct config_client *out
  */
 MUST_USE enum err config_reload(const char *path, const struct config *running, const struct config *file,
                                 struct config *out, struct problem *problem);
+/* The configuration that says what the node's file has for the keys that the cluster stores. */
+static inline const struct config *config_declared(const struct config *c)
+{
+    return c->reloaded != NULL ? c->reloaded : c;
+}
+
+#define CONFIG_STORED_KEYS_SIZE 128
+/* Names the keys that the cluster stores, and that differ between two files of a node, with commas between them. False: none does. */
+bool config_stored_changes(const struct config *before, const struct config *after, char out[CONFIG_STORED_KEYS_SIZE]);
 /* Logs each key that a reload has changed. Returns their number. */
 size_t config_log_changes(const struct config *before, const struct config *after);
 
-/* Frees what a loaded configuration owns. No copy of it may be used afterwards. */
+/* Frees what a loaded configuration owns, but not `reloaded`. No copy of it may be used afterwards. */
 void config_free(struct config *c);
 
 /* Prints the effective configuration in the file's own syntax, every key with its value. config_load reads the same

@@ -494,6 +494,10 @@ static enum exit_code ask_to_reload(pid_t pid)
         [RELOAD_NEEDS_RESTART] =
             "the configuration is reloaded, but some keys need a restart; the log and holdfastctl config show name them",
         [RELOAD_REFUSED] = "the configuration is refused, and no key has changed; the log says why",
+        [RELOAD_NEEDS_APPLY] = "the configuration is reloaded, but the cluster stores some of the changed keys; "
+                               "holdfastctl cluster apply changes them, and the log names them",
+        [RELOAD_NEEDS_BOTH] = "the configuration is reloaded, but some keys need a restart, and others need "
+                              "holdfastctl cluster apply; the log names them",
     };
     sigset_t answers;
     sigemptyset(&answers);

@@ -540,7 +540,7 @@ static enum err read_root(const config_setting_t *root, bool for_node, struct co
             return error;
         }
     }
-    c->remove_after_given = !for_node && key_lines[key_find("membership", "remove_after_s") - config_keys] != 0;
+    c->remove_after_given = key_lines[key_find("membership", "remove_after_s") - config_keys] != 0;
     error = config_check(c, &lines, at);
     if (error == OK && for_node) {
         error = config_node_complete(c, &lines, at);

@@ -25,8 +25,9 @@ enum config_type {
     CONFIG_NODES,  /* a list of names; may be missing or empty */
 };
 
-/* A node takes a new value of a key at a restart, or also at a reload. The backup service takes its keys at its own start. */
-enum config_change { CONFIG_RESTART, CONFIG_RELOAD, CONFIG_SERVICE };
+/* A node takes a new value of a key at a restart, or also at a reload. The backup service takes its keys at its own start.
+ * The cluster stores the values of the others. */
+enum config_change { CONFIG_RESTART, CONFIG_RELOAD, CONFIG_SERVICE, CONFIG_CLUSTER };
 
 struct config_key {
     const char *group;

@@ -16,12 +16,74 @@ static bool differs(const struct config_key *key, const struct config *a, const 
     return !same;
 }
 
-static void note_restart(struct config *c, const struct config_key *key)
+/* Adds the key to a list with commas. */
+static void note_key(char *list, size_t size, const struct config_key *key)
 {
     char name[CONFIG_KEY_NAME_SIZE];
-    size_t used = strlen(c->restart_keys);
-    (void)snprintf(c->restart_keys + used, sizeof(c->restart_keys) - used, "%s%s", used > 0 ? ", " : "",
+    size_t used = strlen(list);
+    (void)snprintf(list + used, size - used, "%s%s", used > 0 ? ", " : "",
                    config_is_list(key->group) ? key->group : config_key_name(key, name, sizeof(name)));
+}
+
+static void note_restart(struct config *c, const struct config_key *key)
+{
+    note_key(c->restart_keys, sizeof(c->restart_keys), key);
+}
+
+/* A list counts as one key, for which its first row stands. */
+static bool repeats_list(size_t row)
+{
+    return row > 0 && config_is_list(config_keys[row].group) &&
+           strcmp(config_keys[row].group, config_keys[row - 1].group) == 0;
+}
+
+static bool is_members(const struct config_key *key)
+{
+    return strcmp(key->group, CONFIG_MEMBERS) == 0;
+}
+
+/* Whether `after` lists a member that `before` does not. with_peers: at that peer address. */
+static bool adds_member(const struct config *before, const struct config *after, bool with_peers)
+{
+    for (size_t i = 0; i < after->member_count; i++) {
+        size_t at = config_member_find(before, after->members[i].name);
+        if (at == SIZE_MAX || (with_peers && strcmp(before->members[at].peer, after->members[i].peer) != 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node announces its own entry. The names that it listed at its start also count with admit = "declared", and if the list takes the
+ * place of its addresses to join by. */
+static bool members_need_restart(const struct config *running, const struct config *file)
+{
+    const struct config_member *was = &running->members[running->node_index], *is = &file->members[file->node_index];
+    bool own_differs = strcmp(was->peer, is->peer) != 0 || strcmp(was->client, is->client) != 0 ||
+                       strcmp(was->zone, is->zone) != 0 || was->leader_priority != is->leader_priority;
+    bool names_count = running->admit_declared || (config_finds_others(running) && !config_finds_others(file));
+    return own_differs || (names_count && (adds_member(running, file, false) || adds_member(file, running, false)));
+}
+
+static bool stored_value_differs(const struct config_key *key, const struct config *before, const struct config *after)
+{
+    if (is_members(key)) { /* the other keys of an entry are those that its node announces */
+        return !after->unlisted && (adds_member(before, after, true) || adds_member(after, before, true));
+    }
+    bool is_removal = !config_is_list(key->group) && key->offset == offsetof(struct config, remove_after_s);
+    return differs(key, before, after) || (is_removal && before->remove_after_given != after->remove_after_given);
+}
+
+bool config_stored_changes(const struct config *before, const struct config *after, char out[CONFIG_STORED_KEYS_SIZE])
+{
+    out[0] = '\0';
+    for (size_t i = 0; i < config_key_count; i++) {
+        const struct config_key *key = &config_keys[i];
+        if (key->change == CONFIG_CLUSTER && !repeats_list(i) && stored_value_differs(key, before, after)) {
+            note_key(out, CONFIG_STORED_KEYS_SIZE, key);
+        }
+    }
+    return out[0] != '\0';
 }
 
 static bool says_where_to_join(const struct config_key *key)
@@ -39,8 +101,9 @@ enum err config_reload(const char *path, const struct config *running, const str
     out->restart_keys[0] = '\0';
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
-        bool repeats_list = i > 0 && config_is_list(key->group) && strcmp(key->group, config_keys[i - 1].group) == 0;
-        if (key->change == CONFIG_RESTART && !repeats_list && differs(key, running, file)) {
+        bool waits = is_members(key) ? members_need_restart(running, file)
+                                     : key->change == CONFIG_RESTART && differs(key, running, file);
+        if (waits && !repeats_list(i)) {
             note_restart(out, key);
         }
     }
@@ -48,7 +111,9 @@ enum err config_reload(const char *path, const struct config *running, const str
      * An empty node that lists only itself and has `join` waits for a cluster. Its new file may list all members in place of `join`.
      * With the old list and without `join`, it would create a cluster alone. So the last address to join by waits for the restart, too.
      */
-    bool keeps_joining = out->restart_keys[0] != '\0' && !config_finds_others(file);
+    char stored[CONFIG_STORED_KEYS_SIZE];
+    bool keeps_joining =
+        (out->restart_keys[0] != '\0' || config_stored_changes(running, file, stored)) && !config_finds_others(file);
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
         if (key->change != CONFIG_RELOAD || !differs(key, running, file)) {

@@ -7,7 +7,9 @@
  *
  *   group     "" for a key at the top of the file; "members" and "partitions" for a key of each element in that list
  *   change    RELOAD: a running node takes a new value at a reload. RESTART: only at its next start.
- *             SERVICE: the backup service takes it at its next start, and the node needs no restart
+ *             SERVICE: the backup service takes it at its next start, and the node needs no restart.
+ *             CLUSTER: it counts when the cluster is created. Afterwards the cluster stores it, and `holdfastctl cluster apply`
+ *             changes it. But a node announces its own entry of `members`, and takes that at its next start
  *   type      an enum config_type of config_internal.h
  *   owner     the struct that contains the field
  *   least, most   of the number, or of the text's length in bytes
@@ -60,42 +62,42 @@
     X("", "expect", RESTART, CONFIG_U32, struct config, expect, "nodes", 0, MEMBERS_MAX, 0,                            \
       "empty nodes that DNS must name before they create the cluster; 0: they only join")                              \
                                                                                                                        \
-    X("members", "name", RESTART, CONFIG_NAME, struct config_member, name, "", 1, MEMBER_NAME_MAX, DERIVED,            \
+    X("members", "name", CLUSTER, CONFIG_NAME, struct config_member, name, "", 1, MEMBER_NAME_MAX, DERIVED,            \
       "the member's name")                                                                                             \
-    X("members", "peer", RESTART, CONFIG_ADDRESS, struct config_member, peer, "host:port", 3, MEMBER_ADDRESS_MAX,      \
+    X("members", "peer", CLUSTER, CONFIG_ADDRESS, struct config_member, peer, "host:port", 3, MEMBER_ADDRESS_MAX,      \
       CONFIG_PEER_PORT, "address at which other nodes reach the member")                                               \
-    X("members", "client", RESTART, CONFIG_ADDRESS, struct config_member, client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
+    X("members", "client", CLUSTER, CONFIG_ADDRESS, struct config_member, client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
       CONFIG_CLIENT_PORT, "address at which clients reach the member")                                                 \
-    X("members", "zone", RESTART, CONFIG_NAME, struct config_member, zone, "", 0, MEMBER_NAME_MAX, 0,                  \
+    X("members", "zone", CLUSTER, CONFIG_NAME, struct config_member, zone, "", 0, MEMBER_NAME_MAX, 0,                  \
       "name that the member shares with those that may fail together with it")                                         \
-    X("members", "leader_priority", RESTART, CONFIG_U32, struct config_member, leader_priority, "", 0,                 \
+    X("members", "leader_priority", CLUSTER, CONFIG_U32, struct config_member, leader_priority, "", 0,                 \
       LEADER_PRIORITY_MAX, LEADER_PRIORITY_DEFAULT,                                                                    \
       "voters with a higher one lead; 0: the member leads only if no other can")                                       \
                                                                                                                        \
-    X("partitions", "name", RESTART, CONFIG_NAME, struct config_partition, name, "", 1, PARTITION_NAME_MAX, 0,         \
+    X("partitions", "name", CLUSTER, CONFIG_NAME, struct config_partition, name, "", 1, PARTITION_NAME_MAX, 0,         \
       "the partition's name")                                                                                          \
-    X("partitions", "from", RESTART, CONFIG_BOUND, struct config_partition, from, "", 0, PARTITION_BOUND_MAX, 0,       \
+    X("partitions", "from", CLUSTER, CONFIG_BOUND, struct config_partition, from, "", 0, PARTITION_BOUND_MAX, 0,       \
       "its first key; \"\": the beginning of the keys")                                                                \
-    X("partitions", "to", RESTART, CONFIG_BOUND, struct config_partition, to, "", 0, PARTITION_BOUND_MAX, 0,           \
+    X("partitions", "to", CLUSTER, CONFIG_BOUND, struct config_partition, to, "", 0, PARTITION_BOUND_MAX, 0,           \
       "the first key after it; \"\": the end of the keys")                                                             \
-    X("partitions", "from_hex", RESTART, CONFIG_HEX, struct config_partition, from_hex, "", 0,                         \
+    X("partitions", "from_hex", CLUSTER, CONFIG_HEX, struct config_partition, from_hex, "", 0,                         \
       2 * PARTITION_BOUND_MAX, 0, "`from` in hexadecimal digits, for keys that are no text")                           \
-    X("partitions", "to_hex", RESTART, CONFIG_HEX, struct config_partition, to_hex, "", 0, 2 * PARTITION_BOUND_MAX, 0, \
+    X("partitions", "to_hex", CLUSTER, CONFIG_HEX, struct config_partition, to_hex, "", 0, 2 * PARTITION_BOUND_MAX, 0, \
       "`to` in hexadecimal digits")                                                                                    \
-    X("partitions", "replicas", RESTART, CONFIG_VOTERS, struct config_partition, replicas, "", 0, POLICY_VOTERS_MAX,   \
+    X("partitions", "replicas", CLUSTER, CONFIG_VOTERS, struct config_partition, replicas, "", 0, POLICY_VOTERS_MAX,   \
       CONFIG_VOTERS_LISTED,                                                                                            \
       "members that have its keys, chosen by the cluster: 1, 3, 5 or 7; instead of voters and nodes")                  \
-    X("partitions", "voters", RESTART, CONFIG_VOTERS, struct config_partition, voters, "", 0, POLICY_VOTERS_MAX,       \
+    X("partitions", "voters", CLUSTER, CONFIG_VOTERS, struct config_partition, voters, "", 0, POLICY_VOTERS_MAX,       \
       CONFIG_VOTERS_LISTED, "members that should vote in its group: 1, 3, 5 or 7; \"\": as many as in the cluster")    \
-    X("partitions", "nodes", RESTART, CONFIG_NODES, struct config_partition, nodes, "", 0, PARTITION_NODES_MAX, 0,     \
+    X("partitions", "nodes", CLUSTER, CONFIG_NODES, struct config_partition, nodes, "", 0, PARTITION_NODES_MAX, 0,     \
       "names of the members that should serve it; none: any member")                                                   \
                                                                                                                        \
-    X("membership", "voters", RESTART, CONFIG_VOTERS, struct config, voters, "", 0, POLICY_VOTERS_MAX,                 \
+    X("membership", "voters", CLUSTER, CONFIG_VOTERS, struct config, voters, "", 0, POLICY_VOTERS_MAX,                 \
       CONFIG_VOTERS_LISTED,                                                                                            \
       "members that should vote: 1, 3, 5 or 7, or \"auto\"; of a cluster that this node creates")                      \
-    X("membership", "heal_after_s", RESTART, CONFIG_U32, struct config, heal_after_s, "s", 0, 10000000,                \
+    X("membership", "heal_after_s", CLUSTER, CONFIG_U32, struct config, heal_after_s, "s", 0, 10000000,                \
       POLICY_HEAL_AFTER_S, "silence after which a voter is replaced by a standby; 0: never")                           \
-    X("membership", "remove_after_s", RESTART, CONFIG_U32, struct config, remove_after_s, "s", 0, 10000000,            \
+    X("membership", "remove_after_s", CLUSTER, CONFIG_U32, struct config, remove_after_s, "s", 0, 10000000,            \
       POLICY_REMOVE_AFTER_S,                                                                                           \
       "silence after which a member that votes nowhere is removed; 0: only if the list is full")                       \
     X("membership", "finish_upgrade_after_s", RESTART, CONFIG_U32, struct config, finish_upgrade_after_s, "s", 0,      \

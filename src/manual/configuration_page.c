@@ -141,8 +141,10 @@ static void facts_of(const struct config_key *key, char *out, size_t size)
 
 static void print_key(const struct sample *s, const struct config_key *key, FILE *out)
 {
-    static const char *const changes[] = {
-        [CONFIG_RESTART] = "restart", [CONFIG_RELOAD] = "reload", [CONFIG_SERVICE] = "restart of holdfast-backup"};
+    static const char *const changes[] = {[CONFIG_RESTART] = "restart",
+                                          [CONFIG_RELOAD] = "reload",
+                                          [CONFIG_SERVICE] = "restart of holdfast-backup",
+                                          [CONFIG_CLUSTER] = "cluster apply"};
     char name[96];
     char facts[128];
     char term[256];

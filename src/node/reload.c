@@ -19,9 +19,11 @@ static void tell_all(const struct node_actors *actors, const struct config *conf
     reload_tell_group(&first, config);
 }
 
-/* Makes *next, and lets the audit actor change its file. After an error nothing has changed. */
+/* Makes *next, and lets the audit actor change its file. After an error nothing has changed. stored_keys: as from
+ * config_stored_changes, since the reload before. */
 static enum err prepare(const char *path, const struct config *running, uint32_t connections_max,
-                        const struct audit *audit, struct config *next, struct problem *problem)
+                        const struct audit *audit, struct config *next, char stored_keys[CONFIG_STORED_KEYS_SIZE],
+                        struct problem *problem)
 {
     struct config file;
     enum err error = config_load(path, &file, problem);
@@ -32,10 +34,15 @@ static enum err prepare(const char *path, const struct config *running, uint32_t
         file.client_connections_max = running->client_connections_max;
     }
     error = config_reload(path, running, &file, next, problem);
-    config_free(&file);
     const char *log = next->auth.audit_log;
     if (error == OK && log[0] != '\0' && strcmp(log, running->auth.audit_log) != 0) {
         error = audit_open(audit, log, path, problem);
+    }
+    if (error == OK && config_stored_changes(config_declared(running), &file, stored_keys)) {
+        file.reloaded = running->reloaded;
+        next->reloaded = mem_dup(&file, sizeof(file)); /* it stays until the process ends */
+    } else {
+        config_free(&file);
     }
     return error;
 }
@@ -45,14 +52,16 @@ enum reload_result reload_node(const char *path, struct config *running, uint32_
 {
     struct problem problem = {""};
     struct config next;
-    if (prepare(path, running, connections_max, actors->audit, &next, &problem) != OK) {
+    char stored_keys[CONFIG_STORED_KEYS_SIZE] = "";
+    if (prepare(path, running, connections_max, actors->audit, &next, stored_keys, &problem) != OK) {
         log_event(LOG_ERROR, "configuration not reloaded",
                   "reason=\"%s\" next=\"correct the file and reload; no key has changed\"", problem.text);
         return RELOAD_REFUSED;
     }
     actor_set_log_level(MAX(running->log_level, next.log_level)); /* the lines below show if either level has them */
     size_t changes = config_log_changes(running, &next);
-    if (changes > 0 || strcmp(running->restart_keys, next.restart_keys) != 0 ||
+    bool needs_apply = stored_keys[0] != '\0';
+    if (changes > 0 || needs_apply || strcmp(running->restart_keys, next.restart_keys) != 0 ||
         strcmp(running->backup.to, next.backup.to) != 0) {
         tell_all(actors, &next);
     }
@@ -62,7 +71,16 @@ enum reload_result reload_node(const char *path, struct config *running, uint32_
         log_event(LOG_WARNING, "some keys need a restart", "keys=\"%s\" next=\"restart one node after the other\"",
                   next.restart_keys);
     }
+    if (needs_apply) {
+        log_event(LOG_WARNING, "the cluster stores some changed keys",
+                  "keys=\"%s\" reason=\"only a node that has no cluster yet takes them from its file, at its start\" "
+                  "next=\"run holdfastctl cluster apply -f FILE once; holdfastctl doctor shows what still differs\"",
+                  stored_keys);
+    }
     log_event(LOG_NOTICE, "configuration reloaded", "file=\"%s\" changes=%zu", path, changes);
     actor_set_log_level(next.log_level);
+    if (needs_apply) {
+        return waits ? RELOAD_NEEDS_BOTH : RELOAD_NEEDS_APPLY;
+    }
     return waits ? RELOAD_NEEDS_RESTART : RELOAD_DONE;
 }

@@ -14,7 +14,8 @@
 
 #include "node_actors.h"
 
-enum reload_result { RELOAD_DONE, RELOAD_NEEDS_RESTART, RELOAD_REFUSED };
+/* `holdfastd --reload` gets the number from the running node, which may be older. */
+enum reload_result { RELOAD_DONE, RELOAD_NEEDS_RESTART, RELOAD_REFUSED, RELOAD_NEEDS_APPLY, RELOAD_NEEDS_BOTH };
 
 /*
  * Reloads, and logs the outcome. Not for actors: it waits for the disk and for name servers.

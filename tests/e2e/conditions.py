@@ -168,6 +168,7 @@ class Conditions(Examined):
 
     def test_partitions_with_one_voter(self) -> None:
         _, _, n3 = self.begin(extra=groups.listed("bc"))
+        self.ignored.add("file_not_applied")
         for name in ("p1", "p2"):
             self.ctl("partition", "move", name, "--to", "n3", "--voters", "1")
         self.see("node_loss_not_survived", "partition p1 and 1 more")
@@ -329,6 +330,21 @@ class Conditions(Examined):
         reload(n2, 'client = { threads = 1; }; auth = { token = "simple"; }; peer_tls = { mode = "off"; };')
         self.see("restart_needed", "client.threads", n2, "NOTE")
         restart(n2)  # a key of the machine is no difference, and neither is a default that is spelled out
+
+    def test_keys_that_the_cluster_stores(self) -> None:
+        _, n2, _ = self.begin()
+        extra = "membership = { remove_after_s = 0; heal_after_s = 90; };"
+        reload(n2, extra)
+        n2.wait_log('keys="membership.heal_after_s, membership.remove_after_s"')
+        text = "heal_after_s: the file has 90, and the cluster has 60. membership.remove_after_s: the file has 0, and the cluster has 3600"
+        self.see("file_not_applied", text, n2, "NOTE")
+        restart(n2)
+        n2.wait_healthy()
+        self.see("file_not_applied", text, n2, "NOTE")
+        self.ctl("cluster", "apply", "-f", n2.config_path)
+        self.see("file_not_applied", "n1 differs .* the file has 60, and the cluster has 90. This also concerns n3.$", severity="NOTE")
+        for node in self.cluster:
+            reload(node, extra)
 
     # ---- data ----
 

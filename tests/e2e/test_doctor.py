@@ -63,6 +63,7 @@ class Calls(conditions.Examined):
     def test_a_standby_outlives_the_voters(self):
         """It remembers the last leader, so a log-in waits there."""
         cluster = self.prepare(secured.Cluster(4))
+        self.ignored.add("file_not_applied")  # the voters do not list the standby
         *voters, n4 = cluster
         for node in voters:
             cluster.configure(node, client_certificates="accept", members=voters)

@@ -39,6 +39,7 @@ class Forwarding(conditions.Examined):
         self.assertNotIn("unreachable", [member["role"] for member in self.json_of("status")])
         self.assertEqual(self.json_of("top")["missing"], [])
         self.ctl("check")
+        self.ignored.add("file_not_applied")
         self.ctl("partition", "move", "p1", "--to", "n2,n3", "--voters", "1")
         self.see("node_loss_not_survived", "partition p1")
 

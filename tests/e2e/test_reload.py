@@ -412,15 +412,40 @@ class AllOrNone(Base):
 
     def test_keys_that_need_a_restart_are_named_and_keep_their_values(self):
         self.start()
-        self.node.write_config(extra=f"{PARTITIONS} client = {{ threads = 3; txn_ops_max = 7; }};")
+        self.node.write_config(extra="client = { threads = 3; txn_ops_max = 7; };")
         code, err = reload(self.node)
         self.assertEqual((code, "some keys need a restart" in err), (0, True), err)
-        self.node.wait_log('some keys need a restart keys="partitions, client.threads"')
+        self.node.wait_log('some keys need a restart keys="client.threads"')
         self.node.wait_log("configuration changed key=client.txn_ops_max from=128 to=7")
-        self.assertRegex(self.show(), r"(?s)^# .* need a restart: partitions, client.threads\n.* threads = 2;.* txn_ops_max = 7;")
-        self.assertEqual(json.loads(self.show("-o", "json"))["restart_keys"], "partitions, client.threads")
+        self.assertRegex(self.show(), r"(?s)^# .* need a restart: client.threads\n.* threads = 2;.* txn_ops_max = 7;")
+        self.assertEqual(json.loads(self.show("-o", "json"))["restart_keys"], "client.threads")
         self.reload("")
         self.assertNotIn("restart", self.show())
+
+    def test_keys_that_the_cluster_stores_are_shown_with_its_values(self):
+        self.start()
+        self.node.write_config(extra=f'{PARTITIONS} membership = {{ voters = 3; heal_after_s = 5; remove_after_s = 0; }};')
+        path = pathlib.Path(self.node.config_path)
+        listed = path.read_text()
+        path.write_text(listed.replace("members = (", 'members = ({ name = "n9"; peer = "127.0.0.1:9"; client = "127.0.0.1:8"; },'))
+        code, err = reload(self.node)
+        self.assertEqual((code, "cluster apply" in err, "restart" in err), (0, True, False), err)
+        self.node.wait_log('keys="members, partitions, membership.voters, membership.heal_after_s, membership.remove_after_s"')
+        self.assertNotIn("need a restart", self.node.log_text())
+        for restarts in False, True:
+            if restarts:
+                self.node.terminate()
+                self.node.start()
+                self.node.wait_healthy()
+            e2e.wait_until(lambda: self.show().count("`holdfastctl cluster apply` changes it") == 5, "each difference is named")
+            values = "".join(line for line in self.show().splitlines() if not line.startswith("#"))
+            self.assertRegex(values, r'partitions = \(\);.* voters = "auto"; +heal_after_s = 60; +remove_after_s = 3600;')
+            self.assertNotIn("n9", values)
+        path.write_text(listed.replace("voters = 3;", "voters = 1;"))
+        secured.must(e2e.HOLDFASTCTL, "-e", self.node.client_address, "cluster", "apply", "-f", str(path))
+        self.assertEqual(reload(self.node)[0], 0)
+        e2e.wait_until(lambda: "cluster apply" not in self.show(), "no difference is left")
+        self.assertRegex(self.show(), r"(?s)partitions = \(\n +{.* voters = 1;\s+heal_after_s = 5;\s+remove_after_s = 0;")
 
     def test_systemd_hears_of_the_beginning_and_the_end_also_after_a_mistake(self):
         self.make()

@@ -2,6 +2,7 @@
 /* doctor_nodes.c: checks the machines: disks, open files, certificates, clocks and settings. */
 #include "doctor_internal.h"
 
+#include "api/plan/stored_keys.h"
 #include "config.h"
 #include "node_metrics.h"
 
@@ -197,6 +198,20 @@ static void check_settings(struct doctor *d)
     }
 }
 
+static void check_stored_keys(struct doctor *d, const struct doctor_member *m)
+{
+    struct phrase differences = {0};
+    for (size_t i = 0; i < m->facts->n_differences && i < STORED_KEYS_MAX; i++) {
+        phrase_add(&differences, " %s: %s.", m->facts->differences[i]->key, m->facts->differences[i]->text);
+    }
+    if (differences.text[0] != '\0') {
+        doctor_report(
+            d, "file_not_applied", NOTE, m,
+            "Read `holdfastctl cluster plan -f FILE`, and run `holdfastctl cluster apply -f FILE`. Or correct the file, and reload.",
+            "The file of %s differs from what the cluster stores.%s", m->name, differences.text);
+    }
+}
+
 void doctor_check_nodes(struct doctor *d)
 {
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
@@ -204,6 +219,7 @@ void doctor_check_nodes(struct doctor *d)
             check_space(d, m);
             check_files(d, m);
             check_certificates(d, m);
+            check_stored_keys(d, m);
         }
     }
     if (d->view->writes_refused) { /* this text stays only if the member with the full disk has not answered */

@@ -386,18 +386,43 @@ uint8_t *rpc_set_wish_encode(const struct response_header *header, const struct 
     return rpc_pack(&response.base, prefix_size, size);
 }
 
-uint8_t *rpc_get_config_encode(const struct response_header *header, const struct config *config, size_t *size)
+/* Appends the names of the keys that differ to *keys, with a zero at the end, and a comment for each to *text. */
+static void list_differences(const struct config *config, const struct stored_values *stored, struct buffer *keys,
+                             struct buffer *text)
 {
-    struct buffer text = {0};
-    config_print(config, &text);
+    struct stored_difference differences[STORED_KEYS_MAX];
+    size_t count = stored_keys_compare(config, stored, differences);
+    for (size_t i = 0; i < count; i++) {
+        const char *const words[] = {"# The cluster stores ", differences[i].key,
+                                     ", and `holdfastctl cluster apply` changes it: ", differences[i].text, ".\n"};
+        for (size_t k = 0; k < ARRAY_COUNT(words); k++) {
+            buffer_append(text, words[k], strlen(words[k]));
+        }
+        buffer_append(keys, ", ", i > 0 ? 2 : 0);
+        buffer_append(keys, differences[i].key, strlen(differences[i].key));
+    }
+    buffer_u8(keys, 0);
+}
+
+uint8_t *rpc_get_config_encode(const struct response_header *header, const struct config *config,
+                               const struct stored_values *stored, size_t *size)
+{
+    struct buffer text = {0}, apply_keys = {0};
+    struct config *in_use = mem_alloc(sizeof(*in_use));
+    list_differences(config, stored, &apply_keys, &text);
+    stored_keys_in_use(config, stored, in_use);
+    config_print(in_use, &text);
+    mem_free(in_use);
     Holdfast__V1__Header head = rpc_holdfast_header(header);
     Holdfast__V1__GetConfigResponse response;
     holdfast__v1__get_config_response__init(&response);
     response.header = &head;
     response.text = (ProtobufCBinaryData){.len = text.size, .data = text.data};
     response.restart_keys = mem_strdup(config->restart_keys);
+    response.apply_keys = (char *)apply_keys.data;
     uint8_t *out = rpc_pack(&response.base, 0, size);
     mem_free(response.restart_keys);
+    buffer_free(&apply_keys);
     buffer_free(&text);
     return out;
 }

@@ -6,6 +6,7 @@
 #ifndef HOLDFAST_API_RPC_CLUSTER_H
 #define HOLDFAST_API_RPC_CLUSTER_H
 
+#include "api/plan/stored_keys.h"
 #include "backup_report.h"
 #include "config.h"
 #include "certificate_facts.h"
@@ -43,7 +44,8 @@ struct cluster_facts {
 /* Encode responses, as in rpc_members.h. */
 uint8_t *rpc_get_cluster_encode(const struct response_header *header, const struct cluster_facts *facts,
                                 size_t prefix_size, size_t *size);
-uint8_t *rpc_get_config_encode(const struct response_header *header, const struct config *config, size_t *size);
+uint8_t *rpc_get_config_encode(const struct response_header *header, const struct config *config,
+                               const struct stored_values *stored, size_t *size);
 uint8_t *rpc_set_wish_encode(const struct response_header *header, const struct membership_policy *policy,
                              size_t prefix_size, size_t *size);
 /* Also for Drain: the two responses have the same fields. */

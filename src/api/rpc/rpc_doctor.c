@@ -32,8 +32,28 @@ static void add_checks(const struct node_metrics *m, Holdfast__V1__ExamineRespon
     }
 }
 
+/* Room for the field `differences`. */
+struct differences {
+    struct stored_difference found[STORED_KEYS_MAX];
+    Holdfast__V1__Difference items[STORED_KEYS_MAX], *list[STORED_KEYS_MAX];
+};
+
+static void add_differences(const struct config *config, const struct stored_values *stored, struct differences *room,
+                            Holdfast__V1__ExamineResponse *out)
+{
+    out->differences = room->list;
+    out->n_differences = stored_keys_compare(config, stored, room->found);
+    for (size_t i = 0; i < out->n_differences; i++) {
+        Holdfast__V1__Difference *item = room->list[i] = &room->items[i];
+        holdfast__v1__difference__init(item);
+        item->key = room->found[i].key;
+        item->text = room->found[i].text;
+    }
+}
+
 uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
-                            const struct process_metrics *process, const struct config *config, size_t *size)
+                            const struct process_metrics *process, const struct config *config,
+                            const struct stored_values *stored, size_t *size)
 {
     struct config_setting shared[CONFIG_SHARED_MAX];
     Holdfast__V1__Setting settings[CONFIG_SHARED_MAX], *list[CONFIG_SHARED_MAX];
@@ -60,6 +80,8 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     out.backup_configured = metrics->backup_configured;
     out.restart_keys = memcpy(restart_keys, config->restart_keys, sizeof(restart_keys));
     add_checks(metrics, &out);
+    struct differences differences;
+    add_differences(config, stored, &differences, &out);
     out.settings = list;
     out.n_settings = config_shared(config, shared);
     for (size_t i = 0; i < out.n_settings; i++) {

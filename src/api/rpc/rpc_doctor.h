@@ -4,12 +4,14 @@
 #define HOLDFAST_API_RPC_DOCTOR_H
 
 #include "api/metrics.h"
+#include "api/plan/stored_keys.h"
 #include "config.h"
 #include "rpc_answer.h"
 
 /* cluster: an encoded GetClusterResponse. */
 uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
-                            const struct process_metrics *process, const struct config *config, size_t *size);
+                            const struct process_metrics *process, const struct config *config,
+                            const struct stored_values *stored, size_t *size);
 
 /* Answers an encoded DiagnoseRequest. ERR_MALFORMED. ERR_TOO_LARGE: it has more members or fields than any cluster. */
 MUST_USE enum err rpc_diagnose(struct view in, const struct response_header *header, uint8_t **out, size_t *size);

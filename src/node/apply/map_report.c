@@ -9,10 +9,11 @@ static void compare(const struct partition_map *listed, const struct partition_m
 {
     char difference[PARTITION_DIFFERENCE_MAX];
     if (partition_map_difference(listed, used, difference)) {
-        log_event(LOG_WARNING, "the cluster keeps its partitions, not those of the configuration file",
-                  "difference=\"%s\" next=\"copy the partitions of the cluster to the file; holdfastctl partition list "
-                  "shows them\"",
-                  difference);
+        log_event(
+            LOG_WARNING, "the cluster keeps its partitions, not those of the configuration file",
+            "difference=\"%s\" next=\"run holdfastctl cluster apply -f FILE, or copy the partitions of the cluster to the file; "
+            "holdfastctl config show has them\"",
+            difference);
     }
 }
 

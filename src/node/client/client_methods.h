@@ -8,6 +8,7 @@
 #include "client_actor.h"
 
 #include "api/metrics.h"
+#include "api/plan/stored_keys.h"
 
 #define DECLARE_OPS(name, path, streaming, rule, json_path, ops, request, response) extern const struct call_ops ops;
 #pragma GCC diagnostic push
@@ -18,6 +19,10 @@ METHOD_TABLE(DECLARE_OPS)
 /* client_members.c */
 /* The answer of GetCluster for this status. Free it with mem_free. */
 uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_status *status, size_t *size);
+
+/* client_maintenance.c */
+/* Valid during this handler. */
+struct stored_values client_stored_values(const struct client_actor *a);
 
 /* client_damage.c */
 /* NULL: all replicas of this node are sound. */

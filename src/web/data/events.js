@@ -25,7 +25,7 @@ export const KINDS = Object.entries({
     elections: /leader|follower|candidate|majority/,
     repairs: /damage|repair|differ|snapshot|for a copy|checksums|broken|missing|lost writes/,
     disks: /disk|space|stalled|continues|apply waits|\.db|database|write-ahead/,
-    settings: /configuration|certificate|encryption|restart|is plain/,
+    settings: /configuration|certificate|encryption|restart|changed keys|is plain/,
     members: /member|peer|autopilot|admitted|node refused|cluster|join|starting|stopping/,
     other: /^/,
 });

@@ -125,9 +125,10 @@ function certificatesCard({certificates, certificate_files_invalid: invalid}) {
         }))));
 }
 
-/** @param {{text?: string, restart_keys?: string}} config */
-function settingsCard({text = "", restart_keys: waiting}) {
+/** @param {{text?: string, restart_keys?: string, apply_keys?: string}} config */
+function settingsCard({text = "", restart_keys: waiting, apply_keys: stored}) {
     return card("settings", "Settings", null, waiting && h("p.note", {}, `These keys have new values that need a restart: ${waiting}`),
+        stored && h("p.note", {}, `The cluster has other values than the file. Plan and apply it to change them: ${stored}`),
         h("pre.value", {tabindex: 0}, toText(atob(text)) ?? atob(text).split("\n").map(showKey).join("\n")));
 }
 

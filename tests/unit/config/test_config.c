@@ -283,6 +283,7 @@ static void check_prints_back(const struct config *c)
     enum err error = load((const char *)text.data, &again);
     CU_ASSERT_EQUAL(error, OK);
     if (error == OK) {
+        again.remove_after_given = c->remove_after_given; /* the printed form has every key */
         CU_ASSERT_EQUAL(memcmp(c, &again, sizeof(again)), 0);
     } else {
         fprintf(stderr, "\n%s\n%s\n", problem.text, (const char *)text.data);

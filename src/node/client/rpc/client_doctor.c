@@ -41,7 +41,9 @@ static void examine_metrics(struct client_actor *a, struct client_call *call, co
     struct process_metrics process;
     size_t size = 0;
     process_metrics_read(&process);
-    uint8_t *message = rpc_examine_encode(view_of(kept->cluster, kept->size), metrics, &process, &a->config, &size);
+    const struct stored_values stored = client_stored_values(a);
+    uint8_t *message =
+        rpc_examine_encode(view_of(kept->cluster, kept->size), metrics, &process, &a->config, &stored, &size);
     call_answer_encoded(a, call, &message, size);
 }
 

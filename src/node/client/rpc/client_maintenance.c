@@ -47,12 +47,21 @@ static void downgrade_status(struct client_actor *a, struct client_call *call, c
 
 const struct call_ops client_downgrade_ops = {.message = downgrade_message, .status = downgrade_status};
 
+/* ---- GetConfig ------------------------------------------------------------------------------------- */
+
+struct stored_values client_stored_values(const struct client_actor *a)
+{
+    return (struct stored_values){.members = &a->state.configuration,
+                                  .map = routes_await_map(&a->routes) ? NULL : a->routes.map};
+}
+
 static void get_config_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     UNUSED(message);
     struct response_header header = call_header(a, 0);
     size_t size = 0;
-    uint8_t *answer = rpc_get_config_encode(&header, &a->config, &size);
+    const struct stored_values stored = client_stored_values(a);
+    uint8_t *answer = rpc_get_config_encode(&header, &a->config, &stored, &size);
     call_answer_encoded(a, call, &answer, size);
 }
 
