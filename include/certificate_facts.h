@@ -21,4 +21,17 @@ struct certificate_facts {
     bool files_invalid; /* the files have changed, but the node cannot use them */
 };
 
+#define EXPIRING_CLIENTS_MAX     16
+#define EXPIRING_CLIENT_NAME_MAX 255
+
+/* The connected clients whose certificates have less than CERTIFICATE_WARNING_S left, one item for each name. */
+struct expiring_clients {
+    size_t count;
+    struct expiring_client {
+        char name[EXPIRING_CLIENT_NAME_MAX + 1]; /* the common name, in UTF-8; "": it has none */
+        int64_t remaining_s;                     /* the least under this name */
+    } items[EXPIRING_CLIENTS_MAX];
+    bool more; /* others are left out; they expire later */
+};
+
 #endif

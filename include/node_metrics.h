@@ -81,6 +81,7 @@ struct metrics_clients {
 
 struct metrics_tls {
     struct certificate_facts certificates;
+    struct expiring_clients expiring_clients;
     uint64_t full_handshakes, resumed_handshakes, failed_handshakes; /* at the client port */
     uint64_t plain_connections;                                      /* of clients, open now */
 };

@@ -221,6 +221,20 @@ groups:
             When a certificate or its CA expires, new connections of clients or members fail. `holdfastctl doctor` says which one
             it is. Renew it, for example with `holdfastctl certs renew`, and copy the files. No restart is needed.
 
+      - alert: HoldfastClientCertificateExpires
+        expr: |
+          min by (job, cluster_name, client) (
+            (holdfast_tls_client_certificate_remaining_seconds < 14 * 86400)
+            * on (job, instance) group_left (cluster_name, member) holdfast_member_info
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of the client {{ $labels.client }} of {{ $labels.cluster_name }} has less than 14 days left."
+          description: >-
+            The client is connected now, but cannot connect again once its certificate has expired. Give it a new one, for example
+            from `holdfastctl certs client`, and let it connect again. If your clients get short-lived certificates, lower the limit.
+
       - alert: HoldfastCertificateFilesInvalid
         expr: |
           (holdfast_tls_files_invalid == 1)

@@ -606,6 +606,17 @@ static void write_process(const struct process_metrics *p, struct buffer *out)
     }
 }
 
+static void write_expiring_clients(const struct expiring_clients *clients, struct buffer *out)
+{
+    static const char name[] = "holdfast_tls_client_certificate_remaining_seconds";
+    head(out, name, "gauge", "Time until the certificate of a connected client expires, if it is less than 14 days.");
+    for (size_t i = 0; i < clients->count; i++) {
+        print(out, "%s", name);
+        put_label(out, "client", clients->items[i].name, "{", "}");
+        print(out, " %" PRId64 "\n", clients->items[i].remaining_s);
+    }
+}
+
 static void write_tls(const struct metrics_tls *tls, struct buffer *out)
 {
     static const char remaining[] = "holdfast_tls_certificate_remaining_seconds";
@@ -615,6 +626,7 @@ static void write_tls(const struct metrics_tls *tls, struct buffer *out)
         const struct certificate_fact *fact = &tls->certificates.items[i];
         print(out, "%s{certificate=\"%s\"} %" PRId64 "\n", remaining, fact->name, fact->remaining_s);
     }
+    write_expiring_clients(&tls->expiring_clients, out);
     gauge(out, "holdfast_tls_files_invalid", "1 if changed certificate files cannot be used.",
           tls->certificates.files_invalid);
     head(out, handshakes, "counter", "TLS handshakes at the client port.");

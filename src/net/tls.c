@@ -31,6 +31,7 @@ struct tls {
     struct buffer out;  /* encrypted bytes that wait for the socket */
     size_t taken_bytes; /* the first bytes of the owner's output: encrypted, but not yet counted as written */
     char *common_name;
+    int64_t expires_s;
     char *reason;
 };
 
@@ -265,6 +266,7 @@ static void shake_hands(struct tls *t)
     const X509 *certificate = SSL_get0_peer_certificate(t->ssl);
     t->established = true;
     t->common_name = certificate != NULL ? x509_common_name(certificate) : NULL;
+    t->expires_s = certificate != NULL ? x509_seconds(X509_get0_notAfter(certificate)) : 0;
 }
 
 /* Process all of t->in. Returns the number of decrypted bytes. */
@@ -386,6 +388,11 @@ const char *tls_reason(const struct tls *t)
 const char *tls_common_name(const struct tls *t)
 {
     return t->common_name;
+}
+
+int64_t tls_expires_s(const struct tls *t)
+{
+    return t != NULL ? t->expires_s : 0;
 }
 
 bool tls_names_node(const struct tls *t, const char *node)

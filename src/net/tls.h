@@ -63,6 +63,8 @@ const char *tls_reason(const struct tls *t);
 
 /* Of the other side's verified certificate, valid until tls_free. NULL: there is no certificate or no usable name. */
 const char *tls_common_name(const struct tls *t);
+/* When that certificate expires, in seconds since 1970. 0: there is none, or `t` is NULL. */
+int64_t tls_expires_s(const struct tls *t);
 /* Does the other side's verified certificate name this node? */
 bool tls_names_node(const struct tls *t, const char *node);
 /* Does it name the host of "host:port" (x509_names_host)? */

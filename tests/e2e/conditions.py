@@ -323,6 +323,28 @@ class Conditions(Examined):
         self.see("certificate_files_invalid", "next start may fail", n1)
         cluster.files(n1).copy_to(files)
 
+    def test_certificates_of_clients(self) -> None:
+        cluster = secured.Cluster(3)
+        _, n2, _ = self.prepare(cluster)
+        for node in cluster:
+            cluster.configure(node, client="accept", client_certificates="accept")
+        self.options = cluster.root.options
+        cluster.start()
+        with contextlib.ExitStack() as connections:
+            def connect(name: str, days: int) -> None:
+                context = cluster.openssl(f"/CN={name}", cluster.ca, days=days).context()
+                secured.get(connections.enter_context(secured.connect(n2.client_address, context)), "/version")
+            connect("sound", 20)
+            self.see()
+            connect('a"<b>\\\\', 3)
+            self.see("client_certificate_expires", r'^The certificate of the client "a"<b>\\" at n2 expires in [23] days.$')
+            name = r'holdfast_tls_client_certificate_remaining_seconds{client="a\"<b>\\"}'
+            self.assertLessEqual(cluster.metric(n2, name), 3 * DAY_S)
+            for i in range(17):
+                connect(f"app{i}", 10)
+            connect("first", 1)
+            self.see("client_certificate_expires", '^The certificate of the client "first" .* This also concerns over 11 more.$')
+
     def test_settings(self) -> None:
         _, n2, _ = self.begin()
         reload(n2, "compaction = { keep_s = 60; };")

@@ -177,6 +177,7 @@ void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagno
     *out = (struct diagnosis){.examined = find_members(d, request->members, count)};
     if (out->examined > 0) {
         doctor_check_nodes(d);
+        doctor_check_clients(d);
         doctor_check_cluster(d);
         doctor_check_data(d);
     } else {

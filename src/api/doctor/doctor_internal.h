@@ -57,6 +57,7 @@ static inline bool doctor_votes(const Holdfast__V1__Member *m)
 
 /* The checks, in the order in which they run. */
 void doctor_check_nodes(struct doctor *d);
+void doctor_check_clients(struct doctor *d);
 void doctor_check_cluster(struct doctor *d);
 void doctor_check_data(struct doctor *d);
 

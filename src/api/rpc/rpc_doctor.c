@@ -51,6 +51,28 @@ static void add_differences(const struct config *config, const struct stored_val
     }
 }
 
+/* Room for the field `expiring_clients`. */
+struct client_certificates {
+    struct expiring_clients found;
+    Holdfast__V1__ClientCertificate items[EXPIRING_CLIENTS_MAX], *list[EXPIRING_CLIENTS_MAX];
+};
+
+static void add_expiring_clients(const struct node_metrics *m, struct client_certificates *room,
+                                 Holdfast__V1__ExamineResponse *out)
+{
+    room->found = m->tls.expiring_clients;
+    out->expiring_clients = room->list;
+    out->n_expiring_clients = room->found.count;
+    out->more_expiring_clients = room->found.more;
+    for (size_t i = 0; i < room->found.count; i++) {
+        struct expiring_client *client = &room->found.items[i];
+        Holdfast__V1__ClientCertificate *item = room->list[i] = &room->items[i];
+        holdfast__v1__client_certificate__init(item);
+        item->name = (ProtobufCBinaryData){.len = strlen(client->name), .data = (uint8_t *)client->name};
+        item->remaining_s = client->remaining_s;
+    }
+}
+
 uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
                             const struct process_metrics *process, const struct config *config,
                             const struct stored_values *stored, size_t *size)
@@ -80,6 +102,8 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     out.backup_configured = metrics->backup_configured;
     out.restart_keys = memcpy(restart_keys, config->restart_keys, sizeof(restart_keys));
     add_checks(metrics, &out);
+    struct client_certificates certificates;
+    add_expiring_clients(metrics, &certificates, &out);
     struct differences differences;
     add_differences(config, stored, &differences, &out);
     out.settings = list;

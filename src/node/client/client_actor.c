@@ -21,6 +21,7 @@
 #include "client_grpc.h"
 #include "client_lease.h"
 #include "client_watch.h"
+#include "expiring_clients.h"
 #include "forward/forward.h"
 #include "http/client_web.h"
 #include "node/exposure.h"
@@ -185,6 +186,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_METRICS: {
         struct node_metrics *metrics = (struct node_metrics *)m;
         connections_add_metrics(&a->shared, &metrics->tls, now_us);
+        expiring_clients_add(&a->shared, client_wall_ms(a) / 1000, &metrics->tls.expiring_clients);
         calls_take_metrics(a, &metrics);
         return;
     }
