@@ -47,7 +47,10 @@ class Calls(conditions.Examined):
         self.cluster.start()
         code, out, _ = self.run_ctl("doctor")
         self.assertEqual(code, 0, out)
-        self.assertRegex(out, "^OK: 1 of 1 members examined\n\nNOTE +The loss of one node can stop the cluster.*\n +Run at least three")
+        self.assertRegex(out, "^OK: 1 of 1 members examined\ncluster: test\n\nNOTE +The loss of one node can stop the cluster.*\n +Run at")
+        self.assertEqual(json.loads(self.run_ctl("doctor", "-o", "json")[1])["cluster"], "test")
+        self.assertIn("\ncluster: test\n", self.run_ctl("status")[1])
+        self.assertEqual([row["cluster"] for row in json.loads(self.run_ctl("status", "-o", "json")[1])], ["test"])
 
     def test_a_user_learns_that_there_is_no_leader(self):
         n1, n2, n3 = self.begin(extra="auth = { bcrypt_cost = 4; };")

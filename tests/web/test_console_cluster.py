@@ -73,6 +73,13 @@ class Changes(ConsoleTest):
         cluster.running()[0].kill9()
         b.wait_text("No connection", "#outage")
 
+    def test_a_disk_that_stops_the_writes_is_full(self):
+        self.new_cluster(1, extra=f"store = {{ low_space_bytes = {1 << 40}; }};")["n1"].start()
+        e2e.wait_until(self.node.listening, "the node listens")
+        e2e.wait_until(lambda: self.call("cluster"), "the node answers")
+        self.load()
+        self.wait_lines(STATES, ["disk full"])
+
     def test_a_damaged_member_is_named(self):
         cluster = self.new_cluster(3, extra="store = { repairs_per_day = 0; };").start()
         self.node = cluster["n1"]

@@ -176,6 +176,7 @@ void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagno
     size_t count = MIN(request->n_members, (size_t)DOCTOR_MEMBERS_MAX);
     *out = (struct diagnosis){.examined = find_members(d, request->members, count)};
     if (out->examined > 0) {
+        (void)snprintf(out->cluster, sizeof(out->cluster), "%s", d->cluster->cluster);
         doctor_check_nodes(d);
         doctor_check_clients(d);
         doctor_check_cluster(d);

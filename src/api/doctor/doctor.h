@@ -18,7 +18,8 @@
 #define DOCTOR_LOAD_ROWS    8
 
 struct diagnosis {
-    size_t examined; /* members whose facts could be used */
+    char cluster[MEMBER_NAME_MAX + 1]; /* its name; "": no member has told it */
+    size_t examined;                   /* members whose facts could be used */
     size_t count;
     Holdfast__V1__Finding *findings[DOCTOR_FINDINGS_MAX]; /* the most severe first */
 };

@@ -90,6 +90,9 @@ static void print_text(enum state state, const struct diagnosis *d, size_t membe
     } else {
         printf("%zu of %zu members examined\n", d->examined, member_count);
     }
+    if (d->cluster[0] != '\0') { /* not in the first line, which monitors match */
+        printf("cluster: %s\n", d->cluster);
+    }
     for (size_t i = 0; i < d->count; i++) {
         const Holdfast__V1__Finding *f = d->findings[i];
         printf("\n%-9s %s\n%-9s %s\n", severities[f->severity], f->text, "", f->advice);
@@ -114,6 +117,8 @@ static void print_json(enum state state, const struct diagnosis *d, size_t membe
         listing_text(&l, "advice", NULL, f->advice);
         listing_close(&l);
     }
+    listing_close(&l);
+    listing_text(&l, "cluster", NULL, d->cluster);
     listing_end(&l);
 }
 

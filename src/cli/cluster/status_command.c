@@ -24,6 +24,7 @@ struct member_status {
     Etcdserverpb__StatusResponse *status; /* NULL: it did not answer */
     char problem[512];                    /* why it did not answer */
     char version[64];                     /* of the program on that member; "" if unknown */
+    char cluster[MEMBER_NAME_MAX + 1];    /* its name; "" if unknown */
     struct certificate_fact certificate;  /* the one that expires first; expires_s 0: it has none */
     bool certificate_files_invalid;
     bool listed;
@@ -94,6 +95,7 @@ static void read_version(struct member_status *of)
     Holdfast__V1__GetClusterResponse *cluster = cli_ask_response(q);
     if (cluster != NULL) {
         (void)snprintf(of->version, sizeof(of->version), "%s", cluster->version);
+        (void)snprintf(of->cluster, sizeof(of->cluster), "%s", cluster->cluster);
         (void)snprintf(of->outage, sizeof(of->outage), "%s", cluster->outage);
         (void)snprintf(of->damage, sizeof(of->damage), "%s", cluster->damage);
         of->may_have_partitions =
@@ -256,6 +258,7 @@ static void add_row(struct listing *l, const struct status *s, const struct memb
     }
     listing_known(l, true, true);
     backup_status_list(l, of->backup);
+    listing_text(l, "cluster", NULL, of->cluster);
     listing_close(l);
 }
 
@@ -283,6 +286,17 @@ static void name_missing(const struct status *s)
         }
     }
     fprintf(stderr, "\n");
+}
+
+/* Below the table, so that its rows keep their places. */
+static void print_cluster_name(const struct status *s)
+{
+    for (size_t i = 0; i < s->members->n_members; i++) {
+        if (s->all[i].cluster[0] != '\0') {
+            printf("cluster: %s\n", s->all[i].cluster);
+            return;
+        }
+    }
 }
 
 static void print_problems(const struct status *s)
@@ -324,6 +338,7 @@ static void print_table(struct status *s, struct cli_asking *asking)
     read_answers(s);
     add_known_rows(&l, s);
     listing_end(&l);
+    print_cluster_name(s);
     print_problems(s);
 }
 

@@ -42,7 +42,7 @@ export function healthOf(member) {
         return failed ? [failed.refusesToken ? "log in again to see it" : "no answer to this page", "warn"] : ["connecting", ""];
     }
     if (status.disk_hangs || status.low_space) {
-        return [status.disk_hangs ? "disk hangs" : "disk nearly full", "bad"];
+        return [status.disk_hangs ? "disk hangs" : "disk full", "bad"];
     }
     return status.cluster.leader_id ? ["up", "good"] : ["has no leader", "warn"];
 }
