@@ -243,7 +243,10 @@ class Conditions(Examined):
             restart(node)
             node.wait_healthy()
         self.see("upgrade_unfinished", "version is still 0.2", severity="NOTE")
-        self.ctl("cluster", "remove-after", "1h")
+        for node in self.cluster:
+            node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
+            restart(node)
+            node.wait_healthy()
 
     # ---- machines ----
 
