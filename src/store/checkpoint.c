@@ -200,14 +200,20 @@ static enum err vacuum_slice(struct db *db)
     return error;
 }
 
+/* NULL: SQLite has not opened the WAL. */
+static sqlite3_file *open_wal(struct db *db)
+{
+    sqlite3_file *wal = NULL;
+    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
+    return rc == SQLITE_OK && wal != NULL && wal->pMethods != NULL ? wal : NULL;
+}
+
 /* After a restart of the WAL, SQLite keeps the file at up to journal_size_limit bytes. */
 enum err db_shorten_wal(struct db *db)
 {
-    sqlite3_file *wal = NULL;
+    sqlite3_file *wal = open_wal(db);
     sqlite3_int64 size = 0;
-    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
-    if (rc != SQLITE_OK || wal == NULL || wal->pMethods == NULL || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK ||
-        size <= DB_WAL_SCARCE_BYTES) {
+    if (wal == NULL || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK || size <= DB_WAL_SCARCE_BYTES) {
         return OK;
     }
     return db_checkpoint_all(db);
@@ -243,12 +249,25 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
     return error == OK && scarce && !db->giving_back ? db_shorten_wal(db) : error;
 }
 
+/*
+ * SQLite does not sync the truncation of a WAL. A power cut could bring the beginning of the old WAL back, and SQLite would lay its
+ * older pages over the newer database (trap 64).
+ */
+static int sync_emptied_wal(struct db *db)
+{
+    sqlite3_file *wal = open_wal(db);
+    return wal != NULL ? wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL) : SQLITE_OK;
+}
+
 enum err db_checkpoint_all(struct db *db)
 {
     ASSERT(!db->in_transaction);
     int rc = copy_wal(db, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
     if ((rc & 0xff) == SQLITE_BUSY) {
         return OK;
+    }
+    if (rc == SQLITE_OK) {
+        rc = sync_emptied_wal(db);
     }
     if (rc != SQLITE_OK) {
         return db_error(db, rc, "checkpoint");

@@ -242,7 +242,7 @@ static enum err create_tables(struct db *db)
 
 static void log_upgrade(const struct db *db, int from)
 {
-    if (from != db->format) {
+    if (from != db->format && !db->is_new) {
         log_event(LOG_NOTICE, "database file upgraded", "file=%s from_format=%d to_format=%d", db->settings.name, from,
                   db->format);
     }
@@ -514,8 +514,7 @@ void db_release_idle(struct db *db)
 
 void db_keep_wal(struct db *db)
 {
-    int keep = 1;
-    (void)sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_PERSIST_WAL, &keep);
+    db->keeps_wal = true;
 }
 
 void db_close(struct db *db)
@@ -524,7 +523,11 @@ void db_close(struct db *db)
         (void)sqlite3_finalize(db->statements[i]);
     }
     if (db->handle != NULL) {
-        if (db->failed) {
+        /* SQLite's own checkpoint at closing would not sync the emptied WAL. After an error the WAL stays as it is. */
+        if (db->keeps_wal && !db->failed && !db->in_transaction) {
+            db->failed = db_checkpoint_all(db) != OK;
+        }
+        if (db->failed || db->keeps_wal) {
             (void)sqlite3_db_config(db->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
         }
         int rc = sqlite3_close(db->handle);

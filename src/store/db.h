@@ -88,6 +88,8 @@ struct db {
     bool full_logged;     /* a full disk was logged; cleared when the failed operation succeeds */
     bool checkpoint_full; /* the operation that failed was a checkpoint */
     bool giving_back;     /* free pages are being given back until DB_VACUUM_FREE_KEPT are left */
+    bool keeps_wal;       /* db_keep_wal */
+    bool is_new;          /* it had no data when it was opened, so a newer format is not logged as an upgrade */
     bool in_transaction;
     bool unsynced;                /* transactions are committed without a sync (db_set_sync) */
     char damage[DAMAGE_TEXT_MAX]; /* why ERR_CORRUPT was returned last; it outlasts db_close */
@@ -202,7 +204,7 @@ MUST_USE enum err db_maintain(struct db *db, bool idle);
 MUST_USE enum err db_give_back(struct db *db, bool scarce, bool *more);
 /* Runs a checkpoint now. The WAL file keeps its size, so the next commit can use that room. */
 MUST_USE enum err db_checkpoint(struct db *db);
-/* Copies the whole WAL into the database and truncates it. If a connection reads, it copies as much as possible. */
+/* Copies the whole WAL into the database and truncates it, durably. If a connection reads, it copies as much as possible. */
 MUST_USE enum err db_checkpoint_all(struct db *db);
 /* The same, but only if the WAL file is long. */
 MUST_USE enum err db_shorten_wal(struct db *db);

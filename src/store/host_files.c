@@ -74,12 +74,11 @@ enum err host_folder_make(const char *path)
     }
     if (mkdir(path, 0750) != 0) {
         struct stat there;
-        if (errno == EEXIST && stat(path, &there) == 0 && S_ISDIR(there.st_mode)) {
-            return OK;
+        if (errno != EEXIST || stat(path, &there) != 0 || !S_ISDIR(there.st_mode)) {
+            return errno_error();
         }
-        return errno_error();
     }
-    return folder_sync_of(path);
+    return folder_sync_of(path); /* the process that made the folder may have ended before its sync */
 }
 
 enum err host_database_rename(const char *from, const char *to)

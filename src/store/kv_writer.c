@@ -181,6 +181,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     }
     if (error == OK) {
         error = kv_meta_read(&w->db, &found, &w->meta.state);
+        w->db.is_new = found.applied_index == 0;
     }
     if (error == OK && !created) {
         error = kv_damage_check_wal(&w->db, found.applied_index);

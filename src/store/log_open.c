@@ -296,6 +296,7 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     error = prepare_all(db);
     if (error == OK) {
         error = identity_read(db, &there, problem);
+        db->db.is_new = db->identity.cluster_id == 0;
     }
     if (error == OK) {
         error = boot(db, there, seed);

@@ -165,6 +165,12 @@ static void pending_tear(struct disk_inode *inode, const struct disk_pending *p,
     }
 }
 
+/* A file system may shorten a file in steps, from its end. Only a sync of that file waits for the last step. */
+static void truncation_tear(struct disk_inode *inode, const struct disk_pending *p, uint64_t *random)
+{
+    image_resize(&inode->platter, (size_t)(p->offset + random_below(random, inode->platter.size - p->offset)));
+}
+
 void disk_inode_sync_failed(struct disk_inode *inode, uint64_t *random)
 {
     for (size_t i = 0; i < inode->pending_count; i++) {
@@ -182,7 +188,9 @@ static void inode_power_cut(struct disk_inode *inode, uint64_t journal_kept, uin
     for (size_t i = 0; i < inode->pending_count; i++) {
         const struct disk_pending *p = &inode->pending[i];
         if (p->truncate) {
-            if (p->committed || p->journal_number <= journal_kept) {
+            if (p->offset < inode->platter.size && random_below(random, 100) < tear_of_100) {
+                truncation_tear(inode, p, random);
+            } else if (p->committed || p->journal_number <= journal_kept) {
                 pending_apply(inode, p);
             }
             continue;
