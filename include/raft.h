@@ -365,6 +365,7 @@ struct raft_persist {
     uint64_t truncate_from;  /* first delete the entries from here on; 0: none */
     struct entries *entries; /* to append; NULL: none. Owned by the effects. */
     bool voting_suspended;
+    unsigned feature_level; /* the cluster uses at least this level; the caller of the core sets it */
 };
 
 struct raft_read_answer {

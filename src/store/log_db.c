@@ -99,6 +99,11 @@ enum err log_group_mark(struct log_db *db, struct log_group *g)
     return error;
 }
 
+enum err log_follow_level(struct log_db *db, unsigned feature_level)
+{
+    return db_raise_format(&db->db, DB_FORMAT_0_1 + (int)feature_level);
+}
+
 /* ---- group commit ------------------------------------------------------------------------------ */
 
 enum err log_db_begin(struct log_db *db)
@@ -155,7 +160,7 @@ static enum err raise_format(struct log_db *db, const struct entry *e)
     struct configuration *c = mem_alloc(sizeof(*c));
     enum err error = configuration_decode(e->data, c);
     if (error == OK) {
-        error = db_raise_format(&db->db, DB_FORMAT_0_1 + (int)c->feature_level);
+        error = log_follow_level(db, c->feature_level);
     }
     mem_free(c);
     return error;
@@ -221,6 +226,9 @@ enum err log_db_persist(struct log_db *db, uint32_t group, const struct raft_per
         if (persist->entries->items[i].type == ENTRY_CONFIG) {
             error = raise_format(db, &persist->entries->items[i]);
         }
+    }
+    if (error == OK) { /* a snapshot brings the level without its entry */
+        error = log_follow_level(db, persist->feature_level);
     }
     g->persist_sequence = persist->sequence;
     g->current_term = persist->current_term;

@@ -260,6 +260,9 @@ static enum err write_repaired(struct recovery *r)
     if (error == OK) {
         error = log_group_write(r->db, g);
     }
+    if (error == OK) {
+        error = log_follow_level(r->db, r->kv->configuration.feature_level);
+    }
     if (error != OK) {
         db_rollback(&r->db->db);
         return error;
@@ -291,7 +294,8 @@ static enum err repair(struct recovery *r)
     }
     g->last_log_index = r->last_index;
     g->last_log_term = r->last_term;
-    if (r->damaged || !r->known || r->other_generation) {
+    bool older_format = r->db->db.format < DB_FORMAT_0_1 + (int)r->kv->configuration.feature_level;
+    if (r->damaged || !r->known || r->other_generation || older_format) {
         error = write_repaired(r);
     }
     bool marked = r->mark_state == RAFT_MARK_FOUND && r->mark.persist_sequence == g->persist_sequence;

@@ -60,6 +60,8 @@ struct log_group *log_group_find(struct log_db *db, uint32_t group);
 MUST_USE enum err log_group_write(struct log_db *db, const struct log_group *g);
 /* Writes the group's mark, without a sync. */
 MUST_USE enum err log_group_mark(struct log_db *db, struct log_group *g);
+/* Gives the file the format of this feature level, unless it has a newer one; call in a transaction. */
+MUST_USE enum err log_follow_level(struct log_db *db, unsigned feature_level);
 /* Values of hard_state.may_not_vote, set at a start. */
 enum log_doubt {
     LOG_DOUBT_NONE,

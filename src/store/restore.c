@@ -187,6 +187,7 @@ static enum err begin_log(struct log_db *log, const struct log_recovered *found,
         .current_term = kv->applied_term,
         .reset_index = kv->applied_index,
         .reset_term = kv->applied_term,
+        .feature_level = kv->configuration.feature_level,
     };
     enum err error = log_db_begin(log);
     if (error == OK) {

@@ -12,6 +12,7 @@ static void send_persist(struct raft_actor *a, const struct raft_status *status)
     struct log_persist *persist = MSG_NEW(struct log_persist, LOG_PERSIST, release_persist);
     persist->group = a->to.group;
     persist->persist = a->effects.persist;
+    persist->persist.feature_level = status->feature_level;
     persist->leader_id = status->leader;
     persist->commit_index = status->commit_index;
     persist->kv_generation = raft_snapshots_persist(&a->snapshots, &persist->persist);
