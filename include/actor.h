@@ -186,8 +186,9 @@ NO_RETURN void actor_fatal(enum exit_code code, const char *event, const char *d
  * supervisor starts it again. In the simulator the node restarts. Does not return.
  */
 NO_RETURN void actor_start_again(enum log_level level, const char *event, const char *detail);
-/* The arguments of main, for actor_start_again; borrowed for the life of the process. */
-void actor_set_program(char *const *arguments);
+/* The arguments of main, for actor_start_again; borrowed for the life of the process. True: that function has started this process,
+ * which now has its name again. */
+bool actor_set_program(char *const *arguments);
 
 /* ---- from outside (main, tests) ---------------------------------------------------------------- */
 

@@ -53,6 +53,7 @@
 #define RELOAD_TRIES          60   /* of --reload, each for a second */
 #define RELOAD_QUESTION       (-1) /* the value of its SIGHUP; the answer has an enum reload_result */
 #define LISTEN_RETRY_S        1
+#define START_TIMEOUT_US      (600 * UINT64_C(1000000)) /* TimeoutStartSec of the unit */
 #define DATABASES_DESCRIPTORS 40 /* nine connections at most, their -wal and -shm, the mark, the lock */
 #define GROUP_DESCRIPTORS     14 /* of each data group: six connections with their -wal, and two -shm */
 
@@ -472,13 +473,26 @@ static void block_signals(sigset_t *stopping)
     (void)signal(SIGPIPE, SIG_IGN);
 }
 
-/* systemd waits for READY=1 also after a file that was refused. */
-static void reload(struct daemon *d, const siginfo_t *signal)
+/* systemd then waits for READY=1. */
+static void announce_reloading(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
     (void)sd_notifyf(0, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
                      (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
+}
+
+/* The node has started itself again. For systemd it still runs, so the watchdog would end a long start. */
+static void announce_new_start(void)
+{
+    announce_reloading();
+    (void)sd_notifyf(0, "STATUS=Starting again\nEXTEND_TIMEOUT_USEC=%" PRIu64, START_TIMEOUT_US);
+}
+
+/* systemd waits for READY=1 also after a file that was refused. */
+static void reload(struct daemon *d, const siginfo_t *signal)
+{
+    announce_reloading();
     enum reload_result result = reload_node(d->config_path, &d->config, d->connections_max, &d->actors);
     (void)sd_notify(0, "READY=1");
     if (signal->si_code == SI_QUEUE && signal->si_value.sival_int == RELOAD_QUESTION) {
@@ -762,6 +776,9 @@ static enum exit_code run(struct daemon *d)
     build(d);
     start(d);
     (void)sd_notify(0, "READY=1");
+    if (watchdog_us() > 0) {
+        (void)sd_notify(0, "WATCHDOG=1"); /* ends the time that announce_new_start has asked for */
+    }
 
     int number = wait_for_signal(d, &stopping);
     (void)sd_notify(0, "STOPPING=1");
@@ -809,6 +826,9 @@ int main(int argc, char **argv)
     sigemptyset(&harmless);
     add_harmless_signals(&harmless);
     (void)sigprocmask(SIG_BLOCK, &harmless, NULL); /* until wait_for_signal takes them */
+    if (actor_set_program(argv)) {
+        announce_new_start();
+    }
     int code = usage_parse(&daemon_program, argc, argv, &arguments, &line);
     if (code != USAGE_GO_ON) {
         return code;
@@ -850,7 +870,6 @@ int main(int argc, char **argv)
     actor_share_log_level(daemon.config.log_level);
     daemon.accept_damaged_log = arguments.accept_damaged_log;
     daemon.config_path = arguments.config_path;
-    actor_set_program(argv);
     mem_keep_freed();
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */
     writeback_install();

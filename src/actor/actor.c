@@ -25,10 +25,14 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/auxv.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #define LAST_WORDS_MAX     1024
 #define LAST_WORDS_WAIT_MS 100
+
+#define OWN_PROGRAM "/proc/self/exe" /* also after an upgrade has replaced the file */
 
 #define KIND_STOP UINT32_MAX /* used by the runner; no handler gets it */
 
@@ -93,9 +97,15 @@ void actor_fatal(enum exit_code code, const char *event, const char *detail)
     _exit((int)code);
 }
 
-void actor_set_program(char *const *arguments)
+bool actor_set_program(char *const *arguments)
 {
     program = arguments;
+    const char *path = (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr): it is an address */
+    bool again = arguments != NULL && path != NULL && strcmp(path, OWN_PROGRAM) == 0;
+    if (again) { /* Linux has named the process "exe", after that path */
+        (void)prctl(PR_SET_NAME, basename(arguments[0]));
+    }
+    return again;
 }
 
 void actor_start_again(enum log_level level, const char *event, const char *detail)
@@ -103,7 +113,7 @@ void actor_start_again(enum log_level level, const char *event, const char *deta
     say_last_words(level, "starts_again=true", event, detail);
     if (program != NULL) {
         pthread_mutex_lock(&launch_lock);
-        (void)execv("/proc/self/exe", program); /* all descriptors are close-on-exec */
+        (void)execv(OWN_PROGRAM, program); /* all descriptors are close-on-exec */
     }
     _exit(EXIT_CODE_FAILURE);
 }
