@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * log_schema.h: the tables of raft.db, and the keys of their rows. Operators read these tables and views
- * (docs/inspect.md), so any change to them is a new format.
+ * (docs/inspect.md), so any change to a table is a new format. A start compares both with these texts, byte for byte. It
+ * replaces a view that differs, and takes a table that differs for damage (log_verify.h).
  *
  * One raft.db serves all groups of a node, so that one sync is enough for all of them (docs/decisions/0012). The id of an
  * entry is one integer, made of group and index. The columns group_id and idx show both parts to operators.
@@ -28,7 +29,7 @@ _Static_assert(LOG_INDEX_BITS == 48, "the columns group_id and idx of the log co
 #define LOG_FORMAT_BLOCKS    5
 #define LOG_BLOCK_BYTES      4032 /* with its other columns, a block fits into a page of 4096 bytes */
 #define LOG_HEADER_BYTES_MAX 192  /* of a record */
-_Static_assert(LOG_BLOCK_BYTES == 4032 && LOG_HEADER_BYTES_MAX == 192, "the view `log` contains these numbers");
+_Static_assert(LOG_BLOCK_BYTES == 4032 && LOG_HEADER_BYTES_MAX == 192, "the views contain these numbers");
 
 /* The key of an entry's row. */
 static inline uint64_t log_row_id(uint32_t group, uint64_t index)
@@ -102,18 +103,17 @@ static inline uint64_t log_row_index(uint64_t id)
 #define LOG_KEY_AT "CASE substr(data, 2, 1) WHEN x'0a' THEN 41 WHEN x'29' THEN 41 ELSE 21 END"
 
 /* key_at: where the key of a command begins. */
-#define LOG_READABLE(key_at, names) \
-    "CREATE VIEW log_readable AS" \
-    " SELECT group_id," \
-    " idx," \
+#define LOG_READABLE_COLUMNS(key_at, size, names) \
     " term," \
     LOG_TYPE_NAME " AS type," \
     LOG_OP_NAME(names) " AS op," \
     " CASE WHEN type <> 1 THEN '' ELSE " SQL_PRINTABLE("substr(data, " key_at ", key_size)") " END AS key," \
-    " length(data) AS size," \
+    " " size " AS size," \
     " printf('%016x', origin) AS origin_hex," \
-    " printf('%016x', request_id) AS request_hex" \
-    " FROM log;"
+    " printf('%016x', request_id) AS request_hex"
+
+#define LOG_READABLE(key_at, names) \
+    "CREATE VIEW log_readable AS SELECT group_id, idx," LOG_READABLE_COLUMNS(key_at, "length(data)", names) " FROM log;"
 
 /* no_vote: further cases of may_not_vote. */
 #define LOG_STATUS(no_vote) \
@@ -139,6 +139,8 @@ static inline uint64_t log_row_index(uint64_t id)
     " CROSS JOIN node n" \
     " LEFT JOIN groups g USING(group_id);"
 
+#define LOG_STATUS_0_3 LOG_STATUS(" WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'")
+
 #define LOG_READABLE_VIEW LOG_READABLE("21", "")
 
 /* From format 1 to 2. */
@@ -154,104 +156,175 @@ static inline uint64_t log_row_index(uint64_t id)
 
 /* inverted is ~position, and shows damage. */
 #define LOG_START_ROW "INSERT INTO log_start VALUES(0, ~0);"
-#define LOG_BLOCKS \
+#define LOG_TABLE_BLOCKS \
     "CREATE TABLE log_blocks(" \
     " slot INTEGER PRIMARY KEY," \
     " number INTEGER NOT NULL," \
     " next_slot INTEGER NOT NULL," \
     " first_at INTEGER NOT NULL," \
     " checksum INTEGER NOT NULL," \
-    " data BLOB NOT NULL);" \
-    "CREATE TABLE log_start(position INTEGER NOT NULL, inverted INTEGER NOT NULL);" \
-    LOG_START_ROW
+    " data BLOB NOT NULL);"
+#define LOG_TABLE_START "CREATE TABLE log_start(position INTEGER NOT NULL, inverted INTEGER NOT NULL);"
 
-/* The header at this place of the block b, as text; empty if there is none. Field n of the header in the column `header`. */
+/* The header at this place of the block b, as text; empty if there is none. */
 #define LOG_HEADER_AT(at) "CAST(substr(b.data, " at " + 1, instr(substr(b.data, " at " + 1, 192), x'5d')) AS TEXT)"
-#define LOG_FIELD(n) "json_extract(substr(header, 2), '$[" #n "]')"
+
+/* The column `header` from its nth number on, and that number. With trusted_schema=OFF, a view cannot use the JSON functions. */
+#define LOG_SKIP(text) "substr(ltrim(" text ", '-0123456789'), 2)"
+#define LOG_FROM_0 "substr(header, 3)"
+#define LOG_FROM_1 LOG_SKIP(LOG_FROM_0)
+#define LOG_FROM_2 LOG_SKIP(LOG_FROM_1)
+#define LOG_FROM_3 LOG_SKIP(LOG_FROM_2)
+#define LOG_FROM_4 LOG_SKIP(LOG_FROM_3)
+#define LOG_FROM_5 LOG_SKIP(LOG_FROM_4)
+#define LOG_FROM_6 LOG_SKIP(LOG_FROM_5)
+#define LOG_FROM_7 LOG_SKIP(LOG_FROM_6)
+#define LOG_FROM_8 "substr(header, length(rtrim(header, ']0123456789')) + 1)"
+#define LOG_FIELD(n) "CAST(" LOG_FROM_##n " AS INTEGER)"
 #define LOG_NEXT_AT "at + length(header) + " LOG_FIELD(8)
 
-/* `records` goes from header to header in each block. `parts` follows the data of one record through its blocks. */
-#define LOG_VIEW \
-    "CREATE VIEW log AS" \
-    " WITH RECURSIVE records(slot, number, at, header) AS (" \
+/* The table `headers` goes from header to header in each block, and begins with the newest block. count -1: all of them. */
+#define LOG_HEADERS(count) \
+    "headers(slot, number, at, header) AS (" \
     "  SELECT slot, number, first_at, " LOG_HEADER_AT("first_at") \
     "  FROM log_blocks b WHERE number >= (SELECT position / 4032 FROM log_start) AND first_at < 4032" \
     "  UNION ALL SELECT slot, b.number, " LOG_NEXT_AT ", " LOG_HEADER_AT(LOG_NEXT_AT) \
-    "  FROM records JOIN log_blocks b USING(slot)" \
-    "  WHERE CASE WHEN json_valid(substr(header, 2)) THEN " LOG_FIELD(8) " >= 0 END)," \
-    " entries(id, term, type, origin, request_id, op, key_size, crc, size, slot, at) AS (" \
-    "  SELECT id, term, type, origin, request_id, op, key_size, crc, NULL, NULL, NULL FROM log_rows" \
-    "  UNION ALL SELECT " LOG_FIELD(0) ", " LOG_FIELD(1) ", " LOG_FIELD(2) ", " LOG_FIELD(3) ", " LOG_FIELD(4) "," \
-    "  " LOG_FIELD(5) ", " LOG_FIELD(6) ", " LOG_FIELD(7) ", " LOG_FIELD(8) ", slot, at + length(header)" \
-    "  FROM records" \
-    "  WHERE CASE WHEN header GLOB '+*' AND json_valid(substr(header, 2)) AND number * 4032 + at >= (SELECT position FROM log_start)" \
-    "  THEN " LOG_FIELD(0) " & 281474976710655 > (SELECT trimmed_index FROM hard_state WHERE group_id = " LOG_FIELD(0) " >> 48) END" \
-    "  ORDER BY 1 LIMIT -1)" \
-    " SELECT CAST(id AS INTEGER) AS id, CAST(id >> 48 AS INTEGER) AS group_id, CAST(id & 281474976710655 AS INTEGER) AS idx," \
-    " term, type, origin, request_id, op, key_size, crc," \
-    " CASE WHEN slot IS NULL THEN (SELECT data FROM log_rows WHERE id = e.id)" \
-    " WHEN at + size <= 4032 THEN (SELECT substr(data, e.at + 1, e.size) FROM log_blocks WHERE slot = e.slot)" \
+    "  FROM headers JOIN log_blocks b USING(slot) WHERE header <> ''" \
+    "  ORDER BY 2 DESC LIMIT " #count ")"
+
+/* Rule 1 of log_entries.h, for a row of `headers`. */
+#define LOG_IS_ENTRY \
+    "header GLOB '+*' AND number * 4032 + at >= (SELECT position FROM log_start)" \
+    " AND " LOG_FIELD(0) " & 281474976710655 > (SELECT trimmed_index FROM hard_state WHERE group_id = " LOG_FIELD(0) " >> 48)"
+
+/* The data of the record e, which has the columns slot, at and size. `parts` follows it through its blocks. */
+#define LOG_DATA \
+    "CASE WHEN at + size <= 4032 THEN (SELECT substr(data, e.at + 1, e.size) FROM log_blocks WHERE slot = e.slot)" \
     " ELSE (WITH RECURSIVE parts(slot, at, rest) AS (SELECT e.slot, e.at, e.size" \
     "  UNION ALL SELECT next_slot, 0, at + rest - 4032 FROM parts JOIN log_blocks USING(slot) WHERE at + rest > 4032)" \
-    "  SELECT CAST(group_concat(substr(data, at + 1, rest), '') AS BLOB) FROM parts CROSS JOIN log_blocks USING(slot))" \
-    " END AS data" \
+    "  SELECT CAST(group_concat(substr(data, at + 1, rest), '') AS BLOB) FROM parts CROSS JOIN log_blocks USING(slot)) END"
+
+#define LOG_OF_ROW_OR(name, of_record) \
+    " CASE WHEN slot IS NULL THEN (SELECT " name " FROM log_rows WHERE id = e.id) ELSE " of_record " END AS " name
+
+/* Here and below, a LIMIT of -1 keeps SQLite from repeating the expressions of a subquery wherever its columns are used. */
+#define LOG_VIEW \
+    "CREATE VIEW log AS WITH RECURSIVE " LOG_HEADERS(-1) "," \
+    " entries(id, header, size, slot, at) AS (" \
+    "  SELECT " LOG_FIELD(0) ", header, " LOG_FIELD(8) ", slot, at + length(header) FROM headers WHERE " LOG_IS_ENTRY \
+    "  UNION ALL SELECT id, NULL, NULL, NULL, NULL FROM log_rows" \
+    "  ORDER BY 1 LIMIT -1)" \
+    " SELECT CAST(id AS INTEGER) AS id, CAST(id >> 48 AS INTEGER) AS group_id, CAST(id & 281474976710655 AS INTEGER) AS idx," \
+    LOG_OF_ROW_OR("term", LOG_FIELD(1)) "," \
+    LOG_OF_ROW_OR("type", LOG_FIELD(2)) "," \
+    LOG_OF_ROW_OR("origin", LOG_FIELD(3)) "," \
+    LOG_OF_ROW_OR("request_id", LOG_FIELD(4)) "," \
+    LOG_OF_ROW_OR("op", LOG_FIELD(5)) "," \
+    LOG_OF_ROW_OR("key_size", LOG_FIELD(6)) "," \
+    LOG_OF_ROW_OR("crc", LOG_FIELD(7)) "," \
+    LOG_OF_ROW_OR("data", LOG_DATA) \
     " FROM entries e;"
+
+/* The entries among the newest `count` headers, as log_readable shows them. Their data is read only up to the end of the key. */
+#define LOG_PART(count, names) \
+    "(WITH RECURSIVE " LOG_HEADERS(count) "," \
+    " places AS (SELECT header, min(" LOG_FIELD(8) ", 40 + " LOG_FIELD(6) ") AS size, slot, at + length(header) AS at" \
+    "  FROM headers WHERE " LOG_IS_ENTRY " LIMIT -1 OFFSET 0)," \
+    " entries(id, term, type, origin, request_id, op, key_size, size, data) AS (" \
+    "  SELECT " LOG_FIELD(0) ", " LOG_FIELD(1) ", " LOG_FIELD(2) ", " LOG_FIELD(3) ", " LOG_FIELD(4) "," \
+    "  " LOG_FIELD(5) ", " LOG_FIELD(6) ", " LOG_FIELD(8) ", " LOG_DATA " FROM places e LIMIT -1 OFFSET 0)" \
+    " SELECT id," LOG_READABLE_COLUMNS(LOG_KEY_AT, "size", names) " FROM entries LIMIT -1 OFFSET 0)"
+
+#define LOG_LOOK_UP(name) \
+    " coalesce((SELECT " name " FROM newest WHERE id = n.id), (SELECT " name " FROM in_rows WHERE id = n.id)," \
+    " (SELECT " name " FROM newer WHERE id = n.id), (SELECT " name " FROM in_blocks WHERE id = n.id)) AS " name
+
+/*
+ * No table has an index of the entries, so ORDER BY idx DESC LIMIT 20 has to see each of them. This view makes that cheap:
+ *
+ *   1. It counts the numbers down from hard_state, without reading a block.
+ *   2. SQLite computes the other columns only for a row that is among the best so far. Here these are the first 20.
+ *   3. Each column is looked up in ever longer parts of the log. SQLite makes a part when it is first needed.
+ */
+#define LOG_READABLE_OF_BLOCKS(names) \
+    "CREATE VIEW log_readable AS WITH RECURSIVE" \
+    " newest AS " LOG_PART(200, names) "," \
+    " in_rows AS (SELECT id," LOG_READABLE_COLUMNS(LOG_KEY_AT, "length(data)", names) " FROM log_rows LIMIT -1 OFFSET 0)," \
+    " newer AS " LOG_PART(6000, names) "," \
+    " in_blocks AS " LOG_PART(-1, names) "," \
+    " steps(step) AS (SELECT 0 UNION ALL SELECT step + 1 FROM steps WHERE step < 255)," \
+    " spans(group_id, high, low) AS (SELECT group_id, last_log_index, trimmed_index FROM hard_state" \
+    "  UNION ALL SELECT group_id, high - 256, low FROM spans WHERE high - 256 > low)," \
+    " numbers AS (SELECT group_id, CAST(high - step AS INTEGER) AS idx, (group_id << 48) + high - step AS id" \
+    "  FROM spans CROSS JOIN steps WHERE high - step > low)" \
+    " SELECT group_id, idx," \
+    LOG_LOOK_UP("term") "," \
+    LOG_LOOK_UP("type") "," \
+    LOG_LOOK_UP("op") "," \
+    LOG_LOOK_UP("key") "," \
+    LOG_LOOK_UP("size") "," \
+    LOG_LOOK_UP("origin_hex") "," \
+    LOG_LOOK_UP("request_hex") \
+    " FROM numbers n ORDER BY id;"
 
 /* From format 4 to 5, with feature level 3: blocks, every operation has a name, and a former replica is not called damaged.
  * Without legacy_alter_table, SQLite would check the views that an operator has added, and point them to log_rows. */
 #define LOG_UPGRADE_4 \
     "PRAGMA legacy_alter_table=ON; ALTER TABLE log RENAME TO log_rows;" \
-    LOG_BLOCKS \
+    LOG_TABLE_BLOCKS \
+    LOG_TABLE_START \
+    LOG_START_ROW \
     LOG_VIEW \
     "DROP VIEW IF EXISTS status; " \
-    LOG_STATUS(" WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'") \
-    "DROP VIEW IF EXISTS log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2 LOG_NAMES_0_3)
+    LOG_STATUS_0_3 \
+    "DROP VIEW IF EXISTS log_readable; " LOG_READABLE_OF_BLOCKS(LOG_NAMES_0_2 LOG_NAMES_0_3)
 
 /* From format 5 to 6, with feature level 4: the tables stay as they are. */
 #define LOG_UPGRADE_5 ""
 
-#define LOG_SCHEMA                                                                                  \
-    "CREATE TABLE node("                                                                            \
-    " one INTEGER PRIMARY KEY CHECK(one = 1),"                                                      \
-    " cluster TEXT NOT NULL,"                                                                       \
-    " name TEXT NOT NULL,"                                                                          \
-    " member_id INTEGER NOT NULL,"                                                                  \
-    " cluster_id INTEGER NOT NULL,"                                                                 \
-    " boot_number INTEGER NOT NULL);"                                                               \
-                                                                                                    \
-    "CREATE TABLE groups("                                                                          \
-    " group_id INTEGER PRIMARY KEY,"                                                                \
-    " kv_generation INTEGER NOT NULL);"                                                             \
-                                                                                                    \
-    "CREATE TABLE hard_state("                                                                      \
-    " group_id INTEGER PRIMARY KEY,"                                                                \
-    " current_term INTEGER NOT NULL,"                                                               \
-    " voted_for INTEGER NOT NULL,"                                                                  \
-    " persist_seq INTEGER NOT NULL,"                                                                \
-    " may_not_vote INTEGER NOT NULL,"                                                               \
-    " trimmed_index INTEGER NOT NULL,"                                                              \
-    " trimmed_term INTEGER NOT NULL,"                                                               \
-    " last_log_index INTEGER NOT NULL,"                                                             \
-    " last_log_term INTEGER NOT NULL,"                                                              \
-    " leader INTEGER NOT NULL,"                                                                     \
-    " commit_index INTEGER NOT NULL);"                                                              \
-                                                                                                    \
-    "CREATE TABLE log("                                                                             \
-    " id INTEGER PRIMARY KEY,"                                                                      \
-    " group_id INTEGER AS (id >> 48) VIRTUAL,"                                                      \
-    " idx INTEGER AS (id & 281474976710655) VIRTUAL,"                                               \
-    " term INTEGER NOT NULL,"                                                                       \
-    " type INTEGER NOT NULL,"                                                                       \
-    " origin INTEGER NOT NULL,"                                                                     \
-    " request_id INTEGER NOT NULL,"                                                                 \
-    " op INTEGER NOT NULL,"                                                                         \
-    " key_size INTEGER NOT NULL,"                                                                   \
-    " crc INTEGER NOT NULL,"                                                                        \
-    " data BLOB NOT NULL);"                                                                         \
-                                                                                                    \
-    LOG_READABLE_VIEW                                                                               \
-                                                                                                    \
-    LOG_STATUS("")
+#define LOG_TABLE_NODE \
+    "CREATE TABLE node(" \
+    " one INTEGER PRIMARY KEY CHECK(one = 1)," \
+    " cluster TEXT NOT NULL," \
+    " name TEXT NOT NULL," \
+    " member_id INTEGER NOT NULL," \
+    " cluster_id INTEGER NOT NULL," \
+    " boot_number INTEGER NOT NULL);"
+
+#define LOG_TABLE_GROUPS \
+    "CREATE TABLE groups(" \
+    " group_id INTEGER PRIMARY KEY," \
+    " kv_generation INTEGER NOT NULL);"
+
+#define LOG_TABLE_HARD_STATE \
+    "CREATE TABLE hard_state(" \
+    " group_id INTEGER PRIMARY KEY," \
+    " current_term INTEGER NOT NULL," \
+    " voted_for INTEGER NOT NULL," \
+    " persist_seq INTEGER NOT NULL," \
+    " may_not_vote INTEGER NOT NULL," \
+    " trimmed_index INTEGER NOT NULL," \
+    " trimmed_term INTEGER NOT NULL," \
+    " last_log_index INTEGER NOT NULL," \
+    " last_log_term INTEGER NOT NULL," \
+    " leader INTEGER NOT NULL," \
+    " commit_index INTEGER NOT NULL);"
+
+#define LOG_TABLE_ROWS(name) \
+    "CREATE TABLE " name "(" \
+    " id INTEGER PRIMARY KEY," \
+    " group_id INTEGER AS (id >> 48) VIRTUAL," \
+    " idx INTEGER AS (id & 281474976710655) VIRTUAL," \
+    " term INTEGER NOT NULL," \
+    " type INTEGER NOT NULL," \
+    " origin INTEGER NOT NULL," \
+    " request_id INTEGER NOT NULL," \
+    " op INTEGER NOT NULL," \
+    " key_size INTEGER NOT NULL," \
+    " crc INTEGER NOT NULL," \
+    " data BLOB NOT NULL);"
+
+#define LOG_SCHEMA LOG_TABLE_NODE LOG_TABLE_GROUPS LOG_TABLE_HARD_STATE LOG_TABLE_ROWS("log") LOG_READABLE_VIEW LOG_STATUS("")
 
 /* clang-format on */
 

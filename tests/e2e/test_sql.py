@@ -291,7 +291,8 @@ class OwnNode(unittest.TestCase):
         log = f"{node.data_dir}/raft.db"
         change_file(log, "DELETE FROM log_rows; DELETE FROM log_blocks")
         change_file(log, "".join(f"INSERT INTO log_rows VALUES({op}, 1, 1, 0, 0, {op}, 0, 0, x'');" for op, _ in operations))
-        self.assertEqual(plain(log, "SELECT idx, op FROM log_readable"), sorted(operations))
+        change_file(log, "UPDATE hard_state SET trimmed_index = 0, last_log_index = 99")
+        self.assertEqual(plain(log, "SELECT idx, op FROM log_readable WHERE op IS NOT NULL"), sorted(operations))
         self.assertEqual(rows(node, "SELECT idx, op FROM log"), sorted(operations))
 
     def test_rows_in_two_files_are_shown_once(self):
