@@ -3,6 +3,7 @@
 #include "log_blocks.h"
 
 #include <endian.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define SELECT_BLOCKS "SELECT slot, number, next_slot, first_at, checksum, data FROM log_blocks"
@@ -43,6 +44,44 @@ static void close_tail(struct log_blocks *b)
     b->end = blocks_before(b->end) * LOG_BLOCK_BYTES;
 }
 
+/* ---- invariants ------------------------------------------------------------------------------------ */
+
+static int compare_slots(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static bool slots_are_distinct(const struct log_blocks *b)
+{
+    size_t count = b->slot_count + b->free_count;
+    uint64_t *all = mem_alloc(count * sizeof(*all));
+    for (size_t i = 0; i < count; i++) {
+        all[i] = i < b->slot_count ? b->slots[i] : b->free_slots[i - b->slot_count];
+        ASSERT(all[i] <= b->greatest_slot);
+        ASSERT(all[i] != 0 || i < b->slot_count);
+    }
+    qsort(all, count, sizeof(*all), compare_slots);
+    bool distinct = true;
+    for (size_t i = 1; i < count; i++) {
+        distinct = distinct && (all[i] == 0 || all[i] != all[i - 1]);
+    }
+    mem_free(all);
+    return distinct;
+}
+
+void log_blocks_check(const struct log_blocks *b)
+{
+    ASSERT(b->start <= b->start_to_come && b->start_to_come <= b->end);
+    ASSERT(b->start <= b->committed_end && b->committed_end <= b->end);
+    ASSERT(b->start / LOG_BLOCK_BYTES + b->slot_count == blocks_before(b->end));
+    if (b->end % LOG_BLOCK_BYTES != 0) {
+        ASSERT(b->tail.number == b->end / LOG_BLOCK_BYTES);
+        ASSERT(slot_of(b, b->tail.number) != 0);
+    }
+    ASSERT(slots_are_distinct(b));
+}
+
 /* ---- rows ------------------------------------------------------------------------------------------ */
 
 /* With a sign, because SQLite then stores it in four bytes. */
@@ -69,6 +108,9 @@ static bool take_row(sqlite3_stmt *s, struct log_block *out)
 
 static enum err write_row(struct log_blocks *b, const struct log_block *block)
 {
+    ASSERT(b->db->in_transaction);
+    ASSERT(slot_of(b, block->number) != 0);
+    ASSERT(block->first_at <= LOG_BLOCK_BYTES);
     enum err error = db_prepare_once(b->db, "REPLACE INTO log_blocks VALUES(?, ?, ?, ?, ?, ?)", &b->write);
     if (error != OK) {
         return error;
@@ -108,6 +150,7 @@ static enum err load_row(struct log_blocks *b, sqlite3_stmt *s)
         return OK;
     }
     if (!take_row(s, &block) || block.number - first >= BLOCKS_MAX || slot_of(b, block.number) != 0) {
+        b->found_damage = true;
         return b->db->in_transaction ? delete_row(b, slot) : OK;
     }
     while (b->slot_count <= block.number - first) {
@@ -124,8 +167,9 @@ enum err log_blocks_load(struct log_blocks *b)
     bool row = false;
     enum err error =
         db_number(b->db, "SELECT coalesce(max(position), -1) FROM log_start WHERE inverted = ~position", &start);
-    if (error == OK && start < 0 &&
-        b->db->in_transaction) { /* free blocks cannot be told from the others, so all are lost */
+    b->found_damage = start < 0;
+    if (error == OK && start < 0 && b->db->in_transaction) {
+        /* Free blocks cannot be told from the others, so all are lost. */
         return db_execute(b->db, "DELETE FROM log_blocks; DELETE FROM log_start; " LOG_START_ROW);
     }
     if (error != OK || start < 0) {
@@ -185,6 +229,7 @@ enum err log_blocks_flush(struct log_blocks *b)
         return OK;
     }
     size_t used = b->end - b->tail.number * LOG_BLOCK_BYTES;
+    ASSERT(used <= LOG_BLOCK_BYTES);
     memset(b->tail.data + used, 0, LOG_BLOCK_BYTES - used);
     b->tail_changed = false;
     return write_row(b, &b->tail);
@@ -206,6 +251,7 @@ static enum err begin_block(struct log_blocks *b)
 static struct view fill_tail(struct log_blocks *b, struct view bytes)
 {
     size_t used = b->end - b->tail.number * LOG_BLOCK_BYTES;
+    ASSERT(used <= LOG_BLOCK_BYTES);
     size_t size = MIN(bytes.size, LOG_BLOCK_BYTES - used);
     if (size == 0) {
         return bytes;
@@ -218,11 +264,13 @@ static struct view fill_tail(struct log_blocks *b, struct view bytes)
 
 enum err log_blocks_append(struct log_blocks *b, struct view header, struct view data, uint64_t *position)
 {
+    ASSERT(header.size > 0 && header.size <= LOG_HEADER_BYTES_MAX);
     bool fits = b->end + header.size <= blocks_before(b->end) * LOG_BLOCK_BYTES;
     enum err error = fits ? OK : begin_block(b);
     *position = b->end;
     b->tail.first_at = MIN(b->tail.first_at, b->end % LOG_BLOCK_BYTES);
-    (void)fill_tail(b, header);
+    struct view rest_of_header = fill_tail(b, header);
+    ASSERT(rest_of_header.size == 0);
     while (error == OK && (data = fill_tail(b, data)).size > 0) {
         error = begin_block(b);
     }
@@ -250,7 +298,9 @@ enum err log_blocks_set_start(struct log_blocks *b, uint64_t position)
 void log_blocks_committed(struct log_blocks *b)
 {
     ASSERT(!b->tail_changed);
+    ASSERT(!b->db->in_transaction);
     size_t freed = b->start_to_come / LOG_BLOCK_BYTES - b->start / LOG_BLOCK_BYTES;
+    ASSERT(freed <= b->slot_count);
     for (size_t i = freed; i-- > 0;) { /* so they are used in the same order again */
         free_slot(b, b->slots[i]);
     }
@@ -264,6 +314,7 @@ void log_blocks_committed(struct log_blocks *b)
 
 void log_blocks_undo(struct log_blocks *b)
 {
+    ASSERT(!b->db->in_transaction);
     b->start_to_come = b->start;
     b->end = b->committed_end;
     b->tail_changed = false;

@@ -14,6 +14,8 @@
  *  3. The header of a record lies in one block, and each block says where its first header is. So a damaged block hides only
  *     the records that it has a part of.
  *  4. Unless `end` is at the beginning of a block, `tail` is the block that has it.
+ *  5. start <= start_to_come <= end, and start <= committed_end <= end. `slots` has the blocks from `start` to `end`.
+ *  6. A slot has one block, or is free once. None is above greatest_slot (trap 66).
  *
  * All functions return the errors of db_step.
  */
@@ -41,6 +43,7 @@ struct log_blocks {
     uint64_t greatest_slot;
     struct log_block tail;
     bool tail_changed;      /* since it was written */
+    bool found_damage;      /* log_blocks_load has met a damaged row */
     uint64_t committed_end; /* `end` as of the last commit */
     uint64_t start_to_come; /* `start` after the next commit */
     sqlite3_stmt *read, *write, *remove, *start_write;
@@ -50,6 +53,8 @@ struct log_blocks {
  * ERR_CORRUPT: the table is broken, or outside such a transaction log_start is damaged. */
 MUST_USE enum err log_blocks_load(struct log_blocks *b);
 void log_blocks_free(struct log_blocks *b);
+/* Asserts the invariants that need no read of the file. Its time grows with the number of slots. */
+void log_blocks_check(const struct log_blocks *b);
 
 /* ERR_CHECKSUM: the block is missing or damaged. */
 MUST_USE enum err log_blocks_read(struct log_blocks *b, uint64_t number, struct log_block *out);

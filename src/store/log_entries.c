@@ -29,6 +29,32 @@ static bool has_blocks(const struct log_entries *l)
     return l->blocks.db->format >= LOG_FORMAT_BLOCKS;
 }
 
+void log_entries_check(const struct log_entries *l)
+{
+    const struct log_blocks *b = &l->blocks;
+    uint64_t needed_bytes = 0, least_position = b->start;
+    log_blocks_check(b);
+    ASSERT(has_blocks(l) || l->run_count == 0);
+    for (size_t i = 0; i < l->run_count; i++) {
+        const struct log_run *run = &l->runs[i];
+        ASSERT(run->size > 0);
+        ASSERT(run->position >= least_position && run->position < b->end);
+        ASSERT(log_blocks_has(b, run->position, run->position + 1));
+        least_position = run->position + 1; /* after log_entries_undo, a run may reach into the next one */
+        needed_bytes += run->needed ? run->size : 0;
+    }
+    ASSERT(needed_bytes == l->needed_bytes);
+}
+
+static void check_slow(const struct log_entries *l)
+{
+#ifdef HOLDFAST_CHECK_SLOW
+    log_entries_check(l);
+#else
+    UNUSED(l);
+#endif
+}
+
 /* ---- rows ------------------------------------------------------------------------------------------ */
 
 /* Prepares a statement at its first use. The name of the table comes between `before` and `after`. */
@@ -144,6 +170,8 @@ static bool goes_on_with(const struct log_run *run, uint64_t id, uint64_t positi
 
 static void add_to_runs(struct log_entries *l, uint64_t id, uint64_t position, uint64_t end)
 {
+    ASSERT(position >= l->blocks.start && position < end);
+    ASSERT(l->run_count == 0 || l->runs[l->run_count - 1].position < position);
     if (l->run_count == 0 || !goes_on_with(&l->runs[l->run_count - 1], id, position)) {
         ARRAY_RESERVE(l->runs, l->run_capacity, l->run_count + 1);
         l->runs[l->run_count++] = (struct log_run){.position = position};
@@ -207,6 +235,9 @@ enum err log_entries_load(struct log_entries *l)
     for (size_t i = 0; error == OK && i < l->run_count; i++) {
         error = find_trimmed(l, &l->runs[i], &trimmed_id);
         set_needed(l, &l->runs[i], l->runs[i].greatest_id > trimmed_id);
+    }
+    if (error == OK) {
+        check_slow(l);
     }
     return error;
 }
@@ -281,6 +312,8 @@ enum err log_entries_read(struct log_entries *l, uint32_t group, uint64_t from, 
 
 enum err log_entries_append(struct log_entries *l, uint32_t group, const struct entry *e)
 {
+    ASSERT(l->blocks.db->in_transaction);
+    ASSERT(e->index > 0 && e->index <= LOG_INDEX_MAX);
     const struct log_record r = log_record_of(group, e);
     uint8_t room[LOG_HEADER_BYTES_MAX];
     uint64_t position = 0;
@@ -324,6 +357,8 @@ static enum err cut_run(struct log_entries *l, struct walk *w, struct log_run *r
 enum err log_entries_cut(struct log_entries *l, uint32_t group, uint64_t from, uint64_t position)
 {
     struct walk w = {.blocks = &l->blocks};
+    ASSERT(l->blocks.db->in_transaction);
+    ASSERT(from <= LOG_INDEX_MAX);
     uint64_t first_id = log_row_id(group, from);
     enum err error = delete_rows(l, group, from, LOG_INDEX_MAX);
     for (size_t i = 0; error == OK && i < l->run_count; i++) {
@@ -410,6 +445,7 @@ enum err log_entries_commit(struct log_entries *l)
         l->run_count -= left;
         memmove(l->runs, l->runs + left, l->run_count * sizeof(*l->runs));
     }
+    check_slow(l);
     return OK;
 }
 
@@ -421,4 +457,5 @@ void log_entries_undo(struct log_entries *l)
         set_needed(l, &l->runs[--l->run_count], false);
     }
     log_blocks_undo(&l->blocks);
+    check_slow(l);
 }

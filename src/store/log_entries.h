@@ -10,7 +10,9 @@
  *  1. A record is an entry of the log if it lies at or after the start of the queue, is not erased, and comes after the
  *     trimmed_index of its group in hard_state. So trimming changes no block.
  *  2. Each entry is either a row or such a record. The rows of a group come first, and its records follow in the order of the log.
- *  3. `runs` covers all records whose blocks are whole, in the order of the queue.
+ *  3. `runs` covers all records whose blocks are whole, in the order of the queue. They begin between its start and its end.
+ *  4. needed_bytes is the size of the runs that are `needed`.
+ *  5. A record leaves the queue only if it is trimmed or erased, or has become a row in the same transaction (trap 67).
  *
  * All functions return the errors of db_step, and ERR_CHECKSUM for a block that was damaged after log_entries_load.
  */
@@ -44,6 +46,9 @@ struct log_entries {
  * Errors as log_blocks_load. */
 MUST_USE enum err log_entries_load(struct log_entries *l);
 void log_entries_free(struct log_entries *l);
+/* Asserts the invariants of runs and blocks that need no read of the file. Debug builds and the simulator call it after each
+ * transaction. */
+void log_entries_check(const struct log_entries *l);
 
 /* Gets each entry, borrowed. position: where the record ends, and 0 for a row. sound: the checksum is right. False: stop. */
 typedef bool log_entry_visit(void *context, const struct entry *e, uint64_t position, bool sound);

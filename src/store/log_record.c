@@ -45,6 +45,8 @@ bool log_record_entry(const struct log_record *r, struct entry *out)
 /* By hand, from the last byte to the first: snprintf would take longer than all other work for a small entry. */
 struct view log_record_write_header(const struct log_record *r, uint8_t room[LOG_HEADER_BYTES_MAX])
 {
+    ASSERT(r->fields[LOG_FIELD_SIZE] == r->data.size);
+    ASSERT(r->data.size <= INT32_MAX); /* log_record_read_header refuses more */
     size_t at = LOG_HEADER_BYTES_MAX;
     room[--at] = ']';
     for (size_t i = LOG_FIELD_COUNT; i-- > 0;) {
