@@ -136,7 +136,7 @@ void kv_batch_free(struct kv_batch **b);
 /*
  * Finds the generation to open. This is the one that raft.db names. If only the next generation's file exists, raft.db
  * has lost the switch to it. Then it is the next one; raft.db is damaged, and its log restarts after that table. If
- * raft.db was lost and names 0, it is the newest generation that exists. ERR_IO.
+ * neither exists, raft.db was lost or has a damaged number. Then it is the newest generation that exists. ERR_IO.
  */
 MUST_USE enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named, uint64_t *out);
 /*

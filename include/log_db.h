@@ -16,6 +16,8 @@
 
 struct log_db;
 
+#define LOG_KEPT_NAME "raft-damaged.db" /* in data_dir: the newest damaged raft.db */
+
 /* Checks the structure of the raft.db of a stopped node, and the checksum of each entry. It writes nothing. ERR_CORRUPT and other
  * errors are explained in `problem`. */
 MUST_USE enum err log_db_check(const char *data_dir, struct problem *problem);
@@ -57,7 +59,7 @@ struct log_recovered {
  * seed           randomness for a new member id
  * problem        out on error: one sentence that says what is wrong and what to do
  *
- * Increases boot_number durably. ERR_NEWER_FORMAT, ERR_CORRUPT, ERR_IO, ERR_IDENTITY.
+ * Increases boot_number durably. ERR_NEWER_FORMAT, ERR_IO, ERR_IDENTITY. ERR_CORRUPT: the file cannot be repaired.
  */
 MUST_USE enum err log_db_open(const char *data_dir, const char *cluster, const char *node, uint64_t seed,
                               struct log_db **out, struct problem *problem);
@@ -171,6 +173,19 @@ MUST_USE enum err log_db_set_member_starts(struct log_db *db, const struct membe
 /* Gives the node a new member id, durably: given_id, or if that is 0 one that is drawn from the seed. Not in a
  * transaction; afterwards the handle can only be closed. ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL */
 MUST_USE enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t seed);
+
+/* ---- a file that cannot be repaired: ERR_CORRUPT or ERR_CHECKSUM from any call ------------------------ */
+
+/* What is wrong, if the handle has failed because the file is damaged; else NULL. Borrowed. */
+const char *log_db_damage(const struct log_db *db);
+/* Records in the mark that this run ends because of that damage. ERR_IO, ERR_DISK_FULL */
+MUST_USE enum err log_db_note_damage(struct log_db *db);
+/* The last run has ended in that way, too. This one has not found the damage at its start, or has not caught up since. */
+bool log_db_new_start_has_not_helped(struct log_db *db);
+/* Whether raft.mark says that raft.db is this node's. ERR_IDENTITY: it is another node's. ERR_NOT_FOUND: it does not say. ERR_IO */
+MUST_USE enum err log_db_find_owner(const char *data_dir, const char *cluster, const char *node);
+/* Renames a closed raft.db to LOG_KEPT_NAME, durably. The next log_db_open finds it lost. ERR_IO */
+MUST_USE enum err log_db_set_aside(const char *data_dir);
 
 void log_db_figures(struct log_db *db, struct db_figures *out);
 

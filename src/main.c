@@ -690,7 +690,8 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, st
             log_event(LOG_WARNING, "disk is short of space", "free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64,
                       facts.free_bytes, facts.reserve_bytes);
         }
-        enum exit_code code = node_stores_open(&d->config, random_id(), &d->stores, problem);
+        enum exit_code code =
+            node_stores_open_accepting(&d->config, random_id(), d->accept_damaged_log, &d->stores, problem);
         if (code != EXIT_CODE_DISK_FULL) {
             return code;
         }

@@ -104,8 +104,15 @@ static bool names_others(const struct config *config)
     return config->member_count > 1 || config_finds_others(config);
 }
 
-enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out,
-                                struct problem *problem)
+static void explain_log(const struct config *config, const struct log_db *log, enum err error, struct problem *problem)
+{
+    const char *damage = log_db_damage(log);
+    problem_set(problem, "%s/raft.db cannot be read: %s", config->data_dir, damage != NULL ? damage : err_text(error));
+}
+
+/* On an error nothing stays open. *log_damaged: the error is damage of raft.db that was not repaired. */
+static enum err open_stores(const struct config *config, uint64_t seed, struct node_stores *out, bool *log_damaged,
+                            struct problem *problem)
 {
     memset(out, 0, sizeof(*out));
     problem->text[0] = '\0';
@@ -113,13 +120,14 @@ enum exit_code node_stores_open(const struct config *config, uint64_t seed, stru
     enum err error = restore_check_marker(config->data_dir, problem);
     if (error == OK) {
         error = log_db_open(config->data_dir, config->cluster, config->node, seed, &out->log, problem);
+        *log_damaged = error == ERR_CORRUPT || error == ERR_CHECKSUM;
     }
     if (error != OK) {
         goto fail;
     }
     error = log_db_generation(out->log, GROUP_DEFAULT, &generation);
     if (error != OK) {
-        problem_set(problem, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
+        explain_log(config, out->log, error, problem);
         goto fail;
     }
     error = node_table_open(config, GROUP_DEFAULT, generation, out, problem);
@@ -142,7 +150,7 @@ enum exit_code node_stores_open(const struct config *config, uint64_t seed, stru
         goto fail;
     }
     if (error != OK) {
-        problem_set(problem, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
+        explain_log(config, out->log, error, problem);
         goto fail;
     }
     log_db_identity(out->log, &out->identity);
@@ -167,14 +175,92 @@ enum exit_code node_stores_open(const struct config *config, uint64_t seed, stru
     if (after < out->recovered.last_log_index) {
         error = log_db_read_after(out->log, GROUP_DEFAULT, after, out->recovered.last_log_index, &out->tail);
         if (error != OK) {
-            problem_set(problem, "%s/raft.db cannot be read: %s", config->data_dir, err_text(error));
+            explain_log(config, out->log, error, problem);
             goto fail;
         }
     }
-    return EXIT_CODE_OK;
+    return OK;
 fail:
+    *log_damaged = *log_damaged || (out->log != NULL && log_db_damage(out->log) != NULL);
     node_stores_close(out);
+    return error;
+}
+
+/* The members as kv.db has them, without a change of any file. None if it cannot be read. */
+static struct configuration *read_members(const struct config *config)
+{
+    struct configuration *members = mem_zalloc(sizeof(*members));
+    uint64_t generation = 0;
+    if (kv_generation_find(config->data_dir, GROUP_DEFAULT, 0, &generation) == OK) {
+        kv_damage_members(config->data_dir, GROUP_DEFAULT, generation, members);
+    }
+    return members;
+}
+
+/* Whether another voter has the log. A standby may lack its end. */
+static bool has_other_voter(const struct config *config, const struct configuration *members)
+{
+    for (const struct member *m = members->members; m < members->members + members->count; m++) {
+        if ((m->voter_incoming || m->voter_outgoing) && strcmp(m->name, config->node) != 0) {
+            return true;
+        }
+    }
+    return members->count == 0 && names_others(config);
+}
+
+/*
+ * Sets a damaged raft.db aside if it is this node's, and if no write can be only there. raft.mark has term and vote, so the node goes
+ * on as after the loss of the file (docs/decisions/0057). `problem` has the damage; on an error it also says what to do.
+ */
+static enum err give_up_log(const struct config *config, bool accept_damaged_log, struct problem *problem)
+{
+    const struct problem found = *problem;
+    struct configuration *members = read_members(config);
+    enum err error = log_db_find_owner(config->data_dir, config->cluster, config->node);
+    if (error == ERR_NOT_FOUND && configuration_find_name(members, config->node) >= 0) {
+        error = OK;
+    }
+    bool replaceable = accept_damaged_log || has_other_voter(config, members);
+    mem_free(members);
+    if (error == ERR_IDENTITY) {
+        problem_set(problem, "%s belongs to another node or cluster than the configuration says, and %s",
+                    config->data_dir, found.text);
+    }
+    if (error != OK) {
+        return error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
+    }
+    if (!replaceable) {
+        problem_set(problem,
+                    "raft.db is damaged, and no other voter has the log. Nothing was changed. Put back a sound file or "
+                    "restore a backup; or start once with --accept-damaged-log, which keeps only what kv.db has. %s",
+                    found.text);
+        return ERR_CORRUPT;
+    }
+    log_event(LOG_ERROR, "raft.db is damaged", "found=\"%s\" kept=" LOG_KEPT_NAME " next=\"check the disk\"",
+              found.text);
+    error = log_db_set_aside(config->data_dir);
+    if (error != OK) {
+        problem_set(problem, "%s/raft.db is damaged, and cannot be renamed: %s", config->data_dir, err_text(error));
+    }
+    return error;
+}
+
+enum exit_code node_stores_open_accepting(const struct config *config, uint64_t seed, bool accept_damaged_log,
+                                          struct node_stores *out, struct problem *problem)
+{
+    bool log_damaged = false;
+    enum err error = open_stores(config, seed, out, &log_damaged, problem);
+    if (log_damaged) {
+        error = give_up_log(config, accept_damaged_log, problem);
+        error = error == OK ? open_stores(config, seed, out, &log_damaged, problem) : error;
+    }
     return node_exit_code(error);
+}
+
+enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out,
+                                struct problem *problem)
+{
+    return node_stores_open_accepting(config, seed, false, out, problem);
 }
 
 void node_stores_close(struct node_stores *stores)

@@ -72,6 +72,9 @@ enum err db_damaged(struct db *db, const char *format, ...)
 enum err db_error(struct db *db, int rc, const char *what)
 {
     enum err error = vfs_no_room(rc) ? ERR_DISK_FULL : error_of(rc);
+    if (rc == SQLITE_READONLY && db->figures.commits > 0) { /* only a changed byte of the header forbids writing now */
+        error = ERR_CORRUPT;
+    }
     ASSERT((rc & 0xff) != SQLITE_MISUSE);
     ASSERT((rc & 0xff) != SQLITE_NOMEM);
     ASSERT((rc & 0xff) != SQLITE_RANGE);
@@ -86,7 +89,7 @@ enum err db_error(struct db *db, int rc, const char *what)
         return error;
     }
     db->failed = true;
-    if (error == ERR_CORRUPT && db->settings.application_id == DB_APPLICATION_KV) {
+    if (error == ERR_CORRUPT) {
         db->damage_failed = true;
         return db_damaged(db, "SQLite says: %s", sqlite3_errmsg(db->handle));
     }
@@ -450,8 +453,9 @@ enum err db_open(struct db *db, const struct db_settings *settings, bool *create
     if (error != OK) {
         if (problem->text[0] == '\0') {
             problem_set(problem, "%s cannot be opened: %s (%s)", settings->path, err_text(error),
-                        db->handle != NULL ? sqlite3_errmsg(db->handle) : "");
+                        db->damage_failed ? db->damage : sqlite3_errmsg(db->handle));
         }
+        db->failed = db->failed || error == ERR_CORRUPT; /* no checkpoint changes a damaged file */
         db_close(db);
     }
     return error;

@@ -84,7 +84,7 @@ struct db {
     char *path;
     bool failed;
     bool write_failed;    /* it failed in a write or sync: what the page cache shows may not be on the disk */
-    bool damage_failed;   /* it failed because SQLite found kv.db damaged */
+    bool damage_failed;   /* it failed because the file is damaged */
     bool full_logged;     /* a full disk was logged; cleared when the failed operation succeeds */
     bool checkpoint_full; /* the operation that failed was a checkpoint */
     bool giving_back;     /* free pages are being given back until DB_VACUUM_FREE_KEPT are left */
@@ -141,9 +141,9 @@ char *db_path_with(const char *path, const char *suffix);
 MUST_USE enum err db_files_remove(const char *path);
 
 /* Maps an SQLite result code to an error. Except for SQLITE_BUSY it marks the handle failed, and logs the error. Damage
- * of a KV table is only noted, as by db_damaged. */
+ * is only noted, as by db_damaged. */
 MUST_USE enum err db_error(struct db *db, int rc, const char *what);
-/* The error for each further call on a failed handle: ERR_CORRUPT if damage of a KV table failed it, else ERR_IO. The call that found
+/* The error for each further call on a failed handle: ERR_CORRUPT if damage failed it, else ERR_IO. The call that found
  * the damage may have had no way to report it, as db_figures. */
 MUST_USE enum err db_failure(const struct db *db);
 /* Notes what is wrong with the file, and returns ERR_CORRUPT. The text must not have keys or values. */

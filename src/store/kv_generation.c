@@ -131,7 +131,7 @@ static enum err search_folder(const char *data_dir, uint32_t group, uint64_t *ou
     return error;
 }
 
-/* raft.db was lost, so it records no generation: use the newest complete table. */
+/* raft.db was lost, or its number of the generation is damaged: use the newest complete table. */
 static enum err search_newest(const char *data_dir, uint32_t group, uint64_t *out)
 {
     enum err error = OK;
@@ -156,8 +156,11 @@ enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named
     error = is_whole(data_dir, group, named + 1, &next);
     if (error == OK && next) {
         *out = named + 1;
-    } else if (error == OK && named == 0) {
-        error = search_newest(data_dir, group, out);
+    } else if (error == OK) {
+        uint64_t newest = 0;
+        error = search_newest(data_dir, group, &newest);
+        error = error == OK ? is_whole(data_dir, group, newest, &there) : error;
+        *out = there ? newest : named;
     }
     return error;
 }

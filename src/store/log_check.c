@@ -2,6 +2,7 @@
 /* log_check.c: log_db_check of log_db.h. */
 #include "log_schema.h"
 #include "log_state.h"
+#include "log_verify.h"
 #include "vfs_file.h"
 
 #define LOG_CHECK_CACHE_KIB 1024
@@ -53,6 +54,7 @@ enum err log_db_check(const char *data_dir, struct problem *problem)
     struct log_db *log = mem_zalloc(sizeof(*log));
     char *path = NULL;
     bool created = false;
+    struct raft_mark_seal seal = {0};
     enum err error = vfs_path(data_dir, "raft.db", &path);
     const struct db_settings settings = {.path = path,
                                          .name = "raft.db",
@@ -60,7 +62,8 @@ enum err log_db_check(const char *data_dir, struct problem *problem)
                                          .format = LOG_DB_FORMAT,
                                          .cache_kib = LOG_CHECK_CACHE_KIB};
     error = error == OK ? db_open(&log->db, &settings, &created, problem) : error;
-    error = error == OK ? db_check_structure(&log->db, NULL) : error;
+    error = error == OK ? raft_mark_read_seal(data_dir, &seal) : error;
+    error = error == OK ? log_verify(&log->db, &seal) : error;
     error = error == OK ? check_entries(log) : error;
     if (error != OK && (log->db.damage[0] != '\0' || problem->text[0] == '\0')) {
         problem_set(problem, "%s", log->db.damage[0] != '\0' ? log->db.damage : err_text(error));

@@ -11,6 +11,7 @@
  */
 #include "log_state.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* ---- shared with opening and recovery ---------------------------------------------------------- */
@@ -51,6 +52,12 @@ enum err log_db_note(struct log_db *db, enum err error)
         undo(db);
         return error;
     }
+    if ((error == ERR_CORRUPT || error == ERR_CHECKSUM) && !db->db.failed) {
+        db->db.damage_failed = true;
+        if (db->db.damage[0] == '\0') {
+            (void)snprintf(db->db.damage, sizeof(db->db.damage), "an entry is missing, or fails its checksum");
+        }
+    }
     if (error != OK && error != ERR_BUSY_FILE) {
         db->db.failed = true;
         if (db->db.write_failed && !db->failure_noted) {
@@ -89,6 +96,7 @@ enum err log_group_mark(struct log_db *db, struct log_group *g)
         .voted_for = g->voted_for,
         .last_log_index = g->last_log_index,
         .last_log_term = g->last_log_term,
+        .may_not_vote = g->may_not_vote,
     };
     enum err error = raft_mark_store(db->mark, db->identity.member_id, g->group, &slot);
     if (error == OK) {
@@ -279,8 +287,11 @@ enum err log_db_set_cluster_id(struct log_db *db, uint64_t cluster_id)
         return ERR_IO;
     }
     ASSERT(db->db.in_transaction);
-    db_bind_u64(db->cluster_write, 1, cluster_id);
-    enum err error = db_run(&db->db, db->cluster_write);
+    enum err error = log_unseal(db);
+    if (error == OK) {
+        db_bind_u64(db->cluster_write, 1, cluster_id);
+        error = db_run(&db->db, db->cluster_write);
+    }
     if (error == OK) {
         db->identity.cluster_id = cluster_id;
     }
@@ -362,6 +373,9 @@ enum err log_db_commit(struct log_db *db)
     } else {
         db->in_batch = false; /* the transaction is on the disk: from here on every error is final */
         error = write_marks(db);
+    }
+    if (error == OK && db->identity.cluster_id != db->saved_cluster_id) {
+        error = log_seal(db);
     }
     return log_db_note(db, error);
 }

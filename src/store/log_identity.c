@@ -11,6 +11,7 @@
 #include "log_state.h"
 
 #include "log_schema.h"
+#include "log_verify.h"
 
 #include <string.h>
 
@@ -25,11 +26,33 @@ uint64_t log_draw_member_id(uint64_t seed)
     return id;
 }
 
+static enum err write_seal(struct log_db *db, const struct raft_mark_seal *seal)
+{
+    enum err error = raft_mark_write_seal(db->mark, seal);
+    db->sealed = error == OK && seal->member_id != 0;
+    db->db.write_failed = db->db.write_failed || error == ERR_IO;
+    return error;
+}
+
+enum err log_unseal(struct log_db *db)
+{
+    return write_seal(db, &(struct raft_mark_seal){0});
+}
+
+enum err log_seal(struct log_db *db)
+{
+    const struct raft_mark_seal seal = log_seal_of(&db->identity);
+    return write_seal(db, &seal);
+}
+
 static enum err write_node(struct log_db *db)
 {
     const struct node_identity *id = &db->identity;
-    enum err error =
-        db_prepare_once(&db->db, "UPDATE node SET member_id = ?1, cluster_id = ?2, boot_number = ?3", &db->node_write);
+    enum err error = log_unseal(db);
+    if (error == OK) {
+        error = db_prepare_once(&db->db, "UPDATE node SET member_id = ?1, cluster_id = ?2, boot_number = ?3",
+                                &db->node_write);
+    }
     if (error == OK) {
         sqlite3_stmt *update = db->node_write;
         db_bind_u64(update, 1, id->member_id);
@@ -136,7 +159,12 @@ enum err log_identity_check_table(struct log_db *db, uint32_t group, const struc
     for (size_t i = 0; error == OK && i < table->count; i++) {
         known = known || knows(newest, table->members[i].id);
     }
+    bool confirmed = error == OK && newest->cluster_id == own;
     mem_free(newest);
+    if ((error == OK || error == ERR_NOT_FOUND) && !confirmed && !db->sealed &&
+        configuration_find(table, db->identity.member_id) >= 0) {
+        return db_damaged(&db->db, "it has another cluster id than this member's kv.db");
+    }
     if (error == OK || error == ERR_NOT_FOUND) {
         return known ? OK : ERR_CLUSTER_MISMATCH;
     }

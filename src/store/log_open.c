@@ -4,9 +4,9 @@
  *
  *   1. Read the mark: does it hold a note about a failed sync?
  *   2. Scan the WAL, before SQLite opens the file and drops all frames after the first spoiled one.
- *   3. Let SQLite open the file. It recovers the WAL up to the first spoiled frame.
- *   4. In one transaction, write the boot number, and the may-not-vote flag of all groups if step 1 or 2 found damage.
- *      Only now may the evidence be destroyed.
+ *   3. Let SQLite open the file. It recovers the WAL up to the first spoiled frame. Verify the file (log_verify.h).
+ *   4. In one transaction, write the boot number, today's views, and the may-not-vote flag of all groups if step 1 or 2
+ *      found damage. Only now may the evidence be destroyed.
  *   5. Copy the WAL into the file and truncate it. From here on, this process has written every frame with the WAL's
  *      salts. The scan at the next start relies on that.
  *   6. Record this start in the mark, and clear the note of step 1.
@@ -14,6 +14,7 @@
 #include "log_state.h"
 
 #include "log_schema.h"
+#include "log_verify.h"
 #include "vfs_file.h"
 #include "wal_scan.h"
 
@@ -74,10 +75,13 @@ static enum err identity_create(struct log_db *db, uint64_t seed)
     id->cluster_id = 0;
     id->boot_number = 0;
     sqlite3_stmt *insert = NULL;
-    enum err error = db_prepare(&db->db,
-                                "INSERT INTO node(one, cluster, name, member_id, cluster_id, "
-                                "boot_number) VALUES(1, ?1, ?2, ?3, 0, 0)",
-                                &insert);
+    enum err error = log_unseal(db);
+    if (error == OK) {
+        error = db_prepare(&db->db,
+                           "INSERT INTO node(one, cluster, name, member_id, cluster_id, "
+                           "boot_number) VALUES(1, ?1, ?2, ?3, 0, 0)",
+                           &insert);
+    }
     if (error == OK) {
         db_bind_text(insert, 1, id->cluster);
         db_bind_text(insert, 2, id->name);
@@ -88,7 +92,8 @@ static enum err identity_create(struct log_db *db, uint64_t seed)
 }
 
 /* Reads the node row into the identity and compares the names. *there: the file has such a row. */
-static enum err identity_read(struct log_db *db, bool *there, struct problem *problem)
+static enum err identity_read(struct log_db *db, const struct raft_mark_seal *seal, bool *there,
+                              struct problem *problem)
 {
     struct node_identity *id = &db->identity;
     sqlite3_stmt *select = NULL;
@@ -99,9 +104,10 @@ static enum err identity_read(struct log_db *db, bool *there, struct problem *pr
     if (error == OK && *there) {
         const char *cluster = (const char *)sqlite3_column_text(select, 3);
         const char *name = (const char *)sqlite3_column_text(select, 4);
-        if (cluster == NULL || name == NULL) {
-            error = ERR_CORRUPT;
-        } else if (strcmp(cluster, id->cluster) != 0 || strcmp(name, id->name) != 0) {
+        bool same = cluster != NULL && name != NULL && strcmp(cluster, id->cluster) == 0 && strcmp(name, id->name) == 0;
+        if (cluster == NULL || name == NULL || (!same && seal->names == log_seal_names(id->cluster, id->name))) {
+            error = db_damaged(&db->db, "it has another name of the node or the cluster than raft.mark");
+        } else if (!same) {
             problem_set(problem,
                         "%s belongs to node \"%s\" of cluster \"%s\", the configuration says node "
                         "\"%s\" of cluster \"%s\"; correct the configuration or use an empty data "
@@ -122,13 +128,14 @@ static enum err identity_read(struct log_db *db, bool *there, struct problem *pr
 /* ---- opening ----------------------------------------------------------------------------------- */
 
 /* Steps 1 and 2: looks for damage that opening the file would hide. */
-static enum err find_damage(struct log_db *db, const char *wal_path)
+static enum err find_damage(struct log_db *db, const char *wal_path, bool *wal_spoiled)
 {
     enum raft_mark_note note = RAFT_MARK_NO_NOTE;
     enum err error = raft_mark_read_note(db->mark, &note);
     if (error != OK) {
         return error;
     }
+    db->follows_damage = note == RAFT_MARK_DAMAGE_SEEN;
     if (note == RAFT_MARK_WRITE_FAILED) {
         (void)snprintf(db->damage_text, sizeof(db->damage_text),
                        "the last run ended with a failed write or sync of raft.db");
@@ -136,7 +143,8 @@ static enum err find_damage(struct log_db *db, const char *wal_path)
     }
     struct wal_scan scan;
     error = wal_scan_file(wal_path, &scan);
-    if (error == OK && scan.damaged && !db->lost_commits) {
+    *wal_spoiled = error == OK && scan.damaged;
+    if (*wal_spoiled && !db->lost_commits) {
         (void)snprintf(db->damage_text, sizeof(db->damage_text),
                        "frame %" PRIu64 " of raft.db-wal is spoiled and at least %" PRIu64
                        " committed transactions lie behind it",
@@ -202,7 +210,7 @@ static enum err write_doubt(struct log_db *db)
 }
 
 /* Step 4. */
-static enum err boot(struct log_db *db, bool there, uint64_t seed)
+static enum err boot(struct log_db *db, bool there, bool wal_spoiled, uint64_t seed)
 {
     enum err error = there ? take_greater_boot(db) : OK;
     if (error == OK) {
@@ -212,7 +220,13 @@ static enum err boot(struct log_db *db, bool there, uint64_t seed)
         return error;
     }
     db->entries.blocks.db = &db->db;
-    error = log_entries_load(&db->entries);
+    error = log_renew_views(&db->db);
+    if (error == OK) {
+        error = log_entries_load(&db->entries);
+    }
+    if (error == OK && (wal_spoiled || db->entries.blocks.found_damage)) {
+        log_keep_copy(db);
+    }
     db->checkpointed_end = db->entries.blocks.end;
     db->checkpointed_slot = db->entries.blocks.greatest_slot;
     if (error == OK && !there) {
@@ -239,6 +253,8 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     char *mark_path = NULL;
     bool created = false;
     bool there = false;
+    bool wal_spoiled = false;
+    struct raft_mark_seal seal = {0};
     enum err error = vfs_path(data_dir, "raft.db", &path);
     if (error == OK) {
         error = vfs_path(data_dir, "raft.db-wal", &wal_path);
@@ -262,7 +278,10 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         problem_set(problem, "%s cannot be opened or written: %s", mark_path, err_text(error));
         goto out;
     }
-    error = find_damage(db, wal_path);
+    error = find_damage(db, wal_path, &wal_spoiled);
+    if (error == OK) {
+        error = raft_mark_read_seal(data_dir, &seal);
+    }
     if (error != OK) {
         problem_set(problem, "%s or %s cannot be read: %s", wal_path, mark_path, err_text(error));
         goto out;
@@ -289,17 +308,25 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
         .urgent = true,
     };
     error = db_open(&db->db, &settings, &created, problem);
+    if (error == ERR_NEWER_FORMAT && seal.member_id != 0 && seal.newest_format <= LOG_DB_FORMAT) {
+        error = ERR_CORRUPT; /* a newer holdfast would have written its own seal */
+    }
     if (error != OK) {
         goto out;
     }
     db_keep_wal(&db->db);
-    error = prepare_all(db);
+    db->replaced_or_copied = created;
+    db->sealed = seal.member_id != 0;
+    error = log_verify(&db->db, &seal);
     if (error == OK) {
-        error = identity_read(db, &there, problem);
+        error = prepare_all(db);
+    }
+    if (error == OK) {
+        error = identity_read(db, &seal, &there, problem);
         db->db.is_new = db->identity.cluster_id == 0;
     }
     if (error == OK) {
-        error = boot(db, there, seed);
+        error = boot(db, there, wal_spoiled, seed);
     }
     if (error == OK) {
         error = db_checkpoint_all(&db->db);
@@ -331,6 +358,7 @@ enum err log_db_open(const char *data_dir, const char *cluster, const char *node
     struct log_db *db = mem_zalloc(sizeof(*db));
     (void)snprintf(db->identity.cluster, sizeof(db->identity.cluster), "%s", cluster);
     (void)snprintf(db->identity.name, sizeof(db->identity.name), "%s", node);
+    db->data_dir = mem_strdup(data_dir);
     problem->text[0] = '\0';
     enum err error = open_all(db, data_dir, seed, problem);
     if (error != OK) {
@@ -357,6 +385,7 @@ void log_db_close(struct log_db **db)
     db_close(&d->db);
     raft_mark_close(&d->mark);
     log_entries_free(&d->entries);
+    mem_free(d->data_dir);
     mem_free(d->groups);
     mem_free(d->saved_groups);
     mem_free(d);

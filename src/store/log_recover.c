@@ -5,7 +5,8 @@
  *
  * Any of the following counts as damage:
  *   - a failed sync, or commits lost after a spoiled WAL frame (both found before the file was opened)
- *   - raft.mark records a later persist, or the same persist with other content, or it cannot be read
+ *   - raft.mark records a later persist, the same persist with other content, or a term or vote that the file lacks, or it
+ *     cannot be read
  *   - an entry is missing, its checksum fails, or its term is lower than that of the entry before
  *   - the log is not as long as the hard state says
  *   - the KV table holds an entry that the log does not, or one of another term
@@ -41,6 +42,8 @@ struct recovery {
     enum raft_mark_state mark_state;
     uint64_t expected_index; /* the log ended at this index or later */
     bool differs;            /* two sources contradict each other about the same entries */
+    size_t finding_count;
+    bool spoiled; /* the file itself is wrong, and not only kv.db or the run before */
     bool damaged;
     char damage_text[DAMAGE_TEXT_MAX];
 
@@ -65,6 +68,7 @@ static void PRINTF_LIKE(2, 3) damage(struct recovery *r, const char *format, ...
         va_end(arguments);
     }
     r->damaged = true;
+    r->finding_count++;
 }
 
 static enum err read_state(struct recovery *r)
@@ -193,13 +197,25 @@ static enum err settle_entries(struct recovery *r)
 
 /* ---- the mark ---------------------------------------------------------------------------------- */
 
+/* After a power cut the mark may be older than the file. But a term never falls, and a vote stays for its term. */
+static bool lacks_promise(const struct log_group *g, const struct raft_mark_slot *m)
+{
+    if (m->current_term != g->current_term) {
+        return m->current_term > g->current_term;
+    }
+    return m->voted_for != 0 && m->voted_for != g->voted_for;
+}
+
 static void compare_mark(struct recovery *r)
 {
-    const struct log_group *g = &r->group;
+    struct log_group *g = &r->group;
     const struct raft_mark_slot *m = &r->mark;
     if (r->mark_state == RAFT_MARK_SPOILED) {
         damage(r, "raft.mark cannot be read");
         return;
+    }
+    if (r->mark_state == RAFT_MARK_FOUND && m->persist_sequence < g->persist_sequence && lacks_promise(g, m)) {
+        damage(r, "raft.db lacks the vote of term %" PRIu64 " that raft.mark has", m->current_term);
     }
     if (r->mark_state == RAFT_MARK_NONE || m->persist_sequence < g->persist_sequence) {
         return;
@@ -208,9 +224,13 @@ static void compare_mark(struct recovery *r)
         damage(r, "raft.db is at persist %" PRIu64 ", raft.mark at %" PRIu64 ": acknowledged transactions are missing",
                g->persist_sequence, m->persist_sequence);
     } else if (m->current_term != g->current_term || m->voted_for != g->voted_for ||
-               m->last_log_index != g->last_log_index || m->last_log_term != g->last_log_term) {
+               m->last_log_index != g->last_log_index || m->last_log_term != g->last_log_term ||
+               (m->may_not_vote && !g->may_not_vote)) {
         damage(r, "raft.db and raft.mark differ at persist %" PRIu64, g->persist_sequence);
         r->differs = true;
+        /* Only the mark has a checksum. A wrong term of any size would spread to the other members. */
+        g->current_term = m->current_term;
+        g->voted_for = m->voted_for;
     }
 }
 
@@ -274,15 +294,10 @@ static enum err repair(struct recovery *r)
 {
     struct log_group *g = &r->group;
     enum err error = OK;
+    if (r->spoiled) {
+        log_keep_copy(r->db);
+    }
     if (r->damaged) {
-        /* The file may now mix pages of different ages. Go on only if the b-tree is sound. */
-        error = db_check_structure(&r->db->db, NULL);
-        if (error == ERR_CORRUPT) {
-            log_event(LOG_ERROR, "database structure broken", "file=raft.db found=\"%s\"", r->db->db.damage);
-        }
-        if (error != OK) {
-            return error;
-        }
         take_greater_term(r);
         g->may_not_vote = true;
         g->lost_entries = g->lost_entries || r->db->lost_commits || r->differs || r->last_index < r->expected_index;
@@ -348,7 +363,7 @@ enum err log_db_begin_group(struct log_db *db, uint32_t group, const struct kv_m
 
 /* ---- a replica that ends ----------------------------------------------------------------------- */
 
-/* A dropped group has a row in hard_state, but none in the table `groups`. */
+/* A dropped group has a row in hard_state, but no entries and no row in the table `groups`. */
 enum err log_db_was_dropped(struct log_db *db, uint32_t group, bool *out)
 {
     struct recovery r = {.db = db, .group = {.group = group}};
@@ -360,6 +375,9 @@ enum err log_db_was_dropped(struct log_db *db, uint32_t group, bool *out)
         db_done(db->generation_read);
     }
     *out = r.known && !has_table;
+    if (error == OK && *out && r.group.last_log_index != 0) { /* the caller would remove the table (trap 65) */
+        error = db_damaged(&db->db, "group %" PRIu32 " has entries, but no row in the table groups", group);
+    }
     return log_db_note(db, error);
 }
 
@@ -510,6 +528,7 @@ static enum err read_all(struct recovery *r)
     if (r->db->damage_text[0] != '\0' && !was_begun(r)) {
         damage(r, "%s", r->db->damage_text);
     }
+    size_t other_findings = r->finding_count;
     compare_mark(r);
     uint64_t end_index = g->last_log_index;
     uint64_t end_term = g->last_log_term;
@@ -525,6 +544,7 @@ static enum err read_all(struct recovery *r)
     if (error == OK && (r->last_index != end_index || r->last_term != end_term)) {
         damage(r, "the log ends at entry %" PRIu64 ", it should end at %" PRIu64, r->last_index, end_index);
     }
+    r->spoiled = r->known && r->finding_count > other_findings;
     return error;
 }
 
@@ -556,6 +576,9 @@ enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta 
     }
     if (error == OK) {
         error = read_all(&r);
+    }
+    if (error == OK && group == 0) { /* before the file gets a newer format */
+        error = log_seal(db);
     }
     if (error == OK) {
         error = repair(&r);

@@ -31,6 +31,7 @@ struct log_group {
 
 struct log_db {
     struct db db;
+    char *data_dir;
     struct raft_mark *mark;
     struct node_identity identity;
     struct log_group *groups; /* the recovered ones */
@@ -44,6 +45,9 @@ struct log_db {
     char damage_text[DAMAGE_TEXT_MAX]; /* damage found before any group was read; "": none */
     bool lost_commits;                 /* ... and committed transactions were lost */
     bool has_others;                   /* there are other members that can supply what this disk lacks */
+    bool sealed;                       /* the mark has the seal of `identity` */
+    bool follows_damage;               /* the last run ended because it met damage */
+    bool replaced_or_copied;           /* this run has begun a new file, or has called log_keep_copy */
 
     struct log_entries entries;
     /* Since the last checkpoint (log_upkeep.c): */
@@ -83,13 +87,21 @@ MUST_USE enum err log_identity_restore(struct log_db *db, uint32_t group, const 
 /*
  * ERR_CLUSTER_MISMATCH: the table belongs to another cluster, so the log must not be applied to it. The ids also differ
  * after `recover`, until its configuration entry is applied. That entry lists the former members, or records that they
- * were removed.
+ * were removed. ERR_CORRUPT: the cluster id of a file without a seal is damaged.
  */
 MUST_USE enum err log_identity_check_table(struct log_db *db, uint32_t group, const struct kv_meta *kv);
 /* Never 0. */
 uint64_t log_draw_member_id(uint64_t seed);
 /* Records the start in the mark, without a sync. */
 MUST_USE enum err log_mark_start(struct log_db *db);
+
+/* Call it before a transaction that changes the identity. Errors as raft_mark_write_seal. */
+MUST_USE enum err log_unseal(struct log_db *db);
+/* Call it when the file has `identity`, and no check has found it wrong. */
+MUST_USE enum err log_seal(struct log_db *db);
+
+/* Call it before a repair commits. Copies the file to LOG_KEPT_NAME, once in a run. A failure is only logged. */
+void log_keep_copy(struct log_db *db);
 
 /* Returns the error unchanged. Records a write or sync error in the mark, for the next start (trap 20). */
 enum err log_db_note(struct log_db *db, enum err error);

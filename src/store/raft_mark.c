@@ -7,11 +7,13 @@
 #include <string.h>
 
 #define MARK_MAGIC UINT64_C(0x6b72616d74666c68) /* "hlftmark" */
-/* magic, member, group, the five fields of the slot, checksum */
+/* magic, member, group, the five numbers of the slot, checksum. For may_not_vote, the inverted checksum follows. */
 #define MARK_SLOT_WORDS     9
 #define MARK_FIRST_GROUP    2 /* sector of the first group's first slot */
 #define MARK_HEAD_WORDS     3 /* magic, format, checksum */
 #define MARK_NOTE_WORDS     3 /* magic, note, checksum */
+#define MARK_SEAL_AT        8 /* the word of sector 1 where the seal begins */
+#define MARK_SEAL_WORDS     6 /* magic, the four fields of the seal, checksum */
 #define MARK_START_AT       8 /* the word of sector 0 where the newest start begins */
 #define MARK_START_WORDS    4 /* magic, member, boot number, checksum */
 #define MARK_MEMBERS_AT     12
@@ -22,10 +24,12 @@
 struct raft_mark {
     struct vfs_file *file;
     bool dirty;
-    uint8_t next_slots[RAFT_MARK_GROUPS_MAX / 8]; /* a bit for each group: the slot to overwrite next */
+    uint8_t note_and_seal[RAFT_MARK_SECTOR_BYTES]; /* sector 1, so that writing one of them needs no read */
+    uint8_t next_slots[RAFT_MARK_GROUPS_MAX / 8];  /* a bit for each group: the slot to overwrite next */
 };
 
-_Static_assert(MARK_SLOT_WORDS * 8 <= RAFT_MARK_SECTOR_BYTES, "a slot is one sector");
+_Static_assert((MARK_SLOT_WORDS + 1) * 8 <= RAFT_MARK_SECTOR_BYTES, "a slot is one sector");
+_Static_assert(MARK_NOTE_WORDS <= MARK_SEAL_AT, "note and seal lie side by side");
 _Static_assert(MARK_HEAD_WORDS <= MARK_START_AT, "head and start lie side by side");
 _Static_assert(MARK_START_AT + MARK_START_WORDS <= MARK_MEMBERS_AT, "so do start and members");
 _Static_assert((MARK_MEMBERS_AT + MARK_MEMBERS_WORDS) * 8 <= RAFT_MARK_SECTOR_BYTES, "all of it is one sector");
@@ -108,6 +112,9 @@ enum err raft_mark_open(const char *path, bool expected, struct raft_mark **out)
     struct raft_mark *mark = mem_zalloc(sizeof(*mark));
     enum err error = vfs_file_open_write(path, &mark->file);
     if (error == OK) {
+        error = sector_read(mark, 1, mark->note_and_seal);
+    }
+    if (error == OK) {
         error = sector_read(mark, 0, sector);
     }
     if (error == OK && sector_valid(sector, MARK_HEAD_WORDS) && word_get(sector, 1) > RAFT_MARK_FORMAT) {
@@ -172,6 +179,7 @@ enum err raft_mark_load(struct raft_mark *mark, uint64_t member_id, uint32_t gro
                 .voted_for = word_get(sector, 5),
                 .last_log_index = word_get(sector, 6),
                 .last_log_term = word_get(sector, 7),
+                .may_not_vote = word_get(sector, MARK_SLOT_WORDS) == ~word_get(sector, MARK_SLOT_WORDS - 1),
             };
             set_next_slot(mark, group, i ^ 1U);
         }
@@ -211,6 +219,7 @@ enum err raft_mark_store(struct raft_mark *mark, uint64_t member_id, uint32_t gr
     word_put(sector, 6, slot->last_log_index);
     word_put(sector, 7, slot->last_log_term);
     sector_seal(sector, MARK_SLOT_WORDS);
+    word_put(sector, MARK_SLOT_WORDS, slot->may_not_vote ? ~word_get(sector, MARK_SLOT_WORDS - 1) : 0);
     enum err error = sector_write(mark, MARK_FIRST_GROUP + 2 * (uint64_t)group + next_slot(mark, group), sector);
     if (error == OK) {
         set_next_slot(mark, group, next_slot(mark, group) ^ 1U);
@@ -241,18 +250,72 @@ enum err raft_mark_read_note(struct raft_mark *mark, enum raft_mark_note *note)
     uint64_t found = sector_valid(sector, MARK_NOTE_WORDS) ? word_get(sector, 1)
                      : sector_blank(sector)                ? RAFT_MARK_NO_NOTE
                                                            : RAFT_MARK_WRITE_FAILED;
-    *note = found <= RAFT_MARK_WAS_MISSING ? (enum raft_mark_note)found : RAFT_MARK_WRITE_FAILED;
+    *note = found <= RAFT_MARK_DAMAGE_SEEN ? (enum raft_mark_note)found : RAFT_MARK_WRITE_FAILED;
     return OK;
+}
+
+static enum err write_note_and_seal(struct raft_mark *mark, const uint8_t *sector)
+{
+    enum err error = sector_write(mark, 1, sector);
+    if (error != OK) {
+        return error;
+    }
+    memcpy(mark->note_and_seal, sector, RAFT_MARK_SECTOR_BYTES);
+    return raft_mark_sync(mark);
 }
 
 enum err raft_mark_write_note(struct raft_mark *mark, enum raft_mark_note note)
 {
-    uint8_t sector[RAFT_MARK_SECTOR_BYTES] = {0};
+    uint8_t sector[RAFT_MARK_SECTOR_BYTES];
+    memcpy(sector, mark->note_and_seal, sizeof(sector));
     word_put(sector, 0, MARK_MAGIC);
     word_put(sector, 1, (uint64_t)note);
     sector_seal(sector, MARK_NOTE_WORDS);
-    enum err error = sector_write(mark, 1, sector);
-    return error == OK ? raft_mark_sync(mark) : error;
+    return write_note_and_seal(mark, sector);
+}
+
+static struct raft_mark_seal seal_in(const uint8_t *sector)
+{
+    const uint8_t *at = sector + MARK_SEAL_AT * 8;
+    if (!sector_valid(at, MARK_SEAL_WORDS)) {
+        return (struct raft_mark_seal){0};
+    }
+    return (struct raft_mark_seal){.member_id = word_get(at, 1),
+                                   .cluster_id = word_get(at, 2),
+                                   .names = word_get(at, 3),
+                                   .newest_format = word_get(at, 4)};
+}
+
+enum err raft_mark_read_seal(const char *data_dir, struct raft_mark_seal *out)
+{
+    uint8_t sector[RAFT_MARK_SECTOR_BYTES];
+    struct raft_mark mark = {0};
+    char *path = NULL;
+    enum err error = vfs_path(data_dir, "raft.mark", &path);
+    error = error == OK ? vfs_file_open_read(path, &mark.file) : error;
+    error = error == OK ? sector_read(&mark, 1, sector) : error;
+    *out = error == OK ? seal_in(sector) : (struct raft_mark_seal){0};
+    vfs_file_close(&mark.file);
+    mem_free(path);
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+enum err raft_mark_write_seal(struct raft_mark *mark, const struct raft_mark_seal *seal)
+{
+    uint8_t sector[RAFT_MARK_SECTOR_BYTES];
+    memcpy(sector, mark->note_and_seal, sizeof(sector));
+    const struct raft_mark_seal before = seal_in(sector);
+    if (memcmp(&before, seal, sizeof(before)) == 0) {
+        return OK;
+    }
+    uint8_t *at = sector + MARK_SEAL_AT * 8;
+    word_put(at, 0, MARK_MAGIC);
+    word_put(at, 1, seal->member_id);
+    word_put(at, 2, seal->cluster_id);
+    word_put(at, 3, seal->names);
+    word_put(at, 4, seal->newest_format);
+    sector_seal(at, MARK_SEAL_WORDS);
+    return write_note_and_seal(mark, sector);
 }
 
 enum err raft_mark_read_start(struct raft_mark *mark, struct raft_mark_start *out)

@@ -11,7 +11,7 @@
  * Layout: sectors of 512 bytes, so that a torn write spoils at most one of them.
  *   sector 0          magic, format; then the newest start of this node (member id, boot number); then those of other
  *                     members
- *   sector 1          a note that tells the next start to treat the log as damaged
+ *   sector 1          a note that tells the next start to treat the log as damaged; then the seal
  *   sector 2 + 2g     first slot of group g
  *   sector 3 + 2g     second slot. The two slots are written in turn, so one of them is always intact
  *   after all groups  the starts of members beyond the first 16. Only a node that has met so many writes them
@@ -34,6 +34,7 @@ struct raft_mark_slot {
     uint64_t persist_sequence;
     uint64_t current_term, voted_for;
     uint64_t last_log_index, last_log_term;
+    bool may_not_vote; /* false also in a slot of holdfast 0.3 */
 };
 
 enum raft_mark_state {
@@ -42,11 +43,23 @@ enum raft_mark_state {
     RAFT_MARK_SPOILED, /* slots were written, but neither can be read */
 };
 
-/* The reason why the next start must treat the log as damaged. Any other number counts as RAFT_MARK_WRITE_FAILED. */
+/* The note tells the next start how this run has ended. Any other number counts as RAFT_MARK_WRITE_FAILED. */
 enum raft_mark_note {
     RAFT_MARK_NO_NOTE,
     RAFT_MARK_WRITE_FAILED, /* raft.db could not be written or synced */
     RAFT_MARK_WAS_MISSING,  /* the mark was missing, so it cannot tell what raft.db must contain */
+    RAFT_MARK_DAMAGE_SEEN,  /* the run ended because it met damage in raft.db, which the next start has to find */
+};
+
+/*
+ * What raft.db has without a checksum. The seal is removed before the identity changes, and written again afterwards. Versions up to
+ * 0.3 clear its sector at each start, so it does not outlast their changes either.
+ */
+struct raft_mark_seal {
+    uint64_t member_id; /* 0: there is no seal */
+    uint64_t cluster_id;
+    uint64_t names;         /* a checksum of the names of cluster and node */
+    uint64_t newest_format; /* that the program knew */
 };
 
 /* The newest start of this data directory. member_id 0: none is recorded. */
@@ -83,6 +96,11 @@ MUST_USE enum err raft_mark_sync(struct raft_mark *mark);
 MUST_USE enum err raft_mark_read_note(struct raft_mark *mark, enum raft_mark_note *note);
 /* Writes or clears the note, with a sync. Writing may fail, because the disk may be gone. */
 MUST_USE enum err raft_mark_write_note(struct raft_mark *mark, enum raft_mark_note note);
+
+/* Opens the mark only for this call, and only for reading. Without a mark there is no seal. ERR_IO */
+MUST_USE enum err raft_mark_read_seal(const char *data_dir, struct raft_mark_seal *out);
+/* With a sync, unless the mark has this seal already. ERR_IO, ERR_DISK_FULL */
+MUST_USE enum err raft_mark_write_seal(struct raft_mark *mark, const struct raft_mark_seal *seal);
 
 /* ERR_IO */
 MUST_USE enum err raft_mark_read_start(struct raft_mark *mark, struct raft_mark_start *out);

@@ -34,8 +34,8 @@ static const struct usage_option options[] = {
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, accept_damaged_log),
      .text =
-         "One-member cluster only: go on with what is left of a damaged log. Acknowledged writes in the damaged part "
-         "are lost"},
+         "For the only voter of a cluster or partition: go on with what is left of a damaged log. Acknowledged writes in "
+         "the damaged part are lost"},
 };
 
 static const struct usage_exit exits[] = {

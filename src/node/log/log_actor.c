@@ -18,6 +18,7 @@
  *     the WAL has reached its hard limit.
  *  5. Pages that trimming has freed are returned to the file system in slices: when the log is quiet, or between
  *     commits while the disk is short of space.
+ *  6. Damage in the file starts the process again. A start reads the whole file, and repairs or replaces it.
  */
 #include "log_actor.h"
 
@@ -31,6 +32,9 @@
 #define LOG_RETRY_US      (20 * UINT64_C(1000))   /* another process holds the write lock: try again */
 #define LOG_FULL_RETRY_US (100 * UINT64_C(1000))  /* the disk is full: try again */
 #define LOG_MARK_SYNC_US  (1000 * UINT64_C(1000)) /* after a commit: sync raft.mark */
+
+/* For so long after a start that has not helped against damage, more damage ends the process for good. */
+#define LOG_DAMAGE_LOOP_US (60 * UINT64_C(1000000))
 
 #define LOG_TRIM_ROWS_MAX 2000 /* of a group, in one commit */
 
@@ -58,6 +62,8 @@ struct log_actor {
     uint64_t cluster_id;       /* to write with the next persist; 0: none */
     struct log_renew *renewal; /* from now on nothing else is written; NULL: none */
 
+    uint64_t started_us;
+    bool stopping; /* the process must end, and not start again */
     bool stall_logged;
     bool wal_dirty; /* something was committed since the last quiet checkpoint */
     bool mark_dirty;
@@ -72,9 +78,30 @@ struct log_actor {
     uint64_t bytes;
 };
 
-static void fail(enum err error, const char *what)
+/* Returns only if the file is not known to be damaged. */
+static void leave_if_damaged(struct log_actor *a)
+{
+    char detail[DAMAGE_TEXT_MAX + 96];
+    const char *damage = log_db_damage(a->db);
+    if (damage == NULL) {
+        return;
+    }
+    if (a->stopping) {
+        actor_fatal(EXIT_CODE_DISK, "raft.db failed", damage);
+    }
+    bool loops = log_db_new_start_has_not_helped(a->db) && actor_stopwatch_us() - a->started_us < LOG_DAMAGE_LOOP_US;
+    if (!loops && log_db_note_damage(a->db) == OK) {
+        actor_start_again(LOG_ERROR, "raft.db is damaged", damage);
+    }
+    (void)snprintf(detail, sizeof(detail), "%s; %s. Check the disk and the memory, then start the node again", damage,
+                   loops ? "a new start has not helped" : "this cannot be noted on the disk");
+    actor_fatal(EXIT_CODE_DISK, "raft.db failed", detail);
+}
+
+static void fail(struct log_actor *a, enum err error, const char *what)
 {
     char detail[256];
+    leave_if_damaged(a);
     (void)snprintf(detail, sizeof(detail),
                    "action=%s error=\"%s\" next=\"check the disk, then start the node again; it will "
                    "treat its log as damaged until it has caught up\"",
@@ -82,10 +109,10 @@ static void fail(enum err error, const char *what)
     actor_fatal(EXIT_CODE_DISK, "raft.db failed", detail);
 }
 
-static void end_checkpoint(enum err error)
+static void end_checkpoint(struct log_actor *a, enum err error)
 {
     if (error != OK && error != ERR_BUSY_FILE && error != ERR_DISK_FULL) {
-        fail(error, "checkpoint");
+        fail(a, error, "checkpoint");
     }
 }
 
@@ -100,7 +127,7 @@ static void renew(struct log_actor *a, uint64_t now_us)
         return;
     }
     if (error != OK) {
-        fail(error, "renew");
+        fail(a, error, "renew");
     }
     if (a->renewal->given_id != 0) {
         (void)snprintf(detail, sizeof(detail), "the node is member %016" PRIx64, a->renewal->given_id);
@@ -118,6 +145,7 @@ static void started(void *self, uint64_t now_us)
     struct log_actor *a = self;
     group_links_init(&a->groups, a->links);
     a->supervisor = a->links->supervisor;
+    a->started_us = now_us;
     a->give_back_at_us = now_us + LOG_QUIET_US; /* the last process may have left free pages */
     actor_set_deadline(actor_self(), a->give_back_at_us);
 }
@@ -246,11 +274,13 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case LOG_FIND_GROUP:
     case LOG_DROP_GROUP:
         find_group(a, (struct group_find *)m);
+        leave_if_damaged(a);
         m->kind = GROUPS_FOUND;
         actor_send_base(a->links->groups, &m);
         return;
     case LOG_OPEN_GROUP:
         open_group(a, (struct group_open *)m);
+        leave_if_damaged(a);
         m->kind = GROUPS_OPENED;
         actor_send_base(a->links->groups, &m);
         return;
@@ -265,6 +295,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case LOG_METRICS: {
         struct node_metrics *metrics = (struct node_metrics *)m;
         log_db_figures(a->db, &metrics->log_db);
+        leave_if_damaged(a);
         metrics->log_commit_us = a->commit_us;
         metrics->log_batch = a->batch;
         metrics->log_bytes = a->bytes;
@@ -281,7 +312,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case LOG_MEMBER_STARTS: {
         enum err error = log_db_set_member_starts(a->db, &((const struct log_member_starts *)m)->starts);
         if (error == ERR_IO) {
-            fail(error, "member starts");
+            fail(a, error, "member starts");
         }
         break;
     }
@@ -347,13 +378,13 @@ static bool commit_waiting(struct log_actor *a, uint64_t now_us)
             a->stall_logged = true;
         }
         if (full) {
-            end_checkpoint(log_db_restart_wal(a->db));
+            end_checkpoint(a, log_db_restart_wal(a->db));
         }
         a->retry_at_us = now_us + (full ? LOG_FULL_RETRY_US : LOG_RETRY_US);
         return false;
     }
     if (error != OK) {
-        fail(error, what);
+        fail(a, error, what);
     }
     if (a->stall_logged) {
         log_event(LOG_NOTICE, "log continues", "waiting=%zu", a->persist_count);
@@ -413,7 +444,7 @@ static void answer_reads(struct log_actor *a)
         answer->from_index = read->from;
         enum err error = log_db_read(a->db, read->group, read->from, read->to, read->bytes_max, &answer->entries);
         if (error != OK && error != ERR_NOT_FOUND) {
-            fail(error, "read");
+            fail(a, error, "read");
         }
         ACTOR_SEND(raft_of(a, read->group), answer);
         MSG_FREE(a->reads[i]);
@@ -431,9 +462,9 @@ static void give_back(struct log_actor *a, uint64_t now_us)
         return;
     }
     if (error != OK) {
-        fail(error, "vacuum");
+        fail(a, error, "vacuum");
     }
-    end_checkpoint(log_db_maintain(a->db, false, a->tight));
+    end_checkpoint(a, log_db_maintain(a->db, false, a->tight));
     uint64_t pause_us = LOG_SLICE_PAUSE_US + (actor_stopwatch_us() - begun_us) * LOG_SLICE_SHARE;
     a->give_back_at_us = more ? now_us + pause_us : UINT64_MAX;
 }
@@ -479,7 +510,7 @@ static void flush(void *self, uint64_t now_us)
         if (commit_waiting(a, now_us)) {
             answer_durable(a);
             actor_wake_receivers();
-            end_checkpoint(log_db_maintain(a->db, false, a->tight));
+            end_checkpoint(a, log_db_maintain(a->db, false, a->tight));
             if (!a->mark_dirty) {
                 a->mark_dirty = true;
                 a->mark_sync_at_us = now_us + LOG_MARK_SYNC_US;
@@ -509,12 +540,12 @@ static void expired(void *self, uint64_t now_us)
     if (a->mark_dirty && a->mark_sync_at_us <= now_us) {
         enum err error = log_db_sync_mark(a->db);
         if (error != OK) {
-            fail(error, "mark");
+            fail(a, error, "mark");
         }
         a->mark_dirty = false;
     }
     if (a->wal_dirty && a->quiet_at_us <= now_us && a->persist_count == 0) {
-        end_checkpoint(log_db_maintain(a->db, true, a->tight));
+        end_checkpoint(a, log_db_maintain(a->db, true, a->tight));
         a->wal_dirty = false;
     }
     if (a->give_back_at_us <= now_us && a->persist_count == 0) {
@@ -525,12 +556,13 @@ static void expired(void *self, uint64_t now_us)
 static void rest(void *self)
 {
     struct log_actor *a = self;
-    end_checkpoint(log_db_release_idle(a->db));
+    end_checkpoint(a, log_db_release_idle(a->db));
 }
 
 static void stop(void *self, uint64_t now_us)
 {
     struct log_actor *a = self;
+    a->stopping = true;
     a->retry_at_us = UINT64_MAX;
     memset(a->trims, 0, sizeof(a->trims));
     flush(a, now_us);

@@ -201,7 +201,7 @@ static void resumed(void)
     kv_incoming_close(&in);
     /* an unfinished table is not used, even if the one that raft.db names is missing */
     CU_ASSERT_EQUAL(kv_generation_find(f.directory, 0, 3, &found), OK);
-    CU_ASSERT_EQUAL(found, 3);
+    CU_ASSERT_EQUAL(found, 0);
     CU_ASSERT_EQUAL(kv_generation_find(f.directory, 7, 0, &found), OK);
     CU_ASSERT_EQUAL(found, 0);
 

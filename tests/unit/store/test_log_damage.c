@@ -772,7 +772,7 @@ static void kv_knows_more(void)
     }
 }
 
-/* A b-tree that cannot be read is refused, not repaired. */
+/* A b-tree that cannot be read is refused. The node then replaces the file (test_log_flips.c). */
 static void broken_pages_are_refused(void)
 {
     char folder[TEST_PATH_MAX];
@@ -791,35 +791,28 @@ static void broken_pages_are_refused(void)
     test_folder_remove(folder);
 }
 
-/* The structure of a damaged log is checked completely, because old pages may replace newer ones where no row shows it.
- * Here, leaf pages have a wrong count of unused bytes. */
+/* The structure is checked completely, because old pages may replace newer ones where no row shows it. Here, leaf pages have a
+ * wrong count of unused bytes. */
 static void broken_structure_is_refused(void)
 {
-    for (int ahead = 0; ahead < 2; ahead++) {
-        char folder[TEST_PATH_MAX];
-        struct bytes file;
-        size_t step = 0;
-        test_folder_make(folder);
-        make_log(folder);
-        const struct raft_mark_slot later = {.persist_sequence = 9, .current_term = 3};
-        if (ahead == 1) {
-            write_mark(folder, member_of(folder), &later);
+    char folder[TEST_PATH_MAX];
+    struct bytes file;
+    size_t step = 0;
+    test_folder_make(folder);
+    make_log(folder);
+    CU_ASSERT_TRUE_FATAL(test_file_read(folder, "raft.db", &file));
+    size_t changed = 0;
+    for (size_t at = 4096; at < file.size; at += 4096) {
+        if (file.data[at] == 0x0d) {
+            file.data[at + 7]++;
+            changed++;
         }
-        CU_ASSERT_TRUE_FATAL(test_file_read(folder, "raft.db", &file));
-        size_t changed = 0;
-        for (size_t at = 4096; at < file.size; at += 4096) {
-            if (file.data[at] == 0x0d) {
-                file.data[at + 7]++;
-                changed++;
-            }
-        }
-        CU_ASSERT_TRUE(changed > 1);
-        test_file_write(folder, "raft.db", bytes_view(&file));
-        enum outcome outcome = look(folder, &kv_empty, 2, &step);
-        CU_ASSERT_EQUAL(outcome == OUTCOME_REFUSED, ahead == 1);
-        bytes_free(&file);
-        test_folder_remove(folder);
     }
+    CU_ASSERT_TRUE(changed > 1);
+    test_file_write(folder, "raft.db", bytes_view(&file));
+    CU_ASSERT_EQUAL(look(folder, &kv_empty, 2, &step), OUTCOME_REFUSED);
+    bytes_free(&file);
+    test_folder_remove(folder);
 }
 
 SUITE("store: damage", TEST(each_flip_is_harmless_or_said), TEST(scan_finds_lost_commits), TEST(torn_tail_is_no_damage),

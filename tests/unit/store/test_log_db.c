@@ -6,6 +6,8 @@
 #include "fault_vfs.h"
 #include "store_test.h"
 
+#include "store/raft_mark.h"
+
 #include "command.h"
 
 static void round_trip(void)
@@ -424,6 +426,16 @@ static void other_formats_refused(void)
     log_db_close(&db);
 
     CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=99", NULL, 0));
+    CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), ERR_CORRUPT); /* raft.mark knows of no newer holdfast */
+    struct raft_mark *mark = NULL;
+    char mark_path[TEST_PATH_MAX + 32];
+    (void)snprintf(mark_path, sizeof(mark_path), "%s/raft.mark", folder);
+    CU_ASSERT_EQUAL_FATAL(raft_mark_open(mark_path, true, &mark), OK);
+    struct raft_mark_seal seal;
+    CU_ASSERT_EQUAL(raft_mark_read_seal(folder, &seal), OK);
+    seal.newest_format = 99;
+    CU_ASSERT_EQUAL(raft_mark_write_seal(mark, &seal), OK);
+    raft_mark_close(&mark);
     CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), ERR_NEWER_FORMAT);
     CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "has format 99"));
     CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=2", NULL, 0));

@@ -177,6 +177,7 @@ static void expect_view(void)
     sqlite3 *reader = NULL;
     sqlite3_stmt *s = NULL;
     CU_ASSERT_EQUAL_FATAL(sqlite3_open_v2(t.path, &reader, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
+    CU_ASSERT_EQUAL(sqlite3_exec(reader, "PRAGMA trusted_schema=OFF", NULL, NULL, NULL), SQLITE_OK);
     CU_ASSERT_EQUAL_FATAL(sqlite3_prepare_v2(reader, "SELECT * FROM log WHERE type = 1", -1, &s, NULL), SQLITE_OK);
     for (uint32_t group = 0; group < GROUPS; group++) {
         const struct model_group *g = &t.groups[group];
@@ -263,7 +264,7 @@ static void random_step(uint64_t *seed)
     }
 }
 
-/* The log begins as rows. The first attempt to get the blocks finds the disk full. */
+/* Traps 66 and 68. The log begins as rows. The first attempt to get the blocks finds the disk full. */
 static void the_log_has_what_the_model_has(void)
 {
     uint64_t seed = 27;
@@ -327,7 +328,7 @@ static void killed_during_the_upgrade(void)
 
 /* ---- what is written ------------------------------------------------------------------------------- */
 
-/* A quiet group does not keep the blocks of a busy one in use. */
+/* A quiet group does not keep the blocks of a busy one in use, and keeps its entries (trap 67). */
 static void a_steady_load_writes_little_more_than_its_entries(void)
 {
     enum { COMMITS = 600, COUNT = 32, SIZE = 2100 };
@@ -396,6 +397,64 @@ static void scarce_room_comes_back_through_a_short_wal(void)
         CU_ASSERT_TRUE(figures().wal_bytes < 1 << 20);
     }
     CU_ASSERT_TRUE(figures().file_bytes < 1 << 20);
+    end();
+}
+
+/* ---- what an operator reads ------------------------------------------------------------------------ */
+
+/* The steps that SQLite takes for a query, which must give this number. */
+static uint64_t steps_of(const char *sql, uint64_t wanted)
+{
+    sqlite3 *reader = NULL;
+    sqlite3_stmt *s = NULL;
+    CU_ASSERT_EQUAL_FATAL(sqlite3_open_v2(t.path, &reader, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
+    CU_ASSERT_EQUAL(sqlite3_exec(reader, "PRAGMA trusted_schema=OFF", NULL, NULL, NULL), SQLITE_OK);
+    CU_ASSERT_EQUAL_FATAL(sqlite3_prepare_v2(reader, sql, -1, &s, NULL), SQLITE_OK);
+    CU_ASSERT_EQUAL(sqlite3_step(s), SQLITE_ROW);
+    CU_ASSERT_EQUAL(sqlite3_column_int64(s, 0), wanted);
+    uint64_t steps = (uint64_t)sqlite3_stmt_status(s, SQLITE_STMTSTATUS_VM_STEP, 0);
+    (void)sqlite3_finalize(s);
+    (void)sqlite3_close(reader);
+    return steps;
+}
+
+/* Reading a header alone takes more than 100 steps. A start gives the view to a file that has another one. */
+static void the_newest_entries_come_without_reading_the_others(void)
+{
+    enum { COUNT = 10000, STEPS_OF_AN_ENTRY_MAX = 25 };
+    const char *newest =
+        "SELECT sum(size) FROM (SELECT * FROM log_readable WHERE group_id = 1 ORDER BY idx DESC LIMIT 20)";
+    uint64_t steps[2];
+    begin_with_blocks();
+    log_db_close(&t.db);
+    CU_ASSERT_TRUE(
+        test_sqlite3("", t.path, "DROP VIEW log_readable; CREATE VIEW log_readable AS SELECT * FROM log", NULL, 0));
+    reopen();
+    for (size_t i = 0; i < ARRAY_COUNT(steps); i++) {
+        append(0, COUNT, 10, 0);
+        append(1, COUNT, 30, 0);
+        append(0, 500, 10, 0);
+        steps[i] = steps_of(newest, 20 * 30);
+    }
+    CU_ASSERT_TRUE(steps[1] < steps[0] + COUNT * STEPS_OF_AN_ENTRY_MAX);
+    end();
+}
+
+/* Each part of the log in which the view looks an entry up: rows, and blocks near to and far from the end. */
+static void the_readable_view_has_each_entry(void)
+{
+    begin();
+    append(0, 20, 300, 0);
+    open_level_group();
+    CU_ASSERT_EQUAL_FATAL(raise_level(), OK);
+    append(1, 3, 9000, 0);
+    append(0, 7000, 25, 7015);
+    CU_ASSERT_EQUAL(change(0, 2, 1, 5000, 0), OK);
+    (void)steps_of("SELECT count(*) FROM log_readable", 7015 - 1 + 3 + 1);
+    (void)steps_of("SELECT count(*) FROM (SELECT group_id, idx, term, size, request_hex FROM log_readable"
+                   " EXCEPT SELECT group_id, idx, term, length(data), printf('%016x', request_id) FROM log)",
+                   0);
+    (void)steps_of("SELECT idx FROM log_readable", 6);
     end();
 }
 
@@ -475,4 +534,5 @@ SUITE("store: entries in blocks", TEST(the_log_has_what_the_model_has), TEST(rec
       TEST(killed_during_the_upgrade), TEST(a_steady_load_writes_little_more_than_its_entries),
       TEST(small_commits_keep_a_short_wal), TEST(a_long_log_is_copied_in_small_steps),
       TEST(scarce_room_comes_back_through_a_short_wal), TEST(a_damaged_block_cuts_the_log),
-      TEST(erased_entries_that_return_are_noticed), TEST(a_damaged_start_loses_all_blocks))
+      TEST(erased_entries_that_return_are_noticed), TEST(a_damaged_start_loses_all_blocks),
+      TEST(the_newest_entries_come_without_reading_the_others), TEST(the_readable_view_has_each_entry))

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * log_damage.c: what becomes of a damaged raft.db (docs/decisions/0020-sqlite-files.md). log_db.h has the functions.
+ *
+ * If only entries or the state of a group are damaged, the file is copied, and log_recover.c repairs it. Any other damaged file is
+ * set aside, and the node goes on as if it were lost. Both ways use one name, so only the newest bad file is kept.
+ */
+#include "log_state.h"
+
+#include "host_files.h"
+#include "log_verify.h"
+#include "vfs_file.h"
+
+#define COPY_PIECE_BYTES 65536
+
+/* ---- a copy before a repair ------------------------------------------------------------------------ */
+
+/* Reads through SQLite's own descriptor (trap 57). */
+static enum err copy_file(struct db *db, int pointer, const char *to_path, const char *data_dir)
+{
+    sqlite3_file *from = NULL;
+    struct vfs_file *to = NULL;
+    sqlite3_int64 size = 0;
+    uint64_t free_bytes = 0;
+    int rc = sqlite3_file_control(db->handle, "main", pointer, &from);
+    if (rc != SQLITE_OK || from == NULL || from->pMethods == NULL) {
+        return ERR_IO;
+    }
+    enum err error = vfs_error(from->pMethods->xFileSize(from, &size));
+    error = error == OK ? host_free_bytes(data_dir, &free_bytes) : error;
+    if (error == OK && free_bytes / 2 < (uint64_t)size) { /* the repair needs room, too */
+        return ERR_DISK_FULL;
+    }
+    uint8_t *piece = mem_alloc(COPY_PIECE_BYTES);
+    error = error == OK ? vfs_file_open_write(to_path, &to) : error;
+    for (sqlite3_int64 at = 0; error == OK && at < size; at += COPY_PIECE_BYTES) {
+        int count = (int)MIN(size - at, COPY_PIECE_BYTES);
+        error = vfs_error(from->pMethods->xRead(from, piece, count, at));
+        error = error == OK ? vfs_file_write(to, (uint64_t)at, piece, (size_t)count) : error;
+    }
+    error = error == OK ? vfs_file_sync(to) : error;
+    vfs_file_close(&to);
+    mem_free(piece);
+    return error;
+}
+
+static enum err copy_with_wal(struct log_db *db, const char *kept)
+{
+    char *kept_wal = db_path_with(kept, "-wal");
+    enum err error = db_files_remove(kept);
+    error = error == OK ? copy_file(&db->db, SQLITE_FCNTL_FILE_POINTER, kept, db->data_dir) : error;
+    error = error == OK ? copy_file(&db->db, SQLITE_FCNTL_JOURNAL_POINTER, kept_wal, db->data_dir) : error;
+    mem_free(kept_wal);
+    if (error != OK && db_files_remove(kept) != OK) {
+        return ERR_IO;
+    }
+    return error;
+}
+
+void log_keep_copy(struct log_db *db)
+{
+    char *kept = NULL;
+    if (db->replaced_or_copied) {
+        return;
+    }
+    db->replaced_or_copied = true;
+    enum err error = vfs_path(db->data_dir, LOG_KEPT_NAME, &kept);
+    error = error == OK ? copy_with_wal(db, kept) : error;
+    if (error == OK) {
+        log_event(LOG_WARNING, "damaged raft.db is kept", "file=\"%s\"", kept);
+    } else {
+        log_event(LOG_WARNING, "damaged raft.db cannot be kept", "error=\"%s\"", err_text(error));
+    }
+    mem_free(kept);
+}
+
+/* ---- a file that cannot be repaired ---------------------------------------------------------------- */
+
+enum err log_db_find_owner(const char *data_dir, const char *cluster, const char *node)
+{
+    struct raft_mark_seal seal = {0};
+    enum err error = raft_mark_read_seal(data_dir, &seal);
+    if (error != OK || seal.member_id == 0) {
+        return error != OK ? error : ERR_NOT_FOUND;
+    }
+    return seal.names == log_seal_names(cluster, node) ? OK : ERR_IDENTITY;
+}
+
+enum err log_db_set_aside(const char *data_dir)
+{
+    char *path = NULL, *kept = NULL;
+    enum err error = vfs_path(data_dir, "raft.db", &path);
+    error = error == OK ? vfs_path(data_dir, LOG_KEPT_NAME, &kept) : error;
+    error = error == OK ? db_files_remove(kept) : error;
+    error = error == OK ? host_database_rename(path, kept) : error;
+    error = error == OK ? db_files_remove(path) : error;
+    mem_free(path);
+    mem_free(kept);
+    return error;
+}
+
+/* ---- while the node runs --------------------------------------------------------------------------- */
+
+const char *log_db_damage(const struct log_db *db)
+{
+    return db->db.damage_failed ? db->db.damage : NULL;
+}
+
+bool log_db_new_start_has_not_helped(struct log_db *db)
+{
+    const struct log_group *g = log_group_find(db, 0);
+    return db->follows_damage && (!db->replaced_or_copied || (g != NULL && g->may_not_vote));
+}
+
+enum err log_db_note_damage(struct log_db *db)
+{
+    ASSERT(db->db.damage_failed);
+    return raft_mark_write_note(db->mark, RAFT_MARK_DAMAGE_SEEN); /* its sync also covers the newest slots */
+}
