@@ -98,6 +98,20 @@ class Forwarding(conditions.Examined):
                 root.auth("UserDelete", name="ann")
                 self.assertIn(b'{"error":', stream.answer.read().splitlines()[-1])
 
+    def test_an_entry_that_lags_gets_nothing_for_a_former_root(self):
+        self.start(extra="auth = { bcrypt_cost = 4; };", election_timeout_ms=3000, heartbeat_ms=100)
+        leader, (entry, _), ann = self.cluster.leader(), self.cluster.followers(), users.basic("ann")
+        ask = {"member_id": self.ids()[leader.name], "config": {}}
+        with users.User(leader.client_address) as root:
+            root.add("ann")
+            root.enable()
+            root.auth("UserGrantRole", user="ann", role="root")
+            e2e.wait_until(lambda: all(self.post("ask", ask, ann, entry.name).status == 200 for _ in range(4)), "ann is root")
+            self.machines[entry].add(sync_ms=2000)  # it applies only what is on its disk
+            root.auth("UserRevokeRole", name="ann", role="root")
+            self.assertEqual(self.post("ask", ask, ann, entry.name).status, 403)
+            self.machines[entry].add(sync_ms=-2000)
+
     def test_a_token_in_use_stays_valid_at_the_members_that_it_asks(self):
         n1, n2, n3 = self.start(extra="auth = { bcrypt_cost = 4; token_ttl_s = 1000; };")
         ask = {"member_id": self.ids()["n2"], "examine": {}}

@@ -157,7 +157,7 @@ static void report_no_facts(struct doctor *d, Holdfast__V1__Examination *const *
 {
     const char *error = count > 0 ? asked[0]->error : "";
     const char *advice =
-        "The members must run holdfast 0.3 or later, and their client addresses must be reachable from here.";
+        "The members must run holdfast 0.3 or later. Before 0.4, their client addresses must be reachable from here.";
     for (size_t i = 0; i < count; i++) {
         bool wrong = strstr(asked[i]->error, "authentication failed") != NULL;
         if (wrong || strstr(asked[i]->error, "user name is empty") != NULL ||
