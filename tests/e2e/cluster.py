@@ -45,9 +45,6 @@ BIN = os.path.abspath(os.environ.get("HOLDFAST_BIN", os.path.join(ROOT, "build",
 HOLDFASTD = os.path.join(BIN, "holdfastd")
 HOLDFASTCTL = os.path.join(BIN, "holdfastctl")
 
-# libconfig leaks a little when it refuses a file; matters only for binaries built with MODE=asan.
-os.environ.setdefault("LSAN_OPTIONS", "print_suppressions=0:suppressions=" + os.path.join(ROOT, "tests", "e2e", "lsan.supp"))
-
 # A node left by a second SIGTERM ends with its threads running, as it should.
 os.environ.setdefault("TSAN_OPTIONS", "report_thread_leaks=0")
 

@@ -339,9 +339,9 @@ class Conditions(Examined):
                 secured.get(connections.enter_context(secured.connect(n2.client_address, context)), "/version")
             connect("sound", 20)
             self.see()
-            connect('a"<b>\\\\', 3)
-            self.see("client_certificate_expires", r'^The certificate of the client "a"<b>\\" at n2 expires in [23] days.$')
-            name = r'holdfast_tls_client_certificate_remaining_seconds{client="a\"<b>\\"}'
+            connect('a"&b\\\\', 3)
+            self.see("client_certificate_expires", r'^The certificate of the client "a"&b\\" at n2 expires in [23] days.$')
+            name = r'holdfast_tls_client_certificate_remaining_seconds{client="a\"&b\\"}'
             self.assertLessEqual(cluster.metric(n2, name), 3 * DAY_S)
             for i in range(17):
                 connect(f"app{i}", 10)

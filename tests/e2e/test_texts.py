@@ -43,7 +43,7 @@ class ManualPage(unittest.TestCase):
                 entry = re.search(rf'^\.B "{key.group(1)} \([^\n]*\n(.+?)(?=\n\.TP|\Z)', sections[group], re.M | re.S)
                 self.assertIsNotNone(entry, f"{group}: {key.group(1)}")
                 self.assertGreater(len(entry.group(1)), 40, f"{group}: {key.group(1)}")
-                self.assertRegex(entry.group(0), r"^[^\n]*; (reload|restart|restart of holdfast..backup)\)")
+                self.assertRegex(entry.group(0), r"^[^\n]*; (reload|restart|restart of holdfast..backup|cluster apply)\)")
                 count += 1
         self.assertGreater(count, 40)
 
