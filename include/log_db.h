@@ -184,6 +184,9 @@ MUST_USE enum err log_db_note_damage(struct log_db *db);
 bool log_db_new_start_has_not_helped(struct log_db *db);
 /* Whether raft.mark says that raft.db is this node's. ERR_IDENTITY: it is another node's. ERR_NOT_FOUND: it does not say. ERR_IO */
 MUST_USE enum err log_db_find_owner(const char *data_dir, const char *cluster, const char *node);
+/* *done: only the structure of the closed raft.db was damaged. A new file has all its rows now, and the old one is LOG_KEPT_NAME.
+ * ERR_IO */
+MUST_USE enum err log_db_rebuild(const char *data_dir, bool *done);
 /* Renames a closed raft.db to LOG_KEPT_NAME, durably. The next log_db_open finds it lost. ERR_IO */
 MUST_USE enum err log_db_set_aside(const char *data_dir);
 

@@ -15,6 +15,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define LOG_REPLACEMENTS_MAX 2 /* in one start: by a file with the same rows, and then by an empty one */
+
 enum exit_code node_exit_code(enum err error)
 {
     switch (error) {
@@ -209,10 +211,10 @@ static bool has_other_voter(const struct config *config, const struct configurat
 }
 
 /*
- * Sets a damaged raft.db aside if it is this node's, and if no write can be only there. raft.mark has term and vote, so the node goes
- * on as after the loss of the file (docs/decisions/0057). `problem` has the damage; on an error it also says what to do.
+ * Replaces a damaged raft.db of this node. Its rows are kept if all of them can be read. Otherwise the node goes on as after the loss
+ * of the file (docs/decisions/0057), unless a write can be only there. `problem` has the damage; on an error it also says what to do.
  */
-static enum err give_up_log(const struct config *config, bool accept_damaged_log, struct problem *problem)
+static enum err replace_log(const struct config *config, bool accept_damaged_log, struct problem *problem)
 {
     const struct problem found = *problem;
     struct configuration *members = read_members(config);
@@ -229,20 +231,26 @@ static enum err give_up_log(const struct config *config, bool accept_damaged_log
     if (error != OK) {
         return error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
     }
-    if (!replaceable) {
+    bool rebuilt = false;
+    error = log_db_rebuild(config->data_dir, &rebuilt);
+    if (error == OK && !rebuilt && !replaceable) {
         problem_set(problem,
                     "raft.db is damaged, and no other voter has the log. Nothing was changed. Put back a sound file or "
                     "restore a backup; or start once with --accept-damaged-log, which keeps only what kv.db has. %s",
                     found.text);
         return ERR_CORRUPT;
     }
-    log_event(LOG_ERROR, "raft.db is damaged", "found=\"%s\" kept=" LOG_KEPT_NAME " next=\"check the disk\"",
-              found.text);
-    error = log_db_set_aside(config->data_dir);
-    if (error != OK) {
-        problem_set(problem, "%s/raft.db is damaged, and cannot be renamed: %s", config->data_dir, err_text(error));
+    if (error == OK && !rebuilt) {
+        error = log_db_set_aside(config->data_dir);
     }
-    return error;
+    if (error != OK) {
+        problem_set(problem, "raft.db is damaged, and cannot be replaced: %s. %s", err_text(error), found.text);
+        return error;
+    }
+    log_event(LOG_ERROR, "raft.db is damaged",
+              "kept=" LOG_KEPT_NAME " new_file=%s next=\"check the disk\" found=\"%s\"", rebuilt ? "complete" : "empty",
+              found.text);
+    return OK;
 }
 
 enum exit_code node_stores_open_accepting(const struct config *config, uint64_t seed, bool accept_damaged_log,
@@ -250,8 +258,9 @@ enum exit_code node_stores_open_accepting(const struct config *config, uint64_t 
 {
     bool log_damaged = false;
     enum err error = open_stores(config, seed, out, &log_damaged, problem);
-    if (log_damaged) {
-        error = give_up_log(config, accept_damaged_log, problem);
+    for (int i = 0; log_damaged && i < LOG_REPLACEMENTS_MAX; i++) {
+        log_damaged = false;
+        error = replace_log(config, accept_damaged_log, problem);
         error = error == OK ? open_stores(config, seed, out, &log_damaged, problem) : error;
     }
     return node_exit_code(error);

@@ -7,6 +7,8 @@
 
 #define LOG_CHECK_CACHE_KIB 1024
 
+#define COUNT_GROUPS_WITHOUT_STATE "SELECT count(*) FROM groups WHERE group_id NOT IN (SELECT group_id FROM hard_state)"
+
 struct checked {
     uint64_t next_index;
     bool fails; /* that entry is there, but its checksum is wrong */
@@ -49,21 +51,29 @@ static enum err check_entries(struct log_db *log)
     return error;
 }
 
-enum err log_db_check(const char *data_dir, struct problem *problem)
+enum err log_open_read_only(struct db *db, const char *path, struct problem *problem)
 {
-    struct log_db *log = mem_zalloc(sizeof(*log));
-    char *path = NULL;
     bool created = false;
-    struct raft_mark_seal seal = {0};
-    enum err error = vfs_path(data_dir, "raft.db", &path);
     const struct db_settings settings = {.path = path,
                                          .name = "raft.db",
                                          .application_id = DB_APPLICATION_RAFT,
                                          .format = LOG_DB_FORMAT,
                                          .cache_kib = LOG_CHECK_CACHE_KIB};
-    error = error == OK ? db_open(&log->db, &settings, &created, problem) : error;
+    return db_open(db, &settings, &created, problem);
+}
+
+enum err log_check_file(const char *data_dir, const char *name, struct problem *problem)
+{
+    struct log_db *log = mem_zalloc(sizeof(*log));
+    char *path = NULL;
+    struct raft_mark_seal seal = {0};
+    int64_t lacking = 0;
+    enum err error = vfs_path(data_dir, name, &path);
+    error = error == OK ? log_open_read_only(&log->db, path, problem) : error;
     error = error == OK ? raft_mark_read_seal(data_dir, &seal) : error;
     error = error == OK ? log_verify(&log->db, &seal) : error;
+    error = error == OK ? db_number(&log->db, COUNT_GROUPS_WITHOUT_STATE, &lacking) : error;
+    error = error == OK && lacking > 0 ? db_damaged(&log->db, "hard_state lacks the row of a group") : error;
     error = error == OK ? check_entries(log) : error;
     if (error != OK && (log->db.damage[0] != '\0' || problem->text[0] == '\0')) {
         problem_set(problem, "%s", log->db.damage[0] != '\0' ? log->db.damage : err_text(error));
@@ -72,4 +82,9 @@ enum err log_db_check(const char *data_dir, struct problem *problem)
     mem_free(path);
     mem_free(log);
     return error;
+}
+
+enum err log_db_check(const char *data_dir, struct problem *problem)
+{
+    return log_check_file(data_dir, "raft.db", problem);
 }

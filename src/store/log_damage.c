@@ -2,16 +2,22 @@
 /*
  * log_damage.c: what becomes of a damaged raft.db (docs/decisions/0020-sqlite-files.md). log_db.h has the functions.
  *
- * If only entries or the state of a group are damaged, the file is copied, and log_recover.c repairs it. Any other damaged file is
- * set aside, and the node goes on as if it were lost. Both ways use one name, so only the newest bad file is kept.
+ *   entries, or the state of a group   the file is copied, and log_recover.c repairs it
+ *   only SQLite's structure            the rows go into a new file, and nothing is lost
+ *   anything else                      the file is set aside, and the node goes on as if it were lost
+ *
+ * All three keep the bad file under one name, so only the newest one stays.
  */
 #include "log_state.h"
 
 #include "host_files.h"
+#include "kv_damage.h"
 #include "log_verify.h"
 #include "vfs_file.h"
+#include "wal_scan.h"
 
 #define COPY_PIECE_BYTES 65536
+#define REBUILT_NAME     "raft-rebuilt.db"
 
 /* ---- a copy before a repair ------------------------------------------------------------------------ */
 
@@ -96,6 +102,75 @@ enum err log_db_set_aside(const char *data_dir)
     error = error == OK ? db_files_remove(path) : error;
     mem_free(path);
     mem_free(kept);
+    return error;
+}
+
+/* ---- a new file with the same rows ----------------------------------------------------------------- */
+
+/* ERR_CORRUPT: a copy would not help. It would also hide a spoiled WAL from the next start. */
+static enum err copy_rows(const char *path, const char *to_path)
+{
+    struct db db = {0};
+    struct problem problem;
+    struct wal_scan scan = {0};
+    char *wal_path = db_path_with(path, "-wal");
+    char *vacuum = sqlite3_mprintf("VACUUM INTO %Q", to_path);
+    ASSERT(vacuum != NULL);
+    enum err error = wal_scan_file(wal_path, &scan);
+    error = error == OK ? log_open_read_only(&db, path, &problem) : error;
+    if (error == OK) {
+        bool broken = kv_damage_check_header(&db) == ERR_CORRUPT || db_check_structure(&db, NULL) == ERR_CORRUPT;
+        error = broken && !scan.damaged ? db_execute(&db, vacuum) : ERR_CORRUPT;
+    }
+    db_close(&db);
+    sqlite3_free(vacuum);
+    mem_free(wal_path);
+    return error;
+}
+
+static enum err sync_file(const char *path)
+{
+    struct vfs_file *file = NULL;
+    enum err error = vfs_file_open_write(path, &file);
+    error = error == OK ? vfs_file_sync(file) : error;
+    vfs_file_close(&file);
+    return error;
+}
+
+/* The damage that the last run has met is found and gone. */
+static enum err clear_damage_note(const char *data_dir)
+{
+    struct raft_mark *mark = NULL;
+    enum raft_mark_note note = RAFT_MARK_NO_NOTE;
+    char *path = NULL;
+    enum err error = vfs_path(data_dir, "raft.mark", &path);
+    error = error == OK ? raft_mark_open(path, true, &mark) : error;
+    error = error == OK ? raft_mark_read_note(mark, &note) : error;
+    error = error == OK && note == RAFT_MARK_DAMAGE_SEEN ? raft_mark_write_note(mark, RAFT_MARK_NO_NOTE) : error;
+    raft_mark_close(&mark);
+    mem_free(path);
+    return error;
+}
+
+/* After a crash between the two renames, raft.db is lost. */
+enum err log_db_rebuild(const char *data_dir, bool *done)
+{
+    struct problem problem = {""};
+    char *path = NULL, *rebuilt = NULL;
+    enum err error = vfs_path(data_dir, "raft.db", &path);
+    error = error == OK ? vfs_path(data_dir, REBUILT_NAME, &rebuilt) : error;
+    error = error == OK ? db_files_remove(rebuilt) : error;
+    *done = error == OK && vfs_is_host() && copy_rows(path, rebuilt) == OK && sync_file(rebuilt) == OK &&
+            log_check_file(data_dir, REBUILT_NAME, &problem) == OK;
+    if (*done) {
+        error = clear_damage_note(data_dir);
+        error = error == OK ? log_db_set_aside(data_dir) : error;
+        error = error == OK ? host_database_rename(rebuilt, path) : error;
+    } else if (error == OK) {
+        error = db_files_remove(rebuilt);
+    }
+    mem_free(path);
+    mem_free(rebuilt);
     return error;
 }
 

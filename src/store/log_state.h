@@ -100,6 +100,10 @@ MUST_USE enum err log_unseal(struct log_db *db);
 /* Call it when the file has `identity`, and no check has found it wrong. */
 MUST_USE enum err log_seal(struct log_db *db);
 
+/* Errors as db_open. */
+MUST_USE enum err log_open_read_only(struct db *db, const char *path, struct problem *problem);
+/* log_db_check for a file of another name. */
+MUST_USE enum err log_check_file(const char *data_dir, const char *name, struct problem *problem);
 /* Call it before a repair commits. Copies the file to LOG_KEPT_NAME, once in a run. A failure is only logged. */
 void log_keep_copy(struct log_db *db);
 

@@ -352,6 +352,24 @@ static void no_flip_takes_a_promise_back(void)
     }
 }
 
+/* The count of free pages, an entry of the pointer map, and the byte that forbids writing. */
+static void the_only_member_keeps_all_rows_of_a_broken_structure(void)
+{
+    static const size_t places[] = {39, PAGE_BYTES + 5 * 10, 18};
+    make_files(ALONE);
+    for (size_t i = 0; i < ARRAY_COUNT(places); i++) {
+        t.files.db.data[places[i]] ^= 4;
+        put_files_back();
+        CU_ASSERT_EQUAL_FATAL(start(), EXIT_CODE_OK);
+        CU_ASSERT_FALSE(t.found[0].may_not_vote || t.found[1].may_not_vote);
+        CU_ASSERT_TRUE(file_is(LOG_KEPT_NAME, bytes_view(&t.files.db)));
+        CU_ASSERT_TRUE(is_itself() && keeps_promises(0, LAST) && keeps_promises(1, LAST) && goes_on());
+        node_stores_close(&t.stores);
+        t.files.db.data[places[i]] ^= 4;
+    }
+    remove_files();
+}
+
 /* ---- what is not replaced -------------------------------------------------------------------------- */
 
 static void a_file_of_another_node_or_program_stays(void)
@@ -422,5 +440,5 @@ static void a_start_knows_whether_it_has_helped(void)
 
 SUITE("node: flipped bits in raft.db", TEST(each_flip_is_harmless_or_repaired),
       TEST(each_flip_under_a_running_node_is_harmless_or_repaired), TEST(the_only_member_loses_nothing),
-      TEST(no_flip_takes_a_promise_back), TEST(a_file_of_another_node_or_program_stays), TEST(without_a_seal),
-      TEST(a_start_knows_whether_it_has_helped))
+      TEST(the_only_member_keeps_all_rows_of_a_broken_structure), TEST(no_flip_takes_a_promise_back),
+      TEST(a_file_of_another_node_or_program_stays), TEST(without_a_seal), TEST(a_start_knows_whether_it_has_helped))
