@@ -16,6 +16,7 @@ import damage
 
 ROUNDS = 10 if os.environ.get("HOLDFAST_LONG") else 1
 EXIT_DATA_FORMAT = 65
+WAL_HEAD, FRAME_HEAD = 32, 24
 KINDS = ("header", "sqlite_schema", "pointer map", "node", "groups", "hard_state", "log", "log_blocks", "log_start")
 PARTITIONS = 'partitions = ( { name = "a"; to = "m"; }, { name = "m"; from = "m"; } );'
 
@@ -28,13 +29,19 @@ def kept_of(node):
     return f"{node.data_dir}/raft-damaged.db"
 
 
-def query(node, sql):
-    with contextlib.closing(sqlite3.connect(f"file:{log_of(node)}?mode=ro", uri=True)) as db:
+def query(node, sql, file="raft.db"):
+    with contextlib.closing(sqlite3.connect(f"file:{node.data_dir}/{file}?mode=ro", uri=True)) as db:
         return db.execute(sql).fetchall()
 
 
 def flip(node, at, bit=0):
-    damage.write(log_of(node), at, bytes([damage.read(log_of(node), at, 1)[0] ^ 1 << bit]))
+    """In the newest copy of that page, which may be a frame of the write-ahead log."""
+    page, in_page = divmod(at, damage.PAGE)
+    path, wal = log_of(node), damage.read(log_of(node) + "-wal")
+    for frame in range(WAL_HEAD, len(wal) - damage.PAGE, FRAME_HEAD + damage.PAGE):
+        if int.from_bytes(wal[frame:frame + 4], "big") == page + 1 and wal[frame + 8:frame + 16] == wal[16:24]:  # the salts
+            path, at = log_of(node) + "-wal", frame + FRAME_HEAD + in_page
+    damage.write(path, at, bytes([damage.read(path, at, 1)[0] ^ 1 << bit]))
 
 
 def start_of(node, tree):
@@ -47,8 +54,7 @@ def draw_place(node, kind, draw):
         return draw.randrange(100)
     if kind == "pointer map":
         return damage.PAGE + draw.randrange(40)
-    in_file = os.path.getsize(log_of(node)) // damage.PAGE
-    page = draw.choice([page for page in damage.pages_of(log_of(node))[kind] if page <= in_file])
+    page = draw.choice(damage.pages_of(log_of(node))[kind])
     head = 100 if page == 1 else 0
     return (page - 1) * damage.PAGE + draw.choice([head + draw.randrange(10), damage.PAGE - 1 - draw.randrange(16)])
 
@@ -61,6 +67,8 @@ class Members(unittest.TestCase):
         self.written = 0
         self.write()
         self.ids = {member.ID for member in self.cluster.leader().client.members().members}
+        for node in self.cluster:  # a node that kv.db does not list yet would return with another id
+            e2e.wait_until(lambda n=node: query(n, "SELECT * FROM members", "group-0/kv.db"), "kv.db has the members")
 
     def write(self, value="v"):
         """Also while the leader starts again."""
@@ -70,13 +78,13 @@ class Members(unittest.TestCase):
                 self.written += 1
 
     def check(self, node):
-        """The node has all keys, is the same member, and votes in each group."""
+        """The node has all keys, and is the same member."""
         self.write()
         node.wait_healthy()
         node.drop_client()
         count = e2e.wait_until(lambda: node.client.range("a", range_end="{", count_only=True), "a read").count
         self.assertEqual(count, self.written)
-        self.assertEqual({member.ID for member in node.client.members().members}, self.ids)
+        self.assertEqual({member.ID for member in e2e.wait_until(node.client.members, "the members").members}, self.ids)
         self.cluster.check_logs()
 
     def check_file(self, node):
@@ -129,7 +137,7 @@ class Members(unittest.TestCase):
         self.write("a marked value " * 500)
         e2e.wait_until(lambda: self.write("x" * 500000) or b"a marked value" in damage.read(log_of(leader)), "a checkpoint")
         self.write("x" * 500000)
-        flip(leader, damage.read(log_of(leader)).rindex(b"a marked value"))
+        damage.write(log_of(leader), damage.read(log_of(leader)).rindex(b"a marked value"), b"`")
         away.start()
         leader.wait_log("raft.db is damaged starts_again=true")
         self.check(leader)
