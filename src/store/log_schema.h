@@ -183,11 +183,12 @@ static inline uint64_t log_row_index(uint64_t id)
 #define LOG_FIELD(n) "CAST(" LOG_FROM_##n " AS INTEGER)"
 #define LOG_NEXT_AT "at + length(header) + " LOG_FIELD(8)
 
-/* The table `headers` goes from header to header in each block, and begins with the newest block. count -1: all of them. */
-#define LOG_HEADERS(count) \
+/* The table `headers` goes from header to header in each block that meets the condition, and begins with the newest block.
+ * count -1: all headers. */
+#define LOG_HEADERS(count, condition) \
     "headers(slot, number, at, header) AS (" \
     "  SELECT slot, number, first_at, " LOG_HEADER_AT("first_at") \
-    "  FROM log_blocks b WHERE number >= (SELECT position / 4032 FROM log_start) AND first_at < 4032" \
+    "  FROM log_blocks b WHERE number >= (SELECT position / 4032 FROM log_start) AND first_at < 4032" condition \
     "  UNION ALL SELECT slot, b.number, " LOG_NEXT_AT ", " LOG_HEADER_AT(LOG_NEXT_AT) \
     "  FROM headers JOIN log_blocks b USING(slot) WHERE header <> ''" \
     "  ORDER BY 2 DESC LIMIT " #count ")"
@@ -209,7 +210,7 @@ static inline uint64_t log_row_index(uint64_t id)
 
 /* Here and below, a LIMIT of -1 keeps SQLite from repeating the expressions of a subquery wherever its columns are used. */
 #define LOG_VIEW \
-    "CREATE VIEW log AS WITH RECURSIVE " LOG_HEADERS(-1) "," \
+    "CREATE VIEW log AS WITH RECURSIVE " LOG_HEADERS(-1, "") "," \
     " entries(id, header, size, slot, at) AS (" \
     "  SELECT " LOG_FIELD(0) ", header, " LOG_FIELD(8) ", slot, at + length(header) FROM headers WHERE " LOG_IS_ENTRY \
     "  UNION ALL SELECT id, NULL, NULL, NULL, NULL FROM log_rows" \
@@ -225,11 +226,22 @@ static inline uint64_t log_row_index(uint64_t id)
     LOG_OF_ROW_OR("data", LOG_DATA) \
     " FROM entries e;"
 
-/* The entries among the newest `count` headers, as log_readable shows them. Their data is read only up to the end of the key. */
-#define LOG_PART(count, names) \
-    "(WITH RECURSIVE " LOG_HEADERS(count) "," \
+/* The block seems to have a header of another group than the one with the longest log. Above group 0, the ids of a group begin with
+ * the same digits for a long time. A wrong guess only costs time. */
+#define LOG_HAS_QUIET_GROUP \
+    " AND instr(replace(data, (SELECT '+[' || substr((group_id << 48) + last_log_index, 1, 7) FROM hard_state" \
+    "  ORDER BY last_log_index - trimmed_index DESC LIMIT 1), ''), '+[')"
+
+/* The entry is among the last ones of its group. */
+#define LOG_ENDS_GROUP \
+    " AND " LOG_FIELD(0) " & 281474976710655 > (SELECT last_log_index - 200 FROM hard_state WHERE group_id = " LOG_FIELD(0) " >> 48)"
+
+/* The entries among the newest `count` headers, as log_readable shows them. Their data is read only up to the end of the key.
+ * of_block, of_entry: further conditions. */
+#define LOG_PART(count, of_block, of_entry, names) \
+    "(WITH RECURSIVE " LOG_HEADERS(count, of_block) "," \
     " places AS (SELECT header, min(" LOG_FIELD(8) ", 40 + " LOG_FIELD(6) ") AS size, slot, at + length(header) AS at" \
-    "  FROM headers WHERE " LOG_IS_ENTRY " LIMIT -1 OFFSET 0)," \
+    "  FROM headers WHERE " LOG_IS_ENTRY of_entry " LIMIT -1 OFFSET 0)," \
     " entries(id, term, type, origin, request_id, op, key_size, size, data) AS (" \
     "  SELECT " LOG_FIELD(0) ", " LOG_FIELD(1) ", " LOG_FIELD(2) ", " LOG_FIELD(3) ", " LOG_FIELD(4) "," \
     "  " LOG_FIELD(5) ", " LOG_FIELD(6) ", " LOG_FIELD(8) ", " LOG_DATA " FROM places e LIMIT -1 OFFSET 0)" \
@@ -237,21 +249,23 @@ static inline uint64_t log_row_index(uint64_t id)
 
 #define LOG_LOOK_UP(name) \
     " coalesce((SELECT " name " FROM newest WHERE id = n.id), (SELECT " name " FROM in_rows WHERE id = n.id)," \
-    " (SELECT " name " FROM newer WHERE id = n.id), (SELECT " name " FROM in_blocks WHERE id = n.id)) AS " name
+    " (SELECT " name " FROM newer WHERE id = n.id), (SELECT " name " FROM quiet WHERE id = n.id)," \
+    " (SELECT " name " FROM in_blocks WHERE id = n.id)) AS " name
 
 /*
  * No table has an index of the entries, so ORDER BY idx DESC LIMIT 20 has to see each of them. This view makes that cheap:
  *
  *   1. It counts the numbers down from hard_state, without reading a block.
  *   2. SQLite computes the other columns only for a row that is among the best so far. Here these are the first 20.
- *   3. Each column is looked up in ever longer parts of the log. SQLite makes a part when it is first needed.
+ *   3. Each column is looked up in parts of the log that cost more and more. SQLite makes a part when it is first needed.
  */
 #define LOG_READABLE_OF_BLOCKS(names) \
     "CREATE VIEW log_readable AS WITH RECURSIVE" \
-    " newest AS " LOG_PART(200, names) "," \
+    " newest AS " LOG_PART(200, "", "", names) "," \
     " in_rows AS (SELECT id," LOG_READABLE_COLUMNS(LOG_KEY_AT, "length(data)", names) " FROM log_rows LIMIT -1 OFFSET 0)," \
-    " newer AS " LOG_PART(6000, names) "," \
-    " in_blocks AS " LOG_PART(-1, names) "," \
+    " newer AS " LOG_PART(2000, "", "", names) "," \
+    " quiet AS " LOG_PART(-1, LOG_HAS_QUIET_GROUP, LOG_ENDS_GROUP, names) "," \
+    " in_blocks AS " LOG_PART(-1, "", "", names) "," \
     " steps(step) AS (SELECT 0 UNION ALL SELECT step + 1 FROM steps WHERE step < 255)," \
     " spans(group_id, high, low) AS (SELECT group_id, last_log_index, trimmed_index FROM hard_state" \
     "  UNION ALL SELECT group_id, high - 256, low FROM spans WHERE high - 256 > low)," \

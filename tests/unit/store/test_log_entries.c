@@ -300,6 +300,23 @@ static void records_of_every_length(void)
     end();
 }
 
+/* Holdfast 0.3 has left such files where a snapshot or a backup had brought the level. */
+static void a_start_takes_the_format_from_the_table(void)
+{
+    struct log_recovered found;
+    const struct kv_meta kv = {.revision = 1, .configuration.feature_level = FEATURE_LEVEL_0_3};
+    begin();
+    append(0, 20, 300, 0);
+    open_file();
+    CU_ASSERT_EQUAL_FATAL(log_db_recover(t.db, 0, &kv, &found), OK);
+    log_recovered_free(&found);
+    CU_ASSERT_EQUAL(number_of("PRAGMA user_version"), LOG_FORMAT_BLOCKS);
+    reopen();
+    append(0, 20, 300, 0);
+    expect_log();
+    end();
+}
+
 /* The process dies at any write of the upgrade. An operator's own views neither stop it nor miss later entries. */
 static void killed_during_the_upgrade(void)
 {
@@ -424,6 +441,8 @@ static void the_newest_entries_come_without_reading_the_others(void)
     enum { COUNT = 10000, STEPS_OF_AN_ENTRY_MAX = 25 };
     const char *newest =
         "SELECT sum(size) FROM (SELECT * FROM log_readable WHERE group_id = 1 ORDER BY idx DESC LIMIT 20)";
+    const char *of_quiet_group =
+        "SELECT sum(size) FROM (SELECT * FROM log_readable WHERE group_id = 2 ORDER BY idx DESC LIMIT 20)";
     uint64_t steps[2];
     begin_with_blocks();
     log_db_close(&t.db);
@@ -435,6 +454,12 @@ static void the_newest_entries_come_without_reading_the_others(void)
         append(1, COUNT, 30, 0);
         append(0, 500, 10, 0);
         steps[i] = steps_of(newest, 20 * 30);
+    }
+    CU_ASSERT_TRUE(steps[1] < steps[0] + COUNT * STEPS_OF_AN_ENTRY_MAX);
+    append(2, 20, 7, 0);
+    for (size_t i = 0; i < ARRAY_COUNT(steps); i++) {
+        append(1, COUNT, 0, 0);
+        steps[i] = steps_of(of_quiet_group, 20 * 7);
     }
     CU_ASSERT_TRUE(steps[1] < steps[0] + COUNT * STEPS_OF_AN_ENTRY_MAX);
     end();
@@ -531,8 +556,9 @@ static void a_damaged_start_loses_all_blocks(void)
 }
 
 SUITE("store: entries in blocks", TEST(the_log_has_what_the_model_has), TEST(records_of_every_length),
-      TEST(killed_during_the_upgrade), TEST(a_steady_load_writes_little_more_than_its_entries),
-      TEST(small_commits_keep_a_short_wal), TEST(a_long_log_is_copied_in_small_steps),
-      TEST(scarce_room_comes_back_through_a_short_wal), TEST(a_damaged_block_cuts_the_log),
-      TEST(erased_entries_that_return_are_noticed), TEST(a_damaged_start_loses_all_blocks),
-      TEST(the_newest_entries_come_without_reading_the_others), TEST(the_readable_view_has_each_entry))
+      TEST(a_start_takes_the_format_from_the_table), TEST(killed_during_the_upgrade),
+      TEST(a_steady_load_writes_little_more_than_its_entries), TEST(small_commits_keep_a_short_wal),
+      TEST(a_long_log_is_copied_in_small_steps), TEST(scarce_room_comes_back_through_a_short_wal),
+      TEST(a_damaged_block_cuts_the_log), TEST(erased_entries_that_return_are_noticed),
+      TEST(a_damaged_start_loses_all_blocks), TEST(the_newest_entries_come_without_reading_the_others),
+      TEST(the_readable_view_has_each_entry))
