@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`holdfastctl doctor` sees each condition come and go. The console gets the same findings from Diagnose, which takes any input."""
 import json
+import os
 import pathlib
 import re
 import time
@@ -64,7 +65,7 @@ class Calls(conditions.Examined):
         self.see("no_leader", "n2 and n3 do not answer", severity="CRITICAL")
 
     def test_a_standby_outlives_the_voters(self):
-        """It remembers the last leader, so a log-in waits there."""
+        """It forgets the leader, and takes a log-in by itself. It cannot if it may have lost a change of the rights."""
         cluster = self.prepare(secured.Cluster(4))
         self.ignored.add("file_not_applied")  # the voters do not list the standby
         *voters, n4 = cluster
@@ -81,9 +82,11 @@ class Calls(conditions.Examined):
             node.kill9()
         self.see("no_leader", "n2 and n3 do not answer.$", severity="CRITICAL")  # n1 checks the rights for n4
         voters[0].kill9()
-        self.see("no_leader", "n4 runs, but waits for a leader", severity="CRITICAL")
-        self.options = cluster.root.options
         self.see("no_leader", "n1, n2 and n3 do not answer.$", severity="CRITICAL")
+        n4.kill9()
+        os.remove(os.path.join(n4.data_dir, "raft.mark"))
+        n4.start()
+        self.see("no_leader", "n4 runs, but waits for a leader", severity="CRITICAL")
 
     def test_advice_on_credentials_while_a_member_is_down(self):
         n1, _, _ = self.begin(extra="auth = { bcrypt_cost = 4; };")

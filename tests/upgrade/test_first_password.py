@@ -16,7 +16,7 @@ class Upgrade(unittest.TestCase):
         cluster = e2e.Cluster(3, extra="auth = { bcrypt_cost = 4; };")
         self.addCleanup(cluster.close)
         n1, n2, n3 = cluster
-        n3.program = str(released.programs(released.V0_2) / "holdfastd")
+        n3.program = str(released.programs(released.V0_3) / "holdfastd")
         cluster.start()
 
         def run(node, line):

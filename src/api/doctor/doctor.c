@@ -22,15 +22,13 @@ static size_t listed_count(const Holdfast__V1__GetClusterResponse *cluster)
     return MIN(cluster->n_members, (size_t)DOCTOR_MEMBERS_MAX);
 }
 
-/* The leader knows most. A standby knows least, because it remembers the last leader while there is none. */
+/* The leader knows most, then a member that knows the leader. */
 static int rank_of(const Holdfast__V1__ExamineResponse *f)
 {
-    bool votes = false;
-    for (size_t i = 0; i < listed_count(f->cluster); i++) {
-        const Holdfast__V1__Member *m = f->cluster->members[i];
-        votes = votes || (m->id == f->header->member_id && doctor_votes(m));
+    if (f->cluster->from_leader) {
+        return 2;
     }
-    return f->cluster->from_leader ? 3 : !votes ? 0 : f->cluster->leader_id != 0 ? 2 : 1;
+    return f->cluster->leader_id != 0 ? 1 : 0;
 }
 
 static bool knows_more(const Holdfast__V1__ExamineResponse *a, const Holdfast__V1__ExamineResponse *b)

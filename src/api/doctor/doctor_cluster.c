@@ -44,19 +44,6 @@ static void check_replicas(struct doctor *d)
     }
 }
 
-/* A standby remembers the last leader while there is none. So its word counts only while it is connected to a majority of the voters. */
-static bool has_leader(const struct doctor *d)
-{
-    size_t voters = 0, working = 0;
-    bool from_voter = false;
-    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
-        voters += doctor_votes(m->seen);
-        working += doctor_votes(m->seen) && !m->down;
-        from_voter = from_voter || (doctor_votes(m->seen) && m->facts == d->view);
-    }
-    return d->cluster->leader_id != 0 && (from_voter || 2 * working > voters);
-}
-
 /* " n2 and n3 do not answer.", or nothing. */
 static struct phrase missing_members(const struct doctor *d)
 {
@@ -73,7 +60,7 @@ static struct phrase missing_members(const struct doctor *d)
     if (count > 0) {
         phrase_add(&p, " %s %s not answer.", phrase_of_members(missing, count).text, count == 1 ? "does" : "do");
     }
-    if (connected_count > 0 && !has_leader(d)) {
+    if (connected_count > 0 && d->cluster->leader_id == 0) {
         phrase_add(
             &p,
             " %s %s connected, but could not be examined. Such a node may hang, or wait for a leader to check rights.",
@@ -204,7 +191,7 @@ void doctor_check_cluster(struct doctor *d)
     check_replicas(d);
     check_upgrade(d);
     check_maintenance(d);
-    if (!has_leader(d)) {
+    if (d->cluster->leader_id == 0) {
         doctor_report(d, "no_leader", CRITICAL, NULL, NO_LEADER_ADVICE,
                       "The members that answered have no leader, so they take no writes.%s", missing_members(d).text);
         return;
