@@ -26,6 +26,7 @@
 #include "node/health_check.h"
 #include "node/node.h"
 #include "node/pool_share.h"
+#include "node/peer/own_address.h"
 #include "node/reload.h"
 #include "node/service/audit_actor.h"
 #include "node/service/password_actor.h"
@@ -549,6 +550,7 @@ static int wait_for_signal(struct daemon *d, const sigset_t *stopping)
                       sigabbrev_np(number));
         }
         tell_wall_clock(&d->actors);
+        own_address_check(&d->config, d->config_path);
     }
     struct sigaction second = {.sa_handler = leave_at_once};
     sigemptyset(&second.sa_mask);
@@ -670,7 +672,9 @@ static enum exit_code listen_on_all(const struct config *c, const sigset_t *stop
                 }
                 return code;
             }
-            out->items[out->count++] = (struct listener_socket){fd, (enum listener_use)use, address.plain};
+            struct listener_socket *item = &out->items[out->count++];
+            *item = (struct listener_socket){.fd = fd, .use = (enum listener_use)use, .plain = address.plain};
+            memcpy(item->address, address.text, sizeof(item->address));
         }
     }
     return EXIT_CODE_OK;
