@@ -380,6 +380,8 @@ int command_config_show(const struct cli_arguments *arguments)
         print_json_text(stdout, "text", cli_view(&answer->text));
         printf(",");
         print_json_text(stdout, "restart_keys", view_of_text(answer->restart_keys));
+        printf(",");
+        print_json_text(stdout, "apply_keys", view_of_text(answer->apply_keys));
         printf("}\n");
     } else if (code == CLI_OK) {
         print_bytes(cli_view(&answer->text));
