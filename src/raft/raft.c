@@ -370,7 +370,7 @@ static uint64_t next_deadline(const struct raft *r)
         at = raft_min(at, cluster_time_deadline_us(r));
         at = raft_min(at, r->pace_deadline_us);
         at = raft_min(at, transfer_deadline_us(r));
-    } else if (election_may_campaign(r)) {
+    } else if (election_may_campaign(r) || r->leader != 0) {
         at = raft_min(at, r->election_deadline_us);
     }
     return at;

@@ -133,6 +133,20 @@ static void deadlines_pass_early(struct cluster *c)
     }
 }
 
+static bool knows_no_leader(const struct cluster *c, size_t node)
+{
+    return port_facts(port_of(c, node, 0)).leaderless_us > 0;
+}
+
+/* A standby cannot stand for election, but it forgets the leader as the voters do. */
+static void a_standby_outlives_the_voters(struct cluster *c)
+{
+    (void)begin(c);
+    c->whole->majority_lives = false;
+    stage_isolate(c, STANDBY);
+    stage_wait(c, knows_no_leader, STANDBY, 3 * TIMEOUT_MS, "the standby knows no leader");
+}
+
 #define SCENARIO(name, prepare, play)                                                             \
     {                                                                                             \
         name, NODES, VOTERS, VOTERS, POLICY_HEAL_NEVER, TIMEOUT_MS, 1 << 20, false, prepare, play \
@@ -144,5 +158,6 @@ const struct scenario scenarios_repeats[] = {
     SCENARIO("requests_cross_a_removal", remove_soon, requests_cross_a_removal),
     SCENARIO("requests_cross_stops_and_idle_timeouts", one_group, requests_cross_stops_and_idle_timeouts),
     SCENARIO("deadlines_pass_early", fast_clocks, deadlines_pass_early),
+    SCENARIO("a_standby_outlives_the_voters", one_group, a_standby_outlives_the_voters),
 };
 const size_t scenarios_repeats_count = ARRAY_COUNT(scenarios_repeats);

@@ -588,6 +588,7 @@ static void a_learner_forgets_a_silent_leader(void)
         cluster_tick(c, 1);
         CU_ASSERT_EQUAL(cluster_status(c, 1).leader, 2);
         c->now_us += CLUSTER_ELECTION_US + 1;
+        CU_ASSERT_TRUE(cluster_node(c, 1)->effects.deadline_us <= c->now_us);
         cluster_tick(c, 1);
         CU_ASSERT_EQUAL(cluster_status(c, 1).leader, 0);
         CU_ASSERT_EQUAL(cluster_status(c, 1).role, RAFT_FOLLOWER);
