@@ -87,7 +87,7 @@ class Link:
 
 
 class Crowd:
-    """Many connections to one node. What the node disowns is sent to another one, as gRPC does by itself."""
+    """Many connections to one node. A put that the node disowns goes to another one, as gRPC does by itself."""
 
     def __init__(self, node: e2e.Node, other: e2e.Node, prefix: bytes, count: int) -> None:
         self.links = [Link(node) for _ in range(count)]
