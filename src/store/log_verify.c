@@ -124,13 +124,15 @@ struct raft_mark_seal log_seal_of(const struct node_identity *identity)
                                    .newest_format = LOG_DB_FORMAT};
 }
 
-/* A new file has no row yet. */
+/* A new file has no row yet. A file that has lost all its transactions since the node joined has neither a cluster id nor entries,
+ * and log_recover.c repairs it. */
 static enum err verify_ids(struct db *db, const struct raft_mark_seal *seal)
 {
-    char query[128];
+    char query[256];
     int64_t count = 0;
     (void)snprintf(query, sizeof(query),
-                   "SELECT count(*) FROM node WHERE member_id <> %" PRId64 " OR cluster_id <> %" PRId64,
+                   "SELECT count(*) FROM node WHERE member_id <> %" PRId64 " OR (cluster_id <> %" PRId64
+                   " AND (cluster_id <> 0 OR EXISTS(SELECT 1 FROM hard_state WHERE last_log_index > 0)))",
                    (int64_t)seal->member_id, (int64_t)seal->cluster_id);
     enum err error = db_number(db, query, &count);
     if (error == OK && count > 0) {

@@ -413,6 +413,22 @@ static void without_a_seal(void)
     remove_files();
 }
 
+/* A spoiled WAL has taken all transactions since the first start, and kv.db does not list the node yet. */
+static void a_file_from_before_the_cluster_keeps_its_id(void)
+{
+    char folder[sizeof(t.config.data_dir) + 16];
+    struct problem problem = {""};
+    make_files(OTHERS);
+    (void)snprintf(folder, sizeof(folder), "%s/group-0", t.config.data_dir);
+    test_folder_empty(folder, 1);
+    change("UPDATE node SET cluster_id = 0; DELETE FROM hard_state; DELETE FROM log_rows; DELETE FROM log_blocks");
+    CU_ASSERT_EQUAL_FATAL(node_stores_open(&t.config, 2, &t.stores, &problem), EXIT_CODE_OK);
+    CU_ASSERT_EQUAL(t.stores.identity.member_id, t.identity.member_id);
+    CU_ASSERT_TRUE(t.stores.recovered.may_not_vote && t.stores.recovered.voted_for == VOTE);
+    node_stores_close(&t.stores);
+    remove_files();
+}
+
 /* A new start must not follow a new start for ever. */
 static void a_start_knows_whether_it_has_helped(void)
 {
@@ -441,4 +457,5 @@ static void a_start_knows_whether_it_has_helped(void)
 SUITE("node: flipped bits in raft.db", TEST(each_flip_is_harmless_or_repaired),
       TEST(each_flip_under_a_running_node_is_harmless_or_repaired), TEST(the_only_member_loses_nothing),
       TEST(the_only_member_keeps_all_rows_of_a_broken_structure), TEST(no_flip_takes_a_promise_back),
-      TEST(a_file_of_another_node_or_program_stays), TEST(without_a_seal), TEST(a_start_knows_whether_it_has_helped))
+      TEST(a_file_of_another_node_or_program_stays), TEST(without_a_seal),
+      TEST(a_file_from_before_the_cluster_keeps_its_id), TEST(a_start_knows_whether_it_has_helped))
