@@ -428,7 +428,7 @@ static uint64_t steps_of(const char *sql, uint64_t wanted)
     CU_ASSERT_EQUAL(sqlite3_exec(reader, "PRAGMA trusted_schema=OFF", NULL, NULL, NULL), SQLITE_OK);
     CU_ASSERT_EQUAL_FATAL(sqlite3_prepare_v2(reader, sql, -1, &s, NULL), SQLITE_OK);
     CU_ASSERT_EQUAL(sqlite3_step(s), SQLITE_ROW);
-    CU_ASSERT_EQUAL(sqlite3_column_int64(s, 0), wanted);
+    CU_ASSERT_EQUAL((uint64_t)sqlite3_column_int64(s, 0), wanted);
     uint64_t steps = (uint64_t)sqlite3_stmt_status(s, SQLITE_STMTSTATUS_VM_STEP, 0);
     (void)sqlite3_finalize(s);
     (void)sqlite3_close(reader);

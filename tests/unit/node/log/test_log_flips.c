@@ -34,6 +34,8 @@ static struct {
     struct kv_meta data_table; /* of group 1 */
     struct node_stores stores;
     struct log_recovered found[GROUPS];
+    bool
+        table_seems_old; /* a raised trimmed_index looks like that. The start has then only counted itself in the file. */
     size_t harmless, repaired, replaced, refused;
 } t;
 
@@ -150,6 +152,7 @@ static enum exit_code start(void)
 {
     struct problem problem = {""};
     enum exit_code code = node_stores_open(&t.config, 2, &t.stores, &problem);
+    t.table_seems_old = strstr(problem.text, "has lost keys") != NULL;
     if (code != EXIT_CODE_OK) {
         return code;
     }
@@ -215,7 +218,8 @@ static bool survives_at_start(void)
     enum exit_code code = start();
     if (code != EXIT_CODE_OK) {
         t.refused++;
-        return t.setting == ALONE && code == EXIT_CODE_DATA_FORMAT && file_is("raft.db", bytes_view(&t.files.db));
+        return t.setting == ALONE && code == EXIT_CODE_DATA_FORMAT &&
+               (t.table_seems_old || file_is("raft.db", bytes_view(&t.files.db)));
     }
     bool damaged = t.found[0].damaged || t.found[1].damaged;
     bool replaced = strstr(t.found[0].damage_text, "raft.db is gone") != NULL;
@@ -337,7 +341,7 @@ static void the_only_member_loses_nothing(void)
 /* The row of group 0 in hard_state, which has no checksum. The short run flips the lowest bit of each byte. */
 static void no_flip_takes_a_promise_back(void)
 {
-    static const enum setting settings[] = {OLD_MARK, SUSPENDED};
+    static const enum setting settings[] = {OLD_MARK, SUSPENDED, ALONE};
     for (size_t i = 0; i < ARRAY_COUNT(settings); i++) {
         make_files(settings[i]);
         uint8_t *page = t.files.db.data + 4 * PAGE_BYTES;
