@@ -12,6 +12,7 @@
 
 #include "cli/cli.h"
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there are few, and the fields are grouped by their use */
 struct cli_question {
     const char *address;             /* borrowed; "": the member has none */
     const ProtobufCMessage *request; /* borrowed; NULL for an empty one */
