@@ -197,6 +197,18 @@ static void on_fatal(void *context, size_t path_node, enum exit_code code, const
         cluster_restart_later(c, node, 1000);
         return;
     }
+    if (strcmp(event, "raft.db is damaged") == 0) {
+        /* A flipped bit can make a checkpoint leave out a frame. The node may meet the old page much later. */
+        if (!m->flipped) {
+            cluster_fail(c, "n%zu calls a sound raft.db damaged: %s", node + 1, detail);
+        }
+        checks_excuse(&c->checks, node);
+        groups_excuse(c, node);
+        disk_cut(c->disk, path_node, DISK_CUT_PROCESS);
+        node_is_down(c, node, DISK_CUT_PROCESS);
+        cluster_restart_later(c, node, 1000);
+        return;
+    }
     if (code == EXIT_CODE_OK) { /* the other nodes told it that its files are older, or gave it its declared id */
         c->figures.renewed++;
         disk_cut(c->disk, path_node, DISK_CUT_PROCESS);
@@ -207,10 +219,7 @@ static void on_fatal(void *context, size_t path_node, enum exit_code code, const
         cluster_restart_later(c, node, 1000);
         return;
     }
-    /* A flipped bit can make a checkpoint leave out a frame, and so leave a broken tree in the file. SQLite may
-     * notice that much later. Then the node is right to stop for good. */
-    bool broken = m->flipped && strstr(detail, err_text(ERR_CORRUPT)) != NULL;
-    if (!dead && !broken && (!m->faulty_disk || (code != EXIT_CODE_DISK && code != EXIT_CODE_DISK_FULL))) {
+    if (!dead && (!m->faulty_disk || (code != EXIT_CODE_DISK && code != EXIT_CODE_DISK_FULL))) {
         cluster_fail(c, "n%zu ended with exit code %d, although its disk works: %s: %s", node + 1, (int)code, event,
                      detail);
     }
@@ -222,11 +231,6 @@ static void on_fatal(void *context, size_t path_node, enum exit_code code, const
     enum disk_cut cut = draw(c, 0, 2) == 0 ? DISK_CUT_PROCESS : DISK_CUT_POWER;
     disk_cut(c->disk, path_node, cut);
     node_is_down(c, node, cut);
-    if (broken) {
-        m->state = MACHINE_LOST;
-        m->destroyed_us = runner_now_us(c->runner);
-        c->figures.lost++;
-    }
 }
 
 /* ---- nodes ------------------------------------------------------------------------------------------------ */
@@ -492,15 +496,24 @@ static void create_clients(struct cluster *c, size_t node, bool lacks_table)
     }
 }
 
+/* A node that gives up raft.db becomes a new member if kv.db does not list it. losses.c plays that case. */
+static bool is_listed(struct cluster *c, size_t node)
+{
+    const struct checks_node *n = &c->checks.nodes[node];
+    return n->in_table && configuration_find(&c->checks.settled, n->member_id) >= 0;
+}
+
 /* Not after a power cut: then raft.mark may be older than raft.db. If the damage removes the last transaction from
  * the log, the node cannot notice it. */
 static void perhaps_flip(struct cluster *c, size_t node)
 {
     struct machine *m = &c->machines[node];
+    const char *file = m->boot % 2 == 0 ? "/raft.db" : "/raft.db-wal";
     if (m->boot > 0 && m->last_cut == DISK_CUT_PROCESS && random_below(&c->random, 100) < c->flip_of_100 &&
-        cluster_may_damage(c, node) && disk_flip_bit(c->disk, PATH_NODE(node), "raft.db-wal")) {
+        is_listed(c, node) && cluster_may_damage(c, node) && disk_flip_bit(c->disk, PATH_NODE(node), file)) {
         c->figures.flips++;
         m->flipped = true;
+        members_name_others(c, node);
         checks_excuse(&c->checks, node);
         groups_excuse(c, node);
         log_event(LOG_INFO, "bit flipped", "node=n%zu", node + 1);
