@@ -65,6 +65,8 @@ unit_command  = $(if $(call folder_of,$(1)),$(call folder_of,$(1))/all $(notdir 
 # $(1): build mode, $(2): test files, $(3): variables for the environment
 unit_items    = $(foreach t,$(2),"$(1)/$(t:tests/%=%)=$(UNIT_ENV) $(3) $(BUILD)/$(1)/$(call unit_command,$(t))")
 script_items  = $(foreach t,$(1),"$(t:tests/%.py=%)=$(2) /usr/bin/python3 $(t)")
+# For a test that tests/run does not start
+ISOLATED := /usr/bin/python3 -S tests/e2e/isolation.py
 # The files $(2), with those that match the patterns $(1) at the front. No long test should run alone at the end.
 first = $(foreach pattern,$(1),$(filter $(pattern),$(2))) $(filter-out $(1),$(2))
 
@@ -161,7 +163,7 @@ test-long:
 # 100 machines are replaced under load. `make test-long` replaces 6.
 .PHONY: test-fleet
 test-fleet: all
-	HOLDFAST_BIN=$(OUT) HOLDFAST_LONG=1 /usr/bin/python3 tests/e2e/test_fleet.py
+	HOLDFAST_BIN=$(OUT) HOLDFAST_LONG=1 $(ISOLATED) /usr/bin/python3 tests/e2e/test_fleet.py
 
 # Applications that use etcd, on three nodes of holdfast: PostgreSQL under Patroni, and Prometheus.
 .PHONY: test-apps
@@ -241,7 +243,7 @@ OPS ?= 100000
 diff:
 	@.ci/deps build test
 	@$(MAKE) -j$(CORES) all
-	@BUILD=$(abspath $(BUILD)) /usr/bin/python3 tests/diff/diff.py --ops $(OPS) $(if $(AUTH),--auth) $(if $(SEED),--seed $(SEED)) \
+	@BUILD=$(abspath $(BUILD)) $(ISOLATED) /usr/bin/python3 tests/diff/diff.py --ops $(OPS) $(if $(AUTH),--auth) $(if $(SEED),--seed $(SEED)) \
 	    $(if $(FAMILIES),--families $(FAMILIES)) $(if $(SHRINK),--shrink) $(if $(PAUSES),--pauses) $(if $(AGAINST),--against $(AGAINST))
 
 diff-docs:

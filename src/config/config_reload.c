@@ -54,8 +54,8 @@ static bool adds_member(const struct config *before, const struct config *after,
     return false;
 }
 
-/* A node announces its own entry. The names that it listed at its start also count with admit = "declared", and if the list takes the
- * place of its addresses to join by. */
+/* A node reads its own entry only at its start. It also keeps the list of names from its start, which it needs in two cases: it
+ * admits only declared members, or the new file has no other way to find the cluster. */
 static bool members_need_restart(const struct config *running, const struct config *file)
 {
     const struct config_member *was = &running->members[running->node_index], *is = &file->members[file->node_index];

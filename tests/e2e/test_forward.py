@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A client reaches one node, and learns about all members through it: AskMember, TellMember, WatchMembers, and holdfastctl."""
 import json
+import pathlib
 import socket
 
 import conditions
@@ -97,6 +98,16 @@ class Forwarding(conditions.Examined):
                 self.assertEqual(stream.json()["result"]["status"]["user"], "ann")
                 root.auth("UserDelete", name="ann")
                 self.assertIn(b'{"error":', stream.answer.read().splitlines()[-1])
+
+    def test_the_audit_log_names_the_forwarded_method(self):
+        n1, _, _ = self.start(extra='auth = { bcrypt_cost = 4; audit_log = "audit.log"; };')
+        ids, leader = self.ids(), self.cluster.leader().name
+        with users.User(n1.client_address) as root:
+            root.enable()
+        body = {"member_id": ids[leader], "move_leader": {"targetID": ids[leader]}}
+        self.assertEqual(self.post("tell", body, users.basic("root")).status, 200)
+        log = pathlib.Path(self.cluster.directory, "audit.log")
+        e2e.wait_until(lambda: '"MoveLeader"' in log.read_text(), "the audit log has the line")
 
     def test_an_entry_that_lags_gets_nothing_for_a_former_root(self):
         self.start(extra="auth = { bcrypt_cost = 4; };", election_timeout_ms=3000, heartbeat_ms=100)

@@ -148,7 +148,7 @@ void stored_keys_in_use(const struct config *running, const struct stored_values
     if (stored->map != NULL) {
         out->partitions = stored->map->version != 0 ? stored->map : NULL;
     }
-    /* A file that leaves the number to the cluster is right with any. */
+    /* If the file does not set the number of voters, it stays unset. Such a file never differs from the cluster. */
     out->voters =
         config_declared(running)->voters != CONFIG_VOTERS_LISTED ? cluster->policy.voters : CONFIG_VOTERS_LISTED;
     out->heal_after_s = cluster->policy.heal_after_s;

@@ -5,6 +5,7 @@
  */
 #include "ask.h"
 
+#include "api/rpc/rpc_error.h"
 #include "api/rpc/rpc_forward.h"
 #include "net/grpc.h"
 
@@ -209,6 +210,11 @@ static bool is_final_error(const struct cli_question *q, int status)
            status != GRPC_RESOURCE_EXHAUSTED && status != GRPC_DEADLINE_EXCEEDED;
 }
 
+static bool changes_member(const struct cli_question *q)
+{
+    return rpc_forward_carrier(q->method) == METHOD_TELL_MEMBER;
+}
+
 /* The question to the entry is done. If it has the member's answer, that becomes the answer of `q`. */
 static void take_forwarded(struct cli_question *q)
 {
@@ -221,6 +227,9 @@ static void take_forwarded(struct cli_question *q)
     if (f->answered && counts) {
         hang_up(q);
         take_answer(q, &answer);
+    } else if (changes_member(q) && (!f->answered || strcmp(answer.message, rpc_error_of(ERR_TIMEOUT).text) == 0)) {
+        q->dialled = true; /* a second request could be carried out, too */
+        fail(q, "no answer; the request may have been carried out");
     }
     end_forwarded(q);
 }
@@ -307,6 +316,9 @@ static void work_question(const struct cli_asking *asking, struct cli_question *
         }
     }
     if (q->answered) {
+        return;
+    }
+    if (q->forwarded != NULL && changes_member(q)) {
         return;
     }
     if (!q->dialled && q->forwarded != NULL && now_ms < asking->dial_ms) {

@@ -687,8 +687,8 @@ void calls_leaderless(void *self, struct deadline *d)
     struct client_actor *a = self;
     ASSERT(a->state.leader_id == 0);
     calls_each_long_lived(a, end_leaderless);
-    /* After a reload, the first of the two times may still be ahead. */
-    uint64_t next_us = leaderless_until_us(a, a->now_us >= leaderless_until_us(a, false));
+    bool only_streams_left = a->now_us >= leaderless_until_us(a, false);
+    uint64_t next_us = leaderless_until_us(a, only_streams_left);
     if (next_us > a->now_us) {
         deadlines_set(&a->deadlines, d, next_us);
     }

@@ -115,7 +115,9 @@ void access_signer_propose(struct client_actor *a, struct client_call *call);
 void access_audit(struct client_actor *a, struct client_call *call, struct view key, const char *result);
 /* The same for the current step, which is a write. ERR_TIMEOUT: its outcome is unknown. */
 void access_audit_write(struct client_actor *a, struct client_call *call, enum err error);
-/* The same for a log-in under this name that was refused. */
+/* The call carries a request of this method for another member. Its lines name that method from now on. */
+void access_audit_as(const struct client_actor *a, struct client_call *call, const struct method *method);
+/* As access_audit, for a log-in under this name that was refused. */
 void access_audit_login(struct client_actor *a, struct client_call *call, const char *name, enum err error);
 
 /* ---- for client_calls.c and client_actor.c ---------------------------------------------------------- */

@@ -11,6 +11,7 @@
 #include "text.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #define AUDIT_KEY_MAX 1024 /* bytes of a key in a line */
@@ -66,6 +67,13 @@ static void line_send(struct client_actor *a, struct buffer *line, const char *r
 static bool is_audited(const struct client_actor *a, const struct client_call *call)
 {
     return a->config.auth.audit_log[0] != '\0' && call->access != NULL && call->access->caller.method[0] != '\0';
+}
+
+void access_audit_as(const struct client_actor *a, struct client_call *call, const struct method *method)
+{
+    if (is_audited(a, call)) {
+        text_copy(call->access->caller.method, sizeof(call->access->caller.method), strrchr(method->path, '/') + 1);
+    }
 }
 
 void access_audit(struct client_actor *a, struct client_call *call, struct view key, const char *result)

@@ -102,6 +102,7 @@ static void ask_message(struct client_actor *a, struct client_call *call, struct
     f->method = question.method;
     f->member = question.member_id;
     f->request = bytes_copy(question.request);
+    access_audit_as(a, call, method_of_kind(f->method));
     check_and_send(a, call);
 }
 
