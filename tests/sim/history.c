@@ -234,15 +234,15 @@ static void judge_session(struct history *h, const struct history_op *op, const 
     }
 }
 
-/* A two-phase commit holds the group. The write was refused, and may be sent again. */
-static void judge_taken(struct history *h, struct history_op *op)
+/* The state machine has refused the write, and it may be sent again. */
+static void judge_taken(struct history *h, struct history_op *op, enum err refusal)
 {
     const struct model *m = &h->checks->model;
     uint64_t index = model_index_of(m, op->origin, op->request_id);
     op->outcome = HISTORY_NOT;
     h->not_done++;
-    if (index == 0 || strstr(m->entries[index - 1].answer, err_text(ERR_PREPARED)) == NULL) {
-        history_fail(h, op, "refused because of a two-phase commit, but none holds the group");
+    if (index == 0 || strstr(m->entries[index - 1].answer, err_text(refusal)) == NULL) {
+        history_fail(h, op, "refused with \"%s\", but the model has carried it out", err_text(refusal));
     }
 }
 
@@ -252,8 +252,9 @@ void history_answer(struct history *h, size_t at, const struct result *result, i
     struct history_op *op = &h->ops[at];
     ASSERT(op->outcome == HISTORY_PENDING);
     op->return_us = now_us;
-    if (result->error == ERR_PREPARED) {
-        judge_taken(h, op);
+    /* ERR_MOVED: the write has followed the first map into the log, before its node knew that it needs a revision. */
+    if (result->error == ERR_PREPARED || (result->error == ERR_MOVED && is_write(op) && op->kind != HISTORY_WRITE)) {
+        judge_taken(h, op, result->error);
         return;
     }
     op->outcome = HISTORY_DONE;
