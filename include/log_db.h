@@ -180,12 +180,13 @@ MUST_USE enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t se
 const char *log_db_damage(const struct log_db *db);
 /* Records in the mark that this run ends because of that damage. ERR_IO, ERR_DISK_FULL */
 MUST_USE enum err log_db_note_damage(struct log_db *db);
-/* The last run has ended in that way, too. This one has not found the damage at its start, or has not caught up since. */
+/* Whether starting again is useless: the previous run also ended because of damage, and this run either found none at its start
+ * or has not caught up since. */
 bool log_db_new_start_has_not_helped(struct log_db *db);
 /* Whether raft.mark says that raft.db is this node's. ERR_IDENTITY: it is another node's. ERR_NOT_FOUND: it does not say. ERR_IO */
 MUST_USE enum err log_db_find_owner(const char *data_dir, const char *cluster, const char *node);
 /* *done: only the structure of the closed raft.db was damaged. A new file has all its rows now, and the old one is LOG_KEPT_NAME.
- * ERR_IO */
+ * ERR_IO. ERR_DISK_FULL: there is no room to try it, and nothing has changed. */
 MUST_USE enum err log_db_rebuild(const char *data_dir, bool *done);
 /* Renames a closed raft.db to LOG_KEPT_NAME, durably. The next log_db_open finds it lost. ERR_IO */
 MUST_USE enum err log_db_set_aside(const char *data_dir);

@@ -694,8 +694,7 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, st
             log_event(LOG_WARNING, "disk is short of space", "free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64,
                       facts.free_bytes, facts.reserve_bytes);
         }
-        enum exit_code code =
-            node_stores_open_accepting(&d->config, random_id(), d->accept_damaged_log, &d->stores, problem);
+        enum exit_code code = node_stores_open(&d->config, random_id(), d->accept_damaged_log, &d->stores, problem);
         if (code != EXIT_CODE_DISK_FULL) {
             return code;
         }
@@ -831,7 +830,8 @@ int main(int argc, char **argv)
     sigemptyset(&harmless);
     add_harmless_signals(&harmless);
     (void)sigprocmask(SIG_BLOCK, &harmless, NULL); /* until wait_for_signal takes them */
-    if (actor_set_program(argv)) {
+    bool starts_again = actor_set_program(argv);
+    if (starts_again) {
         announce_new_start();
     }
     int code = usage_parse(&daemon_program, argc, argv, &arguments, &line);
@@ -873,7 +873,8 @@ int main(int argc, char **argv)
         return EXIT_CODE_OK;
     }
     actor_share_log_level(daemon.config.log_level);
-    daemon.accept_damaged_log = arguments.accept_damaged_log;
+    /* The operator has accepted the damage that was there at the first start, and no later one. */
+    daemon.accept_damaged_log = arguments.accept_damaged_log && !starts_again;
     daemon.config_path = arguments.config_path;
     mem_keep_freed();
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */

@@ -153,7 +153,7 @@ test-long:
 	@$(MAKE) -j$(CORES) all asan-programs $(SIM)
 	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE_COMMAND) -j$(CORES) MODE=tsan thread-programs" \
 	    $(call script_items,$(call in_half,$(E2E_LONG))) \
-	    $(call script_items,tests/e2e/test_crash.py,HOLDFAST_LONG=1) \
+	    $(call script_items,$(call in_half,tests/e2e/test_log_flips.py tests/e2e/test_crash.py),HOLDFAST_LONG=1) \
 	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
 	    --built $(SIM_LONG_ITEMS) $(call unit_items,tsan,$(TSAN_NODE)) \
 	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(call in_half,$(MILLION_KEYS)),HOLDFAST_LONG=1)

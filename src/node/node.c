@@ -76,8 +76,10 @@ enum err node_table_open(const struct config *config, uint32_t group, uint64_t n
         return error;
     }
     if (generation != named) {
-        log_event(LOG_WARNING, "raft.db names an older key-value file than the one found",
-                  "named=kv-%" PRIu64 ".db found=kv-%" PRIu64 ".db reason=\"raft.db has lost its last write\"", named,
+        log_event(LOG_WARNING,
+                  generation > named ? "raft.db names an older key-value file than the one found"
+                                     : "raft.db names a key-value file that does not exist",
+                  "named=kv-%" PRIu64 ".db found=kv-%" PRIu64 ".db reason=\"raft.db is older or damaged\"", named,
                   generation);
     }
     error = read_damage(config, group, generation, out, problem);
@@ -233,6 +235,9 @@ static enum err replace_log(const struct config *config, bool accept_damaged_log
     }
     bool rebuilt = false;
     error = log_db_rebuild(config->data_dir, &rebuilt);
+    if (error == ERR_DISK_FULL && replaceable) {
+        error = OK; /* otherwise the start waits for room, because a copy may save the only log */
+    }
     if (error == OK && !rebuilt && !replaceable) {
         problem_set(problem,
                     "raft.db is damaged, and no other voter has the log. Nothing was changed. Put back a sound file or "
@@ -253,8 +258,8 @@ static enum err replace_log(const struct config *config, bool accept_damaged_log
     return OK;
 }
 
-enum exit_code node_stores_open_accepting(const struct config *config, uint64_t seed, bool accept_damaged_log,
-                                          struct node_stores *out, struct problem *problem)
+enum exit_code node_stores_open(const struct config *config, uint64_t seed, bool accept_damaged_log,
+                                struct node_stores *out, struct problem *problem)
 {
     bool log_damaged = false;
     enum err error = open_stores(config, seed, out, &log_damaged, problem);
@@ -264,12 +269,6 @@ enum exit_code node_stores_open_accepting(const struct config *config, uint64_t 
         error = error == OK ? open_stores(config, seed, out, &log_damaged, problem) : error;
     }
     return node_exit_code(error);
-}
-
-enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out,
-                                struct problem *problem)
-{
-    return node_stores_open_accepting(config, seed, false, out, problem);
 }
 
 void node_stores_close(struct node_stores *stores)

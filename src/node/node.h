@@ -43,12 +43,10 @@ struct node_stores {
 };
 
 /* Open everything under config->data_dir. On an error nothing stays open, `problem` explains it, and the result is the
- * exit code of the process. seed: randomness for a first start. */
-MUST_USE enum exit_code node_stores_open(const struct config *config, uint64_t seed, struct node_stores *out,
-                                         struct problem *problem);
-/* The same. A damaged raft.db is replaced if another voter has the log, and with accept_damaged_log in any case. */
-MUST_USE enum exit_code node_stores_open_accepting(const struct config *config, uint64_t seed, bool accept_damaged_log,
-                                                   struct node_stores *out, struct problem *problem);
+ * exit code of the process. seed: randomness for a first start. A damaged raft.db is replaced if another voter has the log, and
+ * with accept_damaged_log in any case. */
+MUST_USE enum exit_code node_stores_open(const struct config *config, uint64_t seed, bool accept_damaged_log,
+                                         struct node_stores *out, struct problem *problem);
 void node_stores_close(struct node_stores *stores);
 /* Open the table of a group. named: the generation that raft.db names. A damaged table is marked, and an empty one
  * opened instead. On an error `problem` explains it, and the caller closes the stores. */

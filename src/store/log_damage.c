@@ -160,14 +160,17 @@ enum err log_db_rebuild(const char *data_dir, bool *done)
     enum err error = vfs_path(data_dir, "raft.db", &path);
     error = error == OK ? vfs_path(data_dir, REBUILT_NAME, &rebuilt) : error;
     error = error == OK ? db_files_remove(rebuilt) : error;
-    *done = error == OK && vfs_is_host() && copy_rows(path, rebuilt) == OK && sync_file(rebuilt) == OK &&
-            log_check_file(data_dir, REBUILT_NAME, &problem) == OK;
+    enum err copied = error == OK && vfs_is_host() ? copy_rows(path, rebuilt) : ERR_CORRUPT;
+    *done = copied == OK && sync_file(rebuilt) == OK && log_check_file(data_dir, REBUILT_NAME, &problem) == OK;
     if (*done) {
         error = clear_damage_note(data_dir);
         error = error == OK ? log_db_set_aside(data_dir) : error;
         error = error == OK ? host_database_rename(rebuilt, path) : error;
     } else if (error == OK) {
         error = db_files_remove(rebuilt);
+    }
+    if (error == OK && copied == ERR_DISK_FULL) {
+        error = ERR_DISK_FULL;
     }
     mem_free(path);
     mem_free(rebuilt);

@@ -93,7 +93,7 @@ int main(int argc, char **argv)
     static struct askers askers;
     struct problem problem = {"expected the configuration file of a new cluster with one member and partitions"};
     if (argc != 2 || config_load(argv[1], &config, &problem) != OK || config.partitions == NULL ||
-        node_stores_open(&config, random_id(), &stores, &problem) != EXIT_CODE_OK) {
+        node_stores_open(&config, random_id(), false, &stores, &problem) != EXIT_CODE_OK) {
         fprintf(stderr, "sequencer: %s\n", problem.text);
         return 1;
     }

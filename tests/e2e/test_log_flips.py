@@ -13,6 +13,7 @@ import unittest
 
 import cluster as e2e
 import damage
+import users
 
 ROUNDS = 10 if os.environ.get("HOLDFAST_LONG") else 1
 EXIT_DATA_FORMAT = 65
@@ -164,6 +165,21 @@ class Alone(unittest.TestCase):
         self.assertEqual(node.client.range("k").kvs[0].value, b"v")
         self.assertEqual(damage.read(kept_of(node)), bad)
         cluster.check_logs()
+
+    def test_later_damage_is_not_accepted(self):
+        """Damage in kv.db makes the node start again, with the same arguments. The operator has not seen what it then finds."""
+        cluster = e2e.Cluster(1, extra="store = { scan_bytes_per_second = 0; };")
+        self.addCleanup(cluster.close)
+        node = cluster.start()["n1"]
+        node.client.put("k", "a sound value")
+        damage.flip(damage.stop(node), b"a sound value")
+        node.start(args=["--accept-damaged-log"])
+        node.wait_healthy()
+        flip(node, start_of(node, "node"))
+        self.assertIsNotNone(users.refusal(node.client.range, "k"))
+        self.assertEqual(node.wait(), EXIT_DATA_FORMAT)
+        self.assertIn("no other voter has the log", node.log_text())
+        self.assertFalse(os.path.exists(kept_of(node)))
 
 
 if __name__ == "__main__":

@@ -60,7 +60,7 @@ static enum exit_code open_node(const char *folder, struct kv_meta *meta, bool *
     struct node_stores stores;
     struct problem problem = {""};
     settings_make(folder, &config);
-    enum exit_code code = node_stores_open(&config, 3, &stores, &problem);
+    enum exit_code code = node_stores_open(&config, 3, false, &stores, &problem);
     if (code == EXIT_CODE_OK) {
         *meta = stores.meta;
         *damaged = stores.recovered.damaged;

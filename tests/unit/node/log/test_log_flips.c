@@ -95,7 +95,7 @@ static void make_files(enum setting setting)
                    access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
     CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(t.config.data_dir));
     log_set_sink(be_silent, NULL);
-    CU_ASSERT_EQUAL_FATAL(node_stores_open(&t.config, 1, &t.stores, &problem), EXIT_CODE_OK);
+    CU_ASSERT_EQUAL_FATAL(node_stores_open(&t.config, 1, false, &t.stores, &problem), EXIT_CODE_OK);
     struct log_db *db = t.stores.log;
     CU_ASSERT_EQUAL_FATAL(log_db_recover(db, 1, &kv_empty, &t.found[1]), OK);
     CU_ASSERT_EQUAL(log_db_begin(db), OK);
@@ -151,7 +151,7 @@ static bool file_is(const char *name, struct view content)
 static enum exit_code start(void)
 {
     struct problem problem = {""};
-    enum exit_code code = node_stores_open(&t.config, 2, &t.stores, &problem);
+    enum exit_code code = node_stores_open(&t.config, 2, false, &t.stores, &problem);
     t.table_seems_old = strstr(problem.text, "has lost keys") != NULL;
     if (code != EXIT_CODE_OK) {
         return code;
@@ -426,7 +426,7 @@ static void a_file_from_before_the_cluster_keeps_its_id(void)
     (void)snprintf(folder, sizeof(folder), "%s/group-0", t.config.data_dir);
     test_folder_empty(folder, 1);
     change("UPDATE node SET cluster_id = 0; DELETE FROM hard_state; DELETE FROM log_rows; DELETE FROM log_blocks");
-    CU_ASSERT_EQUAL_FATAL(node_stores_open(&t.config, 2, &t.stores, &problem), EXIT_CODE_OK);
+    CU_ASSERT_EQUAL_FATAL(node_stores_open(&t.config, 2, false, &t.stores, &problem), EXIT_CODE_OK);
     CU_ASSERT_EQUAL(t.stores.identity.member_id, t.identity.member_id);
     CU_ASSERT_TRUE(t.stores.recovered.may_not_vote && t.stores.recovered.voted_for == VOTE);
     node_stores_close(&t.stores);
