@@ -4,6 +4,7 @@
  */
 #include "json_text.h"
 
+#include "base/go_quote.h"
 #include "text.h"
 
 #include <stdio.h>
@@ -37,10 +38,13 @@ void json_write_i64(struct buffer *out, int64_t number)
     }
 }
 
-static bool is_plain(uint32_t code)
+/* character: the bytes of `code`. Operators read such JSON in a terminal, for example the audit log. */
+static bool is_plain(uint32_t code, struct view character)
 {
-    return code >= 0x20 && code != '"' && code != '\\' && code != '<' && code != '>' && code != '&' && code != 0x7f &&
-           code != 0x2028 && code != 0x2029;
+    if (code >= 0x7f) {
+        return !go_quote_is_needed(character);
+    }
+    return code >= 0x20 && code != '"' && code != '\\' && code != '<' && code != '>' && code != '&';
 }
 
 static void write_escape(struct buffer *out, uint32_t code)
@@ -68,7 +72,7 @@ void json_write_string(struct buffer *out, struct view text)
     while (text.size > 0) {
         uint32_t code = 0;
         size_t size = utf8_next(text, &code);
-        if (size > 0 && is_plain(code)) {
+        if (size > 0 && is_plain(code, view_of(text.data, size))) {
             plain.size += size;
         } else {
             if (plain.size > 0) {

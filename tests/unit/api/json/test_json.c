@@ -207,6 +207,9 @@ static void strings_are_escaped(void)
     CU_ASSERT_TRUE(view_equal(view_of(out.data, out.size), view_of_text("\"a\xef\xbf\xbd"
                                                                         "b\xef\xbf\xbd\xef\xbf\xbd\\u007f"
                                                                         "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd\"")));
+    out.size = 0; /* characters that steer a terminal, and one that does not */
+    json_write_string(&out, view_of_text("\xc2\x9b\xe2\x80\xa8\xe2\x80\x8f\xc3\xa4"));
+    CU_ASSERT_TRUE(view_equal(view_of(out.data, out.size), view_of_text("\"\\u009b\\u2028\\u200f\xc3\xa4\"")));
     buffer_free(&out);
 }
 
