@@ -114,6 +114,28 @@ static void explain_log(const struct config *config, const struct log_db *log, e
     problem_set(problem, "%s/raft.db cannot be read: %s", config->data_dir, damage != NULL ? damage : err_text(error));
 }
 
+/* The members as kv.db has them, without a change of any file. None if it cannot be read. */
+static struct configuration *read_members(const struct config *config)
+{
+    struct configuration *members = mem_zalloc(sizeof(*members));
+    uint64_t generation = 0;
+    if (kv_generation_find(config->data_dir, GROUP_DEFAULT, 0, &generation) == OK) {
+        kv_damage_members(config->data_dir, GROUP_DEFAULT, generation, members);
+    }
+    return members;
+}
+
+/* raft.db names a format that this version does not know. That is damage if no version after 0.3 has used the data directory:
+ * each of them seals raft.mark at its first start. */
+static bool format_is_damaged(const struct config *config)
+{
+    struct configuration *members = read_members(config);
+    bool is_of_0_3 = members->count > 0 && members->feature_level < FEATURE_LEVEL_0_4 &&
+                     log_db_find_owner(config->data_dir, config->cluster, config->node) == ERR_NOT_FOUND;
+    mem_free(members);
+    return is_of_0_3;
+}
+
 /* On an error nothing stays open. *log_damaged: the error is damage of raft.db that was not repaired. */
 static enum err open_stores(const struct config *config, uint64_t seed, struct node_stores *out, bool *log_damaged,
                             struct problem *problem)
@@ -124,7 +146,8 @@ static enum err open_stores(const struct config *config, uint64_t seed, struct n
     enum err error = restore_check_marker(config->data_dir, problem);
     if (error == OK) {
         error = log_db_open(config->data_dir, config->cluster, config->node, seed, &out->log, problem);
-        *log_damaged = error == ERR_CORRUPT || error == ERR_CHECKSUM;
+        *log_damaged =
+            error == ERR_CORRUPT || error == ERR_CHECKSUM || (error == ERR_NEWER_FORMAT && format_is_damaged(config));
     }
     if (error != OK) {
         goto fail;
@@ -188,17 +211,6 @@ fail:
     *log_damaged = *log_damaged || (out->log != NULL && log_db_damage(out->log) != NULL);
     node_stores_close(out);
     return error;
-}
-
-/* The members as kv.db has them, without a change of any file. None if it cannot be read. */
-static struct configuration *read_members(const struct config *config)
-{
-    struct configuration *members = mem_zalloc(sizeof(*members));
-    uint64_t generation = 0;
-    if (kv_generation_find(config->data_dir, GROUP_DEFAULT, 0, &generation) == OK) {
-        kv_damage_members(config->data_dir, GROUP_DEFAULT, generation, members);
-    }
-    return members;
 }
 
 /* Whether another voter has the log. A standby may lack its end. */

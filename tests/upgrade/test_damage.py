@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes of the released holdfast 0.2.0 have damage that they do not know of. The upgrade finds and repairs it."""
+"""Nodes of the released holdfast 0.2.0 and 0.3.0 have damage that they do not know of. The upgrade finds and repairs it."""
 import pathlib
 import sys
 import unittest
@@ -17,6 +17,20 @@ VALUE = b"the value that was written"
 
 
 class Upgrade(unittest.TestCase):
+    def test_the_format_number_of_raft_db(self):
+        cluster = e2e.Cluster(3)
+        self.addCleanup(cluster.close)
+        for node in cluster:
+            node.program = str(released.programs(released.V0_3) / "holdfastd")
+        node = cluster.start()["n1"]
+        node.client.put("k", VALUE)
+        damage.stop(node)
+        damage.write(f"{node.data_dir}/raft.db", 63, bytes([5 ^ 8]))
+        node.program = e2e.HOLDFASTD
+        node.start()
+        node.wait_log("log repaired")
+        self.assertEqual(node.client.range("k").kvs[0].value, VALUE)
+
     def test_a_zeroed_page_and_a_flipped_bit(self):
         cluster = e2e.Cluster(3, extra="membership = { finish_upgrade_after_s = 0; };")
         self.addCleanup(cluster.close)
