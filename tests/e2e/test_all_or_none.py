@@ -53,6 +53,15 @@ class AllOrNone(unittest.TestCase):
                          (0, "replaced prod/node-a.sh\nreplaced prod/node-b.sh\nreplaced prod/operator.sh\n"))
         self.assertNotIn("-----END\n", (self.folder / "prod/node-b.sh").read_text())
 
+    def test_a_bundle_stays_if_its_node_would_not_start(self):
+        nodes = self.folder / "prod/certs/nodes"
+        self.assertEqual(self.ctl(NEW + " other")[0], 0)
+        shutil.copy(self.folder / "other/certs/ca.crt", nodes / "b")
+        self.assertIn("nodes/b/node.crt", self.changes_nothing("config bundle prod"))
+        for name in ("ca.crt", "node.crt", "node.key"):
+            shutil.copy(nodes / "a" / name, nodes / "b")
+        self.assertIn("does not name this node", self.changes_nothing("config bundle prod"))
+
     def test_a_mistake_at_a_later_certificate(self):
         self.assertIn("could act as", self.changes_nothing(NEW + " other --hosts a"))
         self.assertIn("could act as", self.changes_nothing("certs create -f prod/holdfast.conf --dir other --hosts a"))

@@ -181,6 +181,27 @@ static bool are_usable(const struct tls_files *files)
     return good;
 }
 
+/* Would the node start with these files? It checks its certificate against the CA and its own name. */
+static bool fit_member(const struct setup *s, const struct tls_files *files, const char *name)
+{
+    size_t at = config_member_find(&s->config, name);
+    if (at == SIZE_MAX || s->config.peer_tls.mode == TLS_OFF) {
+        return true;
+    }
+    struct problem problem = {""};
+    struct tls_context context = {0};
+    struct config *of_member = mem_dup(&s->config, sizeof(*of_member));
+    of_member->node_index = at;
+    bool good = tls_context_create(files, TLS_FOR_PEERS, TLS_OFF, &context, &problem) == OK &&
+                tls_context_check(&context, files, of_member, &problem) == OK;
+    if (!good) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+    }
+    tls_context_free(&context);
+    mem_free(of_member);
+    return good;
+}
+
 /* Lets the bundle write the files of a node or a user into the folder $to. */
 static bool embed_certificates(const struct setup *s, enum certs_kind kind, const char *name, FILE *out)
 {
@@ -201,7 +222,8 @@ static bool embed_certificates(const struct setup *s, enum certs_kind kind, cons
         return false;
     }
     struct tls_files files = {.paths = {place.certificate, place.key, place.ca, has_list ? list : NULL}};
-    bool good = file_set_read(&s->files, &files) && are_usable(&files);
+    bool good =
+        file_set_read(&s->files, &files) && are_usable(&files) && (kind != CERTS_NODE || fit_member(s, &files, name));
     for (size_t i = 0; good && i < ARRAY_COUNT(files.paths) && files.paths[i] != NULL; i++) {
         struct view text = bytes_view(&files.contents[i]);
         ASSERT(text.size > 0);
