@@ -186,6 +186,8 @@ struct cli_answer cli_call_quietly(const char *address, enum method_kind method,
 
 /* Before a request that needs this feature level: say on stderr if it ends the way back from an upgrade. */
 void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level);
+/* The same for a request that may need it. condition: the beginning of the sentence, as "if ..., ". */
+void cli_warn_of_upgrade_if(const struct cli_arguments *arguments, unsigned level, const char *condition);
 
 /* ---- commands: enum cli_exit, or (lock) the exit code of the user's command ------------------------ */
 

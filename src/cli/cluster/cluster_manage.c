@@ -102,6 +102,11 @@ enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetCluste
 
 void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level)
 {
+    cli_warn_of_upgrade_if(arguments, level, "");
+}
+
+void cli_warn_of_upgrade_if(const struct cli_arguments *arguments, unsigned level, const char *condition)
+{
     struct cli_question *questions = mem_zalloc(arguments->endpoint_count * sizeof(*questions));
     struct cli_asking asking;
     for (size_t i = 0; i < arguments->endpoint_count; i++) {
@@ -119,9 +124,10 @@ void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level)
         raises = strncmp(c->members[i]->version, c->upgrade->release, strlen(c->upgrade->release)) != 0;
     }
     if (raises) {
-        fprintf(stderr,
-                "holdfastctl: this command needs cluster version %s; afterwards no member can go back to holdfast %s\n",
-                feature_level_release(level), c->upgrade->release);
+        fprintf(
+            stderr,
+            "holdfastctl: %sthis command needs cluster version %s; afterwards no member can go back to holdfast %s\n",
+            condition, feature_level_release(level), c->upgrade->release);
     }
     cli_free(c);
 }

@@ -293,6 +293,7 @@ int command_user_passwd(const struct cli_arguments *a)
     Etcdserverpb__AuthUserChangePasswordRequest request;
     etcdserverpb__auth_user_change_password_request__init(&request);
     request.name = borrow(a->words[2]);
+    cli_warn_of_upgrade_if(a, FEATURE_LEVEL_0_4, "if the user has no password yet, ");
     request.password = new_password(a, request.name);
     enum cli_exit code = request.password == NULL
                              ? CLI_USAGE
