@@ -510,7 +510,7 @@ static enum exit_code ask_to_reload(pid_t pid)
             "the configuration is reloaded, but some keys need a restart; the log and holdfastctl config show name them",
         [RELOAD_REFUSED] = "the configuration is refused, and no key has changed; the log says why",
         [RELOAD_NEEDS_APPLY] = "the configuration is reloaded, but the cluster stores some of the changed keys; "
-                               "holdfastctl cluster apply changes them, and the log names them",
+                               "if it has other values, holdfastctl cluster apply changes them; the log names them",
         [RELOAD_NEEDS_BOTH] = "the configuration is reloaded, but some keys need a restart, and others need "
                               "holdfastctl cluster apply; the log names them",
     };
