@@ -103,6 +103,26 @@ static size_t cell_end(const uint8_t *page, size_t pointers, size_t cells, size_
     return end;
 }
 
+/* Reads a varint of SQLite with at most eight bytes, and moves *at past it. */
+static size_t take_varint(const uint8_t *page, size_t *at)
+{
+    size_t number = 0;
+    do {
+        number = number << 7 | (page[*at] & 0x7fU);
+    } while ((page[(*at)++] & 0x80) != 0);
+    return number;
+}
+
+/* The end of a small row in the leaf of a table. Unlike cell_end, it leaves out the room of deleted rows that follows. */
+static size_t row_end(const uint8_t *page, size_t pointers, size_t chosen)
+{
+    size_t at = big_endian(page + pointers + 2 * chosen, 2);
+    size_t size = take_varint(page, &at);
+    (void)take_varint(page, &at); /* the rowid */
+    ASSERT(at + size <= PAGE);
+    return at + size;
+}
+
 /* A byte of the page's rows, or of its unused room. */
 static size_t choose_byte(const uint8_t *page, size_t header, uint64_t *random)
 {
@@ -132,7 +152,7 @@ static void harm_page(uint8_t *page, const struct disk_damage *damage, uint64_t 
         page[at] ^= (uint8_t)(1U << random_below(random, 8));
     } else if (damage->harm == HARM_VALUES) {
         for (size_t i = 0; i < big_endian(page + header + 3, 2); i++) {
-            page[cell_end(page, header + 8, big_endian(page + header + 3, 2), i) - CHECKSUM_BYTES - 1] ^= 1;
+            page[row_end(page, header + 8, i) - CHECKSUM_BYTES - 1] ^= 1;
         }
     } else if (damage->harm == HARM_HIDE) {
         size_t cells = big_endian(page + header + 3, 2) - 1;
