@@ -531,6 +531,10 @@ void cluster_start_node(struct cluster *c, size_t node)
     struct problem problem = {""};
     struct node_stores stores;
     disk_power_on(c->disk, PATH_NODE(node));
+    if (m->dies_in_start != 0) {
+        disk_die_after(c->disk, PATH_NODE(node), m->dies_in_start);
+        m->dies_in_start = 0;
+    }
     enum exit_code code = node_stores_open(&m->config, random_next(&c->random), false, &stores, &problem);
     if (code == EXIT_CODE_OK && disk_is_dead(c->disk, PATH_NODE(node))) {
         node_stores_close(&stores);

@@ -45,18 +45,19 @@ struct machine {
     uint64_t boot; /* power-ons */
     uint64_t boot_id;
     enum disk_cut last_cut;
-    size_t stop_step;      /* STOPPING: how many actors have been asked */
-    uint64_t map_version;  /* of the partitions, as applied last */
-    uint64_t hash_after;   /* kv_hash is taken when the applied index has passed it */
-    bool faulty_disk;      /* its disk returns errors, so the node may exit because of them */
-    bool flipped;          /* the simulator flipped a bit of its raft.db-wal in this run */
-    uint64_t copied_id;    /* the member whose disk was copied; 0: there is no copy */
-    bool has_old;          /* the old version is installed, and runs from the next start on (versions.h) */
-    bool runs_old;         /* the process runs the old version */
-    uint64_t started_us;   /* the last time */
-    bool gone;             /* it is never started again */
-    uint64_t destroyed_us; /* when it left for good or lost its disk; 0: never */
-    bool spoiling_disk;    /* errors after which the log is rightly called damaged */
+    size_t stop_step;       /* STOPPING: how many actors have been asked */
+    uint64_t map_version;   /* of the partitions, as applied last */
+    uint64_t hash_after;    /* kv_hash is taken when the applied index has passed it */
+    uint64_t dies_in_start; /* the next start loses power at this write or sync; 0: it does not */
+    bool faulty_disk;       /* its disk returns errors, so the node may exit because of them */
+    bool flipped;           /* the simulator flipped a bit of its raft.db-wal in this run */
+    uint64_t copied_id;     /* the member whose disk was copied; 0: there is no copy */
+    bool has_old;           /* the old version is installed, and runs from the next start on (versions.h) */
+    bool runs_old;          /* the process runs the old version */
+    uint64_t started_us;    /* the last time */
+    bool gone;              /* it is never started again */
+    uint64_t destroyed_us;  /* when it left for good or lost its disk; 0: never */
+    bool spoiling_disk;     /* errors after which the log is rightly called damaged */
 };
 
 struct cluster_figures {

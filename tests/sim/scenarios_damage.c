@@ -4,9 +4,10 @@
 
 #include "node/consensus/raft_state.h"
 
-#define SCAN_INTERVAL_S 5
-#define FOUND_MS        3000 /* "within seconds", at an election timeout of 200 ms */
-#define REPAIR_MS       20000
+#define SCAN_INTERVAL_S  5
+#define FOUND_MS         3000 /* "within seconds", at an election timeout of 200 ms */
+#define START_WRITES_MAX 40   /* and syncs, of a start */
+#define REPAIR_MS        20000
 
 static const char *const trees[] = {"history", "current", "current_lease", "leases",        "meta",
                                     "members", "system",  "wish",          "sqlite_schema", "history_tails"};
@@ -136,7 +137,7 @@ static bool has_ended(const struct cluster *c, size_t node)
 }
 
 /* Trap 20: the next process finds frames in the kernel's cache that the disk lacks, and copies them into kv.db. After a power cut
- * the older frames of the WAL would then hide a part of them. */
+ * during that start, the older frames of the WAL would then hide a part of them. */
 static void failed_sync_then_power_cut(struct cluster *c)
 {
     size_t node = (begin(c) + 1) % 3;
@@ -148,8 +149,10 @@ static void failed_sync_then_power_cut(struct cluster *c)
         stage_wait(c, has_ended, node, REPAIR_MS, "the failed sync ends the process");
         faults.table_sync_error = 0;
         disk_set_faults(c->disk, node + 1, &faults);
+        c->machines[node].dies_in_start = 1 + random_below(&c->random, START_WRITES_MAX);
         cluster_start_node(c, node);
         cluster_crash_node(c, node, DISK_CUT_POWER);
+        disk_cut(c->disk, node + 1, DISK_CUT_POWER); /* if the start has failed, no process was there to crash */
         cluster_start_node(c, node);
     }
 }
