@@ -188,7 +188,7 @@ static void inode_power_cut(struct disk_inode *inode, uint64_t journal_kept, uin
     for (size_t i = 0; i < inode->pending_count; i++) {
         const struct disk_pending *p = &inode->pending[i];
         if (p->truncate) {
-            if (p->offset < inode->platter.size && random_below(random, 100) < tear_of_100) {
+            if (p->may_tear && p->offset < inode->platter.size && random_below(random, 100) < tear_of_100) {
                 truncation_tear(inode, p, random);
             } else if (p->committed || p->journal_number <= journal_kept) {
                 pending_apply(inode, p);
@@ -271,6 +271,7 @@ static void journal_apply(struct disk_unit *unit, size_t count)
                 struct disk_pending *p = &e->inode->pending[k];
                 if (p->truncate && p->journal_number == e->number) {
                     p->committed = true;
+                    p->may_tear = !unit->dead;
                 }
             }
         }

@@ -6,7 +6,8 @@
  * and the one on the platter. Between them is a list of writes and truncations that were not synced. At a power cut the
  * seed decides whether each of them is kept, lost or torn. The end of a process loses nothing. Creations and deletions
  * go through a journal of the disk, as on ext4: a sync of any file commits the whole journal, and a power cut keeps a
- * prefix of the rest. A truncation can be torn until its own file is synced.
+ * prefix of the rest. A truncation can be torn if only other files were synced after it. Before any sync it is kept or
+ * lost as a whole (docs/decisions/0020-sqlite-files.md has that limit).
  *
  * A crash first makes the disk dead: all calls through handles of the crashed process fail and change nothing. So
  * closing its connections cannot checkpoint or delete a WAL.

@@ -18,6 +18,7 @@ struct disk_image {
 struct disk_pending {
     bool truncate;
     bool committed;  /* truncate: the journal has it */
+    bool may_tear;   /* ... by the sync of another file */
     uint64_t offset; /* truncate: the new size */
     size_t size;
     size_t data_at; /* write: its bytes in pending_data */
