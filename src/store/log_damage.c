@@ -107,8 +107,19 @@ enum err log_db_set_aside(const char *data_dir)
 
 /* ---- a new file with the same rows ----------------------------------------------------------------- */
 
+/* Whether the disk has room for twice the file. False if that cannot be found out. */
+static bool has_room_for_copy(struct db *db, const char *data_dir)
+{
+    int64_t pages = 0, page_bytes = 0;
+    uint64_t free_bytes = 0;
+    enum err error = db_number(db, "PRAGMA page_count", &pages);
+    error = error == OK ? db_number(db, "PRAGMA page_size", &page_bytes) : error;
+    error = error == OK ? host_free_bytes(data_dir, &free_bytes) : error;
+    return error == OK && free_bytes / 2 >= (uint64_t)(pages * page_bytes);
+}
+
 /* ERR_CORRUPT: a copy would not help. It would also hide a spoiled WAL from the next start. */
-static enum err copy_rows(const char *path, const char *to_path)
+static enum err copy_rows(const char *data_dir, const char *path, const char *to_path)
 {
     struct db db = {0};
     struct problem problem;
@@ -121,6 +132,9 @@ static enum err copy_rows(const char *path, const char *to_path)
     if (error == OK) {
         bool broken = kv_damage_check_header(&db) == ERR_CORRUPT || db_check_structure(&db, NULL) == ERR_CORRUPT;
         error = broken && !scan.damaged ? db_execute(&db, vacuum) : ERR_CORRUPT;
+    }
+    if (error == ERR_DISK_FULL && has_room_for_copy(&db, data_dir)) {
+        error = ERR_CORRUPT; /* SQLite also says "full" of some cells that are no rows */
     }
     db_close(&db);
     sqlite3_free(vacuum);
@@ -160,7 +174,7 @@ enum err log_db_rebuild(const char *data_dir, bool *done)
     enum err error = vfs_path(data_dir, "raft.db", &path);
     error = error == OK ? vfs_path(data_dir, REBUILT_NAME, &rebuilt) : error;
     error = error == OK ? db_files_remove(rebuilt) : error;
-    enum err copied = error == OK && vfs_is_host() ? copy_rows(path, rebuilt) : ERR_CORRUPT;
+    enum err copied = error == OK && vfs_is_host() ? copy_rows(data_dir, path, rebuilt) : ERR_CORRUPT;
     *done = copied == OK && sync_file(rebuilt) == OK && log_check_file(data_dir, REBUILT_NAME, &problem) == OK;
     if (*done) {
         error = clear_damage_note(data_dir);

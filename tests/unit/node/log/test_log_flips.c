@@ -374,6 +374,22 @@ static void the_only_member_keeps_all_rows_of_a_broken_structure(void)
     remove_files();
 }
 
+/* A page with more cells than rows makes SQLite's copy fail with "full". The node must not wait for room because of that. */
+static void too_many_cells_are_no_full_disk(void)
+{
+    enum { TABLE_LEAF = 13, CELL_COUNT_LOW = 4 };
+    make_files(ALONE);
+    for (size_t at = PAGE_BYTES; at < t.files.db.size; at += PAGE_BYTES) {
+        if (t.files.db.data[at] == TABLE_LEAF) {
+            t.files.db.data[at + CELL_COUNT_LOW] ^= 16;
+            CU_ASSERT_TRUE(survives_at_start());
+            t.files.db.data[at + CELL_COUNT_LOW] ^= 16;
+        }
+    }
+    CU_ASSERT_TRUE(t.refused > 0);
+    remove_files();
+}
+
 /* ---- what is not replaced -------------------------------------------------------------------------- */
 
 static void a_file_of_another_node_or_program_stays(void)
@@ -461,5 +477,5 @@ static void a_start_knows_whether_it_has_helped(void)
 SUITE("node: flipped bits in raft.db", TEST(each_flip_is_harmless_or_repaired),
       TEST(each_flip_under_a_running_node_is_harmless_or_repaired), TEST(the_only_member_loses_nothing),
       TEST(the_only_member_keeps_all_rows_of_a_broken_structure), TEST(no_flip_takes_a_promise_back),
-      TEST(a_file_of_another_node_or_program_stays), TEST(without_a_seal),
+      TEST(too_many_cells_are_no_full_disk), TEST(a_file_of_another_node_or_program_stays), TEST(without_a_seal),
       TEST(a_file_from_before_the_cluster_keeps_its_id), TEST(a_start_knows_whether_it_has_helped))
