@@ -19,6 +19,9 @@ PROGRAMS = os.environ.get("ETCD_PROGRAMS")  # a folder with etcd and etcdutl, in
 ETCD_FLAGS = ("--bcrypt-cost", "4", "--heartbeat-interval", "20", "--election-timeout", "200")
 KEYS = [b"\0", b"\xff\xfe", "k/größe".encode(), b"long" * 2000] + [b"%s/%d" % (stem, i) for stem in (b"a", b"k", b"z") for i in range(6)]
 LAST = b"last"  # the last write of a history, at which watches end
+# etcd queues 128 responses for a stream. If that queue is full, etcd 3.4.23 never cancels a watch at a compacted revision
+# (issue 17529 of etcd), and the test would wait for ever.
+WATCHES_AT_ONCE = 100
 
 
 def write_history(client: users.User, chance: random.Random, steps: int) -> None:
@@ -85,16 +88,13 @@ def present(client: users.User) -> dict[str, Any]:
     return seen
 
 
-def history(client: users.User) -> dict[str, Any]:
-    """A read and a watch for each revision up to the write of LAST."""
+def watched(client: users.User, revisions: Sequence[int], last: int) -> dict[str, Any]:
+    """What a watch from each of the revisions gets: the events up to the revision `last`, or the compacted revision."""
     seen: dict[str, Any] = {}
-    answer = client.range(LAST)
-    seen["revision"], last = answer.header.revision, answer.kvs[0].mod_revision
     stream = watching.Stream(client, client.metadata)
-    waiting = set(range(1, last + 1))
-    for revision in waiting:
-        seen[f"read {revision}"] = users.refusal(client.range, LAST, revision=revision) or pairs(client, revision)
+    for revision in revisions:
         stream.send_create(b"\0", b"\0", start_revision=revision, watch_id=revision, prev_kv=True)
+    waiting = set(revisions)
     while waiting:
         answer = stream.take()
         events = seen.setdefault(f"watch {answer.watch_id}", [])
@@ -102,6 +102,19 @@ def history(client: users.User) -> dict[str, Any]:
         if answer.canceled or any(event.kv.mod_revision == last for event in answer.events):
             waiting.discard(answer.watch_id)
     stream.close()
+    return seen
+
+
+def history(client: users.User) -> dict[str, Any]:
+    """A read and a watch for each revision up to the write of LAST."""
+    answer = client.range(LAST)
+    seen: dict[str, Any] = {"revision": answer.header.revision}
+    last = answer.kvs[0].mod_revision
+    revisions = range(1, last + 1)
+    for revision in revisions:
+        seen[f"read {revision}"] = users.refusal(client.range, LAST, revision=revision) or pairs(client, revision)
+    for first in range(0, last, WATCHES_AT_ONCE):
+        seen |= watched(client, revisions[first:first + WATCHES_AT_ONCE], last)
     return seen
 
 

@@ -80,6 +80,16 @@ class RoundTrip(moving.MoveTest):
                 self.assertEqual((moving.pairs(client), client.put("a", "").header.revision), ([], revision + 1))
             moving.compact(old, old.delete("a").header.revision)
 
+    def test_a_long_history_that_is_compacted(self):
+        """Each watch is cancelled. holdfast cancels them also if they all begin at once, on one stream."""
+        old = self.client(self.etcd().address)
+        for _ in range(1000):
+            last = old.put(moving.LAST, "").header.revision
+        moving.compact(old, last)
+        ours = self.client(self.holdfast(self.save(old)).client_address)
+        self.same(moving.history(ours), moving.history(old))
+        self.same(moving.watched(ours, range(1, last), last), {f"watch {revision}": [last] for revision in range(1, last)})
+
     def test_large_pages_in_and_a_deep_tree_out(self):
         """etcd keeps the page size of a file. A compaction then shrinks the exported tree of three levels to one leaf."""
         pathlib.Path(self.path("db")).write_bytes(bolt.database(65536, key={}, meta={}, members={}, members_removed={}))
