@@ -11,11 +11,10 @@
 
 #include "config.h"
 
-#include "net/resolve.h"
+#include "resolver_events.h"
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/epoll.h>
 
 #define DISCOVERY_EVERY_US  UINT64_C(5000000) /* after an answer, while it is still wanted */
 #define DISCOVERY_RETRY_US  UINT64_C(1000000) /* after a failure */
@@ -37,18 +36,6 @@ struct discovery_actor {
     uint64_t seeds_sum; /* checksum of the last RAFT_SEEDS; 0: none since raft wanted them */
     uint64_t logged_sum;
 };
-
-static void watch(void *context, int fd, bool fresh, bool readable, bool writable)
-{
-    uint32_t events = (readable ? (uint32_t)EPOLLIN : 0) | (writable ? (uint32_t)EPOLLOUT : 0);
-    if (events == 0) {
-        actor_unwatch(actor_self(), fd);
-    } else if (fresh) {
-        actor_watch(actor_self(), fd, events, context);
-    } else {
-        actor_rewatch(actor_self(), fd, events, context);
-    }
-}
 
 static const char *key_of(const struct discovery_actor *a)
 {
@@ -171,7 +158,7 @@ static void ready(void *self, int fd, void *tag, uint32_t events, uint64_t now_u
 {
     struct discovery_actor *a = self;
     UNUSED(tag);
-    resolve_ready(a->resolver, fd, (events & ~(uint32_t)EPOLLOUT) != 0, (events & EPOLLOUT) != 0);
+    resolver_events_ready(a->resolver, fd, events);
     take_answer(a, now_us);
 }
 
@@ -233,7 +220,7 @@ struct actor *discovery_actor_create(const struct discovery_actor_settings *sett
     take_name(a, settings->config);
     a->links = settings->actors;
     a->wanted = true;
-    const struct resolve_settings resolve = {.watch = watch,
+    const struct resolve_settings resolve = {.watch = resolver_events_watch,
                                              .context = a,
                                              .timeout_ms = DISCOVERY_TRY_MS,
                                              .tries = DISCOVERY_TRIES,

@@ -2,12 +2,9 @@
 /* name_follower.c: see name_follower.h. */
 #include "name_follower.h"
 
-#include "actor.h"
 #include "config.h"
-#include "net/resolve.h"
 #include "own_address.h"
-
-#include <sys/epoll.h>
+#include "resolver_events.h"
 
 #define LOOK_EVERY_US UINT64_C(5000000)
 #define LOOK_AGAIN_US UINT64_C(1000000) /* while the port's address is gone */
@@ -24,18 +21,6 @@ struct name_follower {
     bool warned;          /* that the address is gone */
 };
 
-static void watch(void *context, int fd, bool fresh, bool readable, bool writable)
-{
-    uint32_t events = (readable ? (uint32_t)EPOLLIN : 0) | (writable ? (uint32_t)EPOLLOUT : 0);
-    if (events == 0) {
-        actor_unwatch(actor_self(), fd);
-    } else if (fresh) {
-        actor_watch(actor_self(), fd, events, context);
-    } else {
-        actor_rewatch(actor_self(), fd, events, context);
-    }
-}
-
 struct name_follower *name_follower_create(const char *address)
 {
     struct socket_address literal;
@@ -45,8 +30,8 @@ struct name_follower *name_follower_create(const char *address)
         mem_free(f);
         return NULL;
     }
-    f->resolver = resolve_create(
-        &(struct resolve_settings){.watch = watch, .context = f, .timeout_ms = LOOK_TRY_MS, .tries = LOOK_TRIES});
+    f->resolver = resolve_create(&(struct resolve_settings){
+        .watch = resolver_events_watch, .context = f, .timeout_ms = LOOK_TRY_MS, .tries = LOOK_TRIES});
     return f;
 }
 
@@ -61,7 +46,7 @@ void name_follower_destroy(struct name_follower **f)
 
 void name_follower_ready(struct name_follower *f, int fd, uint32_t events)
 {
-    resolve_ready(f->resolver, fd, (events & (EPOLLIN | EPOLLERR | EPOLLHUP)) != 0, (events & EPOLLOUT) != 0);
+    resolver_events_ready(f->resolver, fd, events);
 }
 
 /* An answer may have only one family of addresses, and then says nothing about the other one. */

@@ -6,6 +6,8 @@
  */
 #include "peer.h"
 
+#include "resolver_events.h"
+
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -327,19 +329,6 @@ static void dial(struct peer *p, uint64_t now_us)
     dial_resolved(p, now_us); /* addresses and names in /etc/hosts are resolved at once */
 }
 
-static void dial_watch(void *context, int fd, bool fresh, bool readable, bool writable)
-{
-    struct peer *p = context;
-    uint32_t events = (readable ? (uint32_t)EPOLLIN : 0) | (writable ? (uint32_t)EPOLLOUT : 0);
-    if (events == 0) {
-        actor_unwatch(actor_self(), fd);
-    } else if (fresh) {
-        actor_watch(actor_self(), fd, events, p->out.resolver);
-    } else {
-        actor_rewatch(actor_self(), fd, events, p->out.resolver);
-    }
-}
-
 /* This address does not answer: try the next one. */
 static void dial_address_failed(struct peer *p, uint64_t now_us, const char *reason)
 {
@@ -510,8 +499,8 @@ static void outbound_read(struct peer *p, uint64_t now_us)
 
 void peer_outbound_init(struct peer *p)
 {
-    struct resolve_settings resolve = {.watch = dial_watch,
-                                       .context = p,
+    struct resolve_settings resolve = {.watch = resolver_events_watch,
+                                       .context = &p->out.resolver,
                                        .timeout_ms = RESOLVE_TRY_MS,
                                        .tries = RESOLVE_TRIES,
                                        .servers = p->settings.name_servers};
@@ -526,8 +515,8 @@ void peer_outbound_ready(struct peer *p, int fd, const void *tag, uint32_t event
     struct outbound *out = &p->out;
     bool readable = (events & ~(uint32_t)EPOLLOUT) != 0; /* reading reports an error, too */
     bool writable = (events & EPOLLOUT) != 0;
-    if (tag == out->resolver) {
-        resolve_ready(out->resolver, fd, readable, writable);
+    if (tag == &out->resolver) {
+        resolver_events_ready(out->resolver, fd, events);
         dial_resolved(p, now_us);
         name_checked(p, now_us);
         return;
