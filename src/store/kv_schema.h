@@ -312,6 +312,14 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     " checksum" \
     " FROM history_rows h;"
 
+/* A row p for each permission of each role s, and one for a role without any. */
+#define KV_FROM_PERMISSIONS \
+    " FROM (SELECT substr(name, 11) AS role, value FROM system" \
+    "  WHERE substr(name, 1, 10) = CAST('auth/role/' AS BLOB)" \
+    "  UNION ALL SELECT substr(name, 11, length(name) - 75), value FROM system" \
+    "  WHERE substr(name, 1, 10) = CAST('auth/rule/' AS BLOB)) s" \
+    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p;"
+
 /* From format 4 to 5, with feature level 3: rows have checksums, values have tails, members have zones, revisions have times,
  * and a permission of a large role has a row of its own (auth_rows.c). */
 #define KV_UPGRADE_4 \
@@ -342,14 +350,32 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     "  WHEN 2 THEN 'write' WHEN 3 THEN 'readwrite' END AS access," \
     " json_quote(json_extract(p.value, '$.key')) AS key," \
     " json_quote(json_extract(p.value, '$.range_end')) AS range_end" \
-    " FROM (SELECT substr(name, 11) AS role, value FROM system" \
-    "  WHERE substr(name, 1, 10) = CAST('auth/role/' AS BLOB)" \
-    "  UNION ALL SELECT substr(name, 11, length(name) - 75), value FROM system" \
-    "  WHERE substr(name, 1, 10) = CAST('auth/rule/' AS BLOB)) s" \
-    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p;"
+    KV_FROM_PERMISSIONS
 
-/* From format 5 to 6, with feature level 4: the tables stay as they are. */
-#define KV_UPGRADE_5 ""
+#define KV_OF_USER(field) "(SELECT j.value FROM json_each(CAST(system.value AS TEXT)) j WHERE j.key = '" field "')"
+
+/* A permission is {"access":3,"key":KEY,"range_end":END}, so its access is at 11, and KEY begins at 19. Inside of KEY, each quote has
+ * a backslash before it. So the first match is the end of KEY. */
+#define KV_AFTER_KEY "instr(p.value, ',\"range_end\":')"
+
+/* From format 5 to 6, with feature level 4: the views of users and roles give the same rows, also with trusted_schema=OFF.
+ * Of the JSON functions, SQLite 3.40 then allows only json_each in a view. */
+#define KV_UPGRADE_5 \
+    "DROP VIEW IF EXISTS users_readable;" \
+    "CREATE VIEW users_readable AS" \
+    " SELECT " SQL_PRINTABLE("substr(name, 11)") " AS name," \
+    " " KV_OF_USER("roles") " AS roles," \
+    " " KV_OF_USER("hash") " <> '' AS has_password" \
+    " FROM system" \
+    " WHERE substr(system.name, 1, 10) = CAST('auth/user/' AS BLOB);" \
+    \
+    "DROP VIEW IF EXISTS roles_readable;" \
+    "CREATE VIEW roles_readable AS" \
+    " SELECT " SQL_PRINTABLE("s.role") " AS name," \
+    " CASE substr(p.value, 11, 1) WHEN '1' THEN 'read' WHEN '2' THEN 'write' WHEN '3' THEN 'readwrite' END AS access," \
+    " coalesce(substr(p.value, 19, " KV_AFTER_KEY " - 19), 'null') AS key," \
+    " coalesce(rtrim(substr(p.value, " KV_AFTER_KEY " + length(',\"range_end\":')), '}'), 'null') AS range_end" \
+    KV_FROM_PERMISSIONS
 
 #define KV_SCHEMA                                                                                \
     "CREATE TABLE meta("                                                                         \

@@ -339,6 +339,33 @@ class Lifetime(unittest.TestCase):
         with rpc.Client(node.client_address) as stranger:
             self.assertIsNotNone(refusal(stranger.range, "k", serializable=True))
 
+    def test_all_views_work_without_a_trusted_schema(self):
+        """SQLite 3.40 then refuses most JSON functions in a view. A key may look like the JSON around it."""
+        cluster = e2e.Cluster(1, extra=FAST)
+        self.addCleanup(cluster.close)
+        node = cluster.start()["n1"]
+        root = self.enterContext(User(node.client_address))
+        root.add("ann")
+        root.auth("UserAdd", name="bob", options={"no_password": True})
+        root.auth("RoleAdd", name="empty")
+        root.auth("RoleGrantPermission", name="ann", perm={"key": 'ü,"range_end":"}\n'.encode()})
+        root.auth("RoleGrantPermission", name="ann", perm={"permType": 1, "key": b"\xff\0", "range_end": b"\0"})
+        node.terminate()
+
+        def rows(path, query):
+            code, out, err = e2e.run(["sqlite3", "-readonly", path, "PRAGMA trusted_schema=OFF; " + query])
+            self.assertEqual(code, 0, f"{query}: {err}")
+            return out.splitlines()
+
+        table = os.path.join(node.group_dir, "kv.db")
+        for path in (table, os.path.join(node.data_dir, "raft.db")):
+            for view in rows(path, "SELECT name FROM sqlite_master WHERE type = 'view'"):
+                rows(path, f"SELECT count(*) FROM (SELECT DISTINCT * FROM {view})")
+        self.assertEqual(rows(table, "SELECT * FROM users_readable"), ['ann|["ann"]|1', "bob|[]|0"])
+        self.assertCountEqual(rows(table, "SELECT * FROM roles_readable"),
+                              ['ann|readwrite|"ann/"|"ann0"', r'ann|read|"ü,\"range_end\":\"}\n"|""', "ann|write|[255,0]|[0]",
+                               "empty||null|null"])
+
     def test_users_survive_a_crash_and_a_restore_and_views_show_no_hash(self):
         cluster = e2e.Cluster(1, extra=FAST)
         self.addCleanup(cluster.close)
