@@ -26,8 +26,8 @@ struct listener_sockets {
         int fd;
         enum listener_use use;
         bool plain; /* as in struct listen_address */
-        char address[MEMBER_ADDRESS_MAX +
-                     1]; /* as in the configuration. The port follows a name in it (name_follower.h) */
+        /* As in the configuration. The port follows a name in it (name_follower.h). */
+        char address[MEMBER_ADDRESS_MAX + 1];
     } items[LISTENER_SOCKETS_MAX];
 };
 
