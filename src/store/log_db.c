@@ -468,6 +468,7 @@ enum err log_db_read_after(struct log_db *db, uint32_t group, uint64_t after, ui
         if (error != OK) {
             goto out;
         }
+        ASSERT(part != NULL && part->first_index == from);
         from = entries_last_index(part) + 1;
         if (tail == NULL) {
             tail = part;
