@@ -62,19 +62,39 @@ enum err log_open_read_only(struct db *db, const char *path, struct problem *pro
     return db_open(db, &settings, &created, problem);
 }
 
+static enum err check_open_file(struct log_db *log, const char *data_dir)
+{
+    struct raft_mark_seal seal = {0};
+    enum err error = raft_mark_read_seal(data_dir, &seal);
+    if (error != OK) {
+        return error;
+    }
+    error = log_verify(&log->db, &seal);
+    if (error != OK) {
+        return error;
+    }
+    int64_t lacking = 0;
+    error = db_number(&log->db, COUNT_GROUPS_WITHOUT_STATE, &lacking);
+    if (error != OK) {
+        return error;
+    }
+    if (lacking > 0) {
+        return db_damaged(&log->db, "hard_state lacks the row of a group");
+    }
+    return check_entries(log);
+}
+
 enum err log_check_file(const char *data_dir, const char *name, struct problem *problem)
 {
     struct log_db *log = mem_zalloc(sizeof(*log));
     char *path = NULL;
-    struct raft_mark_seal seal = {0};
-    int64_t lacking = 0;
     enum err error = vfs_path(data_dir, name, &path);
-    error = error == OK ? log_open_read_only(&log->db, path, problem) : error;
-    error = error == OK ? raft_mark_read_seal(data_dir, &seal) : error;
-    error = error == OK ? log_verify(&log->db, &seal) : error;
-    error = error == OK ? db_number(&log->db, COUNT_GROUPS_WITHOUT_STATE, &lacking) : error;
-    error = error == OK && lacking > 0 ? db_damaged(&log->db, "hard_state lacks the row of a group") : error;
-    error = error == OK ? check_entries(log) : error;
+    if (error == OK) {
+        error = log_open_read_only(&log->db, path, problem);
+    }
+    if (error == OK) {
+        error = check_open_file(log, data_dir);
+    }
     if (error != OK && (log->db.damage[0] != '\0' || problem->text[0] == '\0')) {
         problem_set(problem, "%s", log->db.damage[0] != '\0' ? log->db.damage : err_text(error));
     }

@@ -19,6 +19,17 @@
 #define COPY_PIECE_BYTES 65536
 #define REBUILT_NAME     "raft-rebuilt.db"
 
+/* ERR_DISK_FULL: the disk has no room for twice that size. Besides a copy, the repair needs room. */
+static enum err check_room(const char *data_dir, uint64_t file_bytes)
+{
+    uint64_t free_bytes = 0;
+    enum err error = host_free_bytes(data_dir, &free_bytes);
+    if (error != OK) {
+        return error;
+    }
+    return free_bytes / 2 < file_bytes ? ERR_DISK_FULL : OK;
+}
+
 /* ---- a copy before a repair ------------------------------------------------------------------------ */
 
 /* Reads through SQLite's own descriptor (trap 57). */
@@ -27,18 +38,20 @@ static enum err copy_file(struct db *db, int pointer, const char *to_path, const
     sqlite3_file *from = NULL;
     struct vfs_file *to = NULL;
     sqlite3_int64 size = 0;
-    uint64_t free_bytes = 0;
     int rc = sqlite3_file_control(db->handle, "main", pointer, &from);
     if (rc != SQLITE_OK || from == NULL || from->pMethods == NULL) {
         return ERR_IO;
     }
     enum err error = vfs_error(from->pMethods->xFileSize(from, &size));
-    error = error == OK ? host_free_bytes(data_dir, &free_bytes) : error;
-    if (error == OK && free_bytes / 2 < (uint64_t)size) { /* the repair needs room, too */
-        return ERR_DISK_FULL;
+    if (error != OK) {
+        return error;
+    }
+    error = check_room(data_dir, (uint64_t)size);
+    if (error != OK) {
+        return error;
     }
     uint8_t *piece = mem_alloc(COPY_PIECE_BYTES);
-    error = error == OK ? vfs_file_open_write(to_path, &to) : error;
+    error = vfs_file_open_write(to_path, &to);
     for (sqlite3_int64 at = 0; error == OK && at < size; at += COPY_PIECE_BYTES) {
         int count = (int)MIN(size - at, COPY_PIECE_BYTES);
         error = vfs_error(from->pMethods->xRead(from, piece, count, at));
@@ -107,15 +120,14 @@ enum err log_db_set_aside(const char *data_dir)
 
 /* ---- a new file with the same rows ----------------------------------------------------------------- */
 
-/* Whether the disk has room for twice the file. False if that cannot be found out. */
+/* False also if that cannot be found out. */
 static bool has_room_for_copy(struct db *db, const char *data_dir)
 {
     int64_t pages = 0, page_bytes = 0;
-    uint64_t free_bytes = 0;
-    enum err error = db_number(db, "PRAGMA page_count", &pages);
-    error = error == OK ? db_number(db, "PRAGMA page_size", &page_bytes) : error;
-    error = error == OK ? host_free_bytes(data_dir, &free_bytes) : error;
-    return error == OK && free_bytes / 2 >= (uint64_t)(pages * page_bytes);
+    if (db_number(db, "PRAGMA page_count", &pages) != OK || db_number(db, "PRAGMA page_size", &page_bytes) != OK) {
+        return false;
+    }
+    return check_room(data_dir, (uint64_t)(pages * page_bytes)) == OK;
 }
 
 /* ERR_CORRUPT: a copy would not help. It would also hide a spoiled WAL from the next start. */
@@ -128,7 +140,9 @@ static enum err copy_rows(const char *data_dir, const char *path, const char *to
     char *vacuum = sqlite3_mprintf("VACUUM INTO %Q", to_path);
     ASSERT(vacuum != NULL);
     enum err error = wal_scan_file(wal_path, &scan);
-    error = error == OK ? log_open_read_only(&db, path, &problem) : error;
+    if (error == OK) {
+        error = log_open_read_only(&db, path, &problem);
+    }
     if (error == OK) {
         bool broken = kv_damage_check_header(&db) == ERR_CORRUPT || db_check_structure(&db, NULL) == ERR_CORRUPT;
         error = broken && !scan.damaged ? db_execute(&db, vacuum) : ERR_CORRUPT;
@@ -166,25 +180,63 @@ static enum err clear_damage_note(const char *data_dir)
     return error;
 }
 
+/* OK: `rebuilt` is on the disk, has all rows of `path`, and passes each check. */
+static enum err make_sound_copy(const char *data_dir, const char *path, const char *rebuilt)
+{
+    if (!vfs_is_host()) {
+        return ERR_CORRUPT;
+    }
+    enum err error = copy_rows(data_dir, path, rebuilt);
+    if (error != OK) {
+        return error;
+    }
+    struct problem problem = {""};
+    bool sound = sync_file(rebuilt) == OK && log_check_file(data_dir, REBUILT_NAME, &problem) == OK;
+    return sound ? OK : ERR_CORRUPT;
+}
+
 /* After a crash between the two renames, raft.db is lost. */
+static enum err put_in_place(const char *data_dir, const char *path, const char *rebuilt)
+{
+    enum err error = clear_damage_note(data_dir);
+    if (error != OK) {
+        return error;
+    }
+    error = log_db_set_aside(data_dir);
+    if (error != OK) {
+        return error;
+    }
+    return host_database_rename(rebuilt, path);
+}
+
+static enum err rebuild(const char *data_dir, const char *path, const char *rebuilt, bool *done)
+{
+    enum err error = db_files_remove(rebuilt);
+    if (error != OK) {
+        return error;
+    }
+    enum err copied = make_sound_copy(data_dir, path, rebuilt);
+    if (copied == OK) {
+        *done = true;
+        return put_in_place(data_dir, path, rebuilt);
+    }
+    error = db_files_remove(rebuilt);
+    if (error != OK) {
+        return error;
+    }
+    return copied == ERR_DISK_FULL ? ERR_DISK_FULL : OK;
+}
+
 enum err log_db_rebuild(const char *data_dir, bool *done)
 {
-    struct problem problem = {""};
     char *path = NULL, *rebuilt = NULL;
+    *done = false;
     enum err error = vfs_path(data_dir, "raft.db", &path);
-    error = error == OK ? vfs_path(data_dir, REBUILT_NAME, &rebuilt) : error;
-    error = error == OK ? db_files_remove(rebuilt) : error;
-    enum err copied = error == OK && vfs_is_host() ? copy_rows(data_dir, path, rebuilt) : ERR_CORRUPT;
-    *done = copied == OK && sync_file(rebuilt) == OK && log_check_file(data_dir, REBUILT_NAME, &problem) == OK;
-    if (*done) {
-        error = clear_damage_note(data_dir);
-        error = error == OK ? log_db_set_aside(data_dir) : error;
-        error = error == OK ? host_database_rename(rebuilt, path) : error;
-    } else if (error == OK) {
-        error = db_files_remove(rebuilt);
+    if (error == OK) {
+        error = vfs_path(data_dir, REBUILT_NAME, &rebuilt);
     }
-    if (error == OK && copied == ERR_DISK_FULL) {
-        error = ERR_DISK_FULL;
+    if (error == OK) {
+        error = rebuild(data_dir, path, rebuilt, done);
     }
     mem_free(path);
     mem_free(rebuilt);
