@@ -168,38 +168,33 @@ static void end_bundle(struct setup *s, const char *name, FILE *out)
     free(s->bundle);
 }
 
-/* Could a node or a client load the files? A bundle with an empty file or the wrong key must not replace a good one. */
-static bool are_usable(const struct tls_files *files)
+/* As at its start, the node checks its certificate against the CA and its own name. */
+static enum err check_as_member(const struct setup *s, size_t member, const struct tls_context *context,
+                                const struct tls_files *files, struct problem *problem)
 {
-    struct problem problem = {""};
-    struct tls_context context = {0};
-    bool good = tls_context_create(files, TLS_FOR_CALLING, TLS_OFF, &context, &problem) == OK;
-    if (!good) {
-        fprintf(stderr, "holdfastctl: %s\n", problem.text);
-    }
-    tls_context_free(&context);
-    return good;
+    struct config *of_member = mem_dup(&s->config, sizeof(*of_member));
+    of_member->node_index = member;
+    enum err error = tls_context_check(context, files, of_member, problem);
+    mem_free(of_member);
+    return error;
 }
 
-/* Would the node start with these files? It checks its certificate against the CA and its own name. */
-static bool fit_member(const struct setup *s, const struct tls_files *files, const char *name)
+/* Could the node or the user work with the files? A bundle with an empty file or the wrong key must not replace a good one. */
+static bool are_usable(const struct setup *s, enum certs_kind kind, const char *name, const struct tls_files *files)
 {
-    size_t at = config_member_find(&s->config, name);
-    if (at == SIZE_MAX || s->config.peer_tls.mode == TLS_OFF) {
-        return true;
-    }
     struct problem problem = {""};
     struct tls_context context = {0};
-    struct config *of_member = mem_dup(&s->config, sizeof(*of_member));
-    of_member->node_index = at;
-    bool good = tls_context_create(files, TLS_FOR_PEERS, TLS_OFF, &context, &problem) == OK &&
-                tls_context_check(&context, files, of_member, &problem) == OK;
-    if (!good) {
+    size_t member = config_member_find(&s->config, name);
+    bool is_peer = kind == CERTS_NODE && member != SIZE_MAX && s->config.peer_tls.mode != TLS_OFF;
+    enum err error = tls_context_create(files, is_peer ? TLS_FOR_PEERS : TLS_FOR_CALLING, TLS_OFF, &context, &problem);
+    if (error == OK && is_peer) {
+        error = check_as_member(s, member, &context, files, &problem);
+    }
+    if (error != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }
     tls_context_free(&context);
-    mem_free(of_member);
-    return good;
+    return error == OK;
 }
 
 /* Lets the bundle write the files of a node or a user into the folder $to. */
@@ -222,8 +217,7 @@ static bool embed_certificates(const struct setup *s, enum certs_kind kind, cons
         return false;
     }
     struct tls_files files = {.paths = {place.certificate, place.key, place.ca, has_list ? list : NULL}};
-    bool good =
-        file_set_read(&s->files, &files) && are_usable(&files) && (kind != CERTS_NODE || fit_member(s, &files, name));
+    bool good = file_set_read(&s->files, &files) && are_usable(s, kind, name, &files);
     for (size_t i = 0; good && i < ARRAY_COUNT(files.paths) && files.paths[i] != NULL; i++) {
         struct view text = bytes_view(&files.contents[i]);
         ASSERT(text.size > 0);
