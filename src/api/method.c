@@ -31,6 +31,11 @@ const struct method *method_of_kind(enum method_kind kind)
     return &methods[kind];
 }
 
+const char *method_name(const struct method *method)
+{
+    return strrchr(method->path, '/') + 1;
+}
+
 const struct method *method_find(struct view path, bool *known_service)
 {
     for (size_t i = 0; i < ARRAY_COUNT(methods); i++) {

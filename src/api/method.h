@@ -43,6 +43,9 @@ static inline const char *method_path(enum method_kind kind)
     return method_of_kind(kind)->path;
 }
 
+/* The end of its path, as "Put". */
+const char *method_name(const struct method *method);
+
 /* NULL: unknown path. *known_service: the table has other methods of the path's service. */
 const struct method *method_find(struct view path, bool *known_service);
 

@@ -11,7 +11,6 @@
 #include "text.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 
 #define AUDIT_KEY_MAX 1024 /* bytes of a key in a line */
@@ -72,7 +71,7 @@ static bool is_audited(const struct client_actor *a, const struct client_call *c
 void access_audit_as(const struct client_actor *a, struct client_call *call, const struct method *method)
 {
     if (is_audited(a, call)) {
-        text_copy(call->access->caller.method, sizeof(call->access->caller.method), strrchr(method->path, '/') + 1);
+        text_copy(call->access->caller.method, sizeof(call->access->caller.method), method_name(method));
     }
 }
 

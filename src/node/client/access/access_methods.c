@@ -32,7 +32,7 @@ void access_begin(struct client_actor *a, struct client_call *call, const struct
     if (a->config.auth.audit_log[0] != '\0') {
         struct caller *caller = &access_of(call)->caller;
         (void)snprintf(caller->method, sizeof(caller->method), "%s",
-                       call->method != NULL ? strrchr(call->method->path, '/') + 1 : request->http_method);
+                       call->method != NULL ? method_name(call->method) : request->http_method);
         memcpy(caller->address, call->connection->remote, sizeof(caller->address));
     }
 }

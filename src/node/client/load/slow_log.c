@@ -58,7 +58,7 @@ static void describe(const struct client_actor *a, const struct client_call *cal
                    "method=%s user=%s remote=%s key=%s result=%s rows=%" PRIu64 " bytes_in=%" PRIu64
                    " bytes_out=%" PRIu64 " skipped=%" PRIu64 " total_ms=%" PRIu64 " client_ms=%" PRIu64
                    " access_ms=%" PRIu64 " turn_ms=%" PRIu64 " store_ms=%" PRIu64,
-                   call->method != NULL ? strrchr(call->method->path, '/') + 1 : "HTTP", (const char *)user.data,
+                   call->method != NULL ? method_name(call->method) : "HTTP", (const char *)user.data,
                    call->connection->remote, (const char *)key.data, (const char *)outcome.data, c->rows,
                    c->bytes_in + call_step_bytes(call), c->bytes_out, a->slow_log.skipped,
                    (a->now_us - call->started_us) / 1000, c->spent_us[PHASE_CLIENT] / 1000,
