@@ -183,6 +183,14 @@ static void node_is_down(struct cluster *c, size_t node, enum disk_cut cut)
     }
 }
 
+/* The process has met damage, and replaces itself. */
+static void node_starts_again(struct cluster *c, size_t node)
+{
+    disk_cut(c->disk, PATH_NODE(node), DISK_CUT_PROCESS);
+    node_is_down(c, node, DISK_CUT_PROCESS);
+    cluster_restart_later(c, node, 1000);
+}
+
 /* The node called actor_fatal. Its actors have been freed. */
 static void on_fatal(void *context, size_t path_node, enum exit_code code, const char *event, const char *detail)
 {
@@ -192,9 +200,7 @@ static void on_fatal(void *context, size_t path_node, enum exit_code code, const
     bool dead = disk_is_dead(c->disk, path_node);
     if (strcmp(event, "kv.db is damaged") == 0) {
         damage_found(c, node, detail);
-        disk_cut(c->disk, path_node, DISK_CUT_PROCESS);
-        node_is_down(c, node, DISK_CUT_PROCESS);
-        cluster_restart_later(c, node, 1000);
+        node_starts_again(c, node);
         return;
     }
     if (strcmp(event, "raft.db is damaged") == 0) {
@@ -204,9 +210,7 @@ static void on_fatal(void *context, size_t path_node, enum exit_code code, const
         }
         checks_excuse(&c->checks, node);
         groups_excuse(c, node);
-        disk_cut(c->disk, path_node, DISK_CUT_PROCESS);
-        node_is_down(c, node, DISK_CUT_PROCESS);
-        cluster_restart_later(c, node, 1000);
+        node_starts_again(c, node);
         return;
     }
     if (code == EXIT_CODE_OK) { /* the other nodes told it that its files are older, or gave it its declared id */

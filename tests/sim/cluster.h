@@ -50,7 +50,7 @@ struct machine {
     uint64_t hash_after;    /* kv_hash is taken when the applied index has passed it */
     uint64_t dies_in_start; /* the next start loses power at this write or sync; 0: it does not */
     bool faulty_disk;       /* its disk returns errors, so the node may exit because of them */
-    bool flipped;           /* the simulator flipped a bit of its raft.db-wal in this run */
+    bool flipped;           /* the simulator flipped a bit of its raft.db or raft.db-wal in this run */
     uint64_t copied_id;     /* the member whose disk was copied; 0: there is no copy */
     bool has_old;           /* the old version is installed, and runs from the next start on (versions.h) */
     bool runs_old;          /* the process runs the old version */

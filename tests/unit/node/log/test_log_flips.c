@@ -34,8 +34,8 @@ static struct {
     struct kv_meta data_table; /* of group 1 */
     struct node_stores stores;
     struct log_recovered found[GROUPS];
-    bool
-        table_seems_old; /* a raised trimmed_index looks like that. The start has then only counted itself in the file. */
+    /* A raised trimmed_index looks like an old table. The start has then only counted itself in the file. */
+    bool table_seems_old;
     size_t harmless, repaired, replaced, refused;
 } t;
 
