@@ -315,4 +315,30 @@ static void cached_keys_are_freed_slice_by_slice(void)
     fixture_end(&f);
 }
 
-SUITE("kv: large deletions", TEST(entries_go_on), TEST(nobody_can_tell), TEST(cached_keys_are_freed_slice_by_slice))
+/* The keys of a lease are read only after the deletion. They are then those of a later revision, and the answer must say so. */
+static void a_waiting_time_to_live_has_the_revision_of_its_keys(void)
+{
+    struct fixture f;
+    uint8_t encoded[128];
+    struct result *result = NULL;
+    start_with_keys(&f);
+    struct command c = fixture_delete_command("k", "l");
+    command_encode(&c, encoded);
+    CU_ASSERT_EQUAL(fixture_entry(&f, ENTRY_COMMAND, view_of(encoded, command_size(&c)), &result), OK);
+    struct query *query = query_create(&(struct query){.kind = QUERY_LEASE_TTL, .lease = 1, .want_keys = true});
+    struct kv_read *read = kv_read_start(f.kv, &query);
+    bool done = false;
+    CU_ASSERT_EQUAL(kv_read_step(f.kv, read, 1, &done), OK);
+    CU_ASSERT_FALSE(done);
+    fixture_put(&f, "other", "1");
+    CU_ASSERT_EQUAL(kv_work_all(f.kv), OK);
+    CU_ASSERT_EQUAL(kv_read_step(f.kv, read, 1, &done), OK);
+    CU_ASSERT_TRUE(done);
+    result = kv_read_finish(&read);
+    CU_ASSERT_EQUAL(result->revision, KEYS + 3);
+    result_free(&result);
+    fixture_end(&f);
+}
+
+SUITE("kv: large deletions", TEST(a_waiting_time_to_live_has_the_revision_of_its_keys), TEST(entries_go_on),
+      TEST(nobody_can_tell), TEST(cached_keys_are_freed_slice_by_slice))
