@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * stamp.c: see stamp.h.
+ *
+ * stamp_find trusts the time between two readings if they have one era, and neither is *suspect*. Readings are suspect in two cases:
+ *
+ *  1. The clock jumped one way, and the other way within a day. The era between these jumps is suspect.
+ *  2. The clock went back, and a gap of that size lies shortly before or after. A node that restarts cannot see that its clock has
+ *     jumped, so such a gap may be the other jump. The readings between the gap and the step back are suspect.
+ *
+ * The present time counts as a last reading.
+ */
+#include "stamp.h"
+
+#define TIME_MS_MAX      (STAMP_ERA_MS - INT64_C(1000000000)) /* leaves room for steps of 1 ms */
+#define ERA_MAX          (STAMP_MAX / STAMP_ERA_MS - 1)
+#define ERROR_LASTS_MS   INT64_C(86400000) /* at most, in case 1 */
+#define ERROR_LASTS_SIZE 100               /* in case 2, an error lasts at most so many times its size */
+
+int64_t stamp_next(int64_t previous, int64_t time_ms, enum clock_jump jump)
+{
+    ASSERT(previous >= 0 && time_ms > 0);
+    time_ms = MIN(time_ms, TIME_MS_MAX);
+    if (time_ms < stamp_time_ms(previous) - STAMP_TOLERANCE_MS) {
+        jump = JUMP_BACK;
+    }
+    int64_t era = stamp_era(previous);
+    if (jump != JUMP_NONE && previous != 0 && era + 2 <= ERA_MAX) {
+        bool next_is_forward = era % 2 == 0;
+        era += next_is_forward == (jump == JUMP_FORWARD) ? 1 : 2;
+    }
+    return MAX(era * STAMP_ERA_MS + time_ms, previous + 1);
+}
+
+/* The jump with which the era of a stamp has begun. */
+static enum clock_jump jump_into(int64_t stamp)
+{
+    if (stamp_era(stamp) == 0) {
+        return JUMP_NONE;
+    }
+    return stamp_era(stamp) % 2 == 1 ? JUMP_FORWARD : JUMP_BACK;
+}
+
+enum clock_jump stamp_jump(int64_t previous, int64_t next)
+{
+    return stamp_era(previous) == stamp_era(next) ? JUMP_NONE : jump_into(next);
+}
+
+/* ---- finding a time ------------------------------------------------------------------------------ */
+
+struct reading {
+    int64_t stamp, time_ms;
+    bool suspect;
+    bool between_jumps; /* suspect by case 1 */
+};
+
+static void suspect_eras(struct reading *r, size_t count)
+{
+    size_t first = 0; /* of the era that ends before `next` */
+    for (size_t next = 1; next < count; next++) {
+        enum clock_jump out = stamp_jump(r[next - 1].stamp, r[next].stamp);
+        if (out == JUMP_NONE) {
+            continue;
+        }
+        enum clock_jump in = jump_into(r[first].stamp);
+        bool wrong = in != JUMP_NONE && in != out && r[next - 1].time_ms - r[first].time_ms < ERROR_LASTS_MS;
+        for (; first < next; first++) {
+            r[first].suspect = r[first].between_jumps = wrong;
+        }
+    }
+}
+
+static int64_t gap_after(const struct reading *r)
+{
+    return r[1].time_ms - r[0].time_ms;
+}
+
+static void suspect_range(struct reading *first, const struct reading *last)
+{
+    for (; first <= last; first++) {
+        first->suspect = true;
+    }
+}
+
+/* The clock went back after `last`. It may have been ahead since a gap. */
+static void suspect_before(struct reading *begin, struct reading *last, int64_t step_ms)
+{
+    for (struct reading *r = last; r > begin && gap_after(r - 1) >= 0; r--) {
+        if (last->time_ms - r->time_ms > ERROR_LASTS_SIZE * step_ms) {
+            return;
+        }
+        if (gap_after(r - 1) >= step_ms - STAMP_TOLERANCE_MS) {
+            suspect_range(r, last);
+            return;
+        }
+    }
+}
+
+/* The clock went back before `first`. It may have been behind until a gap. */
+static void suspect_after(struct reading *first, const struct reading *end, int64_t step_ms)
+{
+    for (struct reading *r = first; r + 1 < end && gap_after(r) >= 0; r++) {
+        if (r->time_ms - first->time_ms > ERROR_LASTS_SIZE * step_ms) {
+            return;
+        }
+        if (gap_after(r) >= step_ms - STAMP_TOLERANCE_MS) {
+            suspect_range(first, r);
+            return;
+        }
+    }
+}
+
+/* If the era on one side of a step lies between two jumps, that explains the step. Then the other side is not suspect. */
+static void suspect_steps(struct reading *r, size_t count)
+{
+    for (size_t i = 0; i + 1 < count; i++) {
+        int64_t step_ms = -gap_after(&r[i]);
+        if (step_ms <= STAMP_TOLERANCE_MS) {
+            continue;
+        }
+        if (r[i].between_jumps || !r[i + 1].between_jumps) {
+            suspect_before(r, &r[i], step_ms);
+        }
+        if (!r[i].between_jumps) {
+            suspect_after(&r[i + 1], r + count, step_ms);
+        }
+    }
+}
+
+/* Whether the clock has shown this time between a reading and the next one, and can be trusted there. */
+static bool has_time(const struct reading *r, int64_t time_ms)
+{
+    return !r[0].suspect && !r[1].suspect && stamp_jump(r[0].stamp, r[1].stamp) == JUMP_NONE &&
+           r[0].time_ms <= time_ms && time_ms < r[1].time_ms;
+}
+
+/* Names the readings that are not suspect, and whose times are nearest to this one. */
+static struct stamp_place doubt(const struct reading *r, size_t count, int64_t time_ms)
+{
+    struct stamp_place place = {.answer = STAMP_TOO_EARLY, .before = 0, .after = count - 1};
+    int64_t before_ms = INT64_MIN, after_ms = INT64_MAX;
+    for (size_t i = 0; i < count; i++) {
+        if (r[i].time_ms <= time_ms) {
+            place.answer = STAMP_DOUBTFUL;
+        }
+        if (!r[i].suspect && r[i].time_ms <= time_ms && r[i].time_ms >= before_ms) {
+            before_ms = r[i].time_ms;
+            place.before = i;
+        }
+        if (!r[i].suspect && r[i].time_ms > time_ms && r[i].time_ms < after_ms) {
+            after_ms = r[i].time_ms;
+            place.after = i;
+        }
+    }
+    return (struct stamp_place){place.answer, 0, MIN(place.before, place.after), MAX(place.before, place.after)};
+}
+
+struct stamp_place stamp_find(const int64_t *stamps, size_t count, int64_t time_ms, int64_t now_ms)
+{
+    ASSERT(count > 0);
+    struct reading *r = mem_alloc((count + 1) * sizeof(*r));
+    int64_t latest_ms = 0;
+    for (size_t i = 0; i < count; i++) {
+        ASSERT(i == 0 || stamps[i] >= stamps[i - 1]);
+        r[i] = (struct reading){.stamp = stamps[i], .time_ms = stamp_time_ms(stamps[i])};
+        latest_ms = MAX(latest_ms, r[i].time_ms);
+    }
+    int64_t present = stamp_next(stamps[count - 1], MAX(now_ms, INT64_C(1)), JUMP_NONE);
+    r[count] = (struct reading){.stamp = present, .time_ms = stamp_time_ms(present)};
+    suspect_eras(r, count + 1);
+    suspect_steps(r, count + 1);
+
+    /* A clock that has gone back below earlier readings may still be wrong. Then it says nothing about its future. */
+    bool caught_up = r[count].time_ms + STAMP_TOLERANCE_MS >= latest_ms;
+    r[count].time_ms = caught_up ? INT64_MAX : r[count].time_ms + STAMP_TOLERANCE_MS;
+    struct stamp_place place = doubt(r, count, time_ms);
+    size_t found = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (has_time(&r[i], time_ms)) {
+            place.before = found++ == 0 ? i : place.before;
+            place.after = i;
+        }
+    }
+    if (found == 1) {
+        place.answer = STAMP_FOUND;
+        place.stamp = stamp_era(stamps[place.before]) * STAMP_ERA_MS + MIN(time_ms, STAMP_ERA_MS - 1);
+    }
+    mem_free(r);
+    return place;
+}
