@@ -107,7 +107,10 @@ struct cli_arguments {
     uint32_t partition_replicas; /* 0: not given */
     bool partition_hex, partition_lower;
 
-    const char *cluster_id;    /* backup list and restore; NULL: not given */
+    /* backup, undo; NULL: not given */
+    const char *cluster_id, *drill_dir;
+    const char *identity_file, *s3_credentials_file;
+
     const char *replace_group; /* check; NULL: not given */
 
     const char *separator; /* du */

@@ -189,6 +189,12 @@ static const struct usage_option options[] = {
     FLAG("plan", plan, "Print what a new cluster of only this node would contain; change nothing"),
     TEXT("cluster-id", USAGE_TEXT, cluster_id, "ID", NULL,
          "Use the backups of this cluster, instead of those with the configuration's name"),
+    TEXT("identity-file", USAGE_FILE, identity_file, "FILE", NULL,
+         "The private key of an encrypted archive, instead of backup.identity_file"),
+    TEXT("s3-credentials-file", USAGE_FILE, s3_credentials_file, "FILE", NULL,
+         "The credentials for S3, instead of backup.s3_credentials_file"),
+    TEXT("drill", USAGE_FILE, drill_dir, "DIR", NULL,
+         "Restore into DIR, as a single node that can run beside the cluster and never writes to the archive"),
     FLAG("force", force, "Make this node a cluster of its own"),
     TEXT("replace", USAGE_TEXT, replace_group, "GROUP", NULL,
          "With -f: treat the kv.db of this group as damaged, so that the node fetches a copy at its start"),
@@ -654,7 +660,8 @@ static const struct usage_command commands[] = {
      .text = "Make the keys that begin with PREFIX what they were at a time or revision",
      .options = {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
                  "ttl=Time to live of an ended lease that is granted again, unless the keys come from the archive",
-                 ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")")},
+                 ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
+                 "identity-file", "s3-credentials-file"},
      .details =
          "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's history, or from the "
          "archive if that is compacted. The PREFIX '' means all keys.\n\n"
@@ -677,7 +684,7 @@ static const struct usage_command commands[] = {
      .run = command_backup_list,
      .offline = true,
      .text = "Offline: print which times the archive can restore, and its holes",
-     .options = {"file", "cluster-id"},
+     .options = {"file", "cluster-id", "identity-file", "s3-credentials-file"},
      .details = "The exit code is 2 if the archive has no backup of the cluster.",
      .example = "holdfastctl backup list"},
     {.group = STORE,
@@ -686,7 +693,7 @@ static const struct usage_command commands[] = {
      .run = command_backup_verify,
      .offline = true,
      .text = "Restore the archive's newest point into a temporary file, and compare its hash with the cluster's",
-     .options = {"file"},
+     .options = {"file", "identity-file", "s3-credentials-file"},
      .details = "It needs room in TMPDIR or /var/tmp: twice the size of the keys and values of the store.",
      .example = "holdfastctl backup verify"},
     {.group = STORE,
@@ -696,11 +703,15 @@ static const struct usage_command commands[] = {
      .offline = true,
      .text = "Offline: make a new cluster from the archive, as of its end or of any second",
      .options = {"file=Configuration of the node that gets the data", "at", "rev", "cluster-id",
-                 "plan=Restore into a temporary file and print what it has; change nothing"},
+                 "plan=Restore into a temporary file and print what it has; change nothing", "drill", "identity-file",
+                 "s3-credentials-file"},
      .details =
          "The data directory must be empty. The node becomes the only member of a new cluster with the partitions, "
          "users and leases of the old one. Its revisions are greater than all that the old one had. The other "
-         "nodes join it when they start with empty data directories.",
+         "nodes join it when they start with empty data directories.\n\n"
+         "With --drill it runs on any machine that can read the archive. It restores into DIR/data, writes "
+         "DIR/holdfast.conf, and prints how to start and query that node. The node has another cluster name, free "
+         "ports on loopback, no TLS and no archive.",
      .example = "holdfastctl backup restore -f /etc/holdfast/holdfast.conf --at '14:05'"},
     {.group = STORE,
      .name = "compact",

@@ -23,7 +23,7 @@
 #include <stdio.h>
 
 #define USAGE_WORDS_MAX   8
-#define USAGE_OPTIONS_MAX 96 /* of a program */
+#define USAGE_OPTIONS_MAX 128 /* of a program */
 #define USAGE_PROBLEM_MAX 512
 
 struct cli_arguments;

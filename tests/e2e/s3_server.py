@@ -164,10 +164,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         parameters = urllib.parse.parse_qsl(query, keep_blank_values=True)
         require(query == urllib.parse.urlencode(sorted(parameters), quote_via=urllib.parse.quote), 403, "SignatureDoesNotMatch",
                 "the query is not sorted and encoded")
-        require(re.fullmatch(r"/|(/[\w-][\w.-]*)+", path), 400, "InvalidURI")
+        require(re.fullmatch(r"/|(/\.?[\w-][\w.-]*)+", path), 400, "InvalidURI")
         self.check_signature(path, query)
         require(self.headers["x-amz-content-sha256"] == hashlib.sha256(content).hexdigest(), 400, "XAmzContentSHA256Mismatch")
-        require(self.headers.get("Content-MD5") in (None, base64.b64encode(hashlib.md5(content).digest()).decode()), 400, "BadDigest")
         in_host = re.match(r"([\w-]+)\.localhost:", self.headers["Host"])
         name, _, key = (in_host[1] + path if in_host else path[1:]).partition("/")
         bucket, file = self.root / name, self.root / name / key
@@ -184,6 +183,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 file.rmdir()
             return 204, b""
         require("Content-Length" in self.headers and "Transfer-Encoding" not in self.headers, 411, "MissingContentLength")
+        require(self.headers.get("Content-MD5") in (None, base64.b64encode(hashlib.md5(content).digest()).decode()), 400, "BadDigest")
         file.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.NamedTemporaryFile(dir=self.root, prefix=".upload", delete=False) as upload:
             upload.write(content)

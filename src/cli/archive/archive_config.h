@@ -3,17 +3,18 @@
 #ifndef HOLDFAST_CLI_ARCHIVE_CONFIG_H
 #define HOLDFAST_CLI_ARCHIVE_CONFIG_H
 
-#include "config.h"
+#include "cli/cli.h"
 
 enum archive_machine { ON_NODE, ANYWHERE };
 
 /*
- * machine  where the command may run. It becomes ON_NODE if this machine is one of the file's nodes
- * out      zeroed; free it with config_free, also after an error
+ * arguments  -f names the file, else it is CLI_CONFIG_DEFAULT. --identity-file and --s3-credentials-file replace their keys
+ * machine    where the command may run. It becomes ON_NODE if this machine is one of the file's nodes
+ * out        zeroed; free it with config_free, also after an error
  *
- * Errors are those of config_load. ERR_CONFIG also if the file names no archive.
+ * Errors are those of config_load. ERR_CONFIG also if the file names no archive, or if an option names no readable file.
  */
-MUST_USE enum err archive_config_load(const char *path, enum archive_machine *machine, struct config *out,
-                                      struct problem *problem);
+MUST_USE enum err archive_config_load(const struct cli_arguments *arguments, enum archive_machine *machine,
+                                      struct config *out, struct problem *problem);
 
 #endif

@@ -38,7 +38,7 @@ static int with_setup(const struct cli_arguments *arguments, enum archive_machin
 {
     struct setup *s = mem_zalloc(sizeof(*s));
     const char *path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
-    enum err error = archive_config_load(path, &machine, &s->config, &s->problem);
+    enum err error = archive_config_load(arguments, &machine, &s->config, &s->problem);
     s->arguments = *arguments;
     s->arguments.node_config = machine == ON_NODE ? path : NULL;
     error = error == OK ? bucket_open(&s->config.backup, &s->bucket, &s->problem) : error;

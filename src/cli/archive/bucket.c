@@ -80,9 +80,20 @@ enum err bucket_remove(struct bucket *b, const char *name, struct problem *probl
     return explain(b, error, "remove", name, problem);
 }
 
+static bool is_folder(const char *folder)
+{
+    size_t size = strlen(folder);
+    return size == 0 || (size <= BUCKET_NAME_MAX && folder[size - 1] == '/');
+}
+
+enum err bucket_check(struct bucket *b, const char *folder, struct problem *problem)
+{
+    ASSERT(is_folder(folder));
+    return explain(b, b->kind->check(b, folder, problem), "write to", folder, problem);
+}
+
 enum err bucket_list(struct bucket *b, const char *folder, bucket_file_fn *each, void *context, struct problem *problem)
 {
-    ASSERT(strlen(folder) <= BUCKET_NAME_MAX);
-    ASSERT(folder[0] == '\0' || folder[strlen(folder) - 1] == '/');
+    ASSERT(is_folder(folder));
     return explain(b, b->kind->list(b, folder, each, context, problem), "list", folder, problem);
 }

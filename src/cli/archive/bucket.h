@@ -27,6 +27,14 @@ MUST_USE enum err bucket_put(struct bucket *b, const char *name, struct view con
 MUST_USE enum err bucket_get(struct bucket *b, const char *name, struct buffer *out, struct problem *problem);
 /* A file that is not there is no error. ERR_IO. */
 MUST_USE enum err bucket_remove(struct bucket *b, const char *name, struct problem *problem);
+/*
+ * Tries whether this machine could write below a folder. It leaves no file behind, and costs about as much as a small put.
+ *
+ * folder  "" or a name that ends with "/". It need not exist
+ *
+ * ERR_IO, ERR_DISK_FULL.
+ */
+MUST_USE enum err bucket_check(struct bucket *b, const char *folder, struct problem *problem);
 
 typedef void bucket_file_fn(void *context, const char *name, uint64_t bytes);
 /*

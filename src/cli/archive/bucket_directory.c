@@ -23,6 +23,7 @@
 #define PIECE_BYTES      ((size_t)512 << 10)
 #define CREATE_TRIES     5
 #define NAME_SIZE        (BUCKET_NAME_MAX + 1)
+#define TEMPORARY_SIZE   (NAME_SIZE + sizeof(UNFINISHED) + 16)
 
 static enum err failure(int number, struct problem *why)
 {
@@ -133,11 +134,11 @@ static int sync_folders(int place, const char *name)
     return number != 0 ? number : sync_folder(place, ".");
 }
 
-static int write_file(int place, const char *name, struct view content)
+/* Writes a file with a temporary name into the folder of `name`. The file may exist after an error, too. */
+static int write_temporary(int place, const char *name, struct view content, char temporary[TEMPORARY_SIZE])
 {
-    char temporary[NAME_SIZE + sizeof(UNFINISHED) + 16];
     const char *slash = strrchr(name, '/');
-    (void)snprintf(temporary, sizeof(temporary), "%.*s" UNFINISHED "%016" PRIx64,
+    (void)snprintf(temporary, TEMPORARY_SIZE, "%.*s" UNFINISHED "%016" PRIx64,
                    slash != NULL ? (int)(slash + 1 - name) : 0, name, random_id());
     int fd = -1;
     int number = create_file(place, temporary, &fd);
@@ -148,6 +149,13 @@ static int write_file(int place, const char *name, struct view content)
     if (close(fd) != 0 && number == 0) {
         number = errno;
     }
+    return number;
+}
+
+static int write_file(int place, const char *name, struct view content)
+{
+    char temporary[TEMPORARY_SIZE];
+    int number = write_temporary(place, name, content, temporary);
     if (number == 0 && renameat(place, temporary, place, name) != 0) {
         number = errno;
     }
@@ -158,6 +166,12 @@ static int write_file(int place, const char *name, struct view content)
     return sync_folders(place, name);
 }
 
+static enum err result_of_write(int number, struct problem *why)
+{
+    enum err error = number != 0 ? failure(number, why) : OK;
+    return number == ENOSPC || number == EDQUOT ? ERR_DISK_FULL : error;
+}
+
 static enum err directory_put(struct bucket *b, const char *name, struct view content, struct problem *why)
 {
     int place;
@@ -166,8 +180,31 @@ static enum err directory_put(struct bucket *b, const char *name, struct view co
     }
     int number = write_file(place, name, content);
     (void)close(place);
-    enum err error = number != 0 ? failure(number, why) : OK;
-    return number == ENOSPC || number == EDQUOT ? ERR_DISK_FULL : error;
+    return result_of_write(number, why);
+}
+
+/* Removes the folders above a name, as far as they are empty. */
+static void remove_empty_folders(int place, const char *name)
+{
+    char folder[TEMPORARY_SIZE];
+    text_copy(folder, sizeof(folder), name);
+    for (bool empty = true; empty && go_up(folder);) {
+        empty = unlinkat(place, folder, AT_REMOVEDIR) == 0;
+    }
+}
+
+static enum err directory_check(struct bucket *b, const char *folder, struct problem *why)
+{
+    int place;
+    if (open_place(b, &place, why) != OK) {
+        return ERR_IO;
+    }
+    char temporary[TEMPORARY_SIZE];
+    int number = write_temporary(place, folder, view_of_text("check"), temporary);
+    (void)unlinkat(place, temporary, 0);
+    remove_empty_folders(place, temporary);
+    (void)close(place);
+    return result_of_write(number, why);
 }
 
 static enum err directory_remove(struct bucket *b, const char *name, struct problem *why)
@@ -177,10 +214,8 @@ static enum err directory_remove(struct bucket *b, const char *name, struct prob
         return ERR_IO;
     }
     enum err error = unlinkat(place, name, 0) != 0 && !is_gone(errno) ? failure(errno, why) : OK;
-    char folder[NAME_SIZE];
-    text_copy(folder, sizeof(folder), name);
-    for (bool empty = error == OK; empty && go_up(folder);) {
-        empty = unlinkat(place, folder, AT_REMOVEDIR) == 0;
+    if (error == OK) {
+        remove_empty_folders(place, name);
     }
     (void)close(place);
     return error;
@@ -290,5 +325,8 @@ static enum err directory_list(struct bucket *b, const char *first, bucket_file_
     return error;
 }
 
-const struct bucket_kind bucket_directory = {
-    .put = directory_put, .get = directory_get, .remove = directory_remove, .list = directory_list};
+const struct bucket_kind bucket_directory = {.put = directory_put,
+                                             .get = directory_get,
+                                             .remove = directory_remove,
+                                             .check = directory_check,
+                                             .list = directory_list};

@@ -10,6 +10,7 @@ struct bucket_kind {
     enum err (*put)(struct bucket *b, const char *name, struct view content, struct problem *why);
     enum err (*get)(struct bucket *b, const char *name, struct buffer *out, struct problem *why);
     enum err (*remove)(struct bucket *b, const char *name, struct problem *why);
+    enum err (*check)(struct bucket *b, const char *folder, struct problem *why);
     enum err (*list)(struct bucket *b, const char *folder, bucket_file_fn *each, void *context, struct problem *why);
 };
 

@@ -19,6 +19,7 @@
 #define PAUSE_FIRST_US UINT64_C(100000)
 #define PAUSE_MAX_US   UINT64_C(3000000)
 #define XML_TEXT_SIZE  3072
+#define CHECK_NAME     ".check"
 
 /* ---- answers in XML ---------------------------------------------------------------------------------- */
 
@@ -94,7 +95,7 @@ static bool parse(const struct buffer *body, struct document *d)
     return sound;
 }
 
-/* The error for an answer that is no success. ERR_CLOSED: another try may work. */
+/* The error for an answer that is no success. ERR_CLOSED: another try may work. ERR_CORRUPT: as `wrong_digest` expects. */
 static enum err judge_refusal(const struct s3_request *request, long status, const struct buffer *body,
                               struct problem *why)
 {
@@ -107,6 +108,10 @@ static enum err judge_refusal(const struct s3_request *request, long status, con
                 d.message[0] != '\0' ? ": " : "", d.message,
                 status / 100 == 3 ? " (redirects are not followed; check backup.s3_region and backup.s3_endpoint)"
                                   : "");
+    if (request->wrong_digest && status == 400 &&
+        (strcmp(d.code, "BadDigest") == 0 || strcmp(d.code, "InvalidDigest") == 0)) {
+        return ERR_CORRUPT;
+    }
     if (status == 404 && strcmp(d.code, "NoSuchKey") == 0) {
         return ERR_NOT_FOUND;
     }
@@ -182,7 +187,7 @@ static enum err try_once(struct bucket *b, const struct s3_request *request, str
     return error != OK || status == 200 || status == 204 ? error : judge_refusal(request, status, body, why);
 }
 
-/* ERR_NOT_FOUND, ERR_TOO_LARGE, ERR_DISK_FULL, ERR_IO. */
+/* ERR_NOT_FOUND, ERR_TOO_LARGE, ERR_DISK_FULL, ERR_CORRUPT, ERR_IO. */
 static enum err perform(struct bucket *b, const struct s3_request *request, struct buffer *body, struct problem *why)
 {
     uint64_t until_us = stopwatch_us() + RETRY_US, pause_us = PAUSE_FIRST_US;
@@ -226,6 +231,31 @@ static enum err s3_remove(struct bucket *b, const char *name, struct problem *wh
     return error == OK || error == ERR_NOT_FOUND ? OK : ERR_IO;
 }
 
+/*
+ * Sends a PUT with a wrong digest. A server checks the signature and the right to write first, and the digest last. So
+ * a complaint about the digest shows that a true PUT would work. No object is stored, which a lock or versions would keep.
+ */
+static enum err s3_check(struct bucket *b, const char *folder, struct problem *why)
+{
+    char name[BUCKET_NAME_MAX + sizeof(CHECK_NAME)];
+    (void)snprintf(name, sizeof(name), "%s" CHECK_NAME, folder);
+    struct s3_request request;
+    struct buffer body = {0};
+    make_request(b, "PUT", name, &request);
+    request.content = view_of_text("check");
+    request.wrong_digest = true;
+    enum err error = perform(b, &request, &body, why);
+    buffer_free(&body);
+    if (error == OK) {
+        /* This server ignores digests. If the file cannot be removed, lists leave it out. */
+        (void)s3_remove(b, name, why);
+    }
+    if (error == OK || error == ERR_CORRUPT) {
+        return OK;
+    }
+    return error == ERR_DISK_FULL ? error : ERR_IO;
+}
+
 static enum err s3_get(struct bucket *b, const char *name, struct buffer *out, struct problem *why)
 {
     struct s3_request request;
@@ -263,4 +293,5 @@ static enum err s3_list(struct bucket *b, const char *folder, bucket_file_fn *ea
     return error;
 }
 
-const struct bucket_kind bucket_s3 = {.put = s3_put, .get = s3_get, .remove = s3_remove, .list = s3_list};
+const struct bucket_kind bucket_s3 = {
+    .put = s3_put, .get = s3_get, .remove = s3_remove, .check = s3_check, .list = s3_list};

@@ -14,6 +14,7 @@ struct s3_request {
     char path[PATH_TEXT_MAX + BUCKET_NAME_MAX + 3];
     char query[S3_QUERY_SIZE]; /* sorted and encoded; may be "" */
     struct view content;       /* of a PUT */
+    bool wrong_digest;         /* Content-MD5 does not fit the content, so the server must not store it */
 };
 
 /*

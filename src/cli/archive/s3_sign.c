@@ -15,6 +15,7 @@
 
 #define CREDENTIAL_SIZE 8192
 #define HEX_SIZE        (2 * SHA256_BYTES + 1)
+#define MD5_OF_NOTHING  "1B2M2Y8AsgTpgAmY7PhCfg=="
 #define BLANKS          " \t\r\n"
 
 enum credential { KEY_ID, SECRET, TOKEN, CREDENTIAL_COUNT };
@@ -149,7 +150,9 @@ enum err s3_sign(const struct config_backup *settings, const struct s3_request *
     (void)strftime(day, sizeof(day), "%Y%m%d", &utc);
     (void)snprintf(scope, sizeof(scope), "%s/%s/s3/aws4_request", day, region);
     hash_to_hex(request->content, payload);
-    if (request->content.size > 0) {
+    if (request->wrong_digest) {
+        (void)snprintf(md5, sizeof(md5), "%s", MD5_OF_NOTHING);
+    } else if (request->content.size > 0) {
         md5_to_base64(request->content, md5);
     }
 

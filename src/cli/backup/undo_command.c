@@ -139,7 +139,7 @@ static enum cli_exit run_from_archive(struct undo *u)
     enum cli_exit code = CLI_FAILED;
     enum archive_machine machine = ANYWHERE;
     enum err error = u->arguments->file != NULL || access(path, F_OK) == 0
-                         ? archive_config_load(path, &machine, config, &problem)
+                         ? archive_config_load(u->arguments, &machine, config, &problem)
                          : ERR_NOT_FOUND;
     if (error == OK) {
         error = extract_prefix(config, u->cluster_id,

@@ -109,6 +109,8 @@ static void check_the_contract(void)
     for (size_t i = 0; i < sizeof(large); i++) {
         large[i] = (uint8_t)random_next(&state);
     }
+    CU_ASSERT_TRUE(bucket_check(bucket, "", &problem) == OK && bucket_check(bucket, "a/b/", &problem) == OK);
+    CU_ASSERT_TRUE(shell("test -z \"$(find place -name a -o -name '.*')\""));
     CU_ASSERT_TRUE(list("") == OK && listed.count == 0);
     CU_ASSERT_EQUAL(bucket_put(bucket, "a/b/large", view_of(large, sizeof(large)), &problem), OK);
     CU_ASSERT_EQUAL(put("empty", ""), OK);
@@ -132,6 +134,7 @@ static void check_that_the_place_is_missing(const char *words)
 {
     CU_ASSERT_TRUE(list("") == ERR_IO && says(words) && says(settings.to));
     CU_ASSERT_TRUE(put("a/b", "x") == ERR_IO && says(words));
+    CU_ASSERT_TRUE(bucket_check(bucket, "a/", &problem) == ERR_IO && says(words));
     CU_ASSERT_TRUE(bucket_get(bucket, "a/b", &content, &problem) == ERR_IO && says(words));
     CU_ASSERT_TRUE(bucket_remove(bucket, "a/b", &problem) == ERR_IO && says(words));
 }
