@@ -16,7 +16,8 @@
 /* holdfast.proto explains the fields. */
 struct backup_report {
     char node[BACKUP_NODE_MAX + 1];
-    int64_t archived_revision, archived_ms;
+    int64_t archived_revision;
+    int64_t archived_ms; /* a stamp (stamp.h). The API has its time and its era in two fields */
     uint64_t archived_digest;
     int64_t hold_revision, full_copy_ms, verified_ms;
     char problem[BACKUP_PROBLEM_MAX + 1];
@@ -37,10 +38,28 @@ struct backup_status {
     struct backup_call last;     /* its report may be from an earlier call */
 };
 
+/* The cluster whose data a restore or a recovery has given to another one. See the message Origin of holdfast.proto. */
+struct backup_origin {
+    uint64_t
+        heir_id; /* the cluster that got the data. A restore by holdfast 0.3 copies the row to a cluster with another id */
+    uint64_t cluster_id; /* 0: there is no origin */
+    int64_t revision, archive_end;
+};
+
+/* What QUERY_BACKUP_STATE tells in each answer. */
+struct backup_cluster {
+    uint32_t feature_level;
+    struct backup_origin origin;
+};
+
 /* These append. */
+void backup_origin_encode(const struct backup_origin *origin, struct buffer *out);
+void backup_cluster_encode(const struct backup_cluster *cluster, struct buffer *out);
 void backup_call_encode(const struct backup_call *call, struct buffer *out);
 void backup_status_encode(const struct backup_status *status, struct buffer *out);
 /* ERR_MALFORMED; then *out has no meaning. */
+MUST_USE enum err backup_origin_decode(struct view in, struct backup_origin *out);
+MUST_USE enum err backup_cluster_decode(struct view in, struct backup_cluster *out);
 MUST_USE enum err backup_call_decode(struct view in, struct backup_call *out);
 MUST_USE enum err backup_status_decode(struct view in, struct backup_status *out);
 

@@ -38,7 +38,7 @@
  *   LEASE_JOIN            4       lease id  empty          group u32 (3)
  *   LEASE_COUNT           4       lease id  empty          revision of JOIN u64 (3)
  *   DONE                  4       commit id empty          empty (3)
- *   TIME                  5       revision  empty          time_ms i64
+ *   TIME                  5       revision  empty          time_ms i64 (5)
  *   BACKUP                5       service   empty          stamp u64, a backup_call (backup_report.h)
  *   AUTH                  4       0         empty          a change of users or roles, auth.h (4)
  *   CHECKED               4       revision  empty          an encoded command (2)
@@ -47,6 +47,7 @@
  *   (3) for work of several groups; always inside AT
  *   (4) with COMMAND_FORM_0_3 the format is 5, and a revocation has the keys that it may delete (key_spans.h).
  *       With COMMAND_FORM_0_4 the format of AUTH is 6
+ *   (5) with COMMAND_FORM_0_4 the format is 6, and the flags may tell of a jump of the clock
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
@@ -122,7 +123,10 @@ enum command_flag {
     COMMAND_WIDE = 32,      /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
     COMMAND_FORM_0_3 = 64,  /* revoke, auth: the second field has the form of holdfast 0.3, and the format is 5 */
     COMMAND_RESIGN = 128,   /* backup: another service may take over at once */
-    COMMAND_FORM_0_4 = 256, /* auth: the change has the form of holdfast 0.4, and the format is 6 */
+    COMMAND_FORM_0_4 = 256, /* auth, time: the command has the form of holdfast 0.4, and the format is 6 */
+    /* time, with COMMAND_FORM_0_4: the cluster's clock has jumped since the mark before */
+    COMMAND_JUMPED_FORWARD = 512,
+    COMMAND_JUMPED_BACK = 1024,
 };
 
 /* A wide command has so many revisions, which end with that of its AT. No other write or read gets one of them. */

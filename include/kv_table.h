@@ -78,6 +78,7 @@ struct kv_lease {
 /* System rows that are true only of the cluster that wrote them, so a restore removes them. */
 #define KV_TIME_ROW_PREFIX "time/" /* and a revision */
 #define KV_BACKUP_ROW      "backup"
+#define KV_ORIGIN_ROW      "origin" /* struct backup_origin. A restore writes a new one */
 
 /* ---- batches --------------------------------------------------------------------------------------- */
 

@@ -101,6 +101,7 @@ struct restore_settings {
     int64_t bump_revision;           /* added to the revision, and everything before is marked compacted; 0: neither */
     uint64_t seed;                   /* randomness for the member id */
     uint64_t cluster_id;             /* new, random, never 0 */
+    int64_t archive_end;             /* for the row KV_ORIGIN_ROW: the stamp at which the archive ends; 0: no archive */
 };
 
 struct restored {

@@ -39,11 +39,14 @@ enum query_kind {
     QUERY_REVISION,  /* reads nothing. The answer's revision is at_revision, its count the store's own revision */
     QUERY_TRANSFER,  /* for a split or merge: `body` (transfer.h) */
     /* Only for group 0. These two are refused with ERR_NOT_AGREED below FEATURE_LEVEL_0_3. */
-    /* `limit` marks after `revision`, or the newest one at or before at_ms. The answer's message has the oldest mark that is kept,
-     * and then these. Each is a revision i64 and a time_ms i64. */
+    /* `limit` marks after `revision`, or the one that was the newest at at_ms. The answer's message has the oldest mark that is kept,
+     * and then these. Each is a revision i64, a time of day i64 and a clock_jump u8 (stamp.h). Unless the answer has `succeeded`,
+     * at_ms is doubtful, and these are the two nearest marks. */
     QUERY_TIMES,
-    QUERY_BACKUP_STATE, /* a digest; unless that is known_digest, also system rows as pairs, and all leases */
-    QUERY_SIZES,        /* keys and bytes by folder: sizes.h. Holdfast 0.2 refuses it with ERR_UNIMPLEMENTED */
+    /* A digest, and a backup_cluster (backup_report.h) as the message. Unless the digest is known_digest, system rows follow as
+     * further pairs, and all leases. */
+    QUERY_BACKUP_STATE,
+    QUERY_SIZES, /* keys and bytes by folder: sizes.h. Holdfast 0.2 refuses it with ERR_UNIMPLEMENTED */
     /* Keepalives, with ids in `body` as in COMMAND_LEASE_KEEPALIVE, and the same answer. Unless that has `succeeded`, the command
      * must be proposed. Only from FEATURE_LEVEL_0_3 on. */
     QUERY_LEASE_RENEW,
@@ -62,7 +65,11 @@ struct query {
         uint64_t renewed_us;
     };
     int64_t revision;
-    int64_t min_mod_revision, max_mod_revision;
+    union {
+        int64_t min_mod_revision;
+        int64_t now_ms; /* times: by the cluster's clock */
+    };
+    int64_t max_mod_revision;
     int64_t min_create_revision, max_create_revision;
     enum sort_order sort_order; /* from the network: may be any number */
     enum sort_target sort_target;

@@ -69,6 +69,37 @@ enum err backup_status_decode(struct view in, struct backup_status *out)
     return r.failed ? ERR_MALFORMED : backup_call_decode(view_of(r.data, r.size), &out->last);
 }
 
+void backup_origin_encode(const struct backup_origin *origin, struct buffer *out)
+{
+    buffer_u64(out, origin->heir_id);
+    buffer_u64(out, origin->cluster_id);
+    buffer_u64(out, (uint64_t)origin->revision);
+    buffer_u64(out, (uint64_t)origin->archive_end);
+}
+
+enum err backup_origin_decode(struct view in, struct backup_origin *out)
+{
+    struct reader r = {.data = in.data, .size = in.size};
+    out->heir_id = reader_u64(&r);
+    out->cluster_id = reader_u64(&r);
+    out->revision = read_number(&r);
+    out->archive_end = read_number(&r);
+    return r.failed || r.size > 0 ? ERR_MALFORMED : OK;
+}
+
+void backup_cluster_encode(const struct backup_cluster *cluster, struct buffer *out)
+{
+    buffer_u32(out, cluster->feature_level);
+    backup_origin_encode(&cluster->origin, out);
+}
+
+enum err backup_cluster_decode(struct view in, struct backup_cluster *out)
+{
+    struct reader r = {.data = in.data, .size = in.size};
+    out->feature_level = reader_u32(&r);
+    return r.failed ? ERR_MALFORMED : backup_origin_decode(view_of(r.data, r.size), &out->origin);
+}
+
 bool backup_is_vacant(const struct backup_status *status, uint64_t cluster_time_us)
 {
     return status->service_id == BACKUP_NO_SERVICE || cluster_time_us >= status->called_us + BACKUP_SILENCE_US;

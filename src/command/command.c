@@ -90,10 +90,15 @@ static const struct shape *shape_of(enum command_op op, uint16_t flags)
         .format = 5, .flags = COMMAND_FORM_0_3 | COMMAND_WIDE, .number = true, .bytes = true};
     static const struct shape auth = {.format = 5, .flags = COMMAND_FORM_0_3, .bytes = true};
     static const struct shape auth_0_4 = {.format = 6, .flags = COMMAND_FORM_0_4, .bytes = true};
+    static const struct shape time_0_4 = {.format = 6,
+                                          .flags = COMMAND_FORM_0_4 | COMMAND_JUMPED_FORWARD | COMMAND_JUMPED_BACK,
+                                          .number = true,
+                                          .number_not_0 = true,
+                                          .extra = 8};
     ASSERT(op >= COMMAND_PUT);
     ASSERT(op < ARRAY_COUNT(shapes));
-    if ((flags & COMMAND_FORM_0_4) != 0 && op == COMMAND_AUTH) {
-        return &auth_0_4;
+    if ((flags & COMMAND_FORM_0_4) != 0 && (op == COMMAND_AUTH || op == COMMAND_TIME)) {
+        return op == COMMAND_AUTH ? &auth_0_4 : &time_0_4;
     }
     if ((flags & COMMAND_FORM_0_3) != 0 && (op == COMMAND_LEASE_REVOKE || op == COMMAND_AUTH)) {
         return op == COMMAND_AUTH ? &auth : &revoke;

@@ -3,6 +3,7 @@
 #include "backups.h"
 
 #include "digest.h"
+#include "feature.h"
 #include "kv/lease/lease.h"
 #include "state.h"
 
@@ -39,8 +40,24 @@ void backups_note_mark(struct kv *kv)
     }
 }
 
+/* Only here is the revision known: `holdfastctl recover` keeps entries that the table has not applied yet. */
+static void write_origin(struct kv *kv, uint64_t heir_id)
+{
+    const struct backup_origin origin = {
+        .heir_id = heir_id, .cluster_id = kv->backups.cluster_id, .revision = kv->revision};
+    struct buffer row = {0};
+    backup_origin_encode(&origin, &row);
+    system_put(kv, view_of_text(KV_ORIGIN_ROW), view_of(row.data, row.size));
+    buffer_free(&row);
+}
+
 void backups_note_cluster(struct kv *kv, uint64_t cluster_id)
 {
+    bool recovered = cluster_id != kv->backups.cluster_id && cluster_id != 0 && kv->backups.cluster_id != 0;
+    /* Below that level, a member with holdfast 0.3 may apply the same entry, and must get the same rows. */
+    if (recovered && kv->feature_level >= FEATURE_LEVEL_0_4) {
+        write_origin(kv, cluster_id);
+    }
     if (cluster_id != kv->backups.cluster_id && kv->backups.status.last.has_report) {
         kv->backups.status = (struct backup_status){0};
         system_remove(kv, view_of_text(KV_BACKUP_ROW));
@@ -123,10 +140,26 @@ static uint64_t rows_digest(struct kv *kv)
     return b->rows_digest;
 }
 
+static void add_cluster(const struct kv *kv, struct result *result)
+{
+    struct backup_cluster cluster = {.feature_level = kv->feature_level};
+    struct backup_origin origin;
+    struct buffer message = {0};
+    struct view row;
+    if (kv_system_get(kv, view_of_text(KV_ORIGIN_ROW), &row) && backup_origin_decode(row, &origin) == OK &&
+        origin.heir_id == kv->backups.cluster_id) {
+        cluster.origin = origin;
+    }
+    backup_cluster_encode(&cluster, &message);
+    result_set_message(result, view_of(message.data, message.size));
+    buffer_free(&message);
+}
+
 void backups_read(struct kv *kv, const struct query *q, struct result *result)
 {
     struct hash_cursor cursor = {0};
     const struct lease *lease = NULL;
+    add_cluster(kv, result);
     result->digest = digest_mix(rows_digest(kv), kv->leases.grants_digest) | 1;
     if (result->digest == q->known_digest) {
         return;

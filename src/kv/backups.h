@@ -21,7 +21,8 @@ struct backups {
 enum err backups_apply(struct kv *kv, const struct command *c, struct result *result);
 /* TIME was applied, so there may be a revision that is not archived. */
 void backups_note_mark(struct kv *kv);
-/* A configuration was applied. After `holdfastctl recover` it is that of a new cluster, which has no archive yet. */
+/* A configuration was applied. After `holdfastctl recover` it is that of a new cluster, which has no archive yet, and whose
+ * origin is the cluster before. */
 void backups_note_cluster(struct kv *kv, uint64_t cluster_id);
 /* Answers QUERY_BACKUP_STATE. */
 void backups_read(struct kv *kv, const struct query *q, struct result *result);

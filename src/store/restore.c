@@ -17,6 +17,7 @@
 
 #include "feature.h"
 #include "backup.h"
+#include "backup_report.h"
 #include "host_files.h"
 #include "kv_schema.h"
 #include "recover.h"
@@ -76,7 +77,8 @@ static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch
     while (error == OK && in.size > 0 && !in.failed) {
         struct view name = reader_view(&in);
         (void)reader_view(&in);
-        if (view_shared(name, times) == times.size || view_equal(name, view_of_text(KV_BACKUP_ROW))) {
+        if (view_shared(name, times) == times.size || view_equal(name, view_of_text(KV_BACKUP_ROW)) ||
+            view_equal(name, view_of_text(KV_ORIGIN_ROW))) {
             kv_batch_add_system(batch, name, view_of(NULL, 0), true);
         }
     }
@@ -105,6 +107,23 @@ static enum err renew_rows(const char *data_dir, const struct kv_meta *kv, struc
     mem_free(leases);
     kv_reader_close(&reader);
     return error;
+}
+
+/* Data of etcd has no cluster id, and the tables of holdfast 0.1 have no system rows. */
+static void add_origin(const struct backup *b, const struct restore_settings *s, unsigned feature_level,
+                       struct kv_batch *batch)
+{
+    const struct backup_origin origin = {.heir_id = s->cluster_id,
+                                         .cluster_id = b->facts.cluster_id,
+                                         .revision = b->facts.revision,
+                                         .archive_end = s->archive_end};
+    struct buffer row = {0};
+    if (origin.cluster_id == 0 || feature_level < FEATURE_LEVEL_PARTITIONS) {
+        return;
+    }
+    backup_origin_encode(&origin, &row);
+    kv_batch_add_system(batch, view_of_text(KV_ORIGIN_ROW), view_of(row.data, row.size), false);
+    buffer_free(&row);
 }
 
 /* The members change. The feature level stays, because the tables have the format of that level (feature.h). */
@@ -137,6 +156,7 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
         error = renew_rows(s->data_dir, kv, batch, problem);
     }
     if (error == OK) {
+        add_origin(b, s, kv->configuration.feature_level, batch);
         describe_cluster(s, member_id, &kv->configuration);
         kv->applied_index++;
         kv->applied_term++;
@@ -263,7 +283,7 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
                      struct problem *problem)
 {
     const char *data_dir = settings->data_dir;
-    ASSERT(settings->cluster_id != 0);
+    ASSERT(settings->cluster_id != 0 && settings->archive_end >= 0);
     memset(out, 0, sizeof(*out));
     problem->text[0] = '\0';
     enum err error = restore_check_bump(b, settings->bump_revision, problem);

@@ -103,9 +103,11 @@ class Calls(unittest.TestCase):
         self.assertEqual((other.active, other.report.node), (False, "one"))
         call(self.client, "ReportBackup", service_id=1, resign=True)
         self.assertEqual(backup_of(self.node, lambda b: b.vacant).report.node, "one")
-        self.assertTrue(report(self.client, 2, node="two").active)
+        two = report(self.client, 2, node="two", archived_ms=1000, archived_era=3)
+        self.assertEqual((two.active, two.report.archived_ms, two.report.archived_era), (True, 1000, 3))
         self.assertEqual(self.client.range("a").header.revision, revision)
-        for fields in ({"service_id": 0}, {"node": "n" * 256}, {"problem": "p" * 2048}, {"hold_revision": -1}):
+        for fields in ({"service_id": 0}, {"node": "n" * 256}, {"problem": "p" * 2048}, {"hold_revision": -1},
+                       {"archived_era": -1}, {"archived_era": 2**62}, {"archived_ms": 10**13}):
             self.assertIn("a report needs", users.refusal(report, self.client, **fields))
 
         self.cluster.leader().kill9()
@@ -160,6 +162,24 @@ class Calls(unittest.TestCase):
         self.cluster.start()
         answer = call(self.node.client, "ReportBackup", service_id=2)
         self.assertEqual((answer.active, answer.HasField("report")), (True, False))
+
+    def test_a_new_cluster_knows_its_origin(self):
+        self.start(1)
+        path = os.path.join(self.cluster.directory, "backup.db")
+        state = call(self.client, "GetBackupState")
+        self.assertEqual((state.feature_level, state.HasField("origin")), (4, False))
+        for _ in range(2):  # the second restore replaces the origin
+            old = self.node.client.put("z", "v").header
+            self.assertEqual(ctl.ctl(self.node.client_address, "snapshot", "save", path)[0], 0)
+            self.node.kill9()
+            self.node.wipe()
+            self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", path, "-f", self.node.config_path])[0], 0)
+            os.remove(path)
+            self.cluster.start()
+            state = call(self.node.client, "GetBackupState")
+            self.assertEqual((state.origin.cluster_id, state.origin.revision, state.origin.archive_end), (old.cluster_id, old.revision, 0))
+            self.assertNotIn(b"origin", [row.name for row in state.rows])
+            self.assertEqual(call(self.node.client, "GetBackupState", known_digest=state.digest).origin, state.origin)
 
     def test_the_right_to_back_up(self):
         audit_path = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "audit.log")

@@ -7,6 +7,7 @@ import json
 import unittest
 
 import cluster as e2e
+import test_backup_calls
 
 
 def recover(node, *words):
@@ -21,7 +22,7 @@ class Recover(unittest.TestCase):
     def test_two_of_three_are_gone(self):
         one, two, three = self.cluster.start()
         for i in range(200):
-            one.client.put(f"k{i:03}", f"v{i}")
+            old = one.client.put(f"k{i:03}", f"v{i}").header
         self.cluster.wait_equal_revision()
 
         code, _, said = recover(one, "--plan")  # while it runs
@@ -60,6 +61,8 @@ class Recover(unittest.TestCase):
         self.assertEqual([(kv.key, kv.value) for kv in answer.kvs],
                          [(f"k{i:03}".encode(), f"v{i}".encode()) for i in range(200)])
         one.client.put("after", "x")
+        origin = test_backup_calls.call(one.client, "GetBackupState").origin
+        self.assertEqual((origin.cluster_id, origin.revision), (old.cluster_id, old.revision))
         self.assertEqual([m.name for m in one.client.members().members], ["n1"])
 
         # The former members come back with their old disks: refused, and they make no cluster that writes here.

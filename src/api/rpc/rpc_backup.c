@@ -2,6 +2,7 @@
 /* rpc_backup.c: see rpc_backup.h. */
 #include "rpc_backup.h"
 
+#include "stamp.h"
 #include "text.h"
 
 #include <string.h>
@@ -48,15 +49,18 @@ static bool copy_text(const char *text, char *out, size_t size_max)
 
 static bool copy_report(const Holdfast__V1__BackupReport *in, struct backup_report *out)
 {
+    if (in->archived_ms < 0 || in->archived_ms >= STAMP_ERA_MS || in->archived_era < 0 ||
+        in->archived_era >= stamp_era(STAMP_MAX)) {
+        return false;
+    }
     out->archived_revision = in->archived_revision;
-    out->archived_ms = in->archived_ms;
+    out->archived_ms = in->archived_era * STAMP_ERA_MS + in->archived_ms;
     out->archived_digest = in->archived_digest;
     out->hold_revision = in->hold_revision;
     out->full_copy_ms = in->full_copy_ms;
     out->verified_ms = in->verified_ms;
-    return in->archived_revision >= 0 && in->archived_ms >= 0 && in->hold_revision >= 0 && in->full_copy_ms >= 0 &&
-           in->verified_ms >= 0 && copy_text(in->node, out->node, BACKUP_NODE_MAX) &&
-           copy_text(in->problem, out->problem, BACKUP_PROBLEM_MAX);
+    return in->archived_revision >= 0 && in->hold_revision >= 0 && in->full_copy_ms >= 0 && in->verified_ms >= 0 &&
+           copy_text(in->node, out->node, BACKUP_NODE_MAX) && copy_text(in->problem, out->problem, BACKUP_PROBLEM_MAX);
 }
 
 enum err rpc_report_backup_decode(struct view in, struct report_request *out)
@@ -118,7 +122,11 @@ static ProtobufCBinaryData binary_of(struct view bytes, uint8_t **room)
 uint8_t *rpc_get_backup_state_encode(const struct response_header *header, const struct result *result, int64_t now_ms,
                                      size_t *size)
 {
-    Holdfast__V1__SystemRow *rows = mem_alloc((result->kv_count + 1) * sizeof(*rows));
+    struct backup_cluster cluster;
+    enum err error = backup_cluster_decode(result_message(result), &cluster);
+    ASSERT(error == OK); /* group 0 of this node has answered */
+    Holdfast__V1__Origin origin = HOLDFAST__V1__ORIGIN__INIT;
+    Holdfast__V1__SystemRow *rows = mem_alloc(result->kv_count * sizeof(*rows));
     uint8_t *bytes = mem_alloc(result->bytes + 1);
     uint8_t *room = bytes;
     Holdfast__V1__Header head = rpc_holdfast_header(header);
@@ -128,12 +136,17 @@ uint8_t *rpc_get_backup_state_encode(const struct response_header *header, const
     response.revision = result->revision;
     response.now_ms = now_ms;
     response.digest = result->digest;
-    response.n_rows = result->kv_count;
-    response.rows = mem_alloc((result->kv_count + 1) * sizeof(Holdfast__V1__SystemRow *));
-    for (size_t i = 0; i < result->kv_count; i++) {
+    response.feature_level = cluster.feature_level;
+    origin.cluster_id = cluster.origin.cluster_id;
+    origin.revision = cluster.origin.revision;
+    origin.archive_end = cluster.origin.archive_end;
+    response.origin = origin.cluster_id != 0 ? &origin : NULL;
+    response.n_rows = result->kv_count - 1; /* the first pair is the message */
+    response.rows = mem_alloc(result->kv_count * sizeof(Holdfast__V1__SystemRow *));
+    for (size_t i = 0; i < response.n_rows; i++) {
         holdfast__v1__system_row__init(response.rows[i] = &rows[i]);
-        rows[i].name = binary_of(result->kvs[i].key, &room);
-        rows[i].value = binary_of(result->kvs[i].value, &room);
+        rows[i].name = binary_of(result->kvs[i + 1].key, &room);
+        rows[i].value = binary_of(result->kvs[i + 1].value, &room);
     }
     response.n_lease_ids = response.n_lease_ttls_s = result->lease_count;
     response.lease_ids = mem_alloc((2 * result->lease_count + 1) * sizeof(int64_t));
@@ -157,7 +170,8 @@ static Holdfast__V1__BackupReport *report_of(const struct backup_report *report,
     holdfast__v1__backup_report__init(out);
     out->node = room->texts.node;
     out->archived_revision = report->archived_revision;
-    out->archived_ms = report->archived_ms;
+    out->archived_ms = stamp_time_ms(report->archived_ms);
+    out->archived_era = stamp_era(report->archived_ms);
     out->archived_digest = report->archived_digest;
     out->hold_revision = report->hold_revision;
     out->full_copy_ms = report->full_copy_ms;

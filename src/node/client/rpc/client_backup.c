@@ -3,15 +3,18 @@
 #include "node/client/client_methods.h"
 
 #include "api/rpc/rpc_backup.h"
+#include "stamp.h"
 
 static const struct rpc_error level_too_low = {
     GRPC_FAILED_PRECONDITION,
     "holdfast: the cluster does not use the features of holdfast 0.3 yet ('holdfastctl cluster status' says why)"};
+static const struct rpc_error era_too_early = {
+    GRPC_FAILED_PRECONDITION, "holdfast: archived_era must be 0 until the cluster uses the features of holdfast 0.4"};
 static const struct rpc_error other_cluster = {GRPC_FAILED_PRECONDITION,
                                                "holdfast: the report is about another cluster"};
 static const struct rpc_error bad_report = {
     GRPC_INVALID_ARGUMENT,
-    "holdfast: a report needs a service_id, no negative numbers, and UTF-8 of at most 255 bytes in node and 2047 in problem"};
+    "holdfast: a report needs a service_id, no negative numbers, a real time and era, and UTF-8 of at most 255 bytes in node and 2047 in problem"};
 _Static_assert(BACKUP_NODE_MAX == 255 && BACKUP_PROBLEM_MAX == 2047, "bad_report has these numbers");
 
 static void ask(struct client_actor *a, struct client_call *call, struct view message,
@@ -88,6 +91,10 @@ static void report_message(struct client_actor *a, struct client_call *call, str
     }
     if (request.cluster_id != 0 && request.cluster_id != a->state.cluster_id) {
         call_fail(a, call, other_cluster);
+        return;
+    }
+    if (stamp_era(request.call.report.archived_ms) != 0 && a->state.feature_level < FEATURE_LEVEL_0_4) {
+        call_fail(a, call, era_too_early);
         return;
     }
     request.call.time_ms = client_wall_ms(a);
