@@ -18,6 +18,7 @@
 #ifndef HOLDFAST_RESTORE_H
 #define HOLDFAST_RESTORE_H
 
+#include "backup_report.h"
 #include "backup_sink.h"
 #include "log_db.h"
 #include "partition.h"
@@ -101,7 +102,7 @@ struct restore_settings {
     int64_t bump_revision;           /* added to the revision, and everything before is marked compacted; 0: neither */
     uint64_t seed;                   /* randomness for the member id */
     uint64_t cluster_id;             /* new, random, never 0 */
-    int64_t archive_end;             /* for the row KV_ORIGIN_ROW: the stamp at which the archive ends; 0: no archive */
+    const struct backup_origin *origin; /* without its heir. NULL: the cluster and the revision of the backup */
 };
 
 struct restored {

@@ -17,7 +17,6 @@
 
 #include "feature.h"
 #include "backup.h"
-#include "backup_report.h"
 #include "host_files.h"
 #include "kv_schema.h"
 #include "recover.h"
@@ -113,11 +112,12 @@ static enum err renew_rows(const char *data_dir, const struct kv_meta *kv, struc
 static void add_origin(const struct backup *b, const struct restore_settings *s, unsigned feature_level,
                        struct kv_batch *batch)
 {
-    const struct backup_origin origin = {.heir_id = s->cluster_id,
-                                         .cluster_id = b->facts.cluster_id,
-                                         .revision = b->facts.revision,
-                                         .archive_end = s->archive_end};
+    struct backup_origin origin = {.cluster_id = b->facts.cluster_id, .revision = b->facts.revision};
     struct buffer row = {0};
+    if (s->origin != NULL) {
+        origin = *s->origin;
+    }
+    origin.heir_id = s->cluster_id;
     if (origin.cluster_id == 0 || feature_level < FEATURE_LEVEL_PARTITIONS) {
         return;
     }
@@ -283,7 +283,7 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
                      struct problem *problem)
 {
     const char *data_dir = settings->data_dir;
-    ASSERT(settings->cluster_id != 0 && settings->archive_end >= 0);
+    ASSERT(settings->cluster_id != 0);
     memset(out, 0, sizeof(*out));
     problem->text[0] = '\0';
     enum err error = restore_check_bump(b, settings->bump_revision, problem);

@@ -5,6 +5,7 @@
 #include "text.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -49,4 +50,15 @@ enum err archive_config_load(const struct cli_arguments *arguments, enum archive
         return error;
     }
     return replace_key("--s3-credentials-file", arguments->s3_credentials_file, backup->s3_credentials_file, problem);
+}
+
+enum err archive_config_cluster_id(const struct cli_arguments *arguments, uint64_t *out, struct problem *problem)
+{
+    const char *id = arguments->cluster_id;
+    *out = id != NULL ? strtoull(id, NULL, 16) : 0;
+    if (id != NULL && (*out == 0 || strlen(id) > 16 || id[strspn(id, "0123456789abcdefABCDEF")] != '\0')) {
+        problem_set(problem, "--cluster-id is no id of a cluster; expected 16 hexadecimal digits");
+        return ERR_INVALID;
+    }
+    return OK;
 }

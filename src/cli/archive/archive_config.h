@@ -16,5 +16,8 @@ enum archive_machine { ON_NODE, ANYWHERE };
  */
 MUST_USE enum err archive_config_load(const struct cli_arguments *arguments, enum archive_machine *machine,
                                       struct config *out, struct problem *problem);
+/* The value of --cluster-id; 0: it is not given. ERR_INVALID. */
+MUST_USE enum err archive_config_cluster_id(const struct cli_arguments *arguments, uint64_t *out,
+                                            struct problem *problem);
 
 #endif

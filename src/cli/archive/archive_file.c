@@ -15,6 +15,7 @@
 #define COMPRESSION_LEVEL  1
 #define CONTENTS_BYTES_MAX ((uint64_t)2 << 30) /* one revision may delete a million long keys */
 #define ID_DIGITS          16
+#define DIGITS             "0123456789abcdef"
 #define NUMBER             "%013" PRId64
 
 /* ---- names --------------------------------------------------------------------------------------- */
@@ -42,7 +43,7 @@ struct archive_name archive_folder_name(const struct archive_folder *folder)
 static struct archive_name name_start(const struct archive_file *f)
 {
     struct archive_name name = archive_folder_name(&f->folder);
-    APPEND(name, "%s/" NUMBER "-" NUMBER "-", f->begun_ms != 0 ? "full" : "changes", f->from.revision, f->from.time_ms);
+    APPEND(name, "%s/" NUMBER "-" NUMBER "-", f->begun_ms != 0 ? "full" : "changes", f->from.revision, f->from.stamp);
     if (f->begun_ms != 0) {
         APPEND(name, NUMBER "/%06" PRIu32 "-", f->begun_ms, f->part);
     }
@@ -60,12 +61,14 @@ struct archive_name archive_file_name(const struct archive_file *f)
 {
     struct archive_name name = name_start(f);
     if (f->begun_ms == 0) {
-        APPEND(name, NUMBER "-" NUMBER "-", f->until.revision, f->until.time_ms);
+        APPEND(name, NUMBER "-" NUMBER "-", f->until.revision, f->until.stamp);
     }
-    for (size_t i = 0; i < SHA256_BYTES; i++) {
-        APPEND(name, "%02x", f->sha256[i]);
+    char digest[2 * SHA256_BYTES + 1] = "";
+    for (size_t i = 0; i < SHA256_BYTES; i++) { /* printf would take most of the time of a list */
+        digest[2 * i] = DIGITS[f->sha256[i] >> 4];
+        digest[2 * i + 1] = DIGITS[f->sha256[i] & 15];
     }
-    APPEND(name, "%s.zst%s", f->last ? ".last" : "", f->encrypted ? ".age" : "");
+    APPEND(name, "%s%s.zst%s", digest, f->last ? ".last" : "", f->encrypted ? ".age" : "");
     return name;
 }
 
@@ -78,36 +81,67 @@ static int64_t take_number(const char **at)
     return MAX(number, INT64_C(0));
 }
 
+/* Reads the cluster's folder. Returns the rest of the name after the folder below that one, or NULL. */
+static const char *take_folder(const char *name, struct archive_folder *out)
+{
+    char label[ARCHIVE_LABEL_MAX + 1] = "";
+    const char *at = strchr(name, '/');
+    size_t size = at != NULL ? (size_t)(at - name) : 0;
+    if (size <= ID_DIGITS || size > ID_DIGITS + 1 + ARCHIVE_LABEL_MAX || strchr(at + 1, '/') == NULL) {
+        return NULL;
+    }
+    memcpy(label, name, size - ID_DIGITS - 1);
+    *out = archive_folder_of(label, strtoull(at - ID_DIGITS, NULL, 16));
+    return strchr(at + 1, '/') + 1;
+}
+
+struct archive_name archive_origin_name(const struct archive_folder *folder, const struct archive_origin *origin)
+{
+    struct archive_name name = archive_folder_name(folder);
+    APPEND(name, "origin/%016" PRIx64 "-" NUMBER "-" NUMBER, origin->cluster_id, origin->revision, origin->end_stamp);
+    return name;
+}
+
+bool archive_origin_parse(const char *name, struct archive_folder *folder, struct archive_origin *out)
+{
+    const char *at = take_folder(name, folder);
+    if (at == NULL || strlen(at) <= ID_DIGITS) {
+        return false;
+    }
+    out->cluster_id = strtoull(at, NULL, 16);
+    at += ID_DIGITS + 1;
+    out->revision = take_number(&at);
+    out->end_stamp = take_number(&at);
+    return strcmp(archive_origin_name(folder, out).text, name) == 0;
+}
+
 /* It reads leniently. The name is right if it can be made again from what was read. */
 bool archive_file_parse(const char *name, struct archive_file *out)
 {
     struct archive_file f = {0};
-    const char *at = strchr(name, '/');
-    size_t size = at != NULL ? (size_t)(at - name) : 0;
-    if (size <= ID_DIGITS || size > ID_DIGITS + 1 + ARCHIVE_LABEL_MAX || strchr(at + 1, '/') == NULL) {
+    const char *at = take_folder(name, &f.folder);
+    if (at == NULL) {
         return false;
     }
-    memcpy(f.folder.label, name, size - ID_DIGITS - 1);
-    f.folder = archive_folder_of(f.folder.label, strtoull(at - ID_DIGITS, NULL, 16));
-    bool full = at[1] == 'f';
-    at = strchr(at + 1, '/') + 1;
+    bool full = strchr(name, '/')[1] == 'f';
     f.from.revision = take_number(&at);
-    f.from.time_ms = take_number(&at);
+    f.from.stamp = take_number(&at);
     f.until = f.from;
     if (full) {
         f.begun_ms = take_number(&at);
         f.part = (uint32_t)take_number(&at);
     } else {
         f.until.revision = take_number(&at);
-        f.until.time_ms = take_number(&at);
+        f.until.stamp = take_number(&at);
     }
     for (size_t i = 0; i < SHA256_BYTES && at[0] != '\0' && at[1] != '\0'; i++, at += 2) {
         f.sha256[i] = (uint8_t)strtoul((const char[]){at[0], at[1], '\0'}, NULL, 16);
     }
     f.last = full && strstr(at, ".last") != NULL;
     f.encrypted = strstr(at, ".age") != NULL;
-    bool forward = full || (f.until.time_ms > f.from.time_ms && f.until.revision >= f.from.revision);
-    if (!forward || strcmp(archive_file_name(&f).text, name) != 0) {
+    bool forward = full || (f.until.stamp > f.from.stamp && f.until.revision >= f.from.revision);
+    bool possible = f.from.stamp > 0 && f.until.stamp <= STAMP_MAX && f.until.revision <= STAMP_MAX;
+    if (!forward || !possible || strcmp(archive_file_name(&f).text, name) != 0) {
         return false;
     }
     *out = f;
@@ -162,7 +196,7 @@ bool record_next(struct reader *in, struct record *out)
 
 static void append_header(struct buffer *out, const struct archive_file *f)
 {
-    const int64_t facts[] = {f->from.revision, f->from.time_ms, f->until.revision, f->until.time_ms, f->begun_ms,
+    const int64_t facts[] = {f->from.revision, f->from.stamp, f->until.revision, f->until.stamp, f->begun_ms,
                              f->part,          f->last};
     buffer_view(out, view_of_text(MAGIC));
     buffer_u32(out, FORMAT);
@@ -189,6 +223,8 @@ enum err archive_file_write(struct bucket *bucket, const struct config_backup *s
                             struct view records, struct problem *problem)
 {
     struct buffer plain = {0}, packed = {0};
+    ASSERT(f->from.stamp > 0 && f->from.revision <= f->until.revision);
+    ASSERT(f->begun_ms != 0 ? point_equal(f->from, f->until) : f->from.stamp < f->until.stamp);
     append_header(&plain, f);
     buffer_append(&plain, records.data, records.size);
     size_t room = ZSTD_compressBound(plain.size);

@@ -2,13 +2,14 @@
 /*
  * archive_file.h: the names and the contents of the files of an archive. Read this file first, then catalog.h.
  *
- * A *point* is a revision with a time. A full copy has the keys, leases, users and map at one point, in parts. A file of changes leads
+ * A *point* is a revision with a stamp (stamp.h). A full copy has the keys, leases, users and map at one point, in parts. A file of changes leads
  * from one point to the next. Its revision stays the same if only leases, users or the map have changed.
  *
- *   CLUSTER-ID/full/REVISION-TIME-BEGUN/PART-SHA256[.last].zst[.age]
- *   CLUSTER-ID/changes/REVISION-TIME-REVISION-TIME-SHA256.zst[.age]
+ *   CLUSTER-ID/full/REVISION-STAMP-BEGUN/PART-SHA256[.last].zst[.age]
+ *   CLUSTER-ID/changes/REVISION-STAMP-REVISION-STAMP-SHA256.zst[.age]
+ *   CLUSTER-ID/origin/ID-REVISION-STAMP          an empty file, for a cluster that has replaced another one
  *
- * Times are milliseconds since 1970. SHA256 is of the stored bytes, so a file can be checked without the private key, and two services
+ * BEGUN is in milliseconds since 1970. SHA256 is of the stored bytes, so a file can be checked without the private key, and two services
  * never write different bytes under one name. The contents are a header, which repeats the name's facts, and records (format 1).
  */
 #ifndef HOLDFAST_CLI_ARCHIVE_FILE_H
@@ -17,18 +18,23 @@
 #include "bucket.h"
 
 #include "base/sha256.h"
+#include "stamp.h"
 
-#define ARCHIVE_FILE_BYTES \
-    ((size_t)4 << 20) /* a file ends when its records have this size; it never splits a revision */
+/* A file ends when its records have this size. It never splits a revision. */
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define ARCHIVE_FILE_BYTES ((size_t)4 << 20)
+#else
+#define ARCHIVE_FILE_BYTES ((size_t)1 << 10)
+#endif
 #define ARCHIVE_LABEL_MAX 63
 
 struct point {
-    int64_t revision, time_ms;
+    int64_t revision, stamp;
 };
 
 static inline bool point_equal(struct point a, struct point b)
 {
-    return a.revision == b.revision && a.time_ms == b.time_ms;
+    return a.revision == b.revision && a.stamp == b.stamp;
 }
 
 /* The archive of one cluster. */
@@ -47,6 +53,13 @@ struct archive_file {
     uint8_t sha256[SHA256_BYTES];
 };
 
+/* The cluster that a restore or a recovery has replaced. */
+struct archive_origin {
+    uint64_t cluster_id; /* 0: none is known */
+    int64_t revision;    /* its later revisions may have other contents in the new cluster */
+    int64_t end_stamp;   /* where its archive ended then. A later file shows that it has gone on */
+};
+
 struct archive_name {
     char text[BUCKET_NAME_MAX + 1];
 };
@@ -58,12 +71,15 @@ struct archive_name archive_file_name(const struct archive_file *f);
 struct archive_name archive_file_pattern(const struct archive_file *f);
 /* False: archive_file_name makes no such name. */
 bool archive_file_parse(const char *name, struct archive_file *out);
+struct archive_name archive_origin_name(const struct archive_folder *folder, const struct archive_origin *origin);
+/* False: archive_origin_name makes no such name. */
+bool archive_origin_parse(const char *name, struct archive_folder *folder, struct archive_origin *out);
 
 /* ---- records ------------------------------------------------------------------------------------- */
 
 /* The numbers are stored. A file of changes has its marks first. */
 enum record_kind {
-    RECORD_MARK = 1,     /* numbers: revision, time (TimeMark of holdfast.proto) */
+    RECORD_MARK = 1,     /* numbers: revision, stamp (TimeMark of holdfast.proto) */
     RECORD_PUT = 2,      /* numbers: mod revision, create revision, version, lease; name: the key; value */
     RECORD_DELETE = 3,   /* numbers: revision; name: the key */
     RECORD_LEASE = 4,    /* numbers: id, time to live in seconds or 0 if it has ended */

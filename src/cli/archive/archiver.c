@@ -2,122 +2,66 @@
 /* archiver.c: see archiver.h. */
 #include "archiver.h"
 
-#include "catalog.h"
-
-#include <string.h>
+#include "feature.h"
 
 #define CATCH_UP_MS 3000 /* to wait for the watch; shorter than the time after which another service takes over */
+#define FIRST_MARK_MS \
+    10000 /* the oldest mark of a cluster comes at most so long after the beginning of its first chain */
+
+static void archiver_check(const struct archiver *a)
+{
+    ASSERT(a->has_chain || (!a->anchored && !a->state_known && !a->next.ready));
+    ASSERT(!a->state_known || a->state.digest != 0);
+    if (a->has_chain) {
+        ASSERT(a->end.stamp > 0 && a->end.revision <= a->feed.through);
+    }
+    if (a->next.ready) {
+        const struct archive_file *f = &a->next.file;
+        ASSERT(point_equal(f->from, a->end) && f->until.stamp > f->from.stamp);
+        ASSERT(f->from.revision <= f->until.revision && f->until.revision <= a->feed.through);
+    }
+}
+
+/* ---- chains -------------------------------------------------------------------------------------- */
+
+static void drop_next(struct archiver *a)
+{
+    buffer_free(&a->next.records);
+    side_state_free(&a->next.state);
+    a->next = (struct next_file){0};
+}
 
 void archiver_stop(struct archiver *a)
 {
     change_feed_reset(&a->feed, 0);
     side_state_free(&a->state);
-    a->resumed = a->has_chain = a->anchored = a->state_known = false;
+    drop_next(a);
+    a->has_chain = a->anchored = a->state_known = a->behind = false;
 }
 
-enum err archiver_resume(struct archiver *a, const Holdfast__V1__BackupReport *last, struct problem *problem)
+static void set_end(struct archiver *a, struct point end, int64_t through)
 {
-    struct catalog c;
+    ASSERT(through >= end.revision);
     archiver_stop(a);
-    a->feed.cluster_id = a->folder.cluster_id;
-    enum err error = catalog_read(a->bucket, &a->folder, &c, problem);
-    const struct listed *newest = error == OK ? catalog_newest(&c, INT64_MAX) : NULL;
-    a->resumed = error == OK;
-    a->copy_ms = 0;
-    /* Later files without their beginning would hide the continued chain from a restore. So a new chain begins after them. */
-    a->end = c.count > 0 ? c.entries[c.count - 1].file.until : (struct point){0};
-    if (error == OK && a->end.time_ms < last->archived_ms) {
-        log_event(LOG_WARNING, "the archive lacks files that a service has written",
-                  "to=\"%s\" next=\"unless you have moved the archive, check that all nodes see the same one\"",
-                  a->settings->to);
-    }
-    if (newest != NULL && point_equal(newest->file.until, a->end)) {
-        bool reported = last->archived_ms == a->end.time_ms;
-        a->has_chain = a->anchored = true;
-        a->copy = listed_base(newest)->file.until;
-        a->copy_ms = listed_base(newest)->file.begun_ms;
-        a->through = reported ? MAX(last->archived_revision, a->end.revision) : a->end.revision;
-        a->state.digest = reported ? last->archived_digest : 0;
-        change_feed_reset(&a->feed, a->through);
-    }
-    catalog_free(&c);
-    return error;
+    a->has_chain = true;
+    a->chain_number++;
+    a->end = end;
+    a->marked_revision = end.revision;
+    change_feed_reset(&a->feed, through);
 }
 
-static void break_chain(struct archiver *a, const char *reason)
+void archiver_resume(struct archiver *a, struct point end, int64_t through, uint64_t digest)
 {
-    log_event(LOG_WARNING, "the archive gets a hole", "after_revision=%" PRId64 " reason=\"%s\"", a->through, reason);
-    archiver_stop(a);
-    a->resumed = true;
+    set_end(a, end, through);
+    a->anchored = true;
+    a->state.digest = digest;
+    archiver_check(a);
 }
 
-static enum err run_feed(struct archiver *a, int64_t revision, uint64_t due_ms, struct problem *problem)
+/* Holdfast 0.3 knows no eras. So until the upgrade is finished, a clock that goes back gives steps of a millisecond. */
+static int64_t next_stamp(const struct archiver *a, int64_t previous, int64_t time_ms, enum clock_jump jump)
 {
-    enum err error = change_feed_run(&a->feed, revision, due_ms, problem);
-    if (error == ERR_COMPACTED && a->feed.whole_bytes == 0) { /* else they are written first */
-        break_chain(a, "the changes after it were compacted");
-    }
-    return error;
-}
-
-enum err archiver_collect(struct archiver *a, uint64_t due_ms, struct problem *problem)
-{
-    enum err error = a->has_chain ? run_feed(a, INT64_MAX, due_ms, problem) : OK;
-    return error == ERR_COMPACTED ? OK : error;
-}
-
-bool archiver_is_due(const struct archiver *a, uint64_t now_ms)
-{
-    return !a->has_chain || a->behind || now_ms - a->written_ms >= ARCHIVER_FILE_EVERY_MS ||
-           change_feed_is_full(&a->feed);
-}
-
-/* Appends the marks of the revisions after the chain's end, up to the first one that has `until`. That one's time is returned. */
-static enum err append_marks(struct archiver *a, int64_t until, struct buffer *out, int64_t *time_ms,
-                             struct problem *problem)
-{
-    Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
-    enum err error = OK;
-    request.after_revision = a->end.revision;
-    for (bool more = true; error == OK && more && request.after_revision < until;) {
-        Holdfast__V1__GetTimesResponse *response = NULL;
-        error = cli_call_silently(a->session, METHOD_GET_TIMES, &request.base, &response, problem);
-        more = error == OK && response->more && response->n_marks > 0;
-        for (size_t i = 0; error == OK && i < response->n_marks && request.after_revision < until; i++) {
-            const Holdfast__V1__TimeMark *mark = response->marks[i];
-            record_append(out, &(struct record){.kind = RECORD_MARK, .numbers = {mark->revision, mark->time_ms}});
-            request.after_revision = mark->revision;
-            *time_ms = mark->revision >= until ? mark->time_ms : *time_ms;
-        }
-        cli_free(response);
-    }
-    return error;
-}
-
-/* now: the side state, if the file has it. A file that ends in the past has the time of its last revision. */
-static enum err write_file(struct archiver *a, const struct side_state *now, bool caught_up, int64_t now_ms,
-                           struct problem *problem)
-{
-    struct archive_file f = {.folder = a->folder, .from = a->end, .until.revision = a->feed.through};
-    struct buffer records = {0};
-    int64_t marked_ms = now_ms;
-    enum err error = append_marks(a, f.until.revision, &records, &marked_ms, problem);
-    f.until.time_ms = MAX(caught_up ? now_ms : marked_ms, a->end.time_ms + 1);
-    buffer_append(&records, a->feed.records.data, a->feed.whole_bytes);
-    if (now != NULL) {
-        side_state_difference(a->state_known ? &a->state : &(struct side_state){0}, now, &records);
-    }
-    if (error == OK) {
-        error = archive_file_write(a->bucket, a->settings, &f, view_of(records.data, records.size), problem);
-    }
-    if (error == OK) {
-        a->behind = !caught_up || change_feed_is_full(&a->feed);
-        a->end = f.until;
-        a->written_ms = grpc_channel_clock_ms();
-        change_feed_take(&a->feed);
-    }
-    buffer_free(&records);
-    return error;
+    return a->has_eras ? stamp_next(previous, MAX(time_ms, INT64_C(1)), jump) : MAX(time_ms, previous + 1);
 }
 
 static void take_state(struct archiver *a, struct side_state *now)
@@ -128,70 +72,228 @@ static void take_state(struct archiver *a, struct side_state *now)
     *now = (struct side_state){0};
 }
 
-static void begin_chain(struct archiver *a, const Holdfast__V1__GetBackupStateResponse *cluster, struct side_state *now)
+static void begin_chain(struct archiver *a, int64_t revision, struct side_state *now)
 {
-    a->has_chain = true;
-    a->chain_number++;
-    a->end = (struct point){cluster->revision, MAX(cluster->now_ms, a->end.time_ms + 1)};
-    a->through = cluster->revision;
-    change_feed_reset(&a->feed, a->through);
+    int64_t stamp = next_stamp(a, MAX(a->end.stamp, a->floor_stamp), a->cluster_ms, JUMP_NONE);
+    set_end(a, (struct point){revision, stamp}, revision);
     take_state(a, now);
 }
 
-/* now: has a digest of 0 if the node has not sent the state, because it is unchanged. */
-static enum err extend_chain(struct archiver *a, const Holdfast__V1__GetBackupStateResponse *cluster,
-                             struct side_state *now, struct problem *problem)
+static void break_chain(struct archiver *a, const char *reason)
+{
+    log_event(LOG_WARNING, "the archive gets a hole", "after_revision=%" PRId64 " reason=\"%s\"", a->end.revision,
+              reason);
+    archiver_stop(a);
+}
+
+/* ---- the end of a file --------------------------------------------------------------------------- */
+
+/*
+ * The marks decide where a file ends. A file does not reach across a jump of the clock: it ends with the last mark before the jump, and
+ * the next one ends with the first mark after it. So the names of the files show which times are doubtful.
+ */
+struct ending {
+    int64_t revision; /* the file ends here at the latest */
+    bool present;     /* the cluster had that revision when its clock showed a->cluster_ms */
+
+    struct point reached; /* the last mark in the file, or its beginning */
+    enum clock_jump jump; /* since then */
+    bool closed;          /* the file ends at `reached`, in the past */
+    bool done;            /* no further mark belongs to the file */
+};
+
+static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__TimeMark *mark)
+{
+    if (mark->jump == JUMP_FORWARD || mark->jump == JUMP_BACK) {
+        e->jump = (enum clock_jump)mark->jump;
+    }
+    if (mark->revision <= a->end.revision) { /* it came after the last file was made */
+        a->next.marked_revision = mark->revision;
+        return;
+    }
+    int64_t stamp = next_stamp(a, e->reached.stamp, mark->time_ms, e->jump);
+    bool jumps = stamp_era(stamp) != stamp_era(e->reached.stamp);
+    bool is_last = mark->revision >= e->revision;
+    if (jumps && !point_equal(e->reached, a->end)) {
+        e->closed = e->done = true;
+        return;
+    }
+    if (!jumps && e->present && is_last && (mark->revision > e->revision || mark->time_ms > a->cluster_ms)) {
+        e->done = true;
+        return;
+    }
+    record_append(&a->next.records, &(struct record){.kind = RECORD_MARK, .numbers = {mark->revision, stamp}});
+    a->next.marked_revision = MIN(mark->revision, e->revision);
+    e->reached = (struct point){a->next.marked_revision, stamp};
+    e->jump = JUMP_NONE;
+    e->closed = jumps || (is_last && !e->present);
+    e->done = e->closed || is_last;
+}
+
+/* The cluster keeps a limited number of marks. The time of the revisions that have lost theirs is as doubtful as after a jump. */
+static bool marks_are_lost(const struct archiver *a, const Holdfast__V1__TimeMark *oldest)
+{
+    return oldest != NULL && oldest->revision > a->end.revision &&
+           oldest->time_ms > stamp_time_ms(a->end.stamp) + FIRST_MARK_MS;
+}
+
+/* Appends the marks to the next file, and sets its end. */
+static enum err find_end(struct archiver *a, struct ending *e, struct problem *problem)
+{
+    Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
+    a->next.marked_revision = a->marked_revision;
+    e->reached = a->end;
+    e->done = e->revision == a->end.revision;
+    while (!e->done) {
+        Holdfast__V1__GetTimesResponse *response = NULL;
+        request.after_revision = a->next.marked_revision;
+        enum err error = cli_call_silently(a->session, METHOD_GET_TIMES, &request.base, &response, problem);
+        if (error != OK) {
+            return error;
+        }
+        if (point_equal(e->reached, a->end) && marks_are_lost(a, response->oldest)) {
+            e->jump = JUMP_FORWARD;
+        }
+        for (size_t i = 0; i < response->n_marks && !e->done; i++) {
+            take_mark(a, e, response->marks[i]);
+        }
+        e->done = e->done || !response->more || a->next.marked_revision == request.after_revision;
+        cli_free(response);
+    }
+    if (!e->closed) {
+        int64_t previous = MAX(e->reached.stamp, a->floor_stamp);
+        e->reached = (struct point){e->revision, next_stamp(a, previous, a->cluster_ms, e->jump)};
+    }
+    return OK;
+}
+
+/* ---- files --------------------------------------------------------------------------------------- */
+
+/* revision, now: what the cluster has. `now` has a digest of 0 if it equals a->state; else it may be moved. */
+static enum err make_file(struct archiver *a, int64_t revision, struct side_state *now, struct problem *problem)
+{
+    struct next_file *next = &a->next;
+    /* The watch may be ahead. Its later revisions were made after the clock was read, so they wait for the next file. */
+    struct ending ending = {.revision = MIN(a->feed.through, revision), .present = a->feed.through >= revision};
+    enum err error = find_end(a, &ending, problem);
+    if (error != OK) {
+        drop_next(a);
+        return error;
+    }
+    next->ready = true;
+    next->file = (struct archive_file){.folder = a->folder, .from = a->end, .until = ending.reached};
+    next->behind = ending.closed || !ending.present || change_feed_is_full(&a->feed);
+    const struct view changes = change_feed_records(&a->feed, ending.reached.revision);
+    buffer_append(&next->records, changes.data, changes.size);
+    if (ending.present && !ending.closed && now->digest != 0) {
+        side_state_difference(a->state_known ? &a->state : &(struct side_state){0}, now, &next->records);
+        next->state = *now;
+        *now = (struct side_state){0};
+    }
+    a->prepared_ms = grpc_channel_clock_ms();
+    return OK;
+}
+
+static enum err extend_chain(struct archiver *a, int64_t revision, struct side_state *now, struct problem *problem)
 {
     if (now->digest != 0 && now->digest == a->state.digest) {
         take_state(a, now);
     }
-    enum err lag = run_feed(a, cluster->revision, grpc_channel_clock_ms() + CATCH_UP_MS, problem);
-    if (!a->has_chain) {
-        return OK;
+    enum err lag = change_feed_run(&a->feed, revision, grpc_channel_clock_ms() + CATCH_UP_MS, problem);
+    bool present = a->feed.through >= revision;
+    bool lost = lag == ERR_COMPACTED || lag == ERR_TOO_LARGE;
+    bool has_keys = MIN(a->feed.through, revision) > a->end.revision;
+    if (lag != ERR_CLUSTER_MISMATCH && (has_keys || (present && (now->digest != 0 || a->floor_stamp > a->end.stamp)))) {
+        enum err error = make_file(a, revision, now, problem);
+        return error != OK || lost ? error : lag;
     }
-    bool caught_up = a->feed.through >= cluster->revision;
-    bool with_state = caught_up && now->digest != 0;
-    if (a->feed.whole_bytes > 0 || with_state) {
-        enum err error = write_file(a, with_state ? now : NULL, caught_up, cluster->now_ms, problem);
-        if (error != OK) {
-            return error;
-        }
-    } else if (!caught_up && lag == OK) {
+    if (lost && !present) {
+        break_chain(a, lag == ERR_COMPACTED ? "the changes after it were compacted" : problem->text);
+    }
+    if (lag == OK && !present) {
         problem_set(problem, "the watch does not get beyond revision %" PRId64, a->feed.through);
-        lag = ERR_TIMEOUT;
+        return ERR_TIMEOUT;
     }
-    a->through = a->feed.through;
-    if (with_state) {
-        take_state(a, now);
-    }
-    return lag == ERR_COMPACTED ? OK : lag;
+    return lost ? OK : lag;
 }
 
-enum err archiver_write(struct archiver *a, struct problem *problem)
+static void take_facts(struct archiver *a, const Holdfast__V1__GetBackupStateResponse *cluster)
+{
+    const Holdfast__V1__Origin *origin = cluster->origin;
+    a->cluster_ms = cluster->now_ms;
+    a->has_eras = cluster->feature_level >= FEATURE_LEVEL_0_4;
+    a->origin = (struct archive_origin){0};
+    if (origin != NULL) {
+        a->origin = (struct archive_origin){origin->cluster_id, origin->revision, origin->archive_end};
+    }
+}
+
+static enum err take_answer(struct archiver *a, Holdfast__V1__GetBackupStateResponse *cluster, struct problem *problem)
+{
+    struct side_state now = {0};
+    if (cluster->header == NULL || cluster->header->cluster_id != a->folder.cluster_id) {
+        problem_set(problem, "the node now belongs to another cluster");
+        return ERR_CLUSTER_MISMATCH;
+    }
+    take_facts(a, cluster);
+    if (!a->state_known || cluster->digest != a->state.digest) {
+        side_state_set(&now, cluster);
+    }
+    enum err error = OK;
+    if (!a->has_chain) {
+        begin_chain(a, cluster->revision, &now);
+    } else if (cluster->revision < a->end.revision) {
+        break_chain(a, "the cluster's revision has gone back");
+    } else {
+        error = extend_chain(a, cluster->revision, &now, problem);
+    }
+    side_state_free(&now);
+    return error;
+}
+
+enum err archiver_prepare(struct archiver *a, struct problem *problem)
 {
     Holdfast__V1__GetBackupStateRequest request = HOLDFAST__V1__GET_BACKUP_STATE_REQUEST__INIT;
     Holdfast__V1__GetBackupStateResponse *cluster = NULL;
-    struct side_state now = {0};
+    ASSERT(!a->next.ready);
     a->behind = false;
     request.known_digest = a->state_known ? a->state.digest : 0;
     enum err error = cli_call_silently(a->session, METHOD_GET_BACKUP_STATE, &request.base, &cluster, problem);
     if (error != OK) {
         return error;
     }
-    if (cluster->digest != request.known_digest) {
-        side_state_set(&now, cluster);
-    }
-    if (cluster->header == NULL || cluster->header->cluster_id != a->folder.cluster_id) {
-        problem_set(problem, "the node now belongs to another cluster");
-        error = ERR_CLUSTER_MISMATCH;
-    } else if (!a->has_chain) {
-        begin_chain(a, cluster, &now);
-    } else if (cluster->revision < a->end.revision) {
-        break_chain(a, "the cluster's revision has gone back");
-    } else {
-        error = extend_chain(a, cluster, &now, problem);
-    }
-    side_state_free(&now);
+    error = take_answer(a, cluster, problem);
     cli_free(cluster);
+    archiver_check(a);
     return error;
+}
+
+void archiver_uploaded(struct archiver *a, bool stored)
+{
+    struct next_file *next = &a->next;
+    ASSERT(next->ready);
+    if (stored) {
+        a->end = next->file.until;
+        a->marked_revision = next->marked_revision;
+        a->behind = next->behind;
+        change_feed_take(&a->feed, a->end.revision);
+        if (next->state.digest != 0) {
+            take_state(a, &next->state);
+        }
+    }
+    drop_next(a);
+    archiver_check(a);
+}
+
+void archiver_collect(struct archiver *a, uint64_t due_ms)
+{
+    struct problem problem;
+    enum err error = a->has_chain ? change_feed_run(&a->feed, INT64_MAX, due_ms, &problem) : OK;
+    UNUSED(error);
+}
+
+bool archiver_is_due(const struct archiver *a, uint64_t now_ms)
+{
+    return !a->has_chain || a->behind || now_ms - a->prepared_ms >= ARCHIVER_FILE_EVERY_MS ||
+           change_feed_is_full(&a->feed);
 }

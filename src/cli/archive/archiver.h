@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * archiver.h: writes the files of changes, while this service is the active one.
+ * archiver.h: makes the files of changes, while this service is the active one. It never touches the storage: its owner uploads
+ * each file, and tells it the outcome.
  *
- * A *chain* is a sequence of such files, each of which begins at the end of the one before. The archiver continues the newest chain that
- * can be restored. It begins a new one if there is none, or if compaction has removed changes that the chain lacks. A new chain is
- * *anchored*, and can be restored, once a full copy of one of its points is complete.
+ * A *chain* is a sequence of such files, each of which begins at the end of the one before. The archiver continues the chain that the
+ * last active service has reported, so a start needs no list of the archive. It begins a new chain if there is none, or if the changes
+ * that the chain lacks cannot be read. A chain is *anchored*, and can be restored, once a full copy of one of its points is complete.
+ *
+ * Invariants
+ *  1. The cluster had made the revision of a point or a mark by the time of its stamp. So a restore never has a later write.
+ *  2. With a chain, the feed has all changes after `end` up to its `through`.
+ *  3. A file that is ready begins at `end`, and ends with a greater stamp.
  */
 #ifndef HOLDFAST_CLI_ARCHIVER_H
 #define HOLDFAST_CLI_ARCHIVER_H
@@ -14,38 +20,64 @@
 
 #define ARCHIVER_FILE_EVERY_MS 5000 /* at most one file in this time, unless files are full */
 
-struct archiver {
-    /* borrowed; the owner sets these, and feed.arguments */
-    const struct config_backup *settings;
-    struct bucket *bucket;
-    struct cli_session *session;
-    struct archive_folder folder;
+/* A file of changes that waits for its upload. */
+struct next_file {
+    bool ready;
+    struct archive_file file;
+    struct buffer records;
 
-    bool resumed, has_chain, anchored;
-    uint64_t chain_number;   /* counts the chains that it has begun */
-    struct point end;        /* of the chain */
-    int64_t through;         /* no key has changed after `end` up to this revision */
-    struct side_state state; /* at `end`; its records are empty if only its digest is known */
-    bool state_known;
-    struct point copy; /* of the newest full copy ... */
-    int64_t copy_ms;   /* ... and when it was begun; 0: there is none */
-
-    struct change_feed feed;
-    uint64_t written_ms; /* when the last file was written, by grpc_channel_clock_ms */
-    bool behind;         /* that file was full, or has ended in the past. So more changes wait */
+    /* private to archiver.c: what the archiver has once the file is stored */
+    struct side_state state; /* digest 0: the file leaves it as it is */
+    int64_t marked_revision;
+    bool behind;
 };
 
-/* Looks at the archive, and at what the last active service has reported. ERR_IO. */
-MUST_USE enum err archiver_resume(struct archiver *a, const Holdfast__V1__BackupReport *last, struct problem *problem);
-/* Collects changes until a time of grpc_channel_clock_ms, or until they fill a file. Errors are those of archiver_write. */
-MUST_USE enum err archiver_collect(struct archiver *a, uint64_t due_ms, struct problem *problem);
+struct archiver {
+    /* The owner sets these, feed.arguments and feed.cluster_id. */
+    struct cli_session *session; /* borrowed */
+    struct archive_folder folder;
+    bool anchored;
+    int64_t
+        floor_stamp; /* the archive has a file that ends here. If that is after `end`, the chain goes beyond it at once */
+
+    bool has_chain;
+    uint64_t chain_number;   /* counts the chains that it has begun or resumed */
+    struct point end;        /* of the chain */
+    struct side_state state; /* at `end`; its records are empty if only its digest is known */
+    bool state_known;
+    struct next_file next;
+    bool behind; /* the last file was full, or has ended in the past. So more changes wait */
+
+    /* From the last answer of the cluster. */
+    int64_t cluster_ms; /* its clock; 0: it has not answered yet */
+    struct archive_origin origin;
+    bool has_eras;
+
+    /* private to archiver.c */
+    struct change_feed feed;
+    int64_t marked_revision; /* the marks up to here are in the chain */
+    uint64_t prepared_ms;    /* when the last file was made, by grpc_channel_clock_ms */
+};
+
+/*
+ * Continues a chain that is anchored.
+ *
+ * through  no key has changed after `end` up to this revision
+ * digest   of the side state at `end`; 0: unknown
+ */
+void archiver_resume(struct archiver *a, struct point end, int64_t through, uint64_t digest);
+/* Collects changes until a time of grpc_channel_clock_ms, or until they fill a file. A failure shows again in archiver_prepare. */
+void archiver_collect(struct archiver *a, uint64_t due_ms);
 bool archiver_is_due(const struct archiver *a, uint64_t now_ms);
 /*
- * Writes all changes up to now, or as many as fill a file. Writes nothing if nothing has changed. After an error nothing is lost.
- * ERR_CLUSTER_MISMATCH: the node now belongs to another cluster. ERR_CLOSED, ERR_TIMEOUT, and the errors of archive_file_write.
+ * Makes `next` ready with all changes up to now, or as many as fill a file, unless nothing has changed. Or begins a chain.
+ * After an error nothing is lost, and `next` may be ready with the changes so far.
+ * ERR_CLUSTER_MISMATCH: the node now belongs to another cluster. ERR_CLOSED. ERR_TIMEOUT: the watch is behind.
  */
-MUST_USE enum err archiver_write(struct archiver *a, struct problem *problem);
-/* Forgets the chain. archiver_resume may follow. */
+MUST_USE enum err archiver_prepare(struct archiver *a, struct problem *problem);
+/* The upload of `next` has ended. If it is not stored, a later file has its changes. */
+void archiver_uploaded(struct archiver *a, bool stored);
+/* Forgets the chain. */
 void archiver_stop(struct archiver *a);
 
 #endif

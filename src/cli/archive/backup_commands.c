@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* backup_commands.c: backup run, backup list, backup verify and backup restore. All of them take the archive from a node's configuration. */
 #include "archive_config.h"
+#include "archive_list.h"
+#include "backup_report.h"
 #include "cli/backup/restore_command.h"
 #include "cli/connection/credentials.h"
-#include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
-#include "retention.h"
+#include "drill.h"
 #include "service.h"
 #include "store/writeback.h"
 #include "verify.h"
@@ -15,14 +16,13 @@
 
 /* A restored cluster skips more revisions than the old one can have used since the end of the archive. */
 #define SKIP_PER_MS INT64_C(1000)
-#define SKIP_MIN    INT64_C(1000000000)
-#define SKIP_MAX    INT64_C(100000000000)
 
 struct setup {
     struct cli_arguments arguments; /* with the configuration's endpoint and credentials */
     struct config config;
     struct bucket *bucket;
-    struct catalog catalog;
+    struct family family;
+    uint64_t cluster_id; /* of --cluster-id; 0: it is not given */
     struct problem problem;
 };
 
@@ -47,7 +47,7 @@ static int with_setup(const struct cli_arguments *arguments, enum archive_machin
         (void)failed(s);
     }
     credentials_end();
-    catalog_free(&s->catalog);
+    family_free(&s->family);
     bucket_close(&s->bucket);
     config_free(&s->config);
     mem_free(s);
@@ -73,28 +73,58 @@ static enum cli_exit connect_as_configured(struct setup *s)
     return credentials_begin(a);
 }
 
-/* The archives of all clusters with the configuration's name: a restore makes a new cluster. */
-static enum err read_catalog(struct setup *s)
+static void tell_of_other_clusters(struct setup *s)
 {
-    struct archive_folder only = archive_folder_of(s->config.cluster, 0);
-    const char *id = s->arguments.cluster_id;
-    if (id != NULL) {
-        only = (struct archive_folder){.cluster_id = strtoull(id, NULL, 16)};
-        if (only.cluster_id == 0 || strlen(id) > 16 || id[strspn(id, "0123456789abcdefABCDEF")] != '\0') {
-            problem_set(&s->problem, "--cluster-id is no id of a cluster; expected 16 hexadecimal digits");
-            return ERR_INVALID;
+    family_free(&s->family);
+    if (family_read(s->bucket, "", &s->family, &s->problem) == OK && s->family.count > 0) {
+        const struct archive_folder *other = &s->family.clusters[s->family.count - 1].folder;
+        fprintf(stderr, "  it has backups of other clusters, such as \"%s\": --cluster-id %016" PRIx64 "\n",
+                other->label, other->cluster_id);
+    }
+}
+
+static bool is_meant(const struct setup *s, const struct relative *r)
+{
+    return r->catalog.count > 0 && (s->cluster_id == 0 || r->folder.cluster_id == s->cluster_id);
+}
+
+/* Reads the clusters with the configuration's name: a restore makes a new cluster. With --cluster-id it reads all. */
+static enum cli_exit read_family(struct setup *s)
+{
+    const struct archive_folder named = archive_folder_of(s->config.cluster, 0);
+    if (archive_config_cluster_id(&s->arguments, &s->cluster_id, &s->problem) != OK ||
+        family_read(s->bucket, s->cluster_id != 0 ? "" : named.label, &s->family, &s->problem) != OK) {
+        return failed(s);
+    }
+    for (size_t i = 0; i < s->family.count; i++) {
+        if (is_meant(s, &s->family.clusters[i])) {
+            return CLI_OK;
         }
     }
-    return catalog_read(s->bucket, &only, &s->catalog, &s->problem);
+    fprintf(stderr, "holdfastctl: %s has no backup of the cluster \"%s\"\n", s->config.backup.to,
+            s->arguments.cluster_id != NULL ? s->arguments.cluster_id : s->config.cluster);
+    tell_of_other_clusters(s);
+    return CLI_NOT_FOUND;
 }
 
 /* ---- run and verify ------------------------------------------------------------------------------ */
+
+static volatile sig_atomic_t stopping;
+
+static void on_signal(int number)
+{
+    UNUSED(number);
+    stopping = 1;
+}
 
 static enum cli_exit run(struct setup *s)
 {
     enum cli_exit code = connect_as_configured(s);
     if (code == CLI_OK) {
-        service_run(&s->arguments, &s->config, s->bucket);
+        (void)sigaction(SIGTERM, &(struct sigaction){.sa_handler = on_signal}, NULL);
+        (void)sigaction(SIGINT, &(struct sigaction){.sa_handler = on_signal}, NULL);
+        (void)signal(SIGPIPE, SIG_IGN);
+        service_run(&s->arguments, &s->config, &stopping);
     }
     return code;
 }
@@ -126,7 +156,7 @@ static enum cli_exit verify(struct setup *s)
         return CLI_OK;
     }
     printf("{\"revision\":%" PRId64 ",\"time_ms\":%" PRId64 ",\"files\":%zu,\"hash\":%" PRIu32 "}\n", v.point.revision,
-           v.point.time_ms, v.files, v.hash);
+           stamp_time_ms(v.point.stamp), v.files, v.hash);
     return CLI_OK;
 }
 
@@ -137,112 +167,23 @@ int command_backup_verify(const struct cli_arguments *arguments)
 
 /* ---- list ---------------------------------------------------------------------------------------- */
 
-static void list_point(struct listing *l, const char *name, const char *column, const char *revision_column,
-                       struct point p)
-{
-    listing_object(l, name);
-    listing_text(l, "time", column, wall_time_text(p.time_ms).text);
-    listing_value(l, "time_ms", NULL, "%" PRId64, p.time_ms);
-    listing_value(l, "revision", revision_column, "%" PRId64, p.revision);
-    listing_close(l);
-}
-
-/* after: the end of a span, or 0 for the time before a cluster's first span. Retention leaves gaps only before old full copies. */
-static void list_hole(const struct setup *s, uint64_t cluster_id, struct point after, struct listing *l)
-{
-    struct problem why = {""};
-    const struct listed *next = catalog_first_after(&s->catalog, cluster_id, after);
-    if (next == NULL ||
-        (listed_is_copy(next) && after.time_ms < retention_horizon_ms(&s->catalog, cluster_id, &s->config.backup))) {
-        return;
-    }
-    (void)catalog_explain_end(&s->catalog, cluster_id, after, &why);
-    if (l->json) {
-        listing_object(l, NULL);
-        list_point(l, "after", NULL, NULL, after);
-        listing_text(l, "reason", NULL, why.text);
-        listing_close(l);
-    } else if (after.time_ms == 0) {
-        printf("hole at the beginning: %s\n", why.text);
-    } else {
-        printf("hole after %s: %s\n", point_text(after).text, why.text);
-    }
-}
-
-static void list_holes(const struct setup *s, const struct span *spans, size_t count, struct listing *l)
-{
-    for (const struct span *span = spans; span < spans + count; span++) {
-        if (span == spans || span[-1].folder.cluster_id != span->folder.cluster_id) {
-            list_hole(s, span->folder.cluster_id, (struct point){0}, l);
-        }
-        list_hole(s, span->folder.cluster_id, span->until, l);
-    }
-}
-
-static void tell_of_other_clusters(struct setup *s)
-{
-    struct archive_folder told = {0};
-    catalog_free(&s->catalog);
-    if (catalog_read(s->bucket, &told, &s->catalog, &s->problem) == OK && s->catalog.count > 0) {
-        told = s->catalog.entries[s->catalog.count - 1].file.folder;
-        fprintf(stderr, "  it has backups of other clusters, such as \"%s\": --cluster-id %016" PRIx64 "\n", told.label,
-                told.cluster_id);
-    }
-}
-
-static enum cli_exit nothing_there(struct setup *s)
-{
-    fprintf(stderr, "holdfastctl: %s has no backup of the cluster \"%s\"\n", s->config.backup.to,
-            s->arguments.cluster_id != NULL ? s->arguments.cluster_id : s->config.cluster);
-    tell_of_other_clusters(s);
-    return CLI_NOT_FOUND;
-}
-
 static enum cli_exit list(struct setup *s)
 {
-    if (read_catalog(s) != OK) {
-        return failed(s);
+    enum cli_exit code = read_family(s);
+    if (code != CLI_OK) {
+        return code;
     }
-    if (s->catalog.count == 0) {
-        return nothing_there(s);
+    struct relative *head = NULL;
+    size_t spans = archive_list_print(&s->family, s->cluster_id, &s->config.backup, s->arguments.output == OUTPUT_JSON);
+    if (s->cluster_id == 0 && family_head(&s->family, &head, &s->problem) != OK) {
+        fprintf(stderr, "holdfastctl: warning: %s\n", s->problem.text);
     }
-    struct span *spans = NULL;
-    size_t count = catalog_spans(&s->catalog, &spans);
-    uint64_t bytes = 0, copies = 0;
-    struct listing l = {.json = s->arguments.output == OUTPUT_JSON};
-    for (const struct listed *e = s->catalog.entries; e < s->catalog.entries + s->catalog.count; e++) {
-        bytes += e->bytes;
-        copies += e->restorable && listed_is_copy(e);
+    for (const struct relative *r = s->family.clusters; spans == 0 && r < s->family.clusters + s->family.count; r++) {
+        if (is_meant(s, r) && catalog_find(&r->catalog, (struct target){0}, &s->problem) == NULL) {
+            code = failed(s);
+        }
     }
-    listing_object(&l, NULL);
-    listing_value(&l, "full_copies", NULL, "%" PRIu64, copies);
-    listing_value(&l, "files", NULL, "%zu", s->catalog.count);
-    listing_value(&l, "bytes", NULL, "%" PRIu64, bytes);
-    listing_array(&l, "restorable");
-    for (size_t i = 0; i < count; i++) {
-        listing_row(&l);
-        listing_id(&l, "cluster_id", "CLUSTER ID", spans[i].folder.cluster_id);
-        list_point(&l, "from", "FROM", "REVISION", spans[i].from);
-        list_point(&l, "until", "UNTIL", "REVISION", spans[i].until);
-        listing_close(&l);
-    }
-    listing_close(&l);
-    if (l.json) {
-        listing_array(&l, "holes");
-        list_holes(s, spans, count, &l);
-    }
-    listing_end(&l);
-    if (!l.json) {
-        list_holes(s, spans, count, &l);
-        printf("%s: full copies %" PRIu64 ", files %zu, %" PRIu64 " KiB\n", s->config.backup.to, copies,
-               s->catalog.count, (bytes + 1023) >> 10);
-    }
-    if (s->catalog.stranger_count > 0) {
-        fprintf(stderr, "holdfastctl: files that holdfast has not written are ignored (%zu), such as %s\n",
-                s->catalog.stranger_count, s->catalog.stranger.text);
-    }
-    mem_free(spans);
-    return count > 0 || catalog_find(&s->catalog, (struct target){0}, &s->problem) != NULL ? CLI_OK : failed(s);
+    return code;
 }
 
 int command_backup_list(const struct cli_arguments *arguments)
@@ -252,55 +193,144 @@ int command_backup_list(const struct cli_arguments *arguments)
 
 /* ---- restore ------------------------------------------------------------------------------------- */
 
-/* The first revision of the new cluster. It is above those of all clusters in the catalog, also after the restored point. */
-static int64_t revision_after(const struct catalog *c)
+struct restoring {
+    struct setup *setup;
+    struct relative *head; /* the cluster that the new one replaces */
+    struct choice choice;
+    struct wish wish;
+};
+
+/* The greatest revision in the files of a cluster. */
+static int64_t last_revision(const struct relative *r)
 {
-    int64_t greatest = 0, silent_ms = wall_time_now_ms() - c->entries[c->count - 1].file.until.time_ms;
-    for (size_t i = 0; i < c->count; i++) {
-        greatest = MAX(greatest, c->entries[i].file.until.revision);
+    int64_t greatest = 0;
+    for (size_t i = 0; i < r->catalog.count; i++) {
+        greatest = MAX(greatest, r->catalog.entries[i].file.until.revision);
     }
-    return greatest + MIN(MAX(silent_ms * SKIP_PER_MS, SKIP_MIN), SKIP_MAX);
+    return greatest;
 }
 
-static enum cli_exit restore(struct setup *s)
+/* The greatest revision of all clusters with the name of the head. Clients may have seen it, also after the restored point. */
+static int64_t greatest_revision(const struct restoring *r)
 {
-    const struct cli_arguments *a = &s->arguments;
-    struct extract_order order = {.settings = &s->config.backup,
-                                  .bucket = s->bucket,
-                                  .catalog = &s->catalog,
-                                  .target = {.revision = a->revision, .may_be_earlier = true}};
-    struct extracted file = {0};
-    if (a->at != NULL && a->revision != 0) {
-        return cli_misuse(a, "--at and --rev do not go together");
+    const struct family *f = &r->setup->family;
+    int64_t greatest = last_revision(r->choice.cluster);
+    for (size_t i = 0; i < f->count; i++) {
+        if (strcmp(f->clusters[i].folder.label, r->head->folder.label) == 0) {
+            greatest = MAX(greatest, last_revision(&f->clusters[i]));
+        }
     }
-    if (a->at != NULL && !wall_time_parse(a->at, wall_time_now_ms(), &order.target.time_ms, &s->problem)) {
-        return cli_misuse(a, s->problem.text);
+    return greatest;
+}
+
+static int64_t revisions_to_skip(const struct restoring *r)
+{
+    const struct catalog *newest = r->head->catalog.count > 0 ? &r->head->catalog : &r->choice.cluster->catalog;
+    int64_t silent_ms = r->wish.now_ms - stamp_time_ms(catalog_end(newest).stamp);
+    int64_t skip = MIN(MAX(silent_ms * SKIP_PER_MS, FAMILY_SKIP_MIN), FAMILY_SKIP_MAX);
+    /* A cluster that was lost before its first backup has used revisions, too. */
+    return r->head->catalog.count > 0 ? skip : skip + FAMILY_SKIP_MAX;
+}
+
+static void announce(void *context, struct point point)
+{
+    const struct restoring *r = context;
+    const struct relative *cluster = r->choice.cluster;
+    printf("takes          the cluster \"%s\" with the id %016" PRIx64 ", as it was at %s, with revision %" PRId64 "\n",
+           cluster->folder.label, cluster->folder.cluster_id, wall_time_text(stamp_time_ms(point.stamp)).text,
+           point.revision);
+    if (cluster != r->head) {
+        printf("               that cluster was later replaced by %016" PRIx64 "\n", r->head->folder.cluster_id);
     }
-    if (restore_look(s->config.data_dir, &s->problem) != OK || read_catalog(s) != OK) {
+    (void)fflush(stdout);
+}
+
+static enum cli_exit choose(struct restoring *r)
+{
+    struct setup *s = r->setup;
+    enum cli_exit code = read_family(s);
+    if (code != CLI_OK) {
+        return code;
+    }
+    r->head = family_member(&s->family, s->cluster_id);
+    if ((r->head == NULL && family_head(&s->family, &r->head, &s->problem) != OK) ||
+        family_choose(&s->family, r->head, r->wish, &r->choice, &s->problem) != OK) {
         return failed(s);
     }
-    if (s->catalog.count == 0) {
-        return nothing_there(s);
+    if (r->choice.ends_earlier) {
+        fprintf(stderr, "holdfastctl: the archive ends before that time, with %s\n",
+                point_text(catalog_end(&r->choice.cluster->catalog)).text);
     }
-    enum cli_exit code = extract(&order, &file, &s->problem) == OK ? CLI_OK : failed(s);
+    return CLI_OK;
+}
+
+/* node: the configuration of the node that gets the data. */
+static enum cli_exit restore_into(struct restoring *r, const struct config *node)
+{
+    struct setup *s = r->setup;
+    enum cli_exit code = restore_look(node->data_dir, &s->problem) == OK ? choose(r) : failed(s);
+    if (code != CLI_OK) {
+        return code;
+    }
+    const struct extract_order order = {.settings = &s->config.backup,
+                                        .bucket = s->bucket,
+                                        .catalog = &r->choice.cluster->catalog,
+                                        .target = r->choice.target,
+                                        .without_log_in = s->arguments.drill_dir != NULL,
+                                        .announce = s->arguments.output != OUTPUT_JSON ? announce : NULL,
+                                        .context = r};
+    struct extracted file = {0};
+    code = extract(&order, &file, &s->problem) == OK ? CLI_OK : failed(s);
     if (code == CLI_OK) {
-        const struct point end = s->catalog.entries[s->catalog.count - 1].file.until;
         char name[PATH_TEXT_MAX + sizeof(struct archive_name)];
-        (void)snprintf(name, sizeof(name), "%s at %s", s->config.backup.to, wall_time_text(file.time_ms).text);
-        if (order.target.time_ms > end.time_ms) {
-            fprintf(stderr, "holdfastctl: the archive ends before that time, with %s\n", point_text(end).text);
-        }
+        int64_t time_ms = stamp_time_ms(file.point.stamp);
+        (void)snprintf(name, sizeof(name), "%s at %s", s->config.backup.to, wall_time_text(time_ms).text);
+        const struct backup_origin origin = {.cluster_id = r->head->folder.cluster_id,
+                                             .revision = greatest_revision(r),
+                                             .archive_end = catalog_end(&r->head->catalog).stamp};
         const struct restore_source source = {.backup = file.backup,
                                               .name = name,
                                               .hash = file.hash,
-                                              .bump = revision_after(&s->catalog) - file.revision};
-        code = restore_node(a, &s->config, &source);
+                                              .time_ms = time_ms,
+                                              .origin = &origin,
+                                              .bump = origin.revision + revisions_to_skip(r) - file.point.revision};
+        ASSERT(source.bump >= FAMILY_SKIP_MIN);
+        code = restore_node(&s->arguments, node, &source);
     }
     extracted_free(&file);
     return code;
 }
 
+static enum cli_exit restore_drill(struct restoring *r)
+{
+    struct setup *s = r->setup;
+    struct drill *drill = mem_zalloc(sizeof(*drill));
+    enum cli_exit code =
+        drill_begin(s->arguments.drill_dir, drill, &s->problem) == OK ? restore_into(r, &drill->config) : failed(s);
+    bool restored = code == CLI_OK && !s->arguments.plan;
+    if (restored && s->arguments.output != OUTPUT_JSON) {
+        drill_print_next(drill);
+    }
+    drill_end(drill, restored);
+    mem_free(drill);
+    return code;
+}
+
+static enum cli_exit restore(struct setup *s)
+{
+    const struct cli_arguments *a = &s->arguments;
+    struct restoring r = {.setup = s,
+                          .wish = {.revision = a->revision, .now_ms = wall_time_now_ms(), .may_be_earlier = true}};
+    if (a->at != NULL && a->revision != 0) {
+        return cli_misuse(a, "--at and --rev do not go together");
+    }
+    if (a->at != NULL && !wall_time_parse(a->at, r.wish.now_ms, &r.wish.time_ms, &s->problem)) {
+        return cli_misuse(a, s->problem.text);
+    }
+    return a->drill_dir != NULL ? restore_drill(&r) : restore_into(&r, &s->config);
+}
+
 int command_backup_restore(const struct cli_arguments *arguments)
 {
-    return with_setup(arguments, ON_NODE, restore);
+    return with_setup(arguments, arguments->drill_dir != NULL ? ANYWHERE : ON_NODE, restore);
 }

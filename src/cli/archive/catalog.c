@@ -18,53 +18,21 @@ void catalog_add(struct catalog *c, const struct archive_file *file, uint64_t by
     c->entries[c->count++] = (struct listed){.file = *file, .bytes = bytes};
 }
 
-struct reading {
-    struct catalog *catalog;
-    const struct archive_folder *only;
-};
-
-static void take_name(void *context, const char *name, uint64_t bytes)
+static void take_name(void *catalog, const char *name, uint64_t bytes)
 {
-    const struct reading *r = context;
     struct archive_file f;
-    if (!archive_file_parse(name, &f)) {
-        char *text = r->catalog->stranger.text;
-        r->catalog->stranger_count++;
-        (void)snprintf(text, sizeof(r->catalog->stranger.text), "%s", name);
-        for (; *text != '\0'; text++) {
-            *text = *text >= ' ' && *text <= '~' ? *text : '?';
-        }
-    } else if (r->only->cluster_id != 0 ? r->only->cluster_id == f.folder.cluster_id
-                                        : r->only->label[0] == '\0' || strcmp(r->only->label, f.folder.label) == 0) {
-        catalog_add(r->catalog, &f, bytes);
+    if (archive_file_parse(name, &f)) {
+        catalog_add(catalog, &f, bytes);
     }
 }
 
-enum err catalog_read(struct bucket *bucket, const struct archive_folder *only, struct catalog *out,
+enum err catalog_read(struct bucket *bucket, const struct archive_folder *folder, struct catalog *out,
                       struct problem *problem)
 {
-    struct reading reading = {out, only};
-    bool one_folder = only->cluster_id != 0 && only->label[0] != '\0';
     *out = (struct catalog){0};
-    enum err error =
-        bucket_list(bucket, one_folder ? archive_folder_name(only).text : "", take_name, &reading, problem);
+    enum err error = bucket_list(bucket, archive_folder_name(folder).text, take_name, out, problem);
     catalog_link(out);
     return error;
-}
-
-void catalog_keep_past_of(struct catalog *c, uint64_t cluster_id)
-{
-    size_t count = 0;
-    bool begun = false;
-    for (size_t i = 0; i < c->count; i++) {
-        bool own = c->entries[i].file.folder.cluster_id == cluster_id;
-        begun = begun || own;
-        if (own || !begun) {
-            c->entries[count++] = c->entries[i];
-        }
-    }
-    c->count = begun ? count : 0;
-    catalog_link(c);
 }
 
 void catalog_free(struct catalog *c)
@@ -75,25 +43,26 @@ void catalog_free(struct catalog *c)
 
 /* ---- linking ------------------------------------------------------------------------------------- */
 
-static int compare_ends(const struct archive_file *a, const struct archive_file *b)
+static int compare_points(struct point a, struct point b)
 {
-    int order = ORDER(a->until.time_ms, b->until.time_ms);
-    order = order != 0 ? order : ORDER(a->folder.cluster_id, b->folder.cluster_id);
-    return order != 0 ? order : ORDER(a->until.revision, b->until.revision);
+    return a.stamp != b.stamp ? ORDER(a.stamp, b.stamp) : ORDER(a.revision, b.revision);
 }
 
 static int compare_entries(const void *left, const void *right)
 {
     const struct archive_file *a = &((const struct listed *)left)->file, *b = &((const struct listed *)right)->file;
-    int order = compare_ends(a, b);
-    order = order != 0 ? order : ORDER(a->begun_ms, b->begun_ms);
-    order = order != 0 ? order : ORDER(a->part, b->part);
-    return order != 0 ? order : memcmp(a->sha256, b->sha256, SHA256_BYTES);
+    if (!point_equal(a->until, b->until)) {
+        return compare_points(a->until, b->until);
+    }
+    if (a->begun_ms != b->begun_ms) {
+        return ORDER(a->begun_ms, b->begun_ms);
+    }
+    return a->part != b->part ? ORDER(a->part, b->part) : memcmp(a->sha256, b->sha256, SHA256_BYTES);
 }
 
-static bool same_copy(const struct listed *a, const struct listed *b)
+bool listed_share_copy(const struct listed *a, const struct listed *b)
 {
-    return compare_ends(&a->file, &b->file) == 0 && a->file.begun_ms == b->file.begun_ms;
+    return point_equal(a->file.until, b->file.until) && a->file.begun_ms == b->file.begun_ms;
 }
 
 /* Returns how many parts of the copy that begins at `first` are there without a gap, and not bad. */
@@ -101,31 +70,45 @@ static uint32_t good_parts(const struct catalog *c, const struct listed *first)
 {
     uint32_t count = 0;
     for (const struct listed *e = first;
-         e < c->entries + c->count && same_copy(e, first) && e->file.part == count && !e->bad; e++) {
+         e < c->entries + c->count && listed_share_copy(e, first) && e->file.part == count && !e->bad; e++) {
         count++;
     }
     return count;
 }
 
-/* The last restorable entry that ends where these changes begin. Earlier entries are linked already. */
-static const struct listed *find_before(const struct catalog *c, const struct listed *changes)
+/* It looks only at the entries up to that point, so catalog_link can use it. */
+const struct listed *catalog_ending_at(const struct catalog *c, struct point end)
 {
-    const struct archive_file start = {.folder = changes->file.folder, .until = changes->file.from};
-    const struct listed *low = c->entries, *high = changes;
+    size_t low = 0, high = c->count;
     while (low < high) {
-        const struct listed *middle = low + (high - low) / 2;
-        if (compare_ends(&middle->file, &start) <= 0) {
+        size_t middle = low + (high - low) / 2;
+        if (compare_points(c->entries[middle].file.until, end) <= 0) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
-    for (; low > c->entries && compare_ends(&low[-1].file, &start) == 0; low--) {
-        if (low[-1].restorable) {
-            return low - 1;
+    for (; low > 0 && point_equal(c->entries[low - 1].file.until, end); low--) {
+        if (c->entries[low - 1].restorable) {
+            return &c->entries[low - 1];
         }
     }
     return NULL;
+}
+
+static void catalog_check(const struct catalog *c)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct listed *e = &c->entries[i];
+        ASSERT(e->file.folder.cluster_id == c->entries[0].file.folder.cluster_id);
+        ASSERT(i == 0 || compare_points(e[-1].file.until, e->file.until) <= 0);
+        ASSERT(!(e->restorable && e->bad));
+        if (e->before != NULL) {
+            ASSERT(e->before < e && e->before->restorable && point_equal(e->before->file.until, e->file.from));
+        } else if (e->restorable) {
+            ASSERT(listed_is_copy(e) && e->file.last && (e - e->file.part)->file.part == 0);
+        }
+    }
 }
 
 void catalog_link(struct catalog *c)
@@ -136,14 +119,17 @@ void catalog_link(struct catalog *c)
     for (size_t i = 0; i < c->count; i++) {
         struct listed *e = &c->entries[i];
         uint32_t part = e->file.part;
-        e->before = listed_is_copy(e) || e->bad ? NULL : find_before(c, e);
-        e->restorable = e->before != NULL ||
-                        (e->file.last && part <= i && same_copy(e - part, e) && good_parts(c, e - part) > part);
+        e->before = listed_is_copy(e) || e->bad ? NULL : catalog_ending_at(c, e->file.from);
+        bool completes_copy =
+            e->file.last && part <= i && listed_share_copy(e - part, e) && good_parts(c, e - part) > part;
+        e->restorable = e->before != NULL || completes_copy;
     }
+    catalog_check(c);
 }
 
 const struct listed *listed_base(const struct listed *e)
 {
+    ASSERT(e->restorable);
     while (e->before != NULL) {
         e = e->before;
     }
@@ -156,18 +142,45 @@ struct archive_name point_text(struct point p)
 {
     struct archive_name out;
     (void)snprintf(out.text, sizeof(out.text), "revision %" PRId64 " of %s", p.revision,
-                   wall_time_text(p.time_ms).text);
+                   wall_time_text(stamp_time_ms(p.stamp)).text);
     return out;
 }
 
-const struct listed *catalog_newest(const struct catalog *c, int64_t until_ms)
+struct point catalog_end(const struct catalog *c)
+{
+    return c->count > 0 ? c->entries[c->count - 1].file.until : (struct point){0};
+}
+
+const struct listed *catalog_newest(const struct catalog *c)
 {
     for (size_t i = c->count; i > 0; i--) {
-        if (c->entries[i - 1].restorable && c->entries[i - 1].file.until.time_ms <= until_ms) {
+        if (c->entries[i - 1].restorable) {
             return &c->entries[i - 1];
         }
     }
     return NULL;
+}
+
+bool catalog_target_at(const struct catalog *c, int64_t time_ms, int64_t now_ms, struct target *out,
+                       struct problem *problem)
+{
+    ASSERT(c->count > 0 && time_ms > 0);
+    int64_t *stamps = mem_alloc(c->count * sizeof(*stamps));
+    for (size_t i = 0; i < c->count; i++) {
+        stamps[i] = c->entries[i].file.until.stamp;
+    }
+    const struct stamp_place place = stamp_find(stamps, c->count, time_ms, now_ms);
+    mem_free(stamps);
+    if (place.answer == STAMP_DOUBTFUL) {
+        problem_set(problem,
+                    "a clock was wrong or has jumped, so it is not known which revision the cluster had at %s. "
+                    "The nearest points are %s and %s; choose a revision with --rev",
+                    wall_time_text(time_ms).text, point_text(c->entries[place.before].file.until).text,
+                    point_text(c->entries[place.after].file.until).text);
+        return false;
+    }
+    *out = (struct target){.stamp = place.answer == STAMP_FOUND ? place.stamp : time_ms};
+    return true;
 }
 
 /* Says why `e`, the first entry after `end`, does not follow it. */
@@ -176,12 +189,12 @@ static void explain_gap(const struct catalog *c, const struct listed *e, struct 
     struct archive_file lacking = e->file;
     uint32_t parts = listed_is_copy(e) ? good_parts(c, e) : 0;
     const struct listed *after = e + parts;
-    if (after < c->entries + c->count && same_copy(after, e) && after->bad) {
+    if (after < c->entries + c->count && listed_share_copy(after, e) && after->bad) {
         problem_set(out, "%s cannot be used", archive_file_name(&after->file).text);
     } else if (listed_is_copy(e) && (parts == 0 || !after[-1].file.last)) {
         lacking.part = parts;
         problem_set(out, "%s is missing, or this full copy was not finished", archive_file_pattern(&lacking).text);
-    } else if (end.time_ms == 0) {
+    } else if (end.stamp == 0) {
         problem_set(out, "the full copy before %s is missing", archive_file_name(&e->file).text);
     } else {
         lacking = (struct archive_file){.folder = e->file.folder, .from = end};
@@ -190,20 +203,20 @@ static void explain_gap(const struct catalog *c, const struct listed *e, struct 
     }
 }
 
-const struct listed *catalog_first_after(const struct catalog *c, uint64_t cluster_id, struct point end)
+const struct listed *catalog_first_after(const struct catalog *c, struct point end)
 {
     for (size_t i = 0; i < c->count; i++) {
         const struct listed *e = &c->entries[i];
-        if (e->file.folder.cluster_id == cluster_id && e->file.until.time_ms > end.time_ms) {
+        if (e->file.until.stamp > end.stamp) {
             return e;
         }
     }
     return NULL;
 }
 
-bool catalog_explain_end(const struct catalog *c, uint64_t cluster_id, struct point end, struct problem *out)
+bool catalog_explain_end(const struct catalog *c, struct point end, struct problem *out)
 {
-    const struct listed *e = catalog_first_after(c, cluster_id, end);
+    const struct listed *e = catalog_first_after(c, end);
     if (e != NULL) {
         explain_gap(c, e, end, out);
     }
@@ -216,7 +229,7 @@ static bool has_target(const struct listed *e, struct target t)
     if (t.revision != 0) {
         return t.revision == f->until.revision || (t.revision > f->from.revision && t.revision < f->until.revision);
     }
-    return t.time_ms == f->until.time_ms || (t.time_ms > f->from.time_ms && t.time_ms < f->until.time_ms);
+    return t.stamp == f->until.stamp || (t.stamp > f->from.stamp && t.stamp < f->until.stamp);
 }
 
 static const struct listed *search(const struct catalog *c, struct target t)
@@ -226,10 +239,11 @@ static const struct listed *search(const struct catalog *c, struct target t)
             return &c->entries[i - 1];
         }
     }
-    /* Times are printed without their milliseconds. So the printed beginning of a span lies just before it. */
+    /* Times are printed in whole seconds. So a full copy without later changes stands for the next whole second. */
     for (size_t i = 0; t.revision == 0 && i < c->count; i++) {
         const struct listed *e = &c->entries[i];
-        if (e->restorable && listed_is_copy(e) && e->file.until.time_ms / 1000 == t.time_ms / 1000) {
+        if (e->restorable && listed_is_copy(e) && e->file.until.stamp <= t.stamp &&
+            t.stamp - e->file.until.stamp < 1000) {
             return e;
         }
     }
@@ -241,23 +255,23 @@ static void explain_refusal(const struct catalog *c, struct target t, struct pro
     const struct listed *good = NULL, *first = NULL;
     struct problem why = {"the archive of the cluster ends before that point"};
     for (const struct listed *e = c->entries; e < c->entries + c->count; e++) {
-        bool earlier = t.revision != 0 ? e->file.until.revision <= t.revision : e->file.until.time_ms <= t.time_ms;
+        bool earlier = t.revision != 0 ? e->file.until.revision <= t.revision : e->file.until.stamp <= t.stamp;
         good = e->restorable && earlier ? e : good;
         first = e->restorable && first == NULL ? e : first;
     }
     if (good != NULL) {
-        (void)catalog_explain_end(c, good->file.folder.cluster_id, good->file.until, &why);
+        (void)catalog_explain_end(c, good->file.until, &why);
         problem_set(problem, "%s. The last good point is %s (--rev %" PRId64 ")", why.text,
                     point_text(good->file.until).text, good->file.until.revision);
         return;
     }
     problem_set(&why, "the archive begins after it");
-    if (!c->entries[0].file.last || !c->entries[0].restorable) {
-        bool begins_well = first != NULL && same_copy(first, c->entries);
-        (void)(begins_well || catalog_explain_end(c, c->entries[0].file.folder.cluster_id, (struct point){0}, &why));
+    if (first == NULL || !point_equal(first->file.until, c->entries[0].file.until)) {
+        (void)catalog_explain_end(c, (struct point){0}, &why);
     }
     if (first != NULL) {
-        problem_set(problem, "%s. The first good point is %s", why.text, point_text(first->file.until).text);
+        problem_set(problem, "%s. The first good point is %s (--rev %" PRId64 ")", why.text,
+                    point_text(first->file.until).text, first->file.until.revision);
     } else {
         problem_set(problem, "%s. There is no good point", why.text);
     }
@@ -269,14 +283,14 @@ const struct listed *catalog_find(const struct catalog *c, struct target target,
         problem_set(problem, "the archive has no backup of this cluster");
         return NULL;
     }
-    int64_t end_ms = c->entries[c->count - 1].file.until.time_ms;
-    if (target.revision == 0 && (target.time_ms == 0 || (target.may_be_earlier && target.time_ms > end_ms))) {
-        target.time_ms = end_ms;
+    if (target.revision == 0 && target.stamp == 0) {
+        target.stamp = catalog_end(c).stamp;
     }
     const struct listed *found = search(c, target);
     if (found == NULL) {
         explain_refusal(c, target, problem);
     }
+    ASSERT(found == NULL || target.revision != 0 || found->file.from.stamp <= target.stamp);
     return found;
 }
 
@@ -291,10 +305,10 @@ size_t catalog_spans(const struct catalog *c, struct span **out)
         if (!e->restorable) {
             continue;
         }
-        bool same_point = previous != NULL && compare_ends(&previous->file, &e->file) == 0;
+        bool same_point = previous != NULL && point_equal(previous->file.until, e->file.until);
         const struct listed *link = e->before != NULL ? e->before : same_point ? previous : NULL;
         if (link == NULL) {
-            spans[count] = (struct span){.folder = e->file.folder, .from = e->file.until};
+            spans[count] = (struct span){.from = e->file.until};
         }
         span_of[i] = link == NULL ? count++ : span_of[link - c->entries];
         spans[span_of[i]].until = e->file.until;

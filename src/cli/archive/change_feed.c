@@ -3,8 +3,17 @@
 #include "change_feed.h"
 
 #include "cli/connection/credentials.h"
+#include "watch.h"
+
+#include <string.h>
 
 #define ASK_AGAIN_MS 250 /* a node ignores a request for progress while the watch is behind */
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define REVISION_BYTES_MAX ((size_t)128 << 20) /* of its records */
+#else
+#define REVISION_BYTES_MAX ((size_t)8 << 10)
+#endif
+_Static_assert(REVISION_BYTES_MAX + ARCHIVE_FILE_BYTES < BUCKET_FILE_BYTES_MAX, "a file can hold any revision");
 
 ProtobufCBinaryData all_keys_bound(void)
 {
@@ -50,6 +59,10 @@ static void take_events(struct change_feed *f, const Etcdserverpb__WatchResponse
                           &(struct record){.kind = RECORD_DELETE, .numbers = {revision}, .name = cli_view(&kv->key)});
         }
     }
+    if (f->records.size - f->whole_bytes > REVISION_BYTES_MAX) {
+        fail(f, ERR_TOO_LARGE, "a revision is too large for a file");
+        return;
+    }
     f->in_fragments = response->fragment;
     if (!response->fragment) {
         f->through = revision;
@@ -68,6 +81,8 @@ static void on_message(void *context, struct view message)
     } else if (response->compact_revision > 0) {
         f->compact_revision = response->compact_revision;
         fail(f, ERR_COMPACTED, err_text(ERR_COMPACTED));
+    } else if (response->canceled && strcmp(response->cancel_reason, WATCH_REASON_TOO_LARGE) == 0) {
+        fail(f, ERR_TOO_LARGE, response->cancel_reason);
     } else if (response->canceled) {
         (void)credentials_expire(response->cancel_reason);
         fail(f, ERR_CLOSED, response->cancel_reason);
@@ -154,10 +169,24 @@ bool change_feed_is_full(const struct change_feed *f)
     return f->whole_bytes >= ARCHIVE_FILE_BYTES;
 }
 
-void change_feed_take(struct change_feed *f)
+struct view change_feed_records(const struct change_feed *f, int64_t revision)
 {
-    buffer_consume(&f->records, f->whole_bytes);
-    f->whole_bytes = 0;
+    ASSERT(revision <= f->through);
+    struct reader in = {.data = f->records.data, .size = f->whole_bytes};
+    struct record r = {0};
+    size_t size = 0;
+    while (record_next(&in, &r) && r.numbers[0] <= revision) {
+        size = f->whole_bytes - in.size;
+    }
+    ASSERT(!in.failed);
+    return view_of(f->records.data, size);
+}
+
+void change_feed_take(struct change_feed *f, int64_t revision)
+{
+    size_t size = change_feed_records(f, revision).size;
+    buffer_consume(&f->records, size);
+    f->whole_bytes -= size;
     if (f->records.size == 0) { /* one large revision must not keep its memory */
         buffer_free(&f->records);
     }
@@ -166,6 +195,7 @@ void change_feed_take(struct change_feed *f)
 void change_feed_reset(struct change_feed *f, int64_t through)
 {
     end(f);
-    change_feed_take(f);
+    buffer_free(&f->records);
+    f->whole_bytes = 0;
     f->through = through;
 }

@@ -38,12 +38,14 @@ struct change_feed {
  * due_ms    of grpc_channel_clock_ms
  *
  * ERR_COMPACTED: the changes after `through` are lost. ERR_CLOSED: call it again later. ERR_CLUSTER_MISMATCH: the node belongs
- * to another cluster, for example after a restore.
+ * to another cluster, for example after a restore. ERR_TOO_LARGE: the next revision is too large for a watch, or for a file.
  */
 MUST_USE enum err change_feed_run(struct change_feed *f, int64_t revision, uint64_t due_ms, struct problem *problem);
 bool change_feed_is_full(const struct change_feed *f);
-/* Drops the first `whole_bytes`. */
-void change_feed_take(struct change_feed *f);
+/* The records up to a revision that is not after `through`. Borrowed until the next call that changes the feed. */
+struct view change_feed_records(const struct change_feed *f, int64_t revision);
+/* Drops the records up to such a revision. */
+void change_feed_take(struct change_feed *f, int64_t revision);
 /* Ends the watch and drops all records. The next one begins after this revision. */
 void change_feed_reset(struct change_feed *f, int64_t through);
 

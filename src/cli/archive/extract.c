@@ -2,6 +2,7 @@
 /* extract.c: see extract.h. */
 #include "extract.h"
 
+#include "auth.h"
 #include "backup_writer.h"
 #include "cli/output/progress.h"
 #include "kv_snapshot.h"
@@ -21,9 +22,10 @@ struct extraction {
     struct problem *problem;
     struct backup_writer *writer;
     struct progress progress;
-    size_t *route;        /* the places in the catalog of the files to read, from the last to the first ... */
-    size_t left;          /* ... and how many of them are not begun */
-    struct point reached; /* the target, as far as the files so far tell */
+    size_t *route;       /* the places in the catalog of the files to read, from the last to the first ... */
+    size_t left;         /* ... and how many of them are not begun */
+    struct point target; /* its revision, and when the cluster had that */
+    bool inside;         /* the target is before the end of the last file */
 
     /* The file that is being read. */
     struct listed *entry;
@@ -36,18 +38,7 @@ struct extraction {
 
 static bool is_wanted(const struct extraction *x, const struct record *r)
 {
-    return r->numbers[0] <= x->reached.revision && view_shared(r->name, x->order->prefix) == x->order->prefix.size;
-}
-
-/* Inside a file of changes, the marks turn a time into a revision, or a revision into a time. */
-static void take_mark(struct extraction *x, const struct archive_file *f, struct point mark)
-{
-    struct target t = x->order->target;
-    if (t.revision == 0 && mark.time_ms <= t.time_ms && mark.revision <= f->until.revision) {
-        x->reached = mark;
-    } else if (t.revision != 0 && mark.revision >= t.revision) {
-        x->reached.time_ms = MIN(x->reached.time_ms, mark.time_ms);
-    }
+    return r->numbers[0] <= x->target.revision && view_shared(r->name, x->order->prefix) == x->order->prefix.size;
 }
 
 static struct key_value pair_of(const struct record *r)
@@ -65,9 +56,6 @@ static enum err take_record(struct extraction *x, const struct record *r)
     bool whole = x->whole;
     switch (r->kind) {
     case RECORD_MARK:
-        if (!whole) {
-            take_mark(x, &x->entry->file, (struct point){r->numbers[0], r->numbers[1]});
-        }
         return OK;
     case RECORD_PUT: {
         const struct key_value pair = pair_of(r);
@@ -79,6 +67,9 @@ static enum err take_record(struct extraction *x, const struct record *r)
         return whole || r->numbers[1] > 0 ? backup_writer_lease(x->writer, r->numbers[0], r->numbers[1]) : OK;
     case RECORD_ROW:
     case RECORD_ROW_GONE:
+        if (x->order->without_log_in && view_equal(r->name, view_of_text(AUTH_ROW_PREFIX))) {
+            return OK; /* this row says that authentication is on */
+        }
         return whole ? backup_writer_row(x->writer, r->name, r->kind == RECORD_ROW ? &r->value : NULL) : OK;
     case RECORD_FORGET:
         return whole ? backup_writer_forget_state(x->writer) : OK;
@@ -100,12 +91,15 @@ static enum err fetch_next(struct extraction *x)
     x->entry = next_entry(x);
     x->left--;
     x->progress.files = x->progress.all_files - x->left;
-    const struct archive_file *f = &x->entry->file;
-    struct target t = x->order->target;
-    bool inside = t.revision != 0 ? t.revision < f->until.revision : t.time_ms != 0 && t.time_ms < f->until.time_ms;
-    x->whole = x->left > 0 || listed_is_copy(x->entry) || !inside;
-    x->reached = x->whole ? f->until : t.revision != 0 ? (struct point){t.revision, f->until.time_ms} : f->from;
-    return archive_file_fetch(x->order->bucket, f, &x->bytes, x->problem);
+    x->whole = x->left > 0 || !x->inside;
+    return archive_file_fetch(x->order->bucket, &x->entry->file, &x->bytes, x->problem);
+}
+
+/* Opens the file that was fetched last. Errors are those of archive_file_open. */
+static enum err open_entry(struct extraction *x)
+{
+    enum err error = archive_file_open(x->order->settings, &x->entry->file, &x->bytes, &x->records, x->problem);
+    return error == ERR_NOT_FOUND ? ERR_IO : error;
 }
 
 /* ERR_NOT_FOUND: the route has ended, or with only_copy its full copy. */
@@ -116,10 +110,11 @@ static enum err next_record(struct extraction *x, bool only_copy, struct record 
             return ERR_NOT_FOUND;
         }
         enum err error = fetch_next(x);
-        error = error == OK ? archive_file_open(x->order->settings, &x->entry->file, &x->bytes, &x->records, x->problem)
-                            : error;
+        if (error == OK) {
+            error = open_entry(x);
+        }
         if (error != OK) {
-            return error == ERR_NOT_FOUND ? ERR_IO : error;
+            return error;
         }
     }
     size_t before = x->records.size;
@@ -176,7 +171,7 @@ static enum err write_file(struct extraction *x, const struct extracted *out)
         error = take_record(x, &r);
     }
     if (error == ERR_NOT_FOUND) {
-        error = backup_writer_finish(x->writer, MAX(x->reached.revision, x->order->same_revision));
+        error = backup_writer_finish(x->writer, MAX(x->target.revision, x->order->same_revision));
     }
     backup_writer_close(&x->writer);
     return error;
@@ -241,6 +236,57 @@ static void find_route(struct extraction *x, const struct listed *end)
     }
 }
 
+/* Inside a file of changes, its marks turn a time into a revision, or a revision into a time. */
+static void take_mark(struct extraction *x, struct point mark)
+{
+    struct target t = x->order->target;
+    if (t.revision == 0 && mark.stamp <= t.stamp && mark.revision <= x->entry->file.until.revision) {
+        x->target = mark;
+    } else if (t.revision != 0 && mark.revision >= t.revision) {
+        x->target.stamp = MIN(x->target.stamp, mark.stamp);
+    }
+}
+
+/* x->entry: the file in which the target lies. ERR_CORRUPT: it is damaged, missing or foreign. */
+static enum err find_target(struct extraction *x)
+{
+    const struct archive_file *f = &x->entry->file;
+    struct target t = x->order->target;
+    struct record r = {0};
+    x->inside = t.revision != 0 ? t.revision < f->until.revision : t.stamp != 0 && t.stamp < f->until.stamp;
+    x->target = f->until;
+    if (!x->inside) {
+        return OK;
+    }
+    ASSERT(!listed_is_copy(x->entry));
+    x->target = t.revision != 0 ? (struct point){t.revision, f->until.stamp} : f->from;
+    enum err error = archive_file_fetch(x->order->bucket, f, &x->bytes, x->problem);
+    if (error == OK) {
+        error = open_entry(x);
+    }
+    while (error == OK && record_next(&x->records, &r) && r.kind == RECORD_MARK) {
+        take_mark(x, (struct point){r.numbers[0], r.numbers[1]});
+    }
+    x->records = (struct reader){0};
+    return error;
+}
+
+static enum err read_route(struct extraction *x, struct extracted *out)
+{
+    const struct extract_order *order = x->order;
+    enum err error = find_target(x);
+    if (error != OK) {
+        return error;
+    }
+    ASSERT(order->target.revision == 0 || x->target.revision == order->target.revision);
+    ASSERT(order->target.revision != 0 || order->target.stamp == 0 || x->target.stamp <= order->target.stamp);
+    if (order->announce != NULL && !point_equal(x->target, out->point)) { /* another route may have told it */
+        order->announce(order->context, x->target);
+    }
+    out->point = x->target;
+    return order->only_fetch ? fetch_all(x) : make_file(x, out);
+}
+
 /* ERR_CORRUPT: a file was refused and marked. */
 static enum err follow(const struct extract_order *order, const struct listed *end, struct extracted *out,
                        struct problem *problem)
@@ -248,14 +294,12 @@ static enum err follow(const struct extract_order *order, const struct listed *e
     struct extraction x = {.order = order, .problem = problem, .progress.what = "reading the archive"};
     x.progress.bytes_per_second = order->paced ? order->settings->bytes_per_second : 0;
     find_route(&x, end);
-    x.entry = next_entry(&x);
+    x.entry = &order->catalog->entries[x.route[0]];
     out->files = x.progress.all_files = x.left;
     out->cluster_id = end->file.folder.cluster_id;
     problem->text[0] = '\0';
-    enum err error = order->only_fetch ? fetch_all(&x) : make_file(&x, out);
+    enum err error = read_route(&x, out);
     x.entry->bad = error == ERR_CORRUPT;
-    out->revision = x.reached.revision;
-    out->time_ms = x.reached.time_ms;
     buffer_free(&x.bytes);
     mem_free(x.route);
     return error;
@@ -277,21 +321,41 @@ enum err extract(const struct extract_order *order, struct extracted *out, struc
     return error;
 }
 
-enum err extract_prefix(const struct config *config, uint64_t cluster_id, struct target target, struct view prefix,
+static enum err choose_in_line(struct bucket *bucket, uint64_t cluster_id, struct wish wish, struct family *family,
+                               struct choice *out, struct problem *problem)
+{
+    enum err error = family_read(bucket, "", family, problem);
+    if (error != OK) {
+        return error;
+    }
+    struct relative *cluster = family_member(family, cluster_id);
+    if (cluster == NULL) {
+        problem_set(problem, "the archive has no backup of this cluster, which has the id %016" PRIx64, cluster_id);
+        return ERR_NOT_FOUND;
+    }
+    return family_choose(family, cluster, wish, out, problem);
+}
+
+enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id, struct wish wish, struct view prefix,
                         struct extracted *out, struct problem *problem)
 {
-    const struct archive_folder named = archive_folder_of(config->cluster, 0);
-    struct catalog catalog = {0};
-    struct extract_order order = {.settings = &config->backup, .catalog = &catalog, .target = target, .prefix = prefix};
+    struct extract_order order = {.settings = settings, .prefix = prefix};
+    struct family family = {0};
+    struct choice choice = {0};
     *out = (struct extracted){0};
-    enum err error = bucket_open(&config->backup, &order.bucket, problem);
-    error = error == OK ? catalog_read(order.bucket, &named, &catalog, problem) : error;
-    catalog_keep_past_of(&catalog, cluster_id);
-    error = error == OK ? extract(&order, out, problem) : error;
+    enum err error = bucket_open(settings, &order.bucket, problem);
+    if (error == OK) {
+        error = choose_in_line(order.bucket, cluster_id, wish, &family, &choice, problem);
+    }
+    if (error == OK) {
+        order.catalog = &choice.cluster->catalog;
+        order.target = choice.target;
+        error = extract(&order, out, problem);
+    }
     if (error != OK) {
         extracted_free(out);
     }
-    catalog_free(&catalog);
+    family_free(&family);
     bucket_close(&order.bucket);
     return error;
 }

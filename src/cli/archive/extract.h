@@ -11,9 +11,12 @@
 #ifndef HOLDFAST_CLI_EXTRACT_H
 #define HOLDFAST_CLI_EXTRACT_H
 
-#include "catalog.h"
+#include "family.h"
 
 #include "restore.h"
+
+/* Is told which point an extraction takes, before the long work begins. */
+typedef void extract_announce_fn(void *context, struct point point);
 
 struct extract_order {
     const struct config_backup *settings;
@@ -24,6 +27,9 @@ struct extract_order {
     int64_t same_revision; /* the file gets this later revision, up to which no key has changed; 0: the target's */
     bool paced;            /* by backup.bytes_per_second */
     bool only_fetch;       /* check the SHA-256 of each file, and make nothing */
+    bool without_log_in;   /* authentication is off in the file. Its users and roles stay */
+    extract_announce_fn *announce; /* may be NULL */
+    void *context;
 };
 
 struct extracted {
@@ -31,9 +37,8 @@ struct extracted {
     struct backup *backup; /* the file, open; NULL with only_fetch */
     uint32_t hash;         /* what HashKV would answer for its keys */
     uint64_t cluster_id;
-    int64_t revision;
-    int64_t time_ms; /* when the cluster had that revision */
-    size_t files;    /* that were used */
+    struct point point; /* the revision, and when the cluster had it */
+    size_t files;       /* that were used */
 };
 
 /*
@@ -42,8 +47,11 @@ struct extracted {
  * archive_file_open about keys and formats.
  */
 MUST_USE enum err extract(const struct extract_order *order, struct extracted *out, struct problem *problem);
-/* The same for the keys below a prefix, from the archive of one cluster, and of earlier clusters with its name. */
-MUST_USE enum err extract_prefix(const struct config *config, uint64_t cluster_id, struct target target,
+/*
+ * The same for the keys below a prefix, from the archive of one cluster and of those that it has replaced.
+ * The errors are also those of family_choose.
+ */
+MUST_USE enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id, struct wish wish,
                                  struct view prefix, struct extracted *out, struct problem *problem);
 /* Removes the file. Harmless on a zeroed struct. */
 void extracted_free(struct extracted *x);

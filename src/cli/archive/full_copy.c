@@ -11,7 +11,9 @@
 #define RETRY_PAUSE_MS 1000
 
 struct copy {
-    const struct archiver *archiver;
+    const struct cli_arguments *arguments;
+    const struct config_backup *settings;
+    const struct copy_order *order;
     struct bucket *bucket;
     struct archive_file file; /* the next part */
     struct buffer records;
@@ -19,7 +21,7 @@ struct copy {
     struct progress progress;
     struct grpc_call *call;
     unsigned tries;
-    bool hurries, complete;
+    bool complete;
     enum err error; /* that another try would not solve */
     struct problem *problem;
 };
@@ -27,8 +29,8 @@ struct copy {
 static void write_part(struct copy *c)
 {
     if (c->error == OK) {
-        c->error = archive_file_write(c->bucket, c->archiver->settings, &c->file,
-                                      view_of(c->records.data, c->records.size), c->problem);
+        c->error =
+            archive_file_write(c->bucket, c->settings, &c->file, view_of(c->records.data, c->records.size), c->problem);
     }
     c->file.part++;
     c->records.size = 0;
@@ -72,16 +74,16 @@ static void on_done(void *context, const struct grpc_answer *answer)
 
 static void read_keys(struct copy *c)
 {
-    const struct cli_arguments *arguments = c->archiver->feed.arguments;
+    const struct cli_arguments *arguments = c->arguments;
     struct grpc_channel *channel = NULL;
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     struct buffer key = {0};
     buffer_append(&key, c->next_key.data, c->next_key.size);
     request.key = cli_binary(view_of(key.data, key.size));
     request.range_end = all_keys_bound();
-    request.revision = c->archiver->through;
+    request.revision = c->order->point.revision;
     const struct grpc_stream_settings settings = {.method = METHOD_RANGE_STREAM,
-                                                  .background = !c->hurries,
+                                                  .background = !c->order->hurries,
                                                   .request = &request.base,
                                                   .message = on_message,
                                                   .done = on_done,
@@ -98,17 +100,19 @@ static void read_keys(struct copy *c)
     buffer_free(&key);
 }
 
-enum err full_copy_write(const struct archiver *a, struct bucket *bucket, int64_t begun_ms, bool hurries,
-                         struct problem *problem)
+enum err full_copy_write(const struct cli_arguments *arguments, const struct config_backup *settings,
+                         struct bucket *bucket, const struct copy_order *order, struct problem *problem)
 {
-    struct copy c = {.archiver = a,
-                     .bucket = bucket,
-                     .file = {.folder = a->folder, .from = a->end, .until = a->end, .begun_ms = begun_ms},
-                     .progress = {.what = "full copy", .bytes_per_second = hurries ? 0 : a->settings->bytes_per_second},
-                     .hurries = hurries,
-                     .problem = problem};
-    ASSERT(a->state_known);
-    buffer_append(&c.records, a->state.records.data, a->state.records.size);
+    struct copy c = {
+        .arguments = arguments,
+        .settings = settings,
+        .order = order,
+        .bucket = bucket,
+        .file = {.folder = order->folder, .from = order->point, .until = order->point, .begun_ms = order->begun_ms},
+        .progress = {.what = "full copy", .bytes_per_second = order->hurries ? 0 : settings->bytes_per_second},
+        .problem = problem};
+    ASSERT(order->begun_ms > 0 && order->point.revision > 0);
+    buffer_append(&c.records, order->state.data, order->state.size);
     buffer_u8(&c.next_key, 0);
     for (read_keys(&c); !c.complete && c.error == OK; read_keys(&c)) {
         if (++c.tries == TRIES_MAX) {
@@ -121,7 +125,7 @@ enum err full_copy_write(const struct archiver *a, struct bucket *bucket, int64_
     write_part(&c);
     if (c.error == OK) {
         log_event(LOG_NOTICE, "full copy written", "revision=%" PRId64 " bytes=%" PRIu64 " files=%" PRIu32,
-                  a->end.revision, c.progress.bytes, c.file.part);
+                  order->point.revision, c.progress.bytes, c.file.part);
     }
     buffer_free(&c.records);
     buffer_free(&c.next_key);

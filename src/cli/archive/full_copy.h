@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * full_copy.h: writes a full copy of the end of the archiver's chain. It reads the keys as a stream, at the pace of
- * backup.bytes_per_second. So it needs no room on the node's disk, and its memory does not grow with the store.
+ * full_copy.h: writes a full copy of one point. It reads the keys as a stream, at the pace of backup.bytes_per_second. So it needs no room
+ * on the node's disk, and its memory does not grow with the store.
  */
 #ifndef HOLDFAST_CLI_FULL_COPY_H
 #define HOLDFAST_CLI_FULL_COPY_H
 
-#include "archiver.h"
+#include "change_feed.h"
 
-/*
- * a        its side state must be known. Neither its bucket nor its session is used
- * hurries  read at full speed, and give no way to the node's clients
- *
- * ERR_COMPACTED: a compaction has overtaken the copy. ERR_CLOSED, and the errors of archive_file_write.
- */
-MUST_USE enum err full_copy_write(const struct archiver *a, struct bucket *bucket, int64_t begun_ms, bool hurries,
-                                  struct problem *problem);
+struct copy_order {
+    struct archive_folder folder;
+    struct point point;
+    struct buffer state; /* the records of the side state at that point */
+    int64_t begun_ms;
+    bool hurries; /* read at full speed, and give no way to the node's clients */
+};
+
+/* ERR_COMPACTED: a compaction has overtaken the copy. ERR_CLOSED, and the errors of archive_file_write. */
+MUST_USE enum err full_copy_write(const struct cli_arguments *arguments, const struct config_backup *settings,
+                                  struct bucket *bucket, const struct copy_order *order, struct problem *problem);
 
 #endif

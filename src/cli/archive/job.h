@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job.h: runs a function in a child process, so that long work does not hold up the archiving of changes. The child has a copy of all
+ * job.h: runs a function in a child process, so that long work and slow storage do not hold up the backup service. The child has a copy of all
  * memory, but no connection of its parent. It ends with its parent.
  */
 #ifndef HOLDFAST_CLI_JOB_H
@@ -12,16 +12,23 @@
 
 typedef enum err job_fn(void *context, struct problem *problem);
 
+#define JOB_RESULT_MAX 1024
+
 /* Zero-initialised does not run. */
 struct job {
+    /* The owner sets these. */
+    bool gives_way; /* to other processes */
+    void *result;   /* memory that the function fills. It is copied to the parent when the job ends */
+    size_t result_size;
+
     pid_t pid; /* 0: it does not run */
     int fd;    /* brings the result */
 };
 
 /* ERR_IO. */
 MUST_USE enum err job_start(struct job *j, job_fn *work, void *context, struct problem *problem);
-/* True once, when the job has ended. Then *error and `problem` are those of the function. It does not wait. */
-bool job_ended(struct job *j, enum err *error, struct problem *problem);
+/* True once, when the job has ended. Then *error and `problem` are those of the function. It waits for that at most wait_ms. */
+bool job_ended(struct job *j, uint32_t wait_ms, enum err *error, struct problem *problem);
 /* Ends the child, and waits for that. Harmless if none runs. */
 void job_cancel(struct job *j);
 

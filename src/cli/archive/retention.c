@@ -5,31 +5,66 @@
 #define HOUR_MS      INT64_C(3600000)
 #define DAY_MS       (24 * HOUR_MS)
 #define WEEK_MS      (7 * DAY_MS)
-#define FAILURES_MAX 10 /* then the bucket is taken for locked */
+#define FAILURES_MAX 10 /* in a row; then all younger files are taken for locked */
 
-static void keep_copy(const struct catalog *c, const struct listed *last_part, bool *keeps)
+/* ---- what stays ---------------------------------------------------------------------------------- */
+
+struct keeping {
+    const struct catalog *catalog;
+    bool *keeps; /* one for each entry */
+};
+
+/* Keeps a file of changes, or all parts of a complete copy. */
+static void keep(struct keeping *k, const struct listed *e)
 {
-    for (const struct listed *e = last_part - last_part->file.part; keeps != NULL && e <= last_part; e++) {
-        keeps[e - c->entries] = true;
+    ASSERT(e->restorable);
+    for (const struct listed *part = e - e->file.part; part <= e; part++) {
+        k->keeps[part - k->catalog->entries] = true;
     }
 }
 
-/* Keeps the first copy of the last periods. Returns the time of the oldest of them, or INT64_MAX. keeps may be NULL. */
-static int64_t keep_periods(const struct catalog *c, uint64_t cluster_id, int64_t period_ms, uint32_t count,
-                            bool *keeps)
+/* Whether this entry, or one before it with the same end, is kept and can be restored. */
+static bool end_is_kept(const struct keeping *k, const struct listed *e)
+{
+    const struct listed *entries = k->catalog->entries;
+    for (size_t i = (size_t)(e - entries) + 1; i > 0 && point_equal(entries[i - 1].file.until, e->file.until); i--) {
+        if (k->keeps[i - 1] && entries[i - 1].restorable) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Keeps an entry, and the files that lead to it from a point that is kept already. */
+static void keep_with_route(struct keeping *k, const struct listed *e)
+{
+    keep(k, e);
+    while (e->before != NULL && !end_is_kept(k, e->before)) {
+        e = e->before;
+        keep(k, e);
+    }
+}
+
+static int64_t period_of(const struct listed *e, int64_t period_ms)
+{
+    return stamp_time_ms(e->file.until.stamp) / period_ms;
+}
+
+/* Keeps the first copy of the last periods. Returns the stamp of the oldest of them, or INT64_MAX. */
+static int64_t keep_periods(struct keeping *k, int64_t period_ms, uint32_t count)
 {
     const struct listed *first = NULL; /* so far, of the period that is being looked at */
-    for (size_t i = c->count; i > 0; i--) {
-        const struct listed *e = &c->entries[i - 1];
-        if (!e->restorable || !listed_is_copy(e) || e->file.folder.cluster_id != cluster_id) {
+    for (size_t i = k->catalog->count; i > 0; i--) {
+        const struct listed *e = &k->catalog->entries[i - 1];
+        if (!e->restorable || !listed_is_copy(e)) {
             continue;
         }
-        if (first == NULL || e->file.until.time_ms / period_ms != first->file.until.time_ms / period_ms) {
+        if (first == NULL || period_of(e, period_ms) != period_of(first, period_ms)) {
             if (count-- == 0) {
                 break;
             }
             if (first != NULL) {
-                keep_copy(c, first, keeps);
+                keep(k, first);
             }
         }
         first = e;
@@ -37,47 +72,138 @@ static int64_t keep_periods(const struct catalog *c, uint64_t cluster_id, int64_
     if (first == NULL) {
         return INT64_MAX;
     }
-    keep_copy(c, first, keeps);
-    return first->file.until.time_ms;
+    keep(k, first);
+    return first->file.until.stamp;
 }
 
-static int64_t keep_horizon(const struct catalog *c, uint64_t cluster_id, const struct config_backup *settings,
-                            bool *keeps)
+/* Keeps the copies that the settings ask for. Returns the horizon. */
+static int64_t keep_copies(struct keeping *k, const struct config_backup *settings)
 {
-    int64_t hourly_ms = keep_periods(c, cluster_id, HOUR_MS, settings->keep_hourly, keeps);
-    int64_t daily_ms = keep_periods(c, cluster_id, DAY_MS, settings->keep_daily, keeps);
-    int64_t newest_ms = keep_periods(c, cluster_id, 1, 1, NULL); /* each copy has a period of 1 ms to itself */
-    return MIN(MIN(hourly_ms, daily_ms), newest_ms);
+    const struct listed *newest = catalog_newest(k->catalog);
+    if (newest == NULL) {
+        return INT64_MAX;
+    }
+    const struct listed *base = listed_base(newest);
+    int64_t hourly = keep_periods(k, HOUR_MS, settings->keep_hourly);
+    int64_t daily = keep_periods(k, DAY_MS, settings->keep_daily);
+    (void)keep_periods(k, WEEK_MS, settings->keep_weekly);
+    keep(k, base);
+    return MIN(MIN(hourly, daily), base->file.until.stamp);
 }
 
-int64_t retention_horizon_ms(const struct catalog *c, uint64_t cluster_id, const struct config_backup *settings)
+/* A service may still be writing the last copy. Earlier ones that lack their last part were given up. */
+static void keep_last_copy(struct keeping *k)
 {
-    return keep_horizon(c, cluster_id, settings, NULL);
+    const struct listed *last = NULL;
+    for (size_t i = k->catalog->count; i > 0; i--) {
+        const struct listed *e = &k->catalog->entries[i - 1];
+        last = last == NULL && listed_is_copy(e) ? e : last;
+        if (last != NULL && !listed_share_copy(e, last)) {
+            return;
+        }
+        k->keeps[i - 1] = k->keeps[i - 1] || last != NULL;
+    }
+}
+
+int64_t retention_horizon(const struct catalog *c, const struct config_backup *settings)
+{
+    struct keeping k = {c, mem_zalloc(c->count * sizeof(bool))};
+    int64_t horizon = keep_copies(&k, settings);
+    mem_free(k.keeps);
+    return horizon;
+}
+
+static void retention_check(const struct keeping *k)
+{
+    const struct listed *newest = catalog_newest(k->catalog);
+    ASSERT(newest == NULL || end_is_kept(k, newest));
+    for (size_t i = 0; i < k->catalog->count; i++) {
+        const struct listed *e = &k->catalog->entries[i];
+        if (k->keeps[i] && e->restorable) {
+            ASSERT(e->before != NULL ? end_is_kept(k, e->before) : k->keeps[i - e->file.part]);
+        }
+    }
 }
 
 bool *retention_keeps(const struct catalog *c, const struct config_backup *settings)
 {
-    bool *keeps = mem_zalloc(c->count * sizeof(*keeps));
-    const struct listed *newest = catalog_newest(c, INT64_MAX);
-    int64_t copy_ms = 0, horizon_ms = 0; /* without a complete copy everything stays */
-    if (newest != NULL) {
-        const struct listed *base = listed_base(newest);
-        keep_copy(c, base, keeps);
-        copy_ms = base->file.until.time_ms;
-        horizon_ms = MIN(copy_ms, keep_horizon(c, base->file.folder.cluster_id, settings, keeps));
-        (void)keep_periods(c, base->file.folder.cluster_id, WEEK_MS, settings->keep_weekly, keeps);
-    }
-    struct point reached = {0}; /* by changes, or by a copy that is kept */
+    struct keeping k = {c, mem_zalloc(c->count * sizeof(bool))};
+    int64_t horizon = keep_copies(&k, settings);
     for (size_t i = 0; i < c->count; i++) {
         const struct listed *e = &c->entries[i];
-        int64_t time_ms = e->file.until.time_ms;
-        if (listed_is_copy(e) && e->restorable && time_ms > horizon_ms && !point_equal(reached, e->file.until)) {
-            keep_copy(c, e, keeps); /* it follows a hole */
+        if (horizon == INT64_MAX) { /* without a complete copy everything stays */
+            k.keeps[i] = true;
+        } else if (e->file.until.stamp <= horizon) {
+            continue;
+        } else if (!e->restorable) {
+            k.keeps[i] = k.keeps[i] || !listed_is_copy(e);
+        } else if (!listed_is_copy(e) || !end_is_kept(&k, e)) { /* such a copy follows a hole */
+            keep_with_route(&k, e);
         }
-        keeps[i] = keeps[i] || time_ms > (listed_is_copy(e) ? copy_ms : horizon_ms);
-        reached = e->restorable && keeps[i] ? e->file.until : reached;
     }
-    return keeps;
+    keep_last_copy(&k);
+    retention_check(&k);
+    return k.keeps;
+}
+
+/* ---- removing ------------------------------------------------------------------------------------ */
+
+struct removal {
+    struct bucket *bucket;
+    const struct catalog *catalog;
+    const bool *keeps;
+    size_t removed;
+};
+
+/* A *stretch* is a complete copy with the entries up to the next one. Returns the end of the stretch that begins at `first`. */
+static size_t end_of_stretch(const struct catalog *c, size_t first)
+{
+    for (size_t i = first; i < c->count; i++) {
+        const struct listed *e = &c->entries[i];
+        if (e->restorable && listed_is_copy(e) && i - e->file.part > first) {
+            return i - e->file.part;
+        }
+    }
+    return c->count;
+}
+
+/* It goes backwards and stops at a failure, so that no changes are left without their full copy. */
+static enum err remove_stretch(struct removal *r, size_t first, size_t end, struct problem *problem)
+{
+    for (size_t i = end; i > first; i--) {
+        if (r->keeps[i - 1]) {
+            continue;
+        }
+        enum err error = bucket_remove(r->bucket, archive_file_name(&r->catalog->entries[i - 1].file).text, problem);
+        if (error != OK) {
+            return error;
+        }
+        r->removed++;
+    }
+    return OK;
+}
+
+static enum err remove_others(struct removal *r, struct problem *problem)
+{
+    enum err first_error = OK;
+    size_t failures = 0;
+    for (size_t first = 0, end = 0; first < r->catalog->count && failures < FAILURES_MAX; first = end) {
+        struct problem why = {""};
+        size_t removed = r->removed;
+        end = end_of_stretch(r->catalog, first);
+        enum err error = remove_stretch(r, first, end, &why);
+        failures = (r->removed > removed ? 0 : failures) + (error != OK);
+        if (error != OK && first_error == OK) {
+            first_error = error;
+            *problem = why;
+        }
+    }
+    if (r->removed == 0) {
+        return first_error;
+    }
+    log_event(LOG_INFO, "old backups removed", "files=%zu others=\"%s\"", r->removed,
+              first_error == OK ? "none" : problem->text);
+    return OK;
 }
 
 enum err retention_prune(struct bucket *bucket, const struct config_backup *settings,
@@ -85,20 +211,11 @@ enum err retention_prune(struct bucket *bucket, const struct config_backup *sett
 {
     struct catalog c;
     enum err error = catalog_read(bucket, folder, &c, problem);
-    bool *keeps = retention_keeps(&c, settings);
-    size_t removed = 0, failures = error == OK ? 0 : FAILURES_MAX;
-    /* From the newest to the oldest, so that an interruption leaves no changes without their full copy. */
-    for (size_t i = c.count; i > 0 && failures < FAILURES_MAX; i--) {
-        enum err result =
-            keeps[i - 1] ? OK : bucket_remove(bucket, archive_file_name(&c.entries[i - 1].file).text, problem);
-        removed += !keeps[i - 1] && result == OK;
-        failures += result != OK;
-        error = result != OK ? result : error;
+    if (error == OK) {
+        bool *keeps = retention_keeps(&c, settings);
+        error = remove_others(&(struct removal){.bucket = bucket, .catalog = &c, .keeps = keeps}, problem);
+        mem_free(keeps);
     }
-    if (removed > 0) {
-        log_event(LOG_INFO, "old backups removed", "files=%zu", removed);
-    }
-    mem_free(keeps);
     catalog_free(&c);
     return error;
 }

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* service.h: `holdfastctl backup run`. */
+/* service.h: the backup service. service.c explains it. */
 #ifndef HOLDFAST_CLI_SERVICE_H
 #define HOLDFAST_CLI_SERVICE_H
 
-#include "bucket.h"
-
 #include "cli/cli.h"
+#include "config.h"
 
-/* Runs until SIGTERM or SIGINT. No failure of the cluster or of the archive ends it. */
-void service_run(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket);
+#include <signal.h>
+
+/* Runs until a signal handler sets *stopping. It logs its problems and tries again. All arguments are borrowed. */
+void service_run(const struct cli_arguments *arguments, const struct config *config,
+                 const volatile sig_atomic_t *stopping);
 
 #endif

@@ -18,7 +18,7 @@ struct verifying {
     struct extract_order order;
     struct catalog catalog;
     struct archive_folder folder;
-    struct point reported; /* time 0: no service has reported */
+    struct point reported; /* stamp 0: no service has reported */
     struct extracted file;
 };
 
@@ -46,7 +46,9 @@ static enum err ask_report(struct verifying *v, struct problem *problem)
         v->folder = archive_folder_of(cluster->cluster, cluster->header->cluster_id);
     }
     if (error == OK && cluster->backup != NULL && cluster->backup->report != NULL) {
-        v->reported = (struct point){cluster->backup->report->archived_revision, cluster->backup->report->archived_ms};
+        const Holdfast__V1__BackupReport *report = cluster->backup->report;
+        v->reported =
+            (struct point){report->archived_revision, report->archived_era * STAMP_ERA_MS + report->archived_ms};
     }
     cli_free(cluster);
     return error;
@@ -54,10 +56,10 @@ static enum err ask_report(struct verifying *v, struct problem *problem)
 
 static enum err choose_point(struct verifying *v, struct problem *problem)
 {
-    const struct listed *newest = catalog_newest(&v->catalog, INT64_MAX);
-    if (newest != NULL && newest->file.until.time_ms < v->reported.time_ms) {
+    const struct listed *newest = catalog_newest(&v->catalog);
+    if (newest != NULL && newest->file.until.stamp < v->reported.stamp) {
         struct problem why = {""};
-        if (!catalog_explain_end(&v->catalog, v->folder.cluster_id, newest->file.until, &why)) {
+        if (!catalog_explain_end(&v->catalog, newest->file.until, &why)) {
             const struct archive_file lacking = {.folder = v->folder, .from = newest->file.until};
             problem_set(&why, "%s is missing", archive_file_pattern(&lacking).text);
         }
@@ -69,14 +71,13 @@ static enum err choose_point(struct verifying *v, struct problem *problem)
         problem_set(problem, "%s has no backup of this cluster", v->order.settings->to);
         return ERR_CORRUPT;
     }
-    v->order.target.time_ms = v->reported.time_ms;
+    v->order.target.stamp = v->reported.stamp;
     const struct listed *e = catalog_find(&v->catalog, v->order.target, problem);
     if (e == NULL) {
         return ERR_CORRUPT;
     }
-    v->order.target.time_ms = e->file.until.time_ms;
-    v->order.same_revision =
-        e->file.until.time_ms == v->reported.time_ms ? v->reported.revision : e->file.until.revision;
+    v->order.target.stamp = e->file.until.stamp;
+    v->order.same_revision = e->file.until.stamp == v->reported.stamp ? v->reported.revision : e->file.until.revision;
     bool encrypted = false;
     for (; e != NULL; e = e->before) {
         encrypted = encrypted || e->file.encrypted;
@@ -138,7 +139,7 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     cli_session_close(&v.session);
     error = error == OK ? extract(&v.order, &v.file, problem) : error;
     out->hash = v.file.hash;
-    out->point = (struct point){v.file.revision, v.file.time_ms};
+    out->point = v.file.point;
     out->files = v.file.files;
     out->restored = !v.order.only_fetch;
     if (error == OK && out->hash != wanted) {
@@ -156,7 +157,7 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     extracted_free(&v.file);
     error = error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
     /* Not before the first service: a report ends the way back to holdfast 0.2. An empty place may be the wrong one. */
-    if (v.reported.time_ms != 0 && v.catalog.count > 0 && (error == ERR_CORRUPT || (error == OK && out->restored))) {
+    if (v.reported.stamp != 0 && v.catalog.count > 0 && (error == ERR_CORRUPT || (error == OK && out->restored))) {
         error = tell_cluster(&v, error == OK, problem);
     }
     cli_session_close(&v.session);

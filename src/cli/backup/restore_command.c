@@ -149,6 +149,8 @@ static void print_json(const struct config *config, const struct restore_source 
     listing_flag(&l, "sha256", NULL, source->file == NULL || source->file->has_digest || f->has_digest);
     if (source->file == NULL) {
         listing_value(&l, "hash", NULL, "%" PRIu32, source->hash);
+        listing_id(&l, "backup_cluster_id", NULL, f->cluster_id);
+        listing_value(&l, "backup_time_ms", NULL, "%" PRId64, source->time_ms);
     }
     listing_flag(&l, "done", NULL, done != NULL);
     if (done != NULL) {
@@ -158,7 +160,7 @@ static void print_json(const struct config *config, const struct restore_source 
     listing_end(&l);
 }
 
-static enum err restore(const struct config *config, struct backup *b, int64_t bump, struct restored *done,
+static enum err restore(const struct config *config, const struct restore_source *source, struct restored *done,
                         struct problem *problem)
 {
     const struct config_member *listed = &config->members[config->node_index];
@@ -171,12 +173,13 @@ static enum err restore(const struct config *config, struct backup *b, int64_t b
         .cluster = config->cluster,
         .own = &own,
         .policy = policy_of(config),
-        .bump_revision = bump,
+        .bump_revision = source->bump,
+        .origin = source->origin,
         .seed = random_id(),
         .cluster_id = random_id(),
     };
     progress_follow_sqlite(&(struct progress){.what = "writing the data directory"});
-    enum err error = restore_run(b, &settings, done, problem);
+    enum err error = restore_run(source->backup, &settings, done, problem);
     progress_follow_sqlite(NULL);
     return error;
 }
@@ -199,7 +202,7 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     }
     if (error == OK && !arguments->plan) {
         (void)umask(FILES_UMASK);
-        error = restore(config, b, bump, done, &problem);
+        error = restore(config, source, done, &problem);
     }
     if (error != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
@@ -210,7 +213,9 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     } else {
         printf("done           %s is the only member of a new cluster with the id %016" PRIx64 "\n", config->node,
                done->identity.cluster_id);
-        print_next(config, is_foreign(source->file));
+        if (arguments->drill_dir == NULL) {
+            print_next(config, is_foreign(source->file));
+        }
     }
     mem_free(done);
     return error == OK ? CLI_OK : CLI_FAILED;

@@ -16,7 +16,11 @@ struct restore_source {
     const struct source *file; /* that it is from; NULL: an archive */
     const char *name;          /* for messages */
     int64_t bump;              /* see restore.h */
-    uint32_t hash;             /* of its keys, if it was made from an archive */
+
+    /* If it was made from an archive. */
+    uint32_t hash;   /* of its keys */
+    int64_t time_ms; /* when the cluster had them */
+    const struct backup_origin *origin;
 };
 /* Make the node's data directory from a backup, or with --plan only say what that would do. */
 enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,

@@ -9,20 +9,61 @@
 #include "cli/archive/extract.h"
 #include "cli/keys/past.h"
 #include "cli/output/wall_time.h"
+#include "holdfast.pb-c.h"
+#include "text.h"
 
 #include <unistd.h>
 
 struct undo {
     const struct cli_arguments *arguments;
     struct past past;
-    uint64_t cluster_id;
-    int64_t present_revision; /* before the first write */
+    uint64_t cluster_id;            /* of the running cluster */
+    uint64_t source_id;             /* of the cluster whose keys it takes */
+    int64_t source_ms;              /* when that cluster had them; 0: unknown */
+    char name[MEMBER_NAME_MAX + 1]; /* of the running cluster; "": unknown */
+    int64_t present_revision;       /* before the first write */
     struct restore_job job;
     struct listing listing;
 };
 
-/* Ask the cluster for the past and the present revision. All reads are of the prefix, so the user needs no other rights. */
-static enum cli_exit find_revisions(struct undo *u)
+/* Both are only for the operator to read. So a node that refuses these calls does not stop the undo. */
+static void find_name_and_time(struct cli_session *session, struct undo *u)
+{
+    Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
+    Holdfast__V1__GetTimesResponse *times = NULL;
+    Holdfast__V1__GetClusterResponse *cluster = NULL;
+    struct problem problem;
+    if (cli_call_silently(session, METHOD_GET_CLUSTER, NULL, &cluster, &problem) == OK) {
+        text_copy(u->name, sizeof(u->name), archive_folder_of(cluster->cluster, 0).label);
+    }
+    request.after_revision = u->past.revision - 1;
+    request.limit = 1;
+    u->source_ms = u->past.time_ms;
+    if (u->source_ms == 0 && cli_call_silently(session, METHOD_GET_TIMES, &request.base, &times, &problem) == OK &&
+        times->n_marks > 0 && times->oldest != NULL && times->oldest->revision <= u->past.revision) {
+        u->source_ms = times->marks[0]->time_ms;
+    }
+    cli_free(cluster);
+    cli_free(times);
+}
+
+static enum cli_exit read_past(struct undo *u)
+{
+    const struct cli_arguments *a = u->arguments;
+    struct problem problem = {"--at and --rev exclude each other"};
+    u->past = (struct past){.revision = a->revision};
+    if (a->at != NULL &&
+        (a->revision != 0 || !wall_time_parse(a->at, wall_time_now_ms(), &u->past.time_ms, &problem))) {
+        return cli_misuse(a, problem.text);
+    }
+    return CLI_OK;
+}
+
+/*
+ * Ask the cluster for the past and the present revision. All reads are of the prefix, so the user needs no other rights.
+ * only_archive: the past is that of --cluster-id, so this cluster's history and times say nothing about it.
+ */
+static enum cli_exit find_revisions(struct undo *u, bool only_archive)
 {
     struct cli_session session = {.arguments = u->arguments};
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -33,13 +74,14 @@ static enum cli_exit find_revisions(struct undo *u)
     request.key = cli_binary(first);
     request.range_end = cli_binary(bytes_view(&end));
     request.count_only = true;
-    enum cli_exit code = past_find(&session, first, bytes_view(&end), &u->past);
+    enum cli_exit code = only_archive ? read_past(u) : past_find(&session, first, bytes_view(&end), &u->past);
     code = code == CLI_OK ? restore_call(&session, METHOD_RANGE, &request.base, &present) : code;
     if (code == CLI_OK && present->header == NULL) {
         code = cli_unreadable();
     } else if (code == CLI_OK) {
-        u->cluster_id = present->header->cluster_id;
+        u->cluster_id = u->source_id = present->header->cluster_id;
         u->present_revision = present->header->revision;
+        find_name_and_time(&session, u);
     }
     cli_free(present);
     bytes_free(&end);
@@ -56,13 +98,20 @@ static void print_start(struct undo *u)
         listing_object(l, NULL);
         past_list(l, &u->past);
         listing_text(l, "source", NULL, source);
+        listing_id(l, "source_cluster_id", NULL, u->source_id);
         listing_value(l, "back_revision", NULL, "%" PRId64, u->present_revision);
         listing_array(l, u->arguments->plan ? "changes" : "kept_keys");
         return;
     }
-    printf("undo           to revision %" PRId64 "%s%s, from the %s\n", u->past.revision,
-           u->past.time_ms != 0 ? " as of " : "", u->past.time_ms != 0 ? wall_time_text(u->past.time_ms).text : "",
-           source);
+    printf("undo           to revision %" PRId64, u->past.revision);
+    if (u->source_ms != 0) {
+        printf(" as of %s", wall_time_text(u->source_ms).text);
+    }
+    printf(", from the %s of the cluster ", source);
+    if (u->source_id == u->cluster_id && u->name[0] != '\0') {
+        printf("\"%s\" ", u->name);
+    }
+    printf("with the id %016" PRIx64 "\n", u->source_id);
     if (!u->arguments->plan) {
         printf("way back       a second undo with --rev %" PRId64 " returns to the present keys\n",
                u->present_revision);
@@ -129,40 +178,48 @@ static enum cli_exit run(struct undo *u)
     return code;
 }
 
-static enum cli_exit run_from_archive(struct undo *u)
+/* cluster_id: whose archive it reads. */
+static enum err extract_keys(const struct undo *u, uint64_t cluster_id, struct extracted *out, struct problem *problem)
 {
-    const char *path = u->arguments->file != NULL ? u->arguments->file : CLI_CONFIG_DEFAULT;
+    if (u->arguments->file == NULL && access(CLI_CONFIG_DEFAULT, F_OK) != 0) {
+        problem_set(problem,
+                    "an archive may have these keys; expected -f with the configuration of a node that has backup.to");
+        return ERR_NOT_FOUND;
+    }
+    const struct wish wish = {.revision = u->past.revision, .time_ms = u->past.time_ms, .now_ms = wall_time_now_ms()};
     struct config *config = mem_zalloc(sizeof(*config));
-    struct extracted extracted = {0};
-    struct problem problem = {
-        "an archive may have these keys; expected -f with the configuration of a node that has backup.to"};
-    enum cli_exit code = CLI_FAILED;
     enum archive_machine machine = ANYWHERE;
-    enum err error = u->arguments->file != NULL || access(path, F_OK) == 0
-                         ? archive_config_load(u->arguments, &machine, config, &problem)
-                         : ERR_NOT_FOUND;
+    enum err error = archive_config_load(u->arguments, &machine, config, problem);
     if (error == OK) {
-        error = extract_prefix(config, u->cluster_id,
-                               (struct target){.revision = u->past.revision, .time_ms = u->past.time_ms}, u->job.prefix,
-                               &extracted, &problem);
+        error = extract_prefix(&config->backup, cluster_id, wish, u->job.prefix, out, problem);
     }
-    if (error == OK) {
-        if (extracted.cluster_id != u->cluster_id) {
-            fprintf(stderr,
-                    "holdfastctl: the keys come from an earlier cluster of this name, with the id %016" PRIx64 "\n",
-                    extracted.cluster_id);
-        }
-        u->past.revision = extracted.revision;
-        u->job.backup = extracted.backup;
-        u->job.path = extracted.folder;
-        code = run(u);
-    } else {
-        past_print_missing(&u->past);
-        fprintf(stderr, "  %s\n", problem.text);
-    }
-    extracted_free(&extracted);
     config_free(config);
     mem_free(config);
+    return error;
+}
+
+static enum cli_exit run_from_archive(struct undo *u, uint64_t cluster_id)
+{
+    struct extracted extracted = {0};
+    struct problem problem = {""};
+    if (extract_keys(u, cluster_id, &extracted, &problem) != OK) {
+        if (cluster_id == u->cluster_id) {
+            past_print_missing(&u->past);
+        }
+        fprintf(stderr, "%s%s\n", cluster_id == u->cluster_id ? "  " : "holdfastctl: ", problem.text);
+        return CLI_FAILED;
+    }
+    if (extracted.cluster_id != cluster_id) {
+        fprintf(stderr, "holdfastctl: the keys come from an earlier cluster of this name, with the id %016" PRIx64 "\n",
+                extracted.cluster_id);
+    }
+    u->past.revision = extracted.point.revision;
+    u->source_id = extracted.cluster_id;
+    u->source_ms = u->past.time_ms != 0 ? u->past.time_ms : stamp_time_ms(extracted.point.stamp);
+    u->job.backup = extracted.backup;
+    u->job.path = extracted.folder;
+    enum cli_exit code = run(u);
+    extracted_free(&extracted);
     return code;
 }
 
@@ -177,13 +234,18 @@ int command_undo(const struct cli_arguments *arguments)
     if (arguments->at == NULL && arguments->revision == 0) {
         return cli_misuse(arguments, "expected --at TIME or --rev REVISION");
     }
-    enum cli_exit code = find_revisions(&u);
+    uint64_t chosen_id = 0;
+    struct problem problem;
+    if (archive_config_cluster_id(arguments, &chosen_id, &problem) != OK) {
+        return cli_misuse(arguments, problem.text);
+    }
+    enum cli_exit code = find_revisions(&u, chosen_id != 0);
     if (code != CLI_OK) {
         return code;
     }
-    if (arguments->seen_revision != 0 && arguments->seen_revision < u.past.revision) {
+    if (chosen_id == 0 && arguments->seen_revision != 0 && arguments->seen_revision < u.past.revision) {
         return cli_misuse(arguments,
                           "--seen-rev is before the revision to return to; expected the one that --plan prints");
     }
-    return (int)(u.past.kept ? run(&u) : run_from_archive(&u));
+    return (int)(u.past.kept ? run(&u) : run_from_archive(&u, chosen_id != 0 ? chosen_id : u.cluster_id));
 }

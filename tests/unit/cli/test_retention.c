@@ -11,12 +11,12 @@ static const struct config_backup usual = {.keep_hourly = 24, .keep_daily = 7, .
 
 static struct point at_hour(int64_t hour)
 {
-    return (struct point){.revision = 10 * hour + 1, .time_ms = START_MS + hour * HOUR_MS};
+    return (struct point){.revision = 10 * hour + 1, .stamp = START_MS + hour * HOUR_MS};
 }
 
 static void add_copy(struct catalog *c, int64_t hour)
 {
-    struct archive_file f = {.from = at_hour(hour), .until = at_hour(hour), .begun_ms = at_hour(hour).time_ms};
+    struct archive_file f = {.from = at_hour(hour), .until = at_hour(hour), .begun_ms = at_hour(hour).stamp};
     catalog_add(c, &f, 1);
     f.part = 1;
     f.last = true;
@@ -57,9 +57,9 @@ static void a_week_of_seconds_and_four_weekly_copies_stay(void)
         CU_ASSERT(point_equal(spans[i].from, at_hour(wanted[i][0])));
         CU_ASSERT(point_equal(spans[i].until, at_hour(wanted[i][1])));
     }
-    CU_ASSERT_PTR_NOT_NULL(catalog_find(&c, (struct target){.time_ms = at_hour(900).time_ms + 5000}, &problem));
-    CU_ASSERT_PTR_NULL(catalog_find(&c, (struct target){.time_ms = at_hour(hole).time_ms - 5000}, &problem));
-    CU_ASSERT_EQUAL(retention_horizon_ms(&c, 0, &usual), at_hour(840).time_ms);
+    CU_ASSERT_PTR_NOT_NULL(catalog_find(&c, (struct target){.stamp = at_hour(900).stamp + 5000}, &problem));
+    CU_ASSERT_PTR_NULL(catalog_find(&c, (struct target){.stamp = at_hour(hole).stamp - 5000}, &problem));
+    CU_ASSERT_EQUAL(retention_horizon(&c, &usual), at_hour(840).stamp);
     mem_free(spans);
     catalog_free(&c);
 }

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* family.c: see family.h. */
+#include "family.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define HEADS_NAMED_MAX 10
+
+/* ---- reading ------------------------------------------------------------------------------------- */
+
+struct relative *family_member(const struct family *f, uint64_t cluster_id)
+{
+    for (size_t i = 0; i < f->count; i++) {
+        if (f->clusters[i].folder.cluster_id == cluster_id) {
+            return &f->clusters[i];
+        }
+    }
+    return NULL;
+}
+
+static struct relative *add_member(struct family *f, const struct archive_folder *folder)
+{
+    struct relative *r = family_member(f, folder->cluster_id);
+    if (r == NULL) {
+        ARRAY_RESERVE(f->clusters, f->capacity, f->count + 1);
+        r = &f->clusters[f->count++];
+        *r = (struct relative){.folder = *folder};
+    }
+    return r;
+}
+
+/* Two services may have recorded an origin. The earlier end is the safe one. */
+static void add_origin(struct relative *r, const struct archive_origin *origin)
+{
+    if (!r->origin_is_recorded || origin->end_stamp < r->origin.end_stamp) {
+        r->origin = *origin;
+    }
+    r->origin_is_recorded = true;
+}
+
+static void add_stranger(struct family *f, const char *name)
+{
+    f->stranger_count++;
+    (void)snprintf(f->stranger.text, sizeof(f->stranger.text), "%s", name);
+    for (char *at = f->stranger.text; *at != '\0'; at++) {
+        *at = *at >= ' ' && *at <= '~' ? *at : '?';
+    }
+}
+
+struct reading {
+    struct family *family;
+    const char *label;
+};
+
+static void take_name(void *context, const char *name, uint64_t bytes)
+{
+    const struct reading *reading = context;
+    struct archive_file file = {0};
+    struct archive_origin origin = {0};
+    bool is_file = archive_file_parse(name, &file);
+    if (!is_file && !archive_origin_parse(name, &file.folder, &origin)) {
+        add_stranger(reading->family, name);
+        return;
+    }
+    if (reading->label[0] != '\0' && strcmp(reading->label, file.folder.label) != 0) {
+        return;
+    }
+    struct relative *r = add_member(reading->family, &file.folder);
+    if (is_file) {
+        catalog_add(&r->catalog, &file, bytes);
+    } else {
+        add_origin(r, &origin);
+    }
+}
+
+/* ---- descent ------------------------------------------------------------------------------------- */
+
+/*
+ * Holdfast 0.3 has recorded no origin. But its restore shows in the revisions: the new cluster begins far above the end of the old one,
+ * and later. `r` gets the nearest such cluster.
+ */
+static void guess_origin(const struct family *f, struct relative *r)
+{
+    const struct point first = r->catalog.entries[0].file.from;
+    for (const struct relative *old = f->clusters; old < f->clusters + f->count; old++) {
+        const struct point end = catalog_end(&old->catalog);
+        int64_t skipped = first.revision - end.revision;
+        bool fits = skipped >= FAMILY_SKIP_MIN && skipped < FAMILY_SKIP_MAX + FAMILY_SKIP_MIN &&
+                    stamp_time_ms(end.stamp) < stamp_time_ms(first.stamp);
+        if (fits && end.revision > r->origin.revision && strcmp(old->folder.label, r->folder.label) == 0) {
+            r->origin = (struct archive_origin){old->folder.cluster_id, end.revision, end.stamp};
+        }
+    }
+}
+
+static struct relative *origin_of(const struct family *f, const struct relative *r)
+{
+    return r->origin.cluster_id != 0 ? family_member(f, r->origin.cluster_id) : NULL;
+}
+
+/* Moves each cluster behind its origin. Only damaged names can make a circle. Its clusters lose their origins. */
+static void sort_by_descent(struct family *f)
+{
+    for (size_t done = 0; done < f->count; done++) {
+        struct relative *place = &f->clusters[done], *next = place;
+        while (next < f->clusters + f->count && origin_of(f, next) != NULL && origin_of(f, next) >= place) {
+            next++;
+        }
+        if (next == f->clusters + f->count) {
+            place->origin = (struct archive_origin){0};
+            continue;
+        }
+        const struct relative moved = *next;
+        *next = *place;
+        *place = moved;
+    }
+}
+
+static int compare_ids(const void *left, const void *right)
+{
+    uint64_t a = ((const struct relative *)left)->folder.cluster_id,
+             b = ((const struct relative *)right)->folder.cluster_id;
+    return (a > b) - (a < b);
+}
+
+static void family_link(struct family *f)
+{
+    if (f->count > 0) { /* a bucket lists in any order */
+        qsort(f->clusters, f->count, sizeof(*f->clusters), compare_ids);
+    }
+    for (size_t i = 0; i < f->count; i++) {
+        catalog_link(&f->clusters[i].catalog);
+    }
+    for (size_t i = 0; i < f->count; i++) {
+        if (!f->clusters[i].origin_is_recorded) {
+            guess_origin(f, &f->clusters[i]);
+        }
+    }
+    sort_by_descent(f);
+    for (size_t i = 0; i < f->count; i++) {
+        const struct relative *origin = origin_of(f, &f->clusters[i]);
+        ASSERT(origin == NULL || origin < &f->clusters[i]);
+    }
+}
+
+enum err family_read(struct bucket *bucket, const char *label, struct family *out, struct problem *problem)
+{
+    struct reading reading = {out, label};
+    *out = (struct family){0};
+    enum err error = bucket_list(bucket, "", take_name, &reading, problem);
+    family_link(out);
+    return error;
+}
+
+void family_free(struct family *f)
+{
+    for (size_t i = 0; i < f->count; i++) {
+        catalog_free(&f->clusters[i].catalog);
+    }
+    mem_free(f->clusters);
+    *f = (struct family){0};
+}
+
+/* ---- choosing ------------------------------------------------------------------------------------ */
+
+bool family_is_head(const struct family *f, const struct relative *r)
+{
+    for (const struct relative *other = f->clusters; other < f->clusters + f->count; other++) {
+        if (origin_of(f, other) == r && catalog_end(&r->catalog).stamp <= other->origin.end_stamp) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void name_head(const struct relative *r, struct problem *problem)
+{
+    const struct problem before = *problem;
+    char origin[64] = "";
+    if (r->origin.cluster_id != 0) {
+        (void)snprintf(origin, sizeof(origin), "; it was restored from %016" PRIx64, r->origin.cluster_id);
+    }
+    problem_set(problem, "%s\n  --cluster-id %016" PRIx64 "  %s%s%s", before.text, r->folder.cluster_id,
+                r->catalog.count > 0 ? "ends with " : "has no backup yet",
+                r->catalog.count > 0 ? point_text(catalog_end(&r->catalog)).text : "", origin);
+}
+
+enum err family_head(const struct family *f, struct relative **out, struct problem *problem)
+{
+    size_t heads = 0;
+    if (f->count == 0) {
+        problem_set(problem, "the archive has no backup of this cluster");
+        return ERR_NOT_FOUND;
+    }
+    problem_set(problem,
+                "the archive has several clusters with the name \"%s\", and none has replaced the others. "
+                "Choose one; --plan shows what it has:",
+                f->clusters[0].folder.label);
+    for (struct relative *r = f->clusters; r < f->clusters + f->count; r++) {
+        if (family_is_head(f, r) && heads++ < HEADS_NAMED_MAX) {
+            name_head(r, problem);
+            *out = r;
+        }
+    }
+    ASSERT(heads > 0);
+    return heads == 1 ? OK : ERR_CLUSTER_MISMATCH;
+}
+
+/* Whether a target lies before all files of this cluster, so that its origin may have it. */
+static bool is_before(const struct relative *r, struct target target)
+{
+    if (target.revision > r->origin.revision) {
+        return false;
+    }
+    if (r->catalog.count == 0) {
+        return true;
+    }
+    const struct point first = r->catalog.entries[0].file.from;
+    return target.revision != 0 ? target.revision < first.revision : target.stamp != 0 && target.stamp < first.stamp;
+}
+
+/* Makes this cluster the choice. It has files. Errors are those of family_choose. */
+static enum err choose_in(struct relative *r, struct wish wish, struct choice *out, struct problem *problem)
+{
+    *out = (struct choice){.cluster = r, .target.revision = wish.revision};
+    if (wish.revision != 0 || wish.time_ms == 0) {
+        return OK;
+    }
+    if (!catalog_target_at(&r->catalog, wish.time_ms, wish.now_ms, &out->target, problem)) {
+        return ERR_NOT_FOUND;
+    }
+    out->ends_earlier = wish.may_be_earlier && out->target.stamp > catalog_end(&r->catalog).stamp;
+    if (out->ends_earlier) {
+        out->target.stamp = 0;
+    }
+    return OK;
+}
+
+/* What an origin has written after the restore is not the past of its successor. */
+static bool is_after_restore(const struct choice *c, const struct relative *successor)
+{
+    int64_t stamp = c->target.stamp != 0 ? c->target.stamp : catalog_end(&c->cluster->catalog).stamp;
+    bool went_on = catalog_end(&c->cluster->catalog).stamp > successor->origin.end_stamp;
+    return c->target.revision == 0 && went_on && stamp > successor->origin.end_stamp;
+}
+
+enum err family_choose(const struct family *f, struct relative *head, struct wish wish, struct choice *out,
+                       struct problem *problem)
+{
+    const struct relative *successor = NULL;
+    *out = (struct choice){.target.revision = wish.revision};
+    for (struct relative *r = head; r != NULL; successor = r, r = origin_of(f, r)) {
+        if (r->catalog.count > 0 && choose_in(r, wish, out, problem) != OK) {
+            return ERR_NOT_FOUND;
+        }
+        if (successor != NULL && out->cluster == r && is_after_restore(out, successor)) {
+            problem_set(problem,
+                        "the cluster %016" PRIx64 " has no backup of that time. Its origin went on without it; "
+                        "for the data of that one, use --cluster-id %016" PRIx64,
+                        successor->folder.cluster_id, r->folder.cluster_id);
+            return ERR_NOT_FOUND;
+        }
+        if (!is_before(r, out->target)) {
+            break;
+        }
+        wish.may_be_earlier = wish.may_be_earlier && r->catalog.count == 0;
+    }
+    if (out->cluster == NULL) {
+        problem_set(problem, "the cluster %016" PRIx64 " has no backup yet", head->folder.cluster_id);
+        return ERR_NOT_FOUND;
+    }
+    ASSERT(out->cluster <= head && out->cluster->catalog.count > 0);
+    return OK;
+}
