@@ -113,12 +113,29 @@ static bool has_row(const char *data_dir, const char *name, const char *sql)
     return found;
 }
 
+bool restore_folder_has_cluster(const char *data_dir)
+{
+    return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id != 0");
+}
+
 /* A node has started here, but has never belonged to a cluster. It may have refused to create one beside an archive. */
 static bool is_blank(const char *data_dir)
 {
     return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id = 0 AND NOT EXISTS(SELECT 1 FROM log)") &&
            has_row(data_dir, "group-0/kv-0.db", "SELECT 1 FROM meta WHERE applied_index = 0") &&
            restore_check_stray(data_dir, &(struct problem){""}) == OK;
+}
+
+/*
+ * The package's first node and those of holdfastd@.service have their data directories inside the default one. That is also
+ * the home of the service's user, where programs leave hidden files. Neither a restore nor the node touches any of these.
+ */
+static bool is_foreign(const char *data_dir, const char *name)
+{
+    char *path = path_in(data_dir, name);
+    bool is_node = is_there(path, LOCK) || is_there(path, "raft.db");
+    mem_free(path);
+    return name[0] == '.' || (is_node && fnmatch("group-*", name, 0) != 0);
 }
 
 /* Accepts files without data, and the files that an interrupted restore left. */
@@ -136,13 +153,13 @@ enum err restore_folder_check_empty(const char *data_dir, struct problem *proble
         return ERR_IO;
     }
     for (const struct dirent *e = readdir(dir); error == OK && e != NULL; e = readdir(dir)) {
-        static const char *const harmless[] = {".",        "..", LOCK, "reserve", "lost+found", DROPIN_CONFIG_NAME,
-                                               DROPIN_KEPT};
+        static const char *const harmless[] = {LOCK, "reserve", "lost+found", DROPIN_CONFIG_NAME, DROPIN_KEPT};
         bool fine = is_made(e->d_name) ? interrupted || blank
                                        : interrupted && fnmatch("group-+([0-9])", e->d_name, FNM_EXTMATCH) == 0;
         for (size_t i = 0; i < ARRAY_COUNT(harmless); i++) {
             fine = fine || strcmp(e->d_name, harmless[i]) == 0;
         }
+        fine = fine || is_foreign(data_dir, e->d_name);
         /* holdfast-etcd makes a file of this name (src/dropin/directory.c). etcd makes a folder. */
         fine = fine || (strcmp(e->d_name, "member") == 0 && !is_there(data_dir, "member/."));
         if (!fine) {

@@ -544,6 +544,30 @@ static void a_directory_that_is_not_empty(void)
     source_remove(&s);
 }
 
+/* The package's first node has its data in /var/lib/holdfast/n1, and /var/lib/holdfast is the home of the service's user. */
+static void other_nodes_and_hidden_files_stay_in_the_directory(void)
+{
+    static const char *const folders[] = {"", "/n1", "/.aws"};
+    struct source s;
+    struct restored done;
+    struct problem problem = {""};
+    struct bytes kept = {0};
+    source_make(&s);
+    for (size_t i = 0; i < ARRAY_COUNT(folders); i++) {
+        char path[2 * TEST_PATH_MAX];
+        (void)snprintf(path, sizeof(path), "%s%s", s.data_dir, folders[i]);
+        CU_ASSERT_EQUAL(mkdir(path, 0700), 0);
+    }
+    CU_ASSERT_EQUAL(restore(&s, 0, &done, &problem), ERR_INVALID); /* n1 is not known to be a node's */
+    test_file_write(s.data_dir, "n1/raft.db", view_of_text("mine"));
+    CU_ASSERT_EQUAL(restore(&s, 0, &done, &problem), OK);
+    CU_ASSERT_TRUE(is_whole(&s));
+    CU_ASSERT_TRUE(test_file_read(s.data_dir, "n1/raft.db", &kept) &&
+                   view_equal(bytes_view(&kept), view_of_text("mine")));
+    bytes_free(&kept);
+    source_remove(&s);
+}
+
 /* A backup that an operator copied into the directory of a node without data. */
 static void a_backup_put_there_by_hand(void)
 {
@@ -602,5 +626,6 @@ static void a_store_of_another_cluster(void)
 SUITE("store: restore", TEST(everything_carries_over), TEST(a_lease_has_its_whole_time_again), TEST(a_raised_revision),
       TEST(the_feature_level_stays), TEST(trap_41_one_group_of_several_is_refused), TEST(a_backup_of_format_1),
       TEST(wrong_files_have_words_of_their_own), TEST(a_key_without_a_value), TEST(killed_at_any_write),
-      TEST(a_failing_disk_leaves_nothing), TEST(a_directory_that_is_not_empty), TEST(a_backup_put_there_by_hand),
+      TEST(a_failing_disk_leaves_nothing), TEST(a_directory_that_is_not_empty),
+      TEST(other_nodes_and_hidden_files_stay_in_the_directory), TEST(a_backup_put_there_by_hand),
       TEST(a_store_of_another_cluster))
