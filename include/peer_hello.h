@@ -29,7 +29,7 @@ struct peer_hello {
     /* The first start from DNS (node/cluster/bootstrap.h). */
     bool expects;           /* its configuration has `expect` */
     uint64_t answer_digest; /* of the answer from DNS that it would create a cluster with; 0: none */
-    uint32_t answer_number; /* grows when answer_digest changes */
+    uint32_t answer_number; /* grows when answer_digest or `bootstrap` changes */
 };
 
 #endif

@@ -139,6 +139,7 @@ struct daemon {
     uint64_t boot_id;
     bool accept_damaged_log;
     const char *config_path;
+    struct archive_check archive;
     struct peer_hello hello;
     struct configuration configuration;
 };
@@ -537,7 +538,7 @@ static int wait_for_signal(struct daemon *d, const sigset_t *stopping)
 {
     int number = 0;
     siginfo_t info;
-    const struct timespec interval = {.tv_sec = WALL_CLOCK_S};
+    struct timespec interval = {.tv_sec = d->archive.is_open ? ARCHIVE_CHECK_EVERY_S : WALL_CLOCK_S};
     sigset_t awaited = *stopping;
     add_harmless_signals(&awaited);
     while ((number = sigtimedwait(&awaited, &info, &interval)) < 0 || sigismember(stopping, number) != 1) {
@@ -551,6 +552,10 @@ static int wait_for_signal(struct daemon *d, const sigset_t *stopping)
         }
         tell_wall_clock(&d->actors);
         own_address_check(&d->config, d->config_path);
+        if (d->archive.is_open && archive_check_continue(&d->archive, &d->config)) {
+            reload_tell(d->actors.raft, RAFT_RELOAD, &d->config);
+        }
+        interval.tv_sec = d->archive.is_open ? interval.tv_sec : WALL_CLOCK_S;
     }
     struct sigaction second = {.sa_handler = leave_at_once};
     sigemptyset(&second.sa_mask);
@@ -741,7 +746,7 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
     code = judge_table(d);
     code = code == EXIT_CODE_OK ? judge_damage(d) : code;
     enum err refused = code == EXIT_CODE_OK && d->stores.identity.cluster_id == 0
-                           ? archive_check(&d->config, d->config_path, stopping, &problem)
+                           ? archive_check_begin(&d->archive, &d->config, d->config_path, stopping, &problem)
                            : OK;
     if (refused == ERR_NO_CLUSTER) {
         fprintf(stderr, "holdfastd: %s\n", problem.text);
@@ -764,6 +769,7 @@ static enum exit_code run(struct daemon *d)
     block_signals(&stopping);
     enum exit_code code = open_everything(d, &stopping);
     if (code != EXIT_CODE_OK || d->sockets.count == 0) {
+        archive_check_end(&d->archive);
         return code;
     }
     d->actors.logger = logger_actor_create();
@@ -787,6 +793,7 @@ static enum exit_code run(struct daemon *d)
     int number = wait_for_signal(d, &stopping);
     (void)sd_notify(0, "STOPPING=1");
     log_event(LOG_NOTICE, "stopping", "signal=%s", strsignal(number));
+    archive_check_end(&d->archive);
     stop(d);
     log_event(LOG_NOTICE, "stopped", "node=%s", d->config.node);
     logger_uninstall();

@@ -244,6 +244,7 @@ enum err peer_handshake_note(struct peer_hello *known, const struct peer_hello *
             if (known->answer_number > hello->answer_number) {
                 merged.answer_number = known->answer_number;
                 merged.answer_digest = known->answer_digest;
+                merged.bootstrap = known->bootstrap;
             }
         }
     }

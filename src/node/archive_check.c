@@ -2,6 +2,8 @@
 /* archive_check.c: see archive_check.h. */
 #include "archive_check.h"
 
+#include "store/restore_folder.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -13,12 +15,16 @@
 #include <unistd.h>
 
 #define PROGRAM       "holdfastctl"
-#define ANSWER_S      120 /* more than it tries to reach S3; a share can hang for ever */
+#define ANSWER_S      120               /* more than it tries to reach S3; a share can hang for ever */
+#define FIRST_WAIT_US UINT64_C(2000000) /* before the node starts without an answer */
+#define PAUSE_STEP_US UINT64_C(500000)  /* each pause is so much longer than the one before */
+#define PAUSE_MAX_US  UINT64_C(10000000)
 #define LOOK_EVERY_NS 10000000
-#define REASON_SIZE   512
 
 /* The first two are exit codes of `holdfastctl backup list`. */
-enum answer { HAS_BACKUPS = 0, EMPTY = 2, UNKNOWN, STOPPED };
+enum answer { HAS_BACKUPS = 0, EMPTY = 2, UNKNOWN, NOT_YET };
+
+/* ---- the child --------------------------------------------------------------------------------------- */
 
 /* The program beside this one, or else its name for a search in PATH. */
 static void find_program(char *out, size_t size)
@@ -46,6 +52,7 @@ static int start_list(const char *config_path, int errors_fd, pid_t *pid)
     (void)posix_spawn_file_actions_adddup2(&files, errors_fd, STDERR_FILENO);
     (void)posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     (void)posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+    (void)posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
     (void)posix_spawnattr_init(&attributes);
     (void)posix_spawnattr_setsigmask(&attributes, &none);
     (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
@@ -55,29 +62,10 @@ static int start_list(const char *config_path, int errors_fd, pid_t *pid)
     return number;
 }
 
-static enum answer wait_for_list(pid_t pid, const sigset_t *stopping, char *reason)
-{
-    uint64_t until_us = stopwatch_us() + ANSWER_S * UINT64_C(1000000);
-    int status = 0;
-    pid_t ended;
-    while ((ended = waitpid(pid, &status, WNOHANG)) == 0) {
-        bool stopped = sigtimedwait(stopping, NULL, &(struct timespec){.tv_nsec = LOOK_EVERY_NS}) > 0;
-        if (stopped || stopwatch_us() > until_us) {
-            (void)kill(pid, SIGKILL);
-            (void)waitpid(pid, NULL, 0);
-            (void)snprintf(reason, REASON_SIZE, PROGRAM " backup list has not answered in %d s", ANSWER_S);
-            return stopped ? STOPPED : UNKNOWN;
-        }
-    }
-    int code = ended == pid && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-    (void)snprintf(reason, REASON_SIZE, PROGRAM " backup list has failed");
-    return code == HAS_BACKUPS || code == EMPTY ? (enum answer)code : UNKNOWN;
-}
-
 /* Replaces the reason by what the child has written, in a form that fits between the quotes of a log line. */
 static void read_reason(int errors_fd, char *reason)
 {
-    ssize_t size = pread(errors_fd, reason, REASON_SIZE - 1, 0);
+    ssize_t size = pread(errors_fd, reason, ARCHIVE_REASON_SIZE - 1, 0);
     for (ssize_t i = 0; i < size; i++) {
         reason[i] = reason[i] == '"' ? '\'' : (unsigned char)reason[i] < ' ' ? ' ' : reason[i];
     }
@@ -86,56 +74,167 @@ static void read_reason(int errors_fd, char *reason)
     }
 }
 
-static enum answer ask(const char *config_path, const sigset_t *stopping, char *reason)
+static void kill_child(struct archive_check *check)
 {
-    enum answer answer = UNKNOWN;
-    pid_t pid = 0;
-    int errors_fd = memfd_create("errors", MFD_CLOEXEC);
-    int number = errors_fd < 0 ? errno : start_list(config_path, errors_fd, &pid);
-    if (number != 0 || pid == 0) {
-        (void)snprintf(reason, REASON_SIZE, PROGRAM " cannot be run: %s", strerror(number));
-    } else {
-        answer = wait_for_list(pid, stopping, reason);
-        read_reason(errors_fd, reason);
-    }
-    if (errors_fd >= 0) {
-        (void)close(errors_fd);
-    }
-    return answer;
+    ASSERT(check->child > 0);
+    (void)kill(check->child, SIGKILL);
+    (void)waitpid(check->child, NULL, 0);
 }
 
-enum err archive_check(struct config *config, const char *config_path, const sigset_t *stopping,
-                       struct problem *problem)
+static enum answer start_child(struct archive_check *check)
 {
+    ASSERT(check->child == 0);
+    check->errors_fd = memfd_create("errors", MFD_CLOEXEC);
+    int number = check->errors_fd < 0 ? errno : start_list(check->config_path, check->errors_fd, &check->child);
+    if (number == 0) {
+        check->until_us = stopwatch_us() + ANSWER_S * UINT64_C(1000000);
+        return NOT_YET;
+    }
+    (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, PROGRAM " cannot be run: %s", strerrordesc_np(number));
+    if (check->errors_fd >= 0) {
+        (void)close(check->errors_fd);
+    }
+    check->child = 0;
+    return UNKNOWN;
+}
+
+/* It does not wait. */
+static enum answer look_at_child(struct archive_check *check)
+{
+    ASSERT(check->child > 0);
+    int status = 0;
+    pid_t ended = waitpid(check->child, &status, WNOHANG);
+    if (ended == 0 && stopwatch_us() < check->until_us) {
+        return NOT_YET;
+    }
+    if (ended == 0) {
+        kill_child(check);
+        (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, PROGRAM " backup list has not answered in %d s", ANSWER_S);
+    } else {
+        (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, PROGRAM " backup list has failed");
+    }
+    int code = ended == check->child && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    read_reason(check->errors_fd, check->reason);
+    (void)close(check->errors_fd);
+    check->child = 0;
+    return code == HAS_BACKUPS || code == EMPTY ? (enum answer)code : UNKNOWN;
+}
+
+/* ---- the answer -------------------------------------------------------------------------------------- */
+
+static struct problem ways_out(const struct archive_check *check)
+{
+    struct problem text;
+    problem_set(&text,
+                "To bring the data back, stop holdfastd on one node, and run there: holdfastctl backup restore -f %s. "
+                "To begin empty on purpose, set backup.to to an empty place on all nodes, and start them again",
+                check->config_path);
+    return text;
+}
+
+static void take_answer(struct archive_check *check, struct config *config, enum answer answer)
+{
+    ASSERT(check->is_open && config->joins_only);
+    switch (answer) {
+    case EMPTY:
+        if (check->has_warned) {
+            log_event(LOG_NOTICE, "the archive is empty", "next=\"this node may create a cluster\"");
+        }
+        config->joins_only = false;
+        check->is_open = false;
+        break;
+    case HAS_BACKUPS:
+        log_event(LOG_WARNING, "will not create a cluster",
+                  "reason=\"this node has no data, and the archive %s has backups\" "
+                  "next=\"Nothing, if the cluster still exists: the node joins it. %s\"",
+                  config->backup.to, ways_out(check).text);
+        check->is_open = false;
+        break;
+    case UNKNOWN:
+        if (!check->has_warned) {
+            log_event(LOG_WARNING, "will not create a cluster",
+                      "reason=\"this node has no data, and cannot tell whether the archive has backups (%s)\" "
+                      "next=\"Nothing, if the cluster still exists: the node joins it. Otherwise make the archive "
+                      "readable; the node tries it again. %s\"",
+                      check->reason, ways_out(check).text);
+        }
+        check->has_warned = true;
+        check->pause_us = MIN(check->pause_us + PAUSE_STEP_US, PAUSE_MAX_US);
+        check->until_us = stopwatch_us() + check->pause_us;
+        break;
+    case NOT_YET:
+        break;
+    }
+}
+
+enum err archive_check_begin(struct archive_check *check, struct config *config, const char *config_path,
+                             const sigset_t *stopping, struct problem *problem)
+{
+    *check = (struct archive_check){.config_path = config_path};
     config->joins_only = config->backup.to[0] != '\0';
-    /* A node with `join` does not wait for the answer. It stays barred, because a reload may take that key away. */
+    /* A node with `join` does not ask. It stays barred, because a reload may take that key away. */
     if (!config->joins_only || (config_finds_others(config) && config->expect == 0)) {
         return OK;
     }
-    char reason[REASON_SIZE];
     log_event(LOG_INFO, "looking for backups", "archive=\"%s\" reason=\"this node has no data\"", config->backup.to);
-    enum answer answer = ask(config_path, stopping, reason);
-    if (answer == EMPTY || answer == STOPPED) {
-        config->joins_only = false;
-        return answer == EMPTY ? OK : ERR_STOPPED;
+    check->is_open = true;
+    bool is_alone = config->member_count == 1 && !config->bootstrap && config->expect == 0;
+    uint64_t until_us = is_alone ? UINT64_MAX : stopwatch_us() + FIRST_WAIT_US;
+    enum answer answer = start_child(check);
+    while (answer == NOT_YET && stopwatch_us() < until_us) {
+        if (sigtimedwait(stopping, NULL, &(struct timespec){.tv_nsec = LOOK_EVERY_NS}) > 0) {
+            archive_check_end(check);
+            return ERR_STOPPED;
+        }
+        answer = look_at_child(check);
     }
-    struct problem why, next;
-    if (answer == HAS_BACKUPS) {
-        problem_set(&why, "this node has no data, and the archive %s has backups", config->backup.to);
-    } else {
-        problem_set(&why, "this node has no data, and cannot tell whether the archive has backups (%s)", reason);
-    }
-    problem_set(
-        &next,
-        "%sTo bring the data back, stop holdfastd on one node, and run there: holdfastctl backup restore -f %s. "
-        "To begin empty on purpose, set backup.to to an empty place on all nodes, and start them again",
-        answer == HAS_BACKUPS ? "" : "Make the archive readable, and start the node again. ", config_path);
-    if (config->member_count == 1 && !config->bootstrap && config->expect == 0) {
-        problem_set(problem, "%s, so it creates no empty cluster. %s", why.text, next.text);
+    if (answer == HAS_BACKUPS && is_alone) {
+        problem_set(problem,
+                    "this node has no data, and the archive %s has backups, so it creates no empty cluster. %s",
+                    config->backup.to, ways_out(check).text);
+        archive_check_end(check);
         return ERR_NO_CLUSTER;
     }
-    log_event(LOG_WARNING, "will not create a cluster",
-              "reason=\"%s\" next=\"Nothing, if the cluster still exists: the node joins it. %s\"", why.text,
-              next.text);
+    take_answer(check, config, answer);
     return OK;
+}
+
+/* The child reads the file as it is now. An answer about a cluster of another name says nothing about this one. */
+static bool file_has_this_cluster(struct archive_check *check, const struct config *running)
+{
+    struct problem problem = {""};
+    struct config *file = mem_zalloc(sizeof(*file));
+    bool same =
+        config_load_declared(check->config_path, file, &problem) == OK && strcmp(file->cluster, running->cluster) == 0;
+    config_free(file);
+    mem_free(file);
+    if (!same) {
+        (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, "the configuration file no longer names this cluster");
+    }
+    return same;
+}
+
+bool archive_check_continue(struct archive_check *check, struct config *config)
+{
+    ASSERT(check->is_open);
+    if (restore_folder_has_cluster(config->data_dir)) {
+        archive_check_end(check);
+        return false;
+    }
+    if (check->child == 0 && stopwatch_us() < check->until_us) {
+        return false;
+    }
+    enum answer answer = check->child == 0 ? start_child(check) : look_at_child(check);
+    take_answer(check, config, answer == EMPTY && !file_has_this_cluster(check, config) ? UNKNOWN : answer);
+    return !config->joins_only;
+}
+
+void archive_check_end(struct archive_check *check)
+{
+    if (check->child != 0) {
+        kill_child(check);
+        (void)close(check->errors_fd);
+    }
+    check->child = 0;
+    check->is_open = false;
 }

@@ -5,8 +5,10 @@ stands in for `holdfastctl backup list`, so that each node can get another answe
 """
 import os
 import pathlib
+import re
 import shutil
 import unittest
+from unittest import mock
 
 import cluster as e2e
 import rpc  # noqa: F401  (lets wait_until know gRPC's errors)
@@ -31,21 +33,21 @@ class FirstStart(unittest.TestCase):
         return list(self.cluster)
 
     def answer(self, node, commands):
-        pathlib.Path(node.config_path + ".answer").write_text(commands + "\n")
+        new = pathlib.Path(node.config_path + ".new")  # an empty answer would mean backups
+        new.write_text(commands + "\n")
+        new.replace(node.config_path + ".answer")
 
     def assert_no_cluster(self):
         for node in self.cluster:
             self.assertNotRegex(node.log_text(), "creating the cluster|joining the cluster")
 
-    def test_a_single_node_ends_unless_the_archive_is_empty(self):
+    def test_a_single_node_ends_beside_backups(self):
         node, = self.begin(BACKUPS)
-        for answer, said in ((BACKUPS, "the archive /srv/backup has backups"), (UNKNOWN, "(holdfastctl: 'the share' is gone)"),
-                             ("kill -9 $$", "backup list has failed")):
-            self.answer(node, answer)
-            node.start()
-            self.assertEqual(node.wait(), EXIT_DATA)
-            for words in (said, f"holdfastctl backup restore -f {node.config_path}", "To begin empty on purpose"):
-                self.assertIn(words, node.log_text().splitlines()[-1])
+        node.start()
+        self.assertEqual(node.wait(), EXIT_DATA)
+        for words in ("the archive /srv/backup has backups", f"holdfastctl backup restore -f {node.config_path}",
+                      "To begin empty on purpose"):
+            self.assertIn(words, node.log_text().splitlines()[-1])
         self.assert_no_cluster()
         self.answer(node, EMPTY)
         self.cluster.start()
@@ -54,12 +56,42 @@ class FirstStart(unittest.TestCase):
         self.answer(node, BACKUPS)
         self.cluster.start()  # a node with data does not ask
 
+    def test_a_single_node_waits_until_it_can_read_the_archive(self):
+        node, = self.begin(UNKNOWN)
+        node.start()
+        node.wait_log("the share' is gone")
+        node.wait_log(WAITS)
+        self.assert_no_cluster()
+        self.answer(node, EMPTY)
+        self.cluster.wait_healthy()
+
+    def test_an_archive_that_comes_late_may_have_backups(self):
+        node, = self.begin("kill -9 $$")
+        node.start()
+        node.wait_log("backup list has failed")
+        self.answer(node, BACKUPS)
+        node.wait_log("the archive /srv/backup has backups")
+        self.assertFalse(node.healthy())
+        self.assert_no_cluster()
+
+    def test_an_answer_for_another_cluster_does_not_count(self):
+        node, = self.begin(UNKNOWN)
+        node.start()
+        node.wait_log(WAITS)
+        config = pathlib.Path(node.config_path)
+        config.write_text(re.sub(r'cluster = "', 'cluster = "other-', config.read_text()))
+        runs = pathlib.Path(node.config_path + ".runs")
+        self.answer(node, f"echo >>{runs}; {EMPTY}")
+        e2e.wait_until(lambda: runs.exists() and len(runs.read_text()) > 1, "the node has asked again")
+        self.assert_no_cluster()
+
     def test_without_holdfastctl_the_answer_is_unknown(self):
         node, = self.begin(EMPTY)
         self.script.unlink()
-        code, _, said = e2e.run([node.program, "-c", node.config_path], env={**os.environ, "PATH": self.cluster.directory})
-        self.assertEqual(code, EXIT_DATA)
-        self.assertIn("holdfastctl cannot be run", said)
+        with mock.patch.dict(os.environ, PATH=self.cluster.directory):
+            node.start()
+        node.wait_log("holdfastctl cannot be run")
+        node.wait_log(WAITS)
 
     def test_a_signal_ends_the_wait_for_the_answer(self):
         node, = self.begin("exec sleep 1000")
@@ -76,7 +108,7 @@ class FirstStart(unittest.TestCase):
         self.assertIn("holdfastctl backup restore", node.log_text())
         self.assert_no_cluster()
 
-    def test_one_member_that_sees_backups_keeps_the_others_from_creating_a_cluster(self):
+    def test_one_member_without_an_answer_keeps_the_others_from_creating_a_cluster(self):
         first, second = self.begin(EMPTY, UNKNOWN)
         first.start()
         second.start()
@@ -84,9 +116,7 @@ class FirstStart(unittest.TestCase):
         e2e.wait_until(lambda: all("connected to peer" in node.log_text() for node in self.cluster), "the nodes are connected")
         self.assertFalse(first.healthy())
         self.assert_no_cluster()
-        second.terminate()
         self.answer(second, EMPTY)
-        second.start()
         self.cluster.wait_healthy()
 
     def test_a_node_that_lost_its_disk_joins(self):
@@ -99,6 +129,29 @@ class FirstStart(unittest.TestCase):
         first.start()
         first.wait_healthy()
         self.assertEqual(first.client.range("a").count, 1)
+
+    def test_a_node_joins_without_an_answer_and_then_stops_asking(self):
+        first, _, _ = self.begin(EMPTY, EMPTY, EMPTY)
+        self.cluster.start()
+        first.kill9()
+        first.wipe()
+        asker = pathlib.Path(first.config_path + ".pid")
+        self.answer(first, f"echo $$ >{asker}; exec sleep 1000")
+        first.start()
+        first.wait_healthy()
+        e2e.wait_until(lambda: not os.path.exists(f"/proc/{int(asker.read_text())}"), "the node has ended its child")
+        self.assertNotIn("will not create a cluster", first.log_text())
+
+    def test_slow_answers_only_delay_a_new_cluster(self):
+        nodes = self.begin(*['until [ -e "$4.go" ]; do sleep 0.1; done; ' + EMPTY] * 3)
+        for node in nodes:
+            node.start()
+        for node in nodes:
+            node.wait_log(WAITS)
+        for node in nodes:
+            self.assert_no_cluster()
+            pathlib.Path(node.config_path + ".go").touch()
+        self.cluster.wait_healthy()
 
     def test_nodes_that_start_before_the_restored_one_join_it(self):
         first, _, last = self.begin(EMPTY, EMPTY, EMPTY)

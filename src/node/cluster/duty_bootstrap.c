@@ -136,6 +136,17 @@ static void announce_answer(struct raft_actor *a, uint64_t digest)
     }
 }
 
+/* The archive has turned out to be empty after the start (node/archive_check.h), so the others may now create a cluster with this node. */
+static void lift_bar(struct raft_actor *a)
+{
+    if (a->own.bootstrap && !a->config.bootstrap && !a->config.joins_only) {
+        a->own.bootstrap = false;
+        a->own.answer_number++;
+        a->duties->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
+        duty_identity_announce(a);
+    }
+}
+
 void duty_bootstrap_seeds(struct raft_actor *a, const struct raft_seeds *seeds, uint64_t now_us)
 {
     struct cluster_duties *d = a->duties;
@@ -156,6 +167,7 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
     }
     a->duties->bootstrap_dirty = false;
     a->duties->quiet_seen = quiet;
+    lift_bar(a);
     struct bootstrap_decision decision = bootstrap_decide(&a->config, &a->own, a->peers.heard, a->peers.count, quiet);
     if (a->config.expect != 0 && !a->config.joins_only) {
         const struct bootstrap_answer *answer = &a->duties->answer;

@@ -373,10 +373,25 @@ static void knowledge_only_grows(void)
     CU_ASSERT_TRUE(known.empty);
 }
 
-SUITE("peer handshake", TEST(welcome), TEST(a_version_that_is_too_old_stays_out), TEST(highest_common_version),
-      TEST(no_common_version), TEST(other_cluster_name), TEST(other_cluster_id), TEST(wrong_target),
-      TEST(wrong_answerer), TEST(unknown_name), TEST(joins_before_the_founding), TEST(id_of_another_member),
-      TEST(own_name_twice), TEST(other_incarnation), TEST(only_the_admitted_disk_gets_the_declared_id),
-      TEST(who_took_a_place_meanwhile_may_come), TEST(sentence_is_bounded), TEST(a_wiped_member_may_come),
-      TEST(removed_members_stay_out), TEST(strangers_join), TEST(newer_boot_is_news), TEST(older_boot_is_refused),
-      TEST(remembered_starts_count), TEST(copied_data_directory_is_refused), TEST(knowledge_only_grows))
+/* A node that has found its archive empty no longer keeps the others from creating a cluster. */
+static void a_lifted_bar_is_not_revoked(void)
+{
+    set_up();
+    memset(&known, 0, sizeof(known));
+    for (int i = 0; i < 3; i++) { /* the third answer is the first one, which was overtaken */
+        n2.bootstrap = i != 1;
+        n2.answer_number = i == 1;
+        CU_ASSERT_EQUAL(note(22, 6, 600), OK);
+        CU_ASSERT_EQUAL(news, i < 2);
+        CU_ASSERT_EQUAL(known.bootstrap, i == 0);
+    }
+}
+
+SUITE("peer handshake", TEST(a_lifted_bar_is_not_revoked), TEST(welcome), TEST(a_version_that_is_too_old_stays_out),
+      TEST(highest_common_version), TEST(no_common_version), TEST(other_cluster_name), TEST(other_cluster_id),
+      TEST(wrong_target), TEST(wrong_answerer), TEST(unknown_name), TEST(joins_before_the_founding),
+      TEST(id_of_another_member), TEST(own_name_twice), TEST(other_incarnation),
+      TEST(only_the_admitted_disk_gets_the_declared_id), TEST(who_took_a_place_meanwhile_may_come),
+      TEST(sentence_is_bounded), TEST(a_wiped_member_may_come), TEST(removed_members_stay_out), TEST(strangers_join),
+      TEST(newer_boot_is_news), TEST(older_boot_is_refused), TEST(remembered_starts_count),
+      TEST(copied_data_directory_is_refused), TEST(knowledge_only_grows))
