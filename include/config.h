@@ -69,6 +69,7 @@ struct config_tls {
 
 #define CONFIG_S3_SCHEME     "s3://"
 #define CONFIG_S3_BUCKET_MAX 63
+#define CONFIG_KMS_KEY_MAX   511
 #define CONFIG_USER_MAX      255
 
 /* The archive, for `holdfastctl backup`. A text that is "" is not set. */
@@ -78,6 +79,7 @@ struct config_backup {
     bool s3_bucket_in_host;
     char s3_region[MEMBER_NAME_MAX + 1];
     char s3_credentials_file[PATH_TEXT_MAX + 1], s3_ca_file[PATH_TEXT_MAX + 1];
+    char s3_server_side_encryption[MEMBER_NAME_MAX + 1], s3_kms_key_id[CONFIG_KMS_KEY_MAX + 1];
     char encrypt_to[CONFIG_WORDS_MAX + 1];
     char identity_file[PATH_TEXT_MAX + 1];
     char user[CONFIG_USER_MAX + 1], password_file[PATH_TEXT_MAX + 1];

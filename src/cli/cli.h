@@ -109,7 +109,7 @@ struct cli_arguments {
 
     /* backup, undo; NULL: not given */
     const char *cluster_id, *drill_dir;
-    const char *identity_file, *s3_credentials_file;
+    const char *identity_file, *s3_credentials_file, *s3_ca_file;
 
     const char *replace_group; /* check; NULL: not given */
 

@@ -190,9 +190,10 @@ static const struct usage_option options[] = {
     TEXT("cluster-id", USAGE_TEXT, cluster_id, "ID", NULL,
          "Use the backups of this cluster, instead of those with the configuration's name"),
     TEXT("identity-file", USAGE_FILE, identity_file, "FILE", NULL,
-         "The private key of an encrypted archive, instead of backup.identity_file"),
+         "The private key of an encrypted archive, instead of backup.identity_file; - is standard input"),
     TEXT("s3-credentials-file", USAGE_FILE, s3_credentials_file, "FILE", NULL,
-         "The credentials for S3, instead of backup.s3_credentials_file"),
+         "The credentials for S3, instead of backup.s3_credentials_file; - is standard input"),
+    TEXT("s3-ca-file", USAGE_FILE, s3_ca_file, "FILE", NULL, "The CAs of the S3 server, instead of backup.s3_ca_file"),
     TEXT("drill", USAGE_FILE, drill_dir, "DIR", NULL,
          "Restore into DIR, as a single node that can run beside the cluster and never writes to the archive"),
     FLAG("force", force, "Make this node a cluster of its own"),
@@ -661,7 +662,7 @@ static const struct usage_command commands[] = {
      .options = {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
                  "ttl=Time to live of an ended lease that is granted again, unless the keys come from the archive",
                  ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
-                 "identity-file", "s3-credentials-file"},
+                 "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details =
          "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's history, or from the "
          "archive if that is compacted. The PREFIX '' means all keys.\n\n"
@@ -684,7 +685,7 @@ static const struct usage_command commands[] = {
      .run = command_backup_list,
      .offline = true,
      .text = "Offline: print which times the archive can restore, and its holes",
-     .options = {"file", "cluster-id", "identity-file", "s3-credentials-file"},
+     .options = {"file", "cluster-id", "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details = "The exit code is 2 if the archive has no backup of the cluster.",
      .example = "holdfastctl backup list"},
     {.group = STORE,
@@ -693,7 +694,7 @@ static const struct usage_command commands[] = {
      .run = command_backup_verify,
      .offline = true,
      .text = "Restore the archive's newest point into a temporary file, and compare its hash with the cluster's",
-     .options = {"file", "identity-file", "s3-credentials-file"},
+     .options = {"file", "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details = "It needs room in TMPDIR or /var/tmp: twice the size of the keys and values of the store.",
      .example = "holdfastctl backup verify"},
     {.group = STORE,
@@ -704,7 +705,7 @@ static const struct usage_command commands[] = {
      .text = "Offline: make a new cluster from the archive, as of its end or of any second",
      .options = {"file=Configuration of the node that gets the data", "at", "rev", "cluster-id",
                  "plan=Restore into a temporary file and print what it has; change nothing", "drill", "identity-file",
-                 "s3-credentials-file"},
+                 "s3-credentials-file", "s3-ca-file"},
      .details =
          "The data directory must be empty. The node becomes the only member of a new cluster with the partitions, "
          "users and leases of the old one. Its revisions are greater than all that the old one had. The other "

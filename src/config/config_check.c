@@ -329,6 +329,8 @@ static enum err check_backup(const struct config_backup *b, const struct config_
                              const struct config_problem *problem)
 {
     bool s3 = strncmp(b->to, CONFIG_S3_SCHEME, strlen(CONFIG_S3_SCHEME)) == 0;
+    const char *encryption = b->s3_server_side_encryption;
+    bool kms = strcmp(encryption, "aws:kms") == 0 || strcmp(encryption, "aws:kms:dsse") == 0;
     const struct {
         bool wrong;
         const char *key, *text;
@@ -339,6 +341,12 @@ static enum err check_backup(const struct config_backup *b, const struct config_
          "is malformed; expected s3://BUCKET/PATH with names of letters, digits, '.', '_' and '-' that do not begin with '.'"},
         {b->s3_endpoint[0] != '\0' && !is_endpoint(b->s3_endpoint), "s3_endpoint",
          "is malformed; expected https://HOST or http://HOST with an optional port, and without user or path"},
+        {encryption[0] != '\0' && strcmp(encryption, "AES256") != 0 && !kms, "s3_server_side_encryption",
+         "is unknown; expected \"AES256\", \"aws:kms\" or \"aws:kms:dsse\""},
+        {b->s3_kms_key_id[0] != '\0' && !kms, "s3_kms_key_id",
+         "is not used; expected backup.s3_server_side_encryption = \"aws:kms\""},
+        {b->s3_kms_key_id[strspn(b->s3_kms_key_id, NAME_CHARACTERS ":/")] != '\0', "s3_kms_key_id",
+         "is malformed; expected the id, alias or ARN of a key"},
         {!are_age_recipients(b->encrypt_to), "encrypt_to",
          "is malformed; expected public keys (age1...), as age-keygen -y prints them"},
         {b->user[0] != '\0' && b->password_file[0] == '\0', "user", "has no password; expected backup.password_file"},

@@ -278,6 +278,10 @@
       PATH_TEXT_MAX, 0, "file with the keys for S3, in the format of AWS")                                             \
     X("backup", "s3_ca_file", SERVICE, CONFIG_PATH, struct config, backup.s3_ca_file, "", 0, PATH_TEXT_MAX, 0,         \
       "CAs that sign the certificate of the S3 server")                                                                \
+    X("backup", "s3_server_side_encryption", SERVICE, CONFIG_WORDS, struct config, backup.s3_server_side_encryption,   \
+      "", 0, MEMBER_NAME_MAX, 0, "how the S3 server encrypts the files; empty: as the bucket says")                    \
+    X("backup", "s3_kms_key_id", SERVICE, CONFIG_WORDS, struct config, backup.s3_kms_key_id, "", 0,                    \
+      CONFIG_KMS_KEY_MAX, 0, "key for that encryption; empty: the server's default")                                   \
     X("backup", "encrypt_to", SERVICE, CONFIG_WORDS, struct config, backup.encrypt_to, "", 0, CONFIG_WORDS_MAX, 0,     \
       "public keys of age that can open the archive")                                                                  \
     X("backup", "identity_file", SERVICE, CONFIG_PATH, struct config, backup.identity_file, "", 0, PATH_TEXT_MAX, 0,   \

@@ -12,8 +12,10 @@
  */
 #include "age.h"
 
+#include "secret_file.h"
+#include "text.h"
+
 #include <ctype.h>
-#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -32,6 +34,9 @@
 #define CHUNK_BYTES    ((size_t)64 << 10)
 #define IDENTITIES_MAX 64
 #define STANZAS_MAX    256
+
+#define NEEDS_PASSPHRASE "shows that the file is encrypted; pipe the output of age -d FILE into --identity-file -"
+#define OTHER_KIND       "is a key of another kind than X25519, which holdfast does not use"
 
 struct key {
     uint8_t bytes[KEY_BYTES];
@@ -247,35 +252,78 @@ enum err age_encrypt(const char *recipients, struct view plain, struct buffer *o
 struct identities {
     struct key keys[IDENTITIES_MAX];
     size_t count;
+    const char *name;  /* of the file */
+    char skipped[256]; /* about the first line that has no usable key, to end a message; "": there is none */
 };
+
+static bool begins_with(struct view line, const char *start)
+{
+    return line.size >= strlen(start) && strncasecmp((const char *)line.data, start, strlen(start)) == 0;
+}
+
+/* Says why a line has no usable key, and does not repeat it. */
+static void note_skipped(struct view line, unsigned number, struct identities *out)
+{
+    static const struct {
+        const char *start, *text;
+    } kinds[] = {
+        {"AGE-SECRET-KEY-1", "is a key with a wrong, missing or extra character"},
+        {"age1", "is a public key"},
+        {VERSION_LINE, NEEDS_PASSPHRASE},
+        {"-----BEGIN AGE", NEEDS_PASSPHRASE},
+        {"AGE-", OTHER_KIND},
+        {"-----BEGIN", OTHER_KIND},
+        {"", "is no key"},
+    };
+    size_t kind = 0;
+    while (!begins_with(line, kinds[kind].start)) {
+        kind++;
+    }
+    char stray[TEXT_STRAY_MAX];
+    bool has_stray = text_find_stray(line, stray);
+    (void)snprintf(out->skipped, sizeof(out->skipped), "; line %u%s%s", number, has_stray ? ": " : " ",
+                   has_stray ? stray : kinds[kind].text);
+}
+
+/* A file may also have keys of other kinds, such as those of plugins. They are skipped. */
+static enum err take_identities(struct secret_file *file, struct identities *out, struct problem *problem)
+{
+    for (struct view line; secret_file_next(file, &line);) {
+        size_t size = 0;
+        while (size < line.size && !isspace(line.data[size])) {
+            size++;
+        }
+        if (out->count == IDENTITIES_MAX) {
+            (void)snprintf(out->skipped, sizeof(out->skipped), "; only its first %d keys count", IDENTITIES_MAX);
+        } else if (bech32_decode("age-secret-key-", (const char *)line.data, size, &out->keys[out->count])) {
+            out->count++;
+        } else if (out->skipped[0] == '\0') {
+            note_skipped(line, file->line, out);
+        }
+    }
+    if (out->count == 0) {
+        problem_set(problem, "%s has no private key as age-keygen writes it%s", file->name, out->skipped);
+        return ERR_CONFIG;
+    }
+    return OK;
+}
 
 static enum err read_identities(const char *path, struct identities *out, struct problem *problem)
 {
     if (path[0] == '\0') {
-        problem_set(problem, "it is encrypted; set backup.identity_file to a file with the private key");
+        problem_set(problem, "it is encrypted; give the private key with --identity-file, or set backup.identity_file");
         return ERR_CONFIG;
     }
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        problem_set(problem, "backup.identity_file %s cannot be read: %s", path, strerror(errno));
+    struct secret_file file;
+    struct problem why;
+    if (secret_file_open(path, &file, &why) != OK) {
+        problem_set(problem, "%s (backup.identity_file or --identity-file names this file)", why.text);
         return ERR_CONFIG;
     }
-    char line[4096];
-    bool sound = true;
-    while (sound && fgets(line, sizeof(line), file) != NULL) {
-        size_t size = strcspn(line, " \t\r\n");
-        if (size > 0 && line[0] != '#') {
-            sound =
-                out->count < IDENTITIES_MAX && bech32_decode("age-secret-key-", line, size, &out->keys[out->count++]);
-        }
-    }
-    (void)fclose(file);
-    if (!sound || out->count == 0) {
-        problem_set(problem, "backup.identity_file %s is malformed; expected private keys as age-keygen writes them",
-                    path);
-        return ERR_CONFIG;
-    }
-    return OK;
+    out->name = file.name;
+    enum err error = take_identities(&file, out, problem);
+    secret_file_close(&file);
+    return error;
 }
 
 /* Takes a line without its end from the front of *rest. False: there is none. */
@@ -362,13 +410,13 @@ enum err age_decrypt(const char *identity_file, struct view sealed, struct buffe
     if (error == OK) {
         error = take_header(&identities, &sealed, file_key);
     }
-    OPENSSL_cleanse(&identities, sizeof(identities));
+    OPENSSL_cleanse(identities.keys, sizeof(identities.keys));
     if (error == OK && !decrypt_payload(file_key, sealed, out)) {
         error = ERR_CORRUPT;
     }
     if (error == ERR_PERMISSION_DENIED) {
-        problem_set(problem, "no key in %s opens it: it is encrypted to other keys, or its header is damaged",
-                    identity_file);
+        problem_set(problem, "no key in %s opens it: it is encrypted to other keys, or its header is damaged%s",
+                    identities.name, identities.skipped);
     } else if (error == ERR_CORRUPT) {
         problem_set(problem, "it is damaged or cut off, and cannot be decrypted");
     }

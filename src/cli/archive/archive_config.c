@@ -2,29 +2,57 @@
 /* archive_config.c: see archive_config.h. */
 #include "archive_config.h"
 
+#include "secret_file.h"
 #include "text.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-/* path: the value of the option, or NULL. */
-static enum err replace_key(const char *option, const char *path, char key[PATH_TEXT_MAX + 1], struct problem *problem)
+/* path: the value of the option, or NULL. A secret is read now: a mistake shows early, and children of fork() get what a pipe had. */
+static enum err replace_key(const char *option, const char *path, bool is_secret, char key[PATH_TEXT_MAX + 1],
+                            struct problem *problem)
 {
     if (path == NULL) {
         return OK;
     }
-    if (strlen(path) > PATH_TEXT_MAX) {
-        problem_set(problem, "%s has more than %d bytes; expected a shorter path", option, PATH_TEXT_MAX);
-        return ERR_CONFIG;
-    }
-    if (access(path, R_OK) != 0) {
-        problem_set(problem, "%s %s cannot be read: %s", option, path, strerror(errno));
+    if (path[0] == '\0' || strlen(path) > PATH_TEXT_MAX) {
+        problem_set(problem, "%s: expected a path of 1 to %d bytes", option, PATH_TEXT_MAX);
         return ERR_CONFIG;
     }
     text_copy(key, PATH_TEXT_MAX + 1, path);
+    if (!is_secret) {
+        return OK;
+    }
+    struct secret_file file;
+    struct problem why;
+    if (secret_file_open(path, &file, &why) != OK) {
+        problem_set(problem, "%s: %s", option, why.text);
+        return ERR_CONFIG;
+    }
+    secret_file_close(&file);
     return OK;
+}
+
+static int reads_input(const char *path)
+{
+    return path != NULL && strcmp(path, "-") == 0;
+}
+
+static enum err apply_options(const struct cli_arguments *a, struct config_backup *backup, struct problem *problem)
+{
+    if (reads_input(a->identity_file) + reads_input(a->s3_credentials_file) + reads_input(a->password_file) > 1) {
+        problem_set(problem, "only one of --identity-file, --s3-credentials-file and --password-file can be -");
+        return ERR_CONFIG;
+    }
+    enum err error = replace_key("--identity-file", a->identity_file, true, backup->identity_file, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = replace_key("--s3-credentials-file", a->s3_credentials_file, true, backup->s3_credentials_file, problem);
+    if (error != OK) {
+        return error;
+    }
+    return replace_key("--s3-ca-file", a->s3_ca_file, false, backup->s3_ca_file, problem);
 }
 
 enum err archive_config_load(const struct cli_arguments *arguments, enum archive_machine *machine, struct config *out,
@@ -40,16 +68,11 @@ enum err archive_config_load(const struct cli_arguments *arguments, enum archive
     if (error != OK) {
         return error;
     }
-    struct config_backup *backup = &out->backup;
-    if (backup->to[0] == '\0') {
+    if (out->backup.to[0] == '\0') {
         problem_set(problem, "%s names no archive; add: backup = { to = \"/srv/backup\"; };", path);
         return ERR_CONFIG;
     }
-    error = replace_key("--identity-file", arguments->identity_file, backup->identity_file, problem);
-    if (error != OK) {
-        return error;
-    }
-    return replace_key("--s3-credentials-file", arguments->s3_credentials_file, backup->s3_credentials_file, problem);
+    return apply_options(arguments, &out->backup, problem);
 }
 
 enum err archive_config_cluster_id(const struct cli_arguments *arguments, uint64_t *out, struct problem *problem)

@@ -8,7 +8,7 @@
 enum archive_machine { ON_NODE, ANYWHERE };
 
 /*
- * arguments  -f names the file, else it is CLI_CONFIG_DEFAULT. --identity-file and --s3-credentials-file replace their keys
+ * arguments  -f names the file, else it is CLI_CONFIG_DEFAULT. Options such as --identity-file replace their keys
  * machine    where the command may run. It becomes ON_NODE if this machine is one of the file's nodes
  * out        zeroed; free it with config_free, also after an error
  *

@@ -2,6 +2,7 @@
 /* bucket.c: see bucket.h. It checks names and words the problems. bucket_directory.c and bucket_s3.c do the work. */
 #include "bucket_kind.h"
 #include "s3_http.h"
+#include "s3_process.h"
 
 #include <string.h>
 
@@ -20,6 +21,7 @@ enum err bucket_open(const struct config_backup *settings, struct bucket **out, 
         problem_set(problem, "the configuration names no archive; expected backup = { to = \"/srv/backup\"; };");
         return ERR_CONFIG;
     }
+    s3_process_prepare();
     *out = mem_alloc(sizeof(**out));
     **out = (struct bucket){.kind = settings->to[0] == '/' ? &bucket_directory : &bucket_s3, .settings = settings};
     return OK;

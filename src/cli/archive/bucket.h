@@ -17,7 +17,10 @@
 
 struct bucket;
 
-/* Does not touch the place yet. settings: borrowed until bucket_close. ERR_CONFIG. A child of fork() opens its own. */
+/*
+ * Does not touch the place yet. settings: borrowed until bucket_close. ERR_CONFIG.
+ * A child of fork() opens its own. If its parent has opened one before, they share the keys from a credential_process.
+ */
 MUST_USE enum err bucket_open(const struct config_backup *settings, struct bucket **out, struct problem *problem);
 void bucket_close(struct bucket **b); /* NULL is fine */
 

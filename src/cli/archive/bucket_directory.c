@@ -25,9 +25,20 @@
 #define NAME_SIZE        (BUCKET_NAME_MAX + 1)
 #define TEMPORARY_SIZE   (NAME_SIZE + sizeof(UNFINISHED) + 16)
 
-static enum err failure(int number, struct problem *why)
+/* A refusal on a share mostly has its cause in user ids, which the operator does not see in the names of the owners. */
+static enum err failure(const struct bucket *b, int number, struct problem *why)
 {
-    problem_set(why, "%s", strerror(number));
+    struct stat place;
+    if (number != EACCES || stat(b->settings->to, &place) != 0) {
+        problem_set(why, "%s", strerror(number));
+        return ERR_IO;
+    }
+    problem_set(why,
+                "%s; this process has the user id %u, and the archive belongs to %u. Over NFS, export it with "
+                "all_squash, or %s",
+                strerror(number), geteuid(), place.st_uid,
+                geteuid() == 0 ? "run the command as its owner: runuser -u holdfast -- holdfastctl ..."
+                               : "give the user holdfast one id on all machines");
     return ERR_IO;
 }
 
@@ -38,7 +49,7 @@ static enum err open_place(const struct bucket *b, int *place, struct problem *w
         problem_set(why, "the directory of the archive does not exist; create it or mount it");
         return ERR_IO;
     }
-    return *place < 0 ? failure(errno, why) : OK;
+    return *place < 0 ? failure(b, errno, why) : OK;
 }
 
 /* Another process has removed the file or its folder. NFS says ESTALE for that. */
@@ -166,9 +177,9 @@ static int write_file(int place, const char *name, struct view content)
     return sync_folders(place, name);
 }
 
-static enum err result_of_write(int number, struct problem *why)
+static enum err result_of_write(const struct bucket *b, int number, struct problem *why)
 {
-    enum err error = number != 0 ? failure(number, why) : OK;
+    enum err error = number != 0 ? failure(b, number, why) : OK;
     return number == ENOSPC || number == EDQUOT ? ERR_DISK_FULL : error;
 }
 
@@ -180,7 +191,7 @@ static enum err directory_put(struct bucket *b, const char *name, struct view co
     }
     int number = write_file(place, name, content);
     (void)close(place);
-    return result_of_write(number, why);
+    return result_of_write(b, number, why);
 }
 
 /* Removes the folders above a name, as far as they are empty. */
@@ -204,7 +215,7 @@ static enum err directory_check(struct bucket *b, const char *folder, struct pro
     (void)unlinkat(place, temporary, 0);
     remove_empty_folders(place, temporary);
     (void)close(place);
-    return result_of_write(number, why);
+    return result_of_write(b, number, why);
 }
 
 static enum err directory_remove(struct bucket *b, const char *name, struct problem *why)
@@ -213,7 +224,7 @@ static enum err directory_remove(struct bucket *b, const char *name, struct prob
     if (open_place(b, &place, why) != OK) {
         return ERR_IO;
     }
-    enum err error = unlinkat(place, name, 0) != 0 && !is_gone(errno) ? failure(errno, why) : OK;
+    enum err error = unlinkat(place, name, 0) != 0 && !is_gone(errno) ? failure(b, errno, why) : OK;
     if (error == OK) {
         remove_empty_folders(place, name);
     }
@@ -257,7 +268,7 @@ static enum err directory_get(struct bucket *b, const char *name, struct buffer 
         (void)close(fd);
     }
     (void)close(place);
-    enum err error = number != 0 ? failure(number, why) : OK;
+    enum err error = number != 0 ? failure(b, number, why) : OK;
     return is_gone(number) ? ERR_NOT_FOUND : number == EFBIG ? ERR_TOO_LARGE : error;
 }
 
@@ -316,8 +327,9 @@ static enum err directory_list(struct bucket *b, const char *first, bucket_file_
             (void)close(fd);
         }
         if (number != 0 && (!is_gone(number) || folder[0] == '\0')) {
-            problem_set(why, "%s%s%s", folder, folder[0] != '\0' ? ": " : "", strerror(number));
-            error = ERR_IO;
+            struct problem reason;
+            error = failure(b, number, &reason);
+            problem_set(why, "%s%s%s", folder, folder[0] != '\0' ? ": " : "", reason.text);
         }
     }
     buffer_free(&folders);

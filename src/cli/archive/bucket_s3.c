@@ -6,6 +6,7 @@
  * A file counts as missing, and a list as complete, only if the server says so in the words of S3. A proxy's page does not.
  */
 #include "bucket_kind.h"
+#include "s3_process.h"
 #include "s3_sign.h"
 
 #include <ctype.h>
@@ -95,13 +96,31 @@ static bool parse(const struct buffer *body, struct document *d)
     return sound;
 }
 
-/* The error for an answer that is no success. ERR_CLOSED: another try may work. ERR_CORRUPT: as `wrong_digest` expects. */
+static bool is_one_of(const char *code, const char *const *codes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(code, codes[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/*
+ * The error for an answer that is no success.
+ *
+ * ERR_CLOSED             another try may work
+ * ERR_PERMISSION_DENIED  the keys came from a command, and the server does not know them. The command may have new ones
+ * ERR_CORRUPT            as `wrong_digest` expects
+ */
 static enum err judge_refusal(const struct s3_request *request, long status, const struct buffer *body,
                               struct problem *why)
 {
     /* Another program may renew an expired token. */
     static const char *const passing[] = {"RequestTimeout", "ExpiredToken", "OperationAborted",
                                           "IncompleteBody", "BadDigest",    "XAmzContentSHA256Mismatch"};
+    static const char *const of_keys[] = {"ExpiredToken",   "InvalidAccessKeyId",    "InvalidToken",
+                                          "InvalidTokenId", "SignatureDoesNotMatch", "TokenRefreshRequired"};
     struct document d = {0};
     (void)parse(body, &d);
     problem_set(why, "%s answers %ld%s%s%s%s%s", request->host, status, d.code[0] != '\0' ? " " : "", d.code,
@@ -118,10 +137,11 @@ static enum err judge_refusal(const struct s3_request *request, long status, con
     if (status == 507) {
         return ERR_DISK_FULL;
     }
-    bool passes = (status >= 500 && status != 501) || status == 408 || status == 429;
-    for (size_t i = 0; i < ARRAY_COUNT(passing); i++) {
-        passes = passes || strcmp(d.code, passing[i]) == 0;
+    if (is_one_of(d.code, of_keys, ARRAY_COUNT(of_keys)) && s3_process_forget()) {
+        return ERR_PERMISSION_DENIED;
     }
+    bool passes = (status >= 500 && status != 501) || status == 408 || status == 429 ||
+                  is_one_of(d.code, passing, ARRAY_COUNT(passing));
     return passes ? ERR_CLOSED : ERR_IO;
 }
 
@@ -193,8 +213,11 @@ static enum err perform(struct bucket *b, const struct s3_request *request, stru
     uint64_t until_us = stopwatch_us() + RETRY_US, pause_us = PAUSE_FIRST_US;
     for (unsigned tries = 1;; tries++) {
         enum err error = try_once(b, request, body, why);
+        if (error == ERR_PERMISSION_DENIED) {
+            error = try_once(b, request, body, why);
+        }
         if (error != ERR_CLOSED) {
-            return error;
+            return error == ERR_PERMISSION_DENIED ? ERR_IO : error;
         }
         if (tries > 1 && stopwatch_us() + pause_us > until_us) {
             const struct problem last = *why;

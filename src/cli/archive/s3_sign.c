@@ -3,88 +3,21 @@
 #include "s3_sign.h"
 
 #include "base/sha256.h"
+#include "s3_credentials.h"
 
-#include <errno.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#define CREDENTIAL_SIZE 8192
-#define HEX_SIZE        (2 * SHA256_BYTES + 1)
-#define MD5_OF_NOTHING  "1B2M2Y8AsgTpgAmY7PhCfg=="
-#define BLANKS          " \t\r\n"
-
-enum credential { KEY_ID, SECRET, TOKEN, CREDENTIAL_COUNT };
-
-/* The variables of the environment. The keys of the file are the same in lower case. */
-static const char *const credential_names[CREDENTIAL_COUNT] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
-                                                               "AWS_SESSION_TOKEN"};
-
-struct credentials {
-    char values[CREDENTIAL_COUNT][CREDENTIAL_SIZE];
-};
-
-/* A value ends at a blank, so it cannot end a header. */
-static void take_value(struct credentials *c, size_t which, const char *text)
-{
-    (void)snprintf(c->values[which], CREDENTIAL_SIZE, "%.*s", (int)strcspn(text, BLANKS), text);
-}
-
-/* Takes the section [default], and the lines before the first section. */
-static void parse_credentials(FILE *file, struct credentials *out)
-{
-    char line[CREDENTIAL_SIZE];
-    bool counts = true;
-    while (fgets(line, sizeof(line), file) != NULL) {
-        const char *key = line + strspn(line, BLANKS), *equals = strchr(key, '=');
-        size_t size = strcspn(key, BLANKS "=");
-        if (key[0] == '[') {
-            counts = strncmp(key, "[default]", strlen("[default]")) == 0;
-        }
-        for (size_t i = 0; counts && equals != NULL && i < CREDENTIAL_COUNT; i++) {
-            if (size == strlen(credential_names[i]) && strncasecmp(key, credential_names[i], size) == 0) {
-                take_value(out, i, equals + 1 + strspn(equals + 1, BLANKS));
-            }
-        }
-    }
-}
-
-static enum err read_credentials(const char *path, struct credentials *out, struct problem *why)
-{
-    if (path[0] != '\0') {
-        FILE *file = fopen(path, "re");
-        if (file == NULL) {
-            problem_set(why, "backup.s3_credentials_file %s cannot be read: %s", path, strerror(errno));
-            return ERR_CONFIG;
-        }
-        parse_credentials(file, out);
-        (void)fclose(file);
-    }
-    for (size_t i = 0; path[0] == '\0' && i < CREDENTIAL_COUNT; i++) {
-        const char *value = getenv(credential_names[i]);
-        take_value(out, i, value != NULL ? value : "");
-    }
-    if (out->values[KEY_ID][0] != '\0' && out->values[SECRET][0] != '\0') {
-        return OK;
-    }
-    if (path[0] != '\0') {
-        problem_set(why, "%s has no credentials; expected aws_access_key_id and aws_secret_access_key in [default]",
-                    path);
-    } else {
-        problem_set(
-            why,
-            "there are no credentials; set backup.s3_credentials_file, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
-    }
-    return ERR_CONFIG;
-}
+#define HEX_SIZE       (2 * SHA256_BYTES + 1)
+#define MD5_OF_NOTHING "1B2M2Y8AsgTpgAmY7PhCfg=="
 
 static PRINTF_LIKE(2, 3) void print(struct buffer *out, const char *format, ...)
 {
-    char text[2 * CREDENTIAL_SIZE];
+    char text[2 * S3_CREDENTIAL_SIZE];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
@@ -112,7 +45,7 @@ static void hash_to_hex(struct view bytes, char out[HEX_SIZE])
 /* Each text is signed with the result for the text before it. */
 static void sign_chain(const char *secret, const char *const *texts, size_t count, char out[HEX_SIZE])
 {
-    char key[CREDENTIAL_SIZE + 4];
+    char key[S3_CREDENTIAL_SIZE + 4];
     int size = snprintf(key, sizeof(key), "AWS4%s", secret);
     for (size_t i = 0; i < count; i++) {
         uint8_t next[SHA256_BYTES];
@@ -137,8 +70,8 @@ static void md5_to_base64(struct view content, char *out)
 enum err s3_sign(const struct config_backup *settings, const struct s3_request *request, struct buffer *headers,
                  struct problem *why)
 {
-    struct credentials credentials = {0};
-    if (read_credentials(settings->s3_credentials_file, &credentials, why) != OK) {
+    struct s3_credentials credentials;
+    if (s3_credentials_find(settings->s3_credentials_file, &credentials, why) != OK) {
         return ERR_CONFIG;
     }
     const char *region = settings->s3_region[0] != '\0' ? settings->s3_region : S3_DEFAULT_REGION;
@@ -150,18 +83,22 @@ enum err s3_sign(const struct config_backup *settings, const struct s3_request *
     (void)strftime(day, sizeof(day), "%Y%m%d", &utc);
     (void)snprintf(scope, sizeof(scope), "%s/%s/s3/aws4_request", day, region);
     hash_to_hex(request->content, payload);
+    bool is_put = strcmp(request->method, "PUT") == 0;
     if (request->wrong_digest) {
         (void)snprintf(md5, sizeof(md5), "%s", MD5_OF_NOTHING);
-    } else if (request->content.size > 0) {
+    } else if (is_put) {
         md5_to_base64(request->content, md5);
     }
 
     /* sorted by name, as the signature needs them */
-    const char *const fields[][2] = {{"content-md5", md5},
-                                     {"host", request->host},
-                                     {"x-amz-content-sha256", payload},
-                                     {"x-amz-date", moment},
-                                     {"x-amz-security-token", credentials.values[TOKEN]}};
+    const char *const fields[][2] = {
+        {"content-md5", md5},
+        {"host", request->host},
+        {"x-amz-content-sha256", payload},
+        {"x-amz-date", moment},
+        {"x-amz-security-token", credentials.values[S3_TOKEN]},
+        {"x-amz-server-side-encryption", is_put ? settings->s3_server_side_encryption : ""},
+        {"x-amz-server-side-encryption-aws-kms-key-id", is_put ? settings->s3_kms_key_id : ""}};
     struct buffer canonical = {0}, names = {0};
     print(&canonical, "%s\n%s\n%s\n", request->method, request->path, request->query);
     for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
@@ -176,9 +113,9 @@ enum err s3_sign(const struct config_backup *settings, const struct s3_request *
     hash_to_hex(view_of(canonical.data, canonical.size), digest);
     (void)snprintf(summary, sizeof(summary), "AWS4-HMAC-SHA256\n%s\n%s\n%s", moment, scope, digest);
     const char *const chain[] = {day, region, "s3", "aws4_request", summary};
-    sign_chain(credentials.values[SECRET], chain, ARRAY_COUNT(chain), signature);
+    sign_chain(credentials.values[S3_SECRET], chain, ARRAY_COUNT(chain), signature);
     print(headers, "Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s\n",
-          credentials.values[KEY_ID], scope, (const char *)names.data, signature);
+          credentials.values[S3_KEY_ID], scope, (const char *)names.data, signature);
     buffer_free(&canonical);
     buffer_free(&names);
     OPENSSL_cleanse(&credentials, sizeof(credentials));

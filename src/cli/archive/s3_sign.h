@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* s3_sign.h: reads the credentials for S3, and signs requests with AWS Signature Version 4. */
+/* s3_sign.h: signs requests to S3 with AWS Signature Version 4. */
 #ifndef HOLDFAST_CLI_S3_SIGN_H
 #define HOLDFAST_CLI_S3_SIGN_H
 
@@ -8,7 +8,7 @@
 #define S3_DEFAULT_REGION "us-east-1"
 
 /*
- * Appends the headers of a request, with its signature, as lines. It reads the credentials again each time.
+ * Appends the headers of a request, with its signature, as lines. It finds the credentials again each time.
  * ERR_CONFIG: there are none.
  */
 MUST_USE enum err s3_sign(const struct config_backup *settings, const struct s3_request *request,

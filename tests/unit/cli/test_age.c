@@ -118,5 +118,45 @@ static void wrong_keys_are_refused(void)
     end();
 }
 
+/* `command` prints a file of identities. */
+static bool opens_with(const char *command)
+{
+    return shell("{ %s; } > identity", command) && decrypt(sealed.size) == OK;
+}
+
+static bool says(const char *words)
+{
+    return strstr(problem.text, words) != NULL && strstr(problem.text, "AGE-SECRET") == NULL;
+}
+
+static void keys_are_found_in_any_form_of_their_file(void)
+{
+    begin();
+    CU_ASSERT_EQUAL(age_encrypt(recipients, view_of(plain, 20), &sealed, &problem), OK);
+    CU_ASSERT_TRUE(opens_with("printf '\\357\\273\\277'; sed 's/$/\\r/' b"));
+    CU_ASSERT_TRUE(opens_with("cat c; printf '\\357\\273\\277'; grep ^AGE b | tr -d '\\n'"));
+    CU_ASSERT_TRUE(opens_with("sed 's/^/  /' b"));
+    CU_ASSERT_TRUE(opens_with("echo AGE-PLUGIN-YUBIKEY-1QQQ; printf 'AGE-SECRET-KEY-PQ-1%05000d\\n' 0; cat b"));
+    CU_ASSERT_TRUE(opens_with("openssl genpkey -algorithm ed25519; cat b"));
+    end();
+}
+
+static void a_file_without_a_usable_key_names_the_cause(void)
+{
+    begin();
+    CU_ASSERT_EQUAL(age_encrypt(recipients, view_of(plain, 20), &sealed, &problem), OK);
+    CU_ASSERT_TRUE(!opens_with("iconv -t UTF-16 b") && says("identity is saved as UTF-16; save it as UTF-8"));
+    CU_ASSERT_TRUE(!opens_with("iconv -t UTF-16BE b") && says("saved as UTF-16"));
+    CU_ASSERT_TRUE(!opens_with("age-keygen -y b") && says("line 1 is a public key"));
+    CU_ASSERT_TRUE(!opens_with("age -r $(age-keygen -y a) b") && says("age -d FILE"));
+    CU_ASSERT_TRUE(!opens_with("age -a -r $(age-keygen -y a) b") && says("age -d FILE"));
+    CU_ASSERT_TRUE(!opens_with("printf '\\302\\240'; grep ^AGE b") && says("no-break space"));
+    CU_ASSERT_TRUE(!opens_with("cat c; sed '/^AGE/s/.$//' b") && says("line 6 is a key with a wrong"));
+    CU_ASSERT_TRUE(!opens_with("cat c; echo AGE-PLUGIN-TPM-1QQQ") && says("line 4 is a key of another kind"));
+    CU_ASSERT_TRUE(!opens_with("head -c 1000000 /dev/zero") && says("too large"));
+    end();
+}
+
 SUITE("age", TEST(both_directions_at_the_borders_of_chunks), TEST(every_changed_byte_and_every_cut_is_refused),
-      TEST(wrong_keys_are_refused))
+      TEST(wrong_keys_are_refused), TEST(keys_are_found_in_any_form_of_their_file),
+      TEST(a_file_without_a_usable_key_names_the_cause))

@@ -245,8 +245,117 @@ static void credentials_are_read_for_each_request(void)
     end();
 }
 
-SUITE("bucket", TEST(s3_keeps_the_contract), TEST(the_bucket_can_be_in_the_host_name),
-      TEST(the_certificate_of_the_server_is_checked), TEST(requests_are_repeated_after_errors_that_pass),
+/* `command` prints a file of credentials. */
+static bool signs_with(const char *command)
+{
+    return shell("{ %s; } > credentials", command) && put("a", "1") == OK;
+}
+
+static void credentials_are_found_in_any_form_of_their_file(void)
+{
+    begin_s3("http://127.0.0.1", "s3://place");
+    /* The file begins with [other], whose token is wrong. */
+    CU_ASSERT_TRUE(signs_with("printf '\\357\\273\\277'; cat .credentials"));
+    CU_ASSERT_TRUE(signs_with("tail -n 4 .credentials; printf '\\357\\273\\277'; head -n 2 .credentials"));
+    CU_ASSERT_TRUE(signs_with("sed 's/default/ profile default /' .credentials"));
+    CU_ASSERT_TRUE(signs_with("cat .credentials; echo 'credential_process = false'"));
+    CU_ASSERT_TRUE(!signs_with("iconv -t UTF-16 .credentials") && says("credentials is saved as UTF-16"));
+    CU_ASSERT_TRUE(!signs_with("printf '\\342\\200\\213'; cat .credentials") && says("credentials:1: ") &&
+                   says("U+200B"));
+    CU_ASSERT_TRUE(!signs_with("sed 's/= se/=\\xc2\\xa0se/' .credentials") && says("credentials:6: ") &&
+                   says("no-break space"));
+    CU_ASSERT_FALSE(says("se/cr+et"));
+    end();
+}
+
+/* ---- credential_process ------------------------------------------------------------------------------ */
+
+/* The command notes each run in `runs`, and prints the file `answer`. */
+static void begin_with_process(void)
+{
+    begin_s3("http://127.0.0.1", "s3://place");
+    CU_ASSERT_FATAL(shell("echo \"credential_process = cd '$PWD' && echo >>runs && cat answer\" > credentials"));
+}
+
+/* expires: for date -d, or NULL. Its zone is not UTC. */
+static bool process_answers(const char *secret, const char *expires)
+{
+    char field[256] = "";
+    if (expires != NULL) {
+        snprintf(field, sizeof(field), ", \"Expiration\": \"'$(TZ=ABC+11 date -d '%s' +%%FT%%T.25%%:z)'\"", expires);
+    }
+    return shell("echo '{\"Version\": 1, \"AccessKeyId\": \"KEY\", \"SecretAccessKey\": \"%s\"%s}' > answer", secret,
+                 field);
+}
+
+static bool process_has_run(int times)
+{
+    return shell("test $(wc -l < runs) = %d", times);
+}
+
+static bool a_child_puts(void)
+{
+    pid_t child = fork();
+    if (child == 0) {
+        _exit(bucket_open(&settings, &bucket, &problem) == OK && put("a", "1") == OK ? 0 : 1);
+    }
+    int status = 0;
+    return waitpid(child, &status, 0) == child && status == 0;
+}
+
+static void children_share_the_answer_of_a_process(void)
+{
+    begin_with_process();
+    CU_ASSERT_TRUE(process_answers("se/cr+et", "5 hours") && a_child_puts() && a_child_puts() && put("a", "1") == OK);
+    CU_ASSERT_TRUE(process_has_run(1));
+    end();
+}
+
+static void the_process_runs_again_when_its_answer_has_expired_or_is_refused(void)
+{
+    begin_with_process();
+    CU_ASSERT_TRUE(process_answers("se/cr+et", "1 second ago") && put("a", "1") == OK && put("a", "1") == OK);
+    CU_ASSERT_TRUE(process_has_run(2));
+    CU_ASSERT_TRUE(process_answers("se/cr+et", NULL) && put("a", "1") == OK && put("a", "1") == OK);
+    CU_ASSERT_TRUE(process_has_run(3));
+
+    CU_ASSERT_TRUE(shell("sed -i s,se/cr+et,rotated, .credentials") && process_answers("rotated", NULL));
+    CU_ASSERT_TRUE(put("a", "1") == OK && process_has_run(4));
+    CU_ASSERT_TRUE(shell("echo 'aws_session_token = to/ken==' >> .credentials"));
+    CU_ASSERT_TRUE(put("a", "1") == ERR_IO && says("InvalidToken") && process_has_run(5));
+    CU_ASSERT_TRUE(shell("sed -i 's,},\\, \"SessionToken\": \"to/ken==\"},' answer") && put("a", "1") == OK);
+    end();
+}
+
+static void a_failing_process_is_explained_without_its_secrets(void)
+{
+    static const char *const cases[][2] = {
+        {"echo SECRET; exit 3", "has ended with exit code 3"},
+        {"kill -9 $$ # SECRET", "has ended with signal 9"},
+        {"/no/SECRET 2>&-", "exit code 127"},
+        {"yes SECRET", "has not ended"},
+        {"echo SECRET", "expected a JSON object"},
+        {"sed s/1/2/ answer", "\"Version\": 1"},
+        {"sed s/KEY// answer", "no usable AccessKeyId"},
+        {"sed \"s/SECRET/& Host:x/\" answer", "no usable SecretAccessKey"},
+        {"sed s/-11:00/SECRET/ answer", "malformed Expiration"},
+    };
+    begin_s3("http://127.0.0.1", "s3://place");
+    CU_ASSERT_TRUE(process_answers("SECRET", "1 hour"));
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        CU_ASSERT_TRUE(shell("printf '%%s\\n' 'credential_process = cd %s; %s' > credentials", scratch, cases[i][0]));
+        CU_ASSERT_TRUE(put("a", "1") == ERR_IO && says("the credential_process of ") && says(cases[i][1]));
+        CU_ASSERT_FALSE(says("SECRET"));
+    }
+    CU_ASSERT_TRUE(shell("test ! -e .requests"));
+    end();
+}
+
+SUITE("bucket", TEST(credentials_are_found_in_any_form_of_their_file), TEST(children_share_the_answer_of_a_process),
+      TEST(the_process_runs_again_when_its_answer_has_expired_or_is_refused),
+      TEST(a_failing_process_is_explained_without_its_secrets), TEST(s3_keeps_the_contract),
+      TEST(the_bucket_can_be_in_the_host_name), TEST(the_certificate_of_the_server_is_checked),
+      TEST(requests_are_repeated_after_errors_that_pass),
       TEST(other_answers_are_neither_a_missing_file_nor_an_empty_list), TEST(credentials_are_read_for_each_request),
       TEST(a_directory_keeps_the_contract), TEST(unfinished_files_are_not_listed_and_old_ones_go),
       TEST(a_configuration_without_a_place_is_refused))
