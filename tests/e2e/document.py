@@ -29,6 +29,12 @@ def shell_blocks(path: str, heading: str | None = None) -> list[tuple[list[str],
     return [(words.split(), block.splitlines()) for words, block in found]
 
 
+def listings(path: str, language: str) -> list[str]:
+    """The blocks that begin with "```language", which are files and not commands."""
+    with open(path, encoding="utf-8") as file:
+        return re.findall(rf"^```{language}\n(.*?)^```$", file.read(), re.S | re.M)
+
+
 def with_section(document: str, begin: str, end: str, text: str) -> str:
     """The document with this text between its two comments. SystemExit: it has not both."""
     head, first, rest = document.partition(begin)

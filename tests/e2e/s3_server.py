@@ -2,7 +2,7 @@
 """
 s3_server.py: a small, strict S3 server on loopback. Tests use the class S3Server, which runs this file as a process:
 
-    s3_server.py DIRECTORY PORT      prints the port when it listens; 0 means any
+    s3_server.py DIRECTORY PORT [ADDRESS]     prints the port when it listens; 0 means any
 
 It checks the signature, the digests of the content and the token. It refuses a path or a query that is not in canonical form.
 Lists come in small pages. All its state is in DIRECTORY:
@@ -48,9 +48,9 @@ TOKEN_START = "+/= &"  # a client must encode these
 class S3Server:
     """Its bucket has the archive in `self.archive`, as plain files. Stop it with kill(), or use it in a `with`."""
 
-    def __init__(self, directory: str) -> None:
+    def __init__(self, directory: str, address: str = "127.0.0.1", port: int = 0) -> None:
         self.directory = pathlib.Path(directory)
-        self.port = e2e.free_port()
+        self.address, self.port = address, port or e2e.free_port()
         self.archive = str(self.directory / "bucket" / "archive")
         self.credentials_file = str(self.directory / ".credentials")
         self.process: subprocess.Popen[Any] | None = None
@@ -67,7 +67,8 @@ class S3Server:
         self.kill()
 
     def start(self) -> S3Server:
-        self.process = e2e.start_process([sys.executable, __file__, str(self.directory), str(self.port)], stdout=subprocess.PIPE)
+        self.process = e2e.start_process([sys.executable, __file__, str(self.directory), str(self.port), self.address],
+                                         stdout=subprocess.PIPE)
         assert self.process.stdout is not None
         with self.process.stdout as output:
             assert output.readline(), "the S3 server has not started"
@@ -81,7 +82,8 @@ class S3Server:
 
     def settings(self) -> str:
         """The keys for the group `backup`, without its braces."""
-        return f'to = "s3://bucket/archive"; s3_endpoint = "http://127.0.0.1:{self.port}"; s3_credentials_file = "{self.credentials_file}";'
+        endpoint = f"http://{self.address}:{self.port}"
+        return f'to = "s3://bucket/archive"; s3_endpoint = "{endpoint}"; s3_credentials_file = "{self.credentials_file}";'
 
     def inject(self, *faults: str | int) -> None:
         (self.directory / ".faults").write_text(" ".join(map(str, faults)))
@@ -224,7 +226,7 @@ class Server(http.server.ThreadingHTTPServer):
 
 def main() -> None:
     root = Handler.root = pathlib.Path(sys.argv[1])
-    server = Server(("127.0.0.1", int(sys.argv[2])), Handler)
+    server = Server((sys.argv[3] if len(sys.argv) > 3 else "127.0.0.1", int(sys.argv[2])), Handler)
     if (root / ".certificate").exists():
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(root / ".certificate", root / ".key")

@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The commands of docs/backups.md, on machines with TLS, users and partitions. service/machines.sh runs some of them under systemd."""
+"""
+The commands of docs/backups.md, on machines with TLS, users and partitions, with S3 and encryption. service/machines.sh runs them on
+booted machines with the packages, and service/nfs.sh runs those for NFS.
+"""
 import json
 import os
+import pathlib
 import shutil
 import time
 import unittest
@@ -11,8 +15,11 @@ import document
 import isolation
 import machines
 import netns
+import s3_server
 
 PAGE = os.path.join(e2e.ROOT, "docs", "backups.md")
+S3_HOST = "s3.example.org"
+ARCHIVE = ("-f", "prod/holdfast.conf", "--s3-credentials-file", "prod/s3", "--identity-file", "prod/backup.key")
 
 
 @isolation.required
@@ -32,6 +39,32 @@ class Document(unittest.TestCase):
                        >= revision, "the put is archived", 120, 0.5)
         self.assertGreater(revision, self.revision)
         self.revision = revision
+
+    def start_s3(self):
+        """The server of the page, with a certificate that all machines trust."""
+        server = s3_server.S3Server(os.path.join(self.site.directory, "s3"), netns.SERVER, 443)
+        (server.directory / "backups").mkdir()
+        for path in (server.credentials_file, os.path.join(self.site.directory, "prod/s3")):
+            pathlib.Path(path).write_text(document.listings(PAGE, "ini")[0])
+        code, _, said = e2e.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=" + S3_HOST,
+                                 "-keyout", f"{server.directory}/.key", "-out", f"{server.directory}/.certificate"])
+        self.assertEqual(code, 0, said)
+        for machine in (self.site.desk, *self.site):
+            (machine.root / "etc/ssl/certs").mkdir(parents=True)
+            shutil.copy(server.directory / ".certificate", machine.root / "etc/ssl/certs/ca-certificates.crt")
+            with open(machine.root / "etc/hosts", "a", encoding="ascii") as hosts:
+                print(netns.SERVER, S3_HOST, file=hosts)
+        self.addCleanup(server.start().kill)
+        return server
+
+    def verify_as_cron_does(self):
+        crontab = self.site.desk.root / "bin/crontab"
+        crontab.write_text('#!/bin/sh\n[ "$1" = - ] && cat >"$0.table"\n')
+        crontab.chmod(0o755)
+        self.section("Verify every day")
+        when, command = crontab.with_suffix(".table").read_text().split(" ", 1)
+        self.assertEqual(when, "@daily")
+        self.site.desk.must("env", "-C", "/", "sh", "-c", command.replace("/usr/local/bin", e2e.BIN))
 
     def lose(self, *names):
         for machine in map(self.site.__getitem__, names):
@@ -53,11 +86,12 @@ class Document(unittest.TestCase):
         self.site.run_at_desk(document.shell_blocks(os.path.join(e2e.ROOT, "docs", "security.md"))[0][1])
         self.ctl("put", "shop/a", "apple")
         self.ctl("partition", "split", "shop/m")
+        server = self.start_s3()
         self.section("Turn it on")
         self.put_and_archive("shop/z", "zinc")
         out = self.section("See that it works")
         self.assertRegex(out, "(?s)full copies 1.*it has the cluster's hash.*backups: active on host")
-        self.assertIn("cluster's hash", self.ctl("backup", "verify", "-f", "prod/holdfast.conf"))
+        self.verify_as_cron_does()
 
         def has_a_time():
             self.good_time = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
@@ -75,7 +109,7 @@ class Document(unittest.TestCase):
         self.lose("host2", "host3")
         self.section("A lost majority")
         self.assert_whole("apple", "bread", "zinc")
-        self.assertIn("from the archive", self.ctl("undo", "shop/", "--at", self.good_time, "-f", "prod/holdfast.conf"))
+        self.assertIn("from the archive", self.ctl("undo", "shop/", "--at", self.good_time, *ARCHIVE))
         self.assert_whole("apple", "zinc")
 
         self.put_and_archive("shop/c", "cheese")
@@ -83,7 +117,9 @@ class Document(unittest.TestCase):
         self.section("A lost data centre")
         self.assert_whole("apple", "zinc")
         self.put_and_archive("shop/d", "dates")
-        self.assertEqual(self.done, document.shell_blocks(PAGE))
+        self.assertCountEqual(self.done, [block for block in document.shell_blocks(PAGE) if not block[0]])
+        self.assertEqual({path.suffix for path in server.directory.glob("backups/**/*.zst*")}, {".age"})
+        self.assertEqual(e2e.run(["grep", "-rl", "AGE-SECRET-KEY", *(str(machine.root) for machine in self.site)])[1], "")
         self.site.check_logs()
 
 
