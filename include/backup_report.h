@@ -46,7 +46,7 @@ struct backup_origin {
     int64_t revision, archive_end;
 };
 
-/* What QUERY_BACKUP_STATE tells in each answer. */
+/* Each answer to QUERY_BACKUP_STATE has this. */
 struct backup_cluster {
     uint32_t feature_level;
     struct backup_origin origin;

@@ -47,7 +47,7 @@
  *   (3) for work of several groups; always inside AT
  *   (4) with COMMAND_FORM_0_3 the format is 5, and a revocation has the keys that it may delete (key_spans.h).
  *       With COMMAND_FORM_0_4 the format of AUTH is 6
- *   (5) with COMMAND_FORM_0_4 the format is 6, and the flags may tell of a jump of the clock
+ *   (5) with COMMAND_FORM_0_4 the format is 6, the flags may tell of a jump of the clock, and the leader's cluster time u64 comes first
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
@@ -157,7 +157,7 @@ struct command {
         struct view within;    /* revoke with COMMAND_FORM_0_3 */
         struct view call;      /* backup */
     };
-    uint64_t cluster_time_us; /* grant, keepalive, expire, clock, backup: the stamp; 0: not stamped yet */
+    uint64_t cluster_time_us; /* grant, keepalive, expire, clock, backup, time: the stamp; 0: not stamped yet */
     int64_t ttl_s;            /* grant */
     /* expire: the deadline that the proposer saw; a renewal changes it, and the expiry has no effect */
     uint64_t deadline_us;

@@ -217,6 +217,8 @@ struct kv_leader {
 const struct kv_leader *kv_leaders(const struct kv *kv, size_t *count);
 /* The newest revision that has a time (src/kv/times.h); 0: none has. */
 int64_t kv_marked_revision(const struct kv *kv);
+/* Its time of day. */
+int64_t kv_marked_ms(const struct kv *kv);
 /* Borrowed until the next entry is applied. */
 const struct backup_status *kv_backup_status(const struct kv *kv);
 

@@ -62,6 +62,7 @@ enum raft_message_type {
         22, /* a report about the sender's table (node/consensus/comparison.h), to nodes that understand level 3 */
     RAFT_LEASES = 23, /* about renewals (node/consensus/raft_renewals.h), to a leader that understands level 3 */
     RAFT_LEASES_REPLY = 24,
+    RAFT_CLOCK = 25, /* the sender's time of day (node/cluster/duty_clocks.c), to nodes that understand level 4 */
 };
 
 /*
@@ -96,7 +97,7 @@ enum raft_message_type {
  *   sequence_reply        group, group_term and read_id as received; revision
  *   read_revision         read_id
  *   read_revision_reply   read_id as received; read_index and revision to read at
- *   batch, check          chunk
+ *   batch, check, clock   chunk
  *   leases                read_id; chunk: lease ids; renews: the leader shall note them
  *   leases_reply          read_id as received; read_index; cluster_time_us: when the leader noted them, 0: it has not
  *   relay                 session_id; chunk and its offset; total_bytes: received so far; from_server; server_leaves:

@@ -67,7 +67,7 @@ struct query {
     int64_t revision;
     union {
         int64_t min_mod_revision;
-        int64_t now_ms; /* times: by the cluster's clock */
+        int64_t now_ms; /* times: by the cluster's clock. The raft actor sets it */
     };
     int64_t max_mod_revision;
     int64_t min_create_revision, max_create_revision;

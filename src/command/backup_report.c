@@ -2,6 +2,8 @@
 /* backup_report.c: see backup_report.h. */
 #include "backup_report.h"
 
+#include "stamp.h"
+
 #include <string.h>
 
 void backup_call_encode(const struct backup_call *call, struct buffer *out)
@@ -116,7 +118,7 @@ struct backup_ages backup_ages_of(const struct backup_status *status, uint64_t c
     struct backup_ages ages = {
         .vacant = backup_is_vacant(status, cluster_time_us),
         .silent_ms = (MAX(cluster_time_us, status->called_us) - status->called_us) / 1000,
-        .unarchived_ms = age_ms(status->unarchived_since_ms, now_ms),
+        .unarchived_ms = age_ms(stamp_time_ms(status->unarchived_since_ms), now_ms),
         .verified_ago_ms = age_ms(status->last.report.verified_ms, now_ms),
     };
     /* Cluster time stands still without a leader, and goes back when all nodes restart. */

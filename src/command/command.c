@@ -94,6 +94,7 @@ static const struct shape *shape_of(enum command_op op, uint16_t flags)
                                           .flags = COMMAND_FORM_0_4 | COMMAND_JUMPED_FORWARD | COMMAND_JUMPED_BACK,
                                           .number = true,
                                           .number_not_0 = true,
+                                          .stamp = true,
                                           .extra = 8};
     ASSERT(op >= COMMAND_PUT);
     ASSERT(op < ARRAY_COUNT(shapes));

@@ -2,6 +2,8 @@
 /* times.c: see times.h. */
 #include "times.h"
 
+#include "feature.h"
+#include "stamp.h"
 #include "state.h"
 
 #include <string.h>
@@ -9,6 +11,7 @@
 #define TIME_MS_MAX       (INT64_C(1) << 62)
 #define TIME_NAME_MAX     32
 #define TIMES_TRIMMED_MAX 4096 /* by one entry: a few milliseconds */
+#define JUMP_KEPT_MS      INT64_C(86400000)
 
 static const struct time_mark *mark_at(const struct times *t, size_t at)
 {
@@ -33,19 +36,66 @@ static void push(struct times *t, struct time_mark mark)
     t->marks[t->first + t->count++] = mark;
 }
 
+/* The number of marks whose revision, or whose stamp, is at most `number`. */
+static size_t count_through(const struct times *t, bool by_stamp, int64_t number)
+{
+    size_t low = 0;
+    size_t high = t->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if ((by_stamp ? mark_at(t, middle)->stamp : mark_at(t, middle)->revision) <= number) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/*
+ * A time is doubtful because of the marks on both sides of a jump. If only the earlier ones were removed, it would get a wrong answer.
+ * So compaction removes no marks until it has passed the newest jump by JUMP_KEPT_MS.
+ */
+static bool shows_recent_jump(const struct kv *kv)
+{
+    const struct times *t = &kv->times;
+    if (kv->feature_level < FEATURE_LEVEL_0_4 || t->count == 0) {
+        return false;
+    }
+    int64_t era = stamp_era(mark_at(t, t->count - 1)->stamp);
+    size_t before_era = count_through(t, true, era * STAMP_ERA_MS - 1);
+    size_t compacted = count_through(t, false, kv->compact_revision - 1);
+    if (before_era == 0) {
+        return false;
+    }
+    return compacted <= before_era || mark_at(t, compacted - 1)->stamp - mark_at(t, before_era)->stamp < JUMP_KEPT_MS;
+}
+
 void times_trim(struct kv *kv)
 {
     struct times *t = &kv->times;
     char name[TIME_NAME_MAX];
+    bool keeps_all = shows_recent_jump(kv);
     for (size_t i = 0; i < TIMES_TRIMMED_MAX && t->count > 1; i++) {
         /* One mark below the compact revision stays. It shows that the next one has the time of that revision. */
-        if (t->count <= TIME_MARKS_MAX && mark_at(t, 1)->revision >= kv->compact_revision) {
+        if (t->count <= TIME_MARKS_MAX && (keeps_all || mark_at(t, 1)->revision >= kv->compact_revision)) {
             return;
         }
         system_remove(kv, name_of(mark_at(t, 0)->revision, name));
         t->first++;
         t->count--;
     }
+}
+
+static int64_t stamp_of(const struct kv *kv, const struct command *c, int64_t previous)
+{
+    if (kv->feature_level < FEATURE_LEVEL_0_4) {
+        return MAX(c->time_ms, previous + 1);
+    }
+    if ((c->flags & COMMAND_JUMPED_BACK) != 0) {
+        return stamp_next(previous, c->time_ms, JUMP_BACK);
+    }
+    return stamp_next(previous, c->time_ms, (c->flags & COMMAND_JUMPED_FORWARD) != 0 ? JUMP_FORWARD : JUMP_NONE);
 }
 
 enum err times_apply(struct kv *kv, const struct command *c)
@@ -57,35 +107,19 @@ enum err times_apply(struct kv *kv, const struct command *c)
     }
     struct time_mark newest = t->count > 0 ? *mark_at(t, t->count - 1) : (struct time_mark){0};
     if (c->revision > newest.revision) {
-        /* The clock may have gone back, or be that of another leader. */
-        const struct time_mark mark = {.revision = c->revision, .time_ms = MAX(c->time_ms, newest.time_ms + 1)};
-        system_put_number(kv, name_of(mark.revision, name), (uint64_t)mark.time_ms);
+        const struct time_mark mark = {.revision = c->revision, .stamp = stamp_of(kv, c, newest.stamp)};
+        ASSERT(mark.stamp > newest.stamp);
+        system_put_number(kv, name_of(mark.revision, name), (uint64_t)mark.stamp);
         push(t, mark);
         times_trim(kv);
     }
     return OK;
 }
 
-/* The number of marks whose revision, or whose time, is at most `number`. */
-static size_t count_through(const struct times *t, bool by_time, int64_t number)
-{
-    size_t low = 0;
-    size_t high = t->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if ((by_time ? mark_at(t, middle)->time_ms : mark_at(t, middle)->revision) <= number) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
-}
-
 int64_t times_after(const struct kv *kv, int64_t revision)
 {
     size_t at = count_through(&kv->times, false, revision);
-    return at < kv->times.count ? mark_at(&kv->times, at)->time_ms : 0;
+    return at < kv->times.count ? mark_at(&kv->times, at)->stamp : 0;
 }
 
 bool times_may_lack(const struct kv *kv, int64_t revision)
@@ -98,36 +132,88 @@ int64_t kv_marked_revision(const struct kv *kv)
     return kv->times.count > 0 ? mark_at(&kv->times, kv->times.count - 1)->revision : 0;
 }
 
-static void encode(const struct time_mark *mark, struct buffer *out)
+int64_t kv_marked_ms(const struct kv *kv)
 {
-    buffer_u64(out, (uint64_t)mark->revision);
-    buffer_u64(out, (uint64_t)mark->time_ms);
+    return kv->times.count > 0 ? stamp_time_ms(mark_at(&kv->times, kv->times.count - 1)->stamp) : 0;
+}
+
+/* ---- questions ------------------------------------------------------------------------------------ */
+
+static enum clock_jump jump_before(const struct times *t, size_t at)
+{
+    return at == 0 ? JUMP_NONE : stamp_jump(mark_at(t, at - 1)->stamp, mark_at(t, at)->stamp);
+}
+
+static void encode(const struct times *t, size_t at, struct buffer *out)
+{
+    buffer_u64(out, (uint64_t)mark_at(t, at)->revision);
+    buffer_u64(out, (uint64_t)stamp_time_ms(mark_at(t, at)->stamp));
+    buffer_u8(out, (uint8_t)jump_before(t, at));
+}
+
+/* A leader makes at most one mark a second. So this one has not got the time of the clock, which was less than that of the mark before. */
+static bool was_pushed(const struct times *t, size_t at)
+{
+    return at > 0 && at < t->count && mark_at(t, at)->stamp == mark_at(t, at - 1)->stamp + 1;
+}
+
+static struct stamp_place find(const struct times *t, int64_t time_ms, int64_t now_ms)
+{
+    int64_t *stamps = mem_alloc(t->count * sizeof(*stamps));
+    for (size_t at = 0; at < t->count; at++) {
+        stamps[at] = mark_at(t, at)->stamp;
+    }
+    struct stamp_place place = stamp_find(stamps, t->count, time_ms, now_ms);
+    mem_free(stamps);
+    /* Pushed marks show that the mark before them is too late. Their revisions may well have been made before this time. */
+    if (place.answer == STAMP_FOUND && (was_pushed(t, place.before + 1) || was_pushed(t, place.before + 2))) {
+        place.answer = STAMP_DOUBTFUL;
+        place.after = place.before + 1;
+        while (was_pushed(t, place.after + 1)) {
+            place.after++;
+        }
+    }
+    return place;
+}
+
+static void read_at(const struct times *t, const struct query *q, struct buffer *message, struct result *result)
+{
+    struct stamp_place place = find(t, q->at_ms, q->now_ms);
+    ASSERT(place.before < t->count && place.after < t->count);
+    if (place.answer != STAMP_TOO_EARLY) {
+        encode(t, place.before, message);
+    }
+    if (place.answer == STAMP_DOUBTFUL) {
+        encode(t, place.after, message);
+        result->succeeded = false;
+    }
+}
+
+static void read_after(const struct times *t, const struct query *q, struct buffer *message, struct result *result)
+{
+    size_t from = count_through(t, false, q->revision);
+    size_t to = from + MIN((size_t)q->limit, t->count - from);
+    for (size_t at = from; at < to; at++) {
+        encode(t, at, message);
+    }
+    result->more = to < t->count;
 }
 
 void times_read(const struct kv *kv, const struct query *q, struct result *result)
 {
     const struct times *t = &kv->times;
     struct buffer message = {0};
-    size_t from = 0;
-    size_t to = 0;
+    result->succeeded = true;
     if (t->count == 0) {
         return;
     }
-    if (q->at_ms != 0) {
-        to = count_through(t, true, q->at_ms);
-        from = to > 0 ? to - 1 : 0;
-    } else {
-        from = count_through(t, false, q->revision);
-        to = from + MIN((size_t)q->limit, t->count - from);
-        result->more = to < t->count;
-    }
-    encode(mark_at(t, 0), &message);
-    for (size_t at = from; at < to; at++) {
-        encode(mark_at(t, at), &message);
-    }
+    encode(t, 0, &message);
+    (q->at_ms != 0 ? read_at : read_after)(t, q, &message, result);
     result_set_message(result, view_of(message.data, message.size));
     buffer_free(&message);
 }
+
+/* ---- the whole ------------------------------------------------------------------------------------ */
 
 enum err times_load(struct kv *kv)
 {
@@ -136,12 +222,12 @@ enum err times_load(struct kv *kv)
     struct view value;
     while (kv_system_next(kv, prefix, &name, &value)) {
         uint64_t revision = 0;
-        uint64_t time_ms = 0;
+        uint64_t stamp = 0;
         if (!system_number(view_of(name.data + prefix.size, name.size - prefix.size), &revision) ||
-            revision > (uint64_t)REVISION_MAX || !system_number(value, &time_ms) || time_ms >= INT64_MAX) {
+            revision > (uint64_t)REVISION_MAX || !system_number(value, &stamp) || stamp >= INT64_MAX) {
             return ERR_CORRUPT;
         }
-        push(&kv->times, (struct time_mark){.revision = (int64_t)revision, .time_ms = (int64_t)time_ms});
+        push(&kv->times, (struct time_mark){.revision = (int64_t)revision, .stamp = (int64_t)stamp});
     }
     return OK;
 }

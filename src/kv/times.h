@@ -4,10 +4,13 @@
  * of group 0 appends one about once a second while revisions are made. So a revision has the time of the first mark that is not
  * below it. The time of the revisions up to the oldest mark is unknown.
  *
+ * A mark holds its time as a stamp (stamp.h). From FEATURE_LEVEL_0_4 on, a jump of the clock begins an era. Below that level all marks
+ * are in era 0, so after a clock was ahead they follow each other by a millisecond until the true time has caught up.
+ *
  * Each mark is a system row. This struct has the same in a form that is quick to search.
  *
  * Invariants
- *  1. Revisions and times both grow from mark to mark.
+ *  1. Revisions and stamps both grow from mark to mark.
  *  2. There are at most TIME_MARKS_MAX marks. Only the oldest ones are removed, so no revision ever gets another time.
  */
 #ifndef HOLDFAST_KV_TIMES_H
@@ -22,7 +25,7 @@
 #endif
 
 struct time_mark {
-    int64_t revision, time_ms;
+    int64_t revision, stamp;
 };
 
 /* Zero-initialised is empty. */
@@ -33,9 +36,9 @@ struct times {
 
 /* Applies TIME. A mark has no effect if its revision is not after that of the newest one. Returns the refusal: ERR_INVALID. */
 enum err times_apply(struct kv *kv, const struct command *c);
-/* Removes marks that no revision from compact_revision on needs. The work is limited; later marks remove the rest. */
+/* Removes marks that no revision from compact_revision on needs, unless they show a recent jump. The work is limited; later marks remove the rest. */
 void times_trim(struct kv *kv);
-/* The time of the first mark whose revision is greater than this one; 0: there is none. */
+/* The stamp of the first mark whose revision is greater than this one; 0: there is none. */
 int64_t times_after(const struct kv *kv, int64_t revision);
 /* Marks after this revision may have been removed. */
 bool times_may_lack(const struct kv *kv, int64_t revision);

@@ -236,7 +236,7 @@ struct node_status {
 /* apply of group 0 -> raft: the newest revision that has a time, and the state of backups. It comes before RAFT_APPLIED. */
 struct raft_times {
     struct msg base;
-    int64_t marked_revision;
+    int64_t marked_revision, marked_ms;
     struct backup_status backup;
 };
 
@@ -906,6 +906,7 @@ enum client_kind {
     CLIENT_RELOAD,
     CLIENT_SURVEY,
     CLIENT_FORWARDED_CALL,
+    CLIENT_CLUSTER_CLOCK, /* struct client_wall_clock; raft of group 0 -> client, once that clock is settled */
 };
 
 /* listener -> client: an accepted connection. */
@@ -1055,7 +1056,8 @@ struct client_session {
     struct auth_login login;
 };
 
-/* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens, the audit log and the times of revisions need it. */
+/* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens and the audit log need it.
+ * The times of revisions and backups come from the cluster's clock instead (cluster/cluster_clock.h). */
 struct client_wall_clock {
     struct msg base;
     uint64_t offset_us;

@@ -34,8 +34,9 @@ enum {
 /* One bit for each message type. */
 #define TYPE(type)         (1U << (unsigned)(type))
 #define TYPES_OF_SNAPSHOTS (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_INSTALL_SNAPSHOT_REPLY))
-#define TYPES_WITH_CHUNK \
-    (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_BATCH) | TYPE(RAFT_RELAY) | TYPE(RAFT_CHECK) | TYPE(RAFT_LEASES))
+#define TYPES_WITH_CHUNK                                                                                        \
+    (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_BATCH) | TYPE(RAFT_RELAY) | TYPE(RAFT_CHECK) | TYPE(RAFT_LEASES) | \
+     TYPE(RAFT_CLOCK))
 #define TYPES_OF_LEASES (TYPE(RAFT_LEASES) | TYPE(RAFT_LEASES_REPLY))
 #define TYPES_OF_REVISIONS \
     (TYPE(RAFT_SEQUENCE) | TYPE(RAFT_SEQUENCE_REPLY) | TYPE(RAFT_READ_REVISION) | TYPE(RAFT_READ_REVISION_REPLY))
@@ -165,7 +166,7 @@ enum err raft_message_decode(struct view in, struct raft_message *out)
     if (m.term > TERM_MAX || (format == MESSAGE_FORMAT && m.rights_index == 0)) {
         return ERR_MALFORMED;
     }
-    if (format == 0 || type > RAFT_LEASES_REPLY || (TYPE(type) & TYPES_KNOWN) == 0) {
+    if (format == 0 || type > RAFT_CLOCK || (TYPE(type) & TYPES_KNOWN) == 0) {
         return ERR_MALFORMED;
     }
     if ((flags & ~(unsigned)FLAGS_ALL) != 0) {

@@ -235,6 +235,7 @@ static void received_old(struct raft *r, const struct raft_message *m)
     case RAFT_CHECK:
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
+    case RAFT_CLOCK:
         break;
     }
 }
@@ -308,6 +309,7 @@ static void received(struct raft *r, const struct raft_message *m, struct raft_e
     case RAFT_CHECK:
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
+    case RAFT_CLOCK:
         break; /* handled by the raft actors, not by the core */
     }
 }

@@ -33,6 +33,7 @@
 #include "db.h"
 #include "kv_table.h"
 #include "log_schema.h"
+#include "stamp.h"
 
 #define KV_COPY_SYNC_BYTES (8u << 20) /* a growing copy is synced each time this much was written */
 
@@ -53,6 +54,7 @@ static inline const char *kv_history_table(bool has_tails)
 }
 
 _Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readable contain this number");
+_Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains this number");
 
 /* One clause of SQL per line. */
 /* clang-format off */
@@ -213,21 +215,23 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
 
 /* The marks of src/kv/times.h. They are many, so system_readable leaves them out. */
 #define KV_IS_MARK "name > CAST('time/' AS BLOB) AND name < CAST('time0' AS BLOB)"
-#define KV_TIME_TEXT "strftime('%Y-%m-%d %H:%M:%S', CAST(value AS INTEGER) / 1000, 'unixepoch')"
-#define KV_TIME_OF(revision) \
-    "SELECT " KV_TIME_TEXT " FROM system" \
+#define KV_MARK_MS_0_3 "CAST(value AS INTEGER)"
+#define KV_MARK_MS     "CAST(value AS INTEGER) % 10000000000000" /* stamp_time_ms */
+#define KV_TIME_TEXT(ms) "strftime('%Y-%m-%d %H:%M:%S', " ms " / 1000, 'unixepoch')"
+#define KV_TIME_OF(revision, ms) \
+    "SELECT " KV_TIME_TEXT(ms) " FROM system" \
     " WHERE name >= CAST(printf('time/%013d', " revision ") AS BLOB) AND name < CAST('time0' AS BLOB)" \
     " AND " revision " > (SELECT revision FROM times_readable LIMIT 1)" \
     " ORDER BY name LIMIT 1"
-#define KV_TIMES \
+#define KV_TIMES(ms) \
     "CREATE VIEW times_readable AS" \
     " SELECT CAST(substr(name, 6) AS INTEGER) AS revision," \
-    " " KV_TIME_TEXT " AS time_utc," \
-    " CAST(value AS INTEGER) AS time_ms" \
+    " " KV_TIME_TEXT(ms) " AS time_utc," \
+    " " ms " AS time_ms" \
     " FROM system WHERE " KV_IS_MARK " ORDER BY name;" \
     \
     "CREATE VIEW history_times AS" \
-    " SELECT (" KV_TIME_OF("h.revision") ") AS time_utc, h.*" \
+    " SELECT (" KV_TIME_OF("h.revision", ms) ") AS time_utc, h.*" \
     " FROM history_readable h;" \
     \
     "DROP VIEW IF EXISTS system_readable;" \
@@ -342,7 +346,7 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
     "UPDATE meta SET lacks_checksums = EXISTS(SELECT 1 FROM history) OR EXISTS(SELECT 1 FROM current);" \
     KV_RENEW_CHECKSUMS \
     KV_VIEWS_OF_A_GROUP \
-    KV_TIMES \
+    KV_TIMES(KV_MARK_MS_0_3) \
     "DROP VIEW IF EXISTS roles_readable;" \
     "CREATE VIEW roles_readable AS" \
     " SELECT " SQL_PRINTABLE("s.role") " AS name," \
@@ -359,8 +363,12 @@ void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
 #define KV_AFTER_KEY "instr(p.value, ',\"range_end\":')"
 
 /* From format 5 to 6, with feature level 4: the views of users and roles give the same rows, also with trusted_schema=OFF.
- * Of the JSON functions, SQLite 3.40 then allows only json_each in a view. */
+ * Of the JSON functions, SQLite 3.40 then allows only json_each in a view. Marks hold stamps, of which the views show the time. */
 #define KV_UPGRADE_5 \
+    "DROP VIEW IF EXISTS history_times;" \
+    "DROP VIEW IF EXISTS times_readable;" \
+    KV_TIMES(KV_MARK_MS) \
+    \
     "DROP VIEW IF EXISTS users_readable;" \
     "CREATE VIEW users_readable AS" \
     " SELECT " SQL_PRINTABLE("substr(name, 11)") " AS name," \

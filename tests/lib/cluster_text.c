@@ -99,6 +99,7 @@ static const char *type_text(enum raft_message_type type)
     case RAFT_CHECK:
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
+    case RAFT_CLOCK:
         return "read_revision_reply";
     }
     return "?";
@@ -174,6 +175,7 @@ void cluster_print_message(struct buffer *out, const struct raft_message *m)
     case RAFT_CHECK:
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
+    case RAFT_CLOCK:
         break;
     }
 }

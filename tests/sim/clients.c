@@ -361,6 +361,7 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_SESSION:
     case CLIENT_PASSWORD:
     case CLIENT_WALL_CLOCK:
+    case CLIENT_CLUSTER_CLOCK:
     case CLIENT_RELOAD:
     case CLIENT_SURVEY:
     case CLIENT_FORWARDED_CALL:

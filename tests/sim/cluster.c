@@ -524,6 +524,28 @@ static void perhaps_flip(struct cluster *c, size_t node)
     }
 }
 
+int64_t cluster_true_ms(const struct cluster *c)
+{
+    return INT64_C(1800000000000) + (int64_t)(runner_now_us(c->runner) / 1000);
+}
+
+static void tell_wall_clock(struct cluster *c, size_t node, int64_t error_ms)
+{
+    struct client_wall_clock *clock = MSG_NEW(struct client_wall_clock, RAFT_WALL_CLOCK, NULL);
+    clock->offset_us =
+        (uint64_t)(cluster_true_ms(c) + error_ms) * 1000 - runner_node_clock_us(c->runner, PATH_NODE(node));
+    ACTOR_SEND(c->machines[node].actors->raft, clock);
+}
+
+void cluster_set_wall_clock(struct cluster *c, size_t node, int64_t error_ms)
+{
+    c->machines[node].has_wall_clock = true;
+    c->machines[node].wall_error_ms = error_ms;
+    if (c->machines[node].state == MACHINE_RUNNING) {
+        tell_wall_clock(c, node, error_ms);
+    }
+}
+
 void cluster_start_node(struct cluster *c, size_t node)
 {
     struct machine *m = &c->machines[node];
@@ -599,10 +621,10 @@ void cluster_start_node(struct cluster *c, size_t node)
         actor_start(a->groups);
     }
     actor_start(a->raft);
-    if (c->seed % 4 == 0) { /* the leader appends the times of revisions, by clocks that disagree */
-        struct client_wall_clock *clock = MSG_NEW(struct client_wall_clock, RAFT_WALL_CLOCK, NULL);
-        clock->offset_us = 1 + m->boot_id % UINT64_C(60000000);
-        ACTOR_SEND(a->raft, clock);
+    if (m->has_wall_clock) {
+        tell_wall_clock(c, node, m->wall_error_ms);
+    } else if (c->seed % 4 == 0) { /* the leader appends the times of revisions, by clocks that disagree */
+        tell_wall_clock(c, node, (int64_t)(m->boot_id % 60000));
     }
     for (size_t i = 0; i < a->client_count; i++) {
         actor_start(a->clients[i]);

@@ -57,6 +57,8 @@ struct machine {
     uint64_t started_us;    /* the last time */
     bool gone;              /* it is never started again */
     uint64_t destroyed_us;  /* when it left for good or lost its disk; 0: never */
+    bool has_wall_clock;    /* cluster_set_wall_clock was called ... */
+    int64_t wall_error_ms;  /* ... with this error */
     bool spoiling_disk;     /* errors after which the log is rightly called damaged */
 };
 
@@ -132,6 +134,10 @@ void cluster_stop_node(struct cluster *c, size_t node);
 /* Ask a node to transfer leadership to another node, or to itself. Does nothing if either never started. No client
  * waits for the answer. */
 void cluster_move_leader(struct cluster *c, size_t asked, size_t target);
+/* The true time of day. */
+int64_t cluster_true_ms(const struct cluster *c);
+/* The machine's time of day is ahead of the true time by so much from now on, also after a restart. */
+void cluster_set_wall_clock(struct cluster *c, size_t node, int64_t error_ms);
 void cluster_restart_later(struct cluster *c, size_t node, uint64_t delay_us);
 void cluster_fail(struct cluster *c, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Compare a replica with its group's model and with the other replicas. False: it cannot be read, and the node or the run has ended. */

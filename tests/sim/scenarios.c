@@ -26,6 +26,7 @@ static const struct {
     {scenarios_damage, &scenarios_damage_count},
     {scenarios_fleet, &scenarios_fleet_count},
     {scenarios_repeats, &scenarios_repeats_count},
+    {scenarios_clocks, &scenarios_clocks_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

@@ -16,6 +16,7 @@
  *     scenarios_wide.c     leases with more keys than one revision can number
  *     scenarios_revisions.c  late answers about revisions
  *     scenarios_time.c     cluster time, trap 53
+ *     scenarios_clocks.c   clocks that are wrong, and the times of revisions, trap 69
  *     scenarios_damage.c   damaged tables, and entries that one member applies wrongly
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  */
@@ -57,6 +58,8 @@ extern const struct scenario scenarios_wide[];
 extern const size_t scenarios_wide_count;
 extern const struct scenario scenarios_time[];
 extern const size_t scenarios_time_count;
+extern const struct scenario scenarios_clocks[];
+extern const size_t scenarios_clocks_count;
 extern const struct scenario scenarios_members[];
 extern const size_t scenarios_members_count;
 extern const struct scenario scenarios_fleet[];

@@ -86,7 +86,7 @@ uint8_t *rpc_get_times_encode(const struct response_header *header, const struct
 {
     struct view message = result_message(result);
     struct reader in = {.data = message.data, .size = message.size};
-    size_t count = message.size / (2 * sizeof(int64_t));
+    size_t count = message.size / (2 * sizeof(int64_t) + sizeof(uint8_t));
     Holdfast__V1__TimeMark *marks = mem_alloc((count + 1) * sizeof(*marks));
     Holdfast__V1__TimeMark **list = mem_alloc((count + 1) * sizeof(Holdfast__V1__TimeMark *));
     Holdfast__V1__Header head = rpc_holdfast_header(header);
@@ -96,12 +96,16 @@ uint8_t *rpc_get_times_encode(const struct response_header *header, const struct
         holdfast__v1__time_mark__init(list[i] = &marks[i]);
         marks[i].revision = (int64_t)reader_u64(&in);
         marks[i].time_ms = (int64_t)reader_u64(&in);
+        marks[i].jump = reader_u8(&in);
     }
     response.header = &head;
-    if (count > 0) {
-        response.oldest = list[0];
+    response.oldest = count > 0 ? list[0] : NULL;
+    if (count > 0 && result->succeeded) {
         response.marks = list + 1;
         response.n_marks = count - 1;
+    } else if (count > 0) {
+        response.nearest = list + 1;
+        response.n_nearest = count - 1;
     }
     response.more = result->more;
     response.now_ms = now_ms;

@@ -20,15 +20,29 @@ static void warn_of_clocks(int64_t asked_ms, int64_t node_ms)
     }
 }
 
-/* Set past->revision and past->oldest_ms for past->time_ms. *node_ms gets the present time of the node. */
-static enum cli_exit ask_revision(struct cli_session *session, struct past *past, int64_t *node_ms)
+/* The rest of the node's answer. */
+struct node_times {
+    int64_t now_ms;
+    bool doubtful; /* the clock has jumped near that time */
+    struct {
+        int64_t revision, time_ms;
+    } nearest[2];
+};
+
+/* Set past->revision and past->oldest_ms for past->time_ms. */
+static enum cli_exit ask_revision(struct cli_session *session, struct past *past, struct node_times *node)
 {
     Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
     Holdfast__V1__GetTimesResponse *times = NULL;
     request.at_ms = past->time_ms;
     enum cli_exit code = cli_call(session, METHOD_GET_TIMES, &request.base, CLI_READ, &times);
     if (code == CLI_OK) {
-        *node_ms = times->now_ms;
+        *node =
+            (struct node_times){.now_ms = times->now_ms, .doubtful = times->n_nearest >= ARRAY_COUNT(node->nearest)};
+        for (size_t i = 0; node->doubtful && i < ARRAY_COUNT(node->nearest); i++) {
+            node->nearest[i].revision = times->nearest[i]->revision;
+            node->nearest[i].time_ms = times->nearest[i]->time_ms;
+        }
         past->revision = times->n_marks > 0 ? times->marks[0]->revision : 0;
         past->oldest_ms = times->oldest != NULL ? times->oldest->time_ms : 0;
         cli_free(times);
@@ -59,19 +73,39 @@ static enum cli_exit ask_kept(struct cli_session *session, struct view key, stru
 /* The cluster also keeps the times of some compacted revisions. So search for the first whole second that can be read. */
 static enum cli_exit find_oldest(struct cli_session *session, struct view key, int64_t node_ms, int64_t *oldest_ms)
 {
-    enum cli_exit code = CLI_OK;
-    int64_t low_s = (*oldest_ms + 999) / 1000;
     int64_t high_s = node_ms / 1000 + 1;
-    while (code == CLI_OK && low_s < high_s) {
+    int64_t low_s = *oldest_ms / 1000 <= high_s ? (*oldest_ms + 999) / 1000 : 1; /* the clock may have been ahead */
+    while (low_s < high_s) {
         int64_t middle_s = low_s + (high_s - low_s) / 2;
         struct past tried = {.time_ms = middle_s * 1000};
-        code = ask_revision(session, &tried, &node_ms);
-        code = code == CLI_OK ? ask_kept(session, key, (struct view){0}, &tried) : code;
+        struct node_times node;
+        enum cli_exit code = ask_revision(session, &tried, &node);
+        if (code != CLI_OK) {
+            return code;
+        }
+        tried.revision = node.doubtful ? node.nearest[0].revision : tried.revision;
+        code = ask_kept(session, key, (struct view){0}, &tried);
+        if (code != CLI_OK) {
+            return code;
+        }
         low_s = tried.kept ? low_s : middle_s + 1;
         high_s = tried.kept ? middle_s : high_s;
     }
     *oldest_ms = low_s * 1000;
-    return code;
+    return CLI_OK;
+}
+
+static void print_doubt(int64_t time_ms, const struct node_times *node)
+{
+    fprintf(stderr, "holdfastctl: the revision of %s is not known, because the cluster's clock has jumped\n",
+            wall_time_text(time_ms).text);
+    for (size_t i = 0; i < ARRAY_COUNT(node->nearest); i++) {
+        if (i == 0 || node->nearest[i].revision != node->nearest[0].revision) {
+            fprintf(stderr, "  revision %" PRId64 " has the time %s\n", node->nearest[i].revision,
+                    wall_time_text(node->nearest[i].time_ms).text);
+        }
+    }
+    fprintf(stderr, "  these are the nearest; choose a revision with --rev\n");
 }
 
 enum cli_exit past_find(struct cli_session *session, struct view key, struct view end, struct past *out)
@@ -79,7 +113,7 @@ enum cli_exit past_find(struct cli_session *session, struct view key, struct vie
     const struct cli_arguments *arguments = session->arguments;
     struct problem problem = {""};
     int64_t now_ms = wall_time_now_ms();
-    int64_t node_ms = 0;
+    struct node_times node;
     *out = (struct past){.revision = arguments->revision};
     if (arguments->at == NULL) {
         return ask_kept(session, key, end, out);
@@ -90,13 +124,17 @@ enum cli_exit past_find(struct cli_session *session, struct view key, struct vie
     if (!wall_time_parse(arguments->at, now_ms, &out->time_ms, &problem)) {
         return cli_misuse(arguments, problem.text);
     }
-    enum cli_exit code = ask_revision(session, out, &node_ms);
+    enum cli_exit code = ask_revision(session, out, &node);
     if (code != CLI_OK) {
         return code;
     }
-    warn_of_clocks(now_ms, node_ms);
+    warn_of_clocks(now_ms, node.now_ms);
+    if (node.doubtful) {
+        print_doubt(out->time_ms, &node);
+        return CLI_FAILED;
+    }
     code = ask_kept(session, key, end, out);
-    return code == CLI_OK && !out->kept && out->oldest_ms != 0 ? find_oldest(session, key, node_ms, &out->oldest_ms)
+    return code == CLI_OK && !out->kept && out->oldest_ms != 0 ? find_oldest(session, key, node.now_ms, &out->oldest_ms)
                                                                : code;
 }
 

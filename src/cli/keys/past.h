@@ -13,7 +13,8 @@ struct past {
 };
 
 /*
- * The command line must have --at or --rev. Any result but CLI_OK has been explained on stderr.
+ * The command line must have --at or --rev. Any result but CLI_OK has been explained on stderr. A time near a jump of the
+ * cluster's clock gives CLI_FAILED.
  *
  * key, end  the keys that the command will read; the user needs no rights on others
  */

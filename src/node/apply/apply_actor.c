@@ -456,6 +456,7 @@ static void tell_times(struct apply_actor *a)
     if (kv_marked_revision(a->kv) != 0 || kv_backup_status(a->kv)->last.has_report) {
         struct raft_times *m = MSG_NEW(struct raft_times, RAFT_TIMES, NULL);
         m->marked_revision = kv_marked_revision(a->kv);
+        m->marked_ms = kv_marked_ms(a->kv);
         m->backup = *kv_backup_status(a->kv);
         ACTOR_SEND(a->raft, m);
     }

@@ -220,6 +220,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
             actor_send_base(a->routes.first.raft, &m);
         }
         break;
+    case CLIENT_CLUSTER_CLOCK:
+        a->cluster_offset_us = ((const struct client_wall_clock *)m)->offset_us;
+        break;
     case CLIENT_UNKNOWN:
     case CLIENT_BARRIER:
         turns_forget_left(a); /* lost writes get no reply */

@@ -252,13 +252,20 @@ struct client_actor {
     uint8_t signer[AUTH_SIGNER_BYTES]; /* their public key, if tokens are simple */
     bool signer_used;                  /* for a token, before the cluster had it */
     bool signer_under_way;
-    uint64_t wall_offset_us; /* as in CLIENT_WALL_CLOCK */
+    uint64_t wall_offset_us;    /* as in CLIENT_WALL_CLOCK */
+    uint64_t cluster_offset_us; /* as in CLIENT_CLUSTER_CLOCK; 0: not known yet */
 };
 
 /* The time since 1970. */
 static inline int64_t client_wall_ms(const struct client_actor *a)
 {
     return (int64_t)((a->now_us + a->wall_offset_us) / 1000);
+}
+
+/* The same by the cluster's clock. Until that is known, by this machine's. */
+static inline int64_t client_clock_ms(const struct client_actor *a)
+{
+    return a->cluster_offset_us != 0 ? (int64_t)((a->now_us + a->cluster_offset_us) / 1000) : client_wall_ms(a);
 }
 
 /* ---- for ops: answers ------------------------------------------------------------------------------ */

@@ -38,6 +38,9 @@ void duties_free(struct cluster_duties **duties)
 
 static void take_received(struct raft_actor *a, const struct raft_message *message, uint64_t now_us)
 {
+    if (message->type == RAFT_CLOCK) { /* a node that joins needs the clock as soon as it serves clients */
+        duty_clocks_received(a, message);
+    }
     if (raft_actor_is_blank(a)) {
         return;
     }
@@ -58,6 +61,7 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
         a->duties->bootstrap_dirty = true;
         duty_identity_remember(a, &up->hello);
         duty_groups_up(a, up);
+        duty_clocks_hurry(a);
         raft_actor_peer_up(a, up->hello.member_id, now_us);
     }
 }
@@ -67,6 +71,8 @@ static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *do
     duty_groups_down(a, down); /* also if this group knows already */
     if (raft_peers_down(&a->peers, down)) {
         duty_peers_lost(&a->duties->peers);
+        cluster_clock_forget(&a->duties->clocks.clock, down->member_id); /* it may return with another clock */
+        duty_clocks_hurry(a);
         a->duties->bootstrap_dirty = true; /* a cluster is created only while all members are connected */
         raft_actor_step(a,
                         &(struct raft_event){.type = RAFT_EVENT_PEER_DOWN, .now_us = now_us, .peer = down->member_id});
@@ -165,11 +171,11 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         duty_sequencer_take_state(a, (const struct raft_sequencer_state *)m);
         break;
     case RAFT_TIMES:
-        d->times.applied_mark = ((const struct raft_times *)m)->marked_revision;
+        duty_times_take(a, (const struct raft_times *)m);
         d->backup = ((const struct raft_times *)m)->backup;
         break;
     case RAFT_WALL_CLOCK:
-        d->times.wall_offset_us = ((const struct client_wall_clock *)m)->offset_us;
+        duty_clocks_take_own(a, ((const struct client_wall_clock *)m)->offset_us);
         break;
     case RAFT_METRICS:
         add_metrics(a, (struct node_metrics *)m);
@@ -242,6 +248,7 @@ uint64_t duties_deadline_us(const struct raft_actor *a)
     if (d->rights.in_doubt) {
         at_us = MIN(at_us, d->rights.leader_due_us);
     }
+    at_us = MIN(at_us, duty_clocks_deadline_us(&d->clocks));
     if (d->times.waits) {
         at_us = MIN(at_us, d->times.next_us);
     }
@@ -254,6 +261,7 @@ void duties_at(struct raft_actor *a, enum round_point point, const struct raft_s
     case ROUND_BEGINS:
         duty_bootstrap_consider(a, now_us);
         a->duties->look_for_peers_us = duty_peers_look(&a->duties->peers, now_us);
+        duty_clocks_flush(a, now_us);
         break;
     case ROUND_AFTER_PROPOSALS:
         duty_map_flush(a, now_us);

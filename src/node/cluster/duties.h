@@ -26,6 +26,8 @@ void duties_at(struct raft_actor *a, enum round_point point, const struct raft_s
 void duty_status_changed(struct raft_actor *a, const struct raft_status *status);
 /* Fills the parts of a status that only group 0 has. */
 void duties_add_status(const struct raft_actor *a, struct node_status *status);
+/* The time since 1970 by the cluster's clock (cluster_clock.h). */
+int64_t duties_clock_ms(const struct raft_actor *a);
 /* The next three also work without duties. UINT64_MAX: they wait for no time. */
 uint64_t duties_deadline_us(const struct raft_actor *a);
 /* The sequencer has answers. They may append entries, for which the core needs another FLUSH. */

@@ -13,6 +13,7 @@
  *   duty_rights.c     whether the log has users and roles that the client actors do not know
  *   duty_majority.c   logs when the cluster has no leader for long
  *   duty_alarms.c     which members have a damaged replica
+ *   duty_clocks.c     compares the clocks of the members
  *   duty_times.c      gives revisions a time of day
  *   duty_calls.c      carries the calls of operators to other members
  *   duty_status.c     tells the rest of the node, and the log, what has changed
@@ -25,12 +26,13 @@
  *   duty_reports.c    keeps the reports of all groups
  *   duty_sequencer.c  gives out the revisions
  *
- * Libraries, which send no messages: bootstrap.c, member_change.c, peer_slots.c.
+ * Libraries, which send no messages: bootstrap.c, cluster_clock.c, member_change.c, peer_slots.c.
  */
 #ifndef HOLDFAST_DUTIES_STATE_H
 #define HOLDFAST_DUTIES_STATE_H
 
 #include "bootstrap.h"
+#include "cluster_clock.h"
 #include "duties.h"
 #include "duty_peers.h"
 #include "node/consensus/raft_state.h"
@@ -61,10 +63,19 @@ struct duty_removal {
     } absent[MEMBERS_MAX];
 };
 
-/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per node, so fields are ordered by topic */
+/* duty_clocks.c */
+struct duty_clocks {
+    struct cluster_clock clock;
+    int64_t told_offset_us;   /* to the client actors */
+    uint64_t next_us, all_us; /* when this node next asks the members whose clocks it lacks, and when all */
+};
+
 /* duty_times.c */
 struct duty_times {
-    uint64_t wall_offset_us;    /* as in CLIENT_WALL_CLOCK; 0: not known */
+    int64_t applied_ms;         /* the time of day of applied_mark */
+    int64_t jumped_ms;          /* by so much the cluster's clock has jumped since applied_mark, in sum */
+    int64_t appended_jump_ms;   /* the part of that which was before appended_mark */
+    bool saw_jump;              /* applied_mark may be from before a jump that this node has seen */
     int64_t applied_mark;       /* the revision of the newest mark that is applied ... */
     int64_t appended_mark;      /* ... and of the newest one that this node has appended in `term` */
     uint64_t term, start_index; /* in which this node has led last, and an index of that term */
@@ -72,12 +83,14 @@ struct duty_times {
     bool waits;                 /* a revision has no mark, and next_us has not come */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per node, so fields are ordered by topic */
 struct cluster_duties {
     struct duty_peers peers;
     uint64_t look_for_peers_us; /* when duty_peers_look is due */
     struct duty_majority majority;
     struct duty_rights rights;
     struct duty_removal removal;
+    struct duty_clocks clocks;
     struct duty_times times;
     struct backup_status backup; /* as applied */
     struct member_starts starts; /* the newest starts of other members that this node knows of */
@@ -197,8 +210,25 @@ void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
 void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *state);
 void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
 
+/* ---- duty_clocks.c ------------------------------------------------------------------------------------- */
+
+/* RAFT_WALL_CLOCK. */
+void duty_clocks_take_own(struct raft_actor *a, uint64_t offset_us);
+/* RAFT_CLOCK; borrowed. */
+void duty_clocks_received(struct raft_actor *a, const struct raft_message *message);
+/* The members, their connections or the leader may have changed. */
+void duty_clocks_hurry(struct raft_actor *a);
+void duty_clocks_flush(struct raft_actor *a, uint64_t now_us);
+uint64_t duty_clocks_deadline_us(const struct duty_clocks *clocks);
+
 /* ---- duty_times.c -------------------------------------------------------------------------------------- */
 
+/* RAFT_TIMES; borrowed. */
+void duty_times_take(struct raft_actor *a, const struct raft_times *applied);
+/* Finds out whether the settled clock has jumped since the newest applied mark, which another process has made. */
+void duty_times_compare_mark(struct raft_actor *a);
+/* The cluster's clock has just jumped. */
+void duty_times_note_jump(struct raft_actor *a, int64_t jump_ms);
 /* On the leader: appends a mark if one is due. */
 void duty_times_flush(struct raft_actor *a, uint64_t now_us);
 

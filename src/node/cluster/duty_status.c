@@ -74,6 +74,9 @@ void duty_status_changed(struct raft_actor *a, const struct raft_status *status)
                   release, release);
     }
     log_disk(before, status);
+    if (status->leader != before->leader || status->configuration_index != before->configuration_index) {
+        duty_clocks_hurry(a);
+    }
     if (status->configuration_index != before->configuration_index ||
         status->configuration_settled_index != before->configuration_settled_index) {
         const struct configuration *configuration = raft_configuration(a->core);

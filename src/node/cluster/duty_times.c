@@ -5,10 +5,61 @@
  *
  * Marks are appended only when the cluster uses their feature level already. Otherwise the first one would raise the level, and no
  * member could go back to the older version.
+ *
+ * The time is that of the cluster's clock (cluster_clock.h). From FEATURE_LEVEL_0_4 on, a mark also says whether that clock has jumped
+ * since the mark before. Every node keeps count of the jumps, because it may lead next.
  */
 #include "duties_state.h"
 
 #define MARK_INTERVAL_US UINT64_C(1000000)
+
+/* ---- jumps ----------------------------------------------------------------------------------------- */
+
+void duty_times_note_jump(struct raft_actor *a, int64_t jump_ms)
+{
+    a->duties->times.jumped_ms += jump_ms;
+    a->duties->times.saw_jump = true;
+}
+
+/* A mark with an earlier time is usually one that this node applies late. After a jump it may also be one by the clock before. */
+void duty_times_compare_mark(struct raft_actor *a)
+{
+    struct duty_times *t = &a->duties->times;
+    int64_t age_ms = t->applied_mark == 0 ? 0 : duties_clock_ms(a) - t->applied_ms;
+    bool is_present = MAX(age_ms, -age_ms) <= STAMP_TOLERANCE_MS;
+    bool is_late = age_ms > 0 && !t->saw_jump;
+    t->jumped_ms = is_present || is_late ? 0 : age_ms;
+    t->saw_jump = t->saw_jump && !is_present;
+}
+
+void duty_times_take(struct raft_actor *a, const struct raft_times *applied)
+{
+    struct duty_times *t = &a->duties->times;
+    if (applied->marked_revision == t->applied_mark) {
+        return;
+    }
+    t->applied_mark = applied->marked_revision;
+    t->applied_ms = applied->marked_ms;
+    bool is_own = t->term == a->seen.current_term && t->appended_mark != 0;
+    if (is_own && t->applied_mark == t->appended_mark) {
+        t->jumped_ms -= t->appended_jump_ms;
+        t->appended_jump_ms = 0;
+        t->saw_jump = t->jumped_ms != 0;
+    } else if (!is_own && a->duties->clocks.clock.settled) {
+        duty_times_compare_mark(a);
+    }
+}
+
+static uint16_t jump_flag(const struct duty_times *t)
+{
+    int64_t jump_ms = t->jumped_ms - t->appended_jump_ms;
+    if (jump_ms > STAMP_TOLERANCE_MS) {
+        return COMMAND_JUMPED_FORWARD;
+    }
+    return jump_ms < -STAMP_TOLERANCE_MS ? COMMAND_JUMPED_BACK : 0;
+}
+
+/* ---- marks ----------------------------------------------------------------------------------------- */
 
 /* The revision that a linearizable read would name, or an earlier one. 0: the sequencer has not begun yet. */
 static int64_t present_revision(const struct raft_actor *a)
@@ -18,19 +69,17 @@ static int64_t present_revision(const struct raft_actor *a)
 }
 
 /* Whether this node may append marks. A new leader first applies those that its log has already. */
-static bool may_mark(const struct raft_actor *a, struct duty_times *t)
+static bool may_mark(const struct raft_status *status, struct duty_times *t)
 {
-    struct raft_status status;
-    raft_status(a->core, &status);
-    if (status.role != RAFT_LEADER || status.feature_level < FEATURE_LEVEL_0_3) {
+    if (status->role != RAFT_LEADER || status->feature_level < FEATURE_LEVEL_0_3) {
         return false;
     }
-    if (t->term != status.current_term) {
-        t->term = status.current_term;
-        t->appended_mark = 0;
-        t->start_index = status.last_log_index;
+    if (t->term != status->current_term) {
+        t->term = status->current_term;
+        t->appended_mark = t->appended_jump_ms = 0;
+        t->start_index = status->last_log_index;
     }
-    return status.last_applied >= t->start_index;
+    return status->last_applied >= t->start_index;
 }
 
 void duty_times_flush(struct raft_actor *a, uint64_t now_us)
@@ -39,14 +88,25 @@ void duty_times_flush(struct raft_actor *a, uint64_t now_us)
     int64_t revision = present_revision(a);
     /* a->seen is from the round before, so it serves only to save work. A mark of an earlier term may be lost. */
     int64_t marked = t->term == a->seen.current_term ? MAX(t->applied_mark, t->appended_mark) : t->applied_mark;
-    bool wanted = a->seen.role == RAFT_LEADER && t->wall_offset_us != 0 && revision > marked;
+    bool wanted = a->seen.role == RAFT_LEADER && a->duties->clocks.clock.settled && revision > marked;
     t->waits = wanted && now_us < t->next_us;
-    if (!wanted || t->waits || !may_mark(a, t)) {
+    if (!wanted || t->waits) {
         return;
     }
-    const struct command mark = {
-        .op = COMMAND_TIME, .revision = revision, .time_ms = (int64_t)((now_us + t->wall_offset_us) / 1000)};
+    struct raft_status status;
+    raft_status(a->core, &status);
+    if (!may_mark(&status, t)) {
+        return;
+    }
+    struct command mark = {.op = COMMAND_TIME, .revision = revision, .time_ms = duties_clock_ms(a)};
+    if (status.feature_level >= FEATURE_LEVEL_0_4) {
+        mark.flags = COMMAND_FORM_0_4 | jump_flag(t);
+        mark.cluster_time_us = status.cluster_time_us;
+    }
     t->next_us = now_us + MARK_INTERVAL_US;
     t->waits = raft_proposals_append_own(a, &mark, now_us) != OK;
-    t->appended_mark = t->waits ? 0 : revision;
+    if (!t->waits) {
+        t->appended_mark = revision;
+        t->appended_jump_ms = t->jumped_ms;
+    }
 }

@@ -118,6 +118,7 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     case RAFT_SEQUENCE:
     case RAFT_BATCH:
     case RAFT_RELAY:
+    case RAFT_CLOCK:
         return; /* meant for the duties or the batcher */
     case RAFT_REQUEST_PRE_VOTE:
     case RAFT_PRE_VOTE_REPLY:

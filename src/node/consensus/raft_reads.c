@@ -14,6 +14,8 @@
  */
 #include "raft_state.h"
 
+#include "node/cluster/duties.h"
+
 #include <string.h>
 
 static uint64_t read_size(const struct read_request *request)
@@ -125,6 +127,9 @@ static void pass_on(struct raft_actor *a, struct read_request *request, uint64_t
     }
     if (request->query != NULL && request->query->kind == QUERY_LEASE_TTL) {
         request->query->cluster_time_us = status->cluster_time_us;
+    }
+    if (request->query != NULL && request->query->kind == QUERY_TIMES && a->duties != NULL) {
+        request->query->now_ms = duties_clock_ms(a);
     }
     request->base.kind = APPLY_READ;
     ACTOR_SEND(a->to.apply, request);

@@ -135,7 +135,7 @@ static enum err read_state(struct node_files *f, struct group_file *g, struct pr
              ? sqlite3_create_function(handle, "id_of", 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, id_of, NULL, NULL)
              : rc;
     if (rc == SQLITE_OK && g->group == GROUP_DEFAULT && g->file.format >= DB_FORMAT_0_1 + FEATURE_LEVEL_0_3) {
-        rc = sqlite3_prepare_v2(handle, KV_TIME_OF("?1"), -1, &f->time_of, NULL);
+        rc = sqlite3_prepare_v2(handle, KV_TIME_OF("?1", KV_MARK_MS), -1, &f->time_of, NULL);
     }
     if (rc != SQLITE_OK) {
         problem_set(problem, "%s cannot be read: %s", g->file.path, sqlite3_errstr(rc));

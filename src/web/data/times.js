@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The times of revisions (GetTimes in src/api/proto/holdfast.proto), in milliseconds since 1970.
 
+import {moment} from "../lib/format.js";
 import {pause} from "../lib/time.js";
 import {read} from "./api.js";
 
@@ -24,10 +25,16 @@ export async function timeOf(revision, signal) {
 }
 
 /**
- * The revision that the cluster had at a time.
+ * The revision that the cluster had at a time. Throws if a jump of the cluster's clock has made that time doubtful.
  * @param {number} ms
  * @returns {Promise<number>} 0: the time is before the kept history
  */
 export async function revisionAt(ms) {
-    return Number((await read("cluster/times", {at_ms: ms})).marks?.[0].revision ?? 0);
+    const {marks, nearest} = await read("cluster/times", {at_ms: ms});
+    if (nearest) {
+        const [first, second] = [nearest[0], nearest[1]].map(mark => `revision ${mark.revision} of ${moment(Number(mark.time_ms))}`);
+        throw new Error(`The revision of ${moment(ms)} is not known, because the cluster's clock has jumped. ` +
+            `Nearest: ${first === second ? first : `${first} and ${second}`}. Enter a revision instead.`);
+    }
+    return Number(marks?.[0].revision ?? 0);
 }

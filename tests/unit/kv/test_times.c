@@ -2,6 +2,7 @@
 /* The times of revisions, and what group 0 keeps for the backup service. */
 #include "fixture.h"
 #include "kv/state.h"
+#include "stamp.h"
 
 #define S UINT64_C(1000000)
 
@@ -35,20 +36,45 @@ static void compact(struct fixture *f, int64_t revision)
     CU_ASSERT_EQUAL(fixture_error(f, &(struct command){.op = COMMAND_COMPACT, .revision = revision}), OK);
 }
 
-/* The oldest mark and then those of the answer, as "REVISION@TIME ". */
-static const char *marks(struct fixture *f, int64_t after, int64_t at_ms, char out[256])
+/* The oldest mark and then those of the answer, as "REVISION@TIME ". A jump before a mark shows as > or <. */
+static const char *ask(struct fixture *f, const struct query *query, char out[256])
 {
-    struct result *r =
-        fixture_query(f, &(struct query){.kind = QUERY_TIMES, .revision = after, .at_ms = at_ms, .limit = 3});
+    static const char *const jumps[] = {[JUMP_NONE] = "", [JUMP_FORWARD] = ">", [JUMP_BACK] = "<"};
+    struct result *r = fixture_query(f, query);
     struct reader in = {.data = result_message(r).data, .size = result_message(r).size};
     size_t used = 0;
     while (in.size > 0) {
         uint64_t revision = reader_u64(&in);
-        used += (size_t)snprintf(out + used, 256 - used, "%" PRIu64 "@%" PRIu64 " ", revision, reader_u64(&in));
+        uint64_t time_ms = reader_u64(&in);
+        used += (size_t)snprintf(out + used, 256 - used, "%s%" PRIu64 "@%" PRIu64 " ", jumps[reader_u8(&in)], revision,
+                                 time_ms);
     }
-    (void)snprintf(out + used, 256 - used, "%s", r->more ? "more" : "");
+    (void)snprintf(out + used, 256 - used, "%s", r->more ? "more" : r->succeeded ? "" : "doubtful");
     result_free(&r);
     return out;
+}
+
+static const char *marks(struct fixture *f, int64_t after, int64_t at_ms, char out[256])
+{
+    const struct query query = {
+        .kind = QUERY_TIMES, .revision = after, .at_ms = at_ms, .limit = 3, .now_ms = kv_marked_ms(f->kv) + 1000};
+    return ask(f, &query, out);
+}
+
+static const char *at(struct fixture *f, int64_t at_ms, int64_t now_ms, char out[256])
+{
+    return ask(f, &(struct query){.kind = QUERY_TIMES, .at_ms = at_ms, .now_ms = now_ms}, out);
+}
+
+static void put_after_jump(struct fixture *f, int64_t time_ms, uint16_t jump, uint64_t cluster_time_us)
+{
+    fixture_put(f, "k", "v");
+    const struct command command = {.op = COMMAND_TIME,
+                                    .flags = COMMAND_FORM_0_4 | jump,
+                                    .revision = kv_revision(f->kv),
+                                    .time_ms = time_ms,
+                                    .cluster_time_us = cluster_time_us};
+    CU_ASSERT_EQUAL(fixture_error(f, &command), OK);
 }
 
 /* ---- marks ------------------------------------------------------------------------------------------ */
@@ -73,7 +99,7 @@ static void revisions_and_times_only_grow(void)
         CU_ASSERT_STRING_EQUAL(marks(&f, 9, 0, text), "5@1000 10@2001 100@3000 ");
         CU_ASSERT_STRING_EQUAL(marks(&f, 100, 0, text), "5@1000 ");
         CU_ASSERT_STRING_EQUAL(marks(&f, 0, 999, text), "5@1000 ");
-        CU_ASSERT_STRING_EQUAL(marks(&f, 0, 2000, text), "5@1000 9@2000 ");
+        CU_ASSERT_STRING_EQUAL(marks(&f, 0, 2001, text), "5@1000 10@2001 ");
         CU_ASSERT_STRING_EQUAL(marks(&f, 0, 2999, text), "5@1000 10@2001 ");
         restart(&f);
     }
@@ -100,10 +126,74 @@ static void marks_are_limited_without_compaction(void)
     char text[256];
     start(&f);
     for (int64_t revision = 1; revision <= TIME_MARKS_MAX + 2; revision++) {
-        CU_ASSERT_EQUAL_FATAL(mark(&f, revision, revision), OK);
+        CU_ASSERT_EQUAL_FATAL(mark(&f, revision, revision * 1000), OK);
     }
     CU_ASSERT_EQUAL(f.kv->system.count, TIME_MARKS_MAX);
-    CU_ASSERT_STRING_EQUAL(marks(&f, 0, 3, text), "3@3 3@3 ");
+    CU_ASSERT_STRING_EQUAL(marks(&f, 0, 3000, text), "3@3000 3@3000 ");
+    fixture_end(&f);
+}
+
+/* The clock is ahead by 900 s for two marks (trap 69). */
+static void a_time_near_a_jump_is_doubtful(void)
+{
+    struct fixture f;
+    char text[256];
+    fixture_start(&f);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_4);
+    put_after_jump(&f, 10000, 0, 0);
+    put_after_jump(&f, 20000, 0, 0);
+    put_after_jump(&f, 930000, COMMAND_JUMPED_FORWARD, 0);
+    put_after_jump(&f, 940000, 0, 0);
+    put_after_jump(&f, 50000, COMMAND_JUMPED_BACK, 0);
+    put_after_jump(&f, 60000, 0, 0);
+    for (int restarts = 0; restarts < 2; restarts++) {
+        CU_ASSERT_STRING_EQUAL(marks(&f, 3, 0, text), "2@10000 >4@930000 5@940000 <6@50000 more");
+        CU_ASSERT_STRING_EQUAL(at(&f, 15000, 70000, text), "2@10000 2@10000 ");
+        CU_ASSERT_STRING_EQUAL(at(&f, 35000, 70000, text), "2@10000 3@20000 <6@50000 doubtful");
+        CU_ASSERT_STRING_EQUAL(at(&f, 55000, 70000, text), "2@10000 <6@50000 ");
+        CU_ASSERT_STRING_EQUAL(at(&f, 935000, 1000000, text), "2@10000 7@60000 ");
+        restart(&f);
+    }
+    fixture_end(&f);
+}
+
+/* Below level 4, the marks after a clock that was ahead follow each other by a millisecond. */
+static void spoiled_times_are_refused_and_end_with_the_upgrade(void)
+{
+    struct fixture f;
+    char text[256];
+    start(&f);
+    put_at(&f, 10000);
+    put_at(&f, 900000);
+    put_at(&f, 30000);
+    CU_ASSERT_STRING_EQUAL(marks(&f, 2, 0, text), "2@10000 3@900000 4@900001 ");
+    CU_ASSERT_PTR_NOT_NULL(strstr(at(&f, 35000, 40000, text), "doubtful"));
+    CU_ASSERT_STRING_EQUAL(at(&f, 35000, 1000000, text), "2@10000 2@10000 4@900001 doubtful");
+    fixture_agree_on(&f, FEATURE_LEVEL_0_4);
+    put_after_jump(&f, 50000, 0, 0);
+    CU_ASSERT_STRING_EQUAL(at(&f, 55000, 60000, text), "2@10000 <5@50000 ");
+    CU_ASSERT_STRING_EQUAL(at(&f, 35000, 60000, text), "2@10000 2@10000 <5@50000 doubtful");
+    fixture_end(&f);
+}
+
+/* A node runs with its clock behind by 900 s. It starts again with the right one, and cannot see that jump. */
+static void compaction_keeps_the_marks_that_show_a_jump(void)
+{
+    const int64_t day_ms = 86400000;
+    struct fixture f;
+    char text[256];
+    fixture_start(&f);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_4);
+    put_after_jump(&f, 1000000, 0, 0);
+    put_after_jump(&f, 110000, 0, 0);
+    put_after_jump(&f, 120000, 0, 0);
+    put_after_jump(&f, 1030000, 0, 0);
+    compact(&f, 5);
+    CU_ASSERT_PTR_NOT_NULL(strstr(at(&f, 1005000, 1040000, text), "doubtful"));
+    put_after_jump(&f, 2 * day_ms, 0, 0);
+    put_after_jump(&f, 2 * day_ms + 1000, 0, 0);
+    compact(&f, 7);
+    CU_ASSERT_STRING_EQUAL(at(&f, 1005000, 3 * day_ms, text), "6@172800000 ");
     fixture_end(&f);
 }
 
@@ -203,6 +293,7 @@ static void the_digest_depends_only_on_the_state(void)
 }
 
 SUITE("kv: times and backups", TEST(revisions_and_times_only_grow), TEST(the_compact_revision_keeps_its_time),
-      TEST(marks_are_limited_without_compaction), TEST(questions_need_the_feature_level),
-      TEST(another_service_takes_over_after_ten_seconds), TEST(the_oldest_unarchived_time_outlasts_its_mark),
-      TEST(the_digest_depends_only_on_the_state))
+      TEST(marks_are_limited_without_compaction), TEST(a_time_near_a_jump_is_doubtful),
+      TEST(spoiled_times_are_refused_and_end_with_the_upgrade), TEST(compaction_keeps_the_marks_that_show_a_jump),
+      TEST(questions_need_the_feature_level), TEST(another_service_takes_over_after_ten_seconds),
+      TEST(the_oldest_unarchived_time_outlasts_its_mark), TEST(the_digest_depends_only_on_the_state))

@@ -30,7 +30,8 @@ static const enum raft_message_type types[] = {RAFT_REQUEST_PRE_VOTE,
                                                RAFT_RELAY,
                                                RAFT_CHECK,
                                                RAFT_LEASES,
-                                               RAFT_LEASES_REPLY};
+                                               RAFT_LEASES_REPLY,
+                                               RAFT_CLOCK};
 
 static struct entries *two_entries(void)
 {
@@ -136,6 +137,7 @@ static struct raft_message full(enum raft_message_type type)
         break;
     case RAFT_BATCH:
     case RAFT_CHECK:
+    case RAFT_CLOCK:
         m.chunk = bytes_copy(view_of_text("lines"));
         break;
     case RAFT_LEASES:

@@ -10,6 +10,8 @@ static const struct rpc_error level_too_low = {
     "holdfast: the cluster does not use the features of holdfast 0.3 yet ('holdfastctl cluster status' says why)"};
 static const struct rpc_error era_too_early = {
     GRPC_FAILED_PRECONDITION, "holdfast: archived_era must be 0 until the cluster uses the features of holdfast 0.4"};
+static const struct rpc_error clock_unknown = {GRPC_UNAVAILABLE,
+                                               "holdfast: this node has not compared its clock with the others yet"};
 static const struct rpc_error other_cluster = {GRPC_FAILED_PRECONDITION,
                                                "holdfast: the report is about another cluster"};
 static const struct rpc_error bad_report = {
@@ -48,9 +50,13 @@ static void times_message(struct client_actor *a, struct client_call *call, stru
 
 static void times_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
+    if (a->cluster_offset_us == 0) {
+        call_fail(a, call, clock_unknown);
+        return;
+    }
     struct response_header header = call_header(a, result->revision);
     size_t size = 0;
-    uint8_t *message = rpc_get_times_encode(&header, result, client_wall_ms(a), &size);
+    uint8_t *message = rpc_get_times_encode(&header, result, client_clock_ms(a), &size);
     call_answer_encoded(a, call, &message, size);
 }
 
@@ -65,9 +71,13 @@ static void state_message(struct client_actor *a, struct client_call *call, stru
 
 static void state_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
+    if (a->cluster_offset_us == 0) {
+        call_fail(a, call, clock_unknown);
+        return;
+    }
     struct response_header header = call_header(a, result->revision);
     size_t size = 0;
-    uint8_t *message = rpc_get_backup_state_encode(&header, result, client_wall_ms(a), &size);
+    uint8_t *message = rpc_get_backup_state_encode(&header, result, client_clock_ms(a), &size);
     call_answer_encoded(a, call, &message, size);
 }
 
@@ -97,7 +107,7 @@ static void report_message(struct client_actor *a, struct client_call *call, str
         call_fail(a, call, era_too_early);
         return;
     }
-    request.call.time_ms = client_wall_ms(a);
+    request.call.time_ms = client_clock_ms(a);
     backup_call_encode(&request.call, &encoded);
     const struct command command = {.op = COMMAND_BACKUP,
                                     .flags = request.resign ? COMMAND_RESIGN : 0,

@@ -407,6 +407,7 @@ static void harness_answer(struct raft_harness *h, struct harness_other *o, cons
     case RAFT_RELAY:
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
+    case RAFT_CLOCK:
         harness_keep_revision(h, m);
         break;
     case RAFT_CHECK:

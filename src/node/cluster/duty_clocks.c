@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * duty_clocks.c: the members compare their clocks, and this node finds the cluster's clock (cluster_clock.h).
+ *
+ * An *exchange* has three messages of the type RAFT_CLOCK: a question, an answer that is also a question, and the answer to that. So
+ * both nodes learn the other's clock. A node begins one with a member that has connected, and with all members when a clock of its own
+ * has jumped. It repeats that every EXCHANGE_EVERY_US.
+ *
+ * Only members that have announced FEATURE_LEVEL_0_4 get such messages. The cluster need not use that level yet.
+ */
+#include "duties_state.h"
+
+#define EXCHANGE_EVERY_US UINT64_C(10000000)
+#define EXCHANGE_AGAIN_US UINT64_C(1000000) /* with a member whose answer is missing, or took longer than this */
+#define TOLD_ERROR_US     500               /* the client actors hear of no smaller change */
+
+/* The chunk of a message: four times u64. */
+struct clock_message {
+    uint64_t asked_us;           /* the sender's steady clock; 0: it wants no answer */
+    uint64_t answered_us;        /* asked_us of the question; 0: this is no answer */
+    uint64_t own_us, cluster_us; /* the sender's clocks, since 1970. cluster_us 0: not settled */
+};
+
+static void send_clock(struct raft_actor *a, uint64_t to, bool asks, uint64_t answered_us)
+{
+    const struct cluster_clock *c = &a->duties->clocks.clock;
+    struct buffer chunk = {0};
+    buffer_u64(&chunk, asks ? a->now_us : 0);
+    buffer_u64(&chunk, answered_us);
+    buffer_u64(&chunk, a->now_us + (uint64_t)c->own_offset_us);
+    buffer_u64(&chunk, c->settled ? a->now_us + (uint64_t)c->offset_us : 0);
+    struct raft_message message = {
+        .type = RAFT_CLOCK, .from = a->own.member_id, .to = to, .chunk = bytes_copy(view_of(chunk.data, chunk.size))};
+    raft_actor_send(a, &message);
+    buffer_free(&chunk);
+}
+
+/* Later versions may append fields. */
+static bool decode(struct view chunk, uint64_t now_us, struct clock_message *out)
+{
+    const uint64_t most_us = (uint64_t)STAMP_ERA_MS * 1000;
+    struct reader in = {.data = chunk.data, .size = chunk.size};
+    out->asked_us = reader_u64(&in);
+    out->answered_us = reader_u64(&in);
+    out->own_us = reader_u64(&in);
+    out->cluster_us = reader_u64(&in);
+    return !in.failed && out->answered_us <= now_us && out->own_us < most_us && out->cluster_us < most_us;
+}
+
+static void tell_clients(struct raft_actor *a)
+{
+    struct duty_clocks *d = &a->duties->clocks;
+    d->told_offset_us = d->clock.offset_us;
+    for (size_t i = 0; i < a->to.checking_count; i++) {
+        struct client_wall_clock *m = MSG_NEW(struct client_wall_clock, CLIENT_CLUSTER_CLOCK, NULL);
+        m->offset_us = (uint64_t)d->clock.offset_us;
+        ACTOR_SEND(a->to.clients[i], m);
+    }
+}
+
+static void exchange_with_all(struct raft_actor *a)
+{
+    a->duties->clocks.all_us = a->duties->clocks.next_us = a->now_us;
+}
+
+static void decide(struct raft_actor *a)
+{
+    struct duty_clocks *d = &a->duties->clocks;
+    struct clock_view view = {.configuration = raft_configuration(a->core),
+                              .own_id = a->own.member_id,
+                              .leader_id = a->seen.leader,
+                              .marked_ms = a->duties->times.applied_ms,
+                              .now_us = a->now_us};
+    for (size_t i = 0; i < view.configuration->count; i++) {
+        const struct peer_hello *hello = raft_peers_hello(&a->peers, view.configuration->members[i].id);
+        view.is_old[i] = hello != NULL && hello->feature_level < FEATURE_LEVEL_0_4;
+    }
+    bool was_settled = d->clock.settled;
+    int64_t jump_ms = cluster_clock_decide(&d->clock, &view) / 1000;
+    if (!d->clock.settled) {
+        return;
+    }
+    if (!was_settled) {
+        duty_times_compare_mark(a);
+        exchange_with_all(a);
+    }
+    if (jump_ms != 0) {
+        log_event(LOG_NOTICE, "the cluster's clock has jumped",
+                  "by_s=%+" PRId64 " consequence=\"--at refuses times near the jump\"", jump_ms / 1000);
+        duty_times_note_jump(a, jump_ms);
+        exchange_with_all(a);
+    }
+    int64_t change_us = d->clock.offset_us - d->told_offset_us;
+    if (!was_settled || MAX(change_us, -change_us) > TOLD_ERROR_US) {
+        tell_clients(a);
+    }
+}
+
+void duty_clocks_take_own(struct raft_actor *a, uint64_t offset_us)
+{
+    struct cluster_clock *c = &a->duties->clocks.clock;
+    int64_t step_us = (int64_t)offset_us - c->own_offset_us;
+    if (c->own_offset_us == 0 || MAX(step_us, -step_us) > CLOCK_TOLERANCE_US) {
+        exchange_with_all(a);
+    }
+    c->own_offset_us = (int64_t)offset_us;
+    decide(a);
+}
+
+static struct clock_range range_of(uint64_t read_us, uint64_t asked_us, uint64_t now_us)
+{
+    return (struct clock_range){(int64_t)read_us - (int64_t)now_us, (int64_t)read_us - (int64_t)asked_us};
+}
+
+void duty_clocks_received(struct raft_actor *a, const struct raft_message *message)
+{
+    struct cluster_clock *c = &a->duties->clocks.clock;
+    struct clock_message m;
+    if (c->own_offset_us == 0 || message->to != a->own.member_id || message->from == a->own.member_id ||
+        !decode(bytes_view(&message->chunk), a->now_us, &m)) {
+        return;
+    }
+    if (m.answered_us != 0) {
+        const struct member_clock member = {.id = message->from,
+                                            .own = range_of(m.own_us, m.answered_us, a->now_us),
+                                            .settled = m.cluster_us != 0,
+                                            .cluster = range_of(m.cluster_us, m.answered_us, a->now_us)};
+        cluster_clock_note(c, &member);
+        decide(a);
+    }
+    if (m.asked_us != 0) {
+        send_clock(a, message->from, m.answered_us == 0, m.asked_us);
+    }
+}
+
+void duty_clocks_hurry(struct raft_actor *a)
+{
+    a->duties->clocks.next_us = a->now_us;
+}
+
+/* An answer may come after its sender's connection has ended, or from a node that has no slot here. */
+static void forget_absent(struct raft_actor *a)
+{
+    struct cluster_clock *c = &a->duties->clocks.clock;
+    for (size_t i = c->count; i > 0; i--) {
+        if (raft_peers_hello(&a->peers, c->members[i - 1].id) == NULL) {
+            cluster_clock_forget(c, c->members[i - 1].id);
+        }
+    }
+}
+
+/* True: the clock of the member is not known well yet. */
+static bool ask_member(struct raft_actor *a, uint64_t id, bool also_if_known)
+{
+    const struct peer_hello *hello = raft_peers_hello(&a->peers, id);
+    if (id == a->own.member_id || hello == NULL || hello->feature_level < FEATURE_LEVEL_0_4) {
+        return false;
+    }
+    const struct member_clock *known = cluster_clock_find(&a->duties->clocks.clock, id);
+    bool lacks = known == NULL || known->own.most_us - known->own.least_us > (int64_t)EXCHANGE_AGAIN_US;
+    if (lacks || also_if_known) {
+        send_clock(a, id, true, 0);
+    }
+    return lacks;
+}
+
+void duty_clocks_flush(struct raft_actor *a, uint64_t now_us)
+{
+    struct duty_clocks *d = &a->duties->clocks;
+    if (now_us < duty_clocks_deadline_us(d)) {
+        return;
+    }
+    forget_absent(a);
+    decide(a);
+    const struct configuration *members = raft_configuration(a->core);
+    bool asks_all = now_us >= d->all_us;
+    bool looks_again = !d->clock.settled;
+    for (size_t i = 0; i < members->count; i++) {
+        looks_again = ask_member(a, members->members[i].id, asks_all) || looks_again;
+    }
+    d->all_us = asks_all ? now_us + EXCHANGE_EVERY_US : d->all_us;
+    d->next_us = looks_again ? MIN(now_us + EXCHANGE_AGAIN_US, d->all_us) : d->all_us;
+}
+
+uint64_t duty_clocks_deadline_us(const struct duty_clocks *clocks)
+{
+    return clocks->clock.own_offset_us == 0 ? UINT64_MAX : clocks->next_us;
+}
+
+int64_t duties_clock_ms(const struct raft_actor *a)
+{
+    return cluster_clock_ms(&a->duties->clocks.clock, a->now_us);
+}
