@@ -2,6 +2,8 @@
 /* wall_time.c: see wall_time.h. */
 #include "wall_time.h"
 
+#include "time_text.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,17 +11,9 @@
 #include <time.h>
 
 #define DAY_S 86400
-
-/* A time as it was typed. */
-struct typed {
-    enum { DAY_LAST, DAY_TODAY, DAY_YESTERDAY, DAY_DATE } day;
-    int64_t date_s; /* DAY_DATE: the midnight of that date in UTC */
-    int clock_s;    /* since midnight */
-    int fraction_ms;
-    bool has_offset;
-    int offset_s;  /* east of UTC */
-    char zone[16]; /* "": no name was given */
-};
+/* A date without a year is last year's only if this year's is so far ahead. A nearer one is more likely a mistake, such as a time
+ * from the journal of a machine in another zone. */
+#define LAST_YEAR_FROM_S (INT64_C(31) * DAY_S)
 
 int64_t wall_time_now_ms(void)
 {
@@ -53,137 +47,127 @@ struct wall_text wall_time_text(int64_t ms)
     return out;
 }
 
-/* ---- reading the text: each take_ function moves *at past what it has read ---------------------------- */
+/* ---- names of zones -------------------------------------------------------------------------------------- */
 
-static void skip_blanks(const char **at)
-{
-    *at += strspn(*at, " \t");
-}
+/* Sets of months; January is bit 0. */
+#define ALL_YEAR     0xfffU
+#define NORTH_WINTER 0x803U /* December to February */
+#define NORTH_SUMMER 0x1f8U /* April to September */
+#define SOUTH_WINTER 0x1f0U /* May to September */
+#define SOUTH_SUMMER 0xc07U /* November to March */
 
-static bool take_word(const char **at, const char *word)
-{
-    bool found = strncasecmp(*at, word, strlen(word)) == 0;
-    *at += found ? strlen(word) : 0;
-    return found;
-}
+/* Names that have one offset all over the world. Many others have several, such as CST, IST and PST. */
+static const struct named_zone {
+    const char *name;
+    int offset_hours;
+    unsigned months; /* in which clocks show it on every day */
+} named_zones[] = {
+    {"WET", 0, NORTH_WINTER},   {"WEST", 1, NORTH_SUMMER}, {"CET", 1, NORTH_WINTER},  {"CEST", 2, NORTH_SUMMER},
+    {"EET", 2, NORTH_WINTER},   {"EEST", 3, NORTH_SUMMER}, {"EST", -5, NORTH_WINTER}, {"EDT", -4, NORTH_SUMMER},
+    {"MST", -7, NORTH_WINTER},  {"MDT", -6, NORTH_SUMMER}, {"PDT", -7, NORTH_SUMMER}, {"AEST", 10, SOUTH_WINTER},
+    {"AEDT", 11, SOUTH_SUMMER}, {"MSK", 3, ALL_YEAR},      {"SAST", 2, ALL_YEAR},     {"HKT", 8, ALL_YEAR},
+    {"JST", 9, ALL_YEAR},       {"KST", 9, ALL_YEAR},
+};
 
-static bool take_digits(const char **at, int least, int most, int *out)
+static const struct named_zone *find_zone(const char *name)
 {
-    int count = 0;
-    for (*out = 0; count < most && isdigit((unsigned char)**at); count++, ++*at) {
-        *out = *out * 10 + (**at - '0');
-    }
-    return count >= least;
-}
-
-/* "10 minutes ago" */
-static bool read_ago(const char *at, int64_t *out_ms)
-{
-    static const struct {
-        const char *name;
-        int64_t s;
-    } units[] = {{"second", 1},  {"sec", 1},  {"s", 1},       {"minute", 60}, {"min", 60},         {"m", 60},
-                 {"hour", 3600}, {"h", 3600}, {"day", DAY_S}, {"d", DAY_S},   {"week", 7L * DAY_S}};
-    int count = 0;
-    if (!take_digits(&at, 1, 9, &count)) {
-        return false;
-    }
-    skip_blanks(&at);
-    for (size_t i = 0; i < ARRAY_COUNT(units); i++) {
-        if (take_word(&at, units[i].name)) {
-            at += strlen(units[i].name) > 1 && tolower((unsigned char)*at) == 's'; /* "ms" is not minutes */
-            *out_ms = count * units[i].s * 1000;
-            skip_blanks(&at);
-            bool ago = take_word(&at, "ago");
-            skip_blanks(&at);
-            return ago && *at == '\0';
+    for (size_t i = 0; i < ARRAY_COUNT(named_zones); i++) {
+        if (strcasecmp(name, named_zones[i].name) == 0) {
+            return &named_zones[i];
         }
     }
-    return false;
+    return NULL;
 }
 
-static bool take_date(const char **at, struct typed *t)
+static bool is_local_name(const char *name, int64_t s)
 {
-    int year = 0;
-    int month = 0;
-    int day = 0;
-    if (!take_digits(at, 4, 4, &year) || !take_word(at, "-") || !take_digits(at, 2, 2, &month) || !take_word(at, "-") ||
-        !take_digits(at, 2, 2, &day) || !(take_word(at, "T") || take_word(at, " "))) {
-        return false;
-    }
-    struct tm date = {.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day};
-    t->day = DAY_DATE;
-    t->date_s = timegm(&date);
-    return date.tm_mon == month - 1 && date.tm_mday == day; /* timegm turns 30 February into a day of March */
+    return strcasecmp(name, local_time(s).tm_zone) == 0;
 }
 
-static bool take_clock(const char **at, struct typed *t)
+static struct tm utc_time(int64_t s)
 {
-    int hour = 0;
-    int minute = 0;
-    int second = 0;
-    if (!take_digits(at, 1, 2, &hour) || !take_word(at, ":") || !take_digits(at, 2, 2, &minute)) {
-        return false;
-    }
-    bool has_second = take_word(at, ":");
-    if (has_second && !take_digits(at, 2, 2, &second)) {
-        return false;
-    }
-    if (has_second && (*at)[0] == '.' && isdigit((unsigned char)(*at)[1])) {
-        ++*at;
-        for (int worth_ms = 100; isdigit((unsigned char)**at); worth_ms /= 10, ++*at) {
-            t->fraction_ms += (**at - '0') * worth_ms;
-        }
-    }
-    t->clock_s = hour * 3600 + minute * 60 + second;
-    return hour < 24 && minute < 60 && second < 60;
+    time_t time = (time_t)s;
+    struct tm utc = {0};
+    (void)gmtime_r(&time, &utc);
+    return utc;
 }
 
-/* An offset, a name, both or nothing. The name after an offset is only a comment. */
-static bool take_zone(const char **at, struct typed *t)
+/* With TZ=UTC+1, programs call the local time UTC, although it is an hour behind. */
+static bool settle_utc(const char *text, struct time_text *t, int64_t near_s, struct problem *problem)
 {
-    bool west = take_word(at, "-");
-    if (west || take_word(at, "+")) {
-        int hours = 0;
-        int minutes = 0;
-        if (!take_digits(at, 2, 2, &hours) ||
-            ((take_word(at, ":") || isdigit((unsigned char)**at)) && !take_digits(at, 2, 2, &minutes)) || hours > 23 ||
-            minutes > 59) {
-            return false;
-        }
-        t->has_offset = true;
-        t->offset_s = (west ? -1 : 1) * (hours * 3600 + minutes * 60);
-        skip_blanks(at);
-    }
-    for (size_t i = 0; i + 1 < sizeof(t->zone) && isalpha((unsigned char)**at); i++, ++*at) {
-        t->zone[i] = **at;
-    }
-    bool utc = strcasecmp(t->zone, "UTC") == 0 || strcasecmp(t->zone, "Z") == 0;
-    t->has_offset = t->has_offset || utc;
-    return strcasecmp(t->zone, "AM") != 0 && strcasecmp(t->zone, "PM") != 0 && !(utc && t->offset_s != 0);
-}
-
-static bool read_typed(const char *at, struct typed *t)
-{
-    if (take_word(&at, "yesterday ")) {
-        t->day = DAY_YESTERDAY;
-    } else if (take_word(&at, "today ")) {
-        t->day = DAY_TODAY;
-    } else if (strspn(at, "0123456789") == 4 && !take_date(&at, t)) {
+    int64_t local_offset_s = is_local_name(t->zone, near_s) ? local_time(near_s).tm_gmtoff : 0;
+    if (t->has_offset && t->offset_s != 0 && t->offset_s != local_offset_s) {
+        problem_set(problem, "\"%s\" has two zones; leave out %s or the offset", text, t->zone);
         return false;
     }
-    skip_blanks(&at);
-    bool good = take_clock(&at, t);
-    skip_blanks(&at);
-    good = good && take_zone(&at, t);
-    skip_blanks(&at);
-    return good && *at == '\0';
+    if (!t->has_offset && local_offset_s != 0) {
+        problem_set(problem,
+                    "\"%s\": TZ gives the name %s to a zone that is not UTC; write Z, or an offset such as +01:00",
+                    text, t->zone);
+        return false;
+    }
+    t->has_offset = true;
+    return true;
+}
+
+/* Turn the name of a zone into an offset, unless it is the local zone's. near_s: within a day of the time. */
+static bool settle_zone(const char *text, struct time_text *t, int64_t near_s, struct problem *problem)
+{
+    if (time_text_is_utc(t->zone)) {
+        return settle_utc(text, t, near_s, problem);
+    }
+    if (t->zone[0] == '\0' || t->has_offset || is_local_name(t->zone, near_s - DAY_S) ||
+        is_local_name(t->zone, near_s + DAY_S)) {
+        return true;
+    }
+    const struct named_zone *zone = find_zone(t->zone);
+    if (zone == NULL) {
+        problem_set(problem,
+                    "\"%s\": %s is not the local time zone at that time, and may mean several others; write UTC, or an "
+                    "offset such as +01:00",
+                    text, t->zone);
+        return false;
+    }
+    /* An operator may say CET in July, and mean the local time there. A text with a weekday comes from a program. */
+    if ((zone->months & 1U << utc_time(near_s).tm_mon) == 0 && t->weekday == TIME_TEXT_NONE) {
+        problem_set(problem,
+                    "\"%s\": %s is %+03d:00, but summer time may have put clocks there on another offset; write the "
+                    "offset that you mean",
+                    text, t->zone, zone->offset_hours);
+        return false;
+    }
+    t->has_offset = true;
+    t->offset_s = zone->offset_hours * 3600;
+    return true;
 }
 
 /* ---- from the clock of a zone to a moment ---------------------------------------------------------------- */
 
+/* The midnight of the date in UTC. */
+static bool find_date(const char *text, const struct time_text *t, int64_t now_s, int64_t *out_s,
+                      struct problem *problem)
+{
+    struct tm date = {.tm_year = t->year - 1900, .tm_mon = t->month - 1, .tm_mday = t->day};
+    if (t->year == TIME_TEXT_NONE) {
+        struct tm latest = utc_time(now_s + LAST_YEAR_FROM_S);
+        bool passed = date.tm_mon < latest.tm_mon || (date.tm_mon == latest.tm_mon && date.tm_mday <= latest.tm_mday);
+        date.tm_year = latest.tm_year - (passed ? 0 : 1);
+    }
+    *out_s = timegm(&date);
+    if (date.tm_mon != t->month - 1 || date.tm_mday != t->day) { /* timegm turns 30 February into a day of March */
+        problem_set(problem, "\"%s\" is no time; the calendar has no such day", text);
+        return false;
+    }
+    if (t->weekday != TIME_TEXT_NONE && t->weekday != date.tm_wday) {
+        problem_set(problem, "\"%s\": %d-%02d-%02d is another day of the week; correct it, or leave the weekday out",
+                    text, date.tm_year + 1900, t->month, t->day);
+        return false;
+    }
+    return true;
+}
+
 /* Find the moments at which the clock of the zone shows `shown_s`, the earlier one first. Return their number. */
-static size_t find_moments(const struct typed *t, int64_t shown_s, int64_t out_s[2])
+static size_t find_moments(const struct time_text *t, int64_t shown_s, int64_t out_s[2])
 {
     if (t->has_offset) {
         out_s[0] = shown_s - t->offset_s;
@@ -193,22 +177,31 @@ static size_t find_moments(const struct typed *t, int64_t shown_s, int64_t out_s
     const int64_t offsets_s[] = {local_time(shown_s - DAY_S).tm_gmtoff, local_time(shown_s + DAY_S).tm_gmtoff};
     size_t count = 0;
     for (size_t i = 0; i < (offsets_s[0] == offsets_s[1] ? 1U : 2U); i++) {
-        struct tm local = local_time(shown_s - offsets_s[i]);
-        if (local.tm_gmtoff == offsets_s[i] && (t->zone[0] == '\0' || strcasecmp(t->zone, local.tm_zone) == 0)) {
-            out_s[count++] = shown_s - offsets_s[i];
+        int64_t moment_s = shown_s - offsets_s[i];
+        if (local_time(moment_s).tm_gmtoff == offsets_s[i] &&
+            (t->zone[0] == '\0' || is_local_name(t->zone, moment_s))) {
+            out_s[count++] = moment_s;
         }
     }
     return count;
 }
 
-static bool resolve(const char *text, const struct typed *t, int64_t now_s, int64_t *out_ms, struct problem *problem)
+static bool resolve(const char *text, struct time_text *t, int64_t now_s, int64_t *out_ms, struct problem *problem)
 {
+    int64_t date_s = 0;
+    if (t->kind == TIME_DATE && !find_date(text, t, now_s, &date_s, problem)) {
+        return false;
+    }
+    int64_t today_s = t->kind == TIME_YESTERDAY ? now_s - DAY_S : now_s;
+    if (!settle_zone(text, t, t->kind == TIME_DATE ? date_s + t->clock_s : today_s, problem)) {
+        return false;
+    }
     int64_t shown_now_s = now_s + (t->has_offset ? t->offset_s : local_time(now_s).tm_gmtoff);
-    int64_t shown_s = (t->day == DAY_DATE ? t->date_s : shown_now_s - shown_now_s % DAY_S) + t->clock_s;
+    int64_t shown_s = (t->kind == TIME_DATE ? date_s : shown_now_s - shown_now_s % DAY_S) + t->clock_s;
     int64_t moments_s[2] = {0};
     size_t count = find_moments(t, shown_s, moments_s);
     bool still_to_come = count > 0 ? moments_s[0] > now_s : shown_s > shown_now_s;
-    if (t->day == DAY_YESTERDAY || (t->day == DAY_LAST && still_to_come)) {
+    if (t->kind == TIME_YESTERDAY || (t->kind == TIME_LAST && still_to_come)) {
         count = find_moments(t, shown_s - DAY_S, moments_s);
     }
     if (count == 0 && t->zone[0] != '\0') {
@@ -218,7 +211,11 @@ static bool resolve(const char *text, const struct typed *t, int64_t now_s, int6
         return false;
     }
     if (count == 0) {
-        problem_set(problem, "\"%s\" does not exist in the local time zone, because clocks were put forward", text);
+        problem_set(
+            problem,
+            "\"%s\" does not exist in the local time zone, because clocks were put forward; write an earlier or "
+            "later time of day, or add an offset such as +01:00",
+            text);
         return false;
     }
     if (count == 2 && moments_s[1] <= now_s) {
@@ -232,18 +229,16 @@ static bool resolve(const char *text, const struct typed *t, int64_t now_s, int6
 
 bool wall_time_parse(const char *text, int64_t now_ms, int64_t *out_ms, struct problem *problem)
 {
-    struct typed typed = {0};
-    int64_t ms = 0;
-    skip_blanks(&text);
-    if (read_ago(text, &ms)) {
-        ms = now_ms - ms;
-    } else if (!read_typed(text, &typed)) {
-        problem_set(problem,
-                    "\"%s\" is no time; expected one like 14:05, 'yesterday 14:05:30', '2026-12-28 14:05 UTC' or "
-                    "'10 minutes ago'",
-                    text);
+    struct time_text parts;
+    const char *advice = time_text_read(text, &parts);
+    if (advice != NULL) {
+        problem_set(problem, "\"%s\" is no time; %s", text, advice);
         return false;
-    } else if (!resolve(text, &typed, now_ms / 1000, &ms, problem)) {
+    }
+    int64_t ms = parts.ms;
+    if (parts.kind == TIME_AGO) {
+        ms = now_ms - parts.ms;
+    } else if (parts.kind != TIME_EPOCH && !resolve(text, &parts, now_ms / 1000, &ms, problem)) {
         return false;
     }
     if (ms > now_ms) {

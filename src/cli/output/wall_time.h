@@ -8,13 +8,15 @@
 /*
  * Read a time in the past. Without a zone it is local time.
  *
- *   14:05   14:05:30             the last such time: today, or else yesterday
- *   yesterday 14:05              also "today"
- *   2026-12-28 14:05:30          with or without seconds
- *   2026-12-28T14:05:30.25+01:00 RFC 3339
- *   10 minutes ago               seconds, minutes, hours, days or weeks
+ *   14:05   14:05:30.25   2:05 pm   the last such time: today, or else yesterday
+ *   yesterday 14:05                 also "today"
+ *   2026-12-28 14:05:30             also the forms of ISO 8601 and RFC 3339. A date alone is its midnight
+ *   Mon Dec 28 14:05:30 CET 2026    English names, in any order. Without a year, the last such date
+ *   @1798466730.25                  seconds since 1970
+ *   10 minutes ago   1h30m ago      from milliseconds to weeks; also "-1h" and "now"
  *
- * A zone may follow each time of day: Z, UTC, an offset, or the name of the local zone. Every wall_time_text is accepted.
+ * A zone may follow each time of day: Z, UTC, UTC+1 (east), an offset, the name of the local zone, or a name that has one meaning.
+ * Every wall_time_text is accepted. Fractions are rounded down to a millisecond.
  *
  * Return false, with a problem that quotes the text, if it is no time, or lies after now_ms or before 1970. A local time that
  * does not exist or exists twice, because clocks were changed, is refused too. *out_ms is greater than 0.

@@ -49,6 +49,51 @@ static void each_form_has_its_moment(void)
         {"2026-10-25T01:10:00Z", "02:30", "2026-10-25T00:30:00Z"}, /* the second 02:30 is still to come */
         {NOW, "2026-10-25 02:30 CEST", "2026-10-25T00:30:00Z"},
         {NOW, "2026-10-25 02:30 CET", "2026-10-25T01:30:00Z"},
+        /* date, in several locales and with its options; git */
+        {NOW, "Mon Dec 28 14:05:30 CET 2026", "2026-12-28T13:05:30Z"},
+        {NOW, "Tue Dec  1 14:05:30 UTC 2026\n", "2026-12-01T14:05:30Z"},
+        {NOW, "Mon Dec 28 02:05:30 PM CET 2026", "2026-12-28T13:05:30Z"},
+        {NOW, "Mon 28 Dec 2026 12:05:30 AM CET", "2026-12-27T23:05:30Z"},
+        {NOW, "Mon 28 Dec 12:05:30 GMT 2026", "2026-12-28T12:05:30Z"},
+        {NOW, "Mon Dec 28 09:05:30 -03 2026", "2026-12-28T12:05:30Z"},
+        {NOW, "Sun Oct 25 02:30:00 CEST 2026", "2026-10-25T00:30:00Z"},
+        {NOW, "Sun Oct 25 02:30:00 CET 2026", "2026-10-25T01:30:00Z"},
+        {NOW, "Sun Nov  1 01:30:00 EDT 2026", "2026-11-01T05:30:00Z"},
+        {NOW, "Mon, 28 Dec 2026 14:05:30 +0530", "2026-12-28T08:35:30Z"},
+        {NOW, "2026-12-28T14:05:30,123999999+01:00", "2026-12-28T13:05:30.123Z"},
+        {NOW, "2026-12-28T14+01:00", "2026-12-28T13:00:00Z"},
+        {NOW, "2026-12-28 14:05:30.123456789+01:00", "2026-12-28T13:05:30.123Z"},
+        {NOW, "Mon Dec 28 14:05:30 2026 +0200", "2026-12-28T12:05:30Z"},
+        /* the journal, and logs */
+        {NOW, "Dec 28 14:05:30", "2026-12-28T13:05:30Z"},
+        {NOW, "Jul 01 14:05:30.250999", "2026-07-01T12:05:30.25Z"},
+        {"2027-01-02T00:00:00Z", "Dec 31 14:05:30", "2026-12-31T13:05:30Z"},
+        {"2026-12-31T23:30:00Z", "Jan 01 00:10:00", "2026-12-31T23:10:00Z"},
+        {NOW, "Mon 2026-12-28 14:05:30 CET", "2026-12-28T13:05:30Z"},
+        {NOW, "2026-12-28T14:05:30+0100", "2026-12-28T13:05:30Z"},
+        {NOW, "1000000000.123999", "2001-09-09T01:46:40.123Z"},
+        {NOW, "2026/12/28 14:05:30", "2026-12-28T13:05:30Z"},
+        {NOW, "20261228T130530Z", "2026-12-28T13:05:30Z"},
+        /* typed */
+        {NOW, "@1000000000", "2001-09-09T01:46:40Z"},
+        {NOW, "@86400.5", "1970-01-02T00:00:00.5Z"},
+        {NOW, "14:05 UTC+1", "2026-12-28T13:05:00Z"},
+        {NOW, "14:05 GMT+5:30", "2026-12-28T08:35:00Z"},
+        {NOW, "8:05 -5", "2026-12-28T13:05:00Z"},
+        {NOW, "8:05 EST", "2026-12-28T13:05:00Z"},
+        {NOW, "2026-07-01 14:05 JST", "2026-07-01T05:05:00Z"},
+        {NOW, "2:05 pm", "2026-12-28T13:05:00Z"},
+        {NOW, "yesterday at 12pm", "2026-12-27T11:00:00Z"},
+        {NOW, "2026-12-28", "2026-12-27T23:00:00Z"},
+        {NOW, "2026-12-28 UTC-2", "2026-12-28T02:00:00Z"},
+        {NOW, "July 1, 2026", "2026-06-30T22:00:00Z"},
+        {NOW, "now", NOW},
+        {NOW, "1h30m ago", "2026-12-28T12:30:00Z"},
+        {NOW, "1 day, 2 hours and 5 secs ago", "2026-12-27T11:59:55Z"},
+        {NOW, "1.5h ago", "2026-12-28T12:30:00Z"},
+        {NOW, "an hour ago", "2026-12-28T13:00:00Z"},
+        {NOW, "10 ms ago", "2026-12-28T13:59:59.99Z"},
+        {NOW, "-1h 30min", "2026-12-28T12:30:00Z"},
     };
     (void)setenv("TZ", BERLIN, 1);
     CU_ASSERT_EQUAL(moment("2001-09-09T01:46:40.1239Z"), INT64_C(1000000000123));
@@ -74,23 +119,41 @@ static void refusals_say_why(void)
         {"14:60", "is no time"},
         {"14:5", "is no time"},
         {"14:05:", "is no time"},
-        {"2:05 pm", "is no time"},
-        {"14:05 +1", "is no time"},
-        {"14:05 UTC+1", "is no time"},
-        {"14:05 +01:00 UTC", "is no time"},
-        {"yesterday", "is no time"},
-        {"2026-12-28", "is no time"},
+        {"14:05 pm", "is no time"},
+        {"14:0530", "is no time"},
+        {"14:05 14:06", "is no time"},
+        {"14:05 +100", "is no time"},
+        {"14:05 CET+1", "is no time"},
+        {"14:05 +01:00 UTC", "has two zones"},
+        {"Mon 14:05", "is no time"},
+        {"Dec 2026", "is no time"},
+        {"28 Dec 26 14:05", "is no time"},
+        {"2026-12-27-14:05", "is no time"},
+        {"yesterday 2026-12-27", "is no time"},
+        {"yesterday", "add the time of day"},
+        {"20261227", "--rev for a revision"},
+        {"@1000000000123", "no milliseconds"},
+        {"@-1", "is no time"},
+        {"11/12/2026 14:05", "the year first"},
+        {"1,500 s ago", "is no time"},
+        {"1h30 ago", "is no time"},
+        {"Tue Dec 28 14:05:30 CET 2026", "2026-12-28 is another day of the week"},
+        {"Dec 28 15:00:01", "in the future"},
+        {"Mon Dec 28 04:05:30 CST 2026", "may mean several others"},
+        {"2026-07-01 14:05 CET", "CET is +01:00, but summer time"},
+        {"2026-07-01 14:05 EST", "EST is -05:00, but summer time"},
+        {"2026-10-25 04:00 CEST", "CEST is not the local time zone"},
+        {"Oct 25 02:30:00", "exists twice"},
         {"2026-02-30 14:05", "is no time"},
-        {"10 minutes", "is no time"},
-        {"10 ms ago", "is no time"},
-        {"2 months ago", "is no time"},
+        {"10 minutes", "add the word ago"},
+        {"2 months ago", "differ in length"},
         {"-5 minutes ago", "is no time"},
         {"99999999999999999999 weeks ago", "is no time"},
         {"999999999 weeks ago", "too long ago"},
         {"1969-12-31 12:00", "too long ago"},
         {"today 15:01", "in the future; it is now 2026-12-28 15:00:00 +0100 CET"},
         {"2027-01-01 00:00", "in the future"},
-        {"14:05 EST", "EST is not the local time zone"},
+        {"14:05 IST", "IST is not the local time zone"},
         {"2026-03-29 02:30", "does not exist"},
         {"2026-10-25 02:30", "'2026-10-25 02:30:00 +0200 CEST' or '2026-10-25 02:30:00 +0100 CET'"},
     };
@@ -127,5 +190,17 @@ static void a_printed_time_means_the_same_in_every_zone(void)
     (void)unsetenv("TZ");
 }
 
-SUITE("wall time", TEST(each_form_has_its_moment), TEST(refusals_say_why),
+/* In TZ, UTC+1 is an hour west, and date prints its time with the name UTC. */
+static void a_local_zone_that_is_only_called_utc(void)
+{
+    int64_t ms = 0;
+    struct problem problem = {""};
+    (void)setenv("TZ", "UTC+1", 1);
+    CU_ASSERT_FALSE(wall_time_parse("Mon Dec 28 12:00:00 UTC 2026", moment(NOW), &ms, &problem));
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "a zone that is not UTC"));
+    CU_ASSERT_EQUAL(moment(wall_time_text(moment(NOW)).text), moment(NOW));
+    (void)unsetenv("TZ");
+}
+
+SUITE("wall time", TEST(a_local_zone_that_is_only_called_utc), TEST(each_form_has_its_moment), TEST(refusals_say_why),
       TEST(a_printed_time_means_the_same_in_every_zone))
