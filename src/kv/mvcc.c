@@ -19,6 +19,7 @@
 #include "history.h"
 #include "kv/write/large_delete.h"
 #include "kv/lease/lease.h"
+#include "kv/read/bookmarks.h"
 #include "kv/write/txn.h"
 #include "users.h"
 #include "kv/write/write.h"
@@ -99,6 +100,7 @@ void kv_destroy(struct kv **kv)
     overlay_free(&freed->overlay);
     key_cache_clear(&freed->keys);
     key_counts_free(&freed->counts);
+    bookmarks_forget(freed);
     lease_table_free(&freed->leases);
     cluster_free(freed);
     times_free(freed);

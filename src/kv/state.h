@@ -57,7 +57,8 @@ struct kv {
     struct kv_limits limits;
     struct overlay overlay;
     struct key_cache keys;
-    struct key_counts counts; /* they affect the cost of a count, never its result */
+    struct key_counts counts;    /* they affect the cost of a count, never its result */
+    struct bookmarks *bookmarks; /* likewise (read/bookmarks.h); NULL: there are none */
 
     int64_t revision;
     /* For the entry that is being applied: the newest revision before it. Its changes get the next one. It is greater

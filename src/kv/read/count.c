@@ -2,10 +2,14 @@
 /* count.c: see count.h. */
 #include "count.h"
 
+#include "bookmarks.h"
 #include "kv/history.h"
 #include "kv/write/large_delete.h"
 #include "kv/memory/merge.h"
 #include "kv/write/write.h"
+
+/* A count that the index serves looks only at the parts in which its range begins and ends. A longer one leaves a bookmark. */
+#define CHEAP_ROWS_MAX (UINT64_C(2) * KEY_COUNTS_PART_MAX)
 
 /* The keys that a scan has seen since the index last learned from it. */
 struct lesson {
@@ -13,24 +17,28 @@ struct lesson {
     struct key_counts_lesson seen;
 };
 
-static bool is_over(const struct count_run *c, struct view at)
+/* NULL data: the count goes to the last key. */
+static struct view until_of(const struct count_run *c)
 {
-    return at.data == NULL || (!c->range.unbounded && view_compare(at, c->range.end) >= 0);
+    return c->until.size > 0 ? bytes_view(&c->until) : view_of(NULL, 0);
 }
 
-void count_begin(struct count_run *c, struct key_range range, struct view from, int64_t revision)
+static bool is_over(const struct count_run *c, struct view at)
+{
+    return at.data == NULL || (c->until.size > 0 && view_compare(at, until_of(c)) >= 0);
+}
+
+void count_begin(struct count_run *c, struct key_range range, struct view from, uint64_t passed, int64_t revision)
 {
     ASSERT(!range.single);
-    *c = (struct count_run){.range = range, .revision = revision, .done = true};
-    if (!is_over(c, from)) {
-        c->done = false;
-        buffer_append(&c->at, from.data, from.size);
-    }
+    *c = (struct count_run){.range = range, .revision = revision, .from = bytes_copy(from), .passed = passed};
 }
 
 void count_free(struct count_run *c)
 {
+    bytes_free(&c->from);
     buffer_free(&c->at);
+    bytes_free(&c->until);
 }
 
 static struct view at_of(const struct count_run *c)
@@ -55,9 +63,8 @@ static void go_to(struct count_run *c, struct view at)
 static bool sum_up(struct count_run *c, const struct kv *kv)
 {
     struct view at = at_of(c);
-    struct view end = c->range.unbounded ? view_of(NULL, 0) : c->range.end;
     struct view reached;
-    c->live += key_counts_sum(&kv->counts, at, end, c->revision, &reached);
+    c->live += key_counts_sum(&kv->counts, at, until_of(c), c->revision, &reached);
     if (reached.data == at.data) {
         return false;
     }
@@ -92,6 +99,10 @@ static enum err look(struct count_run *c, struct kv *kv, struct lesson *l, const
     l->seen.since = MAX(since, l->seen.since);
     *rows = 1;
     alive = alive || large_delete_is_later(newest, at_most);
+    if (is_alive(now) && now->create_revision <= c->revision) {
+        c->live++; /* later changes were only puts */
+        return OK;
+    }
     if (now->change > at_most) {
         struct kv_history was = {0};
         enum err error = history_find(kv, now->key, now->change, at_most, &was, rows);
@@ -123,6 +134,7 @@ static enum err look_until(struct count_run *c, struct kv *kv, struct view end, 
         uint64_t rows = 0;
         error = look(c, kv, &lesson, &newest, &rows);
         *budget -= MIN(rows, *budget);
+        c->rows += rows;
         buffer_key_after(&c->at, newest.current.key);
         if (error == OK && lesson.seen.rows == KEY_COUNTS_PART_ROWS) {
             teach(&lesson, kv, at_of(c));
@@ -141,8 +153,43 @@ static enum err look_until(struct count_run *c, struct kv *kv, struct view end, 
     return error;
 }
 
+/* ---- the whole count ---------------------------------------------------------------------------------- */
+
+/* With a bookmark it counts the whole range. Only the keys before the bookmark are unknown then, and usually there are none. */
+static void start(struct count_run *c, const struct kv *kv)
+{
+    const struct bookmark *bookmark = bookmarks_find(kv, c->range, c->revision);
+    c->begun = true;
+    c->has_bookmark = bookmark != NULL;
+    if (bookmark != NULL) {
+        c->live = bookmark->live;
+        c->until = bytes_copy(bytes_view(&bookmark->from));
+        go_to(c, c->range.start);
+        return;
+    }
+    if (!c->range.unbounded) {
+        c->until = bytes_copy(c->range.end);
+    }
+    go_to(c, bytes_view(&c->from));
+}
+
+static void finish(struct count_run *c, struct kv *kv)
+{
+    if (c->has_bookmark) {
+        ASSERT(c->live >= c->passed);
+        c->live -= c->passed;
+    }
+    if (c->has_bookmark || c->rows > CHEAP_ROWS_MAX) {
+        bookmarks_leave(kv, c->range, c->revision, bytes_view(&c->from), c->live);
+    }
+}
+
 enum err count_slice(struct count_run *c, struct kv *kv, uint64_t *budget)
 {
+    ASSERT(!c->done);
+    if (!c->begun) {
+        start(c, kv);
+    }
     struct buffer end = {0};
     enum err error = OK;
     while (error == OK && !c->done && *budget > 0) {
@@ -151,10 +198,9 @@ enum err count_slice(struct count_run *c, struct kv *kv, uint64_t *budget)
             continue;
         }
         /* Copied, because the index changes while it learns. */
-        struct view part_end = key_counts_end(&kv->counts, at_of(c));
-        struct view stop = part_end;
-        if (!c->range.unbounded && (stop.data == NULL || view_compare(stop, c->range.end) > 0)) {
-            stop = c->range.end;
+        struct view stop = key_counts_end(&kv->counts, at_of(c));
+        if (is_over(c, stop)) {
+            stop = until_of(c);
         }
         end.size = 0;
         if (stop.data != NULL) {
@@ -164,5 +210,8 @@ enum err count_slice(struct count_run *c, struct kv *kv, uint64_t *budget)
         error = look_until(c, kv, stop, budget);
     }
     buffer_free(&end);
+    if (error == OK && c->done) {
+        finish(c, kv);
+    }
     return error;
 }

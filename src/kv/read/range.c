@@ -85,7 +85,7 @@ void range_begin(struct range_run *run, const struct query *q, int64_t now, stru
     scan_begin(&run->scan, range, change_id(run->revision, (uint32_t)CHANGE_SUB_MAX));
     if (q->count_only && !run->scan.done && !range.single) {
         run->phase = RANGE_COUNT;
-        count_begin(&run->rest, range, range.start, run->revision);
+        count_begin(&run->rest, range, range.start, 0, run->revision);
     }
 }
 
@@ -361,7 +361,7 @@ static void count_rest(struct range_run *run, const struct scan *scan)
         return;
     }
     run->phase = RANGE_COUNT;
-    count_begin(&run->rest, scan->range, scan_position(scan), run->revision);
+    count_begin(&run->rest, scan->range, scan_position(scan), (uint64_t)run->count, run->revision);
 }
 
 static void end_part(struct range_run *run)

@@ -12,6 +12,7 @@
  * In a cluster with partitions, the query may name the revision that counts as the newest (at_revision). Other groups
  * read at the same revision, so the read starts again only if the query allows it.
  */
+#include "bookmarks.h"
 #include "kv/history.h"
 #include "kv/lease/lease.h"
 #include "range.h"
@@ -63,6 +64,7 @@ void kv_reads_note_drop(struct kv *kv)
 {
     kv->drops++;
     history_forget_steps(kv);
+    bookmarks_forget(kv);
     for (struct kv_read *read = kv->held_reads; read != NULL; read = read->next_held) {
         read->lost = read->lost || !ranges_have(kv, read->query->key, read->query->range_end);
     }

@@ -539,8 +539,82 @@ static void the_present_revision_can_be_asked_for(void)
     fixture_end(&f);
 }
 
+#define OLD_KEYS 3000
+
+static const char *old_key(int number, char out[16])
+{
+    (void)snprintf(out, 16, "k%05d", number);
+    return out;
+}
+
+/* Writes keys and deletes them again. Returns the last revision that has them. */
+static int64_t start_with_deleted_keys(struct fixture *f)
+{
+    char key[16];
+    fixture_start(f);
+    for (int i = 0; i < OLD_KEYS; i++) {
+        fixture_put(f, old_key(i, key), "1");
+    }
+    int64_t revision = kv_revision(f->kv);
+    CU_ASSERT_EQUAL(fixture_delete(f, "k", "l"), OLD_KEYS);
+    fixture_flush(f);
+    return revision;
+}
+
+/* Reads a page that begins after the key with this number, and returns its count. */
+static int64_t count_after(struct fixture *f, struct query q, int number)
+{
+    char key[16];
+    q.key = view_of(key, strlen(old_key(number, key)) + 1);
+    struct result *result = fixture_query_sliced(f, &q, 7);
+    int64_t count = result->count;
+    CU_ASSERT_EQUAL(result->error, OK);
+    CU_ASSERT_EQUAL(result->more, !q.count_only && count > q.limit);
+    result_free(&result);
+    return count;
+}
+
+/* Three clients take turns. With a filter, a page reads one key more than it returns. */
+static void pages_of_deleted_keys_take_linear_work(void)
+{
+    struct fixture f;
+    struct query q = fixture_range("k", "l");
+    q.revision = start_with_deleted_keys(&f);
+    q.limit = 20;
+    struct query filtered = q, endless = q;
+    filtered.revision--;
+    filtered.min_mod_revision = 1;
+    endless.range_end = fixture_everything().range_end;
+    uint64_t reads_before = f.kv->history_disk_reads;
+    for (int last = 0; last < OLD_KEYS - 1; last += 20) {
+        CU_ASSERT_EQUAL(count_after(&f, q, last), OLD_KEYS - 1 - last);
+        CU_ASSERT_EQUAL(count_after(&f, filtered, last), OLD_KEYS - 2 - last);
+        CU_ASSERT_EQUAL(count_after(&f, endless, last), OLD_KEYS - 1 - last);
+    }
+    CU_ASSERT(f.kv->history_disk_reads - reads_before < UINT64_C(3) * 5 * OLD_KEYS);
+    fixture_end(&f);
+}
+
+/* The reads jump back and forth, and need more bookmarks than there are. */
+static void bookmarks_change_no_count(void)
+{
+    struct fixture f;
+    char end[16];
+    int64_t revision = start_with_deleted_keys(&f);
+    for (int i = 0; i < 90; i++) {
+        int last = i * 371 % 1500, keys = OLD_KEYS - i % 3, before_end = OLD_KEYS - i % 2 * 100;
+        struct query q = fixture_range("k", old_key(before_end, end));
+        q.revision = revision - i % 3;
+        q.limit = 1 + i * 7;
+        q.count_only = i % 5 == 0;
+        CU_ASSERT_EQUAL(count_after(&f, q, last), MIN(keys, before_end) - 1 - last);
+    }
+    fixture_end(&f);
+}
+
 SUITE("kv range", TEST(key_ranges), TEST(keys_are_bytes), TEST(limit_count_and_more), TEST(count_only), TEST(keys_only),
       TEST(filters), TEST(sort_targets_and_orders), TEST(order_of_sorting_and_cutting), TEST(old_revisions),
       TEST(refusals), TEST(compacted_revisions), TEST(sliced_read_answers_its_revision), TEST(steps_are_bounded),
       TEST(abandoned_read), TEST(point_reads_are_cached), TEST(too_large_answers_are_refused),
-      TEST(reads_as_of_a_revision_of_the_cluster), TEST(the_present_revision_can_be_asked_for))
+      TEST(reads_as_of_a_revision_of_the_cluster), TEST(the_present_revision_can_be_asked_for),
+      TEST(pages_of_deleted_keys_take_linear_work), TEST(bookmarks_change_no_count))
