@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """holdfastctl get --at and undo, and the backups in holdfastctl status."""
 import datetime
+import functools
 import json
 import os
 import re
 import time
 import unittest
+
+import grpc
 
 import cluster as e2e
 import ctl
@@ -21,9 +24,10 @@ def time_text(ms):
 
 class Base(unittest.TestCase):
     count = 1
+    limits = ""
 
     def setUp(self):
-        self.cluster = e2e.Cluster(self.count, extra="client = { request_timeout_ms = 60000; };\n")
+        self.cluster = e2e.Cluster(self.count, extra=f"client = {{ request_timeout_ms = 60000; {self.limits} }};\n")
         self.addCleanup(self.cluster.close)
         self.addCleanup(self.cluster.check_logs)
         self.node = self.cluster.start()["n1"]
@@ -47,6 +51,11 @@ class Base(unittest.TestCase):
         puts = [{"request_put": {"key": web.b64(key), "value": web.b64(value), **more}} for key, value in pairs.items()]
         answers = [self.call("kv/txn", success=puts[at : at + 100]) for at in range(0, len(puts), 100)]
         return int(answers[-1]["header"]["revision"])
+
+    def save(self):
+        path = os.path.join(self.cluster.directory, "backup.db")
+        self.run_ctl("snapshot", "save", path)
+        return path
 
     def state(self, prefix):
         return {kv.key: (kv.value, kv.lease) for kv in self.client.prefix(prefix).kvs}
@@ -184,6 +193,117 @@ class Undo(Base):
         self.run_ctl("compact", str(revision))
         self.assertIn("revision 2 is compacted", self.run_ctl("undo", "p/", "--rev", "2", "-f", self.node.config_path, code=ctl.REFUSED)[1])
         self.assertEqual(self.client.range("p/a").header.revision, revision)
+
+
+class Limits(Base):
+    """What a put can write comes back, by undo and from a backup."""
+    limits = "request_bytes_max = 2000; txn_ops_max = 1; bytes_in_flight_max = 1048576;"
+    bytes_max = 2000
+
+    def put_largest(self, make):
+        """make: the key and value for a size."""
+        for size in range(self.bytes_max, self.bytes_max - 100, -1):
+            try:
+                return self.client.put(*make(size)).header.revision
+            except grpc.RpcError as error:
+                self.assertIn("too large", error.details())
+        raise AssertionError("no put was accepted")
+
+    def test_the_largest_values_and_keys(self):
+        self.run_ctl("partition", "split", "p/m", "--name", "top")
+        self.call("lease/grant", ID=7, TTL=3600)
+        for number in range(40):
+            self.client.put(f"p/{'az'[number % 2]}{number}", "v" * 100, lease=7 * (number % 3 == 0))
+        self.put_largest(lambda size: ("p/b", "v" * size))
+        self.put_largest(lambda size: ("p/n", "v" * size))
+        revision = self.put_largest(lambda size: ("p/o" + "k" * size, ""))
+        before, backup = self.state("p/"), self.save()
+        for words in (["undo", "p/", "--rev", str(revision), "--ttl", "3600"],
+                      ["snapshot", "restore", backup, "--prefix", "p/", "--exact"]):
+            self.client.delete("p/", "p0")
+            self.call("lease/revoke", ID=7)
+            self.client.put("p/n", "new")
+            self.put_largest(lambda size: ("p/p" + "k" * size, ""))
+            self.run_ctl(*words)
+            self.assertTrue(self.state("p/") == before, words)
+
+
+class LimitsOfTransactions(Limits):
+    limits = "txn_ops_max = 9;"
+    bytes_max = 1572864
+
+
+class Refused(Base):
+    limits = "request_bytes_max = 3000000;"
+
+    def restart_with(self, settings):
+        self.node.terminate()
+        self.cluster.extra = settings
+        self.node.write_config()
+        self.node.start()
+        e2e.wait_until(lambda: self.node.client.range("p/"), "the node serves")
+        self.client = self.node.client
+
+    def test_a_limit_that_was_lowered(self):
+        self.client.put("p/b\n", "v" * 3000)
+        self.client.put("p/c", "v" * 2_000_000)
+        revision = self.put({"p/a": "1", "p/z": "1"})
+        backup = self.save()
+        self.restart_with("client = { request_bytes_max = 2000; };")
+        for words in (["undo", "p/", "--rev", str(revision)], ["snapshot", "restore", backup, "--prefix", "p/"]):
+            self.client.delete("p/", "p0")
+            out, err = self.run_ctl(*words, "-o", "json", code=ctl.REFUSED)
+            self.assertIn('skipped "p/b\\n": etcdserver: request is too large\n', err)
+            self.assertIn("skipped p/c: grpc: received message larger than max", err)
+            self.assertEqual(list(self.state("p/")), [b"p/a", b"p/z"])
+        self.assertEqual((json.loads(out)["written"], json.loads(out)["skipped"]), (2, 2))
+
+    def test_a_full_disk_allows_the_deletes(self):
+        self.call("lease/grant", ID=7, TTL=3600)
+        self.put({"p/a": "old"}, lease=7)
+        revision = self.put({"p/c": "old"})
+        self.call("lease/revoke", ID=7)
+        self.put({"p/b": "new", "p/c": "new", "p/d": "new"})
+        self.restart_with(f"store = {{ low_space_bytes = {1 << 40}L; }};")
+        e2e.wait_until(lambda: "space exceeded" in ctl.ctl(self.cluster.endpoints, "put", "q", "1")[2], "the disk counts as full")
+        err = self.run_ctl("undo", "p/", "--rev", str(revision), code=ctl.REFUSED)[1]
+        self.assertEqual(re.findall("skipped (.*): etcdserver: mvcc: database space exceeded", err), ["p/a", "p/c"])
+        self.assertEqual(self.state("p/"), {b"p/c": (b"new", 0)})
+
+
+class PlainWrites(Base):
+    limits = "request_bytes_max = 2000;"
+
+    def undo_through_relay(self, revision, before):
+        """`before` has a list of actions for some methods, and each call takes one."""
+        def relay(method, requests, context):
+            if before.get(method):
+                before[method].pop(0)()
+            try:
+                yield from self.client.channel.stream_stream(f"/etcdserverpb.KV/{method}")(requests)
+            except grpc.RpcError as error:
+                context.abort(error.code(), error.details())
+
+        fake = ctl.Fake({f"/etcdserverpb.KV/{name}": functools.partial(relay, name) for name in ("Range", "Txn", "Put", "DeleteRange")})
+        self.addCleanup(fake.close)
+        code, out, err = ctl.ctl(fake.address, "undo", "p/", "--rev", str(revision))
+        self.assertEqual((code, err.count("skipped"), any(before.values())), (ctl.REFUSED, 0, False), out + err)
+        return out
+
+    def test_a_write_of_a_client_is_not_lost(self):
+        """The key is too long for a transaction. The client writes before the read, after it, and also while its value is put back."""
+        key = b"p/" + b"k" * 1500
+        empty = self.client.put("q", "").header.revision
+        revision = self.client.put(key, "old").header.revision
+        first, second = (functools.partial(self.client.put, key, value) for value in ("first", "second"))
+        delete = functools.partial(self.client.delete, key)
+        for target, before, value in [(revision, {"Txn": [first]}, b"first"), (revision, {"Put": [first]}, b"first"),
+                                      (revision, {"Put": [first, second]}, b"second"), (revision, {"Put": [delete]}, None),
+                                      (revision, {"Put": [delete], "DeleteRange": [first]}, b"first"),
+                                      (empty, {"DeleteRange": [first]}, b"first")]:
+            self.client.put(key, "wrong")
+            self.assertIn("it meanwhile", self.undo_through_relay(target, before))
+            self.assertEqual(self.state("p/"), {key: (value, 0)} if value else {})
 
 
 class Partitions(Base):

@@ -2,15 +2,24 @@
 /* restore_batch.c: see restore_batch.h. */
 #include "restore_batch.h"
 
+#include "restore_txn.h"
+#include "api/rpc/rpc_error.h"
 #include "base/go_quote.h"
 #include "net/grpc.h"
 
 #include <string.h>
 #include <time.h>
 
-#define CALL_TRIES_MAX 10 /* with pauses of a second: enough for an election */
+#define CALL_TRIES_MAX  10 /* with pauses of a second: enough for an election */
+#define LEASE_TRIES_MAX 3  /* a lease may end between its grant and the write */
+#define PUT_BACKS_MAX   8  /* a client may write again while its value is put back */
 
 /* ---- shared with restore_keys.c ------------------------------------------------------------------- */
+
+static bool is_refused_with(const struct cli_session *session, enum err error)
+{
+    return strcmp(session->answer.message, rpc_error_of(error).text) == 0;
+}
 
 enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
                            void *response)
@@ -18,14 +27,24 @@ enum cli_exit restore_call(struct cli_session *session, enum method_kind method,
     enum cli_exit code = CLI_FAILED;
     for (size_t tries = 0; tries < CALL_TRIES_MAX; tries++) {
         code = cli_call(session, method, request, CLI_READ, response);
-        bool again = code == CLI_UNREACHABLE || (code == CLI_FAILED && session->answer.status == GRPC_UNAVAILABLE);
-        if (!again) {
+        bool passes = session->answer.status == GRPC_UNAVAILABLE || is_refused_with(session, ERR_OVERLOAD);
+        if (code != CLI_UNREACHABLE && !(code == CLI_FAILED && passes)) {
             break;
         }
         const struct timespec pause = {.tv_sec = 1};
         (void)nanosleep(&pause, NULL);
     }
     return code;
+}
+
+/* The key as text without control characters. It may point into `quoted`. */
+static struct view printable(struct view key, struct buffer *quoted)
+{
+    if (!go_quote_is_needed(key) && key.size > 0) {
+        return key;
+    }
+    go_quote(key, quoted);
+    return view_of(quoted->data, quoted->size);
 }
 
 void restore_list_key(struct listing *keys, const char *action, struct view key, const char *text)
@@ -41,167 +60,359 @@ void restore_list_key(struct listing *keys, const char *action, struct view key,
         return;
     }
     struct buffer quoted = {0};
-    if (go_quote_is_needed(key) || key.size == 0) {
-        go_quote(key, &quoted);
-        key = view_of(quoted.data, quoted.size);
-    }
     printf("%-14s ", action);
-    print_bytes(key);
+    print_bytes(printable(key, &quoted));
     printf("%s\n", text);
     buffer_free(&quoted);
 }
 
 /* ---- filling -------------------------------------------------------------------------------------- */
 
+void restore_batch_init(struct restore_batch *batch, struct restore_job *job, struct cli_session *session)
+{
+    *batch = (struct restore_batch){.job = job,
+                                    .session = session,
+                                    .changes = mem_alloc(RESTORE_BATCH_KEYS * sizeof(*batch->changes)),
+                                    .request_keys = RESTORE_BATCH_KEYS};
+}
+
+/* A request has the key three times. The value that was seen counts too, because watchers with prev_kv get it. */
+static size_t bytes_of(const struct restore_change *change)
+{
+    return 3 * change->key.size + change->value.size + change->seen_bytes;
+}
+
+static bool has_lease(const struct restore_change *changes, size_t count, int64_t lease)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (changes[i].lease == lease) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void restore_batch_add(struct restore_batch *batch, struct restore_change *change)
 {
     ASSERT(batch->count < RESTORE_BATCH_KEYS);
+    batch->leases += change->lease != 0 && !has_lease(batch->changes, batch->count, change->lease);
     batch->changes[batch->count++] = *change;
-    batch->bytes += change->key.size + change->value.size;
+    batch->bytes += bytes_of(change);
     memset(change, 0, sizeof(*change));
 }
 
-bool restore_batch_is_full(const struct restore_batch *batch, size_t change_bytes)
+bool restore_batch_is_full(const struct restore_batch *batch, const struct restore_change *change)
 {
-    return batch->count == RESTORE_BATCH_KEYS ||
-           (batch->count > 0 && batch->bytes + change_bytes > RESTORE_BATCH_BYTES);
+    return batch->count == RESTORE_BATCH_KEYS || batch->leases == RESTORE_BATCH_LEASES ||
+           (batch->count > 0 && batch->bytes + bytes_of(change) > RESTORE_BATCH_BYTES);
+}
+
+static void change_free(struct restore_change *change)
+{
+    bytes_free(&change->key);
+    bytes_free(&change->value);
+}
+
+static void empty(struct restore_batch *batch)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        change_free(&batch->changes[i]);
+    }
+    batch->count = batch->bytes = batch->leases = 0;
 }
 
 void restore_batch_free(struct restore_batch *batch)
 {
-    for (size_t i = 0; i < batch->count; i++) {
-        bytes_free(&batch->changes[i].key);
-        bytes_free(&batch->changes[i].value);
-    }
-    batch->count = batch->bytes = 0;
+    empty(batch);
+    mem_free(batch->changes);
+    batch->changes = NULL;
 }
 
-/* ---- writing -------------------------------------------------------------------------------------- */
+/* ---- outcomes. `kv` is the state of a key in the cluster; NULL: the key does not exist ------------- */
 
-/* The messages for one key, which point to each other. */
-struct key_request {
-    Etcdserverpb__Compare unchanged, *compares[1];
-    Etcdserverpb__PutRequest put;
-    Etcdserverpb__DeleteRangeRequest del;
-    Etcdserverpb__RangeRequest range;
-    Etcdserverpb__RequestOp write, *success[1];
-    Etcdserverpb__RequestOp look, *failure[1];
-    Etcdserverpb__TxnRequest txn;
-    Etcdserverpb__RequestOp op;
-};
-
-static void fill_write(struct key_request *r, const struct restore_change *c)
+static const Mvccpb__KeyValue *first_pair(const Etcdserverpb__RangeResponse *range)
 {
-    etcdserverpb__request_op__init(&r->write);
-    if (c->deletes) {
-        etcdserverpb__delete_range_request__init(&r->del);
-        r->del.key = cli_binary(bytes_view(&c->key));
-        r->write.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-        r->write.request_delete_range = &r->del;
-        return;
-    }
-    etcdserverpb__put_request__init(&r->put);
-    r->put.key = cli_binary(bytes_view(&c->key));
-    r->put.value = cli_binary(bytes_view(&c->value));
-    r->put.lease = c->lease;
-    r->write.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    r->write.request_put = &r->put;
+    return range->n_kvs > 0 ? range->kvs[0] : NULL;
 }
 
-/* Write the key if its mod revision is still the one that was seen. Otherwise read it. */
-static void fill(struct key_request *r, const struct restore_change *c)
+static bool is_as_seen(const struct restore_change *c, const Mvccpb__KeyValue *kv)
 {
-    etcdserverpb__compare__init(&r->unchanged);
-    r->unchanged.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
-    r->unchanged.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    r->unchanged.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    r->unchanged.key = cli_binary(bytes_view(&c->key));
-    r->unchanged.mod_revision = c->seen_revision;
-    fill_write(r, c);
-    etcdserverpb__range_request__init(&r->range);
-    r->range.key = cli_binary(bytes_view(&c->key));
-    etcdserverpb__request_op__init(&r->look);
-    r->look.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    r->look.request_range = &r->range;
-
-    r->compares[0] = &r->unchanged;
-    r->success[0] = &r->write;
-    r->failure[0] = &r->look;
-    etcdserverpb__txn_request__init(&r->txn);
-    r->txn.n_compare = r->txn.n_success = r->txn.n_failure = 1;
-    r->txn.compare = r->compares;
-    r->txn.success = r->success;
-    r->txn.failure = r->failure;
-    etcdserverpb__request_op__init(&r->op);
-    r->op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
-    r->op.request_txn = &r->txn;
+    return c->seen_revision == (kv != NULL ? kv->mod_revision : 0);
 }
 
-/* Whether the key is already as wanted: an earlier try of this request, or a client, has written it. */
-static bool is_as_wanted(const struct restore_change *c, const Etcdserverpb__RangeResponse *seen)
+/* An earlier try of the request, or a client, may have written what the change wants. */
+static bool is_as_wanted(const struct restore_change *c, const Mvccpb__KeyValue *kv)
 {
-    if (c->deletes || seen->n_kvs == 0) {
-        return c->deletes && seen->n_kvs == 0;
+    if (c->deletes || kv == NULL) {
+        return c->deletes && kv == NULL;
     }
-    return view_equal(cli_view(&seen->kvs[0]->value), bytes_view(&c->value)) && seen->kvs[0]->lease == c->lease;
+    return view_equal(cli_view(&kv->value), bytes_view(&c->value)) && kv->lease == c->lease;
 }
+
+static void note_kept(struct restore_job *job, const struct restore_change *c, bool deleted)
+{
+    job->kept++;
+    restore_list_key(job->keys, "kept", bytes_view(&c->key),
+                     deleted ? ": a client deleted it meanwhile" : ": a client changed it meanwhile");
+}
+
+/* The key was not as it had been seen. */
+static void note_changed(struct restore_job *job, const struct restore_change *c, const Mvccpb__KeyValue *kv)
+{
+    if (is_as_wanted(c, kv)) {
+        job->written++;
+    } else {
+        note_kept(job, c, kv == NULL);
+    }
+}
+
+static void complain_of_key(const char *before, const struct restore_change *c, const char *text)
+{
+    struct buffer quoted = {0};
+    struct view key = printable(bytes_view(&c->key), &quoted);
+    fprintf(stderr, "holdfastctl: %s %.*s: %s\n", before, (int)key.size, (const char *)key.data, text);
+    buffer_free(&quoted);
+}
+
+/* ---- several keys --------------------------------------------------------------------------------- */
 
 /* False if the answer is malformed. */
-static bool take_outcome(struct restore_batch *batch, const struct restore_change *c,
-                         const Etcdserverpb__ResponseOp *response, struct listing *keys)
+static bool take_outcome(struct restore_job *job, const struct restore_change *c, const Etcdserverpb__TxnResponse *txn)
 {
-    const Etcdserverpb__TxnResponse *txn =
-        response->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN ? response->response_txn : NULL;
     if (txn == NULL || txn->n_responses != 1) {
         return false;
     }
     if (txn->succeeded) {
-        batch->written++;
+        job->written++;
         return true;
     }
     const Etcdserverpb__ResponseOp *look = txn->responses[0];
     if (look->response_case != ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE) {
         return false;
     }
-    if (is_as_wanted(c, look->response_range)) {
-        batch->written++;
-        return true;
-    }
-    batch->kept++;
-    restore_list_key(keys, "kept", bytes_view(&c->key),
-                     look->response_range->n_kvs == 0 ? ": a client deleted it meanwhile"
-                                                      : ": a client changed it meanwhile");
+    note_changed(job, c, first_pair(look->response_range));
     return true;
 }
 
-enum cli_exit restore_batch_write(struct cli_session *session, struct restore_batch *batch, struct listing *keys)
+static enum cli_exit write_together(struct restore_batch *batch, const struct restore_change *changes, size_t count)
 {
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-    Etcdserverpb__RequestOp *ops[RESTORE_BATCH_KEYS];
+    Etcdserverpb__TxnRequest *request = restore_txn_create(changes, count);
     Etcdserverpb__TxnResponse *response = NULL;
-    if (batch->count == 0) {
-        return CLI_OK;
-    }
-    struct key_request *requests = mem_alloc(batch->count * sizeof(*requests));
-    for (size_t i = 0; i < batch->count; i++) {
-        fill(&requests[i], &batch->changes[i]);
-        ops[i] = &requests[i].op;
-    }
-    request.n_success = batch->count;
-    request.success = ops;
-    enum cli_exit code = restore_call(session, METHOD_TXN, &request.base, &response);
-    mem_free(requests);
-    if (code != CLI_OK) {
-        return code;
-    }
-    bool good = response->n_responses == batch->count;
-    for (size_t i = 0; good && i < batch->count; i++) {
-        good = take_outcome(batch, &batch->changes[i], response->responses[i], keys);
+    enum cli_exit code = restore_call(batch->session, METHOD_TXN, &request->base, &response);
+    mem_free(request);
+    for (size_t i = 0; code == CLI_OK && i < count; i++) {
+        if (!take_outcome(batch->job, &changes[i], restore_txn_answer(response, i))) {
+            code = cli_unreadable();
+        }
     }
     cli_free(response);
-    if (!good) {
-        return cli_unreadable();
+    return code;
+}
+
+/* ---- one key -------------------------------------------------------------------------------------- */
+
+/*
+ * If the write has replaced a client's write, make *c the change that brings the client's back, and return true.
+ *
+ * previous  the state before the write
+ * revision  of the write
+ */
+static bool turn_back(struct restore_change *c, const Mvccpb__KeyValue *previous, int64_t revision)
+{
+    if (is_as_seen(c, previous) || is_as_wanted(c, previous)) {
+        return false;
     }
-    restore_batch_free(batch);
+    bytes_free(&c->value);
+    c->seen_revision = c->deletes ? 0 : revision;
+    c->deletes = previous == NULL;
+    if (previous != NULL) {
+        c->value = bytes_copy(cli_view(&previous->value));
+        c->lease = previous->lease;
+    }
+    return true;
+}
+
+/* Write without a comparison. *turned: the result of turn_back. */
+static enum cli_exit write_blindly(struct cli_session *session, struct restore_change *c, bool *turned)
+{
+    struct key_request r;
+    restore_txn_fill_key(&r, c);
+    if (c->deletes) {
+        Etcdserverpb__DeleteRangeResponse *del = NULL;
+        r.del.prev_kv = true;
+        enum cli_exit code = restore_call(session, METHOD_DELETE_RANGE, &r.del.base, &del);
+        *turned = code == CLI_OK && del->n_prev_kvs > 0 && turn_back(c, del->prev_kvs[0], 0);
+        cli_free(del);
+        return code;
+    }
+    Etcdserverpb__PutResponse *put = NULL;
+    r.put.prev_kv = true;
+    enum cli_exit code = restore_call(session, METHOD_PUT, &r.put.base, &put);
+    *turned = code == CLI_OK && turn_back(c, put->prev_kv, cli_revision_of(put->header));
+    cli_free(put);
+    return code;
+}
+
+/* Step 3 of restore_batch.h, after the read. */
+static enum cli_exit write_plainly(struct restore_batch *batch, const struct restore_change *wanted)
+{
+    struct restore_change c = *wanted;
+    bool overwrote = false;
+    c.key = bytes_copy(bytes_view(&wanted->key));
+    c.value = bytes_copy(bytes_view(&wanted->value));
+    enum cli_exit code = write_blindly(batch->session, &c, &overwrote);
+    bool again = overwrote;
+    for (size_t i = 0; again && i < PUT_BACKS_MAX; i++) {
+        code = write_blindly(batch->session, &c, &again);
+    }
+    if (overwrote && (code != CLI_OK || again)) {
+        complain_of_key("a client wrote at the same moment to", wanted,
+                        "that write was overwritten and could not be put back; the history has it");
+        batch->job->skipped++;
+        code = CLI_OK;
+    } else if (overwrote) {
+        note_kept(batch->job, wanted, c.deletes);
+    } else if (code == CLI_OK) {
+        batch->job->written++;
+    }
+    change_free(&c);
+    return code;
+}
+
+/* Steps 2 and 3 of restore_batch.h. */
+static enum cli_exit write_alone(struct restore_batch *batch, const struct restore_change *c)
+{
+    struct cli_session *session = batch->session;
+    struct key_request r;
+    Etcdserverpb__TxnResponse *response = NULL;
+    restore_txn_fill_key(&r, c);
+    r.txn.n_failure = 0;
+    enum cli_exit code = restore_call(session, METHOD_TXN, &r.txn.base, &response);
+    bool written = code == CLI_OK && response->succeeded;
+    cli_free(response);
+    if (written) {
+        batch->job->written++;
+        return CLI_OK;
+    }
+    /* gRPC refuses a message far above the limit before the node decodes it. */
+    bool too_large = code == CLI_FAILED && (is_refused_with(session, ERR_TOO_LARGE) ||
+                                            strstr(session->answer.message, "message larger than max") != NULL);
+    if (code != CLI_OK && !too_large) {
+        return code;
+    }
+    Etcdserverpb__RangeResponse *now = NULL;
+    code = restore_call(session, METHOD_RANGE, &r.range.base, &now);
+    if (code == CLI_OK && too_large && is_as_seen(c, first_pair(now))) {
+        code = write_plainly(batch, c);
+    } else if (code == CLI_OK) {
+        note_changed(batch->job, c, first_pair(now));
+    }
+    cli_free(now);
+    return code;
+}
+
+/* ---- leases --------------------------------------------------------------------------------------- */
+
+/* Grant the lease again if it has ended. */
+static enum cli_exit ensure_lease(struct restore_batch *batch, int64_t lease)
+{
+    struct restore_job *job = batch->job;
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    request.id = lease;
+    request.ttl = job->arguments->ttl_s;
+    enum err error = job->backup != NULL ? backup_lease_ttl(job->backup, lease, &request.ttl) : OK;
+    if (error != OK) {
+        fprintf(stderr, "holdfastctl: %s cannot be read: %s\n", job->path, err_text(error));
+        batch->session->answer = (struct cli_answer){0}; /* no refusal is the reason */
+        return CLI_FAILED;
+    }
+    enum cli_exit code = restore_call(batch->session, METHOD_LEASE_GRANT, &request.base, NULL);
+    job->granted += code == CLI_OK;
+    return code == CLI_FAILED && is_refused_with(batch->session, ERR_LEASE_EXISTS) ? CLI_OK : code;
+}
+
+static enum cli_exit ensure_leases(struct restore_batch *batch, const struct restore_change *changes, size_t count)
+{
+    enum cli_exit code = CLI_OK;
+    for (size_t i = 0; code == CLI_OK && i < count; i++) {
+        if (changes[i].lease != 0 && !has_lease(changes, i, changes[i].lease)) {
+            code = ensure_lease(batch, changes[i].lease);
+        }
+    }
+    return code;
+}
+
+/* ---- the batch ------------------------------------------------------------------------------------ */
+
+static enum cli_exit write_some(struct restore_batch *batch, const struct restore_change *changes, size_t count)
+{
+    for (size_t tries = 0;; tries++) {
+        enum cli_exit code = count == 1 ? write_alone(batch, changes) : write_together(batch, changes, count);
+        if (code != CLI_FAILED || !is_refused_with(batch->session, ERR_LEASE_NOT_FOUND) || tries == LEASE_TRIES_MAX) {
+            return code;
+        }
+        code = ensure_leases(batch, changes, count);
+        if (code != CLI_OK) {
+            return code;
+        }
+    }
+}
+
+/* Whether the node has refused this very request, so that fewer or other keys may succeed. */
+static bool is_refused_for_its_keys(const struct cli_session *session)
+{
+    switch (session->answer.status) {
+    case GRPC_INVALID_ARGUMENT:
+    case GRPC_NOT_FOUND:
+    case GRPC_PERMISSION_DENIED:
+    case GRPC_FAILED_PRECONDITION:
+    case GRPC_OUT_OF_RANGE:
+        return true;
+    case GRPC_RESOURCE_EXHAUSTED:
+        return !is_refused_with(session, ERR_OVERLOAD);
+    default:
+        return false;
+    }
+}
+
+/* Make one attempt with the changes from *at on. *at moves past those that are settled. */
+static enum cli_exit write_next(struct restore_batch *batch, size_t *at)
+{
+    const struct cli_session *session = batch->session;
+    const struct restore_change *first = &batch->changes[*at];
+    size_t count = MIN(batch->request_keys, batch->count - *at);
+    ASSERT(count > 0);
+    enum cli_exit code = write_some(batch, first, count);
+    if (code == CLI_OK) {
+        *at += count;
+        batch->request_keys = MIN(2 * batch->request_keys, (size_t)RESTORE_BATCH_KEYS);
+        return CLI_OK;
+    }
+    if (code != CLI_FAILED || !is_refused_for_its_keys(session)) {
+        if (code == CLI_FAILED && session->answer.status != GRPC_OK) {
+            (void)cli_refused(session->arguments->endpoints[session->at], session->answer.status,
+                              session->answer.message);
+        }
+        complain_of_key("stopped at", first, "it and the keys after it may not be written");
+        return code;
+    }
+    batch->request_keys = (count + 1) / 2;
+    if (count == 1) {
+        complain_of_key("skipped", first, session->answer.message);
+        batch->job->skipped++;
+        ++*at;
+    }
     return CLI_OK;
+}
+
+enum cli_exit restore_batch_write(struct restore_batch *batch)
+{
+    enum cli_exit code = CLI_OK;
+    batch->session->expected_refusal = ""; /* all: write_next explains those that matter */
+    for (size_t at = 0; code == CLI_OK && at < batch->count;) {
+        code = write_next(batch, &at);
+    }
+    batch->session->expected_refusal = NULL;
+    empty(batch);
+    return code;
 }

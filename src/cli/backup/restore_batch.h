@@ -1,41 +1,57 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * restore_batch.h: writes some keys in one transaction, each only if no client has changed it since the restore read it.
+ * restore_batch.h: writes the changes of a restore job, each only if no client has changed its key since the job read it.
  *
- * The transaction holds one nested transaction for each key. It compares the key's mod revision with the one that was
+ * A transaction holds one nested transaction for each key. It compares the key's mod revision with the one that was
  * seen, so a key that a client changed is left out and the others are still written. The same request may therefore be
  * sent again after a broken connection.
+ *
+ * A client cannot ask for the limits of a node. So a request that is refused is followed by a smaller one:
+ *  1. Half as many keys. After each request that succeeds, the number doubles again.
+ *  2. One key, in a transaction that has only the comparison and the write.
+ *  3. If that is too large, a plain put or delete, right after a read of the key. Its answer has the previous state of the key. If a
+ *     client has written between the two requests, that state is written again.
+ *  4. A key that is still refused is named on stderr and skipped.
  */
 #ifndef HOLDFAST_CLI_RESTORE_BATCH_H
 #define HOLDFAST_CLI_RESTORE_BATCH_H
 
-#include "cli/output/listing.h"
+#include "restore_keys.h"
 
-#define RESTORE_BATCH_KEYS  64          /* the server's limit is client.txn_ops_max, 128 */
-#define RESTORE_BATCH_BYTES (512 << 10) /* the server's limit is client.request_bytes_max, 1.5 MiB */
+#define RESTORE_BATCH_KEYS   1024
+#define RESTORE_BATCH_BYTES  (512 << 10) /* a third of the default of client.request_bytes_max */
+#define RESTORE_BATCH_LEASES 64 /* leases are granted one by one, and the first must not end before the write */
 
 struct restore_change {
     struct bytes key, value; /* owned */
     bool deletes;
     int64_t lease;
     int64_t seen_revision; /* mod revision of the key when the restore read it; 0: the key did not exist */
+    size_t seen_bytes;     /* the size of its value then */
 };
 
 struct restore_batch {
-    struct restore_change changes[RESTORE_BATCH_KEYS];
+    struct restore_job *job; /* borrowed; gets the counts of written, kept and skipped keys, and of granted leases */
+    struct cli_session *session;
+    struct restore_change *changes; /* room for RESTORE_BATCH_KEYS */
     size_t count, bytes;
-    uint64_t written, kept; /* in all batches */
+    size_t leases;       /* the number of different ones */
+    size_t request_keys; /* the next request has at most so many; at least 1 */
 };
 
+void restore_batch_init(struct restore_batch *batch, struct restore_job *job, struct cli_session *session);
 /* Moves the change into the batch. There must be room. */
 void restore_batch_add(struct restore_batch *batch, struct restore_change *change);
-/* Whether a change of this size must wait for the next batch. */
-bool restore_batch_is_full(const struct restore_batch *batch, size_t change_bytes);
-/* Write the batch and empty it. The keys that clients have changed stay, and go to restore_list_key. */
-enum cli_exit restore_batch_write(struct cli_session *session, struct restore_batch *batch, struct listing *keys);
+/* Whether this change must wait for the next batch. */
+bool restore_batch_is_full(const struct restore_batch *batch, const struct restore_change *change);
+/*
+ * Write the batch and empty it. The keys that clients have changed stay, and go to restore_list_key. Leases that have ended are
+ * granted again. Any result but CLI_OK has been explained on stderr, and means that no further key can be written.
+ */
+enum cli_exit restore_batch_write(struct restore_batch *batch);
 void restore_batch_free(struct restore_batch *batch);
 
-/* As cli_call, for a call that is safe to repeat. It is repeated for a while if no endpoint answers or has a leader. */
+/* As cli_call, for a call that is safe to repeat. It is repeated for a while if no endpoint answers, has a leader or has time. */
 enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
                            void *response);
 /*

@@ -10,21 +10,23 @@
  *
  * A job promises:
  *   - A key that a client creates, changes or deletes after that revision stays as the client left it.
+ *     restore_batch.h says how that works for a key that is too large for a transaction.
  *   - A key that is as in the source is not written.
  *   - A lease that has ended is granted again under its id. So a key that should end with its owner does not stay forever.
  *     A backup has the lease's time to live. The history does not, so --ttl gives it.
+ *   - A key that the cluster refuses is named and skipped, and the job fails after it has written the others.
  *   - Clients may see some batches and not yet the others. A job that is interrupted can be started again.
  */
 #include "restore_keys.h"
 
 #include "restore_batch.h"
 #include "restore_command.h"
-#include "net/grpc.h"
 #include "cli/output/progress.h"
 
 #include <string.h>
 
-#define BATCH_TRIES_MAX 3 /* a lease may end between the question for it and the write */
+/* A request can limit only the number of keys, and the largest values may follow the smallest. */
+#define PAGE_KEYS_MAX 512
 
 /* The keys of the cluster below the prefix, read page by page at one revision. */
 struct pages {
@@ -80,7 +82,9 @@ static void pages_free(struct pages *p)
 static enum cli_exit fetch_page(struct pages *p)
 {
     Etcdserverpb__RangeResponse *page = NULL;
+    p->session->waits_for = "a page of keys"; /* for the first one, the node counts all keys */
     enum cli_exit code = restore_call(p->session, METHOD_RANGE, &p->request.base, &page);
+    p->session->waits_for = NULL;
     if (code != CLI_OK) {
         return code;
     }
@@ -103,6 +107,7 @@ static enum cli_exit fetch_page(struct pages *p)
     }
     p->at = 0;
     p->complete = !cli_range_go_on(&p->request, &p->key, p->page, p->session->received_bytes);
+    p->request.limit = MIN(p->request.limit, PAGE_KEYS_MAX);
     p->revision = p->request.revision != 0 ? p->request.revision : p->page->header->revision;
     return CLI_OK;
 }
@@ -150,8 +155,8 @@ static enum cli_exit next_there(struct restoring *r, struct backup_key *out, boo
 
 /* A difference in the temporary file, followed by the key and the value. A value of a backup is left out. */
 struct difference {
-    uint64_t kind;
-    uint32_t key_size, value_size;
+    uint32_t kind;
+    uint32_t key_size, value_size, seen_bytes;
     int64_t seen_revision, lease;
 };
 
@@ -167,8 +172,9 @@ static bool save(struct restoring *r, struct view bytes)
     return bytes.size == 0 || fwrite(bytes.data, bytes.size, 1, r->differences) == 1;
 }
 
+/* seen: the key in the cluster; NULL: it does not exist. */
 static enum cli_exit note(struct restoring *r, enum restore_kind kind, const struct backup_key *wanted,
-                          int64_t seen_revision)
+                          const Mvccpb__KeyValue *seen)
 {
     static const char *const words[RESTORE_KINDS] = {"create", "change", "delete"};
     r->job->counts[kind]++;
@@ -181,7 +187,8 @@ static enum cli_exit note(struct restoring *r, enum restore_kind kind, const str
     const struct difference d = {.kind = kind,
                                  .key_size = (uint32_t)wanted->key.size,
                                  .value_size = (uint32_t)value.size,
-                                 .seen_revision = seen_revision,
+                                 .seen_bytes = seen != NULL ? (uint32_t)seen->value.len : 0,
+                                 .seen_revision = seen != NULL ? seen->mod_revision : 0,
                                  .lease = wanted->lease};
     return save(r, view_of(&d, sizeof(d))) && save(r, wanted->key) && save(r, value) ? CLI_OK : file_problem();
 }
@@ -195,16 +202,16 @@ static enum cli_exit compare(struct restoring *r, const struct backup_key *there
     }
     if (there == NULL) {
         ASSERT(here != NULL);
-        return note(r, RESTORE_DELETE, &(struct backup_key){.key = cli_view(&here->key)}, here->mod_revision);
+        return note(r, RESTORE_DELETE, &(struct backup_key){.key = cli_view(&here->key)}, here);
     }
     if (here == NULL) {
-        return note(r, RESTORE_CREATE, there, 0);
+        return note(r, RESTORE_CREATE, there, NULL);
     }
     if (view_equal(there->value, cli_view(&here->value)) && (!r->job->compares_leases || there->lease == here->lease)) {
         r->job->same++;
         return CLI_OK;
     }
-    return note(r, RESTORE_REPLACE, there, here->mod_revision);
+    return note(r, RESTORE_REPLACE, there, here);
 }
 
 /* Compare the next keys: < 0 if the source's is first, > 0 if the cluster's is first, 0 if they are equal. */
@@ -242,54 +249,11 @@ static enum cli_exit look(struct restoring *r)
 
 /* ---- 2. write --------------------------------------------------------------------------------------- */
 
-static enum cli_exit grant(struct restoring *r, int64_t lease, int64_t ttl_s)
-{
-    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
-    request.id = lease;
-    request.ttl = ttl_s;
-    r->job->granted++;
-    return restore_call(&r->session, METHOD_LEASE_GRANT, &request.base, NULL);
-}
-
-/* The key's lease must exist before the key. */
-static enum cli_exit ensure_lease(struct restoring *r, int64_t lease)
-{
-    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    Etcdserverpb__LeaseTimeToLiveResponse *found = NULL;
-    int64_t ttl_s = r->job->arguments->ttl_s;
-    request.id = lease;
-    enum cli_exit code = restore_call(&r->session, METHOD_LEASE_TIME_TO_LIVE, &request.base, &found);
-    if (code != CLI_OK) {
-        return code;
-    }
-    bool ended = found->ttl < 0;
-    cli_free(found);
-    if (!ended) {
-        return CLI_OK;
-    }
-    enum err error = r->job->backup != NULL ? backup_lease_ttl(r->job->backup, lease, &ttl_s) : OK;
-    return error == OK ? grant(r, lease, ttl_s) : backup_problem(r, error);
-}
-
 static enum cli_exit write_batch(struct restoring *r)
 {
-    enum cli_exit code = CLI_OK;
-    for (int tries = 0; tries < BATCH_TRIES_MAX; tries++) {
-        int64_t ensured = 0;
-        code = CLI_OK;
-        for (size_t i = 0; code == CLI_OK && i < r->batch.count; i++) {
-            if (r->batch.changes[i].lease != 0 && r->batch.changes[i].lease != ensured) {
-                ensured = r->batch.changes[i].lease;
-                code = ensure_lease(r, ensured);
-            }
-        }
-        code = code == CLI_OK ? restore_batch_write(&r->session, &r->batch, r->job->keys) : code;
-        if (code != CLI_FAILED || r->session.answer.status != GRPC_NOT_FOUND) {
-            break;
-        }
-    }
+    enum cli_exit code = restore_batch_write(&r->batch);
     if (progress_is_due(&r->reported_ms)) {
-        fprintf(stderr, "holdfastctl: %" PRIu64 " of %" PRIu64 " keys are written so far\n", r->batch.written,
+        fprintf(stderr, "holdfastctl: %" PRIu64 " of %" PRIu64 " keys are written so far\n", r->job->written,
                 count_differences(r->job));
     }
     return code;
@@ -318,15 +282,17 @@ static bool load(struct restoring *r, size_t size, struct bytes *out)
 
 static enum cli_exit write_one(struct restoring *r, const struct difference *d)
 {
-    struct restore_change change = {
-        .deletes = d->kind == RESTORE_DELETE, .lease = d->lease, .seen_revision = d->seen_revision};
+    struct restore_change change = {.deletes = d->kind == RESTORE_DELETE,
+                                    .lease = d->lease,
+                                    .seen_revision = d->seen_revision,
+                                    .seen_bytes = d->seen_bytes};
     enum cli_exit code = load(r, d->key_size, &change.key) ? CLI_OK : file_problem();
     if (code == CLI_OK && r->job->backup == NULL) {
         code = load(r, d->value_size, &change.value) ? CLI_OK : file_problem();
     } else if (code == CLI_OK && !change.deletes) {
         code = find_value(r, &change);
     }
-    if (code == CLI_OK && restore_batch_is_full(&r->batch, change.key.size + change.value.size)) {
+    if (code == CLI_OK && restore_batch_is_full(&r->batch, &change)) {
         code = write_batch(r);
     }
     if (code == CLI_OK) {
@@ -347,7 +313,12 @@ static enum cli_exit write_all(struct restoring *r)
     if (code == CLI_OK && ferror(r->differences)) {
         code = file_problem();
     }
-    return code == CLI_OK ? write_batch(r) : code;
+    if (code != CLI_OK) {
+        return code;
+    }
+    code = write_batch(r);
+    ASSERT(code != CLI_OK || r->job->written + r->job->kept + r->job->skipped == count_differences(r->job));
+    return code;
 }
 
 /* ---- a job ------------------------------------------------------------------------------------------ */
@@ -364,14 +335,19 @@ enum cli_exit restore_job_run(struct restore_job *job)
     (void)cli_key_end(&first, NULL, true, false, &end);
     pages_start(&r.pages, &r.session, first, bytes_view(&end), job->seen_revision);
     pages_start(&r.history, &r.session, first, bytes_view(&end), job->history_revision);
+    restore_batch_init(&r.batch, job, &r.session);
     r.pages.backup = job->backup != NULL ? backup_facts(job->backup) : NULL;
     enum cli_exit code = look(&r);
     if (code == CLI_OK && !job->arguments->plan) {
         code = write_all(&r);
     }
     job->seen_revision = r.pages.revision;
-    job->written = r.batch.written;
-    job->kept = r.batch.kept;
+    job->finished = code == CLI_OK;
+    if (job->finished && job->skipped > 0) {
+        fprintf(stderr, "holdfastctl: %" PRIu64 " keys were skipped; remove the cause, and run the command again\n",
+                job->skipped);
+        code = CLI_FAILED;
+    }
     pages_free(&r.pages);
     pages_free(&r.history);
     bytes_free(&end);
@@ -398,6 +374,7 @@ void restore_job_print(const struct restore_job *job, struct listing *l)
     listing_value(l, "only_in_cluster", NULL, "%" PRIu64, job->only_here);
     listing_value(l, "written", NULL, "%" PRIu64, job->written);
     listing_value(l, "kept", NULL, "%" PRIu64, job->kept);
+    listing_value(l, "skipped", NULL, "%" PRIu64, job->skipped);
     listing_flag(l, "done", NULL, !job->arguments->plan);
 }
 
@@ -453,7 +430,7 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
         listing_array(&l, "changes");
     }
     enum cli_exit code = restore_job_run(&job);
-    if (code == CLI_OK) {
+    if (job.finished) {
         print_outcome(&job, &l);
     } else if (job.written > 0) {
         fprintf(stderr,

@@ -32,9 +32,14 @@ struct restore_job {
     uint64_t leased;  /* keys to write that have a lease */
     uint64_t granted; /* leases that had ended */
     uint64_t written, kept;
+    uint64_t skipped; /* keys that the cluster has refused */
+    bool finished;    /* each difference is listed, written, kept or skipped */
 };
 
-/* Compare, and write unless it is a plan. Long work is reported on stderr. Any result but CLI_OK has been explained there. */
+/*
+ * Compare, and write unless it is a plan. Long work is reported on stderr. Any result but CLI_OK has been explained there.
+ * A job that has skipped keys is finished, but returns CLI_FAILED.
+ */
 enum cli_exit restore_job_run(struct restore_job *job);
 
 /* Print the counts: as fields of the open object if the listing is JSON, and else as the line "compared". */
