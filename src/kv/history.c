@@ -18,6 +18,7 @@
 /* The pointers of a row that a walk has passed. They never change, and walks of one key begin with the same rows. */
 struct history_step {
     uint64_t change, previous_change, jump_change;
+    bool deleted;
 };
 
 static void row_from_overlay(const struct overlay_row *row, struct kv_history *out)
@@ -111,8 +112,10 @@ static enum err step_of(struct kv *kv, struct view key, uint64_t change, struct 
         if (error != OK) {
             return error;
         }
-        *kept = (struct history_step){
-            .change = change, .previous_change = row.previous_change, .jump_change = row.jump_change};
+        *kept = (struct history_step){.change = change,
+                                      .previous_change = row.previous_change,
+                                      .jump_change = row.jump_change,
+                                      .deleted = row.deleted};
     }
     *out = *kept;
     return OK;
@@ -124,26 +127,53 @@ void history_forget_steps(struct kv *kv)
     kv->history_steps = NULL;
 }
 
-enum err history_find(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most, struct kv_history *out,
-                      uint64_t *rows_read)
+/* Finds the key's oldest row after at_most. Its previous_change is the row that history_find wants. */
+static enum err walk(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most, struct history_step *out,
+                     uint64_t *rows_read)
 {
-    struct history_step row = {0};
     uint64_t change = newest;
+    *out = (struct history_step){.previous_change = newest}; /* if there is no such row */
     /* Terminates: each step goes to a smaller change (row_look_up checks it). */
     while (change > at_most) {
         ++*rows_read;
-        enum err error = step_of(kv, key, change, &row);
+        enum err error = step_of(kv, key, change, out);
         if (error != OK) {
             return error;
         }
-        change = row.jump_change > at_most ? row.jump_change : row.previous_change;
+        change = out->jump_change > at_most ? out->jump_change : out->previous_change;
     }
-    if (change == 0) {
-        *out = (struct kv_history){0};
+    return OK;
+}
+
+enum err history_find(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most, struct kv_history *out,
+                      uint64_t *rows_read)
+{
+    struct history_step next;
+    enum err error = walk(kv, key, newest, at_most, &next, rows_read);
+    if (error != OK) {
+        return error;
+    }
+    *rows_read += next.previous_change != 0;
+    return history_row_or_none(kv, key, next.previous_change, out);
+}
+
+enum err history_was_alive(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most, bool *out,
+                           uint64_t *rows_read)
+{
+    struct history_step next;
+    enum err error = walk(kv, key, newest, at_most, &next, rows_read);
+    if (error != OK) {
+        return error;
+    }
+    if (next.deleted || next.previous_change == 0) { /* only a live key gets a tombstone */
+        *out = next.previous_change != 0;
         return OK;
     }
+    struct kv_history was = {0};
     ++*rows_read;
-    return history_row_or_none(kv, key, change, out);
+    error = history_row_or_none(kv, key, next.previous_change, &was);
+    *out = was.change != 0 && !was.deleted;
+    return error;
 }
 
 /* The jump pointer of a row; 0 for a row that compaction may remove. A jump of 0 is never followed, so a chain built on it

@@ -43,6 +43,10 @@ MUST_USE enum err history_row_size(struct kv *kv, struct view key, uint64_t chan
 MUST_USE enum err history_find(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most,
                                struct kv_history *out, uint64_t *rows_read);
 
+/* As history_find, but tells only whether the key existed. For a key that was deleted next, it does not read the row with the value. */
+MUST_USE enum err history_was_alive(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most, bool *out,
+                                    uint64_t *rows_read);
+
 /* Pointers for the row that is about to be written after `newest`, the key's newest state. */
 struct history_link {
     uint64_t previous_change, jump_change;

@@ -104,12 +104,10 @@ static enum err look(struct count_run *c, struct kv *kv, struct lesson *l, const
         return OK;
     }
     if (now->change > at_most) {
-        struct kv_history was = {0};
-        enum err error = history_find(kv, now->key, now->change, at_most, &was, rows);
+        enum err error = history_was_alive(kv, now->key, now->change, at_most, &alive, rows);
         if (error != OK) {
             return error;
         }
-        alive = was.change != 0 && !was.deleted;
     }
     c->live += alive;
     return OK;

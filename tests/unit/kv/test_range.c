@@ -595,6 +595,18 @@ static void pages_of_deleted_keys_take_linear_work(void)
     fixture_end(&f);
 }
 
+static void a_count_reads_no_value_of_a_deleted_key(void)
+{
+    struct fixture f;
+    struct query q = fixture_range("k", "l");
+    q.revision = start_with_deleted_keys(&f);
+    q.count_only = true;
+    uint64_t reads_before = f.kv->history_disk_reads;
+    CU_ASSERT_EQUAL(count_after(&f, q, 0), OLD_KEYS - 1);
+    CU_ASSERT(f.kv->history_disk_reads - reads_before < OLD_KEYS);
+    fixture_end(&f);
+}
+
 /* The reads jump back and forth, and need more bookmarks than there are. */
 static void bookmarks_change_no_count(void)
 {
@@ -617,4 +629,5 @@ SUITE("kv range", TEST(key_ranges), TEST(keys_are_bytes), TEST(limit_count_and_m
       TEST(refusals), TEST(compacted_revisions), TEST(sliced_read_answers_its_revision), TEST(steps_are_bounded),
       TEST(abandoned_read), TEST(point_reads_are_cached), TEST(too_large_answers_are_refused),
       TEST(reads_as_of_a_revision_of_the_cluster), TEST(the_present_revision_can_be_asked_for),
-      TEST(pages_of_deleted_keys_take_linear_work), TEST(bookmarks_change_no_count))
+      TEST(pages_of_deleted_keys_take_linear_work), TEST(a_count_reads_no_value_of_a_deleted_key),
+      TEST(bookmarks_change_no_count))
