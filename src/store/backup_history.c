@@ -27,6 +27,10 @@ static enum err written(int rc, struct problem *problem)
 
 enum err backup_history_begin(struct backup *b, struct problem *problem)
 {
+    ASSERT(!b->has_added);
+    if (b->add != NULL) {
+        return written(sqlite3_exec(b->db.handle, "DELETE FROM temp.added", NULL, NULL, NULL), problem);
+    }
     int rc = sqlite3_exec(b->db.handle, MAKE_TABLE, NULL, NULL, NULL);
     if (rc == SQLITE_OK) {
         rc = sqlite3_prepare_v2(b->db.handle, "INSERT INTO temp.added VALUES(?, ?, ?, ?, ?, ?, ?)", -1, &b->add, NULL);

@@ -175,6 +175,31 @@ class Partitions(moving.MoveTest):
         self.assertEqual(back.range("a").header.revision, written)
         self.assertEqual([event.kv.key for event in self.first_answer(back, written).events], [b"a"])
 
+    def test_a_delete_that_is_too_large_for_a_watch(self):
+        ours = self.client(self.cluster(2, PARTITIONS + "watch = { response_bytes_max = 1048576; };").start()["n2"].client_address)
+
+        def large_delete(prefix):
+            for number in range(12):
+                ours.put(f"{prefix}{number}" + "k" * 100_000, "")
+            for number in range(9):
+                ours.put(f"z{number}", prefix)
+            return ours.delete(prefix, prefix + "z").header.revision
+
+        def exported_after(deleted):
+            said = self.snapshot("export", "--etcd", self.path("out"), "-e", ours.address)
+            self.assertIn(f"no history up to revision {deleted},", said)
+            back = self.client(self.etcd(self.path("out")).address)
+            self.same(moving.present(back), moving.present(ours))
+            self.assertGreater(self.first_answer(back, deleted).compact_revision, deleted)
+            return back
+
+        exported_after(large_delete("a"))
+        moving.compact(ours, ours.put("b", "").header.revision - 2)
+        deleted = large_delete("c")
+        ours.delete("z0")
+        ours.put("a", "")
+        self.assertEqual(self.first_answer(exported_after(deleted), deleted + 1).events[0].kv.key, b"z0")
+
     def test_the_backup_role_with_tls_and_an_endpoint_that_is_down(self):
         cluster = tls.Cluster(2, extra=PARTITIONS)
         self.addCleanup(cluster.close)

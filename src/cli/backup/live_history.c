@@ -38,20 +38,54 @@ static enum err take_event(struct change_feed *feed, const Mvccpb__Event *event,
     return is_later ? OK : add(f, event->kv, event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE, problem);
 }
 
-static enum err read_events(struct fetch *f)
+static enum err drop_event(struct change_feed *feed, const Mvccpb__Event *event, struct problem *problem)
+{
+    struct fetch *f = CONTAINER_OF(feed, struct fetch, feed);
+    UNUSED(problem);
+    progress_add(&f->progress, event->kv->key.len + event->kv->value.len);
+    return OK;
+}
+
+/* Gives the events of the revisions `first` to `last` to the feed's `take`, and perhaps later ones. f->feed.through tells how far it came. */
+static enum err watch(struct fetch *f, int64_t first, int64_t last)
 {
     uint32_t silence_ms = MAX(f->side.arguments.timeout_ms, SILENCE_MS);
     enum err error = OK;
-    f->feed.through = MAX(f->compact_revision - 1, INT64_C(0));
-    while (error == OK && f->feed.through < f->revision) {
+    f->feed.through = MAX(first - 1, INT64_C(0));
+    while (error == OK && f->feed.through < last) {
         uint64_t bytes = f->progress.bytes;
-        error = change_feed_run(&f->feed, f->revision, grpc_channel_clock_ms() + silence_ms, f->problem);
-        if (error == OK && f->feed.through < f->revision && f->progress.bytes == bytes) {
+        error = change_feed_run(&f->feed, last, grpc_channel_clock_ms() + silence_ms, f->problem);
+        if (error == OK && f->feed.through < last && f->progress.bytes == bytes) {
             problem_set(f->problem, "the watch does not get beyond revision %" PRId64, f->feed.through);
             error = ERR_CLOSED;
         }
     }
-    change_feed_reset(&f->feed, 0);
+    change_feed_reset(&f->feed, f->feed.through);
+    return error == ERR_TOO_LARGE && f->feed.through >= last ? OK : error;
+}
+
+/*
+ * A watch was cancelled, because a revision is too large. Move f->compact_revision past the last such revision. The node does not
+ * name it, and other partitions may have been far behind when the watch ended. So this is a binary search.
+ */
+static enum err skip_large_revisions(struct fetch *f)
+{
+    int64_t fails = f->feed.through + 1; /* a watch from here is cancelled */
+    int64_t works = f->revision + 1;     /* a watch from here reaches f->revision */
+    enum err error = OK;
+    ASSERT(fails < works);
+    f->feed.take = drop_event;
+    for (int64_t tried = fails + 1; error == OK && tried < works; tried = fails + (works - fails + 1) / 2) {
+        error = watch(f, tried, works - 1);
+        if (error == OK) {
+            works = tried;
+        } else if (error == ERR_TOO_LARGE) {
+            fails = f->feed.through + 1;
+            error = OK;
+        }
+    }
+    f->feed.take = take_event;
+    f->compact_revision = works;
     return error;
 }
 
@@ -85,11 +119,42 @@ static enum err greet(struct fetch *f)
     return OK;
 }
 
+/* Reads the history from f->compact_revision on, in place of what was read before. */
+static enum err read_history(struct fetch *f)
+{
+    enum err error = backup_history_begin(f->backup, f->problem);
+    if (error == OK) {
+        error = watch(f, f->compact_revision, f->revision);
+    }
+    if (error == OK && f->compact_revision > 0) {
+        error = read_older_keys(f);
+    }
+    if (error != OK) {
+        return error;
+    }
+    return backup_history_end(f->backup, f->revision, f->compact_revision, f->problem);
+}
+
+static enum err read_after_large_revisions(struct fetch *f)
+{
+    enum err error = skip_large_revisions(f);
+    if (error != OK) {
+        return error;
+    }
+    fprintf(stderr,
+            "holdfastctl: note: the export has all keys, but no history up to revision %" PRId64
+            ", whose events exceed watch.response_bytes_max\n",
+            f->compact_revision - 1);
+    return f->compact_revision <= f->revision ? read_history(f) : OK;
+}
+
 static enum err read_all(struct fetch *f)
 {
     enum err error = greet(f);
-    error = error == OK ? backup_history_begin(f->backup, f->problem) : error;
-    error = error == OK ? read_events(f) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = read_history(f);
     if (error == ERR_COMPACTED && f->progress.bytes == 0) {
         f->compact_revision = f->feed.compact_revision;
         if (f->compact_revision > f->revision) {
@@ -97,10 +162,9 @@ static enum err read_all(struct fetch *f)
             error = greet(f);
             return error == OK && f->compact_revision <= f->side.revision ? ERR_COMPACTED : error;
         }
-        error = read_events(f);
-        error = error == OK ? read_older_keys(f) : error;
+        error = read_history(f);
     }
-    return error == OK ? backup_history_end(f->backup, f->revision, f->compact_revision, f->problem) : error;
+    return error == ERR_TOO_LARGE ? read_after_large_revisions(f) : error;
 }
 
 /* Sets f->revision if the backup is of a cluster with partitions. That of holdfast 0.2 lacks their map, and claims the next revision. */
@@ -138,6 +202,8 @@ enum err live_history_add(const struct cli_arguments *arguments, struct backup *
     cli_session_close(&f.side.session);
     if (error == ERR_COMPACTED) {
         problem_set(problem, "the cluster was compacted while its history was read");
+    } else if (error == ERR_TOO_LARGE) { /* a client has made another such revision meanwhile */
+        error = ERR_CLOSED;
     } else if (error == OK) {
         problem->text[0] = '\0';
     }

@@ -5,6 +5,9 @@
  *  1. A watch from revision 1 is cancelled with the compacted revision C.
  *  2. A watch from C gives all changes up to the backup's revision.
  *  3. A range at C gives the keys that were written before C.
+ *
+ * A watch cannot pass a revision whose events exceed watch.response_bytes_max. C is then the revision after the last such one,
+ * and a note on stderr says so.
  */
 #ifndef HOLDFAST_CLI_LIVE_HISTORY_H
 #define HOLDFAST_CLI_LIVE_HISTORY_H
