@@ -25,17 +25,31 @@ struct backup_report {
 
 /* A call of a service. */
 struct backup_call {
-    int64_t time_ms; /* since 1970, by the clock of the node that took the call */
+    int64_t time_ms; /* since 1970, by the cluster's clock */
     bool has_report;
     struct backup_report report;
+};
+
+/* The time of an event by two clocks. The cluster's clock may be wrong, and cluster time stands still without a leader. */
+struct backup_moment {
+    int64_t ms;  /* since 1970; 0: there is no such event */
+    uint64_t us; /* cluster time; 0: not known */
 };
 
 /* Zero-initialised: no service has ever called. */
 struct backup_status {
     uint64_t service_id;         /* of the active service; BACKUP_NO_SERVICE: it has resigned */
     uint64_t called_us;          /* cluster time of its last call */
-    int64_t unarchived_since_ms; /* the time of the first revision after report.archived_revision; 0: there is none */
+    int64_t unarchived_since_ms; /* the stamp of the first revision after report.archived_revision; 0: there is none */
     struct backup_call last;     /* its report may be from an earlier call */
+
+    /* The rest exists only from FEATURE_LEVEL_0_4 on. */
+    bool form_0_4;
+    bool verification_failed;
+    uint64_t unarchived_since_us, verified_us; /* the cluster times of unarchived_since_ms and report.verified_ms */
+    struct backup_moment began;                /* the first report */
+    struct backup_moment uncopied;             /* the first report of a change that no full copy has */
+    uint64_t jumped_us; /* the cluster's clock has jumped after the events up to this cluster time; 0: it has not */
 };
 
 /* The cluster whose data a restore or a recovery has given to another one. See the message Origin of holdfast.proto. */
@@ -68,10 +82,28 @@ bool backup_is_vacant(const struct backup_status *status, uint64_t cluster_time_
 
 /* The message Backup of holdfast.proto explains the fields. */
 struct backup_ages {
-    bool vacant;
-    uint64_t silent_ms, unarchived_ms, verified_ago_ms;
+    bool vacant, verification_failed;
+    uint64_t silent_ms, unarchived_ms, verified_ago_ms, uncopied_ms, unverified_ms;
 };
-/* now_ms: since 1970. */
+/* now_ms: by the cluster's clock. The status knows only of jumps that a mark has followed, so a node raises jumped_us in a copy. */
 struct backup_ages backup_ages_of(const struct backup_status *status, uint64_t cluster_time_us, int64_t now_ms);
+
+/* A node shows this of the active service. */
+struct backup_view {
+    struct backup_call last;
+    struct backup_ages ages;
+};
+
+/* The service beside one node, and its settings. ExamineResponse of holdfast.proto explains the fields. */
+struct backup_service {
+    bool configured, lacks_key;
+    uint32_t full_every_s, verify_every_s;
+    uint64_t silent_s;
+    char problem[BACKUP_PROBLEM_MAX + 1];
+};
+
+/* Beyond these ages, a full copy or a verification is overdue. */
+uint64_t backup_uncopied_limit_s(uint32_t full_every_s);
+uint64_t backup_unverified_limit_s(uint32_t verify_every_s, bool lacks_key);
 
 #endif

@@ -101,7 +101,8 @@ struct node_metrics {
     struct configuration configuration;
     struct cluster_report report;
     struct outlook outlook;
-    struct backup_status backup;
+    struct backup_view backup;
+    struct backup_service backup_service;
     uint64_t now_us; /* from the asker: the steady clock */
     uint64_t leader_changes, recent_leader_changes, proposals_failed;
     uint64_t late_heartbeats; /* heartbeats sent when the next one was already due */
@@ -122,9 +123,8 @@ struct node_metrics {
     uint64_t puts, delete_ranges, txns, ranges;                              /* applied here; ranges: answered here */
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed; /* applied here */
     uint64_t slow_applies; /* entries that took longer than APPLY_SLOW_US */
-    bool backup_configured;
-    bool disk_hangs; /* in any group */
-    bool installing; /* a received snapshot is replacing the table */
+    bool disk_hangs;       /* in any group */
+    bool installing;       /* a received snapshot is replacing the table */
     uint64_t overlay_bytes, key_cache_bytes;
     uint64_t open_reads; /* read transactions of kv.db */
 

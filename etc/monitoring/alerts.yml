@@ -284,7 +284,9 @@ groups:
       - alert: HoldfastBackupUnverified
         expr: |
           max by (job, cluster_name) (
-            (holdfast_backup_verified_age_seconds > 2 * 86400 and holdfast_backup_has_problem == 0
+            ((holdfast_backup_verification_overdue == 1
+              or (holdfast_backup_verified_age_seconds > 2 * 86400 unless holdfast_backup_verification_overdue))
+             and holdfast_backup_has_problem == 0
              and holdfast_backup_silent_seconds <= 300 and etcd_server_is_leader == 1)
             * on (job, instance) group_left (cluster_name, member) holdfast_member_info
           )
@@ -293,8 +295,35 @@ groups:
         annotations:
           summary: "Backups of {{ $labels.cluster_name }} are not known to work."
           description: >-
-            No trial restore has succeeded for two days, or the last one has failed. Run `holdfastctl backup verify`. If the nodes
-            lack the private key of an encrypted archive, run it daily on a machine that has the key.
+            A trial restore is long overdue, or the last one has failed. Run `holdfastctl backup verify`. If the nodes lack the
+            private key of an encrypted archive, run it daily with --identity-file on a machine that has the key.
+
+      - alert: HoldfastBackupOverdue
+        expr: |
+          max by (job, cluster_name) (
+            (holdfast_backup_copy_overdue == 1 and holdfast_backup_has_problem == 0 and holdfast_backup_unarchived_seconds <= 300
+             and holdfast_backup_silent_seconds <= 300)
+            * on (job, instance) group_left (cluster_name, member) holdfast_member_info
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A full copy of {{ $labels.cluster_name }} is long overdue."
+          description: >-
+            Changes have been in no full copy for over twice backup.full_every_s. Restores take longer and longer, and old files
+            are not removed. Read the log of the active service.
+
+      - alert: HoldfastBackupIdleFailing
+        expr: |
+          (holdfast_backup_idle_failing == 1 unless holdfast_backup_has_problem == 1)
+          * on (job, instance) group_left (cluster_name, member) holdfast_member_info
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup service on {{ $labels.member }} of {{ $labels.cluster_name }} could not take over."
+          description: >-
+            It cannot use the archive, or its node refuses its user. Backups would stop if the active service failed and no other
+            one could follow. `holdfastctl doctor` names the problem.
 
       - alert: HoldfastReplicaDamaged
         expr: |

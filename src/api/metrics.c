@@ -411,8 +411,8 @@ static void write_checks(const struct node_metrics *f, struct buffer *out)
 static void write_backup(const struct node_metrics *f, struct buffer *out)
 {
     static const char verified[] = "holdfast_backup_verified_age_seconds";
-    const struct backup_ages ages =
-        backup_ages_of(&f->backup, f->raft.cluster_time_us, (int64_t)((f->now_us + f->wall_offset_us) / 1000));
+    const struct backup_ages ages = f->backup.ages;
+    const struct backup_service *service = &f->backup_service;
     if (!f->backup.last.has_report) {
         return;
     }
@@ -428,6 +428,14 @@ static void write_backup(const struct node_metrics *f, struct buffer *out)
           ages.silent_ms / 1000);
     gauge(out, "holdfast_backup_has_problem", "Whether the last report of the backup service names a problem.",
           f->backup.last.report.problem[0] != '\0');
+    gauge(out, "holdfast_backup_uncopied_seconds",
+          "Age of the oldest archived change that no full copy has; 0: there is none.", ages.uncopied_ms / 1000);
+    gauge(out, "holdfast_backup_copy_overdue", "Whether that age is far beyond backup.full_every_s of this member.",
+          service->configured && ages.uncopied_ms / 1000 > backup_uncopied_limit_s(service->full_every_s));
+    uint64_t limit_s = backup_unverified_limit_s(service->configured ? service->verify_every_s : 0, service->lacks_key);
+    gauge(out, "holdfast_backup_verification_overdue",
+          "Whether the last verification has failed, or the next one is long overdue.",
+          ages.verification_failed || ages.unverified_ms / 1000 > limit_s);
 }
 
 /* Only if the node runs several groups. */
@@ -477,7 +485,9 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
     gauge(out, "holdfast_members", "Members of the cluster.", f->configuration.count);
     gauge(out, "holdfast_groups_at_risk", "Raft groups that the loss of one more member can stop.",
           f->outlook.at_risk_count);
-    gauge(out, "holdfast_backup_configured", "Whether backup.to is set.", f->backup_configured);
+    gauge(out, "holdfast_backup_configured", "Whether backup.to is set.", f->backup_service.configured);
+    gauge(out, "holdfast_backup_idle_failing", "Whether the idle backup service of this member could not take over.",
+          f->backup_service.problem[0] != '\0');
     head(out, "holdfast_clock_seconds", "gauge", "The time since 1970 by this member's clock.");
     print(out, "holdfast_clock_seconds %.3f\n", (double)(f->now_us + f->wall_offset_us) * 1e-6);
     gauge(out, "holdfast_feature_level", "The feature level that the cluster uses. All members understand it.",

@@ -5,29 +5,129 @@
 #include "digest.h"
 #include "feature.h"
 #include "kv/lease/lease.h"
+#include "stamp.h"
 #include "state.h"
 
 /* ---- the report ----------------------------------------------------------------------------------- */
 
+/* Below FEATURE_LEVEL_0_4 the row must stay as holdfast 0.3 writes it, and the struct must stay as the row. */
 static void write_row(struct kv *kv)
 {
+    struct backup_status *s = &kv->backups.status;
     struct buffer row = {0};
-    backup_status_encode(&kv->backups.status, &row);
+    ASSERT(s->form_0_4 == (kv->feature_level >= FEATURE_LEVEL_0_4));
+    backup_status_encode(s, &row);
     system_put(kv, view_of_text(KV_BACKUP_ROW), view_of(row.data, row.size));
+    enum err error = backup_status_decode(view_of(row.data, row.size), s);
+    ASSERT(error == OK);
     buffer_free(&row);
 }
 
-/* The row keeps the time, because a compaction may remove its mark while the service is away. */
-static void take_report(struct kv *kv, const struct backup_report *report)
+/* 0 would mean that it is not known. */
+static uint64_t present_us(const struct kv *kv)
+{
+    return MAX(kv->cluster_time_us, UINT64_C(1));
+}
+
+/*
+ * The cluster time of a time of day, as the two clocks of the last call give it. It is not before least_us. A time after that call
+ * may come from a clock that was ahead. It gets least_us, so that no age is too small.
+ */
+static uint64_t cluster_time_of(const struct backup_status *s, int64_t time_ms, uint64_t least_us)
+{
+    int64_t age_ms = s->last.time_ms - time_ms;
+    least_us = MAX(least_us, UINT64_C(1));
+    if (age_ms < -STAMP_TOLERANCE_MS || age_ms > (int64_t)(s->called_us / 1000)) {
+        return least_us;
+    }
+    return MAX(s->called_us - (uint64_t)MAX(age_ms, INT64_C(0)) * 1000, least_us);
+}
+
+/* Call it before the status changes. */
+static void upgrade_status(struct kv *kv)
 {
     struct backup_status *s = &kv->backups.status;
-    if (s->unarchived_since_ms == 0 || !times_may_lack(kv, report->archived_revision)) {
-        s->unarchived_since_ms = times_after(kv, report->archived_revision);
+    if (s->form_0_4 || kv->feature_level < FEATURE_LEVEL_0_4) {
+        return;
     }
-    int64_t verified_ms = MAX(s->last.report.verified_ms, report->verified_ms);
+    int64_t since_ms = stamp_time_ms(s->unarchived_since_ms), verified_ms = s->last.report.verified_ms;
+    s->form_0_4 = true;
+    s->unarchived_since_us = cluster_time_of(s, since_ms, since_ms > s->last.time_ms ? s->called_us : 0);
+    s->verified_us = cluster_time_of(s, verified_ms, 0);
+}
+
+/* The row keeps the time, because a compaction may remove its mark while the service is away. */
+static void take_unarchived(struct kv *kv, int64_t archived_revision, uint64_t last_called_us)
+{
+    struct backup_status *s = &kv->backups.status;
+    int64_t stamp = times_after(kv, archived_revision);
+    if (stamp == s->unarchived_since_ms || (s->unarchived_since_ms != 0 && times_may_lack(kv, archived_revision))) {
+        return;
+    }
+    uint64_t least_us = s->unarchived_since_ms != 0 ? s->unarchived_since_us : last_called_us;
+    s->unarchived_since_ms = stamp;
+    s->unarchived_since_us = cluster_time_of(s, stamp_time_ms(stamp), least_us);
+}
+
+/* A service repeats what it knows, so a later verification stays. But a time in the future neither stays nor comes. */
+static void take_verified(struct backup_status *s, int64_t verified_ms)
+{
+    int64_t kept_ms = s->last.report.verified_ms;
+    bool comes_early = s->form_0_4 && verified_ms - s->last.time_ms > STAMP_TOLERANCE_MS;
+    bool kept_is_early = s->form_0_4 && kept_ms - s->last.time_ms > STAMP_TOLERANCE_MS;
+    if (verified_ms != 0 && !comes_early && (verified_ms > kept_ms || kept_is_early)) {
+        s->last.report.verified_ms = verified_ms;
+        s->verified_us = cluster_time_of(s, verified_ms, 0);
+        s->verification_failed = false;
+    }
+}
+
+/* A new full copy counts for all that is archived when it is reported. */
+static void take_copy(struct backup_status *s, const struct backup_report *report, struct backup_moment now)
+{
+    const struct backup_report *last = &s->last.report;
+    bool grew = report->archived_revision != last->archived_revision && report->archived_ms != last->archived_ms;
+    if (report->full_copy_ms != 0 && report->full_copy_ms != last->full_copy_ms) {
+        s->uncopied = (struct backup_moment){0};
+    } else if (s->uncopied.ms == 0 && (grew || report->full_copy_ms == 0)) {
+        s->uncopied = now;
+    }
+}
+
+static void take_call(struct kv *kv, const struct backup_call *call)
+{
+    struct backup_status *s = &kv->backups.status;
+    const struct backup_moment now = {.ms = call->time_ms, .us = present_us(kv)};
+    uint64_t last_called_us = s->called_us;
+    s->called_us = kv->cluster_time_us;
+    s->last.time_ms = call->time_ms;
+    if (!call->has_report) {
+        return;
+    }
+    if (!s->last.has_report) {
+        s->began = now;
+    }
+    take_unarchived(kv, call->report.archived_revision, last_called_us);
+    take_verified(s, call->report.verified_ms);
+    take_copy(s, &call->report, now);
+    int64_t verified_ms = s->last.report.verified_ms;
     s->last.has_report = true;
-    s->last.report = *report;
+    s->last.report = call->report;
     s->last.report.verified_ms = verified_ms;
+}
+
+void backups_note_clock(struct kv *kv, uint64_t cluster_time_us, bool jumped)
+{
+    struct backup_status *s = &kv->backups.status;
+    if (!s->last.has_report || cluster_time_us > LEASE_TIME_MAX) {
+        return;
+    }
+    kv->cluster_time_us = MAX(cluster_time_us, kv->cluster_time_us);
+    if (jumped) {
+        upgrade_status(kv);
+        s->jumped_us = present_us(kv);
+        write_row(kv);
+    }
 }
 
 void backups_note_mark(struct kv *kv)
@@ -35,7 +135,9 @@ void backups_note_mark(struct kv *kv)
     struct backup_status *s = &kv->backups.status;
     if (s->last.has_report && s->unarchived_since_ms == 0 &&
         kv_marked_revision(kv) > s->last.report.archived_revision) {
+        upgrade_status(kv);
         s->unarchived_since_ms = times_after(kv, s->last.report.archived_revision);
+        s->unarchived_since_us = MAX(present_us(kv), s->jumped_us + 1); /* the mark has the clock after a jump */
         write_row(kv);
     }
 }
@@ -78,15 +180,15 @@ enum err backups_apply(struct kv *kv, const struct command *c, struct result *re
     bool verifier = c->service_id == BACKUP_NO_SERVICE;
     bool active = !verifier && (c->service_id == s->service_id || backup_is_vacant(s, kv->cluster_time_us));
     if (verifier && call.has_report && s->last.has_report) {
+        upgrade_status(kv);
         s->last.report.verified_ms = call.report.verified_ms;
+        s->verified_us = present_us(kv);
+        s->verification_failed = call.report.verified_ms == 0;
         write_row(kv);
     } else if (active) {
+        upgrade_status(kv);
         s->service_id = (c->flags & COMMAND_RESIGN) != 0 ? BACKUP_NO_SERVICE : c->service_id;
-        s->called_us = kv->cluster_time_us;
-        s->last.time_ms = call.time_ms;
-        if (call.has_report) {
-            take_report(kv, &call.report);
-        }
+        take_call(kv, &call);
         write_row(kv);
     }
     if (result != NULL && kv_system_get(kv, view_of_text(KV_BACKUP_ROW), &row)) {

@@ -19,6 +19,8 @@ struct backups {
 /* Applies BACKUP. The result, which may be NULL, gets the encoded status as its message. Returns the refusal: ERR_MALFORMED,
  * ERR_INVALID. */
 enum err backups_apply(struct kv *kv, const struct command *c, struct result *result);
+/* From FEATURE_LEVEL_0_4 on: a mark was added at this cluster time. jumped: it begins an era. */
+void backups_note_clock(struct kv *kv, uint64_t cluster_time_us, bool jumped);
 /* TIME was applied, so there may be a revision that is not archived. */
 void backups_note_mark(struct kv *kv);
 /* A configuration was applied. After `holdfastctl recover` it is that of a new cluster, which has no archive yet, and whose

@@ -112,6 +112,9 @@ enum err times_apply(struct kv *kv, const struct command *c)
         system_put_number(kv, name_of(mark.revision, name), (uint64_t)mark.stamp);
         push(t, mark);
         times_trim(kv);
+        if (kv->feature_level >= FEATURE_LEVEL_0_4) {
+            backups_note_clock(kv, c->cluster_time_us, stamp_jump(newest.stamp, mark.stamp) != JUMP_NONE);
+        }
     }
     return OK;
 }

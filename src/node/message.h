@@ -155,6 +155,7 @@ enum raft_kind {
     RAFT_TIMES,
     RAFT_WALL_CLOCK,     /* struct client_wall_clock; the first client actor -> raft of group 0 */
     RAFT_FORWARDED_CALL, /* struct forwarded_call */
+    RAFT_BACKUP_WORD,
 };
 
 /* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
@@ -224,7 +225,7 @@ struct node_status {
     struct upgrade_report upgrade;
     struct outlook outlook;
     struct balance_plan plan; /* from the leader */
-    struct backup_status backup;
+    struct backup_view backup;
     int64_t revision;
     uint64_t applied_index;
     uint64_t db_file_bytes, db_used_bytes;
@@ -238,6 +239,13 @@ struct raft_times {
     struct msg base;
     int64_t marked_revision, marked_ms;
     struct backup_status backup;
+};
+
+/* client -> raft of group 0: a backup service has called this node. There is at most one message for each call. */
+struct raft_backup_word {
+    struct msg base;
+    bool is_refusal;                      /* the caller may not report, so it need not be a service */
+    char problem[BACKUP_PROBLEM_MAX + 1]; /* why it could not take over; "": it could, or it is active */
 };
 
 /* peer -> raft: a Raft message of another node. */

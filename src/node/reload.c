@@ -47,6 +47,14 @@ static enum err prepare(const char *path, const struct config *running, uint32_t
     return error;
 }
 
+/* These keys belong to the backup service, but the node shows them to `doctor`. */
+static bool backups_differ(const struct config_backup *a, const struct config_backup *b)
+{
+    return strcmp(a->to, b->to) != 0 || strcmp(a->encrypt_to, b->encrypt_to) != 0 ||
+           strcmp(a->identity_file, b->identity_file) != 0 || a->full_every_s != b->full_every_s ||
+           a->verify_every_s != b->verify_every_s;
+}
+
 enum reload_result reload_node(const char *path, struct config *running, uint32_t connections_max,
                                const struct node_actors *actors)
 {
@@ -62,7 +70,7 @@ enum reload_result reload_node(const char *path, struct config *running, uint32_
     size_t changes = config_log_changes(running, &next);
     bool needs_apply = stored_keys[0] != '\0';
     if (changes > 0 || needs_apply || strcmp(running->restart_keys, next.restart_keys) != 0 ||
-        strcmp(running->backup.to, next.backup.to) != 0) {
+        backups_differ(&running->backup, &next.backup)) {
         tell_all(actors, &next);
     }
     *running = next;

@@ -31,6 +31,7 @@ import groups
 import odd_machine
 import rpc
 import secured
+import users
 
 sys.path.append(os.path.join(e2e.ROOT, "tests", "upgrade"))
 
@@ -80,6 +81,12 @@ def put(node: e2e.Node, key: bytes = b"k", value: bytes = b"v") -> None:
     e2e.wait_until(lambda: node.client.put(key, value, timeout_s=2), f"{node.name} takes a put")
 
 
+def report_backup(at: e2e.Node | users.User, **fields: Any) -> None:
+    messages = rpc.proto("holdfast")
+    client = at.client if isinstance(at, e2e.Node) else at
+    client.call("/holdfast.v1.Cluster/ReportBackup", messages.ReportBackupRequest(**fields), messages.ReportBackupResponse)
+
+
 class Examined(unittest.TestCase):
     cluster: e2e.Cluster
 
@@ -102,6 +109,13 @@ class Examined(unittest.TestCase):
     def let_pass(self, seconds: int) -> None:
         for machine in self.machines.values():
             machine.add(steady_s=seconds)
+
+    def stay_down(self, seconds: int) -> None:
+        """Stops all nodes, and starts them so much later."""
+        for node, machine in self.machines.items():
+            node.kill9()
+            machine.add(wall_s=seconds)
+        self.cluster.start()
 
     def run_ctl(self, *words: str) -> tuple[int, str, str]:
         return e2e.run([e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, *self.options, *words])
@@ -388,8 +402,6 @@ class Conditions(Examined):
         self.see("backup_stopped", "has ever run")
         cluster.start_service(n1)
         cluster.wait_archived()
-        self.see("backup_unverified", "No restore")
-        self.assertEqual(cluster.backup("verify")[0], 0)
         self.see()
         away = cluster.archive.rename(cluster.archive.with_name("away"))
         put(n1)
@@ -397,18 +409,73 @@ class Conditions(Examined):
         away.rename(cluster.archive)
         self.see()
         cluster.stop_services()
-        for machine in self.machines.values():
-            machine.add(wall_s=600)
+        self.stay_down(600)
         self.see("backup_stopped", "for 1[01] minutes. The last one ran on n1")
         cluster.start_service(n1)
         self.see()
         cluster.stop_services()
-        for machine in self.machines.values():
-            machine.add(wall_s=3 * 86400)
+        self.stay_down(3 * DAY_S)
         self.see("backup_stopped", "for 3 days")
         n1.write_config()
         n1.signal(signal.SIGHUP)
         self.ignored.add("no_backups")
+
+    def test_backups_are_overdue(self) -> None:
+        """The test plays a service that archives all changes, and does nothing else."""
+        recipient = re.findall(r"age1\w+", e2e.run(["age-keygen"])[1])[0]
+        n1, = self.prepare(archive.Archived(1, f'encrypt_to = "{recipient}";'))
+        self.ignored = {"clock_differs", "node_loss_not_survived"}
+        self.cluster.start()
+        archived = {"archived_revision": 100, "archived_ms": 1, "full_copy_ms": 1}
+
+        def serve() -> None:
+            report_backup(n1, service_id=1, report={"node": "n1", **archived})
+        self.see(meanwhile=serve)
+        self.stay_down(3 * 3600)
+        self.see(meanwhile=serve)  # nothing has changed since the full copy
+        archived.update(archived_revision=101, archived_ms=2)
+        self.see(meanwhile=serve)
+        self.stay_down(3 * 3600)
+        self.see("backup_overdue", "last 3 hours are in no full copy", meanwhile=serve)
+        archived.update(full_copy_ms=2)
+        self.see(meanwhile=serve)
+
+        self.stay_down(2 * DAY_S)
+        self.see("backup_unverified", "in the last 2 days", meanwhile=serve)
+        self.assertIn("--identity-file FILE", self.findings()["backup_unverified"]["advice"])
+        report_backup(n1, verification=True, report={"verified_ms": 1})
+        self.see(meanwhile=serve)
+        report_backup(n1, verification=True, report={"verified_ms": 0})
+        self.see("backup_unverified", "has failed", meanwhile=serve)
+        report_backup(n1, verification=True, report={"verified_ms": 1})
+
+    def test_idle_backup_services(self) -> None:
+        n1, n2, n3 = self.prepare(archive.Archived(3, extra="auth = { bcrypt_cost = 4; };"))
+        self.ignored = {"leader_changes_often"}
+        self.cluster.start()
+        roots = {node: self.enterContext(users.User(node.client_address)) for node in self.cluster}
+
+        def serve() -> None:
+            report_backup(roots[n1], service_id=1, report={"node": "n1", "archived_revision": 100, "full_copy_ms": 1})
+        report_backup(n2, idle=True, report={"problem": "no such bucket"})
+        self.see("backup_idle_failing", "^The backup service on n2 cannot take over: no such bucket.$", n2, meanwhile=serve)
+        report_backup(n2, idle=True)
+        self.see(meanwhile=serve)
+        report_backup(n1, idle=True, report={"problem": "it has become the active one since"})
+        self.see(meanwhile=serve)
+
+        report_backup(n2, idle=True, report={"problem": "it is stopped after this call"})
+        self.let_pass(310)
+        self.see("backup_idle_missing", "has not heard from a backup service for 5 minutes", severity="NOTE", meanwhile=serve)
+        for node in (n2, n3):
+            report_backup(node, idle=True)
+
+        roots[n1].enable()
+        self.options = ["--user", "root:" + users.password("root")]
+        roots[n3].log_in("root")
+        self.assertEqual(users.refusal(report_backup, n3, idle=True), users.NO_USER)
+        self.see("backup_idle_failing", "on n3 .* the role holdfast-backup", n3, meanwhile=serve)
+        report_backup(roots[n3], idle=True)
 
     def test_a_replica_is_damaged_and_repaired(self) -> None:
         _, n2, _ = self.begin()

@@ -95,7 +95,7 @@ class Calls(unittest.TestCase):
     def test_one_service_is_active(self):
         self.start()
         self.assertFalse(call(self.client, "GetCluster").HasField("backup"))
-        self.assertEqual(metrics(self.node), {"configured": 0})
+        self.assertEqual(metrics(self.node), {"configured": 0, "idle_failing": 0})
         revision = self.client.range("a").header.revision
         self.assertFalse(call(self.client, "ReportBackup", service_id=1).HasField("report"))
         self.assertTrue(report(self.client, 1, node="one").active)
@@ -109,6 +109,7 @@ class Calls(unittest.TestCase):
         for fields in ({"service_id": 0}, {"node": "n" * 256}, {"problem": "p" * 2048}, {"hold_revision": -1},
                        {"archived_era": -1}, {"archived_era": 2**62}, {"archived_ms": 10**13}):
             self.assertIn("a report needs", users.refusal(report, self.client, **fields))
+        self.assertIn("a report needs", users.refusal(call, self.client, "ReportBackup", service_id=1, idle=True))
 
         self.cluster.leader().kill9()
         left = self.cluster.running()[0]

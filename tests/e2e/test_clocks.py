@@ -7,6 +7,7 @@ import cluster as e2e
 import ctl
 import groups
 import odd_machine
+import test_backup_calls as backups
 import test_times
 
 DAY_S = 86400
@@ -99,6 +100,53 @@ class Times(Base):
 
     def test_the_clock_was_ahead_between_two_restarts(self):
         self.check_return(self.restart, 30, (0, 2))
+
+
+class Ages(Base):
+    """A service reports and verifies, and dies. One more change follows."""
+
+    def events(self):
+        revision, _ = self.put("archived")
+        backups.report(self.node.client, archived_revision=revision)
+        backups.call(self.node.client, "ReportBackup", verification=True, report={"verified_ms": 1})
+        self.put("lost")
+
+    def check_ages(self):
+        def ages():
+            backup = backups.backup_of(self.node)
+            return [backup.silent_ms, backup.unarchived_ms, backup.verified_ago_ms]
+        first = ages()
+        e2e.wait_until(lambda: all(now >= then + 1000 for now, then in zip(ages(), first)), "the ages grow")
+        self.assertLess(max(ages()), LIMIT_MS)
+        figures = backups.metrics(self.node)
+        for name in ("silent_seconds", "unarchived_seconds", "verified_age_seconds"):
+            self.assertTrue(1 <= figures[name] < LIMIT_MS / 1000, figures)
+
+    def test_the_clock_jumps_after_the_events(self):
+        self.prepare(1)
+        self.cluster.start()
+        self.events()
+        for days in (30, -30):
+            self.jump(days)
+            self.check_ages()
+
+    def test_the_clock_was_behind_at_the_events(self):
+        self.prepare(1)
+        self.cluster.start()
+        self.jump(-30)
+        self.events()
+        self.jump(0)
+        self.put("a mark records the jump")
+        self.restart(0)
+        self.check_ages()
+
+    def test_the_clock_was_ahead_until_a_restart(self):
+        self.prepare(1)
+        self.jump(30)
+        self.cluster.start()
+        self.events()
+        self.restart(0)
+        self.check_ages()
 
 
 if __name__ == "__main__":

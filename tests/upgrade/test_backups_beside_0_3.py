@@ -1,16 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Origins and eras beside holdfast 0.3, which knows neither."""
+"""Origins, eras and the cluster's clock beside holdfast 0.3, which knows none of them."""
 import os
 import pathlib
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 import cluster as e2e  # noqa: E402
 import ctl  # noqa: E402
+import odd_machine  # noqa: E402
 import released  # noqa: E402
 import test_backup_calls as backups  # noqa: E402
+import test_clocks  # noqa: E402
+import test_times  # noqa: E402
 import users  # noqa: E402
 
 
@@ -42,12 +46,38 @@ class Beside(unittest.TestCase):
         self.assertEqual((state.feature_level, state.origin.cluster_id, state.origin.revision), (3, last.cluster_id, last.revision))
         self.assertEqual(backups.call(n2.client, "GetBackupState").digest, state.digest)
         self.assertIn("archived_era must be 0", users.refusal(backups.report, n1.client, archived_ms=1000, archived_era=1))
-        n2.client.put("k", "w")
+        revision, time_ms = test_times.marked_put(n2.client, "k")
+        backups.report(n1.client, archived_revision=revision, archived_ms=time_ms, verified_ms=time_ms + 10**9)
+        backups.call(n1.client, "ReportBackup", verification=True, report={"verified_ms": 0})
+        test_times.marked_put(n1.client, "k")
         self.assertEqual(ctl.ctl(n1.client_address, "check")[0], 0)
 
         self.restore(str(self.old / "holdfastctl"))  # it copies the row
         self.assertFalse(backups.call(n1.client, "GetBackupState").HasField("origin"))
         self.cluster.check_logs()
+
+
+class Spoiled(test_clocks.Base):
+    def test_times_are_right_after_the_upgrade(self):
+        self.prepare(1, extra="membership = { finish_upgrade_after_s = 0; };")
+        self.node.program = str(released.programs(released.V0_3) / "holdfastd")
+        self.machines[self.node] = odd_machine.Machine(self.node)
+        self.jump(30)
+        self.cluster.start()
+        self.put("ahead")
+        self.restart(0)
+        self.assertEqual(self.error_days(self.put("spoiled")[1]), 30)
+        spoiled_ms = int(time.time() * 1000)
+
+        self.node.program = e2e.HOLDFASTD
+        self.restart(0)
+        e2e.wait_until(lambda: backups.call(self.node.client, "GetBackupState").feature_level == 4, "the upgrade is finished")
+        _, right_ms = self.put("right")
+        self.put("later")
+        self.assertEqual(self.at(right_ms, "get", "k", "--value-only")[:2], (0, "right\n"))
+        self.assertEqual(self.at(spoiled_ms, "get", "k")[0], 1)
+        self.assertEqual(self.node.terminate(), 0)
+        self.assertIn((right_ms,), test_times.rows(self.node, "SELECT time_ms FROM times_readable"))
 
 
 if __name__ == "__main__":

@@ -1,54 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* doctor_data.c: checks the care for the data: backups, the search for damage, and keys whose history grows fast. */
+/* doctor_data.c: checks the care for the data: the search for damage, and keys whose history grows fast. */
 #include "doctor_internal.h"
 
 #include "certificate_facts.h"
 
-#define BACKUP_LATE_S    300
-#define UNVERIFIED_S     (2 * DAY_S)
-#define RETIRED_S        (2 * DAY_S) /* a service may also run on a machine that is no node */
 #define UNSCANNED_S      (7 * DAY_S)
 #define UNCOMPARED_S     1200
 #define GROWTH_BYTES_MAX (1 << 30) /* of one key in an hour */
 #define ROW_BYTES        40        /* about what a row of history needs beside key and value */
 #define KEY_SHOWN_BYTES  128
-
-static void check_backups(struct doctor *d)
-{
-    static const char start[] = "Run `systemctl enable --now holdfast-backup` on the nodes, and read its log.";
-    static const char read_log[] = "Read the log of holdfast-backup on that node.";
-    const Holdfast__V1__Backup *b = d->cluster->backup;
-    bool configured = false;
-    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
-        configured = configured || (m->facts != NULL && m->facts->backup_configured);
-    }
-    if (b == NULL || b->report == NULL || (!configured && b->silent_ms / 1000 > RETIRED_S)) {
-        if (configured) {
-            doctor_report(d, "backup_stopped", WARNING, NULL, start,
-                          "backup.to is set, but no backup service has ever run.");
-        } else {
-            doctor_report(d, "no_backups", NOTE, NULL,
-                          "Set backup.to and start holdfast-backup, unless you save snapshots yourself.",
-                          "The cluster has no backup service.");
-        }
-    } else if (doctor_has(d, "no_leader") || doctor_has(d, "partition_down")) {
-        return; /* the service cannot work */
-    } else if (b->silent_ms / 1000 > BACKUP_LATE_S) {
-        doctor_report(d, "backup_stopped", WARNING, NULL, start,
-                      "No backup service has run for %s. The last one ran on %s.",
-                      phrase_of_seconds(b->silent_ms / 1000).text, b->report->node);
-    } else if (b->report->problem[0] != '\0') {
-        doctor_report(d, "backup_failing", WARNING, NULL, read_log, "The backup service on %s has a problem: %s.",
-                      b->report->node, b->report->problem);
-    } else if (b->unarchived_ms / 1000 > BACKUP_LATE_S) {
-        doctor_report(d, "backup_failing", WARNING, NULL, read_log,
-                      "The backup service on %s has not archived the changes of the last %s.", b->report->node,
-                      phrase_of_seconds(b->unarchived_ms / 1000).text);
-    } else if (b->verified_ago_ms == 0 || b->verified_ago_ms / 1000 > UNVERIFIED_S) {
-        doctor_report(d, "backup_unverified", WARNING, NULL, "Run `holdfastctl backup verify`.",
-                      "No restore of the archive is known to have worked in the last two days.");
-    }
-}
 
 static void check_damage(struct doctor *d, const struct doctor_member *m)
 {
@@ -137,7 +97,6 @@ static void check_history(struct doctor *d)
 
 void doctor_check_data(struct doctor *d)
 {
-    check_backups(d);
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->facts != NULL) {
             check_damage(d, m);

@@ -59,6 +59,7 @@ static inline bool doctor_votes(const Holdfast__V1__Member *m)
 void doctor_check_nodes(struct doctor *d);
 void doctor_check_clients(struct doctor *d);
 void doctor_check_cluster(struct doctor *d);
+void doctor_check_backups(struct doctor *d);
 void doctor_check_data(struct doctor *d);
 
 /* ---- phrase.c: parts of sentences. Those that are too long are cut. --------------------------- */

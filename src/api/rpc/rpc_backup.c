@@ -72,9 +72,11 @@ enum err rpc_report_backup_decode(struct view in, struct report_request *out)
     *out = (struct report_request){.service_id = request->verification ? BACKUP_NO_SERVICE : request->service_id,
                                    .cluster_id = request->cluster_id,
                                    .resign = request->resign,
+                                   .idle = request->idle,
                                    .call.has_report = request->report != NULL};
-    bool valid = (request->verification || request->service_id != BACKUP_NO_SERVICE) &&
-                 (request->report == NULL || copy_report(request->report, &out->call.report));
+    bool has_caller = request->verification || request->service_id != BACKUP_NO_SERVICE;
+    bool valid =
+        has_caller != request->idle && (request->report == NULL || copy_report(request->report, &out->call.report));
     holdfast__v1__report_backup_request__free_unpacked(request, NULL);
     return valid ? OK : ERR_INVALID;
 }
@@ -211,5 +213,8 @@ Holdfast__V1__Backup *rpc_backup_of(const struct backup_call *last, const struct
     out->silent_ms = ages->silent_ms;
     out->unarchived_ms = ages->unarchived_ms;
     out->verified_ago_ms = ages->verified_ago_ms;
+    out->uncopied_ms = ages->uncopied_ms;
+    out->unverified_ms = ages->unverified_ms;
+    out->verification_failed = ages->verification_failed;
     return out;
 }

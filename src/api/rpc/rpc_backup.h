@@ -9,16 +9,16 @@
 #define RPC_TIME_MARKS_MAX 10000 /* in one answer */
 
 struct report_request {
-    uint64_t service_id; /* BACKUP_NO_SERVICE: a verification */
+    uint64_t service_id; /* BACKUP_NO_SERVICE: a verification, or an idle service */
     uint64_t cluster_id;
-    bool resign;
+    bool resign, idle;
     struct backup_call call; /* without its time */
 };
 
 /* ERR_MALFORMED */
 MUST_USE enum err rpc_get_times_decode(struct view in, struct query *out);
 MUST_USE enum err rpc_get_backup_state_decode(struct view in, struct query *out);
-/* Also ERR_INVALID: there is no service_id, a number is out of range, or a text is too long or no UTF-8. */
+/* Also ERR_INVALID: there is no service_id, or one with `idle`, a number is out of range, or a text is too long or no UTF-8. */
 MUST_USE enum err rpc_report_backup_decode(struct view in, struct report_request *out);
 
 /* These encode the result of the query or command. Free the messages with mem_free. */

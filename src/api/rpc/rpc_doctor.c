@@ -32,6 +32,17 @@ static void add_checks(const struct node_metrics *m, Holdfast__V1__ExamineRespon
     }
 }
 
+/* *out points into *service. */
+static void add_backup_service(struct backup_service *service, Holdfast__V1__ExamineResponse *out)
+{
+    out->backup_configured = service->configured;
+    out->backup_full_every_s = service->full_every_s;
+    out->backup_verify_every_s = service->verify_every_s;
+    out->backup_lacks_key = service->lacks_key;
+    out->backup_service_problem = service->problem;
+    out->backup_service_silent_s = service->silent_s;
+}
+
 /* Room for the field `differences`. */
 struct differences {
     struct stored_difference found[STORED_KEYS_MAX];
@@ -99,9 +110,10 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     out.wal_pinned_s = MAX(pinned_s(&metrics->log_db), pinned_s(&metrics->kv_db));
     out.open_files = (uint64_t)MAX(process->open_fds, 0);
     out.open_files_max = (uint64_t)MAX(process->max_fds, 0);
-    out.backup_configured = metrics->backup_configured;
     out.restart_keys = memcpy(restart_keys, config->restart_keys, sizeof(restart_keys));
     add_checks(metrics, &out);
+    struct backup_service service = metrics->backup_service;
+    add_backup_service(&service, &out);
     struct client_certificates certificates;
     add_expiring_clients(metrics, &certificates, &out);
     struct differences differences;

@@ -10,6 +10,7 @@ void duties_start(struct raft_actor *a, uint64_t now_us)
     d->starts = a->boot->starts;
     duty_rights_init(a, now_us);
     raft_actor_start(a, now_us);
+    d->backups.heard_us = now_us;
     d->bootstrap_dirty = true;
     d->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
     d->quiet_at_us = now_us + duty_bootstrap_quiet_us(a);
@@ -94,12 +95,12 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     raft_status(a->core, &metrics->raft);
     metrics->configuration = *raft_settled_configuration(a->core);
     metrics->space = a->duties->space;
-    metrics->backup = a->duties->backup;
+    duty_backups_view(a, &metrics->backup);
+    duty_backups_service(a, &metrics->backup_service);
     metrics->leader_changes = a->leader_changes;
     metrics->recent_leader_changes = recent_count_sum(&a->recent_leader_changes, METRICS_LEADERS_SPAN_US, a->now_us);
     memcpy(metrics->cluster, a->config.cluster, sizeof(metrics->cluster));
     memcpy(metrics->node, a->config.node, sizeof(metrics->node));
-    metrics->backup_configured = a->config.backup.to[0] != '\0';
     metrics->low_space_bytes = a->config.store.low_space_bytes;
     raft_pilot_report(a, a->now_us, &metrics->report);
     metrics->late_heartbeats = a->late_heartbeats;
@@ -111,7 +112,7 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
 void duties_add_status(const struct raft_actor *a, struct node_status *status)
 {
     duty_reports_outlook(a, &status->outlook);
-    status->backup = a->duties->backup;
+    duty_backups_view(a, &status->backup);
     if (a->pilot.leads) {
         status->plan = a->duties->plan;
     }
@@ -172,7 +173,10 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         break;
     case RAFT_TIMES:
         duty_times_take(a, (const struct raft_times *)m);
-        d->backup = ((const struct raft_times *)m)->backup;
+        d->backups.status = ((const struct raft_times *)m)->backup;
+        break;
+    case RAFT_BACKUP_WORD:
+        duty_backups_take_word(a, (const struct raft_backup_word *)m);
         break;
     case RAFT_WALL_CLOCK:
         duty_clocks_take_own(a, ((const struct client_wall_clock *)m)->offset_us);

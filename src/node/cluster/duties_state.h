@@ -15,6 +15,7 @@
  *   duty_alarms.c     which members have a damaged replica
  *   duty_clocks.c     compares the clocks of the members
  *   duty_times.c      gives revisions a time of day
+ *   duty_backups.c    the ages of backups, and the service beside this node
  *   duty_calls.c      carries the calls of operators to other members
  *   duty_status.c     tells the rest of the node, and the log, what has changed
  *
@@ -83,6 +84,14 @@ struct duty_times {
     bool waits;                 /* a revision has no mark, and next_us has not come */
 };
 
+/* duty_backups.c */
+struct duty_backups {
+    struct backup_status status;          /* as applied */
+    uint64_t jumped_us;                   /* as in the status, but of the jumps that this node has seen */
+    uint64_t heard_us;                    /* the last call of this node's service, or the start of the node */
+    char problem[BACKUP_PROBLEM_MAX + 1]; /* of that call */
+};
+
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per node, so fields are ordered by topic */
 struct cluster_duties {
     struct duty_peers peers;
@@ -92,7 +101,7 @@ struct cluster_duties {
     struct duty_removal removal;
     struct duty_clocks clocks;
     struct duty_times times;
-    struct backup_status backup; /* as applied */
+    struct duty_backups backups;
     struct member_starts starts; /* the newest starts of other members that this node knows of */
 
     /* duty_bootstrap.c */
@@ -231,6 +240,15 @@ void duty_times_compare_mark(struct raft_actor *a);
 void duty_times_note_jump(struct raft_actor *a, int64_t jump_ms);
 /* On the leader: appends a mark if one is due. */
 void duty_times_flush(struct raft_actor *a, uint64_t now_us);
+
+/* ---- duty_backups.c ------------------------------------------------------------------------------------ */
+
+/* The cluster's clock has just jumped. */
+void duty_backups_note_jump(struct raft_actor *a);
+/* RAFT_BACKUP_WORD; borrowed. */
+void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word);
+void duty_backups_view(const struct raft_actor *a, struct backup_view *out);
+void duty_backups_service(const struct raft_actor *a, struct backup_service *out);
 
 /* ---- duty_calls.c -------------------------------------------------------------------------------------- */
 

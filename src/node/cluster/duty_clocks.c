@@ -88,6 +88,7 @@ static void decide(struct raft_actor *a)
         log_event(LOG_NOTICE, "the cluster's clock has jumped",
                   "by_s=%+" PRId64 " consequence=\"--at refuses times near the jump\"", jump_ms / 1000);
         duty_times_note_jump(a, jump_ms);
+        duty_backups_note_jump(a);
         exchange_with_all(a);
     }
     int64_t change_us = d->clock.offset_us - d->told_offset_us;

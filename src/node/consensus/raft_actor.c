@@ -410,6 +410,7 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_TIMES:
     case RAFT_WALL_CLOCK:
     case RAFT_FORWARDED_CALL:
+    case RAFT_BACKUP_WORD:
         break; /* meant for the duties */
     }
     msg_free_base(&m);

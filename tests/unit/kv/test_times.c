@@ -267,6 +267,54 @@ static void the_oldest_unarchived_time_outlasts_its_mark(void)
     fixture_end(&f);
 }
 
+/* The call is made when both clocks show so many seconds. */
+static void call_at(struct fixture *f, int64_t seconds, const struct backup_report *said)
+{
+    struct buffer call = {0};
+    backup_call_encode(&(struct backup_call){.time_ms = seconds * 1000, .has_report = true, .report = *said}, &call);
+    const struct command command = {.op = COMMAND_BACKUP,
+                                    .service_id = 1,
+                                    .cluster_time_us = (uint64_t)seconds * S,
+                                    .call = view_of(call.data, call.size)};
+    CU_ASSERT_EQUAL(fixture_error(f, &command), OK);
+    buffer_free(&call);
+}
+
+static struct backup_ages ages_at(struct fixture *f, int64_t seconds)
+{
+    return backup_ages_of(kv_backup_status(f->kv), (uint64_t)seconds * S, seconds * 1000);
+}
+
+static size_t row_size(struct fixture *f)
+{
+    struct view row = {0};
+    CU_ASSERT_TRUE(kv_system_get(f->kv, view_of_text(KV_BACKUP_ROW), &row));
+    return row.size;
+}
+
+static void times_in_the_future_hide_nothing_and_end_with_the_upgrade(void)
+{
+    const size_t size_of_0_3 = 89;
+    struct fixture f;
+    start(&f);
+    put_at(&f, 1000);
+    call_at(&f, 10, &(struct backup_report){.archived_revision = 2, .verified_ms = 900000});
+    put_at(&f, 900000);
+    CU_ASSERT_EQUAL(row_size(&f), size_of_0_3);
+    CU_ASSERT_EQUAL(ages_at(&f, 70).unarchived_ms, 60000);
+
+    fixture_agree_on(&f, FEATURE_LEVEL_0_4);
+    call_at(&f, 80, &(struct backup_report){.archived_revision = 2});
+    restart(&f);
+    CU_ASSERT_EQUAL(ages_at(&f, 80).unarchived_ms, 70000);
+    CU_ASSERT_TRUE(ages_at(&f, 80).verified_ago_ms >= 70000);
+    call_at(&f, 90, &(struct backup_report){.archived_revision = 3, .verified_ms = 85000});
+    call_at(&f, 100, &(struct backup_report){.archived_revision = 3, .verified_ms = 900000});
+    CU_ASSERT_EQUAL(ages_at(&f, 100).verified_ago_ms, 15000);
+    CU_ASSERT_EQUAL(ages_at(&f, 100).unarchived_ms, 0);
+    fixture_end(&f);
+}
+
 static uint64_t state_digest(struct fixture *f)
 {
     struct result *r = fixture_query(f, &(struct query){.kind = QUERY_BACKUP_STATE});
@@ -296,4 +344,5 @@ SUITE("kv: times and backups", TEST(revisions_and_times_only_grow), TEST(the_com
       TEST(marks_are_limited_without_compaction), TEST(a_time_near_a_jump_is_doubtful),
       TEST(spoiled_times_are_refused_and_end_with_the_upgrade), TEST(compaction_keeps_the_marks_that_show_a_jump),
       TEST(questions_need_the_feature_level), TEST(another_service_takes_over_after_ten_seconds),
-      TEST(the_oldest_unarchived_time_outlasts_its_mark), TEST(the_digest_depends_only_on_the_state))
+      TEST(the_oldest_unarchived_time_outlasts_its_mark),
+      TEST(times_in_the_future_hide_nothing_and_end_with_the_upgrade), TEST(the_digest_depends_only_on_the_state))

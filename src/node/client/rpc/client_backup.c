@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* client_backup.c: GetTimes, GetBackupState and ReportBackup of holdfast.v1.Cluster. Each is one step in group 0. */
+/* client_backup.c: GetTimes, GetBackupState and ReportBackup of holdfast.v1.Cluster. Each is one step in group 0, but for the
+ * call of an idle service. */
 #include "node/client/client_methods.h"
 
 #include "api/rpc/rpc_backup.h"
 #include "stamp.h"
+
+#include <stdio.h>
 
 static const struct rpc_error level_too_low = {
     GRPC_FAILED_PRECONDITION,
@@ -16,7 +19,7 @@ static const struct rpc_error other_cluster = {GRPC_FAILED_PRECONDITION,
                                                "holdfast: the report is about another cluster"};
 static const struct rpc_error bad_report = {
     GRPC_INVALID_ARGUMENT,
-    "holdfast: a report needs a service_id, no negative numbers, a real time and era, and UTF-8 of at most 255 bytes in node and 2047 in problem"};
+    "holdfast: a report needs either a service_id or idle, no negative numbers, a real time and era, and UTF-8 of at most 255 bytes in node and 2047 in problem"};
 _Static_assert(BACKUP_NODE_MAX == 255 && BACKUP_PROBLEM_MAX == 2047, "bad_report has these numbers");
 
 static void ask(struct client_actor *a, struct client_call *call, struct view message,
@@ -86,6 +89,33 @@ const struct call_ops client_get_backup_state_ops = {
 
 /* ---- ReportBackup --------------------------------------------------------------------------------- */
 
+/* The raft actor of group 0 remembers the last word of this node's service (cluster/duty_backups.c). */
+static void tell_word(const struct client_actor *a, const char *problem, bool is_refusal)
+{
+    struct raft_backup_word *m = MSG_NEW(struct raft_backup_word, RAFT_BACKUP_WORD, NULL);
+    m->is_refusal = is_refusal;
+    (void)snprintf(m->problem, sizeof(m->problem), "%s", problem);
+    ACTOR_SEND(a->routes.first.raft, m);
+}
+
+static void report_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct response_header header = call_header(a, 0);
+    size_t size = 0;
+    uint8_t *message = rpc_report_backup_encode(&header, result, &size);
+    if (result->succeeded) {
+        tell_word(a, "", false);
+    }
+    call_answer_encoded(a, call, &message, size);
+}
+
+/* A service without a usable user cannot tell its problem. */
+static void report_denied(struct client_actor *a, struct client_call *call, enum err refusal)
+{
+    tell_word(a, "the node refuses it, because it does not log in as a user with the role holdfast-backup", true);
+    call_fail_with(a, call, refusal);
+}
+
 static void report_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     struct report_request request;
@@ -103,11 +133,19 @@ static void report_message(struct client_actor *a, struct client_call *call, str
         call_fail(a, call, other_cluster);
         return;
     }
+    if (request.idle) {
+        tell_word(a, request.call.report.problem, false);
+        report_reply(a, call, &(struct result){.succeeded = false});
+        return;
+    }
     if (stamp_era(request.call.report.archived_ms) != 0 && a->state.feature_level < FEATURE_LEVEL_0_4) {
         call_fail(a, call, era_too_early);
         return;
     }
     request.call.time_ms = client_clock_ms(a);
+    if (request.service_id == BACKUP_NO_SERVICE && request.call.report.verified_ms != 0) {
+        request.call.report.verified_ms = request.call.time_ms; /* the verifier's clock may be wrong */
+    }
     backup_call_encode(&request.call, &encoded);
     const struct command command = {.op = COMMAND_BACKUP,
                                     .flags = request.resign ? COMMAND_RESIGN : 0,
@@ -117,12 +155,5 @@ static void report_message(struct client_actor *a, struct client_call *call, str
     buffer_free(&encoded);
 }
 
-static void report_reply(struct client_actor *a, struct client_call *call, const struct result *result)
-{
-    struct response_header header = call_header(a, 0);
-    size_t size = 0;
-    uint8_t *message = rpc_report_backup_encode(&header, result, &size);
-    call_answer_encoded(a, call, &message, size);
-}
-
-const struct call_ops client_report_backup_ops = {.message = report_message, .reply = report_reply};
+const struct call_ops client_report_backup_ops = {
+    .message = report_message, .reply = report_reply, .denied = report_denied};

@@ -185,7 +185,7 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         .outlook = status->outlook,
         .plan = status->plan,
         .backup = status->backup.last,
-        .backup_ages = backup_ages_of(&status->backup, status->raft.cluster_time_us, client_clock_ms(a)),
+        .backup_ages = status->backup.ages,
     };
     client_outages_text(a, out->outage);
     client_damage_text(a, out->damage);

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * duty_backups.c: what this node shows about backups. That is the report which the cluster keeps (backup_report.h), and the last word
+ * of the service beside this node. An idle service tells only its own node whether it could take over.
+ */
+#include "duties_state.h"
+
+#include <string.h>
+
+#define PROBLEM_LASTS_US UINT64_C(200000000) /* an idle service calls about once a minute */
+#define JUMP_MARGIN_US   UINT64_C(1000000)   /* a follower's cluster time is behind the stamps of the leader */
+
+void duty_backups_note_jump(struct raft_actor *a)
+{
+    struct raft_status status;
+    raft_status(a->core, &status);
+    a->duties->backups.jumped_us = status.cluster_time_us + JUMP_MARGIN_US;
+}
+
+void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word)
+{
+    struct duty_backups *b = &a->duties->backups;
+    if (word->is_refusal && a->config.backup.to[0] == '\0') { /* then the caller was some other client */
+        return;
+    }
+    b->heard_us = a->now_us;
+    memcpy(b->problem, word->problem, sizeof(b->problem));
+}
+
+void duty_backups_view(const struct raft_actor *a, struct backup_view *out)
+{
+    struct raft_status raft;
+    struct backup_status status = a->duties->backups.status;
+    raft_status(a->core, &raft);
+    status.jumped_us = MAX(a->duties->backups.jumped_us, status.jumped_us);
+    out->last = status.last;
+    out->ages = backup_ages_of(&status, raft.cluster_time_us, duties_clock_ms(a));
+}
+
+void duty_backups_service(const struct raft_actor *a, struct backup_service *out)
+{
+    const struct duty_backups *b = &a->duties->backups;
+    const struct config_backup *settings = &a->config.backup;
+    uint64_t silent_us = MAX(a->now_us, b->heard_us) - b->heard_us;
+    *out = (struct backup_service){.configured = settings->to[0] != '\0',
+                                   .lacks_key = settings->encrypt_to[0] != '\0' && settings->identity_file[0] == '\0',
+                                   .full_every_s = settings->full_every_s,
+                                   .verify_every_s = settings->verify_every_s,
+                                   .silent_s = silent_us / 1000000};
+    if (silent_us < PROBLEM_LASTS_US) {
+        memcpy(out->problem, b->problem, sizeof(out->problem));
+    }
+}
