@@ -4,6 +4,7 @@
 import os
 import pathlib
 import re
+import time
 import urllib.parse
 
 from selenium.webdriver import ActionChains, Keys
@@ -12,6 +13,7 @@ import accessibility
 from console import ConsoleTest
 
 import cluster as e2e
+import odd_machine
 from web import b64, unb64
 
 NAMES = "#list tbody th"
@@ -407,6 +409,28 @@ class Console(ConsoleTest, e2e.ClusterTest):
                      "skip a level", "takes only clicks", '"low" does not show the focus', '"high", against the order',
                      '"a long label" is cut off', '"figure" overflows'):
             self.assertIn(text, found)
+
+
+class WrongClock(ConsoleTest):
+    def test_undo_refuses_a_time_near_a_jump(self):
+        cluster = self.new_cluster(1)
+        machine = odd_machine.Machine(self.node)
+        cluster.start()
+        marks = []
+        for error_s in (0, 3600, 0):
+            machine.add(wall_s=error_s - machine.values["wall_s"])
+            e2e.wait_until(lambda: abs(int(self.call("cluster/times")["now_ms"]) / 1000 - time.time() - error_s) < 600, "the clock is read")
+            revision = self.put("a/key", str(error_s))
+            marks += e2e.wait_until(lambda: self.call("cluster/times", after_revision=revision - 1).get("marks"), "the revision has a time")
+        b = self.browser
+        self.load()
+        self.go("keys", prefix="a/")
+        b.press("Undo folder")
+        b.fill("Time or revision", b.execute_script("return new Date(arguments[0] - 1).toISOString()", marks[2]["time_ms"]))
+        b.press("Plan")
+        b.wait_text(f"clock has jumped. Nearest: revision {marks[0]['revision']} of", "dialog")
+        b.wait_text(f"and revision {marks[2]['revision']} of", "dialog")
+        b.get("about:blank")
 
 
 if __name__ == "__main__":

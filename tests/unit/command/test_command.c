@@ -457,6 +457,24 @@ static void the_form_of_0_4_needs_its_level(void)
     CU_ASSERT_EQUAL(decode_exactly(bytes, size), ERR_MALFORMED);
 }
 
+/* Holdfast 0.3 knows no jumps of the clock. */
+static void a_mark_with_a_jump_needs_level_4(void)
+{
+    struct command c = {.op = COMMAND_TIME,
+                        .flags = COMMAND_FORM_0_4 | COMMAND_JUMPED_BACK,
+                        .revision = 7,
+                        .cluster_time_us = 8,
+                        .time_ms = 9};
+    struct command decoded;
+    uint8_t bytes[128];
+    size_t size = encode(&c, bytes, sizeof(bytes));
+    CU_ASSERT_EQUAL(command_feature_level(view_of(bytes, size)), 4);
+    CU_ASSERT_EQUAL_FATAL(command_decode(view_of(bytes, size), &decoded), OK);
+    CU_ASSERT_TRUE(decoded.flags == c.flags && decoded.cluster_time_us == 8 && decoded.time_ms == 9);
+    c.flags = COMMAND_JUMPED_BACK;
+    CU_ASSERT_EQUAL(decode_exactly(bytes, encode(&c, bytes, sizeof(bytes))), ERR_MALFORMED);
+}
+
 #define NO_OPERATION (-1)
 
 /* This switch has no default, so the compiler names an operation whose rules are not stated here. */
