@@ -233,6 +233,28 @@ class LimitsOfTransactions(Limits):
     bytes_max = 1572864
 
 
+class LittleMemory(Base):
+    limits = "request_bytes_max = 1048576; bytes_in_flight_max = 1048576;"
+
+    def test_pages_and_batches_shrink(self):
+        sizes = {f"p/{number:03}": 200_000 if number % 10 == 0 else 1000 for number in range(100)}
+        revision = max(self.client.put(key, "v" * size).header.revision for key, size in sizes.items())
+        self.client.delete("p/", "p0")
+        self.assertEqual(self.undo("p/", "--rev", str(revision))["written"], 100)
+        self.assertEqual({key: len(self.client.range(key).kvs[0].value) for key in sizes}, sizes)
+
+    def test_a_value_that_the_node_cannot_send(self):
+        for key in ("p/deleted", "p/same"):
+            self.client.put(key, "v" * 500_000)
+        revision = self.put({"p/grown": "", "p/z": "old"})
+        self.client.delete("p/deleted")
+        self.client.put("p/grown", "v" * 500_000)
+        self.client.delete("p/z")
+        err = self.run_ctl("undo", "p/", "--rev", str(revision), code=ctl.REFUSED)[1]
+        self.assertEqual(re.findall("skipped (p/.*): its old value is too large", err), ["p/deleted"])
+        self.assertEqual([self.client.range(key).kvs[0].value for key in ("p/grown", "p/z")], [b"", b"old"])
+
+
 class Refused(Base):
     limits = "request_bytes_max = 3000000;"
 

@@ -21,19 +21,58 @@ static bool is_refused_with(const struct cli_session *session, enum err error)
     return strcmp(session->answer.message, rpc_error_of(error).text) == 0;
 }
 
-enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                           void *response)
+static enum cli_exit repeat_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
+                                 bool waits_for_room, void *response)
 {
     enum cli_exit code = CLI_FAILED;
     for (size_t tries = 0; tries < CALL_TRIES_MAX; tries++) {
         code = cli_call(session, method, request, CLI_READ, response);
-        bool passes = session->answer.status == GRPC_UNAVAILABLE || is_refused_with(session, ERR_OVERLOAD);
+        bool passes =
+            session->answer.status == GRPC_UNAVAILABLE || (waits_for_room && is_refused_with(session, ERR_OVERLOAD));
         if (code != CLI_UNREACHABLE && !(code == CLI_FAILED && passes)) {
             break;
         }
         const struct timespec pause = {.tv_sec = 1};
         (void)nanosleep(&pause, NULL);
     }
+    return code;
+}
+
+enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
+                           void *response)
+{
+    return repeat_call(session, method, request, true, response);
+}
+
+/* Print why the last call has failed, if session->expected_refusal has kept that back. */
+static void explain_refusal(const struct cli_session *session, enum cli_exit code)
+{
+    if (code == CLI_FAILED && session->answer.status != GRPC_OK) {
+        (void)cli_refused(session->arguments->endpoints[session->at], session->answer.status, session->answer.message);
+    }
+}
+
+enum cli_exit restore_read_page(struct cli_session *session, Etcdserverpb__RangeRequest *request,
+                                Etcdserverpb__RangeResponse **out)
+{
+    enum cli_exit code = CLI_OK;
+    session->waits_for = "a page of keys"; /* for the first one, the node counts all keys */
+    session->expected_refusal = "";
+    request->keys_only = false;
+    for (;; request->limit /= 2) {
+        ASSERT(request->limit > 0);
+        code = repeat_call(session, METHOD_RANGE, &request->base, request->limit == 1, out);
+        if (code != CLI_FAILED || session->answer.status != GRPC_RESOURCE_EXHAUSTED || request->limit == 1) {
+            break;
+        }
+    }
+    if (code == CLI_FAILED && is_refused_with(session, ERR_ANSWER_TOO_LARGE)) {
+        request->keys_only = true;
+        code = restore_call(session, METHOD_RANGE, &request->base, out);
+    }
+    session->waits_for = NULL;
+    session->expected_refusal = NULL;
+    explain_refusal(session, code);
     return code;
 }
 
@@ -166,12 +205,18 @@ static void note_changed(struct restore_job *job, const struct restore_change *c
     }
 }
 
-static void complain_of_key(const char *before, const struct restore_change *c, const char *text)
+static void complain_of_key(const char *before, struct view key, const char *text)
 {
     struct buffer quoted = {0};
-    struct view key = printable(bytes_view(&c->key), &quoted);
+    key = printable(key, &quoted);
     fprintf(stderr, "holdfastctl: %s %.*s: %s\n", before, (int)key.size, (const char *)key.data, text);
     buffer_free(&quoted);
+}
+
+void restore_skip_key(struct restore_job *job, struct view key, const char *reason)
+{
+    complain_of_key("skipped", key, reason);
+    job->skipped++;
 }
 
 /* ---- several keys --------------------------------------------------------------------------------- */
@@ -198,7 +243,7 @@ static enum cli_exit write_together(struct restore_batch *batch, const struct re
 {
     Etcdserverpb__TxnRequest *request = restore_txn_create(changes, count);
     Etcdserverpb__TxnResponse *response = NULL;
-    enum cli_exit code = restore_call(batch->session, METHOD_TXN, &request->base, &response);
+    enum cli_exit code = repeat_call(batch->session, METHOD_TXN, &request->base, false, &response);
     mem_free(request);
     for (size_t i = 0; code == CLI_OK && i < count; i++) {
         if (!take_outcome(batch->job, &changes[i], restore_txn_answer(response, i))) {
@@ -266,7 +311,7 @@ static enum cli_exit write_plainly(struct restore_batch *batch, const struct res
         code = write_blindly(batch->session, &c, &again);
     }
     if (overwrote && (code != CLI_OK || again)) {
-        complain_of_key("a client wrote at the same moment to", wanted,
+        complain_of_key("a client wrote at the same moment to", bytes_view(&wanted->key),
                         "that write was overwritten and could not be put back; the history has it");
         batch->job->skipped++;
         code = CLI_OK;
@@ -367,9 +412,8 @@ static bool is_refused_for_its_keys(const struct cli_session *session)
     case GRPC_PERMISSION_DENIED:
     case GRPC_FAILED_PRECONDITION:
     case GRPC_OUT_OF_RANGE:
-        return true;
     case GRPC_RESOURCE_EXHAUSTED:
-        return !is_refused_with(session, ERR_OVERLOAD);
+        return true;
     default:
         return false;
     }
@@ -389,17 +433,13 @@ static enum cli_exit write_next(struct restore_batch *batch, size_t *at)
         return CLI_OK;
     }
     if (code != CLI_FAILED || !is_refused_for_its_keys(session)) {
-        if (code == CLI_FAILED && session->answer.status != GRPC_OK) {
-            (void)cli_refused(session->arguments->endpoints[session->at], session->answer.status,
-                              session->answer.message);
-        }
-        complain_of_key("stopped at", first, "it and the keys after it may not be written");
+        explain_refusal(session, code);
+        complain_of_key("stopped at", bytes_view(&first->key), "it and the keys after it may not be written");
         return code;
     }
     batch->request_keys = (count + 1) / 2;
     if (count == 1) {
-        complain_of_key("skipped", first, session->answer.message);
-        batch->job->skipped++;
+        restore_skip_key(batch->job, bytes_view(&first->key), session->answer.message);
         ++*at;
     }
     return CLI_OK;

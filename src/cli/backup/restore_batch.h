@@ -51,9 +51,17 @@ bool restore_batch_is_full(const struct restore_batch *batch, const struct resto
 enum cli_exit restore_batch_write(struct restore_batch *batch);
 void restore_batch_free(struct restore_batch *batch);
 
-/* As cli_call, for a call that is safe to repeat. It is repeated for a while if no endpoint answers, has a leader or has time. */
+/* As cli_call, for a call that is safe to repeat. It is repeated for a while if no endpoint answers, has a leader or has room. */
 enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
                            void *response);
+/*
+ * As restore_call, for a range with a limit. It lowers the limit while the node has no room for the answer. If one value is
+ * too large for the node to send, the page has only its key, and request->keys_only is set.
+ */
+enum cli_exit restore_read_page(struct cli_session *session, Etcdserverpb__RangeRequest *request,
+                                Etcdserverpb__RangeResponse **out);
+/* Name the key on stderr, and count it as skipped. */
+void restore_skip_key(struct restore_job *job, struct view key, const char *reason);
 /*
  * Print "action  KEYtext" on a line of its own; a key that is not printable is quoted, with escapes. If `keys` is JSON, print an
  * object with action and key instead. If it is NULL, print nothing.

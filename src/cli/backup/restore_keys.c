@@ -82,9 +82,7 @@ static void pages_free(struct pages *p)
 static enum cli_exit fetch_page(struct pages *p)
 {
     Etcdserverpb__RangeResponse *page = NULL;
-    p->session->waits_for = "a page of keys"; /* for the first one, the node counts all keys */
-    enum cli_exit code = restore_call(p->session, METHOD_RANGE, &p->request.base, &page);
-    p->session->waits_for = NULL;
+    enum cli_exit code = restore_read_page(p->session, &p->request, &page);
     if (code != CLI_OK) {
         return code;
     }
@@ -193,6 +191,17 @@ static enum cli_exit note(struct restoring *r, enum restore_kind kind, const str
     return save(r, view_of(&d, sizeof(d))) && save(r, wanted->key) && save(r, value) ? CLI_OK : file_problem();
 }
 
+/* The node has sent the history's last key without its value. It is the same only if it was not written since. */
+static void compare_without_value(struct restoring *r, struct view key, const Mvccpb__KeyValue *here)
+{
+    if (here != NULL && here->mod_revision <= r->job->history_revision) {
+        r->job->same++;
+        return;
+    }
+    r->job->counts[here != NULL ? RESTORE_REPLACE : RESTORE_CREATE]++;
+    restore_skip_key(r->job, key, "its old value is too large for the node to send; raise client.bytes_in_flight_max");
+}
+
 /* Compare one key, which the source, the cluster or both have. */
 static enum cli_exit compare(struct restoring *r, const struct backup_key *there, const Mvccpb__KeyValue *here)
 {
@@ -204,10 +213,15 @@ static enum cli_exit compare(struct restoring *r, const struct backup_key *there
         ASSERT(here != NULL);
         return note(r, RESTORE_DELETE, &(struct backup_key){.key = cli_view(&here->key)}, here);
     }
+    if (r->history.request.keys_only) {
+        compare_without_value(r, there->key, here);
+        return CLI_OK;
+    }
     if (here == NULL) {
         return note(r, RESTORE_CREATE, there, NULL);
     }
-    if (view_equal(there->value, cli_view(&here->value)) && (!r->job->compares_leases || there->lease == here->lease)) {
+    bool same_value = !r->pages.request.keys_only && view_equal(there->value, cli_view(&here->value));
+    if (same_value && (!r->job->compares_leases || there->lease == here->lease)) {
         r->job->same++;
         return CLI_OK;
     }
