@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 backup.py: time and memory of a full copy, a verification and a restore, and the latency of puts meanwhile.
+Also time and memory of the undo of a large delete.
 docs/benchmarks.md describes the method.
 """
 from __future__ import annotations
@@ -11,6 +12,7 @@ import collections
 import contextlib
 import dataclasses
 import datetime
+import json
 import os
 import pathlib
 import random
@@ -29,6 +31,8 @@ from comparison import number, positive, table
 e2e = bench.e2e
 LOOK_S = 0.2
 RATIO_MOST = 1.5
+UNDO_S_MOST, UNDO_MIB_MOST = 120, 200
+PREFIX = "stored/"
 CONTROL_RATIO_MOST = 1.2  # if the clusters differ more without any service, the run shows nothing
 WARM_UP, CONTROL, CHANGES, COPY, VERIFY, RESTORE = "warm-up", "no service", "only changes", "full copy", "verification", "restore"
 
@@ -38,7 +42,7 @@ def fill(address: str, keys: int, value_bytes: int) -> None:
     types, draw = bench.rpc.proto("rpc"), random.Random(1)
     numbers = draw.sample(range(keys), keys)
     requests = (types.TxnRequest(success=[
-        {"request_put": {"key": drive.key(n, b"stored/"), "value": draw.randbytes(draw.randrange(2 * value_bytes))}}
+        {"request_put": {"key": drive.key(n, PREFIX.encode()), "value": draw.randbytes(draw.randrange(2 * value_bytes))}}
         for n in numbers[at:at + drive.TXN_PUTS]]).SerializeToString() for at in range(0, keys, drive.TXN_PUTS))
     collections.deque(drive.call_all(address, drive.TXN, requests, 4), maxlen=0)
 
@@ -154,13 +158,64 @@ class Run:
         return rows
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    sizes = {"keys": 1000000, "value-bytes": 2000, "rate": 2000, "seconds": 90, "turn": 5}
-    for name, default in sizes.items():
-        parser.add_argument(f"--{name}", type=positive, default=default)
-    parser.add_argument("--write", action="store_true", help="replace the table in docs/benchmarks.md")
-    options = parser.parse_args()
+def options_text(options: argparse.Namespace, *names: str) -> str:
+    return "Options: `" + " ".join(f"--{name} {getattr(options, name.replace('-', '_'))}" for name in names) + "`"
+
+
+def heading(version: str, share: float) -> str:
+    return (f"holdfast {version}, {datetime.date.today()}. Nodes, service and load share {os.cpu_count()} processors. "
+            f"Other work took {share * 100:.0f} % of them.")
+
+
+def undo_row(system: bench.Holdfast, source: str, revision: int, keys: int) -> list[str]:
+    """Deletes all keys, and brings them back from the history or from the archive."""
+    leader = system.cluster.leader()
+    ctl = [e2e.HOLDFASTCTL, "-e", leader.client_address]
+    e2e.run([*ctl, "del", PREFIX, "--prefix"])  # it may outlast the node's request timeout
+    deleted = e2e.wait_until(lambda: leader.client.put("after", ""), "the node takes writes again", drive.LIMIT_S).header.revision
+    if source == "archive":
+        drive.expect(e2e.run([*ctl, "compact", str(deleted)])[0] == 0, "the compaction failed")
+    drive.settle(system, bench.Holdfast.behind_s)
+    words = [*ctl, "undo", PREFIX, "--rev", str(revision), "-f", leader.config_path, "-o", "json"]
+    began, nodes_s, own_s, mib = time.monotonic(), bench.processor_s(system.pids), 0.0, 0.0
+    with e2e.start_process(words, stdout=subprocess.PIPE) as process:
+        while process.poll() is None:
+            own_s, mib = bench.processor_s([process.pid]), max(mib, peak_mib(process.pid))
+            time.sleep(LOOK_S)
+        seconds, nodes_s = time.monotonic() - began, bench.processor_s(system.pids) - nodes_s
+        drive.expect(process.returncode == 0, f"the undo from the {source} failed")
+        done = json.loads(process.communicate()[0])
+    count = leader.client.prefix(PREFIX, timeout_s=drive.LIMIT_S, count_only=True).count
+    drive.expect((done["source"], done["written"], count) == (source, keys, keys), f"{count} keys are back: {done}")
+    figures = (f"{figure:.0f}" for figure in (seconds, mib, own_s, nodes_s))
+    return [source, *figures, "met" if seconds < UNDO_S_MOST and mib < UNDO_MIB_MOST else "missed"]
+
+
+def measure_undo(options: argparse.Namespace) -> None:
+    work, version = bench.ForeignWork(), bench.our_version()
+    with contextlib.ExitStack() as stack:
+        archive = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
+        system = bench.Holdfast()
+        stack.callback(system.stop)
+        fill(bench.leader_first(system)[0], options.keys, options.undo_value_bytes)
+        revision = system.cluster.wait_equal_revision()
+        for node in system.cluster:
+            node.write_config(extra=f'backup = {{ to = "{archive}"; verify_every_s = 0; bytes_per_second = {1 << 30}; }};')
+        run, copy = Run(system, system, options), Row(COPY, "full copy written")
+        stack.callback(run.stop)
+        run.start(system.cluster.leader(), "run")
+        run.watch(copy, lambda: run.is_done(copy))
+        run.stop()
+        rows = [undo_row(system, source, revision, options.keys) for source in ("history", "archive")]
+    share = work.share()
+    titles = ("undo from the", "takes s", "MiB", "processor s", "nodes' processor s", f"under {UNDO_S_MOST} s and {UNDO_MIB_MOST} MiB")
+    text = "\n\n".join([heading(version, share), options_text(options, "keys", "undo-value-bytes"), table(titles, rows)])
+    e2e.say("\n" + text)
+    if options.write:
+        bench.write("undo of backup", text, share)
+
+
+def measure_service(options: argparse.Namespace) -> None:
     work, version = bench.ForeignWork(), bench.our_version()
     with contextlib.ExitStack() as stack:
         archive = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
@@ -176,15 +231,27 @@ def main() -> None:
         rows = run.rows(archive)
     share, control = work.share(), rows[0].p99()[2]
     text = "\n\n".join([
-        f"holdfast {version}, {datetime.date.today()}. Nodes, service and load share {os.cpu_count()} processors. "
-        f"Other work took {share * 100:.0f} % of them.",
-        "Options: `" + " ".join(f"--{name} {getattr(options, name.replace('-', '_'))}" for name in sizes) + "`",
+        heading(version, share),
+        options_text(options, "keys", "value-bytes", "rate", "seconds", "turn"),
         table(("work", "takes s", "MiB", "p99 ms", "twin's p99 ms", "ratio", f"{RATIO_MOST} or less"), map(Row.cells, rows))])
     e2e.say("\n" + text)
     if max(control, 1 / control) > CONTROL_RATIO_MOST:
         raise SystemExit("bench: the ratios do not count: the two clusters differ even without a service; repeat on a quiet machine")
     if options.write:
         bench.write("backup", text, share)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    for name, default in {"keys": 1000000, "value-bytes": 2000, "undo-value-bytes": 1000, "rate": 2000, "seconds": 90, "turn": 5}.items():
+        parser.add_argument(f"--{name}", type=positive, default=default)
+    parser.add_argument("--only", choices=("undo", "service"), help="one of the two tables")
+    parser.add_argument("--write", action="store_true", help="replace the tables in docs/benchmarks.md")
+    options = parser.parse_args()
+    if options.only != "service":
+        measure_undo(options)
+    if options.only != "undo":
+        measure_service(options)
 
 
 if __name__ == "__main__":
