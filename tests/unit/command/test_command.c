@@ -552,4 +552,5 @@ SUITE("base command", TEST(each_operation_has_its_row_and_its_rules), TEST(encod
       TEST(the_stamp_is_written_where_there_is_room_for_one), TEST(what_may_need_room),
       TEST(operations_of_partitions_go_there_and_back), TEST(a_command_in_at_gets_revision_and_stamp),
       TEST(at_shows_its_inner_command), TEST(the_inner_command_of_at_is_checked),
-      TEST(the_forms_of_0_3_need_their_level), TEST(the_form_of_0_4_needs_its_level))
+      TEST(the_forms_of_0_3_need_their_level), TEST(the_form_of_0_4_needs_its_level),
+      TEST(a_mark_with_a_jump_needs_level_4))
