@@ -50,7 +50,7 @@ static enum err prepare(const char *path, const struct config *running, uint32_t
 /* These keys belong to the backup service, but the node shows them to `doctor`. */
 static bool backups_differ(const struct config_backup *a, const struct config_backup *b)
 {
-    return strcmp(a->to, b->to) != 0 || strcmp(a->encrypt_to, b->encrypt_to) != 0 ||
+    return strcmp(a->to, b->to) != 0 || strcmp(a->user, b->user) != 0 || strcmp(a->encrypt_to, b->encrypt_to) != 0 ||
            strcmp(a->identity_file, b->identity_file) != 0 || a->full_every_s != b->full_every_s ||
            a->verify_every_s != b->verify_every_s;
 }

@@ -450,7 +450,7 @@ class Conditions(Examined):
         report_backup(n1, verification=True, report={"verified_ms": 1})
 
     def test_idle_backup_services(self) -> None:
-        n1, n2, n3 = self.prepare(archive.Archived(3, extra="auth = { bcrypt_cost = 4; };"))
+        n1, n2, n3 = self.prepare(archive.Archived(3, 'user = "saver"; password_file = "/none";', extra="auth = { bcrypt_cost = 4; };"))
         self.ignored = {"leader_changes_often"}
         self.cluster.start()
         roots = {node: self.enterContext(users.User(node.client_address)) for node in self.cluster}
@@ -475,6 +475,8 @@ class Conditions(Examined):
         roots[n3].log_in("root")
         self.assertEqual(users.refusal(report_backup, n3, idle=True), users.NO_USER)
         self.see("backup_idle_failing", "on n3 .* the role holdfast-backup", n3, meanwhile=serve)
+        self.assertIsNotNone(users.refusal(roots[n3].log_in, "saver"))
+        self.see("backup_idle_failing", "on n3 .* the log-in of backup.user", n3, meanwhile=serve)
         report_backup(roots[n3], idle=True)
 
     def test_a_replica_is_damaged_and_repaired(self) -> None:

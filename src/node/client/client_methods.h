@@ -24,6 +24,10 @@ uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_s
 /* Valid during this handler. */
 struct stored_values client_stored_values(const struct client_actor *a);
 
+/* client_backup.c */
+/* A log-in has failed. If the user is backup.user, this node's backup service probably cannot work. */
+void client_backup_note_failed_login(const struct client_actor *a, const char *user);
+
 /* client_damage.c */
 /* NULL: all replicas of this node are sound. */
 const struct alarm *client_own_alarm(const struct client_actor *a);

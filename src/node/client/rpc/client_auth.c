@@ -210,6 +210,9 @@ static void login_checked(struct client_actor *a, struct client_call *call, cons
         const struct auth_user *user = auth_user(a->auth, job->login.user);
         enum err error = user != NULL && user->hash[0] == '\0' ? ERR_NO_PASSWORD : job->error;
         access_audit_login(a, call, job->login.user, error);
+        if (job->error == ERR_LOGIN_FAILED) {
+            client_backup_note_failed_login(a, job->login.user);
+        }
         call_fail_with(a, call, error);
         return;
     }

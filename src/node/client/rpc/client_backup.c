@@ -7,6 +7,7 @@
 #include "stamp.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static const struct rpc_error level_too_low = {
     GRPC_FAILED_PRECONDITION,
@@ -114,6 +115,13 @@ static void report_denied(struct client_actor *a, struct client_call *call, enum
 {
     tell_word(a, "the node refuses it, because it does not log in as a user with the role holdfast-backup", true);
     call_fail_with(a, call, refusal);
+}
+
+void client_backup_note_failed_login(const struct client_actor *a, const char *user)
+{
+    if (user[0] != '\0' && strcmp(user, a->config.backup.user) == 0) {
+        tell_word(a, "the node refuses the log-in of backup.user; check that user and backup.password_file", true);
+    }
 }
 
 static void report_message(struct client_actor *a, struct client_call *call, struct view message)
