@@ -711,8 +711,8 @@ static const struct usage_command commands[] = {
          "users and leases of the old one. Its revisions are greater than all that the old one had. The other "
          "nodes join it when they start with empty data directories.\n\n"
          "With --drill it runs on any machine that can read the archive. It restores into DIR/data, writes "
-         "DIR/holdfast.conf, and prints how to start and query that node. The node has another cluster name, free "
-         "ports on loopback, no TLS and no archive.",
+         "DIR/holdfast.conf, and prints how to start and query that node. The node has another cluster name and no "
+         "archive. Clients reach it through a socket in DIR, without a log-in.",
      .example = "holdfastctl backup restore -f /etc/holdfast/holdfast.conf --at '14:05'"},
     {.group = STORE,
      .name = "compact",

@@ -92,6 +92,8 @@ class Document(unittest.TestCase):
         out = self.section("See that it works")
         self.assertRegex(out, "(?s)full copies 1.*it has the cluster's hash.*backups: active on host")
         self.verify_as_cron_does()
+        self.assertRegex(self.section("A drill"), "shop/a\napple\nshop/z\nzinc")
+        self.assertEqual(len(list((server.directory / "backups/prod").iterdir())), 1)
 
         def has_a_time():
             self.good_time = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
